@@ -17,7 +17,7 @@
  *
  * Threads: different members and RPC clients can be on different threads. Threads that share a
  * member hold a mutex during each call, but not while they poll: a call from another thread makes
- * the descriptor readable. The library starts a short-lived thread to rewrite a snapshot; no
+ * the descriptor readable. The library starts a thread to write a snapshot; no
  * callback comes from it.
  *
  * Processes: fork before cserf_member_new, or exec soon. A child can't use the member, but keeps

@@ -1,20 +1,20 @@
-/* One thread for each piece of work, which is rare. A disk may never answer, so the waiting side
- * can go away first, and the other one cleans up. */
+/* A disk may never answer, so the waiting side can go away first, and the other one cleans up. */
 #include "background.h"
 
-#include <errno.h>
 #include <poll.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-enum state { WORKING, WORKED, ABANDONED };
+enum state { IDLE, WORKING, ABANDONED };
 
 struct background {
     pthread_t thread;
     atomic_int state;
+    sem_t wake;     /* while the state is IDLE, it ends the thread */
     int descriptor; /* readable when the work is done */
     struct loop_watch watch;
     background_work *work;
@@ -22,39 +22,6 @@ struct background {
     background_work *abandoned; /* set before the state is */
     void *context;
 };
-
-static void *work(void *argument)
-{
-    struct background *background = argument;
-    uint64_t one = 1;
-    background->work(background->context);
-    if (atomic_exchange(&background->state, WORKED) == ABANDONED) {
-        background->abandoned(background->context);
-        close(background->descriptor);
-        free(background);
-        return NULL;
-    }
-    while (write(background->descriptor, &one, sizeof one) < 0 && errno == EINTR)
-        ;
-    return NULL;
-}
-
-static void release(struct background *background)
-{
-    pthread_join(background->thread, NULL);
-    loop_watch_fini(&background->watch);
-    close(background->descriptor);
-    free(background);
-}
-
-static void on_ready(void *context)
-{
-    struct background *background = context;
-    loop_callback *done = background->done;
-    void *done_context = background->context;
-    release(background);
-    done(done_context);
-}
 
 bool thread_start(pthread_t *thread, void *(*function)(void *), void *context)
 {
@@ -66,48 +33,93 @@ bool thread_start(pthread_t *thread, void *(*function)(void *), void *context)
     return started;
 }
 
-struct background *background_start(struct loop *loop, background_work *work_function,
-                                    loop_callback *done, void *context)
+static void release(struct background *background)
+{
+    if (background->descriptor >= 0)
+        close(background->descriptor);
+    sem_destroy(&background->wake);
+    free(background);
+}
+
+static void *serve(void *argument)
+{
+    struct background *background = argument;
+    for (;;) {
+        if (sem_wait(&background->wake) != 0)
+            continue;
+        if (background->state == IDLE)
+            return NULL;
+        background->work(background->context);
+        if (atomic_exchange(&background->state, IDLE) == ABANDONED)
+            break;
+        eventfd_write(background->descriptor, 1);
+    }
+    background->abandoned(background->context);
+    release(background);
+    return NULL;
+}
+
+/* True once for each piece of work. */
+static bool has_ended(const struct background *background)
+{
+    eventfd_t count;
+    return eventfd_read(background->descriptor, &count) == 0;
+}
+
+static void on_ready(void *context)
+{
+    struct background *background = context;
+    if (has_ended(background))
+        background->done(background->context);
+}
+
+struct background *background_new(struct loop *loop, background_work *work, loop_callback *done,
+                                  void *context)
 {
     struct background *background = malloc(sizeof *background);
     if (!background)
         return NULL;
-    *background = (struct background){.work = work_function, .done = done, .context = context};
+    *background = (struct background){.work = work, .done = done, .context = context};
+    sem_init(&background->wake, 0, 0);
     background->descriptor = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (background->descriptor < 0) {
-        free(background);
-        return NULL;
-    }
-    if (loop_watch_init(&background->watch, loop, background->descriptor, on_ready, background)) {
-        if (loop_watch_set(&background->watch, LOOP_READ) &&
-            thread_start(&background->thread, work, background))
-            return background;
-        loop_watch_fini(&background->watch);
-    }
-    close(background->descriptor);
-    free(background);
+    if (background->descriptor >= 0 &&
+        loop_watch_init(&background->watch, loop, background->descriptor, on_ready, background) &&
+        loop_watch_set(&background->watch, LOOP_READ) &&
+        thread_start(&background->thread, serve, background))
+        return background;
+    loop_watch_fini(&background->watch);
+    release(background);
     return NULL;
 }
 
-static void wait_until_worked(const struct background *background, uint64_t deadline)
+void background_run(struct background *background)
+{
+    background->state = WORKING;
+    sem_post(&background->wake);
+}
+
+bool background_wait(struct background *background, uint64_t deadline)
 {
     struct pollfd ready = {.fd = background->descriptor, .events = POLLIN};
     while (poll(&ready, 1, loop_milliseconds_until(deadline)) <= 0 && loop_now() < deadline)
         ;
+    return has_ended(background);
 }
 
-bool background_finish(struct background *background, uint64_t deadline, background_work *abandoned)
+bool background_free(struct background *background, background_work *abandoned)
 {
+    if (!background)
+        return true;
     pthread_t thread = background->thread;
-    wait_until_worked(background, deadline);
+    int working = WORKING;
     loop_watch_fini(&background->watch);
     background->abandoned = abandoned;
-    if (atomic_exchange(&background->state, ABANDONED) == WORKING) {
+    if (atomic_compare_exchange_strong(&background->state, &working, ABANDONED)) {
         pthread_detach(thread);
         return false;
     }
+    sem_post(&background->wake);
     pthread_join(thread, NULL);
-    close(background->descriptor);
-    free(background);
+    release(background);
     return true;
 }

@@ -16,15 +16,20 @@ struct background;
  * meanwhile, and nothing of the loop. */
 typedef void background_work(void *context);
 
-/* Starts the work; `done` is called from the loop when it has ended, and the handle is then gone.
- * NULL when the system has no thread, memory or descriptors to give: nothing was started. */
-struct background *background_start(struct loop *loop, background_work *work, loop_callback *done,
-                                    void *context);
+/* Starts a thread that waits for background_run. NULL when the system has no thread, memory or
+ * descriptors to give. */
+struct background *background_new(struct loop *loop, background_work *work, loop_callback *done,
+                                  void *context);
 
-/* Waits for the end of the work, at the latest until `deadline` (loop_now's time); `done` is not
- * called, and the handle is gone. False when the work goes on: what `context` leads to stays the
- * other thread's, which calls `abandoned` with it at the end. */
-bool background_finish(struct background *background, uint64_t deadline,
-                       background_work *abandoned);
+/* Has the work done once; `done` is called from the loop when it has ended. Not while it goes on. */
+void background_run(struct background *background);
+
+/* Waits for the end of the work, at the latest until `deadline` (loop_now's time). True when it has
+ * ended: `done` is not called for it. */
+bool background_wait(struct background *background, uint64_t deadline);
+
+/* Ends the thread; `done` may call this. False when the work goes on: what `context` leads to stays
+ * the other thread's, which calls `abandoned` with it at the end. NULL is ignored. */
+bool background_free(struct background *background, background_work *abandoned);
 
 #endif

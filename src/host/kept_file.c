@@ -97,6 +97,7 @@ static void on_written(void *context)
 {
     struct write_job *job = context;
     struct kept_file *file = job->file;
+    background_free(file->background, NULL);
     file->background = NULL;
     file->job = NULL;
     end_write(file, job->done ? NULL : buffer_text(&job->error));
@@ -113,8 +114,10 @@ static bool start(struct kept_file *file)
     loop_timer_cancel(&file->timer);
     if (!file->job)
         return false;
-    file->background = background_start(file->config.loop, work, on_written, file->job);
-    if (!file->background) /* no thread can be had: better late than never */
+    file->background = background_new(file->config.loop, work, on_written, file->job);
+    if (file->background)
+        background_run(file->background);
+    else /* no thread can be had: better late than never */
         work(file->job);
     return true;
 }
@@ -141,7 +144,9 @@ void kept_file_save(struct kept_file *file)
 static bool wait_for_write(struct kept_file *file, uint64_t deadline)
 {
     struct write_job *job = file->job;
-    if (file->background && !background_finish(file->background, deadline, free_job)) {
+    if (file->background && !background_wait(file->background, deadline)) {
+        if (background_free(file->background, free_job))
+            free_job(job);
         file->background = NULL;
         file->job = NULL;
         end_write(file, "the disk does not answer");
@@ -187,7 +192,7 @@ void kept_file_free(struct kept_file *file)
 {
     if (!file)
         return;
-    if (file->background && background_finish(file->background, 0, free_job))
+    if (background_free(file->background, free_job))
         free_job(file->job);
     loop_timer_fini(&file->timer);
     buffer_fini(&file->problem);

@@ -1,8 +1,8 @@
 /* The file behind a member's snapshot (Serf specification, section 8; the lines are snapshot.h's).
  *
  * The lines of one turn of the loop are written together, in the next one: a process that is killed
- * loses hardly anything. A file that has grown too much is rewritten on another thread, and renamed
- * over the old one. If the disk is full or the directory is gone, the log says so once; the file is
+ * loses hardly anything. A file that has grown too much is written anew, and renamed over the old
+ * one. If the disk is full or the directory is gone, the log says so once; the file is
  * rewritten as soon as that works, which is tried every half minute, and at the end. */
 #ifndef NODE_SNAPSHOT_FILE_H
 #define NODE_SNAPSHOT_FILE_H
@@ -11,6 +11,9 @@
 #include "loop.h"
 #include "measurements.h"
 #include "snapshot.h"
+
+/* How long urgent lines hold up the loop in each second, at most. */
+#define SNAPSHOT_PATIENCE UINT64_C(100000000)
 
 struct snapshot_file;
 
@@ -32,8 +35,8 @@ struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
 /* Whether the file could be opened or created, with the same reason, and without doing either. */
 bool snapshot_file_check(const char *path, struct buffer *error);
 
-/* `leaving`: the lines are on their way to the disk at once. */
-void snapshot_file_append(struct snapshot_file *file, struct span lines, bool leaving);
+/* `urgent`: the call returns when the lines are in the file, unless SNAPSHOT_PATIENCE is used up. */
+void snapshot_file_append(struct snapshot_file *file, struct span lines, bool urgent);
 
 /* Writes and syncs what is left within KEPT_FILE_PATIENCE; may call back. NULL is ignored. */
 void snapshot_file_close(struct snapshot_file *file);

@@ -135,14 +135,19 @@ def test_a_log_on_a_disk_that_does_not_answer_holds_up_nothing_and_is_complete_l
     assert len(agent.log_lines("user-event: deploy-", mark)) == 3
 
 
-def test_a_snapshot_on_a_disk_that_holds_up_the_agent_is_named(cluster, disk, two_on_a_disk_that_can_be_held):
-    agent, _, peer = two_on_a_disk_that_can_be_held
+def test_a_snapshot_on_a_disk_that_does_not_answer_holds_up_nothing_and_is_complete_later(
+        cluster, disk, two_on_a_disk_that_can_be_held):
+    agent, web, peer = two_on_a_disk_that_can_be_held
     disk.held_snapshot.touch()
     peer.cli("event", "-coalesce=false", "deploy")
-    cluster.wait_status("keeper", "failed", agents=[peer])
-    disk.held_snapshot.unlink()
-    agent.wait_log("serf: This agent stood still, because the disk did not answer; move snapshot_path to another disk")
+    agent.wait_log("serf: The snapshot lags behind, because the disk does not answer; move snapshot_path")
+    late = cluster.prepare(OURS, "late", join=[agent]).start()
     cluster.wait_all_alive()
+    assert unsaved(web) == {"snapshot"}
+    disk.held_snapshot.unlink()
+    wait_until(lambda: f"alive: late {late.address}\n" in disk.paths["snapshot"].read_text(), AGREE_SECONDS,
+               "the snapshot has the member that came meanwhile")
+    assert cluster.failures_logged() == []
 
 
 def test_changes_that_come_faster_than_the_disk_are_all_saved(cluster, disk,

@@ -25,6 +25,15 @@ static void on_done(void *context)
     job->done++;
 }
 
+static struct background *start(struct loop *loop, background_work *what, loop_callback *done,
+                                void *context)
+{
+    struct background *background = background_new(loop, what, done, context);
+    assert_non_null(background);
+    background_run(background);
+    return background;
+}
+
 /* The C library takes it out of the stack of each thread. */
 static _Thread_local volatile uint8_t of_the_program[120 * 1024];
 
@@ -43,10 +52,10 @@ static void memory_of_each_thread_leaves_room_for_the_work(void **state)
     (void)state;
     struct loop *loop = loop_new();
     unsigned worked = 0;
-    struct background *background = background_start(loop, work_with_much_memory, nothing, &worked);
-    assert_non_null(background);
-    assert_true(background_finish(background, loop_now() + PATIENCE_NS, NULL));
+    struct background *background = start(loop, work_with_much_memory, nothing, &worked);
+    assert_true(background_wait(background, loop_now() + PATIENCE_NS));
     assert_int_equal(worked, 1);
+    assert_true(background_free(background, NULL));
     loop_free(loop);
 }
 
@@ -55,24 +64,28 @@ static void the_end_of_work_comes_back_through_the_loop(void **state)
     (void)state;
     struct loop *loop = loop_new();
     struct job job = {0};
-    assert_non_null(background_start(loop, work, on_done, &job));
+    struct background *background = start(loop, work, on_done, &job);
     assert_int_equal(job.done, 0);
     assert_true(loop_until(loop, &job.done, 1));
     assert_false(pthread_equal(job.thread, pthread_self()));
+    assert_true(background_free(background, NULL));
     loop_free(loop);
 }
 
-static void who_finishes_it_waits_and_is_not_called_back(void **state)
+static void work_that_was_waited_for_calls_nobody_back_and_can_be_repeated(void **state)
 {
     (void)state;
     struct loop *loop = loop_new();
     struct job job = {0};
-    struct background *background = background_start(loop, work, on_done, &job);
-    assert_non_null(background);
-    assert_true(background_finish(background, loop_now() + PATIENCE_NS, NULL));
+    struct background *background = start(loop, work, on_done, &job);
+    assert_true(background_wait(background, loop_now() + PATIENCE_NS));
     assert_int_equal(job.worked, 1);
+    background_run(background);
+    assert_true(background_wait(background, loop_now() + PATIENCE_NS));
+    assert_int_equal(job.worked, 2);
     loop_turn(loop, false);
     assert_int_equal(job.done, 0);
+    assert_true(background_free(background, NULL));
     loop_free(loop);
 }
 
@@ -97,9 +110,9 @@ static void who_waits_in_vain_goes_away_and_the_thread_cleans_up(void **state)
     struct stuck_job job;
     sem_init(&job.go_on, 0, 0);
     sem_init(&job.cleaned_up, 0, 0);
-    struct background *background = background_start(loop, wait_to_go_on, NULL, &job);
-    assert_non_null(background);
-    assert_false(background_finish(background, loop_now() + 1000000, clean_up));
+    struct background *background = start(loop, wait_to_go_on, NULL, &job);
+    assert_false(background_wait(background, loop_now() + 1000000));
+    assert_false(background_free(background, clean_up));
     loop_free(loop);
     sem_post(&job.go_on);
     assert_int_equal(sem_wait(&job.cleaned_up), 0);
@@ -110,7 +123,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(memory_of_each_thread_leaves_room_for_the_work),
         cmocka_unit_test(the_end_of_work_comes_back_through_the_loop),
-        cmocka_unit_test(who_finishes_it_waits_and_is_not_called_back),
+        cmocka_unit_test(work_that_was_waited_for_calls_nobody_back_and_can_be_repeated),
         cmocka_unit_test(who_waits_in_vain_goes_away_and_the_thread_cleans_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,7 +5,9 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -27,6 +29,17 @@ int fsync(int descriptor)
     failing_syncs--;
     errno = EIO;
     return -1;
+}
+
+static atomic_uint write_delay_us; /* UINT_MAX: the disk hangs */
+
+ssize_t write(int descriptor, const void *bytes, size_t size)
+{
+    while (descriptor > STDERR_FILENO && write_delay_us == UINT_MAX)
+        usleep(1000);
+    if (descriptor > STDERR_FILENO && write_delay_us > 0)
+        usleep(write_delay_us);
+    return syscall(SYS_write, descriptor, bytes, size);
 }
 
 static char folder[] = "/tmp/cserf-snapshot-XXXXXX";
@@ -68,6 +81,7 @@ static int set_up(void **state)
     buffer_init(&said, 65536);
     buffer_init(&anew, 65536);
     written_anew = 0;
+    write_delay_us = 0;
     return 0;
 }
 
@@ -114,6 +128,18 @@ static uint64_t file_size(void)
     return stat(path, &status) == 0 ? (uint64_t)status.st_size : 0;
 }
 
+/* Without a loop, only what the other thread has already is written. */
+static void wait_for_size(uint64_t size, struct loop *turning)
+{
+    uint64_t end = loop_now() + UINT64_C(30000000000);
+    while (file_size() != size && loop_now() < end) {
+        if (turning)
+            loop_turn(turning, false);
+        usleep(1000);
+    }
+    assert_int_equal(file_size(), size);
+}
+
 static void a_new_file_is_made_and_holds_what_was_appended(void **state)
 {
     (void)state;
@@ -136,17 +162,34 @@ static void a_line_is_written_in_the_next_turn(void **state)
     snapshot_file_append(file, span_text("clock: 1\n"), false);
     assert_int_equal(file_size(), 0);
     loop_turn(loop, false);
-    assert_int_equal(file_size(), 9);
+    wait_for_size(9, NULL);
     snapshot_file_close(file);
 }
 
-static void a_leave_is_written_at_once(void **state)
+/* A handler that ends the agent must not get its event again. */
+static void an_urgent_line_is_waited_for(void **state)
 {
     (void)state;
     struct snapshot_file *file = open_it();
+    write_delay_us = 5000;
     snapshot_file_append(file, span_text("clock: 1\n"), false);
+    loop_turn(loop, false);
+    uint64_t begin = loop_now();
     snapshot_file_append(file, span_text("leave\n"), true);
-    assert_int_equal(file_size(), 15);
+    assert_true(file_size() == 15 || loop_now() - begin >= SNAPSHOT_PATIENCE);
+    snapshot_file_close(file);
+}
+
+/* Each of them would be written by itself, if the loop waited for all. */
+static void a_slow_disk_does_not_set_the_pace_of_urgent_lines(void **state)
+{
+    (void)state;
+    struct snapshot_file *file = open_it();
+    write_delay_us = 20000;
+    for (int i = 0; i < 100; i++)
+        snapshot_file_append(file, span_text("clock: 1\n"), true);
+    assert_true(file_size() < UINT64_C(50) * 9);
+    wait_for_size(UINT64_C(100) * 9, loop);
     snapshot_file_close(file);
 }
 
@@ -270,6 +313,21 @@ static void turn_until_said(const char *text)
     assert_non_null(strstr(buffer_text(&said), text));
 }
 
+static void a_disk_that_hangs_is_named_and_gets_all_lines_later(void **state)
+{
+    (void)state;
+    struct snapshot_file *file = open_it();
+    write_delay_us = UINT_MAX;
+    snapshot_file_append(file, span_text("clock: 1\n"), true);
+    snapshot_file_append(file, span_text("clock: 2\n"), true);
+    turn_until_said("serf: The snapshot lags behind, because the disk does not answer; ");
+    assert_string_equal(snapshot_file_problem(file), "the disk is slow");
+    write_delay_us = 0;
+    wait_for_size(18, loop);
+    snapshot_file_close(file);
+    assert_file("clock: 1\nclock: 2\n");
+}
+
 static struct rlimit limit;
 
 static void limit_files_to(rlim_t bytes)
@@ -292,7 +350,8 @@ static void a_replacement_that_fails_leaves_the_old_file_whole(void **state)
     struct snapshot_file *file = open_it();
     append_lines(file, 128 * 1024 / 33 + 200);
     snapshot_file_append(file, span_text("clock: 13\n"), true);
-    uint64_t size = file_size();
+    uint64_t size = (128 * 1024 / 33 + 200) * 33 + 10;
+    wait_for_size(size, NULL);
     buffer_append_text(&anew, "clock: 14\n");
     limit_files_to(5);
     turn_until_said("serf: Compaction failed, will reattempt after 30s: write ");
@@ -300,7 +359,7 @@ static void a_replacement_that_fails_leaves_the_old_file_whole(void **state)
     assert_int_equal(file_size(), size);
     assert_null(snapshot_file_problem(file));
     snapshot_file_append(file, span_text("clock: 14\n"), true);
-    assert_int_equal(file_size(), size + 10);
+    wait_for_size(size + 10, NULL);
     snapshot_file_close(file); /* tries it again */
     assert_file("clock: 14\n");
 }
@@ -313,11 +372,12 @@ static void a_full_disk_is_one_line_in_the_log_until_there_is_room(void **state)
     buffer_append_text(&anew, "alive: somebody 10.20.30.40:7946\n");
     limit_files_to(20);
     append_lines(file, 1000);
+    turn_until_said("serf: Failed to update snapshot: ");
+    append_lines(file, 1000);
     for (int i = 0; i < 100; i++) {
         loop_turn(loop, false);
         usleep(100);
     }
-    append_lines(file, 1000);
     snprintf(expected, sizeof expected,
              "serf: Failed to update snapshot: write %s: file too large; trying again in 30s\n",
              path);
@@ -382,14 +442,16 @@ static void a_directory_that_was_removed_and_is_back_gets_the_whole_file(void **
     struct snapshot_file *file = open_it();
     buffer_append_text(&anew, "clock: 1\nclock: 2\n");
     snapshot_file_append(file, span_text("clock: 1\n"), true);
+    wait_for_size(9, NULL);
     unlink(path);
     assert_int_equal(rmdir(folder), 0);
     assert_int_equal(mkdir(folder, 0700), 0);
     snapshot_file_append(file, span_text("clock: 2\n"), true);
-    assert_non_null(snapshot_file_problem(file));
+    turn_until_said("the file was removed or replaced");
     turn_until_said("serf: Snapshot is being kept again\n");
     assert_null(snapshot_file_problem(file));
     snapshot_file_append(file, span_text("clock: 3\n"), true);
+    wait_for_size(27, loop);
     assert_file("clock: 1\nclock: 2\nclock: 3\n");
     snapshot_file_close(file);
 }
@@ -437,7 +499,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_new_file_is_made_and_holds_what_was_appended),
         TEST(a_line_is_written_in_the_next_turn),
-        TEST(a_leave_is_written_at_once),
+        TEST(an_urgent_line_is_waited_for),
+        TEST(a_slow_disk_does_not_set_the_pace_of_urgent_lines),
+        TEST(a_disk_that_hangs_is_named_and_gets_all_lines_later),
         TEST(a_torn_line_is_cut_off_before_anything_is_appended),
         TEST(damaged_lines_are_told_of_in_one_line),
         TEST(the_time_of_the_file_is_that_of_the_end),
