@@ -19,6 +19,15 @@ static void write_node(const struct swim *swim, uint32_t member, struct buffer *
     identity_write_state(identity_of(record->identity), record->incarnation, state, out);
 }
 
+/* Appends a push/pull message that costs its receiver nothing to merge. */
+static bool write_self(const struct swim *swim, struct buffer *out)
+{
+    struct push_pull_header header = {.nodes = 1};
+    message_write(out, MESSAGE_PUSH_PULL, &push_pull_header_structure, &header);
+    write_node(swim, swim->self, out);
+    return !out->failed;
+}
+
 /* Appends the whole push/pull message: ourselves first, then everybody else. */
 static bool write_state(struct swim *swim, bool join, struct buffer *out)
 {
@@ -41,12 +50,12 @@ static bool write_state(struct swim *swim, bool join, struct buffer *out)
 bool push_pull_send(struct swim *swim, struct sync *sync, bool join)
 {
     BUFFER(message, OUTBOX_BYTES_MAX);
-    sync->sent_alone = swim_other_live_count(swim) == 0;
-    bool sent = write_state(swim, join, &message);
+    sync->sent_alone = sync->only_pulls || swim_other_live_count(swim) == 0;
+    bool sent = sync->only_pulls ? write_self(swim, &message) : write_state(swim, join, &message);
     if (sent && join)
         sync->sent_hash = siphash(&swim->pool->key, buffer_span(&message));
     sent = sent && sync_send(swim, sync, buffer_span(&message));
-    if (sent)
+    if (sent && !sync->only_pulls)
         swim->metrics.local_state_bytes = message.size;
     timer_set(&swim->timers, &sync->timer, swim->now + sync->patience);
     return sent;
@@ -62,6 +71,8 @@ static void finish_merge(struct swim *swim, struct sync *sync)
                                                   .payload = {state, sync->id, sync->remote}});
     if (sync->kind == SYNC_JOIN)
         sync_report_join(swim, sync, true, NULL);
+    if (sync->only_pulls)
+        swim->catch_up.checked = sync->begun;
     sync_free(swim, sync);
 }
 
@@ -419,100 +430,35 @@ static uint64_t scaled_interval(const struct swim *swim)
     return swim->config.push_pull_interval * factor;
 }
 
-/* Exchanges states with a member that is drawn by lot. */
-static void swim_push_pull_random(struct swim *swim)
+static struct sync *call_member(struct swim *swim, uint32_t member)
+{
+    struct endpoint to = member_endpoint(&swim->table, member);
+    return sync_call(swim, SYNC_PERIODIC, &to, member_at(&swim->table, member)->identity,
+                     swim->now + swim->config.tcp_timeout);
+}
+
+void swim_push_pull_random(struct swim *swim)
 {
     uint32_t member;
-    if (swim->leaving ||
-        member_table_pick(&swim->table, &swim->random, 1, &member, swim_is_other_alive, swim) == 0)
-        return;
-    struct endpoint to = member_endpoint(&swim->table, member);
-    sync_call(swim, SYNC_PERIODIC, &to, member_at(&swim->table, member)->identity,
-              swim->now + swim->config.tcp_timeout);
+    if (!swim->leaving &&
+        member_table_pick(&swim->table, &swim->random, 1, &member, swim_is_other_alive, swim) > 0)
+        call_member(swim, member);
+}
+
+uint32_t swim_pull(struct swim *swim, uint32_t member, uint64_t patience)
+{
+    struct sync *sync = swim->leaving ? NULL : call_member(swim, member);
+    if (!sync)
+        return 0;
+    sync->only_pulls = true;
+    sync->patience = patience;
+    return sync->id;
 }
 
 void swim_push_pull_tick(struct swim *swim)
 {
     timer_set(&swim->timers, &swim->push_pull_tick, swim->now + scaled_interval(swim));
     swim_push_pull_random(swim);
-}
-
-/* --- extra state exchanges ---
- *
- * Gossip tells everybody of a new member with high probability only, and the usual exchanges repair the rest. That is
- * enough where members come and go all day. When more than a quarter of all members are new, gossip has more to tell
- * than fits: after 50 members have started together, it leaves 0.7 lists incomplete with the profile lan, and 40 with
- * local. A state says with one copy of a member's name what gossip says with ten. So each member makes an extra
- * exchange a moment later, and others while its list goes on growing. With each, and with each pause, an eighth of the
- * arrivals no longer counts: single members that come after a start cause no more. A newcomer that hears of nobody
- * else after its join has a whole list, and makes none. Nor does a member whose gossip goes to all others at once. */
-
-enum {
-    CATCH_UPS_MAX = 1024, /* about so many members of a larger cluster make them */
-    LARGE_CLUSTER = 256,  /* members; its second exchange finds what the first one missed */
-    DOUBLINGS_MAX = 6,    /* to 40 s between exchanges */
-};
-enum { SPACING = 3, WAVE = 4 }; /* quiet times */
-
-static uint64_t quiet_time(const struct swim *swim)
-{
-    return swim->config.gossip_interval ? swim->config.gossip_interval : NANOSECONDS_PER_S / 2;
-}
-
-void catch_up_after_arrivals(struct swim *swim, uint32_t count, bool heard)
-{
-    struct catch_up *catch_up = &swim->catch_up;
-    if (count == 0)
-        return;
-    uint64_t waves = (swim->now - catch_up->grown) / (WAVE * quiet_time(swim));
-    catch_up->heard &= waves == 0;
-    for (; waves > 0 && catch_up->arrived > 0; waves--)
-        catch_up->arrived = catch_up->arrived * 7 / 8;
-    if (catch_up->arrived == 0)
-        catch_up->made = 0;
-    catch_up->arrived += count;
-    catch_up->heard |= heard;
-    catch_up->grown = swim->now;
-    if (!timer_armed(&catch_up->timer) && swim->config.push_pull_interval > 0 &&
-        swim_follows(swim, SWIM_RULE_CATCH_UP))
-        timer_set(&swim->timers, &catch_up->timer,
-                  swim->now + quiet_time(swim) + random_below(&swim->random, quiet_time(swim) / 2));
-}
-
-/* While the list of a large cluster grows, exchanges become rarer. When it stands still, the next one comes soon. But on
- * a machine that all members share it only seems to stand still, and exchanges would take all of its time. */
-static bool may_wait(const struct swim *swim, uint64_t pause)
-{
-    const struct catch_up *catch_up = &swim->catch_up;
-    uint32_t limit = swim->table.swim_count / LARGE_CLUSTER;
-    uint32_t doublings = catch_up->made < limit ? catch_up->made : limit;
-    if (limit > 0 && swim->waited > 0 && swim->now < swim->waited + limit * pause)
-        return swim->now < catch_up->grown + 60 * NANOSECONDS_PER_S;
-    return catch_up->made > 0 && swim->now < catch_up->grown + pause &&
-           swim->now < catch_up->done + (pause << doublings);
-}
-
-void catch_up_timer(struct swim *swim)
-{
-    struct catch_up *catch_up = &swim->catch_up;
-    uint32_t members = swim->table.swim_count;
-    uint64_t pause = SPACING * quiet_time(swim);
-    if (may_wait(swim, pause)) {
-        timer_set(&swim->timers, &catch_up->timer, swim->now + pause);
-        return;
-    }
-    if (catch_up->grown > catch_up->done && catch_up->heard &&
-        members > swim->config.gossip_nodes + 1 && 4 * (uint64_t)catch_up->arrived > members)
-        catch_up->due = members > LARGE_CLUSTER ? 2 : 1;
-    if (catch_up->due == 0)
-        return;
-    catch_up->due--;
-    catch_up->arrived -= catch_up->arrived / 8;
-    catch_up->done = swim->now;
-    timer_set(&swim->timers, &catch_up->timer, swim->now + pause);
-    catch_up->made += catch_up->made < DOUBLINGS_MAX;
-    if (random_below(&swim->random, members) < CATCH_UPS_MAX)
-        swim_push_pull_random(swim);
 }
 
 void swim_doubt_members(struct swim *swim)

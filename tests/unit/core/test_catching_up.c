@@ -182,6 +182,143 @@ static void members_of_a_large_cluster_that_wait_for_the_cpu_put_exchanges_off(v
     lone_free(lone);
 }
 
+static void a_member_of_a_large_cluster_checks_its_list_once_when_that_stands_still(void **state)
+{
+    (void)state;
+    struct lone *lone = member_without_others();
+    timer_cancel(&lone->swim.timers, &lone->swim.push_pull_tick);
+    time_to_catch_up(lone, 2, 300);
+    lone_run(lone, 30 * NANOSECONDS_PER_S);
+    lone_forget(lone);
+    lone_hears_alive(lone, 301, 1);
+    lone_run(lone, 20 * NANOSECONDS_PER_S);
+    assert_int_equal(lone->opened_count, 1);
+    lone_free(lone);
+}
+
+/* --- a crowd on one machine --- */
+
+enum { JOINED = 7 };
+
+/* It has joined a member that lists so many, and then waits for the CPU, or does not. */
+static struct lone *newcomer(uint32_t members, bool waits, const struct swim_config *config)
+{
+    struct lone *lone = config ? lone_new(1, config) : member_without_others();
+    struct endpoint joined = {.address = {10, 0, 0, JOINED}, .address_size = 4, .port = 7946};
+    timer_cancel(&lone->swim.timers, &lone->swim.push_pull_tick);
+    for (uint32_t member = 2; member <= members; member++) {
+        lone_hears_alive(lone, member, 1);
+        if (member == JOINED)
+            catch_up_after_join(&lone->swim, &joined);
+    }
+    broadcast_queue_prune(&lone->swim.arrivals, 0);
+    lone_forget(lone);
+    if (waits)
+        lone_stall(lone, NANOSECONDS_PER_S / 2);
+    return lone;
+}
+
+/* Answers the latest request with a list of one member. Returns how many the request had. */
+static int64_t answers_with(struct lone *lone, uint32_t member)
+{
+    uint32_t stream = lone->opened[lone->opened_count - 1].stream;
+    struct push_pull_reader request;
+    swim_stream_opened(&lone->swim, stream);
+    lone_drain(lone);
+    assert_true(push_pull_open(&request, buffer_span(&lone->written)));
+    lone_run(lone, 15 * NANOSECONDS_PER_S);
+    lone_hears_state_on(lone, stream, member, 1, NODE_ALIVE);
+    return request.header.nodes;
+}
+
+static void a_crowded_member_asks_the_joined_one_until_that_has_nothing_new(void **state)
+{
+    (void)state;
+    struct lone *lone = newcomer(600, true, NULL);
+    for (uint32_t requests = 1; requests <= 3; requests++) {
+        assert_int_equal(lone->opened_count, requests);
+        assert_int_equal(lone->opened[requests - 1].to, JOINED);
+        assert_int_equal(answers_with(lone, 600 + requests % 3), 1);
+        lone_run(lone, 2 * NANOSECONDS_PER_S);
+    }
+    assert_int_equal(lone->opened_count, 4);
+    assert_int_equal(answers_with(lone, 600), 602); /* a usual exchange */
+    lone_run(lone, 30 * NANOSECONDS_PER_S);
+    assert_int_equal(lone->opened_count, 4);
+    lone_free(lone);
+}
+
+static void
+a_member_with_time_checks_its_list_with_the_joined_one_unless_too_many_would(void **state)
+{
+    (void)state;
+    for (uint32_t members = 600; members <= 2100; members += 1500) {
+        struct lone *lone = newcomer(members, false, NULL);
+        lone_run(lone, 9 * NANOSECONDS_PER_S);
+        assert_int_equal(answers_with(lone, 600), members == 600 ? 1 : members);
+        lone_free(lone);
+    }
+}
+
+static bool passes_on(struct lone *lone, uint32_t member, uint32_t incarnation)
+{
+    lone_hears_alive(lone, member, incarnation);
+    return lone_record(lone, member)->broadcast != BROADCAST_NONE;
+}
+
+static void only_a_crowded_member_of_a_large_cluster_keeps_arrivals_to_itself(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t members;
+        bool waits, passes_on;
+    } cases[] = {{600, true, false}, {600, false, true}, {200, true, true}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct lone *lone = newcomer(cases[i].members, cases[i].waits, NULL);
+        assert_int_equal(passes_on(lone, 1000, 1), cases[i].passes_on);
+        lone_free(lone);
+    }
+}
+
+static void a_crowded_member_passes_on_refutations_and_returns(void **state)
+{
+    (void)state;
+    struct lone *lone = newcomer(600, true, NULL);
+    assert_true(passes_on(lone, 20, 2));
+    lone_hears_dead(lone, 21, 1, 2);
+    assert_true(passes_on(lone, 21, 2));
+    lone_free(lone);
+}
+
+static void without_the_joined_member_a_crowd_goes_back_to_gossip(void **state)
+{
+    (void)state;
+    struct lone *lone = newcomer(600, true, NULL);
+    lone_hears_dead(lone, JOINED, 1, 2);
+    assert_true(passes_on(lone, 1000, 1));
+    lone_free(lone);
+}
+
+static uint32_t probes_in_twelve_seconds(struct lone *lone)
+{
+    lone_forget(lone);
+    lone_run(lone, 12 * NANOSECONDS_PER_S);
+    return lone_said(lone, MESSAGE_PING, 0);
+}
+
+static void a_crowd_probes_less_often_for_a_minute(void **state)
+{
+    (void)state;
+    struct swim_config config;
+    swim_config_lan(&config);
+    struct lone *lone = newcomer(2000, true, &config);
+    lone->answers = true;
+    assert_in_range(probes_in_twelve_seconds(lone), 3, 4);
+    lone_run(lone, 52 * NANOSECONDS_PER_S);
+    assert_int_equal(probes_in_twelve_seconds(lone), 12);
+    lone_free(lone);
+}
+
 /* From a gossip tick that came a second late to the next one, in milliseconds. */
 static uint64_t silence_after_a_late_tick(uint32_t members)
 {
@@ -216,6 +353,14 @@ int main(void)
         cmocka_unit_test(when_a_large_cluster_stops_growing_the_next_exchange_comes_soon),
         cmocka_unit_test(a_cluster_that_starts_does_not_wait_for_the_last_name),
         cmocka_unit_test(members_of_a_large_cluster_that_wait_for_the_cpu_put_exchanges_off),
+        cmocka_unit_test(a_member_of_a_large_cluster_checks_its_list_once_when_that_stands_still),
+        cmocka_unit_test(a_crowded_member_asks_the_joined_one_until_that_has_nothing_new),
+        cmocka_unit_test(
+            a_member_with_time_checks_its_list_with_the_joined_one_unless_too_many_would),
+        cmocka_unit_test(only_a_crowded_member_of_a_large_cluster_keeps_arrivals_to_itself),
+        cmocka_unit_test(a_crowded_member_passes_on_refutations_and_returns),
+        cmocka_unit_test(without_the_joined_member_a_crowd_goes_back_to_gossip),
+        cmocka_unit_test(a_crowd_probes_less_often_for_a_minute),
         cmocka_unit_test(after_a_late_tick_gossip_rests_the_longer_the_more_others_there_are),
     };
     return cmocka_run_group_tests_name("catching_up", tests, NULL, NULL);

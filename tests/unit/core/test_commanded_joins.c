@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "serf_internal.h"
 #include "virtual_network.h"
 
 static void a_join_after_a_leave_fails(void **state)
@@ -18,6 +19,20 @@ static void a_join_after_a_leave_fails(void **state)
     assert_int_equal(host->done_command, join);
     assert_false(host->done_ok);
     assert_string_equal(buffer_text(&host->done_error), "Serf can't Join after Leave or Shutdown");
+    network_free(network);
+}
+
+static void a_newcomer_remembers_the_member_that_it_joined(void **state)
+{
+    (void)state;
+    struct network *network = network_new(1);
+    struct host *host = network_start(network, 0, "a", NULL);
+    network_start(network, 1, "b", NULL);
+    host_join(network, host, "10.0.0.2");
+    network_run(network, SECONDS(1));
+    const struct swim *swim = &host->serf->swim;
+    assert_int_equal(swim->catch_up.joined, member_table_find(&swim->table, span_text("b")));
+    assert_int_not_equal(swim->catch_up.joined, MEMBER_NONE);
     network_free(network);
 }
 
@@ -166,6 +181,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_join_after_a_leave_fails),
+        cmocka_unit_test(a_newcomer_remembers_the_member_that_it_joined),
         cmocka_unit_test(a_join_has_1024_addresses_at_most),
         cmocka_unit_test(a_leave_ends_a_join_whose_name_is_being_looked_up),
         cmocka_unit_test(a_force_leave_needs_a_name_of_1_to_255_bytes),

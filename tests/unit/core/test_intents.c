@@ -47,6 +47,25 @@ static void an_intent_counts_and_is_passed_on_only_if_it_is_later(void **state)
     lone_serf_free(lone);
 }
 
+static void a_crowded_member_passes_on_all_but_the_first_join_intent_of_a_member(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *name;
+        uint64_t ltime;
+        bool passed_on;
+    } steps[] = {{"m2", 5, false}, {"stranger", 5, false}, {"m2", 6, true}};
+    struct lone_serf *lone = among(4);
+    lone->serf->swim.waited = lone->network->now;
+    lone->serf->swim.catch_up.start_ends = lone->network->now + SECONDS(60);
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        says_join(lone, steps[i].name, steps[i].ltime);
+        lone_serf_run(lone, SECONDS(1));
+        assert_int_equal(lone->sent_count > 0, steps[i].passed_on);
+    }
+    lone_serf_free(lone);
+}
+
 static void who_said_that_it_leaves_has_left_and_any_other_has_failed(void **state)
 {
     (void)state;
@@ -309,6 +328,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_intent_counts_and_is_passed_on_only_if_it_is_later),
+        cmocka_unit_test(a_crowded_member_passes_on_all_but_the_first_join_intent_of_a_member),
         cmocka_unit_test(who_said_that_it_leaves_has_left_and_any_other_has_failed),
         cmocka_unit_test(who_has_failed_and_is_then_said_to_leave_has_left),
         cmocka_unit_test(who_is_held_leaving_and_yet_lives_is_asked_again),
