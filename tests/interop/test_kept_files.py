@@ -141,7 +141,7 @@ def test_a_snapshot_on_a_disk_that_does_not_answer_holds_up_nothing_and_is_compl
     disk.held_snapshot.touch()
     peer.cli("event", "-coalesce=false", "deploy")
     agent.wait_log("serf: The snapshot lags behind, because the disk does not answer; move snapshot_path")
-    late = cluster.prepare(OURS, "late", join=[agent]).start()
+    late = cluster.agent(OURS, "late", f"-encrypt={OLD}", join=[agent])
     cluster.wait_all_alive()
     assert unsaved(web) == {"snapshot"}
     disk.held_snapshot.unlink()

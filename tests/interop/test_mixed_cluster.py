@@ -5,6 +5,7 @@ import signal
 import pytest
 
 from agents import BOTH, OURS, REFERENCE, other, wait_until
+from protocol import StreamPeer, node_state, push_pull
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 
@@ -35,6 +36,19 @@ def test_a_join_in_either_direction_shows_both_to_both(mixed_cluster, program):
     assert contact.members() == joiner.members()
     for agent, peer in ((contact, joiner), (joiner, contact)):
         assert agent.log_lines(rf"\[INFO\] serf: EventMemberJoin: {peer.name} {peer.host}$")
+
+
+@KINDS
+def test_a_newcomer_to_a_large_cluster_asks_the_joined_member_for_its_list_again(mixed_cluster, program):
+    """The request lists only the newcomer, and has no part of the Serf layer."""
+    contact = mixed_cluster.agent(program, "contact")
+    with StreamPeer(contact) as stream:
+        stream.send(push_pull([node_state(f"m{number}", contact.host, port=20000 + number) for number in range(300)]))
+        contact.wait_log("EventMemberJoin: m299 ")
+    joiner = mixed_cluster.agent(OURS, "joiner", join=[contact])
+    joiner.wait_log("Initiating push/pull sync with: contact ")
+    joiner.wait_log("Suspect m[0-9]+ has failed", since=joiner.log_mark())  # the answer has had its time
+    assert not joiner.log_lines("Push/Pull with contact failed") + contact.log_lines("Failed push/pull merge")
 
 
 @KINDS
