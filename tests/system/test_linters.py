@@ -51,10 +51,8 @@ def test_python_files_pass_flake8():
 def test_python_programs_pass_mypy(tmp_path):
     programs = [path for path in linted(is_python) if not path.startswith("tests/")]
     assert "tools/mutate" in programs
-    # One run for each: programs without a suffix would all be the module __main__.
-    for path in programs:
-        result = run("mypy", "--strict", "--cache-dir", tmp_path, path)
-        assert result.returncode == 0, result.stdout
+    result = run("mypy", "--strict", "--scripts-are-modules", "--cache-dir", tmp_path, *programs)
+    assert result.returncode == 0, result.stdout
 
 
 @pytest.mark.parametrize("without", [

@@ -245,6 +245,7 @@ def test_the_length_of_suspicions_is_measured(monkeypatch):
     monkeypatch.setattr(measurements, "SUSPICIONS", (250, 8000))
     monkeypatch.setattr(measurements, "SILENCES", {30: 1})
     monkeypatch.setattr(measurements, "WEATHER", {"rain": "link delay 300ms..1200ms"})
+    monkeypatch.setattr(measurements, "WEATHER_SECONDS", 8)
     monkeypatch.setattr(measurements, "STALLS", {})
     soon, late = re.search(r"\| 30 \| ([\d.]+) s \| ([\d.]+) s \|", text := measurements.suspicions(1, 1)).groups()
     many, few = re.search(r"\| rain \| (\d+) \| (\d+) \|", text).groups()

@@ -208,6 +208,7 @@ def lifeguard(seed: int, jobs: int, repetitions: int, whole: bool, only: str | N
 
 SUSPICIONS = (250, 1000, 2000, 3000, 4000, 6000, 8000)  # milliseconds
 SILENCES = {30: 15, 100: 15, 300: 9, 1000: 1}  # runs, by members
+WEATHER_SECONDS = 180  # in each of two runs
 WEATHER = {
     "5 % of all datagrams lost": "link loss 5%",
     "20 % lost": "link loss 20%",
@@ -231,7 +232,7 @@ STALLS = {
 
 def weather_request(weather: str, suspicion: int, seed: int) -> Request:
     return request_for("weather", f"members 100\nsuspicion {suspicion}ms\nat 0s start all over 5s join service\n"
-                       f"at 30s {weather}\nrun 210s\n", seed)
+                       f"at 30s {weather}\nrun {30 + WEATHER_SECONDS}s\n", seed)
 
 
 def silence_request(members: int, suspicion: int, seed: int) -> Request:
