@@ -240,6 +240,10 @@ def test_a_plot_shows_what_members_know(play, tmp_path):
     assert re.findall(r">(start|crash)<", plot.read_text("utf-8")) == ["start", "crash"]
 
 
+def test_slow_members_get_answers_from_the_name_service(play):
+    play(f"members 3\nat 0s slow all by 100ms\n{ALL}run until agreed for 1s\n")
+
+
 def test_the_length_of_suspicions_is_measured(monkeypatch):
     monkeypatch.setattr(engine, "PROGRAM", SIMULATOR.with_name("sim-engine"))
     monkeypatch.setattr(measurements, "SUSPICIONS", (250, 8000))

@@ -341,7 +341,7 @@ static void answer_name(struct simulation *simulation, struct resolution *resolu
     uint32_t count = 0;
     char error[128];
     if (machine->serf && machine->life == resolution->life) {
-        if (machine_waits(machine)) { /* it asks again when it runs */
+        if (machine->paused || machine->stalled) { /* it asks again when it runs */
             simulation_push(simulation, simulation->now + 10 * NAME_DELAY, HAPPENS_RESOLVED,
                             resolution);
             return;
