@@ -135,15 +135,12 @@ void catch_up_after_arrivals(struct swim *swim, uint32_t count, bool heard)
                   swim->now + quiet_time(swim) + random_below(&swim->random, quiet_time(swim) / 2));
 }
 
-/* While the list of a large cluster grows, exchanges become rarer. When it stands still, the next one comes soon. But on
- * a machine that all members share it only seems to stand still, and exchanges would take all of its time. */
+/* While the list of a large cluster grows, exchanges become rarer. When it stands still, the next one comes soon. */
 static bool may_wait(const struct swim *swim, uint64_t pause)
 {
     const struct catch_up *catch_up = &swim->catch_up;
     uint32_t limit = swim->table.swim_count / LARGE_CLUSTER;
     uint32_t doublings = catch_up->made < limit ? catch_up->made : limit;
-    if (swim->waited > 0 && !is_long_ago(swim, swim->waited))
-        return swim->now < catch_up->grown + longest_start;
     return catch_up->made > 0 && swim->now < catch_up->grown + pause &&
            swim->now < catch_up->done + (pause << doublings);
 }

@@ -165,20 +165,15 @@ static void a_cluster_that_starts_does_not_wait_for_the_last_name(void **state)
     lone_free(lone);
 }
 
-/* They may share one machine, and the member that they join needs its time. */
-static void members_of_a_large_cluster_that_wait_for_the_cpu_put_exchanges_off(void **state)
+/* Under a CPU limit, it may wait for the CPU all its life. */
+static void a_member_that_waits_for_the_cpu_puts_no_exchange_off(void **state)
 {
     (void)state;
     struct lone *lone = member_without_others();
-    timer_cancel(&lone->swim.timers, &lone->swim.push_pull_tick);
     for (uint32_t member = 2; member <= 600; member++)
         lone_hears_alive(lone, member, 1);
-    uint64_t start = lone->swim.now;
-    while (lone->opened_count == 0) {
-        lone->said_count = 0;
-        lone_stall(lone, NANOSECONDS_PER_S / 7);
-    }
-    assert_in_range((lone->swim.now - start) / NANOSECONDS_PER_S, 60, 61);
+    lone_stall(lone, NANOSECONDS_PER_S / 2);
+    assert_int_equal(lone->opened_count, 1);
     lone_free(lone);
 }
 
@@ -352,7 +347,7 @@ int main(void)
         cmocka_unit_test(exchanges_become_rarer_while_a_large_cluster_grows),
         cmocka_unit_test(when_a_large_cluster_stops_growing_the_next_exchange_comes_soon),
         cmocka_unit_test(a_cluster_that_starts_does_not_wait_for_the_last_name),
-        cmocka_unit_test(members_of_a_large_cluster_that_wait_for_the_cpu_put_exchanges_off),
+        cmocka_unit_test(a_member_that_waits_for_the_cpu_puts_no_exchange_off),
         cmocka_unit_test(a_member_of_a_large_cluster_checks_its_list_once_when_that_stands_still),
         cmocka_unit_test(a_crowded_member_asks_the_joined_one_until_that_has_nothing_new),
         cmocka_unit_test(
