@@ -240,7 +240,7 @@ static bool append_any(struct msgpack_reader *reader, unsigned depth, struct buf
     if (depth > MSGPACK_DEPTH_MAX || msgpack_read(reader, &token) != MSGPACK_OK)
         return false;
     /* Serf shows a number as hexadecimal if it has a type of its own, outside of the first byte. */
-    bool wide = rest.data[0] >= 0xcc && rest.data[0] <= 0xcf;
+    bool wide = rest.size > 0 && rest.data[0] >= 0xcc && rest.data[0] <= 0xcf;
     switch (token.type) {
     case MSGPACK_NIL:
         return buffer_append_text(out, depth == 0 ? "<nil>" : "interface {}(nil)");

@@ -368,27 +368,9 @@ void simulation_update_peace(struct simulation *simulation)
         checker_peace(simulation->checker, simulation->now);
 }
 
-static void happen(struct simulation *simulation, const struct event *event)
+static void happen_to(struct simulation *simulation, struct machine *machine, enum happening kind)
 {
-    enum happening kind = (enum happening)event->timer.kind;
-    struct machine *machine = /* unless the number means something else */
-        event->number < simulation->member_count ? &simulation->machines[event->number] : NULL;
     switch (kind) {
-    case HAPPENS_DATAGRAM:
-        datagram_arrives(simulation, event->pointer);
-        break;
-    case HAPPENS_STREAM:
-        stream_arrives(simulation, event->pointer);
-        break;
-    case HAPPENS_RESOLVED:
-        answer_name(simulation, event->pointer);
-        break;
-    case HAPPENS_SCHEDULED:
-        simulation->happens(simulation->context, event->number, event->detail);
-        break;
-    case HAPPENS_LISTED:
-        list(simulation, event->number, event->detail);
-        break;
     case HAPPENS_WAKE:
         wake(simulation, machine);
         break;
@@ -407,6 +389,32 @@ static void happen(struct simulation *simulation, const struct event *event)
         if (machine->slow_until > 0 && simulation->now >= machine->slow_until)
             machine_become_fast(simulation, machine);
         break;
+    default:
+        break;
+    }
+}
+
+static void happen(struct simulation *simulation, const struct event *event)
+{
+    enum happening kind = (enum happening)event->timer.kind;
+    switch (kind) {
+    case HAPPENS_DATAGRAM:
+        datagram_arrives(simulation, event->pointer);
+        break;
+    case HAPPENS_STREAM:
+        stream_arrives(simulation, event->pointer);
+        break;
+    case HAPPENS_RESOLVED:
+        answer_name(simulation, event->pointer);
+        break;
+    case HAPPENS_SCHEDULED:
+        simulation->happens(simulation->context, event->number, event->detail);
+        break;
+    case HAPPENS_LISTED:
+        list(simulation, event->number, event->detail);
+        break;
+    default:
+        happen_to(simulation, &simulation->machines[event->number], kind);
     }
 }
 
