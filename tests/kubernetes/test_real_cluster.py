@@ -118,9 +118,13 @@ def test_the_budget_lets_one_member_go_at_a_time(base):
                             "--filename=-", input=json.dumps(eviction))
     base.wait_rolled_out()
     first, *others = base.wait_one_cluster()
-    assert evict(first).returncode == 0
-    for pod in others:
-        assert "would violate the pod's disruption budget" in evict(pod).stderr
+    base.must("cordon", *base.cluster.nodes)  # a new pod would be ready within a second, and let the next one go
+    try:
+        assert evict(first).returncode == 0
+        for pod in others:
+            assert "would violate the pod's disruption budget" in evict(pod).stderr
+    finally:
+        base.must("uncordon", *base.cluster.nodes)
 
 
 def test_a_drained_node_has_no_member_and_the_cluster_is_complete(base):

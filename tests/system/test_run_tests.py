@@ -24,8 +24,9 @@ def test_when_the_process_got_no_cpu():
 
 
 @pytest.fixture
-def tree(tmp_path):
+def tree(tmp_path, monkeypatch):
     """A tree that takes no time to build."""
+    monkeypatch.delenv("TEST_ALL", raising=False)
     shutil.copytree(TOOLS / "testrunner", tmp_path / "tools/testrunner")
     shutil.copy(TOOLS / "run-tests", tmp_path / "tools")
     (tmp_path / "meson.build").write_text(
