@@ -238,7 +238,8 @@ class Agent:
                     raise AssertionError(f"{self} did not end after two SIGTERM") from None
         if self.process is not None and not self.killed:
             status = self.process.returncode
-            assert status in (0, 1) or status == 3 and self.lost_its_name(), \
+            too_young = self.program == REFERENCE and status == -signal.SIGTERM  # it answers before it handles signals
+            assert status in (0, 1) or too_young or status == 3 and self.lost_its_name(), \
                 f"{self} ended with status {status}"
         if self.log_path.exists():
             assert not SANITIZER.search(self.log()), f"{self} broke a rule of C; see its log"
