@@ -2,6 +2,7 @@
 
 #include "serf_internal.h"
 
+#include <float.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -193,20 +194,29 @@ enum coordinate_verdict coordinate_update(struct coordinate_model *model,
 
 /* --- on the wire --- */
 
+/* Seven digits are more than any round trip has, and make the traffic of an idle member a fifth less. */
+static void write_number(struct buffer *out, double value)
+{
+    if (fabs(value) <= FLT_MAX)
+        msgpack_write_float(out, (float)value);
+    else
+        msgpack_write_double(out, value);
+}
+
 void coordinate_write(struct buffer *out, const struct coordinate *coordinate)
 {
     buffer_append_u8(out, COORDINATE_VERSION);
     msgpack_write_map(out, 4);
     msgpack_write_raw_text(out, "Adjustment");
-    msgpack_write_double(out, coordinate->adjustment);
+    write_number(out, coordinate->adjustment);
     msgpack_write_raw_text(out, "Error");
-    msgpack_write_double(out, coordinate->error);
+    write_number(out, coordinate->error);
     msgpack_write_raw_text(out, "Height");
-    msgpack_write_double(out, coordinate->height);
+    write_number(out, coordinate->height);
     msgpack_write_raw_text(out, "Vec");
     msgpack_write_array(out, COORDINATE_DIMENSIONS);
     for (int i = 0; i < COORDINATE_DIMENSIONS; i++)
-        msgpack_write_double(out, coordinate->vector[i]);
+        write_number(out, coordinate->vector[i]);
 }
 
 bool coordinate_read(struct span payload, struct coordinate *coordinate)

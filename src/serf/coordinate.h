@@ -57,8 +57,8 @@ int64_t coordinate_distance(const struct coordinate *a, const struct coordinate 
 
 bool coordinate_is_valid(const struct coordinate *coordinate);
 
-/* The payload of an ack. Reading fails for another version or
- * another number of dimensions, or bytes that do not decode. */
+/* The payload of an ack; its numbers are rounded to 32 bits. Reading fails for another version or another number of
+ * dimensions, or bytes that do not decode. */
 void coordinate_write(struct buffer *out, const struct coordinate *coordinate);
 bool coordinate_read(struct span payload, struct coordinate *coordinate);
 

@@ -65,6 +65,13 @@ void msgpack_write_double(struct buffer *out, double value)
     put_head(out, 0xcb, bits, 8);
 }
 
+void msgpack_write_float(struct buffer *out, float value)
+{
+    uint32_t bits;
+    memcpy(&bits, &value, sizeof bits);
+    put_head(out, 0xca, bits, 4);
+}
+
 static void put_count(struct buffer *out, uint8_t fix, uint8_t code16, uint32_t count)
 {
     if (count <= 15)

@@ -17,6 +17,7 @@ void msgpack_write_unsigned(struct buffer *out, uint64_t value); /* shortest for
 /* Shortest form; a value that is not negative is written as unsigned, which every peer accepts. */
 void msgpack_write_signed(struct buffer *out, int64_t value);
 void msgpack_write_double(struct buffer *out, double value); /* always 9 bytes */
+void msgpack_write_float(struct buffer *out, float value);   /* always 5 bytes */
 void msgpack_write_array(struct buffer *out, uint32_t count);
 void msgpack_write_map(struct buffer *out, uint32_t count);
 void msgpack_write_raw(struct buffer *out, struct span bytes); /* gossip: a0, da, db */

@@ -6,6 +6,7 @@ import pytest
 
 from agents import BOTH, OURS, REFERENCE, other, wait_until
 from protocol import StreamPeer, node_state, push_pull
+from rpc import RpcClient
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 
@@ -69,6 +70,16 @@ def test_a_retry_join_waits_for_its_peer_in_either_direction(mixed_cluster, prog
     contact.start()
     mixed_cluster.wait_all_alive()
     joiner.wait_log(r"\[INFO\] agent: Join completed\. Synced with 1 initial agents")
+
+
+@KINDS
+def test_each_kind_reads_the_coordinates_of_the_other(mixed_cluster, program):
+    """Those of cserf have 32 bits, and those of Serf 64. An error is at most 1.5, and a height at least 10 us."""
+    peer = mixed_cluster.agent(other(program))
+    with RpcClient(mixed_cluster.agent(program, join=[peer])) as client:
+        wait_until(lambda: client.call("get-coordinate", {"Node": peer.name})["Ok"], 30, "it has a coordinate")
+        coordinate = client.call("get-coordinate", {"Node": peer.name})["Coord"]
+    assert 0 < coordinate["Error"] <= 1.5 and 9.9e-6 < coordinate["Height"] < 10 and len(coordinate["Vec"]) == 8
 
 
 def test_six_agents_of_both_kinds_agree_on_every_field(mixed_cluster):

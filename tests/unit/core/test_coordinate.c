@@ -188,28 +188,39 @@ static void one_broken_coordinate_costs_one_start(void **state)
     assert_int_equal(model.resets, 1);
 }
 
-static void the_payload_of_a_fresh_member_is_the_reference_s(void **state)
+static void the_payload_has_the_reference_s_fields_with_32_bits(void **state)
 {
     (void)state;
     static const uint8_t head[] =
-        "\x01\x84\xaa\x41\x64\x6a\x75\x73\x74\x6d\x65\x6e\x74\xcb\0\0\0\0\0\0\0\0\xa5\x45\x72\x72"
-        "\x6f\x72\xcb\x3f\xf8\0\0\0\0\0\0\xa6\x48\x65\x69\x67\x68\x74\xcb\x3e\xe4\xf8\xb5\x88\xe3"
-        "\x68\xf1\xa3\x56\x65\x63\x98\xcb";
+        "\x01\x84\xaa\x41\x64\x6a\x75\x73\x74\x6d\x65\x6e\x74\xca\0\0\0\0\xa5\x45\x72\x72\x6f\x72"
+        "\xca\x3f\xc0\0\0\xa6\x48\x65\x69\x67\x68\x74\xca\x37\x27\xc5\xac\xa3\x56\x65\x63\x98\xca";
     struct coordinate_model model;
     struct coordinate again;
     struct buffer payload;
     coordinate_model_init(&model);
     buffer_init(&payload, 512);
     coordinate_write(&payload, &model.own);
-    assert_int_equal(payload.size, 130);
+    assert_int_equal(payload.size, 86);
     assert_memory_equal(payload.data, head, sizeof head - 1);
     assert_true(coordinate_read(buffer_span(&payload), &again));
+    model.own.height = (float)model.own.height;
     assert_memory_equal(&again, &model.own, sizeof again);
     for (size_t size = 0; size < payload.size; size++)
         assert_false(coordinate_read(span_make(payload.data, size), &again));
     payload.data[0] = 2;
     assert_false(coordinate_read(buffer_span(&payload), &again));
     buffer_fini(&payload);
+}
+
+/* Others would refuse an infinite one. */
+static void a_number_beyond_32_bits_is_sent_whole(void **state)
+{
+    (void)state;
+    struct coordinate far = {.vector = {-1e100}}, again;
+    BUFFER(payload, 512);
+    coordinate_write(&payload, &far);
+    assert_true(coordinate_read(buffer_span(&payload), &again));
+    assert_memory_equal(&again, &far, sizeof again);
 }
 
 /* Members on a plane, whose round-trip times are distances: after some hundreds of probes each
@@ -269,7 +280,7 @@ static void a_coordinate_has_numbers_only(void **state)
     coordinate_model_init(&model);
     buffer_init(&payload, 512);
     coordinate_write(&payload, &model.own);
-    payload.data[payload.size - 9] = 0xa8; /* the last one becomes a text */
+    payload.data[payload.size - 5] = 0xa4; /* the last one becomes a text */
     assert_false(coordinate_read(buffer_span(&payload), &again));
     buffer_fini(&payload);
 }
@@ -285,7 +296,8 @@ int main(void)
         cmocka_unit_test(what_is_no_number_or_no_time_changes_nothing),
         cmocka_unit_test(a_position_that_became_no_number_starts_anew),
         cmocka_unit_test(one_broken_coordinate_costs_one_start),
-        cmocka_unit_test(the_payload_of_a_fresh_member_is_the_reference_s),
+        cmocka_unit_test(the_payload_has_the_reference_s_fields_with_32_bits),
+        cmocka_unit_test(a_number_beyond_32_bits_is_sent_whole),
         cmocka_unit_test(estimates_come_near_to_true_times),
         cmocka_unit_test(a_round_trip_of_more_than_a_second_counts_in_full),
         cmocka_unit_test(a_coordinate_has_numbers_only),

@@ -179,15 +179,11 @@ void node_keys(struct node *node, enum key_operation operation, struct span key,
     fake.key_size = key.size;
 }
 
-struct coordinate fake_coordinate(void)
-{
-    return (struct coordinate){.vector = {1, 2}, .error = 0.5, .adjustment = 0.25, .height = 4};
-}
-
 bool serf_coordinate(const struct serf *serf, struct span name, struct coordinate *coordinate)
 {
     (void)serf;
-    *coordinate = fake_coordinate();
+    *coordinate =
+        (struct coordinate){.vector = {1, 2}, .error = 0.5, .adjustment = 0.25, .height = 4};
     return span_equal_text(name, "n2");
 }
 

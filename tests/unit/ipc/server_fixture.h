@@ -34,7 +34,6 @@ struct fake_member {
 extern struct fake_member fake;
 
 struct member_view fake_member(void);
-struct coordinate fake_coordinate(void);
 /* The command that runs ends so. */
 void finish(bool ok, uint32_t count, const char *error);
 

@@ -735,30 +735,22 @@ static void key_commands_are_answered_with_what_each_member_said(void **state)
     world_close(&world);
 }
 
-static void coordinates_are_answered_as_gossip_writes_them(void **state)
+static void coordinates_are_answered_with_64_bits(void **state)
 {
     (void)state;
     struct world world;
     struct peer peer;
-    struct span body;
     world_open(&world, "");
     peer_introduce(&peer, &world);
     struct rpc_get_coordinate node = {span_text("n2")};
     peer_request(&peer, RPC_GET_COORDINATE, &node);
     expect_header(&peer, 2, "");
-    struct buffer wanted;
-    struct coordinate coordinate = fake_coordinate();
-    buffer_init(&wanted, 1024);
-    coordinate_write(&wanted, &coordinate);
-    assert_true(peer_next(&peer, &body));
-    assert_memory_equal(body.data,
-                        "\x82\xa5"
-                        "Coord",
-                        7);
-    assert_memory_equal(body.data + 7, wanted.data + 1, wanted.size - 1);
-    assert_memory_equal(body.data + 6 + wanted.size, "\xa2Ok\xc3", 4);
-    assert_int_equal(body.size, 10 + wanted.size);
-    buffer_fini(&wanted);
+    expect_body(&peer, "82a5436f6f7264"
+                       "84aa41646a7573746d656e74cb3fd0000000000000a54572726f72cb3fe0000000000000"
+                       "a6486569676874cb4010000000000000a356656398"
+                       "cb3ff0000000000000cb4000000000000000cb0000000000000000cb0000000000000000"
+                       "cb0000000000000000cb0000000000000000cb0000000000000000cb0000000000000000"
+                       "a24f6bc3");
     node.node = span_text("nobody");
     peer_request(&peer, RPC_GET_COORDINATE, &node);
     expect_header(&peer, 3, "");
@@ -1119,7 +1111,7 @@ int main(void)
         cmocka_unit_test(a_streamed_query_is_answered_under_the_connections_own_number),
         cmocka_unit_test(of_too_many_open_queries_the_oldest_is_forgotten),
         cmocka_unit_test(key_commands_are_answered_with_what_each_member_said),
-        cmocka_unit_test(coordinates_are_answered_as_gossip_writes_them),
+        cmocka_unit_test(coordinates_are_answered_with_64_bits),
         cmocka_unit_test(a_report_is_answered_as_text_and_an_unknown_one_with_an_error),
         cmocka_unit_test(what_waited_for_a_command_runs_outside_of_its_callback),
         cmocka_unit_test(a_unix_socket_serves_and_is_gone_with_the_server),

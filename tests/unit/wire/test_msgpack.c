@@ -160,9 +160,10 @@ static void the_rest_of_the_scalars(void **state)
     msgpack_write_bool(&out, false);
     msgpack_write_bool(&out, true);
     msgpack_write_double(&out, 1.5);
+    msgpack_write_float(&out, 1.5F);
     msgpack_write_raw_text(&out, "a");
     msgpack_write_string_text(&out, "b");
-    assert_written("c0c2c3cb3ff8000000000000a161a162");
+    assert_written("c0c2c3cb3ff8000000000000ca3fc00000a161a162");
 }
 
 static void a_double_may_come_as_float_or_integer(void **state)
