@@ -4,6 +4,7 @@ A test writes what it means (`cluster.agent(OURS, join=[peer])`, `peer.kill()`,
 `cluster.wait_members(...)`); every wait has a bound and says at its end what it waited for and what
 it saw last."""
 
+import contextlib
 import ctypes
 import itertools
 import json
@@ -121,6 +122,17 @@ def address_text(host, port):
 
 class CommandFailed(AssertionError):
     pass
+
+
+def wait_until_it_has_slept(pid):
+    """Each thread in the order of their starts, so that what the first one gave to a later one is done. A process that
+    always has work gets a second."""
+    until = time.monotonic() + 1
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            stat = Path(f"/proc/{pid}/task/{thread}/stat")
+            while stat.read_bytes().rpartition(b") ")[2].startswith(b"R") and time.monotonic() < until:
+                time.sleep(0.005)
 
 
 class Agent:
@@ -251,7 +263,9 @@ class Agent:
 
     def log(self):
         """The log. The reference now and then writes two lines at once and the newlines after
-        both: they are put apart again."""
+        both: they are put apart again. cserf writes lines after it has answered its clients."""
+        if self.program != REFERENCE and self.process and self.process.returncode is None:
+            wait_until_it_has_slept(self.process.pid)
         text = self.log_path.read_text(encoding="utf-8", errors="replace")
         return GLUED.sub("\n", text)
 
