@@ -81,7 +81,7 @@ def test_a_test_runs_again_if_its_process_got_no_cpu(tree):
 
 def test_parts_of_a_file_have_each_of_its_tests_once(tree):
     write(tree, "test_long.py", "import pytest\n\n@pytest.mark.parametrize('n', range(7))\ndef test_n(n):\n    pass\n")
-    (tree / "tests/durations.json").write_text('{"tests/system/test_long.py": 140}')
+    (tree / "tests/durations.json").write_text('{"tests/system/test_long.py": 225}')
     done = run(tree, "suites")
     assert "tests/system/test_long.py 3/3: 2 passed" in done.stdout
     assert done.stdout.endswith("\n7 passed, 0 failed, 0 skipped\n")

@@ -21,7 +21,7 @@ PYTEST = (sys.executable, "-m", "pytest")
 SUITES = ("tests/faults", "tests/interop", "tests/kubernetes", "tests/situations", "tests/system")
 RESULTS = os.path.join(ROOT, "build", "test-results")
 FILE_TIMEOUT_S = 20 * 60
-PART_S = 45  # a file that takes longer runs in parts, side by side
+PART_S = 75  # a file that takes longer runs in parts, side by side
 # Their tests share what is costly to make, or look at what the others of the file have seen.
 WHOLE = ("test_packages.py", "test_real_cluster.py") + (("test_command_table.py",) if ALL else ())
 # No agent of the project runs here, or only one from a package or an image.
