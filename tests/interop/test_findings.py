@@ -9,7 +9,7 @@ import urllib.request
 import pytest
 
 import protocol
-from agents import OURS, next_host, next_port, wait_until
+from agents import OURS, next_host, next_port, process_state, wait_until
 from moved_clock import MovedClock
 from namespace import cut_datagrams, require_nft
 from rpc import RpcClient
@@ -116,7 +116,7 @@ def test_a_file_that_cannot_be_saved_and_a_pause_are_found(cluster, tmp_path):
     assert [finding["kind"] for finding in ask(agent, "findings")] == ["file-unsaved", "alone"]  # the urgent one first
     agent.process.send_signal(signal.SIGSTOP)
     try:
-        wait_until(lambda: open(f"/proc/{agent.process.pid}/stat").read().split()[2] == "T", 5, "it stands still")
+        wait_until(lambda: process_state(agent.process.pid) == "T", 5, "it stands still")
     finally:
         signal.sigtimedwait([], 3)
         agent.process.send_signal(signal.SIGCONT)

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 import protocol
-from agents import AGREE_SECONDS, OURS, listening, next_host, next_port, run, wait_until
+from agents import AGREE_SECONDS, OURS, listening, next_host, next_port, process_state, run, wait_until
 from prometheus import parse_page
 
 
@@ -170,8 +170,7 @@ def test_probes_and_scrapes_log_nothing(cluster):
 
 def test_a_probe_that_was_paused_gets_its_answer(cluster):
     def wait_state(process, state):
-        wait_until(lambda: Path(f"/proc/{process.pid}/stat").read_text("ascii").rpartition(")")[2].split()[0] == state,
-                   10, f"the process is in state {state}")
+        wait_until(lambda: process_state(process.pid) == state, 10, f"the process is in state {state}")
 
     agent, web = start(cluster)
     agent.process.send_signal(signal.SIGSTOP)

@@ -124,14 +124,18 @@ class CommandFailed(AssertionError):
     pass
 
 
+def process_state(pid):
+    """Its letter, as `ps` shows it. A thread's number gives that of the thread."""
+    return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0].decode()
+
+
 def wait_until_it_has_slept(pid):
     """Each thread in the order of their starts, so that what the first one gave to a later one is done. A process that
     always has work gets a second."""
     until = time.monotonic() + 1
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
         for thread in os.listdir(f"/proc/{pid}/task"):
-            stat = Path(f"/proc/{pid}/task/{thread}/stat")
-            while stat.read_bytes().rpartition(b") ")[2].startswith(b"R") and time.monotonic() < until:
+            while process_state(thread) == "R" and time.monotonic() < until:
                 time.sleep(0.005)
 
 
