@@ -256,6 +256,42 @@ static void a_failed_member_that_is_there_again_is_reconnected(void **state)
     network_free(network);
 }
 
+static bool first_sees_second(struct network *network)
+{
+    return host_sees(&network->hosts[0], "n2") == STATUS_ALIVE;
+}
+
+/* Here the connection is slow; at the end of a partition it is late. */
+static void a_reconnect_waits_for_a_connection_as_long_as_a_join_does(void **state)
+{
+    (void)state;
+    struct network *network = cluster(2);
+    cut_all(network, 2);
+    network_run(network, SECONDS(120));
+    network->delay = SECONDS(1);
+    network_cut(network, &network->hosts[0], &network->hosts[1], true, false);
+    assert_true(network_run_until(network, SECONDS(120), first_sees_second));
+    network_free(network);
+}
+
+static void frequent_reconnects_do_not_pile_up(void **state)
+{
+    (void)state;
+    struct network *network = network_new(3);
+    struct serf_config config = network_config();
+    config.reconnect_interval = 200 * NANOSECONDS_PER_MS;
+    struct host *host = network_start(network, 0, "n1", &config);
+    network_start(network, 1, "n2", NULL);
+    host_join(network, host, "10.0.0.2");
+    network_run(network, SECONDS(5));
+    cut_all(network, 2);
+    network_run(network, SECONDS(120));
+    uint32_t open = host_logged_times(host, "attempting reconnect") -
+                    host_logged_times(host, "not joining 10.0.0.2");
+    assert_in_range(open, 1, 11); /* those of two seconds */
+    network_free(network);
+}
+
 static void lost_pings_do_not_keep_a_member_from_its_cluster(void **state)
 {
     (void)state;
@@ -506,6 +542,8 @@ int main(void)
         cmocka_unit_test(a_rejoin_merges_no_stranger_at_a_remembered_address),
         cmocka_unit_test(a_reconnect_merges_no_stranger_at_a_remembered_address),
         cmocka_unit_test(a_failed_member_that_is_there_again_is_reconnected),
+        cmocka_unit_test(a_reconnect_waits_for_a_connection_as_long_as_a_join_does),
+        cmocka_unit_test(frequent_reconnects_do_not_pile_up),
         cmocka_unit_test(lost_pings_do_not_keep_a_member_from_its_cluster),
         cmocka_unit_test(what_a_join_left_out_is_not_told_after_a_restart),
         cmocka_unit_test(a_member_that_was_away_for_longer_than_reconnect_timeout_is_a_newcomer),
