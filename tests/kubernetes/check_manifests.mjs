@@ -1,8 +1,8 @@
-// Checks Kubernetes objects, a JSON list on standard input, against the published schemas, and finds
-// the fields that no schema knows: an API server drops those, or refuses the object when it is strict,
-// while the published validators pass them over.
+// Checks Kubernetes objects, a JSON list on each line of standard input, against the published
+// schemas, and finds the fields that no schema knows: an API server drops those, or refuses the object
+// when it is strict, while the published validators pass them over.
 //
-//     node check_manifests.mjs FOLDER   (with node_modules) prints a JSON list of {path, message}
+//     node check_manifests.mjs FOLDER   (with node_modules) answers each line with a JSON list of {path, message}
 //
 // A validator reads every field that its schema knows by name, present or not, and every entry of a
 // map. So each object is handed to it in a wrapper that notes what is read; what is there and was not
@@ -10,6 +10,7 @@
 // come from Kubernetes's own client: stable kinds only gain fields, so what both know is known between.
 import fs from "node:fs";
 import path from "node:path";
+import readline from "node:readline";
 import {pathToFileURL} from "node:url";
 
 const modules = path.join(process.argv[2], "node_modules");
@@ -84,7 +85,8 @@ async function check(object) {
   return [...broken, ...unknown, ...(unknown.length ? [] : await newerFields(object, `V1${object.kind}`, name))];
 }
 
-const objects = JSON.parse(fs.readFileSync(0, "utf8"));
-const found = [];
-for (const object of objects) found.push(...await check(object));
-console.log(JSON.stringify(found));
+for await (const line of readline.createInterface({input: process.stdin})) {
+  const found = [];
+  for (const object of JSON.parse(line)) found.push(...await check(object));
+  console.log(JSON.stringify(found));
+}

@@ -1,5 +1,6 @@
 """Manifests as the tests read them: strictly, as an API server does."""
 
+import functools
 import json
 import os
 import shutil
@@ -44,12 +45,19 @@ def parse(text):
     return [document for document in yaml.load_all(text, StrictLoader) if document is not None]
 
 
+@functools.cache
+def checker():
+    """One for all tests, since it takes a second to load the schemas. It ends with its input."""
+    return subprocess.Popen(["node", str(CHECK), str(TOOLS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                            encoding="utf-8")
+
+
 def problems(objects):
     """What the published schemas, and the check for unknown fields, have against the objects."""
-    done = subprocess.run(["node", str(CHECK), str(TOOLS)], input=json.dumps(objects), text=True,
-                          capture_output=True, timeout=150, check=False)
-    assert done.returncode == 0, done.stderr
-    return [f"{problem['path']}: {problem['message']}" for problem in json.loads(done.stdout)]
+    print(json.dumps(objects), file=checker().stdin, flush=True)
+    answer = checker().stdout.readline()
+    assert answer, f"{CHECK.name} has ended with status {checker().wait()}"
+    return [f"{problem['path']}: {problem['message']}" for problem in json.loads(answer)]
 
 
 def tool(name, *words, **more):

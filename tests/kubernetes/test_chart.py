@@ -1,5 +1,6 @@
 """The Helm chart: lint, schema, and what it renders, in every flavour."""
 
+import functools
 import json
 import re
 import shutil
@@ -43,10 +44,14 @@ def tools():
     require_tools()
 
 
+@functools.cache
+def text_of(flavour):
+    return must("helm", "template", "my", CHART, "--namespace=prod", *FLAVOURS[flavour])
+
+
 @pytest.fixture(params=FLAVOURS)
 def rendered(request):
-    return parse(must("helm", "template", "my", CHART, "--namespace=prod",
-                      *FLAVOURS[request.param]))
+    return parse(text_of(request.param))
 
 
 def test_lint_finds_nothing():

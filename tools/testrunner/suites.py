@@ -23,7 +23,8 @@ RESULTS = os.path.join(ROOT, "build", "test-results")
 FILE_TIMEOUT_S = 20 * 60
 PART_S = 75  # a file that takes longer runs in parts, side by side
 # Their tests share what is costly to make, or look at what the others of the file have seen.
-WHOLE = ("test_packages.py", "test_real_cluster.py") + (("test_command_table.py",) if ALL else ())
+WHOLE = ("test_chart.py", "test_chart_values.py", "test_manifests.py", "test_packages.py", "test_real_cluster.py",
+         *(("test_command_table.py",) if ALL else ()))
 # No agent of the project runs here, or only one from a package or an image.
 NO_AGENTS = ("test_chart.py", "test_image.py", "test_image_root.py", "test_library_install.py",
              "test_linters.py", "test_manifests.py", "test_manuals.py", "test_packages.py",
