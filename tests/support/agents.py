@@ -79,9 +79,12 @@ def _die_with_parent():
 def run(program, *arguments, timeout=PATIENCE_SECONDS, env=None, launcher=()):
     """Runs one command of one kind's command line to its end, behind `launcher` where one is given
     (words that run the words behind them in another place)."""
+    # Only an agent could outlive the tests: a client ends with its agent. And a process without
+    # preexec_fn starts by vfork, at less than half the cost.
+    guard = _die_with_parent if "agent" in arguments else None
     return subprocess.run([*launcher, program.path, *map(str, arguments)], stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, errors="replace", timeout=timeout,
-                          env=env or environment(), preexec_fn=_die_with_parent, check=False)
+                          env=env or environment(), preexec_fn=guard, check=False)
 
 
 def wait_until(predicate, seconds, what):
