@@ -728,6 +728,15 @@ bool network_agrees(struct network *network)
     uint32_t running = 0;
     for (uint32_t i = 0; i < network->host_count; i++)
         running += network->hosts[i].serf != NULL;
+    /* This is asked after every step, so what is cheap to see comes first. */
+    for (uint32_t i = 0; i < network->host_count; i++) {
+        if (!network->hosts[i].serf)
+            continue;
+        struct serf_stats stats;
+        serf_stats(network->hosts[i].serf, &stats);
+        if (stats.members - stats.failed - stats.left < running)
+            return false;
+    }
     for (uint32_t i = 0; i < network->host_count; i++) {
         struct host *host = &network->hosts[i];
         if (!host->serf)
