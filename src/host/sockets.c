@@ -144,7 +144,7 @@ bool bound_socket_check(const struct endpoint *address, struct buffer *error)
 
 struct endpoint bound_socket_endpoint(int descriptor)
 {
-    union socket_address address;
+    union socket_address address = {0};
     socklen_t size = sizeof address;
     struct endpoint endpoint = {0};
     if (getsockname(descriptor, &address.any, &size) == 0)

@@ -76,7 +76,7 @@ enum cserf_code cserf_rpc_members_filtered(struct cserf_rpc *rpc, const char *na
 enum cserf_code cserf_rpc_join(struct cserf_rpc *rpc, const char *const *addresses, size_t count,
                                bool replay, unsigned *contacted, struct cserf_error *error)
 {
-    struct span answer;
+    struct span answer = SPAN_EMPTY;
     struct rpc_join_response response = {0};
     enum cserf_code code = rpc_enter(rpc, error);
     if (code != CSERF_OK)

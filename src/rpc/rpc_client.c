@@ -609,7 +609,6 @@ static bool parse_host_and_port(struct rpc_address *address, const char *text, s
 
 static bool parse(struct rpc_address *address, const char *text, struct buffer *error)
 {
-    *address = (struct rpc_address){.kind = RPC_OVER_TCP};
     if (*text == '\0')
         return buffer_refuse(error, "missing address");
     if (strcmp(text, RPC_ADDRESS_NONE) == 0) {
@@ -623,6 +622,7 @@ static bool parse(struct rpc_address *address, const char *text, struct buffer *
 
 bool rpc_address_parse(struct rpc_address *address, const char *text, struct buffer *error)
 {
+    *address = (struct rpc_address){.kind = RPC_OVER_TCP};
     struct span bare = address_trim(span_text(text));
     char *copy = strndup((const char *)bare.data, bare.size);
     bool good = copy && parse(address, copy, error);

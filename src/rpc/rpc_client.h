@@ -98,7 +98,7 @@ struct rpc_address {
 };
 
 /* "127.0.0.1:7373", "[::1]:7373", "localhost:7373", ":7373", "unix:/run/serf.sock", "none". False
- * with, for example, "address foo: missing port in address" in `error`. */
+ * with, for example, "address foo: missing port in address" in `error`; `kind` is set then, too. */
 bool rpc_address_parse(struct rpc_address *address, const char *text, struct buffer *error);
 
 #endif
