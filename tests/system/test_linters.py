@@ -14,6 +14,7 @@ PLACES = ("bench/**/*",  "examples/*", "src/**/*", "tests/**/*", "tools/*", "too
           "tools/testrunner/*")
 NOT_LINTED = {line for line in Path(__file__).with_name("not_linted.txt").read_text(encoding="utf-8").splitlines()
               if not line.startswith("#")}
+PARTS = 4  # of the C files: all of them would keep the analyzer for a quarter of an hour on a busy machine
 
 
 def linted(is_language):
@@ -55,10 +56,11 @@ def test_python_programs_pass_mypy(tmp_path):
     assert result.returncode == 0, result.stdout
 
 
+@pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize("without", [
     pytest.param("-clang-analyzer-*", id="quick"),
     pytest.param("-bugprone-*", id="analyzer", marks=pytest.mark.slow)])  # seconds for each file
-def test_c_files_pass_clang_tidy(tmp_path, without):
+def test_c_files_pass_clang_tidy(tmp_path, without, part):
     if not (ROOT / "build/compile_commands.json").is_file():
         pytest.skip("clang-tidy needs to know how files are compiled: make")
     shutil.copy(ROOT / "build/compile_commands.json", tmp_path)  # `make install` writes it anew
@@ -66,5 +68,7 @@ def test_c_files_pass_clang_tidy(tmp_path, without):
     assert "src/base/address_text.c" in files
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         results = list(pool.map(
-            lambda path: run("clang-tidy", f"--checks={without}", "-p", tmp_path, "--quiet", path), files))
-    assert not [result.stdout for result in results if result.returncode != 0]
+            lambda path: run("clang-tidy", f"--checks={without}", "-p", tmp_path, "--quiet", path),
+            files[part::PARTS]))
+    findings = [result.stdout for result in results if result.returncode != 0]
+    assert not findings, "".join(findings)
