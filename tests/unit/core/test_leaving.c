@@ -442,6 +442,27 @@ static void nobody_that_lives_is_held_leaving_for_good(void **state)
     network_free(network);
 }
 
+static bool second_sees_first_leaving(struct network *network)
+{
+    return host_sees(&network->hosts[1], "n1") == STATUS_LEAVING;
+}
+
+/* No intent has moved its clock yet. Members of Serf that ignore the intent see a failure. */
+static void the_first_member_is_heard_to_leave_right_after_it_was_joined(void **state)
+{
+    (void)state;
+    struct network *network = network_new(1);
+    struct host *first = network_start(network, 0, "n1", NULL);
+    struct host *second = network_start(network, 1, "n2", NULL);
+    network_cut(network, first, second, true, false);
+    host_join(network, second, "10.0.0.1");
+    assert_true(network_run_until(network, SECONDS(1), network_agrees));
+    host_leave(network, first);
+    network_heal(network);
+    assert_true(network_run_until(network, SECONDS(10), second_sees_first_leaving));
+    network_free(network);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -460,6 +481,7 @@ int main(void)
         cmocka_unit_test(a_settled_cluster_makes_no_extra_push_pulls),
         cmocka_unit_test(every_member_that_is_made_to_leave_while_it_lives_hears_of_it),
         cmocka_unit_test(nobody_that_lives_is_held_leaving_for_good),
+        cmocka_unit_test(the_first_member_is_heard_to_leave_right_after_it_was_joined),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
