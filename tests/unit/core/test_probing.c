@@ -277,6 +277,19 @@ static void who_wakes_up_to_the_news_of_a_death_probes_the_dead_no_more(void **s
     }
 }
 
+static void a_probe_goes_on_when_another_member_dies(void **state)
+{
+    (void)state;
+    struct lone *lone = lone_new(1, NULL);
+    lone_meets(lone, 4);
+    lone->answers = false;
+    uint32_t probed = lone_next(lone, MESSAGE_PING)->to;
+    lone_hears_dead(lone, probed == 2 ? 3 : 2, 1, 4);
+    lone_run(lone, SECONDS(1) + SECONDS(1) / 5);
+    assert_int_equal(lone_sees(lone, probed), NODE_SUSPECT);
+    lone_free(lone);
+}
+
 static void who_leaves_during_a_probe_is_blamed_for_no_silence(void **state)
 {
     (void)state;
@@ -412,6 +425,7 @@ int main(void)
         cmocka_unit_test(a_probe_closes_no_stream_but_its_own),
         cmocka_unit_test(who_stood_still_for_half_a_probe_timeout_begins_the_probe_again),
         cmocka_unit_test(who_wakes_up_to_the_news_of_a_death_probes_the_dead_no_more),
+        cmocka_unit_test(a_probe_goes_on_when_another_member_dies),
         cmocka_unit_test(who_leaves_during_a_probe_is_blamed_for_no_silence),
         cmocka_unit_test(who_wakes_up_makes_up_for_no_probe_that_it_missed),
         cmocka_unit_test(a_suspect_is_pinged_with_a_checksum_if_it_understands_that),
