@@ -147,7 +147,7 @@ def cell(result, name):
 
 def table(rows):
     """The rows as a table in Markdown: each cell is that of cserf, and then that of Serf."""
-    lines = ["| situation | " + " | ".join(TITLES.values()) + " |", "| --- |" + " --- |" * len(TITLES)]
+    lines = ["| situation: cserf / Serf | " + " | ".join(TITLES.values()) + " |", "| --- |" + " --- |" * len(TITLES)]
     for title, ours, theirs in rows:
         cells = [f"{cell(ours, name)} / {cell(theirs, name)}" for name in TITLES]
         lines.append(f"| {title} | " + " | ".join(cells) + " |")

@@ -13,9 +13,11 @@ ROWS = []
 
 
 @pytest.fixture
-def compare(request, tmp_path, built, reference):
+def compare(request, tmp_path, built, reference, record_property):
     title = request.node.name.removeprefix("test_").replace("_", " ")
-    return Comparison(tmp_path, title, ROWS)
+    first = len(ROWS)
+    yield Comparison(tmp_path, title, ROWS)
+    record_property("table", "\n".join(table(ROWS[first:])))  # tools/run-tests joins those of all files
 
 
 def pytest_terminal_summary(terminalreporter):

@@ -87,6 +87,13 @@ def test_parts_of_a_file_have_each_of_its_tests_once(tree):
     assert done.stdout.endswith("\n7 passed, 0 failed, 0 skipped\n")
 
 
+def test_the_rows_of_several_files_make_one_table(tree):
+    for row in "ba":
+        write(tree, f"test_{row}.py", "def test_row(record_property):\n"
+                                      f"    record_property('table', '| head |\\n| --- |\\n| {row} |')\n")
+    assert "\n\n| head |\n| --- |\n| a |\n| b |\n\n" in run(tree, "suites").stdout
+
+
 def test_nothing_runs_that_needs_a_build_that_failed(tree):
     write(tree, "test_one.py", "def test_good():\n    pass\n")
     (tree / "meson.build").write_text("project('nothing', 'c')\nerror('no')\n")

@@ -122,5 +122,7 @@ def read_junit(report: str, path: str, again: str, tally: Tally, output: str) ->
         for note in case.iter("property"):
             if note.get("name") == "repeated":
                 tally.repeated.append(f"{path}: {name} {note.get('value')}")
+            elif note.get("name") == "table":
+                tally.tables.append(note.get("value", ""))
             elif ALL:
                 say(f"    {name}: {note.get('name')} {note.get('value')}")

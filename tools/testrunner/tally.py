@@ -26,12 +26,14 @@ class Tally:
     skips: list[tuple[str, str]] = field(default_factory=list)  # (test, reason)
     failures: list[Failure] = field(default_factory=list)
     repeated: list[str] = field(default_factory=list)  # tests that ran again, with the reason
+    tables: list[str] = field(default_factory=list)  # in Markdown; those with the same head are parts of one
 
     def add(self, other: "Tally") -> None:
         self.passed += other.passed
         self.skips += other.skips
         self.failures += other.failures
         self.repeated += other.repeated
+        self.tables += other.tables
 
     def fail(self, name: str, again: str, output: str) -> "Tally":
         last = output.strip().rsplit("\n", 1)[-1]
@@ -45,6 +47,13 @@ class Tally:
             if remedy := REMEDY.search(reason):
                 groups.setdefault(remedy[1], []).append(os.path.basename(name.split(": ")[0]))
         return "; ".join(f"{remedy} ({len(names)} of {', '.join(sorted({*names}))})" for remedy, names in groups.items())
+
+    def whole_tables(self) -> list[str]:
+        rows: dict[str, list[str]] = {}
+        for table in self.tables:
+            lines = table.splitlines()
+            rows.setdefault("\n".join(lines[:2]), []).extend(lines[2:])
+        return ["\n".join([head, *sorted(below)]) for head, below in rows.items()]
 
     def __str__(self) -> str:
         return f"{self.passed} passed, {len(self.failures)} failed, {len(self.skips)} skipped"
