@@ -17,6 +17,7 @@ from testrunner.tally import CPUS, ROOT, Tally, say
 
 DURATIONS = os.path.join(ROOT, "tests", "durations.json")  # {job: seconds}; --record writes it
 DEFAULT_S = 20.0
+TRUSTED_S = 300  # the weight of the recorded durations in an estimate: the first jobs tell little about the machine
 WAITING_AT_ONCE = int(os.environ.get("TEST_JOBS", 6 * CPUS))
 LATE_S, RECENT_S = 0.1, 2  # no further job starts after such a delay
 REASON_MAX = 300
@@ -112,7 +113,7 @@ class Schedule:
 
     def _show(self, job: Job, tally: Tally) -> None:
         expected = sum(self.seconds[name] for name in self.took)
-        slower = sum(self.took.values()) / expected
+        slower = (sum(self.took.values()) + TRUSTED_S) / (expected + TRUSTED_S)
         left = slower * max(sum(self.seconds[job.name] for job in self.all
                                 if job.works == works and job.name not in self.took) / count
                             for works, count in ((True, CPUS), (False, self.waiting_at_once)))
