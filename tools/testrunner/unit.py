@@ -12,9 +12,9 @@ from testrunner.tally import ROOT, Tally, run
 
 MESON = shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
 SANITIZED = "build-asan"
-# Under sanitizers, little optimization halves the time of the compiler.
+# Under sanitizers, little optimization halves the time of the compiler. Their reports need lines, but no variables.
 OPTIONS = {"build": ("-Dwerror=true",),
-           SANITIZED: ("-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=1")}
+           SANITIZED: ("-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=1", "-Dc_args=-g1")}
 SANITIZERS = {
     "ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0:halt_on_error=1",
     "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
