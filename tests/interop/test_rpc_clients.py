@@ -66,7 +66,7 @@ class Readers:
             with selectors.DefaultSelector() as ready:
                 for listener in self.listeners:
                     ready.register(listener.socket, selectors.EVENT_READ, listener)
-                while not self._stop.is_set():
+                while not self._stop.wait(0.02):  # many events at once cost less than each alone
                     for key, _ in ready.select(0.1):
                         key.data.take()
                         assert not key.data.closed, "a reader's connection was closed"

@@ -3,6 +3,7 @@
 import functools
 import json
 import os
+import select
 import shutil
 import subprocess
 from pathlib import Path
@@ -15,6 +16,7 @@ from agents import REPOSITORY
 FOLDER = REPOSITORY / "kubernetes"
 TOOLS = REPOSITORY / "build/kubernetes-tools"
 CHECK = Path(__file__).with_name("check_manifests.mjs")
+TOOL_SECONDS = 150
 
 
 def require_tools():
@@ -31,7 +33,7 @@ def unpack(commit, folder, *paths):
     return folder
 
 
-class StrictLoader(yaml.SafeLoader):
+class StrictLoader(yaml.CSafeLoader):
     """Refuses a key that appears twice, of which YAML silently keeps the last."""
 
     def construct_mapping(self, node, deep=False):
@@ -55,6 +57,7 @@ def checker():
 def problems(objects):
     """What the published schemas, and the check for unknown fields, have against the objects."""
     print(json.dumps(objects), file=checker().stdin, flush=True)
+    assert select.select([checker().stdout], [], [], TOOL_SECONDS)[0], f"{CHECK.name} is silent for {TOOL_SECONDS} s"
     answer = checker().stdout.readline()
     assert answer, f"{CHECK.name} has ended with status {checker().wait()}"
     return [f"{problem['path']}: {problem['message']}" for problem in json.loads(answer)]
@@ -62,7 +65,7 @@ def problems(objects):
 
 def tool(name, *words, **more):
     return subprocess.run([str(TOOLS / "bin" / name), *map(str, words)], capture_output=True,
-                          text=True, timeout=150, check=False, stdin=subprocess.DEVNULL,
+                          text=True, timeout=TOOL_SECONDS, check=False, stdin=subprocess.DEVNULL,
                           cwd=REPOSITORY, **more)
 
 

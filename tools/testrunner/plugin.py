@@ -3,12 +3,18 @@
 Tests of an earlier release run with it, too, so it needs nothing of the suites."""
 
 import os
+import sys
 import time
 
 import pytest
 from _pytest.runner import runtestprotocol
 
 from testrunner import stalls
+from testrunner.tally import ROOT
+
+# What the files of tests share is compiled once. Not beside its source, which tests and packages read meanwhile.
+sys.pycache_prefix = os.path.join(ROOT, "build", "pycache")
+sys.dont_write_bytecode = False
 
 
 @pytest.hookimpl(trylast=True)  # type: ignore[misc] # after tests were left out

@@ -23,7 +23,7 @@ SOCKET_MOUNT = "/run/serf"  # which the job's containers share
 
 
 def _read(path):
-    return yaml.safe_load((FOLDER / path).read_text("utf-8"))
+    return yaml.load((FOLDER / path).read_text("utf-8"), yaml.CSafeLoader)
 
 
 def image_settings():
