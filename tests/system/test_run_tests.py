@@ -102,6 +102,20 @@ def test_nothing_runs_that_needs_a_build_that_failed(tree):
     assert "skipped: tests/system/test_one.py: build failed\n" in done.stdout
 
 
+def test_the_builds_alone_succeed_without_a_test_and_no_other_stage_does(tree):
+    assert run(tree, "builds").returncode == 0
+    assert (tree / "build/product").exists() and (tree / "build-asan/build.ninja").exists()
+    assert run(tree, "suites").returncode == 1
+
+
+def test_tests_leave_no_bytecode_beside_their_source(tree, monkeypatch):
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
+    write(tree, "test_one.py", "def test_good():\n    pass\n")
+    assert run(tree, "suites").returncode == 0
+    assert not list((tree / "tests").rglob("*.pyc"))
+    assert list((tree / "build/pycache").rglob("test_one.*.pyc"))
+
+
 def test_one_line_says_what_lets_skipped_tests_run(tree):
     write(tree, "test_chart.py", "import pytest\n\n@pytest.mark.parametrize('n', range(3))\ndef test_n(n):\n"
                                  "    pytest.skip('helm is not here: tools/install-helm')\n")
