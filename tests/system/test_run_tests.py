@@ -8,6 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from testrunner import schedule
+from testrunner.tally import Tally
+
 TOOLS = Path(__file__).parents[2] / "tools"
 STANDS_STILL = """
 import time
@@ -85,6 +88,14 @@ def test_parts_of_a_file_have_each_of_its_tests_once(tree):
     done = run(tree, "suites")
     assert "tests/system/test_long.py 3/3: 2 passed" in done.stdout
     assert done.stdout.endswith("\n7 passed, 0 failed, 0 skipped\n")
+
+
+def test_the_time_that_is_left_shrinks_while_a_long_job_runs(monkeypatch):
+    monkeypatch.setattr(schedule, "known_durations", lambda: {"long": 599})
+    jobs = schedule.Schedule([schedule.Job("long", Tally, works=True)], set())
+    assert jobs.seconds_left(1000) == 600
+    jobs.started["long"] = 1000
+    assert [jobs.seconds_left(now) for now in (1000, 1400, 2000)] == [600, 200, 0]
 
 
 def test_the_rows_of_several_files_make_one_table(tree):

@@ -55,10 +55,10 @@ class Schedule:
         # The longest first: what starts last should be short.
         self.jobs = sorted(jobs, key=lambda job: -self._way(job, jobs))
         self.all = list(self.jobs)
+        self.started: dict[str, float] = {}  # by time.monotonic()
         self.took: dict[str, float] = {}
         self.broken = broken
         self.total = Tally()
-        self.began = time.monotonic()
         self.running = 0  # of the jobs that wait
         self.waiting_at_once = WAITING_AT_ONCE if side_by_side else 1
         self.changed = threading.Condition()
@@ -88,17 +88,17 @@ class Schedule:
                                                       for name in job.after):
                             self.jobs.remove(job)
                             self.running += not works
+                            self.started[job.name] = time.monotonic()
                             return job
                 self.changed.wait(timeout=0.5)
             return None
 
     def _work(self, works: bool) -> None:
         while job := self._next(works):
-            began = time.monotonic()
             tally = self._run(job)
             with self.changed:
                 self.running -= not works
-                self.took[job.name] = time.monotonic() - began
+                self.took[job.name] = time.monotonic() - self.started[job.name]
                 self.total.add(tally)
                 self._show(job, tally)
                 self.changed.notify_all()
@@ -111,14 +111,19 @@ class Schedule:
             self.broken.add(job.name)
         return tally
 
-    def _show(self, job: Job, tally: Tally) -> None:
+    def seconds_left(self, now: float) -> float:
+        """By the recorded durations and this machine's pace so far. A job that runs counts with its rest."""
         expected = sum(self.seconds[name] for name in self.took)
         slower = (sum(self.took.values()) + TRUSTED_S) / (expected + TRUSTED_S)
-        left = slower * max(sum(self.seconds[job.name] for job in self.all
-                                if job.works == works and job.name not in self.took) / count
-                            for works, count in ((True, CPUS), (False, self.waiting_at_once)))
+        rests = {job: max(0, slower * self.seconds[job.name] - (now - self.started.get(job.name, now)))
+                 for job in self.all if job.name not in self.took}
+        shares = [sum(rest for job, rest in rests.items() if job.works == works) / count
+                  for works, count in ((True, CPUS), (False, self.waiting_at_once))]
+        return max(*shares, *rests.values())
+
+    def _show(self, job: Job, tally: Tally) -> None:
         say(f"[{len(self.took)}/{len(self.seconds)}] {job.name}: {tally} in {self.took[job.name]:.0f} s; "
-            f"about {left / 60:.1f} min left")
+            f"about {self.seconds_left(time.monotonic()) / 60:.1f} min left")
         for failure in tally.failures:
             say(f"    FAILED {failure.name}  {failure.reason[:REASON_MAX]}")
 
