@@ -15,12 +15,13 @@ from agents import REPOSITORY
 
 FOLDER = REPOSITORY / "kubernetes"
 TOOLS = REPOSITORY / "build/kubernetes-tools"
+NODE = shutil.which("node", path=f"{TOOLS}/node/bin:{os.environ['PATH']}")
 CHECK = Path(__file__).with_name("check_manifests.mjs")
 TOOL_SECONDS = 150
 
 
 def require_tools():
-    if not os.access(TOOLS / "bin/kubectl", os.X_OK) or not shutil.which("node"):
+    if not os.access(TOOLS / "bin/kubectl", os.X_OK) or not NODE:
         pytest.skip("kubectl, helm and the schemas are not here: tools/install-kubernetes-tools")
 
 
@@ -50,7 +51,7 @@ def parse(text):
 @functools.cache
 def checker():
     """One for all tests, since it takes a second to load the schemas. It ends with its input."""
-    return subprocess.Popen(["node", str(CHECK), str(TOOLS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+    return subprocess.Popen([NODE, str(CHECK), str(TOOLS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                             encoding="utf-8")
 
 
