@@ -33,7 +33,7 @@ def tree(tmp_path, monkeypatch):
     shutil.copytree(TOOLS / "testrunner", tmp_path / "tools/testrunner")
     shutil.copy(TOOLS / "run-tests", tmp_path / "tools")
     (tmp_path / "meson.build").write_text(
-        "project('nothing', 'c')\ncustom_target(output: 'product', command: ['echo'], capture: true)\n")
+        "project('nothing')\ncustom_target(output: 'product', command: ['echo'], capture: true)\n")
     (tmp_path / "meson_options.txt").touch()
     (tmp_path / "tests/system").mkdir(parents=True)
     (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers = slow: later\n")

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from agents import GOSSIP_PORT, LOGS_FLOW, OURS, PATIENCE_SECONDS, SANITIZER, Agent, \
+from agents import GOSSIP_PORT, LOGS_FLOW, PATIENCE_SECONDS, READER, SANITIZER, Agent, \
     address_text, wait_until
 from localcluster import pods
 
@@ -143,7 +143,7 @@ class Pod(Agent):
     def members(self, *arguments, program=None):
         """{name: entry}; empty when it does not answer now."""
         if self.program.is_reference or arguments or program:
-            done = self.run("members", "-format=json", *arguments, program=program or OURS)
+            done = self.run("members", "-format=json", *arguments, program=program or READER)
             text = done.stdout if done.returncode == 0 else "{}"
         else:
             answer = self.get("/v1/members")

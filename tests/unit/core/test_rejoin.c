@@ -11,10 +11,13 @@
 
 #include <stdio.h>
 
+enum { RECONNECT_S = 2 * 3600 }; /* tests live through it, second by second */
+
 static struct serf_config recording(void)
 {
     struct serf_config config = network_config();
     config.record = true;
+    config.reconnect_timeout = SECONDS(RECONNECT_S);
     return config;
 }
 
@@ -116,7 +119,7 @@ static void who_is_remembered_is_forgotten_when_reconnect_timeout_has_passed(voi
     struct network *network = cluster(3);
     lose_all(network, 3);
     network_heal(network);
-    network_run(network, SECONDS(86400 - 3600));
+    network_run(network, SECONDS(RECONNECT_S - 3600));
     struct host *host = start(network, 0);
     network_run(network, SECONDS(60));
     assert_true(host_logged(host, "Attempting re-join"));
@@ -144,7 +147,7 @@ static void who_never_comes_back_after_a_restart_expires_too(void **state)
         network_run(network, SECONDS(60));
         assert_int_equal(host_logged(host, "Attempting re-join"), day == 0);
         network_kill(network, host);
-        network_run(network, SECONDS(86400));
+        network_run(network, SECONDS(RECONNECT_S));
     }
     network_free(network);
 }
@@ -357,7 +360,7 @@ static void a_member_that_was_away_for_longer_than_reconnect_timeout_is_a_newcom
         struct host *host = &network->hosts[2];
         network_kill(network, host);
         deploy(network, &network->hosts[0]);
-        network_run(network, SECONDS(86400 - 60 + 120 * late));
+        network_run(network, SECONDS(RECONNECT_S - 60 + 120 * late));
         start(network, 2);
         host_retry_join(network, host, "10.0.0.2", 0);
         assert_true(network_run_until(network, SECONDS(70), network_agrees));
