@@ -42,7 +42,7 @@ def tree(place):
 
 
 def install(tree, user=None, **variables):
-    variables = {"PREFIX": "", "SYSCONFDIR": "", "DESTDIR": "", **variables}  # conda and perf set a PREFIX
+    variables = {"PREFIX": "", "SYSCONFDIR": "", "DESTDIR": "", **variables}  # perf, for one, sets a PREFIX
     return subprocess.run([tree / "tools/install-built"], cwd=tree, capture_output=True, text=True, check=False, user=user,
                           group=user, extra_groups=None if user is None else [], env={**os.environ, **variables})
 

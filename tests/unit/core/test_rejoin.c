@@ -142,10 +142,10 @@ static void who_never_comes_back_after_a_restart_expires_too(void **state)
     struct host *host = &network->hosts[0];
     for (uint32_t i = 0; i < 3; i++)
         network_kill(network, &network->hosts[i]);
-    for (int day = 0; day < 2; day++) {
+    for (int life = 0; life < 2; life++) {
         start(network, 0);
         network_run(network, SECONDS(60));
-        assert_int_equal(host_logged(host, "Attempting re-join"), day == 0);
+        assert_int_equal(host_logged(host, "Attempting re-join"), life == 0);
         network_kill(network, host);
         network_run(network, SECONDS(RECONNECT_S));
     }
