@@ -68,6 +68,12 @@ def test_a_user_installs_below_the_own_home(tree, tmp_path):
     assert (tmp_path / ".local/bin/small").exists()
 
 
+def test_files_that_cannot_be_listed_are_not_called_installed(tree, tmp_path, programs):
+    programs("find", "exit 1")
+    done = install(tree, DESTDIR=str(tmp_path / "staged"), PATH=f"{programs.path}:{os.environ['PATH']}")
+    assert done.returncode != 0 and "installed below" not in done.stdout
+
+
 def make(tree, **more):
     return subprocess.run(["make", "-C", tree], capture_output=True, text=True, check=False, **more)
 
@@ -93,7 +99,8 @@ def programs(tmp_path):
     """A directory for the PATH with what tools/install-packages uses, and the means to add a program."""
     path = tmp_path / "bin"
     path.mkdir()
-    for name in ("awk", "cut", "dirname", "env", "grep", "head", "id", "mktemp", "rm", "sed", "sh", "sleep", "tail"):
+    for name in ("awk", "chmod", "cut", "dirname", "env", "grep", "head", "id", "mktemp", "rm", "sed", "sh", "sleep",
+                 "tail", "tee"):
         (path / name).symlink_to(shutil.which(name))
 
     def add(name, script=""):
@@ -127,6 +134,22 @@ def test_packages_are_installed_when_another_apt_has_ended(programs, tmp_path):
     done = install_packages(programs, "package")
     assert done.returncode == 0, done.stderr
     assert done.stdout.count("another apt, which has the lock /var/lib/apt/lists/lock. It is held by process 7") == 1
+
+
+@pytest.mark.parametrize("had, disabled", [("", ["serf", "haproxy", "nginx"]), ("serf", ["haproxy", "nginx"]),
+                                           ("nginx", ["serf", "haproxy"])])
+def test_servers_that_come_for_the_tests_never_start_and_those_of_the_owner_stay(programs, tmp_path, had, disabled):
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("a /usr/sbin of its own needs root, and a namespace of mounts")
+    programs("dpkg-query", f'[ "$4" = "{had}" ] && echo installed')
+    programs("apt-get", "/usr/sbin/policy-rc.d; [ $? = 101 ]")
+    programs("update-rc.d", f'echo "$@" >>{tmp_path}/calls')
+    script = 'mount --bind "$1" /usr/sbin && PATH=$1 exec "$0" test'
+    done = subprocess.run(["unshare", "--mount", "sh", "-c", script, ROOT / "tools/install-packages", programs.path],
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    assert (tmp_path / "calls").read_text("utf-8").splitlines() == [f"{name} disable" for name in disabled]
+    assert not os.path.exists(f"{programs.path}/policy-rc.d")
 
 
 # --- another C library ---
