@@ -144,7 +144,7 @@ def test_an_answer_that_is_too_long_for_a_datagram_says_so_and_is_whole_over_tcp
 @pytest.mark.parametrize("program, settings", [
     ("dnsmasq", "port=53\nlisten-address=127.0.0.1\nbind-interfaces\nno-resolv\nno-hosts\nkeep-in-foreground\nuser=root\n"),
     ("unbound", 'server:\n  interface: 127.0.0.1\n  port: 53\n  chroot: ""\n  username: ""\n  pidfile: ""\n'
-                "  do-daemonize: no\n  use-syslog: no\n"),
+                '  directory: ""\n  do-daemonize: no\n  use-syslog: no\n'),
     ("coredns", "")], ids=["dnsmasq", "unbound", "coredns"])
 def test_the_name_server_of_the_machine_asks_the_agent(cluster, tmp_path, program, settings):
     """With the lines of the documentation."""
