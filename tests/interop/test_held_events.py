@@ -113,8 +113,9 @@ def send(peer, agent, *names):
 
 def restart_and_read(agent, peer, flags, diary):
     """What the handlers have run for when an event of now has reached the agent, too."""
+    before = lines(diary)
     again = agent.cluster.agent(OURS, agent.name, *flags, host=agent.host)
-    again.wait_log(f"EventMemberJoin: {peer.name}")
+    wait_until(lambda: lines(diary) != before, 10, "what was missed has come")  # else gossip may overtake it
     peer.cli("event", "-coalesce=false", "last")
     wait_until(lambda: "last" in lines(diary), 10, "the handler has run for the last event")
     assert again.interrupt() == 0

@@ -5,8 +5,10 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "serf_internal.h"
 #include "serf_message.h"
 #include "snapshot.h"
+#include "swim_internal.h"
 #include "virtual_network.h"
 
 #include <stdio.h>
@@ -453,6 +455,36 @@ static void a_member_that_is_found_by_one_it_remembers_gets_what_it_missed(void 
     network_free(network);
 }
 
+static void hear_of(struct network *network, struct host *host, struct host *other)
+{
+    struct alive_message alive = swim_own_alive(&other->serf->swim);
+    struct buffer bytes;
+    buffer_init(&bytes, 1024);
+    message_write(&bytes, MESSAGE_ALIVE, &alive_structure, &alive);
+    host_deliver(network, host, buffer_span(&bytes));
+    buffer_fini(&bytes);
+}
+
+/* Gossip names one member. What was missed, and who else is there, comes only with a state. */
+static void gossip_that_overtakes_a_rejoin_takes_away_nothing_that_was_missed(void **state)
+{
+    (void)state;
+    for (uint32_t silent = 0; silent < 2; silent++) {
+        struct network *network = cluster(2 + silent);
+        struct host *peer = &network->hosts[0], *host = &network->hosts[1];
+        network_run(network, SECONDS(30));
+        for (uint32_t i = 1; i < 2 + silent; i++)
+            network_kill(network, &network->hosts[i]);
+        deploy(network, peer);
+        network_run(network, SECONDS(2)); /* its gossip ends */
+        start(network, 1);
+        hear_of(network, host, peer);
+        network_run(network, SECONDS(1 + 2 * silent));
+        assert_int_equal(deploys_seen(host), 1);
+        network_free(network);
+    }
+}
+
 /* The snapshot is read before anything can arrive: here a peer's exchange of states is the very
  * first thing that happens to the new life. */
 static void the_first_exchange_of_states_cannot_overtake_the_snapshot(void **state)
@@ -554,6 +586,7 @@ int main(void)
         cmocka_unit_test(of_two_that_answer_the_second_is_joined_if_the_first_takes_no_connection),
         cmocka_unit_test(a_clock_that_is_corrected_after_the_start_loses_no_member),
         cmocka_unit_test(a_member_that_is_found_by_one_it_remembers_gets_what_it_missed),
+        cmocka_unit_test(gossip_that_overtakes_a_rejoin_takes_away_nothing_that_was_missed),
         cmocka_unit_test(the_first_exchange_of_states_cannot_overtake_the_snapshot),
         cmocka_unit_test(a_member_may_say_by_a_tag_for_how_long_it_is_remembered),
         cmocka_unit_test(a_single_remembered_member_is_asked_until_it_is_there),
