@@ -23,7 +23,9 @@ class Link:
         self._home = os.open("/proc/self/ns/net", os.O_RDONLY)
         self._serial = itertools.count(2)
         self._hosts, self._wires = [], []
-        self._ip("link add lan0 type bridge", "link set lan0 up", f"addr add {PREFIX}.1/24 dev lan0")
+        # Without an address of its own, the bridge would change it when hosts come.
+        self._ip("link add lan0 address 02:00:00:00:00:01 type bridge", "link set lan0 up",
+                 f"addr add {PREFIX}.1/24 dev lan0")
 
     def _ip(self, *commands):
         done = subprocess.run(["ip", "-batch", "-"], input="\n".join(commands) + "\n", text=True,

@@ -2,6 +2,7 @@
 
 import errno
 import socket
+import subprocess
 from types import SimpleNamespace
 
 import pytest
@@ -110,6 +111,17 @@ def test_the_service_leads_to_any_endpoint_and_oneself_appears_as_the_bridge(mak
     gateway = network.gateway(network.node_of(hosts[0].address))
     assert set(callers[hosts[0]]) == {gateway}
     assert set(callers[hosts[1]] + callers[hosts[2]]) == {hosts[0].address}
+
+
+def test_a_gateway_keeps_its_hardware_address_when_pods_come(make_network):
+    """Else those that remember the old one are cut off, for up to half a minute."""
+    def hardware_address():
+        return subprocess.check_output(["ip", "-brief", "link", "show", "node2"], text=True).split()[2]
+    network = make_network()
+    before = hardware_address()
+    for index in (1, 2, 3):
+        Host(network, index)
+    assert hardware_address() == before
 
 
 @FAMILY

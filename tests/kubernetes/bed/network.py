@@ -68,7 +68,9 @@ class ClusterNetwork(NamespaceNetwork):
                                         self._local_addresses())]
         for node in self.nodes:
             gateway = f"{self.gateway(node)}/{self.family.subnet_bits}"
-            commands += [f"link add node{node} type bridge forward_delay 0 mcast_snooping 0",
+            # Without an address of its own, a bridge takes the lowest of its ports': a new pod would cut off others.
+            commands += [f"link add node{node} address 02:00:00:00:00:{node:02x} type bridge forward_delay 0 "
+                         "mcast_snooping 0",
                          f"link set node{node} up",
                          f"addr add {gateway} dev node{node}{self._at_once}"]
         self._ip(commands)
