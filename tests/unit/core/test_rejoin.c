@@ -485,6 +485,26 @@ static void gossip_that_overtakes_a_rejoin_takes_away_nothing_that_was_missed(vo
     }
 }
 
+static void a_member_that_turns_up_while_it_is_asked_in_vain_brings_what_was_missed(void **state)
+{
+    (void)state;
+    struct network *network = cluster(2);
+    struct host *peer = &network->hosts[0], *host = &network->hosts[1];
+    network_run(network, SECONDS(30));
+    network_kill(network, host);
+    deploy(network, peer);
+    network_run(network, SECONDS(2)); /* its gossip ends */
+    cut_all(network, 2);
+    start(network, 1);
+    network_run(network, SECONDS(2) - SECONDS(1) / 20); /* the last question is lost, too */
+    hear_of(network, host, peer);
+    network_heal(network);
+    network_run(network, SECONDS(1));
+    assert_false(host_logged(host, "Re-joined to previously known node"));
+    assert_int_equal(deploys_seen(host), 1);
+    network_free(network);
+}
+
 /* The snapshot is read before anything can arrive: here a peer's exchange of states is the very
  * first thing that happens to the new life. */
 static void the_first_exchange_of_states_cannot_overtake_the_snapshot(void **state)
@@ -587,6 +607,7 @@ int main(void)
         cmocka_unit_test(a_clock_that_is_corrected_after_the_start_loses_no_member),
         cmocka_unit_test(a_member_that_is_found_by_one_it_remembers_gets_what_it_missed),
         cmocka_unit_test(gossip_that_overtakes_a_rejoin_takes_away_nothing_that_was_missed),
+        cmocka_unit_test(a_member_that_turns_up_while_it_is_asked_in_vain_brings_what_was_missed),
         cmocka_unit_test(the_first_exchange_of_states_cannot_overtake_the_snapshot),
         cmocka_unit_test(a_member_may_say_by_a_tag_for_how_long_it_is_remembered),
         cmocka_unit_test(a_single_remembered_member_is_asked_until_it_is_there),
