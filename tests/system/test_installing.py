@@ -136,20 +136,35 @@ def test_packages_are_installed_when_another_apt_has_ended(programs, tmp_path):
     assert done.stdout.count("another apt, which has the lock /var/lib/apt/lists/lock. It is held by process 7") == 1
 
 
-@pytest.mark.parametrize("had, disabled", [("", ["serf", "haproxy", "nginx"]), ("serf", ["haproxy", "nginx"]),
-                                           ("nginx", ["serf", "haproxy"])])
-def test_servers_that_come_for_the_tests_never_start_and_those_of_the_owner_stay(programs, tmp_path, had, disabled):
+def install_servers(programs, calls):
+    """With `programs` as /usr/sbin. Returns the ended process, and what update-rc.d was told."""
     if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode != 0:
         pytest.skip("a /usr/sbin of its own needs root, and a namespace of mounts")
-    programs("dpkg-query", f'[ "$4" = "{had}" ] && echo installed')
-    programs("apt-get", "/usr/sbin/policy-rc.d; [ $? = 101 ]")
-    programs("update-rc.d", f'echo "$@" >>{tmp_path}/calls')
+    programs("update-rc.d", f'echo "$@" >>{calls}')
+    calls.touch()
     script = 'mount --bind "$1" /usr/sbin && PATH=$1 exec "$0" test'
     done = subprocess.run(["unshare", "--mount", "sh", "-c", script, ROOT / "tools/install-packages", programs.path],
                           capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    assert (tmp_path / "calls").read_text("utf-8").splitlines() == [f"{name} disable" for name in disabled]
     assert not os.path.exists(f"{programs.path}/policy-rc.d")
+    return done, calls.read_text("utf-8").splitlines()
+
+
+@pytest.mark.parametrize("had, disabled", [("", ["serf", "haproxy", "nginx"]), ("serf", ["haproxy", "nginx"]),
+                                           ("nginx", ["serf", "haproxy"])])
+def test_servers_that_come_for_the_tests_never_start_and_those_of_the_owner_stay(programs, tmp_path, had, disabled):
+    programs("dpkg-query", f'[ "$4" = "{had}" ] && echo installed')
+    programs("apt-get", "/usr/sbin/policy-rc.d; [ $? = 101 ]")
+    done, calls = install_servers(programs, tmp_path / "calls")
+    assert done.returncode == 0, done.stderr
+    assert calls == [f"{name} disable" for name in disabled]
+
+
+def test_a_server_that_came_before_apt_failed_never_starts(programs, tmp_path):
+    programs("dpkg-query", f'[ "$4" = haproxy ] && [ -e {tmp_path}/came ] && echo installed')
+    programs("apt-get", f'[ "$4" = update ] || {{ : >{tmp_path}/came; echo "E: No space left on device"; exit 100; }}')
+    done, calls = install_servers(programs, tmp_path / "calls")
+    assert done.returncode == 1 and "E: No space left on device" in done.stderr
+    assert calls == ["haproxy disable"]
 
 
 # --- another C library ---
