@@ -95,13 +95,14 @@ static bool is_live(int64_t state)
     return state == NODE_ALIVE || state == NODE_SUSPECT;
 }
 
-/* What is said of a member that lives at another address than the one it is known at: it is about
- * an earlier life, or about somebody else of that name. */
+/* What is said of another member at an address where it does not live: it is about an earlier life, or about a namesake.
+ * The end of our own earlier life is refuted, since gossip of it names no address and would end this one. */
 static bool is_about_another_life(const struct swim *swim, const struct push_node_state *node)
 {
     uint32_t member = swim_find(swim, node->name);
     struct endpoint known, named;
-    if (member == MEMBER_NONE || !is_live(member_at(&swim->table, member)->state) ||
+    if (member == MEMBER_NONE || member == swim->self ||
+        !is_live(member_at(&swim->table, member)->state) ||
         !endpoint_from_bytes(&named, node->address,
                              node->port ? node->port : swim->config.bind_port))
         return false;
@@ -114,11 +115,10 @@ static void take_accusation(struct swim *swim, const struct push_node_state *nod
 {
     struct suspect_message suspect = {
         .incarnation = node->incarnation, .node = node->name, .from = swim_own_name(swim)};
-    bool is_self = swim_is_self(swim, node->name);
-    if ((!is_self && is_about_another_life(swim, node)) ||
+    if (is_about_another_life(swim, node) ||
         !swim_believes(swim, node->name, node->incarnation, true))
         return;
-    if (is_self)
+    if (swim_is_self(swim, node->name))
         swim_held_elsewhere(swim, node->address, node->port ? node->port : swim->config.bind_port,
                             node->incarnation);
     swim_apply_suspect(swim, &suspect);

@@ -1,4 +1,4 @@
-/* Members that come back at another address without having left. */
+/* Members that come back at another address, most of them without having left. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <setjmp.h>
@@ -395,6 +395,40 @@ static void one_of_two_clones_that_start_together_keeps_the_name(void **state)
             fail_msg("seed %llu", (unsigned long long)seed);
 }
 
+static void leave_and_come_back_elsewhere(struct network *network, uint32_t number)
+{
+    struct host *host = &network->hosts[number];
+    char name[16], address[16];
+    uint32_t command = host_leave(network, host);
+    for (int turn = 0; turn < 1000 && host->done_command != command; turn++)
+        network_run(network, SECONDS(1) / 100);
+    network_kill(network, host);
+    snprintf(name, sizeof name, "n%u", number + 1);
+    snprintf(address, sizeof address, "10.0.0.%u", 101 + number);
+    network_move(network, host, address);
+    network_start(network, number, name, NULL);
+    host_join(network, host, number == 0 ? "10.0.0.2" : "10.0.0.101");
+    network_run(network, SECONDS(1) / 10);
+}
+
+/* Gossip of a leave outlasts it. Who takes it for news of the next life tells that one nothing of its own leave. */
+static void nobody_fails_when_all_leave_in_turn_and_are_back_elsewhere_at_once(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        struct network *network = cluster(seed);
+        for (uint32_t i = 0; i < SIZE; i++) {
+            leave_and_come_back_elsewhere(network, i);
+            assert_true(host_logged(&network->hosts[i], "Refuting a dead message"));
+        }
+        network_run(network, SECONDS(20));
+        assert_true(network_agrees(network));
+        for (uint32_t i = 0; i < SIZE; i++)
+            assert_false(host_logged(&network->hosts[i], "EventMemberFailed"));
+        network_free(network);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -402,6 +436,7 @@ int main(void)
         cmocka_unit_test(one_of_two_clones_that_start_together_keeps_the_name),
         cmocka_unit_test(a_member_whose_address_changes_is_found_there_in_a_second),
         cmocka_unit_test(who_returns_at_a_new_address_is_never_taken_for_leaving),
+        cmocka_unit_test(nobody_fails_when_all_leave_in_turn_and_are_back_elsewhere_at_once),
         cmocka_unit_test(many_that_return_together_are_alive_in_seconds),
         cmocka_unit_test(packets_that_are_lost_do_not_keep_it_from_moving),
         cmocka_unit_test(who_is_silent_for_four_seconds_keeps_its_name),
