@@ -92,13 +92,15 @@ class Comparison:
         self.directory, self.title, self.rows = directory, title, rows
         self.plays = 0
 
-    def __call__(self, situation, *arguments, members=4, before=None, **settings):
+    def __call__(self, situation, *arguments, members=4, before=None, plays=2, **settings):
         """Plays `situation(site, *arguments)`. `members` are there when it begins; those of cserf run the program
-        `before`. `settings` are those of Site. Where only times or bytes are worse, the situation is played once
-        more, since even a quiet machine can be late once: they must be worse again."""
+        `before`. `settings` are those of Site. Where only times or bytes are worse, the situation is played up
+        to `plays` times, since even a quiet machine can be late once: they must be worse each time."""
         ours, theirs = self._play(situation, arguments, members, before, settings)
         worse = worse_cells(ours, theirs)
-        if worse and not EXACT.intersection(worse):
+        for _ in range(plays - 1):
+            if not worse or EXACT.intersection(worse):
+                break
             ours, theirs = self._play(situation, arguments, members, before, settings)
             worse = [name for name in worse_cells(ours, theirs) if name in worse or name in EXACT]
         cells = [f"{TITLES[name]} {cell(ours, name)}, Serf {cell(theirs, name)}" for name in worse]
