@@ -15,7 +15,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 enum { SCRIPT_PAUSES_MAX = 16 };
 

@@ -3,11 +3,7 @@
 #ifndef TESTS_AGENT_SUPPORT_H
 #define TESTS_AGENT_SUPPORT_H
 
-#include <stdarg.h>
-#include <setjmp.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include <stdbool.h>
 #include <stdio.h>

@@ -106,9 +106,8 @@ static void start_and_wait(char **argv)
     wait_for("fake: meta");
 }
 
-static void start_prints_notices_banner_and_log_in_order(void **state)
+TEST_F(start_prints_notices_banner_and_log_in_order, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-node", "n1", "-bind", "127.0.0.1:0", "-join", "peer", NULL};
     start_and_wait(argv);
     assert_starts_with(text, "==> Starting Serf agent...\n"
@@ -140,9 +139,8 @@ static void start_prints_notices_banner_and_log_in_order(void **state)
     assert_null(strstr(text, "Shutdown without a Leave"));
 }
 
-static void the_member_is_told_the_limits_of_events_and_queries(void **state)
+TEST_F(the_member_is_told_the_limits_of_events_and_queries, set_up, tear_down)
 {
-    (void)state;
     const char *file =
         write_test_file("a.json", "{\"user_event_size_limit\": 700, \"query_size_limit\": 800, "
                                   "\"query_response_size_limit\": 900, \"queue_depth_warning\": 7, "
@@ -154,9 +152,8 @@ static void the_member_is_told_the_limits_of_events_and_queries(void **state)
              "queues 7 8\n");
 }
 
-static void a_keyring_that_changes_is_written_to_its_file(void **state)
+TEST_F(a_keyring_that_changes_is_written_to_its_file, set_up, tear_down)
 {
-    (void)state;
     char *without[] = {"agent", "-node", "keyed", NULL};
     start_and_wait(without);
     wait_for("fake: keyring of query 7: saved\n");
@@ -177,9 +174,8 @@ static void a_keyring_that_changes_is_written_to_its_file(void **state)
     assert_string_equal(contents, "[\n  \"AAAAAAAAAAAAAAAAAAAAAA==\"\n]");
 }
 
-static void terminate_stops_without_a_leave(void **state)
+TEST_F(terminate_stops_without_a_leave, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-node", "n1", NULL};
     start_and_wait(argv);
     kill(child, SIGTERM);
@@ -189,9 +185,8 @@ static void terminate_stops_without_a_leave(void **state)
     assert_contains(text, "[WARN] serf: Shutdown without a Leave\n");
 }
 
-static void terminate_leaves_when_told_to(void **state)
+TEST_F(terminate_leaves_when_told_to, set_up, tear_down)
 {
-    (void)state;
     const char *file = write_test_file("a.json", "{\"leave_on_terminate\": true}");
     char *argv[] = {"agent", "-config-file", (char *)file, NULL};
     start_and_wait(argv);
@@ -200,9 +195,8 @@ static void terminate_leaves_when_told_to(void **state)
     assert_contains(text, "Gracefully");
 }
 
-static void interrupt_may_skip_the_leave(void **state)
+TEST_F(interrupt_may_skip_the_leave, set_up, tear_down)
 {
-    (void)state;
     const char *file = write_test_file("a.json", "{\"skip_leave_on_interrupt\": true}");
     char *argv[] = {"agent", "-config-file", (char *)file, NULL};
     start_and_wait(argv);
@@ -211,9 +205,8 @@ static void interrupt_may_skip_the_leave(void **state)
     assert_null(strstr(text, "Gracefully"));
 }
 
-static void a_second_signal_ends_a_leave_at_once(void **state)
+TEST_F(a_second_signal_ends_a_leave_at_once, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-node", "stuck", NULL};
     start_and_wait(argv);
     kill(child, SIGINT);
@@ -224,9 +217,8 @@ static void a_second_signal_ends_a_leave_at_once(void **state)
     assert_contains(text, "[WARN] serf: Shutdown without a Leave\n");
 }
 
-static void a_leave_that_takes_longer_than_leave_timeout_is_given_up(void **state)
+TEST_F(a_leave_that_takes_longer_than_leave_timeout_is_given_up, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-node", "stuck", "-leave-timeout", "1s", NULL};
     start_and_wait(argv);
     assert_contains(text, "fake: label '' mode 0, verify 1 1, leave within 1 s\n");
@@ -235,9 +227,8 @@ static void a_leave_that_takes_longer_than_leave_timeout_is_given_up(void **stat
     assert_contains(text, "[WARN] serf: timeout while waiting for graceful leave\n");
 }
 
-static void an_open_door_is_passed_on_and_warned_of(void **state)
+TEST_F(an_open_door_is_passed_on_and_warned_of, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent",
                     "-label",
                     "blue",
@@ -257,9 +248,8 @@ static void an_open_door_is_passed_on_and_warned_of(void **state)
     assert_contains(text, "[WARN] agent: encrypt_verify_outgoing is false");
 }
 
-static void a_closed_door_is_no_warning(void **state)
+TEST_F(a_closed_door_is_no_warning, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-label", "blue", "-encrypt", "AAAAAAAAAAAAAAAAAAAAAA==", NULL};
     start_and_wait(argv);
     assert_contains(text, "fake: label 'blue' mode 0, verify 1 1, leave within 15 s\n");
@@ -269,9 +259,8 @@ static void a_closed_door_is_no_warning(void **state)
     assert_null(strstr(text, "encrypt_verify"));
 }
 
-static void hangup_applies_what_it_can_and_names_the_rest(void **state)
+TEST_F(hangup_applies_what_it_can_and_names_the_rest, set_up, tear_down)
 {
-    (void)state;
     const char *file = write_test_file("a.json", "{\"tags\": {\"a\": \"1\"}}");
     char *argv[] = {"agent", "-config-file", (char *)file, NULL};
     start_and_wait(argv);
@@ -287,9 +276,8 @@ static void hangup_applies_what_it_can_and_names_the_rest(void **state)
     assert_int_equal(wait_for_end(), 0);
 }
 
-static void a_reload_takes_up_changed_addresses_to_join_and_only_those(void **state)
+TEST_F(a_reload_takes_up_changed_addresses_to_join_and_only_those, set_up, tear_down)
 {
-    (void)state;
     const char *file = write_test_file("a.json", "{\"retry_join\": [\"one\"]}");
     char *argv[] = {"agent", "-config-file", (char *)file, NULL};
     start_and_wait(argv);
@@ -314,9 +302,8 @@ static void a_reload_takes_up_changed_addresses_to_join_and_only_those(void **st
 }
 
 /* Every key that a reload cannot apply is named when it changes, and no other. */
-static void each_changed_key_that_waits_for_a_restart_is_named(void **state)
+TEST_F(each_changed_key_that_waits_for_a_restart_is_named, set_up, tear_down)
 {
-    (void)state;
     const char *file = write_test_file("a.json", "{}");
     char *argv[] = {"agent", "-config-file", (char *)file, NULL};
     struct agent_config defaults;
@@ -354,9 +341,8 @@ static void each_changed_key_that_waits_for_a_restart_is_named(void **state)
     agent_config_fini(&defaults);
 }
 
-static void checking_the_configuration_starts_nothing(void **state)
+TEST_F(checking_the_configuration_starts_nothing, set_up, tear_down)
 {
-    (void)state;
     const char *file = write_test_file(
         "a.json", "{\"tags\": {\"a\": \"1\"}, \"rpc_auth\": \"hush\", \"log_format\": \"json\"}");
     char *good[] = {"agent", "-check-config", "-config-file", (char *)file, "-protocol=4", NULL};
@@ -380,9 +366,8 @@ static void checking_the_configuration_starts_nothing(void **state)
                     "Invalid max_queue_depth: -5; it is a number of messages from 1 to 1048576");
 }
 
-static void without_rpc_the_agent_starts_and_says_so(void **state)
+TEST_F(without_rpc_the_agent_starts_and_says_so, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-rpc-addr", "none", NULL};
     start_and_wait(argv);
     assert_contains(text, "RPC addr: 'none'\n");
@@ -391,9 +376,8 @@ static void without_rpc_the_agent_starts_and_says_so(void **state)
     assert_int_equal(wait_for_end(), 0);
 }
 
-static void with_json_every_line_is_an_object(void **state)
+TEST_F(with_json_every_line_is_an_object, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-log-format=json", "-join", "peer", "-rejoin", NULL};
     start_agent(argv);
     wait_for("\"component\":\"fake\",\"message\":\"meta");
@@ -405,9 +389,8 @@ static void with_json_every_line_is_an_object(void **state)
         assert_starts_with(line, "{\"time\":\"20");
 }
 
-static void a_reload_that_fails_changes_nothing(void **state)
+TEST_F(a_reload_that_fails_changes_nothing, set_up, tear_down)
 {
-    (void)state;
     const char *file = write_test_file("a.json", "{\"leave_on_terminate\": true}");
     char *argv[] = {"agent", "-config-file", (char *)file, NULL};
     start_and_wait(argv);
@@ -419,9 +402,8 @@ static void a_reload_that_fails_changes_nothing(void **state)
     assert_int_equal(wait_for_end(), 0);
 }
 
-static void a_reload_leaves_the_tags_of_a_tags_file_alone(void **state)
+TEST_F(a_reload_leaves_the_tags_of_a_tags_file_alone, set_up, tear_down)
 {
-    (void)state;
     const char *tags = write_test_file("tags", "{\"a\": \"1\"}");
     char *argv[] = {"agent", "-tags-file", (char *)tags, NULL};
     start_and_wait(argv);
@@ -433,9 +415,8 @@ static void a_reload_leaves_the_tags_of_a_tags_file_alone(void **state)
     assert_null(strstr(text, "fake: tags"));
 }
 
-static void retry_join_begins_when_the_log_streams(void **state)
+TEST_F(retry_join_begins_when_the_log_streams, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-retry-join", "a", "-retry-join", "b", "-retry-interval",
                     "2s",    "-retry-max",  "3", "-replay",     NULL};
     start_and_wait(argv);
@@ -444,17 +425,15 @@ static void retry_join_begins_when_the_log_streams(void **state)
     wait_for_end();
 }
 
-static void the_loser_of_a_name_conflict_exits_with_3(void **state)
+TEST_F(the_loser_of_a_name_conflict_exits_with_3, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-node", "loser", "-retry-join", "a", NULL};
     assert_int_equal(run_agent(argv), 3);
     assert_contains(text, "[WARN] agent: Serf shutdown detected, quitting\n");
 }
 
-static void a_start_that_fails_shows_its_log_and_then_why(void **state)
+TEST_F(a_start_that_fails_shows_its_log_and_then_why, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-rpc-addr", "busy:1", NULL};
     assert_int_equal(run_agent(argv), 1);
     assert_contains(text, "[INFO] agent: Serf agent starting\n");
@@ -464,9 +443,8 @@ static void a_start_that_fails_shows_its_log_and_then_why(void **state)
     assert_null(strstr(text, "running!"));
 }
 
-static void a_join_at_start_that_fails_ends_the_agent(void **state)
+TEST_F(a_join_at_start_that_fails_ends_the_agent, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-join", "nobody", NULL};
     assert_int_equal(run_agent(argv), 1);
     assert_contains(text, "==> 1 error occurred:\n\t* Failed to resolve nobody: lookup nobody: no "
@@ -486,9 +464,8 @@ static void assert_refused(char **argv, const char *line)
     child_output = -1;
 }
 
-static void every_refusal_is_one_line_and_status_1(void **state)
+TEST_F(every_refusal_is_one_line_and_status_1, set_up, tear_down)
 {
-    (void)state;
     const char *keys = write_test_file("keys", "[\"AAAAAAAAAAAAAAAAAAAAAA==\"]");
     const char *tags = write_test_file("tags", "{}");
     char *level[] = {"agent", "-log-level", "x", NULL};
@@ -516,18 +493,16 @@ static void every_refusal_is_one_line_and_status_1(void **state)
                             "file or directory\n");
 }
 
-static void tags_that_are_too_long_refuse_the_start(void **state)
+TEST_F(tags_that_are_too_long_refuse_the_start, set_up, tear_down)
 {
-    (void)state;
     static char tag[800] = "key=";
     memset(tag + 4, 'x', 600);
     char *argv[] = {"agent", "-tag", tag, NULL};
     assert_refused(argv, "Error creating Serf: Encoded length of tags exceeds limit of 512 bytes");
 }
 
-static void help_and_usage_have_their_places(void **state)
+TEST_F(help_and_usage_have_their_places, set_up, tear_down)
 {
-    (void)state;
     char *help[] = {"agent", "-h", NULL};
     char *bogus[] = {"agent", "-bogus", NULL};
     assert_int_equal(run_agent(help), 0);
@@ -541,9 +516,8 @@ static void help_and_usage_have_their_places(void **state)
     assert_string_equal(strchr(last, '\n'), "\n");
 }
 
-static void boot_prints_its_environment_and_becomes_the_agent(void **state)
+TEST_F(boot_prints_its_environment_and_becomes_the_agent, set_up, tear_down)
 {
-    (void)state;
     char rule[72], expected[256];
     char *argv[] = {"boot", "-node", "n1", NULL};
     memset(rule, '=', 70);
@@ -565,39 +539,4 @@ static void boot_prints_its_environment_and_becomes_the_agent(void **state)
     kill(child, SIGTERM);
     assert_int_equal(wait_for_end(), 0);
     unsetenv("SERF_SERVICE_HOST");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(start_prints_notices_banner_and_log_in_order),
-        TEST(the_member_is_told_the_limits_of_events_and_queries),
-        TEST(a_keyring_that_changes_is_written_to_its_file),
-        TEST(terminate_stops_without_a_leave),
-        TEST(terminate_leaves_when_told_to),
-        TEST(interrupt_may_skip_the_leave),
-        TEST(a_second_signal_ends_a_leave_at_once),
-        TEST(hangup_applies_what_it_can_and_names_the_rest),
-        TEST(a_reload_takes_up_changed_addresses_to_join_and_only_those),
-        TEST(each_changed_key_that_waits_for_a_restart_is_named),
-        TEST(checking_the_configuration_starts_nothing),
-        TEST(without_rpc_the_agent_starts_and_says_so),
-        TEST(with_json_every_line_is_an_object),
-        TEST(a_reload_that_fails_changes_nothing),
-        TEST(a_reload_leaves_the_tags_of_a_tags_file_alone),
-        TEST(retry_join_begins_when_the_log_streams),
-        TEST(a_leave_that_takes_longer_than_leave_timeout_is_given_up),
-        TEST(an_open_door_is_passed_on_and_warned_of),
-        TEST(a_closed_door_is_no_warning),
-        TEST(the_loser_of_a_name_conflict_exits_with_3),
-        TEST(a_start_that_fails_shows_its_log_and_then_why),
-        TEST(a_join_at_start_that_fails_ends_the_agent),
-        TEST(every_refusal_is_one_line_and_status_1),
-        TEST(tags_that_are_too_long_refuse_the_start),
-        TEST(help_and_usage_have_their_places),
-        TEST(boot_prints_its_environment_and_becomes_the_agent),
-    };
-    return cmocka_run_group_tests_name("agent", tests, NULL, NULL);
 }

@@ -43,9 +43,8 @@ static const char *plain_arguments(void)
     return arguments_of(1, argv);
 }
 
-static void the_seed_s_environment_gives_its_arguments(void **state)
+TEST_F(the_seed_s_environment_gives_its_arguments, set_up, tear_down)
 {
-    (void)state;
     char expected[256];
     setenv("SERF_CONFDIR", test_directory, 1);
     setenv("SERF_SERVICE_HOST", "10.3.0.48", 1);
@@ -56,9 +55,8 @@ static void the_seed_s_environment_gives_its_arguments(void **state)
     assert_string_equal(plain_arguments(), expected);
 }
 
-static void what_only_looks_like_ours_does_no_harm(void **state)
+TEST_F(what_only_looks_like_ours_does_no_harm, set_up, tear_down)
 {
-    (void)state;
     assert_string_equal(plain_arguments(), "serf: starting args(agent)\n");
     setenv("SERF_SERVICE_HOST", "10.3.0.48", 1);
     setenv("SERF_SERVICE_PORT", "tcp://10.3.0.48:7946", 1);
@@ -67,9 +65,8 @@ static void what_only_looks_like_ours_does_no_harm(void **state)
     assert_string_equal(plain_arguments(), "serf: starting args(agent -retry-join 10.3.0.48)\n");
 }
 
-static void the_service_port_is_added_when_it_is_not_the_default(void **state)
+TEST_F(the_service_port_is_added_when_it_is_not_the_default, set_up, tear_down)
 {
-    (void)state;
     setenv("SERF_SERVICE_HOST", "10.3.0.48", 1);
     setenv("SERF_SERVICE_PORT", "8000", 1);
     assert_string_equal(plain_arguments(),
@@ -81,9 +78,8 @@ static void the_service_port_is_added_when_it_is_not_the_default(void **state)
     assert_string_equal(plain_arguments(), "serf: starting args(agent -retry-join [fd00::1])\n");
 }
 
-static void the_discovery_address_comes_first_and_empty_is_unset(void **state)
+TEST_F(the_discovery_address_comes_first_and_empty_is_unset, set_up, tear_down)
 {
-    (void)state;
     setenv("SERF_SERVICE_HOST", "10.3.0.48", 1);
     setenv("SERF_DISCOVERY_ADDRESS", "serf-headless", 1);
     assert_string_equal(plain_arguments(),
@@ -92,18 +88,16 @@ static void the_discovery_address_comes_first_and_empty_is_unset(void **state)
     assert_string_equal(plain_arguments(), "serf: starting args(agent -retry-join 10.3.0.48)\n");
 }
 
-static void extra_words_come_last(void **state)
+TEST_F(extra_words_come_last, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"boot", "-tag", "a=b", NULL};
     setenv("SERF_SERVICE_HOST", "10.3.0.48", 1);
     assert_string_equal(arguments_of(3, argv),
                         "serf: starting args(agent -retry-join 10.3.0.48 -tag a=b)\n");
 }
 
-static void no_address_is_added_to_one_that_is_given(void **state)
+TEST_F(no_address_is_added_to_one_that_is_given, set_up, tear_down)
 {
-    (void)state;
     setenv("SERF_SERVICE_HOST", "10.3.0.48", 1);
     char *join[] = {"boot", "-join=a", NULL};
     char *retry[] = {"boot", "--retry-join", "b", NULL};
@@ -114,18 +108,16 @@ static void no_address_is_added_to_one_that_is_given(void **state)
     assert_null(strstr(plain_arguments(), "-retry-join"));
 }
 
-static void a_named_configuration_replaces_the_directory(void **state)
+TEST_F(a_named_configuration_replaces_the_directory, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"boot", "-config-file", "/nonexistent/x", NULL};
     setenv("SERF_CONFDIR", test_directory, 1);
     assert_string_equal(arguments_of(3, argv),
                         "serf: starting args(agent -config-file /nonexistent/x)\n");
 }
 
-static void secrets_are_masked(void **state)
+TEST_F(secrets_are_masked, set_up, tear_down)
 {
-    (void)state;
     char *environment[] = {"HOME=/root",
                            "SERF_ENCRYPT_KEY=aaa",
                            "MY_PASSWORD=bbb",
@@ -145,9 +137,8 @@ static void secrets_are_masked(void **state)
                         "EMPTY_KEY=\nodd\nTWO=a\\nb\n");
 }
 
-static void the_encryption_key_is_masked_among_the_arguments(void **state)
+TEST_F(the_encryption_key_is_masked_among_the_arguments, set_up, tear_down)
 {
-    (void)state;
     char *words[] = {"agent", "-encrypt", "abc", "--encrypt=def", "-node", "n", NULL};
     boot_print_arguments(&out, 6, words);
     assert_string_equal(buffer_text(&out), "serf: starting args(agent -encrypt ******** "
@@ -171,9 +162,8 @@ static const char *banner_text(const struct agent_config *config,
     return text;
 }
 
-static void the_banner_has_the_reference_s_columns(void **state)
+TEST_F(the_banner_has_the_reference_s_columns, set_up, tear_down)
 {
-    (void)state;
     char name[] = "n1", rpc[] = "127.0.0.1:7373", profile[] = "wan", cluster[] = "mycl",
          path[] = "/s";
     const struct agent_config config = {.node_name = name,
@@ -198,9 +188,8 @@ static void the_banner_has_the_reference_s_columns(void **state)
                         "                   mDNS cluster: mycl\n");
 }
 
-static void a_bind_without_address_shows_its_port(void **state)
+TEST_F(a_bind_without_address_shows_its_port, set_up, tear_down)
 {
-    (void)state;
     char name[] = "n1", rpc[] = ":7373", profile[] = "lan";
     const struct agent_config config = {.node_name = name, .rpc_addr = rpc, .profile = profile};
     const struct agent_addresses addresses = {.bind = {.port = 7946}};
@@ -208,24 +197,4 @@ static void a_bind_without_address_shows_its_port(void **state)
     assert_contains(text, "                      Bind addr: ':7946'\n");
     assert_null(strstr(text, "Advertise"));
     assert_null(strstr(text, "mDNS"));
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(the_seed_s_environment_gives_its_arguments),
-        TEST(what_only_looks_like_ours_does_no_harm),
-        TEST(the_service_port_is_added_when_it_is_not_the_default),
-        TEST(the_discovery_address_comes_first_and_empty_is_unset),
-        TEST(extra_words_come_last),
-        TEST(no_address_is_added_to_one_that_is_given),
-        TEST(a_named_configuration_replaces_the_directory),
-        TEST(secrets_are_masked),
-        TEST(the_encryption_key_is_masked_among_the_arguments),
-        TEST(the_banner_has_the_reference_s_columns),
-        TEST(a_bind_without_address_shows_its_port),
-    };
-    return cmocka_run_group_tests_name("boot and banner", tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* DNS over TCP: the server, with answers that are made up here. */
 #include "../host/loop_fixture.h"
 #include "dns_server.h"
-#include "given_back.h"
+#include "leak_check.h"
 #include "own_network.h"
 
 #include <netinet/in.h>
@@ -30,12 +30,11 @@ static int dial(void)
     return descriptor;
 }
 
-static void answers_wait_for_a_client_that_does_not_read(void **state)
+TEST(answers_wait_for_a_client_that_does_not_read)
 {
     static uint8_t bytes[ANSWER_SIZE], questions[QUESTIONS][14];
     struct endpoint at = {.address = {127, 0, 0, 1}, .address_size = 4, .port = DNS_PORT};
     struct buffer error;
-    (void)state;
     if (!enter_own_network())
         skip();
     struct loop *loop = loop_new();
@@ -62,12 +61,4 @@ static void answers_wait_for_a_client_that_does_not_read(void **state)
     dns_server_free(server);
     loop_free(loop);
     buffer_fini(&error);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(answers_wait_for_a_client_that_does_not_read),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,9 +51,8 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void a_failed_rack_is_one_group(void **state)
+TEST_F(a_failed_rack_is_one_group, NULL, tear_down)
 {
-    (void)state;
     for (int i = 0; i < 30; i++) {
         char name[32], rack[8];
         snprintf(name, sizeof name, "web%d", i);
@@ -69,9 +68,8 @@ static void a_failed_rack_is_one_group(void **state)
     assert_int_equal(groups[0].name_count, GROUP_NAMES_MAX);
 }
 
-static void a_tag_of_many_live_members_explains_nothing(void **state)
+TEST_F(a_tag_of_many_live_members_explains_nothing, NULL, tear_down)
 {
-    (void)state;
     for (int i = 0; i < 10; i++) {
         char name[32];
         snprintf(name, sizeof name, "n%d", i);
@@ -82,9 +80,8 @@ static void a_tag_of_many_live_members_explains_nothing(void **state)
     assert_int_equal(groups[0].failed, 3);
 }
 
-static void members_without_tags_are_grouped_by_their_names(void **state)
+TEST_F(members_without_tags_are_grouped_by_their_names, NULL, tear_down)
 {
-    (void)state;
     static const char *const regions[] = {"iad", "syd", "fra"};
     for (int i = 0; i < 12; i++) {
         char name[32], own[8];
@@ -100,9 +97,8 @@ static void members_without_tags_are_grouped_by_their_names(void **state)
     assert_int_equal(groups[1].failed, 1);
 }
 
-static void neighbours_in_the_network_are_a_group(void **state)
+TEST_F(neighbours_in_the_network_are_a_group, NULL, tear_down)
 {
-    (void)state;
     for (int i = 0; i < 20; i++) {
         char name[32], own[8];
         snprintf(name, sizeof name, "n%d", i);
@@ -117,21 +113,8 @@ static void neighbours_in_the_network_are_a_group(void **state)
     assert_int_equal(groups[1].failed, 1);
 }
 
-static void nobody_failed_means_no_group(void **state)
+TEST_F(nobody_failed_means_no_group, NULL, tear_down)
 {
-    (void)state;
     add("a", "role", "web", false);
     assert_int_equal(find(), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(a_failed_rack_is_one_group, tear_down),
-        cmocka_unit_test_teardown(a_tag_of_many_live_members_explains_nothing, tear_down),
-        cmocka_unit_test_teardown(members_without_tags_are_grouped_by_their_names, tear_down),
-        cmocka_unit_test_teardown(neighbours_in_the_network_are_a_group, tear_down),
-        cmocka_unit_test_teardown(nobody_failed_means_no_group, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,9 +127,8 @@ static void finish(void)
     file_keeper_free(keeper, loop_now() + KEPT_FILE_PATIENCE);
 }
 
-static void changes_are_answered_when_the_file_has_them(void **state)
+TEST_F(changes_are_answered_when_the_file_has_them, set_up, tear_down)
 {
-    (void)state;
     keep(&refused_words);
     change(1, KEPT_FILE_PATIENCE);
     loop_turn(loop, false); /* the first is on its way */
@@ -143,10 +142,9 @@ static void changes_are_answered_when_the_file_has_them(void **state)
     finish();
 }
 
-static void an_answer_does_not_miss_its_deadline_for_the_disk(void **state)
+TEST_F(an_answer_does_not_miss_its_deadline_for_the_disk, set_up, tear_down)
 {
     char expected[512];
-    (void)state;
     keep(&kept_words);
     change(7, 0);
     turn_until_answered(1);
@@ -158,10 +156,9 @@ static void an_answer_does_not_miss_its_deadline_for_the_disk(void **state)
     assert_contents(path, "[7]");
 }
 
-static void a_change_that_counts_already_is_saved_at_the_end(void **state)
+TEST_F(a_change_that_counts_already_is_saved_at_the_end, set_up, tear_down)
 {
     char expected[512];
-    (void)state;
     keep(&kept_words);
     unlink(path);
     assert_int_equal(mkdir(path, 0700), 0);
@@ -179,11 +176,10 @@ static void a_change_that_counts_already_is_saved_at_the_end(void **state)
     assert_contents(log_path, "agent: The keyring file is complete again: ");
 }
 
-static void a_refused_change_leaves_the_old_contents(void **state)
+TEST_F(a_refused_change_leaves_the_old_contents, set_up, tear_down)
 {
     struct rlimit limit, small;
     char expected[512];
-    (void)state;
     keep(&refused_words);
     change(1, KEPT_FILE_PATIENCE);
     turn_until_answered(1);
@@ -207,9 +203,8 @@ static void a_refused_change_leaves_the_old_contents(void **state)
     finish();
 }
 
-static void old_contents_that_are_gone_return_when_they_can(void **state)
+TEST_F(old_contents_that_are_gone_return_when_they_can, set_up, tear_down)
 {
-    (void)state;
     keep(&refused_words);
     unlink(path);
     assert_int_equal(mkdir(path, 0700), 0);
@@ -220,17 +215,4 @@ static void old_contents_that_are_gone_return_when_they_can(void **state)
     assert_int_equal(rmdir(path), 0);
     finish();
     assert_contents(path, "[0]");
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(changes_are_answered_when_the_file_has_them),
-        TEST(an_answer_does_not_miss_its_deadline_for_the_disk),
-        TEST(a_change_that_counts_already_is_saved_at_the_end),
-        TEST(a_refused_change_leaves_the_old_contents),
-        TEST(old_contents_that_are_gone_return_when_they_can),
-    };
-    return cmocka_run_group_tests_name("file_keeper", tests, NULL, NULL);
 }

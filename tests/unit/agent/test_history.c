@@ -33,9 +33,8 @@ static const char *told_since(uint32_t since)
     return text;
 }
 
-static void members_and_events_are_told_in_the_order_of_time(void **state)
+TEST_F(members_and_events_are_told_in_the_order_of_time, set_up, tear_down)
 {
-    (void)state;
     history_add(history, HISTORY_JOIN, span_text("web-1"), 10);
     history_add(history, HISTORY_USER_EVENT, span_text("deploy"), 20);
     history_add(history, HISTORY_FAILED, span_text("web-1"), 30);
@@ -44,18 +43,16 @@ static void members_and_events_are_told_in_the_order_of_time(void **state)
     assert_string_equal(told_since(31), "");
 }
 
-static void many_events_push_no_change_of_members_out(void **state)
+TEST_F(many_events_push_no_change_of_members_out, set_up, tear_down)
 {
-    (void)state;
     history_add(history, HISTORY_FAILED, span_text("db-1"), 1);
     for (uint32_t i = 0; i < HISTORY_EVENTS_SIZE; i++)
         history_add(history, HISTORY_USER_EVENT, span_text("tick"), 2 + i);
     assert_memory_equal(told_since(0), "1 db-1 ", 7);
 }
 
-static void the_newest_changes_stay_whole_in_a_full_history(void **state)
+TEST_F(the_newest_changes_stay_whole_in_a_full_history, set_up, tear_down)
 {
-    (void)state;
     char name[HISTORY_NAME_SIZE_MAX + 32];
     const uint32_t last = 20000;
     for (uint32_t i = 1; i <= last; i++) {
@@ -79,9 +76,8 @@ static void the_newest_changes_stay_whole_in_a_full_history(void **state)
     assert_int_equal(expected, last + 1);
 }
 
-static void a_long_name_is_cut(void **state)
+TEST_F(a_long_name_is_cut, set_up, tear_down)
 {
-    (void)state;
     char name[400];
     struct history_walk walk;
     struct history_entry entry;
@@ -90,18 +86,4 @@ static void a_long_name_is_cut(void **state)
     history_walk_begin(&walk, history, 0);
     assert_true(history_walk_next(&walk, &entry));
     assert_int_equal(entry.name.size, HISTORY_NAME_SIZE_MAX);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(members_and_events_are_told_in_the_order_of_time, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(many_events_push_no_change_of_members_out, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(the_newest_changes_stay_whole_in_a_full_history, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_long_name_is_cut, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

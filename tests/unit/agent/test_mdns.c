@@ -229,34 +229,30 @@ static void idle_round(const char *node, const char *address)
     assert_int_equal(joins, before);
 }
 
-static void what_was_joined_is_not_joined_again(void **state)
+TEST_F(what_was_joined_is_not_joined_again, begin, end)
 {
-    (void)state;
     round_of("a", "10.0.0.2", 1);
     idle_round("a", "10.0.0.2");
     assert_string_equal(joined, "10.0.0.2:7946 ");
 }
 
-static void what_could_not_be_joined_is_tried_again(void **state)
+TEST_F(what_could_not_be_joined_is_tried_again, begin, end)
 {
-    (void)state;
     round_of("a", "10.0.0.2", 0);
     round_of("a", "10.0.0.2", 0);
     round_of("a", "10.0.0.2", 1);
     assert_string_equal(joined, "10.0.0.2:7946 10.0.0.2:7946 10.0.0.2:7946 ");
 }
 
-static void a_live_member_is_not_joined(void **state)
+TEST_F(a_live_member_is_not_joined, begin, end)
 {
-    (void)state;
     assert_true(endpoint_from_text(&known, "10.0.0.2", 7946));
     idle_round("known", "10.0.0.2");
     round_of("known", "10.0.0.3", 1); /* another address is another matter */
 }
 
-static void who_is_alone_joins_again_but_never_itself(void **state)
+TEST_F(who_is_alone_joins_again_but_never_itself, begin, end)
 {
-    (void)state;
     round_of("me", "10.0.0.1", 1);
     round_of("a", "10.0.0.2", 1);
     stats.members = 1;
@@ -264,9 +260,8 @@ static void who_is_alone_joins_again_but_never_itself(void **state)
     round_of("a", "10.0.0.2", 1);
 }
 
-static void who_had_others_asks_for_what_it_missed(void **state)
+TEST_F(who_had_others_asks_for_what_it_missed, begin, end)
 {
-    (void)state;
     had_others = false;
     round_of("a", "10.0.0.2", 1);
     assert_false(replays);
@@ -276,9 +271,8 @@ static void who_had_others_asks_for_what_it_missed(void **state)
     assert_true(replays);
 }
 
-static void addresses_found_together_are_joined_together(void **state)
+TEST_F(addresses_found_together_are_joined_together, begin, end)
 {
-    (void)state;
     wait_question();
     hear_from("a", "10.0.0.2");
     hear_from("b", "10.0.0.3");
@@ -288,9 +282,8 @@ static void addresses_found_together_are_joined_together(void **state)
     assert_string_equal(joined, "10.0.0.2:7946 10.0.0.3:7946 ");
 }
 
-static void a_flood_of_addresses_stops_at_the_limit(void **state)
+TEST_F(a_flood_of_addresses_stops_at_the_limit, begin, end)
 {
-    (void)state;
     wait_question();
     for (int i = 0; i < 2 * MDNS_BATCH_MAX; i++) {
         char address[32];
@@ -304,9 +297,8 @@ static void a_flood_of_addresses_stops_at_the_limit(void **state)
     assert_int_equal(joins, 1);
 }
 
-static void replies_have_a_limit(void **state)
+TEST_F(replies_have_a_limit, begin, end)
 {
-    (void)state;
     struct mdns_service service = service_at("a", "10.0.0.2");
     struct multicast_peer from = {.address.v4 = {.sin_family = AF_INET, .sin_port = 1}};
     struct buffer query;
@@ -320,26 +312,23 @@ static void replies_have_a_limit(void **state)
     buffer_fini(&query);
 }
 
-static void who_hears_nothing_but_itself_is_the_first(void **state)
+TEST_F(who_hears_nothing_but_itself_is_the_first, begin, end)
 {
-    (void)state;
     wait_question();
     hear_from("me", "10.0.0.1");
     wait_question();
     assert_true(mdns_found_nobody_else(mdns));
 }
 
-static void silence_says_nothing_about_others(void **state)
+TEST_F(silence_says_nothing_about_others, begin, end)
 {
-    (void)state;
     for (int i = 0; i < 3; i++)
         wait_question();
     assert_false(mdns_found_nobody_else(mdns));
 }
 
-static void who_has_heard_somebody_is_not_the_first(void **state)
+TEST_F(who_has_heard_somebody_is_not_the_first, begin, end)
 {
-    (void)state;
     wait_question();
     hear_from("me", "10.0.0.1");
     hear_from("a", "10.0.0.2");
@@ -347,9 +336,8 @@ static void who_has_heard_somebody_is_not_the_first(void **state)
     assert_false(mdns_found_nobody_else(mdns));
 }
 
-static void each_time_without_an_interface_is_told_once(void **state)
+TEST_F(each_time_without_an_interface_is_told_once, begin, end)
 {
-    (void)state;
     for (unsigned outage = 1; outage <= 2; outage++) {
         interfaces = 0;
         for (unsigned end = looks + 3; looks < end;)
@@ -359,24 +347,4 @@ static void each_time_without_an_interface_is_told_once(void **state)
         wait_question();
     }
     assert_int_equal(errors, 2);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-    const struct CMUnitTest tests[] = {
-        TEST(each_time_without_an_interface_is_told_once),
-        TEST(what_was_joined_is_not_joined_again),
-        TEST(what_could_not_be_joined_is_tried_again),
-        TEST(a_live_member_is_not_joined),
-        TEST(who_is_alone_joins_again_but_never_itself),
-        TEST(who_had_others_asks_for_what_it_missed),
-        TEST(addresses_found_together_are_joined_together),
-        TEST(a_flood_of_addresses_stops_at_the_limit),
-        TEST(replies_have_a_limit),
-        TEST(who_hears_nothing_but_itself_is_the_first),
-        TEST(silence_says_nothing_about_others),
-        TEST(who_has_heard_somebody_is_not_the_first),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,9 +67,8 @@ static void assert_types(const uint16_t *types, size_t count)
     assert_types((const uint16_t[]){__VA_ARGS__},                                                  \
                  sizeof((const uint16_t[]){__VA_ARGS__}) / sizeof(uint16_t))
 
-static void the_question_is_answered_with_everything_at_once(void **state)
+TEST_F(the_question_is_answered_with_everything_at_once, begin, end)
 {
-    (void)state;
     struct mdns_host hosts[MDNS_HOSTS_MAX];
     struct buffer query, name;
     char text[ENDPOINT_TEXT_SIZE];
@@ -88,9 +87,8 @@ static void the_question_is_answered_with_everything_at_once(void **state)
     buffer_fini(&name);
 }
 
-static void an_ipv6_address_is_told_as_one(void **state)
+TEST_F(an_ipv6_address_is_told_as_one, begin, end)
 {
-    (void)state;
     struct mdns_host hosts[MDNS_HOSTS_MAX];
     char text[ENDPOINT_TEXT_SIZE];
     service = service_of("a", "fd00::5");
@@ -101,9 +99,8 @@ static void an_ipv6_address_is_told_as_one(void **state)
     assert_string_equal(endpoint_text(&hosts[0].endpoint, text), "[fd00::5]:7946");
 }
 
-static void each_name_is_answered_with_what_it_has(void **state)
+TEST_F(each_name_is_answered_with_what_it_has, begin, end)
 {
-    (void)state;
     const char *instance = "web.1._serf_blue._tcp.local";
     ask(instance, DNS_TYPE_SRV, DNS_CLASS_IN, 1);
     ASSERT_TYPES(DNS_TYPE_SRV, DNS_TYPE_A, DNS_TYPE_TXT);
@@ -118,9 +115,8 @@ static void each_name_is_answered_with_what_it_has(void **state)
     assert_int_equal(ask("_serf_blue._tcp.local", DNS_TYPE_PTR, 3, 1), MDNS_NO_REPLY);
 }
 
-static void a_full_querier_is_answered_for_all_to_hear(void **state)
+TEST_F(a_full_querier_is_answered_for_all_to_hear, begin, end)
 {
-    (void)state;
     const char *name = "_serf_blue._tcp.local";
     assert_int_equal(ask(name, DNS_TYPE_PTR, DNS_CLASS_IN, 5353), MDNS_REPLY_TO_GROUP);
     assert_int_equal(out.data[5], 0); /* no question comes back */
@@ -131,9 +127,8 @@ static void a_full_querier_is_answered_for_all_to_hear(void **state)
     assert_int_equal(out.data[5], 1);
 }
 
-static void a_response_is_never_answered(void **state)
+TEST_F(a_response_is_never_answered, begin, end)
 {
-    (void)state;
     ask("_serf_blue._tcp.local", DNS_TYPE_PTR, DNS_CLASS_IN, 1);
     struct buffer reply;
     buffer_init(&reply, 512);
@@ -160,9 +155,8 @@ static void write_found(uint16_t flags, const char *instance, const char *target
     assert_true(dns_end(&writer));
 }
 
-static void only_addresses_of_this_cluster_are_found(void **state)
+TEST_F(only_addresses_of_this_cluster_are_found, begin, end)
 {
-    (void)state;
     const char *ours = "n._serf_blue._tcp.local";
     const struct {
         uint16_t flags;
@@ -186,9 +180,8 @@ static void only_addresses_of_this_cluster_are_found(void **state)
     }
 }
 
-static void names_that_fit_no_dns_name_are_refused_or_cut(void **state)
+TEST_F(names_that_fit_no_dns_name_are_refused_or_cut, begin, end)
 {
-    (void)state;
     struct mdns_service made;
     struct endpoint endpoint = service.address;
     char name[301];
@@ -201,19 +194,4 @@ static void names_that_fit_no_dns_name_are_refused_or_cut(void **state)
     made = service_of(name, "10.0.0.1");
     assert_int_equal(made.instance.bytes[0], DNS_LABEL_SIZE_MAX);
     assert_true(dns_name_is_below(&made.instance, &made.service, NULL));
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-    const struct CMUnitTest tests[] = {
-        TEST(the_question_is_answered_with_everything_at_once),
-        TEST(an_ipv6_address_is_told_as_one),
-        TEST(each_name_is_answered_with_what_it_has),
-        TEST(a_full_querier_is_answered_for_all_to_hear),
-        TEST(a_response_is_never_answered),
-        TEST(only_addresses_of_this_cluster_are_found),
-        TEST(names_that_fit_no_dns_name_are_refused_or_cut),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 #include "address_text.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 enum { PORT = 7946 };
 
@@ -34,9 +30,8 @@ static void refuses(const char *text, const char *reason)
     buffer_fini(&error);
 }
 
-static void host_and_port_may_each_be_left_out(void **state)
+TEST(host_and_port_may_each_be_left_out)
 {
-    (void)state;
     splits("10.0.0.1", "10.0.0.1", PORT);
     splits("10.0.0.1:1", "10.0.0.1", 1);
     splits("10.0.0.1:", "10.0.0.1", 0);
@@ -45,9 +40,8 @@ static void host_and_port_may_each_be_left_out(void **state)
     splits("", "", PORT);
 }
 
-static void an_ipv6_address_needs_brackets_only_before_a_port(void **state)
+TEST(an_ipv6_address_needs_brackets_only_before_a_port)
 {
-    (void)state;
     splits("::1", "::1", PORT);
     splits("fd00::1", "fd00::1", PORT);
     splits("[::1]", "::1", PORT);
@@ -58,17 +52,15 @@ static void an_ipv6_address_needs_brackets_only_before_a_port(void **state)
     splits("[fe80::1%eth0]:80", "fe80::1%eth0", 80);
 }
 
-static void blanks_around_an_address_do_not_count(void **state)
+TEST(blanks_around_an_address_do_not_count)
 {
-    (void)state;
     splits(" 10.0.0.1:80\r\n", "10.0.0.1", 80);
     splits("\t::1 ", "::1", PORT);
     splits(" ", "", PORT);
 }
 
-static void a_port_is_a_number_or_the_name_of_a_service(void **state)
+TEST(a_port_is_a_number_or_the_name_of_a_service)
 {
-    (void)state;
     splits("h:0", "h", 0);
     splits("h:65535", "h", 65535);
     splits("h:+007", "h", 7);
@@ -83,9 +75,8 @@ static void a_port_is_a_number_or_the_name_of_a_service(void **state)
     refuses("h:80/", "address h:80/: unknown port; a port is a number from 0 to 65535");
 }
 
-static void a_refusal_says_how_to_write_what_was_meant(void **state)
+TEST(a_refusal_says_how_to_write_what_was_meant)
 {
-    (void)state;
     refuses("::1:7946", "address ::1:7946: too many colons in address; write an IPv6 address and "
                         "its port as [::1]:7946");
     refuses("fe80::1%eth0:80", "address fe80::1%eth0:80: too many colons in address; write an IPv6 "
@@ -101,9 +92,8 @@ static void a_refusal_says_how_to_write_what_was_meant(void **state)
 }
 
 /* Guessed wrongly, it would be an address that nobody has. */
-static void a_bare_address_that_may_end_in_a_port_is_none(void **state)
+TEST(a_bare_address_that_may_end_in_a_port_is_none)
 {
-    (void)state;
     const struct {
         const char *text;
         enum bare_address bare;
@@ -139,9 +129,8 @@ static void numeric(const char *text, const char *expected)
     assert_string_equal(endpoint_text(&endpoint, found), expected);
 }
 
-static void a_numeric_address_needs_no_name_service(void **state)
+TEST(a_numeric_address_needs_no_name_service)
 {
-    (void)state;
     struct endpoint endpoint;
     numeric("10.0.0.1", "10.0.0.1:7946");
     numeric("10.0.0.1:", "10.0.0.1:0");
@@ -153,18 +142,4 @@ static void a_numeric_address_needs_no_name_service(void **state)
     assert_false(address_numeric(span_text("10.0.0.1:http"), PORT, &endpoint));
     assert_false(address_numeric(span_text("10.0.0.1:65536"), PORT, &endpoint));
     assert_false(address_numeric(span_make("10.0.0.1\0:1", 11), PORT, &endpoint));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(host_and_port_may_each_be_left_out),
-        cmocka_unit_test(an_ipv6_address_needs_brackets_only_before_a_port),
-        cmocka_unit_test(blanks_around_an_address_do_not_count),
-        cmocka_unit_test(a_port_is_a_number_or_the_name_of_a_service),
-        cmocka_unit_test(a_refusal_says_how_to_write_what_was_meant),
-        cmocka_unit_test(a_bare_address_that_may_end_in_a_port_is_none),
-        cmocka_unit_test(a_numeric_address_needs_no_name_service),
-    };
-    return cmocka_run_group_tests_name("address_text", tests, NULL, NULL);
 }

@@ -6,13 +6,12 @@
 #include <stdint.h>
 #include <malloc.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
-static void an_element_is_appended_as_a_copy(void **state)
+TEST(an_element_is_appended_as_a_copy)
 {
     uint32_t *array = NULL;
     size_t count = 0;
-    (void)state;
     for (uint32_t i = 0; i < 1000; i++)
         assert_true(array_append(&array, &count, &i, sizeof i));
     assert_int_equal(count, 1000);
@@ -35,20 +34,18 @@ static void assert_counts_up(const uint32_t *array, size_t count)
         assert_int_equal(array[i], i);
 }
 
-static void an_extended_array_has_room_and_keeps_its_elements(void **state)
+TEST(an_extended_array_has_room_and_keeps_its_elements)
 {
     uint32_t *array = NULL;
-    (void)state;
     for (size_t count = 0; count < 1000; count++)
         array = append(array, count);
     assert_counts_up(array, 1000);
     free(array);
 }
 
-static void an_array_that_has_become_shorter_can_be_extended_again(void **state)
+TEST(an_array_that_has_become_shorter_can_be_extended_again)
 {
     static const size_t lengths[] = {0, 3, 4, 5, 8, 9, 16, 17, 31};
-    (void)state;
     for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
         uint32_t *array = NULL;
         for (size_t count = 0; count < 33; count++)
@@ -58,14 +55,4 @@ static void an_array_that_has_become_shorter_can_be_extended_again(void **state)
         assert_counts_up(array, 70);
         free(array);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_element_is_appended_as_a_copy),
-        cmocka_unit_test(an_extended_array_has_room_and_keeps_its_elements),
-        cmocka_unit_test(an_array_that_has_become_shorter_can_be_extended_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

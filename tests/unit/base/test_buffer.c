@@ -3,16 +3,15 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static void assert_holds(const struct buffer *buffer, const char *text)
 {
     assert_true(span_equal_text(buffer_span(buffer), text));
 }
 
-static void appending_past_the_maximum_changes_nothing_but_failed(void **state)
+TEST(appending_past_the_maximum_changes_nothing_but_failed)
 {
-    (void)state;
     struct buffer buffer;
     buffer_init(&buffer, 10);
     assert_true(buffer_append_text(&buffer, "1234567"));
@@ -32,9 +31,8 @@ static void appending_past_the_maximum_changes_nothing_but_failed(void **state)
     buffer_fini(&buffer);
 }
 
-static void a_buffer_of_maximum_0_takes_nothing(void **state)
+TEST(a_buffer_of_maximum_0_takes_nothing)
 {
-    (void)state;
     struct buffer buffer;
     buffer_init(&buffer, 0);
     assert_true(buffer_append(&buffer, NULL, 0));
@@ -44,9 +42,8 @@ static void a_buffer_of_maximum_0_takes_nothing(void **state)
     buffer_fini(&buffer);
 }
 
-static void numbers_are_big_endian(void **state)
+TEST(numbers_are_big_endian)
 {
-    (void)state;
     static const uint8_t expected[] = {0x01, 0x02, 0x03, 0x04, 0x05, 0x06, 0x07, 0x08,
                                        0x09, 0x0a, 0x0b, 0x0c, 0x0d, 0x0e, 0x0f};
     struct buffer buffer;
@@ -64,9 +61,8 @@ static void numbers_are_big_endian(void **state)
     buffer_fini(&buffer);
 }
 
-static void printed_text_may_fill_the_buffer_to_the_last_byte_but_one(void **state)
+TEST(printed_text_may_fill_the_buffer_to_the_last_byte_but_one)
 {
-    (void)state;
     struct buffer buffer;
     buffer_init(&buffer, 8);
     assert_true(buffer_printf(&buffer, "%s-%d", "abc", 42));
@@ -76,9 +72,8 @@ static void printed_text_may_fill_the_buffer_to_the_last_byte_but_one(void **sta
     buffer_fini(&buffer);
 }
 
-static void text_ends_in_a_nul_that_is_not_counted(void **state)
+TEST(text_ends_in_a_nul_that_is_not_counted)
 {
-    (void)state;
     struct buffer buffer;
     buffer_init(&buffer, 4);
     assert_string_equal(buffer_text(&buffer), "");
@@ -91,9 +86,8 @@ static void text_ends_in_a_nul_that_is_not_counted(void **state)
     buffer_fini(&buffer);
 }
 
-static void consuming_drops_the_front(void **state)
+TEST(consuming_drops_the_front)
 {
-    (void)state;
     struct buffer buffer;
     buffer_init(&buffer, 100);
     buffer_append_text(&buffer, "abcdef");
@@ -109,9 +103,8 @@ static void consuming_drops_the_front(void **state)
     buffer_fini(&buffer);
 }
 
-static void growth_keeps_what_is_there(void **state)
+TEST(growth_keeps_what_is_there)
 {
-    (void)state;
     struct buffer buffer;
     buffer_init(&buffer, 100000);
     for (uint32_t i = 0; i < 25000; i++)
@@ -123,9 +116,8 @@ static void growth_keeps_what_is_there(void **state)
     buffer_fini(&buffer);
 }
 
-static void an_introduction_comes_before_the_reason(void **state)
+TEST(an_introduction_comes_before_the_reason)
 {
-    (void)state;
     struct buffer buffer;
     buffer_init(&buffer, 40);
     buffer_append_text(&buffer, "one; ");
@@ -139,9 +131,8 @@ static void an_introduction_comes_before_the_reason(void **state)
     buffer_fini(&buffer);
 }
 
-static void spans_compare_by_their_bytes(void **state)
+TEST(spans_compare_by_their_bytes)
 {
-    (void)state;
     assert_true(span_equal(SPAN_EMPTY, span_text("")));
     assert_true(span_equal(SPAN_EMPTY, span_text(NULL)));
     assert_true(span_equal_text(span_make("a\0b", 1), "a"));
@@ -150,20 +141,4 @@ static void spans_compare_by_their_bytes(void **state)
     assert_true(span_equal_text(span_from(span_text("abc"), 1), "bc"));
     assert_int_equal(span_from(span_text("abc"), 3).size, 0);
     assert_int_equal(span_from(span_text("abc"), SIZE_MAX).size, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(appending_past_the_maximum_changes_nothing_but_failed),
-        cmocka_unit_test(a_buffer_of_maximum_0_takes_nothing),
-        cmocka_unit_test(numbers_are_big_endian),
-        cmocka_unit_test(printed_text_may_fill_the_buffer_to_the_last_byte_but_one),
-        cmocka_unit_test(text_ends_in_a_nul_that_is_not_counted),
-        cmocka_unit_test(consuming_drops_the_front),
-        cmocka_unit_test(growth_keeps_what_is_there),
-        cmocka_unit_test(an_introduction_comes_before_the_reason),
-        cmocka_unit_test(spans_compare_by_their_bytes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 #include "duration.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static int64_t parsed(const char *text)
 {
@@ -13,9 +9,8 @@ static int64_t parsed(const char *text)
     return value;
 }
 
-static void units_and_fractions_add_up(void **state)
+TEST(units_and_fractions_add_up)
 {
-    (void)state;
     assert_int_equal(parsed("30s"), 30000000000);
     assert_int_equal(parsed("1.5h2m"), 5520000000000);
     assert_int_equal(parsed("100ms"), 100000000);
@@ -29,17 +24,15 @@ static void units_and_fractions_add_up(void **state)
     assert_int_equal(parsed("0.100000000000000000000000001s"), 100000000);
 }
 
-static void zero_needs_no_unit(void **state)
+TEST(zero_needs_no_unit)
 {
-    (void)state;
     assert_int_equal(parsed("0"), 0);
     assert_int_equal(parsed("-0"), 0);
     assert_int_equal(parsed("0s"), 0);
 }
 
-static void malformed_text_is_refused(void **state)
+TEST(malformed_text_is_refused)
 {
-    (void)state;
     static const char *const bad[] = {"",    "5",  "-",  ".",    ".s",  "s",     "1x",  "1s2",
                                       "1 s", "00", "1d", "--1s", "1s ", "bogus", "1e3s"};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
@@ -48,9 +41,8 @@ static void malformed_text_is_refused(void **state)
     }
 }
 
-static void the_range_is_that_of_64_bits(void **state)
+TEST(the_range_is_that_of_64_bits)
 {
-    (void)state;
     int64_t value;
     assert_int_equal(parsed("9223372036854775807ns"), INT64_MAX);
     assert_int_equal(parsed("-9223372036854775808ns"), INT64_MIN);
@@ -60,9 +52,8 @@ static void the_range_is_that_of_64_bits(void **state)
     assert_false(duration_parse("9223372036854775807ns1ns", &value));
 }
 
-static void text_is_shortest_and_starts_at_the_largest_unit(void **state)
+TEST(text_is_shortest_and_starts_at_the_largest_unit)
 {
-    (void)state;
     static const struct {
         int64_t value;
         const char *text;
@@ -84,16 +75,4 @@ static void text_is_shortest_and_starts_at_the_largest_unit(void **state)
     char text[DURATION_TEXT_SIZE];
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         assert_string_equal(duration_text(cases[i].value, text), cases[i].text);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(units_and_fractions_add_up),
-        cmocka_unit_test(zero_needs_no_unit),
-        cmocka_unit_test(malformed_text_is_refused),
-        cmocka_unit_test(the_range_is_that_of_64_bits),
-        cmocka_unit_test(text_is_shortest_and_starts_at_the_largest_unit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 #include "flags.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 struct values {
     bool detailed, detailed_given;
@@ -37,9 +33,8 @@ static int parse(struct values *values, const char **argv)
     return first;
 }
 
-static void one_dash_or_two_with_or_without_equals(void **state)
+TEST(one_dash_or_two_with_or_without_equals)
 {
-    (void)state;
     struct values v = {0};
     assert_int_equal(PARSE(&v, "-rpc-addr=a", "--timeout=5s", "-relay-factor", "0x10", "x"), 5);
     assert_string_equal(v.address, "a");
@@ -50,9 +45,8 @@ static void one_dash_or_two_with_or_without_equals(void **state)
     assert_string_equal(v.address, "");
 }
 
-static void a_boolean_never_takes_the_next_word(void **state)
+TEST(a_boolean_never_takes_the_next_word)
 {
-    (void)state;
     struct values v = {0};
     assert_int_equal(PARSE(&v, "-detailed", "false"), 2);
     assert_true(v.detailed);
@@ -63,9 +57,8 @@ static void a_boolean_never_takes_the_next_word(void **state)
     assert_true(v.detailed);
 }
 
-static void a_lone_dash_a_word_or_two_dashes_end_the_flags(void **state)
+TEST(a_lone_dash_a_word_or_two_dashes_end_the_flags)
 {
-    (void)state;
     struct values v = {0};
     assert_int_equal(PARSE(&v, "-", "-bogus"), 1);
     assert_int_equal(PARSE(&v, "x", "-bogus"), 1);
@@ -73,9 +66,8 @@ static void a_lone_dash_a_word_or_two_dashes_end_the_flags(void **state)
     assert_int_equal(PARSE(&v, "-detailed"), 2);
 }
 
-static void lists_append_and_scalars_keep_the_last(void **state)
+TEST(lists_append_and_scalars_keep_the_last)
 {
-    (void)state;
     struct values v = {0};
     assert_int_equal(PARSE(&v, "-tag", "a=1", "-tag=b=2", "-rpc-addr", "x", "-rpc-addr", "y"), 8);
     assert_int_equal(v.tags.count, 2);
@@ -85,9 +77,8 @@ static void lists_append_and_scalars_keep_the_last(void **state)
     text_list_fini(&v.tags);
 }
 
-static void errors_name_the_flag_and_the_value(void **state)
+TEST(errors_name_the_flag_and_the_value)
 {
-    (void)state;
     struct values v = {0};
     assert_int_equal(PARSE(&v, "--bogus=3"), -1);
     assert_string_equal(v.error, "flag provided but not defined: -bogus");
@@ -113,16 +104,4 @@ static void errors_name_the_flag_and_the_value(void **state)
     assert_string_equal(v.error, "bad flag syntax: ---x");
     assert_int_equal(PARSE(&v, "-=x"), -1);
     assert_string_equal(v.error, "bad flag syntax: -=x");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_dash_or_two_with_or_without_equals),
-        cmocka_unit_test(a_boolean_never_takes_the_next_word),
-        cmocka_unit_test(a_lone_dash_a_word_or_two_dashes_end_the_flags),
-        cmocka_unit_test(lists_append_and_scalars_keep_the_last),
-        cmocka_unit_test(errors_name_the_flag_and_the_value),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,18 +1,13 @@
 /* What the first bytes of a connection say about who speaks. */
 #include "foreign_protocol.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #define NAME_OF(literal)                                                                           \
     foreign_protocol_name(foreign_protocol_of(span_make(literal, sizeof(literal) - 1)))
 
-static void first_bytes_name_the_protocol(void **state)
+TEST(first_bytes_name_the_protocol)
 {
-    (void)state;
     assert_string_equal(NAME_OF("GET / HTTP/1.1\r\n"), "HTTP");
     assert_string_equal(NAME_OF("PROPFIND /"), "HTTP");
     assert_string_equal(NAME_OF("HTTP/1.1 400 Bad Request"), "HTTP");
@@ -26,21 +21,11 @@ static void first_bytes_name_the_protocol(void **state)
     assert_string_equal(NAME_OF("\xf4\x03lab\x06\x83"), "gossip");
 }
 
-static void other_bytes_name_nothing(void **state)
+TEST(other_bytes_name_nothing)
 {
-    (void)state;
     assert_null(NAME_OF(""));
     assert_null(NAME_OF("G"));
     assert_null(NAME_OF("NOSUCHMETHODHASEVERBEENSEEN /"));
     assert_null(NAME_OF("\x06"));
     assert_null(NAME_OF("-ERR unknown command"));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(first_bytes_name_the_protocol),
-        cmocka_unit_test(other_bytes_name_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

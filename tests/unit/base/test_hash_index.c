@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 enum { ITEMS = 2000 };
 
@@ -37,9 +37,8 @@ static uint32_t find(const struct hash_index *index, const struct table *table, 
     return hash_index_find(index, hash_of_key(table, key), &key);
 }
 
-static void an_empty_index_finds_nothing(void **state)
+TEST(an_empty_index_finds_nothing)
 {
-    (void)state;
     static struct table table = {.spread = UINT64_MAX};
     struct hash_index index;
     hash_index_init(&index, &table, hash_of, has_key);
@@ -84,15 +83,13 @@ static void churn_with_spread(uint64_t spread, int steps)
     hash_index_fini(&index);
 }
 
-static void churn_agrees_with_a_model(void **state)
+TEST(churn_agrees_with_a_model)
 {
-    (void)state;
     churn_with_spread(UINT64_MAX, 20000);
 }
 
-static void churn_agrees_with_a_model_when_hashes_collide(void **state)
+TEST(churn_agrees_with_a_model_when_hashes_collide)
 {
-    (void)state;
     churn_with_spread(50, 5000);
     churn_with_spread(1, 3000); /* all the same */
 }
@@ -105,9 +102,8 @@ static uint64_t refuses_to_say(const void *table, uint32_t item)
 }
 
 /* It would be a read from far away for each neighbour. */
-static void a_removal_asks_for_no_hash(void **state)
+TEST(a_removal_asks_for_no_hash)
 {
-    (void)state;
     enum { FULL = 12 };
     static struct table table = {.spread = UINT64_MAX};
     struct hash_index index;
@@ -127,9 +123,8 @@ static void a_removal_asks_for_no_hash(void **state)
     hash_index_fini(&index);
 }
 
-static void a_reserve_makes_room_for_the_next_insert(void **state)
+TEST(a_reserve_makes_room_for_the_next_insert)
 {
-    (void)state;
     static struct table table = {.spread = UINT64_MAX};
     struct hash_index index;
     hash_index_init(&index, &table, hash_of, has_key);
@@ -144,16 +139,4 @@ static void a_reserve_makes_room_for_the_next_insert(void **state)
     for (uint32_t i = 0; i < ITEMS; i++)
         assert_int_equal(find(&index, &table, i), i);
     hash_index_fini(&index);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_index_finds_nothing),
-        cmocka_unit_test(churn_agrees_with_a_model),
-        cmocka_unit_test(churn_agrees_with_a_model_when_hashes_collide),
-        cmocka_unit_test(a_removal_asks_for_no_hash),
-        cmocka_unit_test(a_reserve_makes_room_for_the_next_insert),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static struct intern_pool pool;
 
@@ -23,9 +23,8 @@ static int end(void **state)
     return 0;
 }
 
-static void equal_bytes_are_one_atom_with_counted_references(void **state)
+TEST_F(equal_bytes_are_one_atom_with_counted_references, begin, end)
 {
-    (void)state;
     struct atom *a = intern(&pool, span_text("alpha"));
     struct atom *b = intern(&pool, span_text("alpha"));
     struct atom *c = intern(&pool, span_text("beta"));
@@ -46,9 +45,8 @@ static void equal_bytes_are_one_atom_with_counted_references(void **state)
     intern_release(&pool, NULL);
 }
 
-static void the_empty_string_and_bytes_with_nul_are_atoms(void **state)
+TEST_F(the_empty_string_and_bytes_with_nul_are_atoms, begin, end)
 {
-    (void)state;
     struct atom *empty = intern(&pool, SPAN_EMPTY);
     struct atom *a = intern(&pool, span_make("a\0b", 3));
     struct atom *b = intern(&pool, span_make("a\0c", 3));
@@ -61,17 +59,15 @@ static void the_empty_string_and_bytes_with_nul_are_atoms(void **state)
     intern_release(&pool, b);
 }
 
-static void atoms_are_aligned_to_8_bytes(void **state)
+TEST_F(atoms_are_aligned_to_8_bytes, begin, end)
 {
-    (void)state;
     struct atom *a = intern(&pool, span_text("x"));
     assert_int_equal((uintptr_t)a->bytes % 8, 0);
     intern_release(&pool, a);
 }
 
-static void places_of_released_atoms_are_used_again(void **state)
+TEST_F(places_of_released_atoms_are_used_again, begin, end)
 {
-    (void)state;
     enum { NAMES = 300 };
     struct atom *atoms[NAMES] = {NULL};
     struct random random;
@@ -92,17 +88,4 @@ static void places_of_released_atoms_are_used_again(void **state)
     assert_true(pool.atom_count <= NAMES);
     for (size_t i = 0; i < NAMES; i++)
         intern_release(&pool, atoms[i]);
-}
-
-#define test(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        test(equal_bytes_are_one_atom_with_counted_references),
-        test(the_empty_string_and_bytes_with_nul_are_atoms),
-        test(atoms_are_aligned_to_8_bytes),
-        test(places_of_released_atoms_are_used_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,6 @@
 #include "json_reader.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include <stdio.h>
 
@@ -27,9 +25,8 @@ static void assert_string(const char *text, const char *expected)
     json_document_fini(&document);
 }
 
-static void values_keep_their_lines(void **state)
+TEST(values_keep_their_lines)
 {
-    (void)state;
     struct json_value *root = read_text("\n{\"a\": [1,\r\n 2.5e0], \"b\"\r:\rnull,\n\"c\": {}}");
     struct json_value *a = root->first, *b = a->next, *c = b->next;
     assert_int_equal(root->line, 2);
@@ -46,9 +43,8 @@ static void values_keep_their_lines(void **state)
     json_document_fini(&document);
 }
 
-static void strings_are_decoded(void **state)
+TEST(strings_are_decoded)
 {
-    (void)state;
     assert_string("\"\"", "");
     assert_string("\"a\\\"\\\\\\/\\n\\u00e9\\ud83d\\ude00\"", "a\"\\/\n\xc3\xa9\xf0\x9f\x98\x80");
     assert_string("\"\\ud800x\"", "\xef\xbf\xbdx");
@@ -63,9 +59,8 @@ static void assert_number(const char *text, bool good, int64_t expected)
     json_document_fini(&document);
 }
 
-static void numbers_lose_their_fraction(void **state)
+TEST(numbers_lose_their_fraction)
 {
-    (void)state;
     assert_number("5", true, 5);
     assert_number("-4.7 ", true, -4);
     assert_number("1e3", true, 1000);
@@ -74,17 +69,15 @@ static void numbers_lose_their_fraction(void **state)
     assert_number("\"5\"", false, 0);
 }
 
-static void what_editors_leave_unseen_is_white_space(void **state)
+TEST(what_editors_leave_unseen_is_white_space)
 {
-    (void)state;
     struct json_value *root = read_text("\xef\xbb\xbf{\xc2\xa0\"a\":\xe2\x80\x8b 1}");
     assert_true(span_equal_text(root->first->text, "1"));
     json_document_fini(&document);
 }
 
-static void what_follows_the_first_value_is_ignored(void **state)
+TEST(what_follows_the_first_value_is_ignored)
 {
-    (void)state;
     assert_null(read_text("{} }, what")->first);
     json_document_fini(&document);
 }
@@ -103,9 +96,8 @@ static void assert_mistake(const char *text, const char *expected)
     assert_mistake_in(span_text(text), expected);
 }
 
-static void a_mistake_is_told_by_its_place_and_its_remedy(void **state)
+TEST(a_mistake_is_told_by_its_place_and_its_remedy)
 {
-    (void)state;
     assert_mistake("{\"a\": 1\n \"b\": 2}",
                    "line 1, column 8: a comma is missing after the value of 'a'");
     assert_mistake("[1\n2]", "line 1, column 3: a comma is missing between two values");
@@ -143,18 +135,16 @@ static bool is_key(struct span name)
     return span_equal_text(name, "key");
 }
 
-static void secrets_stay_out_of_errors(void **state)
+TEST(secrets_stay_out_of_errors)
 {
-    (void)state;
     buffer_fini(&error);
     buffer_init(&error, 1024);
     assert_false(json_read(&document, span_text("{\"key\": hush}"), is_key, &error));
     assert_null(strstr(buffer_text(&error), "hush"));
 }
 
-static void depth_has_a_limit(void **state)
+TEST(depth_has_a_limit)
 {
-    (void)state;
     char text[JSON_NESTING_MAX * 2 + 3];
     memset(text, '[', JSON_NESTING_MAX);
     memset(text + JSON_NESTING_MAX, ']', JSON_NESTING_MAX);
@@ -172,17 +162,4 @@ static int forget(void **state)
     return 0;
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(values_keep_their_lines),
-        cmocka_unit_test(strings_are_decoded),
-        cmocka_unit_test(numbers_lose_their_fraction),
-        cmocka_unit_test(what_editors_leave_unseen_is_white_space),
-        cmocka_unit_test(what_follows_the_first_value_is_ignored),
-        cmocka_unit_test(a_mistake_is_told_by_its_place_and_its_remedy),
-        cmocka_unit_test(secrets_stay_out_of_errors),
-        cmocka_unit_test(depth_has_a_limit),
-    };
-    return cmocka_run_group_tests(tests, NULL, forget);
-}
+TEST_GROUP(NULL, forget)

@@ -1,10 +1,6 @@
 #include "array.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 struct item {
     struct item *next, **link;
@@ -18,9 +14,8 @@ static void assert_names(const struct item *first, const char *expected)
     assert_int_equal(*expected, '\0');
 }
 
-static void items_come_in_front_and_leave_from_any_place(void **state)
+TEST(items_come_in_front_and_leave_from_any_place)
 {
-    (void)state;
     struct item a = {.name = 'a'}, b = {.name = 'b'}, c = {.name = 'c'}, d = {.name = 'd'};
     struct item *first = NULL;
     LIST_ADD(first, &a);
@@ -38,12 +33,4 @@ static void items_come_in_front_and_leave_from_any_place(void **state)
     LIST_REMOVE(&b);
     LIST_REMOVE(&c);
     assert_null(first);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(items_come_in_front_and_leave_from_any_place),
-    };
-    return cmocka_run_group_tests_name("lists", tests, NULL, NULL);
 }

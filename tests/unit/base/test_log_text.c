@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 enum { ROOM = 256 };
 
@@ -25,9 +25,8 @@ __attribute__((format(printf, 2, 3))) static size_t format_into(size_t size, con
     return written;
 }
 
-static void a_name_keeps_its_nul(void **state)
+TEST(a_name_keeps_its_nul)
 {
-    (void)state;
     const struct span name = span_make("a\0b", 3);
     size_t size =
         format_into(ROOM, "join: %.*s %s%.*s", SPAN_PRINT(name), "here", SPAN_PRINT(name));
@@ -42,9 +41,8 @@ static void a_name_keeps_its_nul(void **state)
         assert_string_equal(text, wanted);                                                         \
     } while (0)
 
-static void all_else_is_as_in_printf(void **state)
+TEST(all_else_is_as_in_printf)
 {
-    (void)state;
     EXPECT_LIKE_PRINTF("%s", "");
     EXPECT_LIKE_PRINTF("100%% of %s, %.2s, %5s, %-5s|, %-*s|", "all", "abc", "r", "l", 7, "star");
     EXPECT_LIKE_PRINTF("%d %i %u %x %08X %c %+d", -1, 2, UINT32_MAX, 255u, 48879u, 'c', 3);
@@ -55,9 +53,8 @@ static void all_else_is_as_in_printf(void **state)
     EXPECT_LIKE_PRINTF("%.1f %g %.17g %6.2f %.*f", 0.25, 1e9, 0.1, 3.14159, 3, 2.0);
 }
 
-static void what_does_not_fit_is_cut(void **state)
+TEST(what_does_not_fit_is_cut)
 {
-    (void)state;
     const struct span name = span_text("name");
     for (size_t size = 1; size < 16; size++) {
         size_t written = format_into(size, "%s %.*s %d", "join", SPAN_PRINT(name), 12345);
@@ -65,14 +62,4 @@ static void what_does_not_fit_is_cut(void **state)
         assert_memory_equal(text, "join name 12345", written);
         assert_int_equal(text[written], '\0');
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_name_keeps_its_nul),
-        cmocka_unit_test(all_else_is_as_in_printf),
-        cmocka_unit_test(what_does_not_fit_is_cut),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,11 +4,10 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
-static void ceilings_of_log10_are_exact_at_powers_of_ten(void **state)
+TEST(ceilings_of_log10_are_exact_at_powers_of_ten)
 {
-    (void)state;
     assert_int_equal(log10_ceiling(0), 0);
     assert_int_equal(log10_ceiling(1), 0);
     assert_int_equal(log10_ceiling(2), 1);
@@ -22,9 +21,8 @@ static void ceilings_of_log10_are_exact_at_powers_of_ten(void **state)
     assert_int_equal(log10_ceiling(UINT64_MAX), 20);
 }
 
-static void retransmit_limits_are_those_of_the_specification(void **state)
+TEST(retransmit_limits_are_those_of_the_specification)
 {
-    (void)state;
     static const struct {
         uint64_t first, last;
         uint32_t mult_4, mult_2;
@@ -39,9 +37,8 @@ static void retransmit_limits_are_those_of_the_specification(void **state)
     }
 }
 
-static void ceilings_of_log2_are_exact_at_powers_of_two(void **state)
+TEST(ceilings_of_log2_are_exact_at_powers_of_two)
 {
-    (void)state;
     assert_int_equal(log2_ceiling(0), 0);
     assert_int_equal(log2_ceiling(1), 0);
     assert_int_equal(log2_ceiling(2), 1);
@@ -54,9 +51,8 @@ static void ceilings_of_log2_are_exact_at_powers_of_two(void **state)
 }
 
 /* The interval is 30 s times ceil(log2(N) - log2(32)) + 1 above 32 members. */
-static void push_pull_scales_are_those_of_the_specification(void **state)
+TEST(push_pull_scales_are_those_of_the_specification)
 {
-    (void)state;
     static const struct {
         uint64_t members;
         uint32_t seconds;
@@ -72,25 +68,12 @@ static void assert_close(double actual, double expected)
     assert_true(difference <= expected * 4e-16);
 }
 
-static void natural_logarithms_are_right_to_the_last_place(void **state)
+TEST(natural_logarithms_are_right_to_the_last_place)
 {
-    (void)state;
     assert_true(natural_logarithm(1.0) == 0.0);
     assert_close(natural_logarithm(2.0), 0.69314718055994530942);
     assert_close(natural_logarithm(10.0), 2.30258509299404568402);
     assert_close(natural_logarithm(1.4142135623730951), 0.34657359027997269);
     assert_close(natural_logarithm(5.0), 1.60943791243410037460);
     assert_close(natural_logarithm(1e15), 34.53877639491068526);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ceilings_of_log10_are_exact_at_powers_of_ten),
-        cmocka_unit_test(retransmit_limits_are_those_of_the_specification),
-        cmocka_unit_test(ceilings_of_log2_are_exact_at_powers_of_two),
-        cmocka_unit_test(push_pull_scales_are_those_of_the_specification),
-        cmocka_unit_test(natural_logarithms_are_right_to_the_last_place),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,7 @@
 /* What a mistyped word was meant to be. */
 #include "words.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static const char *const commands[] = {"agent", "event",        "force-leave", "info",
                                        "join",  "keys",         "leave",       "members",
@@ -20,9 +16,8 @@ static void expect(const char *typed, const char *meant)
     assert_true(span_equal_text(nearest.found, meant));
 }
 
-static void a_typing_error_leads_to_the_word_that_was_meant(void **state)
+TEST(a_typing_error_leads_to_the_word_that_was_meant)
 {
-    (void)state;
     expect("memebrs", "members");
     expect("member", "members");
     expect("MEMBERS", "members");
@@ -33,21 +28,11 @@ static void a_typing_error_leads_to_the_word_that_was_meant(void **state)
     expect("reach", "reachability");
 }
 
-static void another_word_is_near_to_nothing(void **state)
+TEST(another_word_is_near_to_nothing)
 {
-    (void)state;
     expect("", "");
     expect("x", "");
     expect("bogus", "");
     expect("list", "");
     expect("a-word-that-is-longer-than-any-command-or-option-which-this-program-has", "");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_typing_error_leads_to_the_word_that_was_meant),
-        cmocka_unit_test(another_word_is_near_to_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,11 +5,10 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
-static void the_generator_is_chacha20_of_rfc_8439(void **state)
+TEST(the_generator_is_chacha20_of_rfc_8439)
 {
-    (void)state;
     /* Section 2.3.2: key 00..1f, counter 1, nonce 00:00:00:09:00:00:00:4a:00:00:00:00. */
     static const uint8_t expected[64] = {
         0x10, 0xf1, 0xe7, 0xe4, 0xd1, 0x3b, 0x59, 0x15, 0x50, 0x0f, 0xdd, 0x1f, 0xa3,
@@ -32,9 +31,8 @@ static void the_generator_is_chacha20_of_rfc_8439(void **state)
     assert_memory_equal(block, expected, sizeof block);
 }
 
-static void the_first_block_of_a_zero_seed_is_known(void **state)
+TEST(the_first_block_of_a_zero_seed_is_known)
 {
-    (void)state;
     /* Appendix A.1, test vector 1. */
     static const uint8_t expected[16] = {0x76, 0xb8, 0xe0, 0xad, 0xa0, 0xf1, 0x3d, 0x90,
                                          0x40, 0x5d, 0x6a, 0xe5, 0x53, 0x86, 0xbd, 0x28};
@@ -45,9 +43,8 @@ static void the_first_block_of_a_zero_seed_is_known(void **state)
     assert_memory_equal(bytes, expected, sizeof bytes);
 }
 
-static void the_stream_does_not_depend_on_how_it_is_drawn(void **state)
+TEST(the_stream_does_not_depend_on_how_it_is_drawn)
 {
-    (void)state;
     uint8_t whole[1000];
     uint8_t pieces[1000];
     struct random random;
@@ -63,9 +60,8 @@ static void the_stream_does_not_depend_on_how_it_is_drawn(void **state)
     assert_memory_equal(whole, pieces, sizeof whole);
 }
 
-static void seeds_make_the_difference(void **state)
+TEST(seeds_make_the_difference)
 {
-    (void)state;
     struct random a;
     struct random b;
     random_init(&a, (const uint8_t[RANDOM_SEED_SIZE]){1});
@@ -73,9 +69,8 @@ static void seeds_make_the_difference(void **state)
     assert_true(random_u64(&a) != random_u64(&b));
 }
 
-static void draws_stay_below_the_bound(void **state)
+TEST(draws_stay_below_the_bound)
 {
-    (void)state;
     static const uint64_t bounds[] = {1,
                                       2,
                                       3,
@@ -110,18 +105,16 @@ static void assert_uniform(uint64_t bound, unsigned cells, double limit)
     assert_true(chi_square < limit);
 }
 
-static void draws_are_uniform(void **state)
+TEST(draws_are_uniform)
 {
-    (void)state;
     assert_uniform(3, 3, 27.7);
     assert_uniform(10, 10, 46.9);
     assert_uniform(UINT64_C(3) << 30, 3, 27.7); /* a bias of taking the remainder would show here */
     assert_uniform(UINT64_C(3) << 62, 3, 27.7);
 }
 
-static void units_lie_in_0_to_1(void **state)
+TEST(units_lie_in_0_to_1)
 {
-    (void)state;
     struct random random;
     double sum = 0;
     random_init(&random, (const uint8_t[RANDOM_SEED_SIZE]){4});
@@ -133,9 +126,8 @@ static void units_lie_in_0_to_1(void **state)
     assert_true(sum > 9700 && sum < 10300);
 }
 
-static void the_counter_carries_into_the_next_word(void **state)
+TEST(the_counter_carries_into_the_next_word)
 {
-    (void)state;
     struct random random;
     uint8_t block[64];
     random_init(&random, (const uint8_t[RANDOM_SEED_SIZE]){5});
@@ -143,19 +135,4 @@ static void the_counter_carries_into_the_next_word(void **state)
     random_bytes(&random, block, sizeof block);
     assert_int_equal(random.state[12], 0);
     assert_int_equal(random.state[13], 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_generator_is_chacha20_of_rfc_8439),
-        cmocka_unit_test(the_first_block_of_a_zero_seed_is_known),
-        cmocka_unit_test(the_stream_does_not_depend_on_how_it_is_drawn),
-        cmocka_unit_test(seeds_make_the_difference),
-        cmocka_unit_test(draws_stay_below_the_bound),
-        cmocka_unit_test(draws_are_uniform),
-        cmocka_unit_test(units_lie_in_0_to_1),
-        cmocka_unit_test(the_counter_carries_into_the_next_word),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

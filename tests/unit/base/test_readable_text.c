@@ -1,10 +1,6 @@
 #include "readable_text.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static void shows(struct span text, const char *in_a_line, const char *as_lines)
 {
@@ -23,18 +19,16 @@ static void same(const char *text)
     shows(span_text(text), text, text);
 }
 
-static void what_people_write_stays_as_it_is(void **state)
+TEST(what_people_write_stays_as_it_is)
 {
-    (void)state;
     same("");
     same("web-1.example.org a=b,c|d \\n \"x\"");
     same("grüße 世界 نود ไทย 👩‍💻");
     shows(span_text("a\nb\tc\r\nd"), "a\\nb\\tc\\r\\nd", "a\nb\tc\r\nd");
 }
 
-static void nothing_steers_a_terminal_or_forges_a_line(void **state)
+TEST(nothing_steers_a_terminal_or_forges_a_line)
 {
-    (void)state;
     shows(span_text("\x1b[31mred\x7f\b"), "\\x1b[31mred\\x7f\\x08", "\\x1b[31mred\\x7f\\x08");
     shows(span_make("a\0b", 3), "a\\x00b", "a\\x00b");
     shows(span_text("over\rwritten"), "over\\rwritten", "over\\rwritten");
@@ -49,13 +43,4 @@ static void nothing_steers_a_terminal_or_forges_a_line(void **state)
           "a\\u202eb\\u2028", "a\\u202eb\\u2028");
     shows(span_text("\xff\xc3"), "\\xff\\xc3", "\\xff\\xc3");
     shows(span_text("\xc0\x8a"), "\\xc0\\x8a", "\\xc0\\x8a"); /* a newline in an overlong form */
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_people_write_stays_as_it_is),
-        cmocka_unit_test(nothing_steers_a_terminal_or_forges_a_line),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

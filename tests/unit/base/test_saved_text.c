@@ -1,8 +1,6 @@
 #include "readable_text.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static void assert_decoded(const char *bytes, size_t size, const char *expected)
 {
@@ -14,9 +12,8 @@ static void assert_decoded(const char *bytes, size_t size, const char *expected)
     buffer_fini(&text);
 }
 
-static void a_byte_order_mark_and_utf16_are_only_a_way_of_saving(void **state)
+TEST(a_byte_order_mark_and_utf16_are_only_a_way_of_saving)
 {
-    (void)state;
     assert_decoded("plain", 5, "plain");
     assert_decoded("", 0, "");
     assert_decoded("\xef\xbb\xbf{}", 5, "{}");
@@ -28,17 +25,15 @@ static void a_byte_order_mark_and_utf16_are_only_a_way_of_saving(void **state)
                    "\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80");
 }
 
-static void half_a_character_becomes_a_replacement(void **state)
+TEST(half_a_character_becomes_a_replacement)
 {
-    (void)state;
     assert_decoded("\xff\xfe\x3d\xd8", 4, "\xef\xbf\xbd");
     assert_decoded("\xff\xfe\x3d\xd8{\0", 6, "\xef\xbf\xbd{");
     assert_decoded("\xff\xfe{\0}", 5, "{\xef\xbf\xbd");
 }
 
-static void text_that_has_no_room_stays_as_it_was(void **state)
+TEST(text_that_has_no_room_stays_as_it_was)
 {
-    (void)state;
     struct buffer text;
     buffer_init(&text, 4);
     buffer_append(&text, "\xff\xfe\xac\x20", 4);
@@ -57,9 +52,8 @@ static void assert_secret(const char *saved, const char *expected)
     assert_true(span_equal_text(secret_text(span_text(saved)), expected));
 }
 
-static void a_secret_has_no_mark_white_space_or_quotes_around_it(void **state)
+TEST(a_secret_has_no_mark_white_space_or_quotes_around_it)
 {
-    (void)state;
     assert_secret("token1", "token1");
     assert_secret("token1\n", "token1");
     assert_secret("token1\r\n\t \v\f", "token1");
@@ -73,15 +67,4 @@ static void a_secret_has_no_mark_white_space_or_quotes_around_it(void **state)
     assert_secret("\"", "\"");
     assert_secret("\xef\xbb\xbf\r\n", "");
     assert_secret("", "");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_byte_order_mark_and_utf16_are_only_a_way_of_saving),
-        cmocka_unit_test(half_a_character_becomes_a_replacement),
-        cmocka_unit_test(text_that_has_no_room_stays_as_it_was),
-        cmocka_unit_test(a_secret_has_no_mark_white_space_or_quotes_around_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,13 +3,12 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static const struct siphash_key key = {UINT64_C(0x0706050403020100), UINT64_C(0x0f0e0d0c0b0a0908)};
 
-static void equal_input_gives_equal_hashes_at_any_alignment(void **state)
+TEST(equal_input_gives_equal_hashes_at_any_alignment)
 {
-    (void)state;
     uint8_t bytes[64];
     for (size_t start = 0; start < 8; start++) {
         memcpy(bytes + start, "the quick brown fox", 19);
@@ -18,9 +17,8 @@ static void equal_input_gives_equal_hashes_at_any_alignment(void **state)
     }
 }
 
-static void length_and_key_make_the_difference(void **state)
+TEST(length_and_key_make_the_difference)
 {
-    (void)state;
     static const uint8_t zeros[64];
     uint64_t hashes[65];
     for (size_t size = 0; size <= 64; size++) {
@@ -36,9 +34,8 @@ static void length_and_key_make_the_difference(void **state)
     assert_true(siphash(&other, span_text("a")) != siphash(&key, span_text("a")));
 }
 
-static void a_change_of_one_bit_changes_about_half_of_the_hash(void **state)
+TEST(a_change_of_one_bit_changes_about_half_of_the_hash)
 {
-    (void)state;
     unsigned changed = 0;
     unsigned tries = 0;
     for (size_t size = 1; size <= 32; size++)
@@ -55,24 +52,12 @@ static void a_change_of_one_bit_changes_about_half_of_the_hash(void **state)
     assert_in_range(changed * 100 / tries, 3100, 3300);
 }
 
-static void the_value_is_the_same_on_every_machine(void **state)
+TEST(the_value_is_the_same_on_every_machine)
 {
-    (void)state;
     /* SipHash-1-3 with the key 00..0f over 00..: as other implementations give it. */
     static const uint64_t expected[] = {UINT64_C(0xabac0158050fc4dc), UINT64_C(0xc9f49bf37d57ca93),
                                         UINT64_C(0x82cb9b024dc7d44d)};
     static const uint8_t bytes[] = {0, 1};
     for (size_t size = 0; size < 3; size++)
         assert_true(siphash(&key, span_make(bytes, size)) == expected[size]);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(equal_input_gives_equal_hashes_at_any_alignment),
-        cmocka_unit_test(length_and_key_make_the_difference),
-        cmocka_unit_test(a_change_of_one_bit_changes_about_half_of_the_hash),
-        cmocka_unit_test(the_value_is_the_same_on_every_machine),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

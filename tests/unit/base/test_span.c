@@ -3,11 +3,10 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
-static void strings_are_equal_when_all_their_bytes_are(void **state)
+TEST(strings_are_equal_when_all_their_bytes_are)
 {
-    (void)state;
     uint8_t a[40], b[40];
     for (size_t size = 0; size <= sizeof a; size++) {
         for (size_t i = 0; i < size; i++)
@@ -23,11 +22,10 @@ static void strings_are_equal_when_all_their_bytes_are(void **state)
     assert_true(span_equal(SPAN_EMPTY, span_make("", 0)));
 }
 
-static void texts_are_ordered_by_their_bytes_and_then_by_their_length(void **state)
+TEST(texts_are_ordered_by_their_bytes_and_then_by_their_length)
 {
     static const char *const ordered[] = {"", "a", "ab", "a\x7f", "b", "b\xff"};
     enum { COUNT = sizeof ordered / sizeof ordered[0] };
-    (void)state;
     for (int i = 0; i < COUNT; i++)
         for (int k = 0; k < COUNT; k++) {
             int order = span_compare(span_text(ordered[i]), span_text(ordered[k]));
@@ -35,9 +33,8 @@ static void texts_are_ordered_by_their_bytes_and_then_by_their_length(void **sta
         }
 }
 
-static void only_the_ends_are_trimmed(void **state)
+TEST(only_the_ends_are_trimmed)
 {
-    (void)state;
     struct span text = span_text("- a - b -");
     assert_true(span_equal_text(span_trim(text, " -"), "a - b"));
     assert_true(span_equal_text(span_trim_start(text, " -"), "a - b -"));
@@ -49,18 +46,16 @@ static void only_the_ends_are_trimmed(void **state)
     assert_int_equal(span_trim(span_make("", 1), " ").size, 1);
 }
 
-static void a_text_starts_with_all_of_its_start(void **state)
+TEST(a_text_starts_with_all_of_its_start)
 {
-    (void)state;
     assert_true(span_starts_with(span_text("member-join"), "member-"));
     assert_true(span_starts_with(span_text("member-"), "member-"));
     assert_false(span_starts_with(span_text("member"), "member-"));
     assert_false(span_starts_with(SPAN_EMPTY, "m"));
 }
 
-static void a_copied_text_ends_where_the_span_does(void **state)
+TEST(a_copied_text_ends_where_the_span_does)
 {
-    (void)state;
     static const char *const texts[] = {"", "m", "member"};
     for (size_t i = 0; i < 3; i++) {
         char *copy = span_copy_text(span_make("member", strlen(texts[i])));
@@ -70,16 +65,4 @@ static void a_copied_text_ends_where_the_span_does(void **state)
     char *empty = span_copy_text(SPAN_EMPTY);
     assert_string_equal(empty, "");
     free(empty);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(strings_are_equal_when_all_their_bytes_are),
-        cmocka_unit_test(texts_are_ordered_by_their_bytes_and_then_by_their_length),
-        cmocka_unit_test(only_the_ends_are_trimmed),
-        cmocka_unit_test(a_text_starts_with_all_of_its_start),
-        cmocka_unit_test(a_copied_text_ends_where_the_span_does),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 enum { TIMERS = 200 };
 
@@ -27,17 +27,15 @@ static int end(void **state)
     return 0;
 }
 
-static void an_empty_heap_is_never_due(void **state)
+TEST_F(an_empty_heap_is_never_due, begin, end)
 {
-    (void)state;
     assert_true(timer_heap_next(&heap) == TIMER_NEVER);
     assert_null(timer_heap_expire(&heap, TIMER_NEVER));
     timer_cancel(&heap, &timers[0]); /* not armed: nothing happens */
 }
 
-static void a_timer_is_due_at_its_deadline_and_not_before(void **state)
+TEST_F(a_timer_is_due_at_its_deadline_and_not_before, begin, end)
 {
-    (void)state;
     assert_true(timer_set(&heap, &timers[0], 100));
     assert_true(timer_armed(&timers[0]));
     assert_true(timer_heap_next(&heap) == 100);
@@ -47,9 +45,8 @@ static void a_timer_is_due_at_its_deadline_and_not_before(void **state)
     assert_null(timer_heap_expire(&heap, 100));
 }
 
-static void equal_deadlines_fire_in_the_order_in_which_they_were_set(void **state)
+TEST_F(equal_deadlines_fire_in_the_order_in_which_they_were_set, begin, end)
 {
-    (void)state;
     for (int i = 0; i < TIMERS; i++)
         assert_true(timer_set(&heap, &timers[i], 5));
     for (int i = 0; i < TIMERS; i += 2) /* set again: now the youngest */
@@ -61,9 +58,8 @@ static void equal_deadlines_fire_in_the_order_in_which_they_were_set(void **stat
     assert_null(timer_heap_expire(&heap, 5));
 }
 
-static void a_timer_can_be_moved_both_ways(void **state)
+TEST_F(a_timer_can_be_moved_both_ways, begin, end)
 {
-    (void)state;
     for (int i = 0; i < 10; i++)
         assert_true(timer_set(&heap, &timers[i], (uint64_t)(10 + i)));
     assert_true(timer_set(&heap, &timers[9], 1));
@@ -75,9 +71,8 @@ static void a_timer_can_be_moved_both_ways(void **state)
     assert_ptr_equal(timer_heap_expire(&heap, 100), &timers[0]);
 }
 
-static void after_a_reserve_arming_needs_no_memory(void **state)
+TEST_F(after_a_reserve_arming_needs_no_memory, begin, end)
 {
-    (void)state;
     assert_true(timer_heap_reserve(&heap, TIMERS));
     struct timer **places = heap.timers;
     for (int i = 0; i < TIMERS; i++)
@@ -100,9 +95,8 @@ static struct timer *model_next(void)
     return next;
 }
 
-static void churn_agrees_with_a_model(void **state)
+TEST_F(churn_agrees_with_a_model, begin, end)
 {
-    (void)state;
     struct random random;
     random_init(&random, (const uint8_t[RANDOM_SEED_SIZE]){8});
     uint64_t now = 0;
@@ -125,19 +119,4 @@ static void churn_agrees_with_a_model(void **state)
         for (uint32_t i = 0; i < heap.count; i++)
             assert_int_equal(heap.timers[i]->position, i + 1);
     }
-}
-
-#define test(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        test(an_empty_heap_is_never_due),
-        test(a_timer_is_due_at_its_deadline_and_not_before),
-        test(equal_deadlines_fire_in_the_order_in_which_they_were_set),
-        test(a_timer_can_be_moved_both_ways),
-        test(after_a_reserve_arming_needs_no_memory),
-        test(churn_agrees_with_a_model),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,9 +45,8 @@ static struct rpc_client *connect_to_port(void)
     return client;
 }
 
-static void an_agent_that_has_just_been_started_is_waited_for(void **state)
+TEST(an_agent_that_has_just_been_started_is_waited_for)
 {
-    (void)state;
     script_init(&script);
     say_header(&script, "", 1);
     starts = true;
@@ -58,19 +57,9 @@ static void an_agent_that_has_just_been_started_is_waited_for(void **state)
     script_end(&script);
 }
 
-static void an_agent_that_does_not_start_is_given_up_after_a_second(void **state)
+TEST(an_agent_that_does_not_start_is_given_up_after_a_second)
 {
-    (void)state;
     starts = false;
     assert_null(connect_to_port());
     assert_in_range(pauses, 1, 2);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_agent_that_has_just_been_started_is_waited_for),
-        cmocka_unit_test(an_agent_that_does_not_start_is_given_up_after_a_second),
-    };
-    return cmocka_run_group_tests_name("client_options", tests, NULL, NULL);
 }

@@ -67,10 +67,9 @@ static bool removes_others(unsigned left, struct buffer *error)
     return good;
 }
 
-static void other_keys_are_removed_when_no_member_has_one_again(void **state)
+TEST(other_keys_are_removed_when_no_member_has_one_again)
 {
     struct buffer error;
-    (void)state;
     buffer_init(&error, 1024);
     assert_false(removes_others(1, &error));
     assert_string_equal(buffer_text(&error), "a member has another key again");
@@ -78,12 +77,4 @@ static void other_keys_are_removed_when_no_member_has_one_again(void **state)
     assert_true(removes_others(0, &error));
     assert_string_equal(buffer_text(&error), "");
     buffer_fini(&error);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(other_keys_are_removed_when_no_member_has_one_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static char ran[256];
 
@@ -76,9 +76,8 @@ static const char usage[] = "Usage: serf [--version] [--help] <command> [<args>]
                             "    version    Prints\n"
                             "\n";
 
-static void no_command_and_unknown_ones_end_with_127(void **state)
+TEST(no_command_and_unknown_ones_end_with_127)
 {
-    (void)state;
     static const char *const words[] = {"help", "bogus", "-bogus", "-version", "MEMBERS", "member"};
     assert_int_equal(dispatch_words((const char *[]){"serf", NULL}), 127);
     assert_string_equal(printed, usage);
@@ -96,9 +95,8 @@ static const char *last_line(void)
     return printed + strlen(usage);
 }
 
-static void what_was_wrong_comes_last_with_the_nearest_name(void **state)
+TEST(what_was_wrong_comes_last_with_the_nearest_name)
 {
-    (void)state;
     DISPATCH("memebrs");
     assert_string_equal(last_line(),
                         "serf: there is no command \"memebrs\"; did you mean \"members\"?\n");
@@ -112,9 +110,8 @@ static void what_was_wrong_comes_last_with_the_nearest_name(void **state)
     assert_string_equal(last_line(), "serf: \"-bogus\" is no command; options come after one\n");
 }
 
-static void help_with_a_command_is_the_help_of_that_command(void **state)
+TEST(help_with_a_command_is_the_help_of_that_command)
 {
-    (void)state;
     assert_int_equal(DISPATCH("help"), 127);
     assert_string_equal(printed, usage);
     assert_int_equal(DISPATCH("help", "members"), 127);
@@ -124,9 +121,8 @@ static void help_with_a_command_is_the_help_of_that_command(void **state)
                         "serf: there is no command \"member\"; did you mean \"members\"?\n");
 }
 
-static void help_is_found_anywhere_before_two_dashes(void **state)
+TEST(help_is_found_anywhere_before_two_dashes)
 {
-    (void)state;
     static const char *const words[] = {"-h", "-help", "--help"};
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         assert_int_equal(DISPATCH(words[i]), 0);
@@ -141,9 +137,8 @@ static void help_is_found_anywhere_before_two_dashes(void **state)
     }
 }
 
-static void the_version_is_found_anywhere_before_two_dashes(void **state)
+TEST(the_version_is_found_anywhere_before_two_dashes)
 {
-    (void)state;
     assert_int_equal(DISPATCH("-v"), 0);
     assert_string_equal(ran, "version");
     assert_int_equal(DISPATCH("members", "x", "--version"), 0);
@@ -152,9 +147,8 @@ static void the_version_is_found_anywhere_before_two_dashes(void **state)
     assert_string_equal(ran, "members -- -v");
 }
 
-static void flags_before_the_command_are_refused(void **state)
+TEST(flags_before_the_command_are_refused)
 {
-    (void)state;
     assert_int_equal(DISPATCH("-rpc-addr=x", "members"), 1);
     assert_string_equal(printed, "Invalid flags before the subcommand. If these flags are for\n"
                                  "the subcommand, please put them after the subcommand.\n\n"
@@ -163,42 +157,23 @@ static void flags_before_the_command_are_refused(void **state)
     assert_string_equal(ran, "");
 }
 
-static void a_command_gets_the_words_behind_its_name(void **state)
+TEST(a_command_gets_the_words_behind_its_name)
 {
-    (void)state;
     assert_int_equal(DISPATCH("members", "-a", "b", ""), 0);
     assert_string_equal(ran, "members -a b ");
     assert_int_equal(DISPATCH("", "members"), 0);
     assert_string_equal(ran, "members");
 }
 
-static void an_agent_that_does_not_answer_is_to_be_looked_at(void **state)
+TEST(an_agent_that_does_not_answer_is_to_be_looked_at)
 {
-    (void)state;
     DISPATCH("members", "-error", "no answer from 127.0.0.1:7373 within 30 s");
     assert_string_equal(printed, "serf: the agent is stopped, or has no CPU time: look at its "
                                  "process, and at the load of its machine\n");
 }
 
-static void a_command_fails_whose_output_lacks_a_part(void **state)
+TEST(a_command_fails_whose_output_lacks_a_part)
 {
-    (void)state;
     assert_int_equal(DISPATCH("members", "-long"), 1);
     assert_string_equal(printed, "serf: cannot write to standard output: out of memory\n");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_command_and_unknown_ones_end_with_127),
-        cmocka_unit_test(what_was_wrong_comes_last_with_the_nearest_name),
-        cmocka_unit_test(help_with_a_command_is_the_help_of_that_command),
-        cmocka_unit_test(help_is_found_anywhere_before_two_dashes),
-        cmocka_unit_test(the_version_is_found_anywhere_before_two_dashes),
-        cmocka_unit_test(flags_before_the_command_are_refused),
-        cmocka_unit_test(an_agent_that_does_not_answer_is_to_be_looked_at),
-        cmocka_unit_test(a_command_gets_the_words_behind_its_name),
-        cmocka_unit_test(a_command_fails_whose_output_lacks_a_part),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

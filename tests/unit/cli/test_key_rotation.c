@@ -8,7 +8,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 enum {
     MEMBERS = 4,
@@ -208,10 +208,9 @@ static void assert_rotated(const struct world *world)
         assert_int_equal(world->members[i].primary, key);
 }
 
-static void a_rotation_ends_with_the_new_key_alone_everywhere(void **state)
+TEST(a_rotation_ends_with_the_new_key_alone_everywhere)
 {
     struct world world;
-    (void)state;
     begin_world(&world);
     int64_t began = world.now;
     rotate(&world, 0, GOES_ON, 0, 0);
@@ -221,10 +220,9 @@ static void a_rotation_ends_with_the_new_key_alone_everywhere(void **state)
     assert_true(world.now - began >= times.settle + times.wait);
 }
 
-static void a_rotation_that_stops_anywhere_is_taken_up_there(void **state)
+TEST(a_rotation_that_stops_anywhere_is_taken_up_there)
 {
     struct world world;
-    (void)state;
     begin_world(&world);
     rotate(&world, 0, GOES_ON, 0, 0);
     const unsigned steps = world.steps;
@@ -237,10 +235,9 @@ static void a_rotation_that_stops_anywhere_is_taken_up_there(void **state)
             }
 }
 
-static void pods_may_be_replaced_at_any_time_of_a_rotation_that_stops_anywhere(void **state)
+TEST(pods_may_be_replaced_at_any_time_of_a_rotation_that_stops_anywhere)
 {
     struct world world;
-    (void)state;
     for (unsigned every = 1; every <= 7; every++)
         for (unsigned first = 1; first <= 80; first++)
             for (enum outcome how = STOPS_BEFORE; how <= STOPS_AFTER; how++) {
@@ -250,11 +247,9 @@ static void pods_may_be_replaced_at_any_time_of_a_rotation_that_stops_anywhere(v
             }
 }
 
-static void
-members_install_the_key_again_right_before_it_is_used_and_others_are_removed(void **state)
+TEST(members_install_the_key_again_right_before_it_is_used_and_others_are_removed)
 {
     struct rotation rotation;
-    (void)state;
     rotation = (struct rotation){.times = times};
     rotation_secret(&rotation, ROTATION_LAST, 0, 0);
     assert_int_equal(rotation_next(&rotation, 0), ROTATION_INSTALL);
@@ -277,10 +272,9 @@ members_install_the_key_again_right_before_it_is_used_and_others_are_removed(voi
     assert_int_equal(rotation_next(&rotation, 200 + times.wait), ROTATION_REMOVE);
 }
 
-static void a_full_rollout_ends_the_second_wait_alone(void **state)
+TEST(a_full_rollout_ends_the_second_wait_alone)
 {
     struct rotation rotation;
-    (void)state;
     rotation = (struct rotation){.times = times};
     rotation_secret(&rotation, ROTATION_LAST, 0, 0);
     rotation.rolled_out = true;
@@ -297,12 +291,11 @@ static void a_full_rollout_ends_the_second_wait_alone(void **state)
     assert_int_equal(rotation_next(&rotation, 230), ROTATION_REMOVE);
 }
 
-static void a_member_that_does_not_answer_is_waited_for_and_then_given_up(void **state)
+TEST(a_member_that_does_not_answer_is_waited_for_and_then_given_up)
 {
     struct world world;
     struct rotation rotation;
     enum rotation_step step;
-    (void)state;
     begin_world(&world);
     change_secret(&world, ROTATION_BEGIN);
     world.deaf = true;
@@ -317,10 +310,9 @@ static void a_member_that_does_not_answer_is_waited_for_and_then_given_up(void *
     assert_int_equal(world.members[0].primary, 1);
 }
 
-static void a_member_that_answers_late_costs_tries_and_nothing_else(void **state)
+TEST(a_member_that_answers_late_costs_tries_and_nothing_else)
 {
     struct rotation rotation;
-    (void)state;
     rotation = (struct rotation){.times = times};
     rotation_secret(&rotation, ROTATION_FIRST, 0, 0);
     for (int64_t now = 0; now < 100 * times.pause; now += times.repeat) {
@@ -336,10 +328,9 @@ static void a_member_that_answers_late_costs_tries_and_nothing_else(void **state
 
 /* A success of an earlier step is no progress: else `install` would renew the patience for `use`.
  */
-static void a_step_that_always_fails_is_given_up_although_the_one_before_it_succeeds(void **state)
+TEST(a_step_that_always_fails_is_given_up_although_the_one_before_it_succeeds)
 {
     struct rotation rotation;
-    (void)state;
     rotation = (struct rotation){.times = times};
     rotation_secret(&rotation, ROTATION_FIRST, 0, 0);
     for (unsigned i = 0; i < times.attempts; i++) {
@@ -350,10 +341,9 @@ static void a_step_that_always_fails_is_given_up_although_the_one_before_it_succ
     assert_int_equal(rotation_next(&rotation, 1000), ROTATION_GIVE_UP);
 }
 
-static void a_rotation_that_somebody_else_finished_is_done(void **state)
+TEST(a_rotation_that_somebody_else_finished_is_done)
 {
     struct rotation rotation;
-    (void)state;
     rotation = (struct rotation){.times = times};
     rotation_secret(&rotation, ROTATION_FIRST, 0, 700);
     rotation_failed(&rotation, 700);
@@ -361,10 +351,9 @@ static void a_rotation_that_somebody_else_finished_is_done(void **state)
     assert_int_equal(rotation_next(&rotation, 702), ROTATION_DONE);
 }
 
-static void a_time_in_the_future_is_taken_for_now(void **state)
+TEST(a_time_in_the_future_is_taken_for_now)
 {
     struct rotation rotation;
-    (void)state;
     rotation = (struct rotation){.times = times};
     rotation_secret(&rotation, ROTATION_LAST, 1000000, 100);
     rotation_succeeded(&rotation, ROTATION_INSTALL);
@@ -374,10 +363,9 @@ static void a_time_in_the_future_is_taken_for_now(void **state)
     assert_int_equal(rotation_next(&rotation, 100 + times.settle), ROTATION_USE);
 }
 
-static void a_secret_that_somebody_else_changes_again_and_again_is_given_up(void **state)
+TEST(a_secret_that_somebody_else_changes_again_and_again_is_given_up)
 {
     struct rotation rotation;
-    (void)state;
     rotation = (struct rotation){.times = times};
     rotation_secret(&rotation, ROTATION_NONE, 0, 0);
     for (unsigned i = 0; i < times.attempts; i++) {
@@ -386,23 +374,4 @@ static void a_secret_that_somebody_else_changes_again_and_again_is_given_up(void
         rotation_secret(&rotation, ROTATION_NONE, 0, 10 * i);
     }
     assert_int_equal(rotation_next(&rotation, 1000), ROTATION_GIVE_UP);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_rotation_ends_with_the_new_key_alone_everywhere),
-        cmocka_unit_test(a_rotation_that_stops_anywhere_is_taken_up_there),
-        cmocka_unit_test(pods_may_be_replaced_at_any_time_of_a_rotation_that_stops_anywhere),
-        cmocka_unit_test(
-            members_install_the_key_again_right_before_it_is_used_and_others_are_removed),
-        cmocka_unit_test(a_full_rollout_ends_the_second_wait_alone),
-        cmocka_unit_test(a_member_that_does_not_answer_is_waited_for_and_then_given_up),
-        cmocka_unit_test(a_member_that_answers_late_costs_tries_and_nothing_else),
-        cmocka_unit_test(a_step_that_always_fails_is_given_up_although_the_one_before_it_succeeds),
-        cmocka_unit_test(a_rotation_that_somebody_else_finished_is_done),
-        cmocka_unit_test(a_time_in_the_future_is_taken_for_now),
-        cmocka_unit_test(a_secret_that_somebody_else_changes_again_and_again_is_given_up),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
-#include <cmocka.h>
+#include "unit_test.h"
 #include <jansson.h>
 
 /* 16, 16 and 32 bytes; the fingerprints as `sha256sum` says. */
@@ -64,9 +64,8 @@ static struct keyring_secret read_secret(struct span text)
     return secret;
 }
 
-static void the_new_key_s_place_in_the_list_says_how_far_a_rotation_is(void **state)
+TEST(the_new_key_s_place_in_the_list_says_how_far_a_rotation_is)
 {
-    (void)state;
     struct keyring_secret secret = read_secret(object("[\"" ONE "\",\"" TWO "\"]", ""));
     assert_int_equal(secret.place, ROTATION_NONE);
     assert_int_equal(keyring_count(secret.keys), 2);
@@ -84,9 +83,8 @@ static void the_new_key_s_place_in_the_list_says_how_far_a_rotation_is(void **st
     keyring_secret_fini(&secret);
 }
 
-static void what_is_no_keyring_is_refused_without_telling_a_key(void **state)
+TEST(what_is_no_keyring_is_refused_without_telling_a_key)
 {
-    (void)state;
     const char *gone = annotations("01234567", "1970-01-02T00:00:01Z");
     assert_refused(span_text("rubbish"), "no Secret");
     assert_refused(span_text("[]"), "no Secret");
@@ -144,24 +142,21 @@ static void assert_patch(enum rotation_place place, const char *list, const char
     keyring_secret_fini(&secret);
 }
 
-static void a_patch_puts_the_key_in_its_place_and_says_since_when(void **state)
+TEST(a_patch_puts_the_key_in_its_place_and_says_since_when)
 {
-    (void)state;
     assert_patch(ROTATION_LAST, "[\n  \"" ONE "\",\n  \"" TWO "\",\n  \"" LONG "\"\n]",
                  LONG_FINGERPRINT, "1970-01-02T00:00:01Z");
     assert_patch(ROTATION_FIRST, "[\n  \"" LONG "\",\n  \"" ONE "\",\n  \"" TWO "\"\n]",
                  LONG_FINGERPRINT, "1970-01-02T00:00:01Z");
 }
 
-static void the_last_patch_leaves_the_key_alone_and_no_annotation(void **state)
+TEST(the_last_patch_leaves_the_key_alone_and_no_annotation)
 {
-    (void)state;
     assert_patch(ROTATION_NONE, "[\n  \"" LONG "\"\n]", "", "");
 }
 
-static void a_full_list_takes_no_new_key(void **state)
+TEST(a_full_list_takes_no_new_key)
 {
-    (void)state;
     struct keyring_secret secret = {.keys = keyring_new()};
     struct buffer patch, error;
     uint8_t key[16] = {0};
@@ -175,16 +170,4 @@ static void a_full_list_takes_no_new_key(void **state)
     buffer_fini(&patch);
     buffer_fini(&error);
     keyring_secret_fini(&secret);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_new_key_s_place_in_the_list_says_how_far_a_rotation_is),
-        cmocka_unit_test(what_is_no_keyring_is_refused_without_telling_a_key),
-        cmocka_unit_test(a_patch_puts_the_key_in_its_place_and_says_since_when),
-        cmocka_unit_test(the_last_patch_leaves_the_key_alone_and_no_annotation),
-        cmocka_unit_test(a_full_list_takes_no_new_key),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,7 @@
 /* Templates of `serf render`. */
 #include "member_template.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static const uint8_t address[] = {10, 0, 0, 5};
 static const uint8_t address6[16] = {0xfd, [15] = 7};
@@ -46,17 +42,15 @@ static void renders(const char *text, enum template_escape escape, const char *w
     buffer_fini(&error);
 }
 
-static void a_block_is_repeated_for_live_members(void **state)
+TEST(a_block_is_repeated_for_live_members)
 {
-    (void)state;
     renders("<{{each}}{{ip}} {{host}}:{{port}} {{end}}>", ESCAPE_WORD,
             "<10.0.0.5 10.0.0.5:7946 fd00::7 [fd00::7]:7947 >");
     renders("", ESCAPE_WORD, "");
 }
 
-static void conditions_select_members(void **state)
+TEST(conditions_select_members)
 {
-    (void)state;
     renders("{{each status=failed}}{{name}}{{end}}", ESCAPE_WORD, "c");
     renders("{{each status!=alive}}{{name}}{{end}}", ESCAPE_WORD, "c");
     renders("{{each tag.role=db port=7947}}{{name}}{{end}}", ESCAPE_WORD, "b");
@@ -66,26 +60,23 @@ static void conditions_select_members(void **state)
     renders("{{each tag.role=db}}{{tag.port or 80}}{{end}}", ESCAPE_WORD, "81");
 }
 
-static void a_value_cannot_leave_its_place(void **state)
+TEST(a_value_cannot_leave_its_place)
 {
-    (void)state;
     renders("{{each name!=b}}{{name}}{{end}}", ESCAPE_WORD, "a__x__");
     renders("{{each name!=b}}\"{{name}}\"{{end}}", ESCAPE_JSON, "\"a \\\"x;\\n\"");
     renders("{{each name!=b}}{{name}}{{end}}", ESCAPE_TEXT, "a \"x;\\n");
 }
 
-static void a_mark_alone_in_its_line_leaves_no_line(void **state)
+TEST(a_mark_alone_in_its_line_leaves_no_line)
 {
-    (void)state;
     renders("[\n  {{each}}\n  1\n  {{between}}\n  ,\n  {{else}}\n  none\n  {{end}}\n]\n",
             ESCAPE_WORD, "[\n  1\n  ,\n  1\n]\n");
     renders("{{each}}\n1\n{{end}}", ESCAPE_WORD, "1\n1\n");
     renders("{{each}} 1{{end}}\n", ESCAPE_WORD, " 1 1\n");
 }
 
-static void a_mark_after_other_things_in_its_line_keeps_blanks_and_newline(void **state)
+TEST(a_mark_after_other_things_in_its_line_keeps_blanks_and_newline)
 {
-    (void)state;
     renders("hosts {{each}}{{ip}} {{end}}\nnext\n", ESCAPE_WORD, "hosts 10.0.0.5 fd00::7 \nnext\n");
     renders("{{each}}{{port}}{{end}}\nnext\n", ESCAPE_WORD, "79467947\nnext\n");
     renders("{{each}}{{port}}{{between}} \n{{else}} {{end}}\n", ESCAPE_WORD, "7946 \n7947\n");
@@ -102,9 +93,8 @@ static void refuses(const char *text, const char *wanted)
     buffer_fini(&error);
 }
 
-static void an_error_names_the_line_and_the_remedy(void **state)
+TEST(an_error_names_the_line_and_the_remedy)
 {
-    (void)state;
     refuses("{{each}}\n\n{{nmae}}{{end}}", "line 3: \"nmae\" is no word of templates; did you mean "
                                            "name");
     refuses("a\n{{each}}\n{{name}}", "line 2: \"each\" has no {{end}}");
@@ -117,17 +107,4 @@ static void an_error_names_the_line_and_the_remedy(void **state)
     refuses("{{each role=web}}{{end}}", "\"role=web\" is no condition; write one as status=alive");
     refuses("{{each}}{{name or x}}{{end}}", "\"or x\" is too much");
     refuses("{{each}}{{end x}}", "\"x\" is too much");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_block_is_repeated_for_live_members),
-        cmocka_unit_test(conditions_select_members),
-        cmocka_unit_test(a_value_cannot_leave_its_place),
-        cmocka_unit_test(a_mark_alone_in_its_line_leaves_no_line),
-        cmocka_unit_test(a_mark_after_other_things_in_its_line_keeps_blanks_and_newline),
-        cmocka_unit_test(an_error_names_the_line_and_the_remedy),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 #include "members_output.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 /* {"Members": [...]} with n2 (no tags) before n1 (two tags, not in order). */
 static void append_answer(struct buffer *out)
@@ -52,9 +48,8 @@ static void prints(bool json, bool detailed, const char *wanted)
     buffer_fini(&error);
 }
 
-static void members_and_tags_are_sorted(void **state)
+TEST(members_and_tags_are_sorted)
 {
-    (void)state;
     prints(false, false, "n1  127.0.0.1:7946  alive  dc=e<st,role=web\nn2  [::1]:7946      left\n");
     prints(false, true,
            "n1  127.0.0.1:7946  alive  dc=e<st,role=web  Protocol Version: 5  Available Protocol "
@@ -63,9 +58,8 @@ static void members_and_tags_are_sorted(void **state)
            "Range: [2, 5]\n");
 }
 
-static void json_is_the_references(void **state)
+TEST(json_is_the_references)
 {
-    (void)state;
     prints(true, false,
            "{\n  \"members\": [\n    {\n      \"name\": \"n1\",\n"
            "      \"addr\": \"127.0.0.1:7946\",\n      \"port\": 7946,\n      \"tags\": {\n"
@@ -79,7 +73,7 @@ static void json_is_the_references(void **state)
 }
 
 /* Scripts take the first member, and count fields from the end of a row. */
-static void live_members_come_first(void **state)
+TEST(live_members_come_first)
 {
     struct rpc_member members[] = {
         {.name = span_text("a"), .status = span_text("failed")},
@@ -89,14 +83,13 @@ static void live_members_come_first(void **state)
     };
     struct member_list list = {.members = members, .count = 4};
     char names[5] = "";
-    (void)state;
     member_list_order_alive_first(&list);
     for (size_t i = 0; i < list.count; i++)
         names[i] = (char)list.members[i].name.data[0];
     assert_string_equal(names, "bdac");
 }
 
-static void what_the_agent_saw_is_in_json_only(void **state)
+TEST(what_the_agent_saw_is_in_json_only)
 {
     struct rpc_member member = {
         .name = span_text("n1"),
@@ -107,7 +100,6 @@ static void what_the_agent_saw_is_in_json_only(void **state)
     };
     const struct member_list list = {.members = &member, .count = 1};
     struct buffer out;
-    (void)state;
     buffer_init(&out, 4096);
     assert_true(members_text(&list, true, &out));
     assert_non_null(strstr(buffer_text(&out), "Range: [0, 0]\n"));
@@ -122,9 +114,8 @@ static void what_the_agent_saw_is_in_json_only(void **state)
     buffer_fini(&out);
 }
 
-static void nobody_is_an_empty_line_or_null(void **state)
+TEST(nobody_is_an_empty_line_or_null)
 {
-    (void)state;
     struct member_list list = {0};
     struct buffer out;
     buffer_init(&out, 4096);
@@ -136,9 +127,8 @@ static void nobody_is_an_empty_line_or_null(void **state)
     buffer_fini(&out);
 }
 
-static void malformed_answers_are_refused(void **state)
+TEST(malformed_answers_are_refused)
 {
-    (void)state;
     static const struct span bad[] = {
         {(const uint8_t *)"\xc1", 1},
         {(const uint8_t *)"\x81\xa7Members\x91\x01", 11},
@@ -152,17 +142,4 @@ static void malformed_answers_are_refused(void **state)
         assert_string_equal(buffer_text(&error), "malformed answer");
         buffer_fini(&error);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(members_and_tags_are_sorted),
-        cmocka_unit_test(json_is_the_references),
-        cmocka_unit_test(live_members_come_first),
-        cmocka_unit_test(what_the_agent_saw_is_in_json_only),
-        cmocka_unit_test(nobody_is_an_empty_line_or_null),
-        cmocka_unit_test(malformed_answers_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

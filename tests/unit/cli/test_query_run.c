@@ -92,9 +92,8 @@ static void begin_script(struct script *script, const char *error)
     say_header(script, error, 2);
 }
 
-static void answers_come_until_the_query_is_done(void **state)
+TEST(answers_come_until_the_query_is_done)
 {
-    (void)state;
     struct script script;
     begin_script(&script, "");
     say_record(&script, "ack", "n1", NULL);
@@ -105,9 +104,8 @@ static void answers_come_until_the_query_is_done(void **state)
     query_ends(&script, 0, QUERY_DONE, "dispatched;ack n1;n1=42;n2: 0 silent;", "");
 }
 
-static void records_without_a_sender_are_skipped(void **state)
+TEST(records_without_a_sender_are_skipped)
 {
-    (void)state;
     struct script script;
     begin_script(&script, "");
     say_record(&script, "ack", "", NULL);
@@ -117,9 +115,8 @@ static void records_without_a_sender_are_skipped(void **state)
     query_ends(&script, 0, QUERY_DONE, "dispatched;n1=42;", "");
 }
 
-static void a_query_that_is_satisfied_ends_early(void **state)
+TEST(a_query_that_is_satisfied_ends_early)
 {
-    (void)state;
     struct script script;
     begin_script(&script, "");
     say_record(&script, "response", "n1", "1");
@@ -128,26 +125,23 @@ static void a_query_that_is_satisfied_ends_early(void **state)
     query_ends(&script, 2, QUERY_SATISFIED, "dispatched;n1=1;n2=2;", "");
 }
 
-static void a_refused_query_is_not_dispatched(void **state)
+TEST(a_refused_query_is_not_dispatched)
 {
-    (void)state;
     struct script script;
     begin_script(&script, "query exceeds limit of 1024 bytes");
     query_ends(&script, 0, QUERY_REFUSED, "", "query exceeds limit of 1024 bytes");
 }
 
-static void an_agent_that_goes_away_is_no_end_of_the_query(void **state)
+TEST(an_agent_that_goes_away_is_no_end_of_the_query)
 {
-    (void)state;
     struct script script;
     begin_script(&script, "");
     say_record(&script, "ack", "n1", NULL);
     query_ends(&script, 0, QUERY_LOST, "dispatched;ack n1;", "client closed");
 }
 
-static void members_that_go_are_told_between_the_answers(void **state)
+TEST(members_that_go_are_told_between_the_answers)
 {
-    (void)state;
     struct script script;
     begin_script(&script, "");
     say_header(&script, "", 9);
@@ -182,9 +176,8 @@ static bool ask_members(struct script *script, struct rpc_client **client, struc
     return awaited_ask(awaited, *client, &query, error);
 }
 
-static void those_are_awaited_who_are_alive_and_named(void **state)
+TEST(those_are_awaited_who_are_alive_and_named)
 {
-    (void)state;
     struct script script;
     struct rpc_client *client;
     struct awaited awaited;
@@ -221,9 +214,8 @@ void *__wrap_calloc(size_t count, size_t size)
     return count == refused_count ? NULL : __real_calloc(count, size);
 }
 
-static void without_memory_for_it_nobody_is_awaited(void **state)
+TEST(without_memory_for_it_nobody_is_awaited)
 {
-    (void)state;
     struct script script;
     struct rpc_client *client;
     struct awaited awaited;
@@ -238,19 +230,4 @@ static void without_memory_for_it_nobody_is_awaited(void **state)
     rpc_client_free(client);
     script_end(&script);
     buffer_fini(&error);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(answers_come_until_the_query_is_done),
-        cmocka_unit_test(records_without_a_sender_are_skipped),
-        cmocka_unit_test(a_query_that_is_satisfied_ends_early),
-        cmocka_unit_test(a_refused_query_is_not_dispatched),
-        cmocka_unit_test(an_agent_that_goes_away_is_no_end_of_the_query),
-        cmocka_unit_test(members_that_go_are_told_between_the_answers),
-        cmocka_unit_test(those_are_awaited_who_are_alive_and_named),
-        cmocka_unit_test(without_memory_for_it_nobody_is_awaited),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

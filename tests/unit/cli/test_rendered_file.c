@@ -37,10 +37,9 @@ static const char *command(char text[256], const char *then)
     return text;
 }
 
-static void a_command_that_failed_runs_again_in_the_next_process(void **state)
+TEST_F(a_command_that_failed_runs_again_in_the_next_process, set_up, tear_down)
 {
     char path[128], fails[256], works[256];
-    (void)state;
     snprintf(path, sizeof path, "%s/hosts", test_directory);
     struct rendered_file first = {.path = path, .run = command(fails, "exit 1")};
     struct rendered_file second = {.path = path, .run = command(works, "true")};
@@ -51,10 +50,9 @@ static void a_command_that_failed_runs_again_in_the_next_process(void **state)
     assert_file("runs", "run\nrun\n");
 }
 
-static void a_command_does_not_run_for_a_change_that_could_not_be_made(void **state)
+TEST_F(a_command_does_not_run_for_a_change_that_could_not_be_made, set_up, tear_down)
 {
     char path[128], works[256];
-    (void)state;
     snprintf(path, sizeof path, "%s/hosts", test_directory);
     assert_int_equal(mkdir(path, 0700), 0);
     struct rendered_file file = {.path = path, .run = command(works, "true")};
@@ -65,11 +63,10 @@ static void a_command_does_not_run_for_a_change_that_could_not_be_made(void **st
 }
 
 /* What they received can't be read back. */
-static void a_pipe_receives_each_text_once(void **state)
+TEST_F(a_pipe_receives_each_text_once, set_up, tear_down)
 {
     char works[256], received[16] = "";
     int ends[2];
-    (void)state;
     assert_int_equal(pipe(ends), 0);
     int before = dup(STDOUT_FILENO);
     fflush(stdout);
@@ -90,27 +87,13 @@ static void a_pipe_receives_each_text_once(void **state)
 }
 
 /* Prometheus reads all of *.json, also while the check decides. */
-static void the_file_that_is_checked_has_another_ending(void **state)
+TEST_F(the_file_that_is_checked_has_another_ending, set_up, tear_down)
 {
     char path[128], check[256];
-    (void)state;
     snprintf(path, sizeof path, "%s/targets.json", test_directory);
     snprintf(check, sizeof check, "cat \"$1\" >%s/seen; case $1 in *.json) exit 1; esac",
              test_directory);
     struct rendered_file file = {.path = path, .check = check};
     assert_int_equal(rendered_file_update(&file, span_text("[]"), &error), RENDERED_REPLACED);
     assert_file("seen", "[]");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_command_that_failed_runs_again_in_the_next_process),
-        TEST(a_command_does_not_run_for_a_change_that_could_not_be_made),
-        TEST(a_pipe_receives_each_text_once),
-        TEST(the_file_that_is_checked_has_another_ending),
-    };
-    return cmocka_run_group_tests_name("rendered_file", tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 enum { NOW = 1000000, DAY = 24 * 60 * 60 };
 
@@ -45,35 +45,31 @@ static void lists(struct status_view view, size_t rows, const char *wanted)
     buffer_fini(&out);
 }
 
-static void members_are_sorted_as_the_person_says(void **state)
+TEST(members_are_sorted_as_the_person_says)
 {
-    (void)state;
     lists((struct status_view){.order = ORDER_STATUS}, 10, "bacd");
     lists((struct status_view){.order = ORDER_NAME}, 10, "abcd");
     lists((struct status_view){.order = ORDER_SINCE}, 10, "acbd");
     lists((struct status_view){.order = ORDER_FAILURES}, 10, "cbad");
 }
 
-static void a_filter_selects_rows(void **state)
+TEST(a_filter_selects_rows)
 {
-    (void)state;
     lists((struct status_view){.order = ORDER_NAME, .filter = "alive"}, 10, "ac");
     lists((struct status_view){.order = ORDER_NAME, .filter = "nobody"}, 10, "");
 }
 
-static void the_table_fits_its_rows_and_shows_the_selected_one(void **state)
+TEST(the_table_fits_its_rows_and_shows_the_selected_one)
 {
-    (void)state;
     lists((struct status_view){.order = ORDER_NAME}, 3, "ab");
     lists((struct status_view){.order = ORDER_NAME, .selected = 2}, 3, "bc");
     lists((struct status_view){.order = ORDER_NAME, .selected = 99}, 3, "cd");
     lists((struct status_view){.order = ORDER_NAME}, 1, "");
 }
 
-static void ages_have_two_units_at_most(void **state)
+TEST(ages_have_two_units_at_most)
 {
     char text[AGE_SIZE];
-    (void)state;
     assert_string_equal(status_age(NOW - 59, NOW, text), "59s");
     assert_string_equal(status_age(NOW - 3599, NOW, text), "59m");
     assert_string_equal(status_age(NOW - 7260, NOW, text), "2h1m");
@@ -89,11 +85,10 @@ static void write_problems(const struct status_report *report, struct buffer *ou
     status_write_problems(report, &context, &text);
 }
 
-static void problems_are_listed_with_their_remedies(void **state)
+TEST(problems_are_listed_with_their_remedies)
 {
     struct status_report report;
     struct buffer out;
-    (void)state;
     fill(&report);
     write_problems(&report, &out);
     const char *shown = buffer_text(&out);
@@ -105,11 +100,10 @@ static void problems_are_listed_with_their_remedies(void **state)
     buffer_fini(&out);
 }
 
-static void the_agent_says_who_is_flapping(void **state)
+TEST(the_agent_says_who_is_flapping)
 {
     struct status_report report;
     struct buffer out;
-    (void)state;
     fill(&report);
     report.findings = json_pack("[{s:s, s:[s]}]", "kind", "flapping", "members", "c");
     write_problems(&report, &out);
@@ -119,11 +113,10 @@ static void the_agent_says_who_is_flapping(void **state)
     buffer_fini(&out);
 }
 
-static void a_member_without_others_is_led_to_the_log_of_its_search(void **state)
+TEST(a_member_without_others_is_led_to_the_log_of_its_search)
 {
     struct status_report report;
     struct buffer out;
-    (void)state;
     fill(&report);
     report.members.count = 1;
     write_problems(&report, &out);
@@ -133,11 +126,10 @@ static void a_member_without_others_is_led_to_the_log_of_its_search(void **state
 }
 
 /* They run, and return by themselves. */
-static void members_behind_a_split_are_not_to_be_restarted(void **state)
+TEST(members_behind_a_split_are_not_to_be_restarted)
 {
     struct status_report report;
     struct buffer out;
-    (void)state;
     fill(&report);
     report.counts[KIND_FAILED] = report.counts[KIND_ALIVE];
     write_problems(&report, &out);
@@ -148,11 +140,10 @@ static void members_behind_a_split_are_not_to_be_restarted(void **state)
 }
 
 /* Of two members that don't see each other, either may have failed. */
-static void a_pair_is_no_split_network(void **state)
+TEST(a_pair_is_no_split_network)
 {
     struct status_report report;
     struct buffer out;
-    (void)state;
     fill(&report);
     report.members.count = 2; /* one runs, and one has failed */
     report.counts[KIND_ALIVE] = 1;
@@ -163,7 +154,7 @@ static void a_pair_is_no_split_network(void **state)
     buffer_fini(&out);
 }
 
-static void findings_come_first_with_their_members_and_remedies(void **state)
+TEST(findings_come_first_with_their_members_and_remedies)
 {
     static const char findings[] =
         "[{\"urgent\":true,\"since\":null,\"what\":\"rack=b: all 9 members failed\","
@@ -172,7 +163,6 @@ static void findings_come_first_with_their_members_and_remedies(void **state)
         "\"count\":0,\"remedy\":\"Stop it.\"}]";
     struct status_report report;
     struct buffer out;
-    (void)state;
     buffer_init(&out, 64 * 1024);
     struct styled_text text = {.out = &out};
     fill(&report);
@@ -190,10 +180,9 @@ static void findings_come_first_with_their_members_and_remedies(void **state)
 }
 
 /* What a member says of itself may be anything. */
-static void a_finding_that_is_no_text_is_passed_over(void **state)
+TEST(a_finding_that_is_no_text_is_passed_over)
 {
     struct buffer out;
-    (void)state;
     buffer_init(&out, 64 * 1024);
     struct styled_text text = {.out = &out};
     json_t *members = json_pack("{s:{s:[i, s]}}", "web-1", "findings", 7, "slow");
@@ -201,22 +190,4 @@ static void a_finding_that_is_no_text_is_passed_over(void **state)
     assert_string_equal(buffer_text(&out), "Finding         slow, says web-1\n");
     json_decref(members);
     buffer_fini(&out);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(members_are_sorted_as_the_person_says),
-        cmocka_unit_test(a_filter_selects_rows),
-        cmocka_unit_test(the_table_fits_its_rows_and_shows_the_selected_one),
-        cmocka_unit_test(ages_have_two_units_at_most),
-        cmocka_unit_test(problems_are_listed_with_their_remedies),
-        cmocka_unit_test(the_agent_says_who_is_flapping),
-        cmocka_unit_test(members_behind_a_split_are_not_to_be_restarted),
-        cmocka_unit_test(a_pair_is_no_split_network),
-        cmocka_unit_test(findings_come_first_with_their_members_and_remedies),
-        cmocka_unit_test(a_member_without_others_is_led_to_the_log_of_its_search),
-        cmocka_unit_test(a_finding_that_is_no_text_is_passed_over),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 #include "styled_text.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static void shows(bool colour, size_t width, const char *words, const char *wanted)
 {
@@ -16,25 +12,22 @@ static void shows(bool colour, size_t width, const char *words, const char *want
     buffer_fini(&out);
 }
 
-static void a_name_brings_no_colour_of_its_own(void **state)
+TEST(a_name_brings_no_colour_of_its_own)
 {
-    (void)state;
     shows(false, 0, "a\x1b[31m\nb", "a\\x1b[31m\\nb");
     shows(true, 0, "\x1b[0m", "\x1b[31m\\x1b[0m\x1b[0m");
 }
 
-static void a_line_ends_at_the_width_of_the_terminal(void **state)
+TEST(a_line_ends_at_the_width_of_the_terminal)
 {
-    (void)state;
     shows(false, 4, "abcdef", "abcd");
     shows(false, 3, "\u65e5\u672c", "\u65e5"); /* two columns each */
     shows(true, 2, "abc", "\x1b[31mab\x1b[0m");
 }
 
-static void columns_are_at_least_two_blanks_apart(void **state)
+TEST(columns_are_at_least_two_blanks_apart)
 {
     struct buffer out;
-    (void)state;
     buffer_init(&out, 4096);
     struct styled_text text = {.out = &out};
     styled_put(&text, STYLE_PLAIN, span_text("ab"));
@@ -46,14 +39,4 @@ static void columns_are_at_least_two_blanks_apart(void **state)
     styled_end_line(&text);
     assert_string_equal(buffer_text(&out), "ab   cdefg  h\n");
     buffer_fini(&out);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_name_brings_no_colour_of_its_own),
-        cmocka_unit_test(a_line_ends_at_the_width_of_the_terminal),
-        cmocka_unit_test(columns_are_at_least_two_blanks_apart),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 #include "table.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static void formats(const char *const *rows, size_t count, const char *wanted)
 {
@@ -26,44 +22,38 @@ static void formats(const char *const *rows, size_t count, const char *wanted)
     formats((const char *const[]){__VA_ARGS__},                                                    \
             sizeof(const char *const[]){__VA_ARGS__} / sizeof(char *), (wanted))
 
-static void columns_are_as_wide_as_their_longest_field(void **state)
+TEST(columns_are_as_wide_as_their_longest_field)
 {
-    (void)state;
     FORMATS("n1   127.0.0.1:7946   alive\nn10  127.0.0.10:7946  left", "n1|127.0.0.1:7946|alive",
             "n10|127.0.0.10:7946|left");
 }
 
-static void an_empty_last_field_leaves_two_spaces_but_not_at_the_end(void **state)
+TEST(an_empty_last_field_leaves_two_spaces_but_not_at_the_end)
 {
-    (void)state;
     FORMATS("n1  127.0.0.1:7946  alive  \nn2  127.0.0.2:7946  alive", "n1|127.0.0.1:7946|alive|",
             "n2|127.0.0.2:7946|alive|");
 }
 
-static void rows_may_differ_in_length_and_bars_split(void **state)
+TEST(rows_may_differ_in_length_and_bars_split)
 {
-    (void)state;
     FORMATS("a                b\nlonger than all\nab               x  y", "a|b", "longer than all",
             "ab|x|y");
 }
 
-static void fields_are_trimmed_and_measured_in_columns(void **state)
+TEST(fields_are_trimmed_and_measured_in_columns)
 {
-    (void)state;
     FORMATS("\xc3\xa9\xc3\xa9   x\nabc  y", " \xc3\xa9\xc3\xa9 | x", "abc\t|y ");
     FORMATS("世界  x\nabcd  y", "世界|x", "abcd|y");
 }
 
-static void no_rows_are_no_text(void **state)
+TEST(no_rows_are_no_text)
 {
-    (void)state;
     formats(NULL, 0, "");
     FORMATS("", "");
 }
 
-static void width_is_that_on_a_terminal(void **state)
+TEST(width_is_that_on_a_terminal)
 {
-    (void)state;
     assert_int_equal(readable_width(span_text("")), 0);
     assert_int_equal(readable_width(span_text("grüße")), 5);
     assert_int_equal(readable_width(span_text("gru\xcc\x88\xc3\x9f"
@@ -77,17 +67,4 @@ static void width_is_that_on_a_terminal(void **state)
     assert_int_equal(readable_width(span_text("தமிழ்")), 4);
     assert_int_equal(readable_width(span_text("עִבְרִית")), 5);
     assert_int_equal(readable_width(span_text("\u1112\u1161\u11ab")), 2); /* a syllable in parts */
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(width_is_that_on_a_terminal),
-        cmocka_unit_test(columns_are_as_wide_as_their_longest_field),
-        cmocka_unit_test(an_empty_last_field_leaves_two_spaces_but_not_at_the_end),
-        cmocka_unit_test(rows_may_differ_in_length_and_bars_split),
-        cmocka_unit_test(fields_are_trimmed_and_measured_in_columns),
-        cmocka_unit_test(no_rows_are_no_text),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 #include "members_output.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static void prints(const char *bytes, size_t size, const char *wanted)
 {
@@ -17,9 +13,8 @@ static void prints(const char *bytes, size_t size, const char *wanted)
 
 #define PRINTS(bytes, wanted) prints((bytes), sizeof(bytes) - 1, (wanted))
 
-static void scalars_are_go_literals(void **state)
+TEST(scalars_are_go_literals)
 {
-    (void)state;
     PRINTS("\xa3"
            "a\"b",
            "\"a\\\"b\"");
@@ -32,9 +27,8 @@ static void scalars_are_go_literals(void **state)
     PRINTS("\x91\xc0", "[]interface {}{interface {}(nil)}");
 }
 
-static void lists_and_maps_nest(void **state)
+TEST(lists_and_maps_nest)
 {
-    (void)state;
     PRINTS("\x90", "[]interface {}{}");
     PRINTS("\x92\x82\xa4"
            "Addr\xc4\x01\x7f\xa4Tags\x81\xa1x\xa1y\x01",
@@ -42,9 +36,8 @@ static void lists_and_maps_nest(void **state)
            "\"Tags\":map[interface {}]interface {}{\"x\":\"y\"}}, 1}");
 }
 
-static void what_does_not_decode_is_refused(void **state)
+TEST(what_does_not_decode_is_refused)
 {
-    (void)state;
     struct buffer out;
     uint8_t deep[40];
     buffer_init(&out, 4096);
@@ -54,14 +47,4 @@ static void what_does_not_decode_is_refused(void **state)
     assert_false(value_text(span_text("\x92\x01"), &out));
     assert_false(value_text(SPAN_EMPTY, &out));
     buffer_fini(&out);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(scalars_are_go_literals),
-        cmocka_unit_test(lists_and_maps_nest),
-        cmocka_unit_test(what_does_not_decode_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

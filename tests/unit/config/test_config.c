@@ -45,9 +45,8 @@ static const char *refusal(const char *contents)
     return buffer_text(&error) + strlen(start);
 }
 
-static void defaults_are_those_of_the_reference(void **state)
+TEST_F(defaults_are_those_of_the_reference, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", NULL};
     load(1, argv);
     char host[256];
@@ -68,9 +67,8 @@ static void defaults_are_those_of_the_reference(void **state)
     agent_config_fini(&config);
 }
 
-static void every_type_of_key_is_read_from_a_file(void **state)
+TEST_F(every_type_of_key_is_read_from_a_file, set_up, tear_down)
 {
-    (void)state;
     load_text("{\"node_name\": \"n1\", \"protocol\": 4.7, \"leave_on_terminate\": true,\n"
               " \"retry_join\": [\"a\", \"b\"], \"tags\": {\"role\": \"web\", \"dc\": \"east\"},\n"
               " \"retry_interval\": \"1.5s\", \"mdns\": {\"disable_ipv4\": true}}");
@@ -86,18 +84,16 @@ static void every_type_of_key_is_read_from_a_file(void **state)
     agent_config_fini(&config);
 }
 
-static void keys_match_in_any_case_and_the_last_duplicate_wins(void **state)
+TEST_F(keys_match_in_any_case_and_the_last_duplicate_wins, set_up, tear_down)
 {
-    (void)state;
     load_text("{\"NODE_NAME\": \"a\", \"node_name\": \"b\", \"Profile\": \"wan\"}");
     assert_string_equal(config.node_name, "b");
     assert_string_equal(config.profile, "wan");
     agent_config_fini(&config);
 }
 
-static void null_is_absent_and_what_follows_the_first_value_is_ignored(void **state)
+TEST_F(null_is_absent_and_what_follows_the_first_value_is_ignored, set_up, tear_down)
 {
-    (void)state;
     load_text("{\"bind\": null, \"node_name\": \"n1\"} {\"node_name\": 4");
     assert_string_equal(config.bind, "0.0.0.0");
     assert_string_equal(config.node_name, "n1");
@@ -106,9 +102,8 @@ static void null_is_absent_and_what_follows_the_first_value_is_ignored(void **st
     agent_config_fini(&config);
 }
 
-static void later_files_and_then_flags_win(void **state)
+TEST_F(later_files_and_then_flags_win, set_up, tear_down)
 {
-    (void)state;
     const char *first = write_test_file("1.json", "{\"node_name\": \"one\", \"profile\": \"wan\","
                                                   "\"retry_join\": [\"a\"], \"bind\": \"1.1.1.1\","
                                                   "\"tags\": {\"x\": \"1\", \"y\": \"1\"}}");
@@ -131,9 +126,8 @@ static void later_files_and_then_flags_win(void **state)
     agent_config_fini(&config);
 }
 
-static void a_later_false_switches_a_boolean_off(void **state)
+TEST_F(a_later_false_switches_a_boolean_off, set_up, tear_down)
 {
-    (void)state;
     const char *on = write_test_file("on.json", "{\"leave_on_terminate\": true, "
                                                 "\"replay_on_join\": true}");
     const char *off = write_test_file("off.json", "{\"leave_on_terminate\": false}");
@@ -145,9 +139,8 @@ static void a_later_false_switches_a_boolean_off(void **state)
     agent_config_fini(&config);
 }
 
-static void compression_is_switched_off_by_key_or_by_flag(void **state)
+TEST_F(compression_is_switched_off_by_key_or_by_flag, set_up, tear_down)
 {
-    (void)state;
     load_text("{\"enable_compression\": false}");
     assert_false(config.enable_compression);
     agent_config_fini(&config);
@@ -157,9 +150,8 @@ static void compression_is_switched_off_by_key_or_by_flag(void **state)
     agent_config_fini(&config);
 }
 
-static void a_role_is_a_tag_and_beats_the_tags(void **state)
+TEST_F(a_role_is_a_tag_and_beats_the_tags, set_up, tear_down)
 {
-    (void)state;
     const char *path = write_test_file("role.json", "{\"role\": \"db\"}");
     char *argv[] = {"agent", "-tag", "role=web", "-config-file", (char *)path, NULL};
     load(ARGUMENT_COUNT(argv), argv);
@@ -168,9 +160,8 @@ static void a_role_is_a_tag_and_beats_the_tags(void **state)
     agent_config_fini(&config);
 }
 
-static void a_directory_gives_its_json_files_in_byte_order(void **state)
+TEST_F(a_directory_gives_its_json_files_in_byte_order, set_up, tear_down)
 {
-    (void)state;
     char directory[128];
     snprintf(directory, sizeof(directory), "%s/c.json", test_directory);
     write_test_file("9.json", "{\"node_name\": \"nine\"}");
@@ -184,9 +175,8 @@ static void a_directory_gives_its_json_files_in_byte_order(void **state)
     agent_config_fini(&config);
 }
 
-static void a_directory_has_a_limited_number_of_files(void **state)
+TEST_F(a_directory_has_a_limited_number_of_files, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-config-dir", test_directory, NULL};
     for (int i = 0; i < CONFIG_FILES_MAX; i++) {
         char name[32];
@@ -201,9 +191,8 @@ static void a_directory_has_a_limited_number_of_files(void **state)
 }
 
 /* Its bytes come once. */
-static void a_pipe_is_read_again_on_a_reload(void **state)
+TEST_F(a_pipe_is_read_again_on_a_reload, set_up, tear_down)
 {
-    (void)state;
     static const char text[] = "{\"node_name\": \"piped\"}";
     int ends[2];
     char path[32];
@@ -220,9 +209,8 @@ static void a_pipe_is_read_again_on_a_reload(void **state)
     close(ends[0]);
 }
 
-static void a_file_that_is_missing_is_named(void **state)
+TEST_F(a_file_that_is_missing_is_named, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-config-file", "/nonexistent/x.json", NULL};
     assert_int_equal(agent_config_load(&config, 3, argv, &error), CONFIG_FAILED);
     assert_string_equal(buffer_text(&error),
@@ -230,9 +218,8 @@ static void a_file_that_is_missing_is_named(void **state)
                         "file or directory");
 }
 
-static void a_dangling_link_in_a_directory_is_an_error(void **state)
+TEST_F(a_dangling_link_in_a_directory_is_an_error, set_up, tear_down)
 {
-    (void)state;
     char link[128];
     snprintf(link, sizeof(link), "%s/a.json", test_directory);
     assert_int_equal(symlink("/nonexistent/target", link), 0);
@@ -242,9 +229,8 @@ static void a_dangling_link_in_a_directory_is_an_error(void **state)
     assert_contains(buffer_text(&error), "no such file or directory");
 }
 
-static void a_syntax_error_tells_line_and_column(void **state)
+TEST_F(a_syntax_error_tells_line_and_column, set_up, tear_down)
 {
-    (void)state;
     assert_starts_with(refusal("{\n  \"bind\": \"1.2.3.4\",\n}"), "line 3, column 1: ");
     assert_starts_with(refusal("{bad}"), "line 1, column ");
     assert_starts_with(refusal(""), "EOF");
@@ -254,9 +240,8 @@ static void a_syntax_error_tells_line_and_column(void **state)
     assert_starts_with(refusal("\nbind: 1.2.3.4"), "line 2: expected one JSON object");
 }
 
-static void unknown_keys_are_listed_alphabetically_with_their_lines(void **state)
+TEST_F(unknown_keys_are_listed_alphabetically_with_their_lines, set_up, tear_down)
 {
-    (void)state;
     const char *text = refusal("{\"zeta\": 1,\n \"bind\": \"x\",\n \"alpha\": 2,\n"
                                "\"mdns\": {\"beta\": 1}}");
     assert_starts_with(text, "has invalid keys: alpha (line 3), mdns.beta (line 4), zeta (line 1)");
@@ -264,9 +249,8 @@ static void unknown_keys_are_listed_alphabetically_with_their_lines(void **state
     assert_contains(refusal("{\"node\": \"a\"}"), "node (line 1, write node_name); ");
 }
 
-static void a_key_of_another_name_is_refused_with_the_right_one(void **state)
+TEST_F(a_key_of_another_name_is_refused_with_the_right_one, set_up, tear_down)
 {
-    (void)state;
     assert_contains(refusal("{\"bind_addr\": \"::1\"}"), "bind_addr (line 1, write bind); ");
     assert_contains(refusal("{\"leave_on_interrupt\": true}"),
                     "(line 1, write skip_leave_on_interrupt, its opposite); ");
@@ -283,9 +267,8 @@ static const char *role_of(int argc, char **argv)
     return role;
 }
 
-static void a_variable_with_a_role_is_replaced_by_flags_and_replaces_files(void **state)
+TEST_F(a_variable_with_a_role_is_replaced_by_flags_and_replaces_files, set_up, tear_down)
 {
-    (void)state;
     const char *file =
         write_test_file("role.json", "{\"role\": \"a\", \"tags\": {\"role\": \"b\"}}");
     char *argv[] = {"agent", "-config-file", (char *)file, "-tag", "role=flag", NULL};
@@ -300,9 +283,8 @@ static void a_variable_with_a_role_is_replaced_by_flags_and_replaces_files(void 
     unsetenv("SERF_AGENT_TAG_ROLE");
 }
 
-static void a_value_has_its_own_line(void **state)
+TEST_F(a_value_has_its_own_line, set_up, tear_down)
 {
-    (void)state;
     assert_starts_with(refusal("{\n\"tags\": {\n\"protocol\": \"http\"},\n\"protocol\": \"5\"}"),
                        "line 4: 'protocol' expected");
     assert_starts_with(refusal("{\"tags\": {\n\"a\": 1}}"), "line 2: 'tags' expected");
@@ -311,9 +293,8 @@ static void a_value_has_its_own_line(void **state)
     assert_null(strstr(refusal("{\"rpc_auth\": 12345}"), "12345"));
 }
 
-static void white_space_around_a_word_is_no_part_of_it(void **state)
+TEST_F(white_space_around_a_word_is_no_part_of_it, set_up, tear_down)
 {
-    (void)state;
     load_text("{\"profile\": \" wan\\n\", \"bind\": \"127.0.0.1 \", \"log_level\": \" \", "
               "\"node_name\": \"a b \"}");
     assert_string_equal(config.profile, "wan");
@@ -323,9 +304,8 @@ static void white_space_around_a_word_is_no_part_of_it(void **state)
     agent_config_fini(&config);
 }
 
-static void null_is_an_empty_value_of_a_tag_and_no_address(void **state)
+TEST_F(null_is_an_empty_value_of_a_tag_and_no_address, set_up, tear_down)
 {
-    (void)state;
     load_text("{\"tags\": {\"rack\": null, \"role\": \"web\"}, \"retry_join\": [null, \"a\"]}");
     assert_int_equal(config.tags.count, 2);
     assert_string_equal(config.tags.pairs[0].value, "");
@@ -346,9 +326,8 @@ static void load_bytes(const char *bytes, size_t size)
     agent_config_fini(&config);
 }
 
-static void a_file_means_the_same_however_it_was_saved(void **state)
+TEST_F(a_file_means_the_same_however_it_was_saved, set_up, tear_down)
 {
-    (void)state;
     static const char plain[] = "{\r\n\t\"profile\": \"wan\"\r\n}\r\n";
     char marked[2 * sizeof(plain) + 2] = "\xef\xbb\xbf", wide[2 * sizeof(plain)] = "\xff\xfe";
     load_bytes(plain, sizeof(plain) - 1);
@@ -372,9 +351,8 @@ static void assert_addresses(const char *text)
     agent_config_fini(&config);
 }
 
-static void a_text_with_several_addresses_is_several(void **state)
+TEST_F(a_text_with_several_addresses_is_several, set_up, tear_down)
 {
-    (void)state;
     assert_addresses("a.example:7946,[::1]");
     assert_addresses("a.example:7946, [::1],");
     assert_addresses("a.example:7946 [::1]");
@@ -395,9 +373,8 @@ static void a_text_with_several_addresses_is_several(void **state)
     agent_config_fini(&config);
 }
 
-static void files_that_are_named_as_others_are_no_configuration(void **state)
+TEST_F(files_that_are_named_as_others_are_no_configuration, set_up, tear_down)
 {
-    (void)state;
     char tags[300];
     write_test_file("0.json", "[\"AAAAAAAAAAAAAAAAAAAAAA==\"]");
     write_test_file("1.json", "{\"node_name\": \"wrong\"}");
@@ -414,9 +391,8 @@ static void files_that_are_named_as_others_are_no_configuration(void **state)
     agent_config_fini(&config);
 }
 
-static void types_are_strict_and_the_error_shows_key_line_and_value(void **state)
+TEST_F(types_are_strict_and_the_error_shows_key_line_and_value, set_up, tear_down)
 {
-    (void)state;
     assert_string_equal(refusal("{\n\"protocol\": \"4\"}"),
                         "line 2: 'protocol' expected a whole number without quotes, got the "
                         "string \"4\"");
@@ -431,9 +407,8 @@ static void types_are_strict_and_the_error_shows_key_line_and_value(void **state
     assert_contains(refusal("{\"protocol\": 1e300}"), "expected a whole number");
 }
 
-static void a_bad_duration_says_what_is_missing(void **state)
+TEST_F(a_bad_duration_says_what_is_missing, set_up, tear_down)
 {
-    (void)state;
     assert_contains(refusal("{\"retry_interval\": \"5\"}"),
                     "'retry_interval' can't be used: time: missing unit in duration \"5\"");
     assert_contains(refusal("{\"reconnect_timeout\": \"bogus\"}"),
@@ -444,17 +419,15 @@ static void a_bad_duration_says_what_is_missing(void **state)
     assert_starts_with(buffer_text(&error), "Error: time: missing unit in duration \"5\"");
 }
 
-static void a_tag_without_a_key_is_refused_before_any_file_is_read(void **state)
+TEST_F(a_tag_without_a_key_is_refused_before_any_file_is_read, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-config-file", "/nonexistent", "-tag", "foo", NULL};
     assert_int_equal(agent_config_load(&config, ARGUMENT_COUNT(argv), argv, &error), CONFIG_FAILED);
     assert_starts_with(buffer_text(&error), "Error: Invalid tag: 'foo'");
 }
 
-static void help_is_found_before_the_double_dash_only(void **state)
+TEST_F(help_is_found_before_the_double_dash_only, set_up, tear_down)
 {
-    (void)state;
     char *help[] = {"agent", "-bind", "x", "--help", NULL};
     char *none[] = {"agent", "--", "-h", NULL};
     char *unknown[] = {"agent", "-bogus", NULL};
@@ -465,18 +438,16 @@ static void help_is_found_before_the_double_dash_only(void **state)
     assert_string_equal(buffer_text(&error), "flag provided but not defined: -bogus");
 }
 
-static void an_empty_node_flag_gives_the_host_name(void **state)
+TEST_F(an_empty_node_flag_gives_the_host_name, set_up, tear_down)
 {
-    (void)state;
     char *argv[] = {"agent", "-node", "", NULL};
     load(3, argv);
     assert_true(strlen(config.node_name) > 0);
     agent_config_fini(&config);
 }
 
-static void a_file_beyond_the_limit_is_refused(void **state)
+TEST_F(a_file_beyond_the_limit_is_refused, set_up, tear_down)
 {
-    (void)state;
     size_t size = CONFIG_FILE_SIZE_MAX + 1;
     char *text = malloc(size + 1);
     memset(text, ' ', size);
@@ -488,9 +459,8 @@ static void a_file_beyond_the_limit_is_refused(void **state)
     assert_contains(buffer_text(&error), "limit");
 }
 
-static void differences_are_found_for_every_key(void **state)
+TEST_F(differences_are_found_for_every_key, set_up, tear_down)
 {
-    (void)state;
     struct agent_config other;
     char *argv[] = {"agent",      "-node",   "b",         "-join",        "x",
                     "-retry-max", "3",       "-tag",      "a=b",          "-log-level",
@@ -520,18 +490,16 @@ static void assert_tags_differ(const char *a, const char *b, bool differ)
     agent_config_fini(&other);
 }
 
-static void tags_differ_by_their_keys_or_values(void **state)
+TEST_F(tags_differ_by_their_keys_or_values, set_up, tear_down)
 {
-    (void)state;
     assert_tags_differ("a=b", "a=b", false);
     assert_tags_differ("a=b", "a=c", true);
     assert_tags_differ("a=b", "c=b", true);
     assert_tags_differ("a=b", "a=b ", true);
 }
 
-static void a_tag_that_is_removed_leaves_the_others(void **state)
+TEST_F(a_tag_that_is_removed_leaves_the_others, set_up, tear_down)
 {
-    (void)state;
     static const char *const keys[] = {"a", "b", "c", "d", "e"};
     for (size_t removed = 0; removed < 5; removed++) {
         struct text_map tags = {NULL, 0};
@@ -548,9 +516,8 @@ static void a_tag_that_is_removed_leaves_the_others(void **state)
     }
 }
 
-static void a_reload_exchanges_the_keys_that_it_applies(void **state)
+TEST_F(a_reload_exchanges_the_keys_that_it_applies, set_up, tear_down)
 {
-    (void)state;
     struct agent_config fresh;
     char *argv[] = {"agent", "-log-level", "warn",        "-retry-max", "3",
                     "-node", "other",      "-retry-join", "x",          NULL};
@@ -584,9 +551,8 @@ static const char *place_of(const char *name, const char *element)
     return buffer_text(&error);
 }
 
-static void an_error_about_a_value_ends_with_its_place(void **state)
+TEST_F(an_error_about_a_value_ends_with_its_place, set_up, tear_down)
 {
-    (void)state;
     const char *path =
         write_test_file("1.json", "{\n\"bind\": \"(a)\",\n\"retry_join\": [\"x\",\n\"y\"],"
                                   "\"tags\": {\n\"a\": \"\"},\n\"role\": \"(b)\"}");
@@ -609,9 +575,8 @@ static void an_error_about_a_value_ends_with_its_place(void **state)
     agent_config_fini(&config);
 }
 
-static void each_value_knows_where_it_comes_from(void **state)
+TEST_F(each_value_knows_where_it_comes_from, set_up, tear_down)
 {
-    (void)state;
     const char *one = write_test_file("1.json", "{\"bind\": \"a\", \"profile\": \"wan\", "
                                                 "\"retry_join\": [\"x\", \"y\"], "
                                                 "\"retry_max_attempts\": 0, \"log_level\": \"\"}");
@@ -634,9 +599,8 @@ static void each_value_knows_where_it_comes_from(void **state)
     agent_config_fini(&config);
 }
 
-static void the_report_has_every_key_and_no_secret(void **state)
+TEST_F(the_report_has_every_key_and_no_secret, set_up, tear_down)
 {
-    (void)state;
     load_text("{\"encrypt_key\": \"hush\", \"rpc_auth\": \"hush\", \"tags\": {\"a\": \"1\"}, "
               "\"handler_timeout\": \"90s\", \"event_handlers\": [\"echo \\\"x\\\"\"]}");
     struct buffer report;
@@ -655,9 +619,8 @@ static void the_report_has_every_key_and_no_secret(void **state)
     agent_config_fini(&config);
 }
 
-static void every_key_and_flag_is_in_the_manual(void **state)
+TEST_F(every_key_and_flag_is_in_the_manual, set_up, tear_down)
 {
-    (void)state;
     static char text[128 * 1024];
     const char *files[] = {DOCS_DIRECTORY "/configuration.md", DOCS_DIRECTORY "/agent.md"};
     for (size_t f = 0; f < 2; f++) {
@@ -677,67 +640,4 @@ static void every_key_and_flag_is_in_the_manual(void **state)
             }
         }
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(defaults_are_those_of_the_reference, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(every_type_of_key_is_read_from_a_file, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(keys_match_in_any_case_and_the_last_duplicate_wins, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(null_is_absent_and_what_follows_the_first_value_is_ignored,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(later_files_and_then_flags_win, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_later_false_switches_a_boolean_off, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(compression_is_switched_off_by_key_or_by_flag, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_role_is_a_tag_and_beats_the_tags, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_directory_gives_its_json_files_in_byte_order, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_directory_has_a_limited_number_of_files, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_pipe_is_read_again_on_a_reload, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_file_that_is_missing_is_named, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_dangling_link_in_a_directory_is_an_error, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_syntax_error_tells_line_and_column, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_key_of_another_name_is_refused_with_the_right_one, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(
-            a_variable_with_a_role_is_replaced_by_flags_and_replaces_files, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(unknown_keys_are_listed_alphabetically_with_their_lines,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_value_has_its_own_line, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(null_is_an_empty_value_of_a_tag_and_no_address, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_file_means_the_same_however_it_was_saved, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_text_with_several_addresses_is_several, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(files_that_are_named_as_others_are_no_configuration, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(an_error_about_a_value_ends_with_its_place, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(white_space_around_a_word_is_no_part_of_it, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(types_are_strict_and_the_error_shows_key_line_and_value,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_bad_duration_says_what_is_missing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_tag_without_a_key_is_refused_before_any_file_is_read,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(help_is_found_before_the_double_dash_only, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(an_empty_node_flag_gives_the_host_name, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_file_beyond_the_limit_is_refused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(differences_are_found_for_every_key, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(tags_differ_by_their_keys_or_values, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_tag_that_is_removed_leaves_the_others, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_reload_exchanges_the_keys_that_it_applies, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(each_value_knows_where_it_comes_from, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_report_has_every_key_and_no_secret, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(every_key_and_flag_is_in_the_manual, set_up, tear_down),
-    };
-    return cmocka_run_group_tests_name("agent configuration", tests, NULL, NULL);
 }

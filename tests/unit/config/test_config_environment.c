@@ -54,9 +54,8 @@ static void take_notice(void *context, const char *text)
     buffer_append_u8(&notices, '\n');
 }
 
-static void every_key_has_a_variable(void **state)
+TEST_F(every_key_has_a_variable, set_up, tear_down)
 {
-    (void)state;
     for (size_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
         static const char *const samples[] = {
@@ -84,9 +83,8 @@ static void every_key_has_a_variable(void **state)
     }
 }
 
-static void the_environment_stands_between_files_and_flags(void **state)
+TEST_F(the_environment_stands_between_files_and_flags, set_up, tear_down)
 {
-    (void)state;
     load_over("{\"profile\": \"wan\"}", "SERF_AGENT_PROFILE", "local");
     assert_string_equal(config.profile, "local");
     agent_config_fini(&config);
@@ -96,9 +94,8 @@ static void the_environment_stands_between_files_and_flags(void **state)
     agent_config_fini(&config);
 }
 
-static void a_list_is_appended_one_element_a_line(void **state)
+TEST_F(a_list_is_appended_one_element_a_line, set_up, tear_down)
 {
-    (void)state;
     load_over("{\"retry_join\": [\"a\"]}", "SERF_AGENT_RETRY_JOIN", "\n b:7946 \n\n[::1]:7946");
     assert_int_equal(config.retry_join.count, 3);
     assert_string_equal(config.retry_join.values[0], "a");
@@ -111,9 +108,8 @@ static void a_list_is_appended_one_element_a_line(void **state)
     agent_config_fini(&config);
 }
 
-static void the_source_of_a_value_is_its_variable(void **state)
+TEST_F(the_source_of_a_value_is_its_variable, set_up, tear_down)
 {
-    (void)state;
     load_over("{\"profile\": \"wan\"}", "SERF_AGENT_PROFILE", "local");
     for (size_t i = 0; i < config_key_count; i++)
         if (strcmp(config_keys[i].name, "profile") == 0)
@@ -128,9 +124,8 @@ static void the_source_of_a_value_is_its_variable(void **state)
     agent_config_fini(&config);
 }
 
-static void a_pod_s_address_is_advertised_whatever_it_looks_like(void **state)
+TEST_F(a_pod_s_address_is_advertised_whatever_it_looks_like, set_up, tear_down)
 {
-    (void)state;
     load_over("{}", "SERF_AGENT_ADVERTISE", "fd00::5:7946");
     assert_string_equal(config.advertise, "[fd00::5:7946]");
     agent_config_fini(&config);
@@ -142,9 +137,8 @@ static void a_pod_s_address_is_advertised_whatever_it_looks_like(void **state)
     agent_config_fini(&config);
 }
 
-static void empty_takes_back_what_a_file_said(void **state)
+TEST_F(empty_takes_back_what_a_file_said, set_up, tear_down)
 {
-    (void)state;
     load_over("{\"retry_join\": [\"a\"]}", "SERF_AGENT_RETRY_JOIN", "");
     assert_int_equal(config.retry_join.count, 0);
     agent_config_fini(&config);
@@ -162,9 +156,8 @@ static void empty_takes_back_what_a_file_said(void **state)
     agent_config_fini(&config);
 }
 
-static void false_and_zero_take_back_what_a_file_said(void **state)
+TEST_F(false_and_zero_take_back_what_a_file_said, set_up, tear_down)
 {
-    (void)state;
     load_over("{\"leave_on_terminate\": true}", "SERF_AGENT_LEAVE_ON_TERMINATE", "False");
     assert_false(config.leave_on_terminate);
     agent_config_fini(&config);
@@ -176,9 +169,8 @@ static void false_and_zero_take_back_what_a_file_said(void **state)
     agent_config_fini(&config);
 }
 
-static void a_tag_has_a_variable_and_an_empty_one_sets_none(void **state)
+TEST_F(a_tag_has_a_variable_and_an_empty_one_sets_none, set_up, tear_down)
 {
-    (void)state;
     load_over("{\"tags\": {\"dc\": \"east\"}}", "SERF_AGENT_TAG_ZONE", "a=b");
     assert_int_equal(config.tags.count, 2);
     assert_string_equal(config.tags.pairs[1].key, "zone");
@@ -189,9 +181,8 @@ static void a_tag_has_a_variable_and_an_empty_one_sets_none(void **state)
     agent_config_fini(&config);
 }
 
-static void a_tag_of_its_own_beats_the_tags_in_any_order(void **state)
+TEST_F(a_tag_of_its_own_beats_the_tags_in_any_order, set_up, tear_down)
 {
-    (void)state;
     char *environment[] = {"SERF_AGENT_TAG_A=one", "SERF_AGENT_TAGS=a=many\nb=many", NULL};
     agent_config_init(&config);
     assert_true(agent_config_read_environment(&config, environment, &error));
@@ -201,9 +192,8 @@ static void a_tag_of_its_own_beats_the_tags_in_any_order(void **state)
     agent_config_fini(&config);
 }
 
-static void a_secret_may_be_in_a_file(void **state)
+TEST_F(a_secret_may_be_in_a_file, set_up, tear_down)
 {
-    (void)state;
     const char *path = write_test_file("key", "c2VjcmV0\n");
     load_over("{\"encrypt_key\": \"abc\"}", "SERF_AGENT_ENCRYPT_KEY_FILE", path);
     assert_string_equal(config.encrypt_key, "c2VjcmV0");
@@ -213,9 +203,8 @@ static void a_secret_may_be_in_a_file(void **state)
     agent_config_fini(&config);
 }
 
-static void what_is_saved_around_a_secret_is_no_part_of_it(void **state)
+TEST_F(what_is_saved_around_a_secret_is_no_part_of_it, set_up, tear_down)
 {
-    (void)state;
     load_over("{}", "SERF_AGENT_RPC_AUTH", "token1\r\n");
     assert_string_equal(config.rpc_auth, "token1");
     agent_config_fini(&config);
@@ -226,9 +215,8 @@ static void what_is_saved_around_a_secret_is_no_part_of_it(void **state)
     agent_config_fini(&config);
 }
 
-static void a_secret_that_cannot_be_had_is_an_error_without_its_value(void **state)
+TEST_F(a_secret_that_cannot_be_had_is_an_error_without_its_value, set_up, tear_down)
 {
-    (void)state;
     assert_starts_with(refusal("SERF_AGENT_RPC_AUTH_FILE", "/nonexistent/key"),
                        "SERF_AGENT_RPC_AUTH_FILE: open /nonexistent/key: no such file");
     assert_contains(refusal("SERF_AGENT_RPC_AUTH_FILE", write_test_file("none", " \n")),
@@ -250,9 +238,8 @@ static void assert_tags(const char *value)
     agent_config_fini(&config);
 }
 
-static void a_list_may_be_json_and_its_lines_may_have_quotes(void **state)
+TEST_F(a_list_may_be_json_and_its_lines_may_have_quotes, set_up, tear_down)
 {
-    (void)state;
     assert_tags("role=web\r\ndc=east\r\n");
     assert_tags("\"role=web\"\n'dc=east'");
     assert_tags("{\"role\": \"web\",\n \"dc\": \"east\"}");
@@ -265,9 +252,8 @@ static void a_list_may_be_json_and_its_lines_may_have_quotes(void **state)
     agent_config_fini(&config);
 }
 
-static void quotes_and_newlines_around_a_single_value_are_no_part_of_it(void **state)
+TEST_F(quotes_and_newlines_around_a_single_value_are_no_part_of_it, set_up, tear_down)
 {
-    (void)state;
     load_over("{}", "SERF_AGENT_NODE_NAME", "\"web 1\"\n");
     assert_string_equal(config.node_name, "web 1");
     agent_config_fini(&config);
@@ -279,9 +265,8 @@ static void quotes_and_newlines_around_a_single_value_are_no_part_of_it(void **s
     agent_config_fini(&config);
 }
 
-static void a_value_of_the_wrong_kind_is_named(void **state)
+TEST_F(a_value_of_the_wrong_kind_is_named, set_up, tear_down)
 {
-    (void)state;
     assert_string_equal(refusal("SERF_AGENT_REPLAY_ON_JOIN", "maybe"),
                         "SERF_AGENT_REPLAY_ON_JOIN: expected true or false, got \"maybe\"");
     assert_string_equal(refusal("SERF_AGENT_PROTOCOL", "5x"),
@@ -319,9 +304,8 @@ static char *of_services[] = {
     NULL,
 };
 
-static void what_kubernetes_and_docker_set_is_ignored(void **state)
+TEST_F(what_kubernetes_and_docker_set_is_ignored, set_up, tear_down)
 {
-    (void)state;
     agent_config_init(&config);
     assert_true(agent_config_read_environment(&config, of_services, &error));
     assert_int_equal(config.tags.count, 0);
@@ -336,9 +320,8 @@ static void what_kubernetes_and_docker_set_is_ignored(void **state)
     assert_string_equal(buffer_text(&notices), "");
 }
 
-static void a_tag_may_be_called_port(void **state)
+TEST_F(a_tag_may_be_called_port, set_up, tear_down)
 {
-    (void)state;
     char *environment[] = {"SERF_AGENT_TAG_PORT=8080", "SERF_AGENT_TAG_PORT_HTTP=80", NULL};
     agent_config_init(&config);
     assert_true(agent_config_read_environment(&config, environment, &error));
@@ -346,9 +329,8 @@ static void a_tag_may_be_called_port(void **state)
     agent_config_fini(&config);
 }
 
-static void unknown_names_are_told_in_one_line(void **state)
+TEST_F(unknown_names_are_told_in_one_line, set_up, tear_down)
 {
-    (void)state;
     char *environment[] = {"SERF_AGENT_RETRY_JION=a",
                            "SERF_AGENT_BIND=b",
                            "SERF_AGENT_BIND_FILE=b",
@@ -365,9 +347,8 @@ static void unknown_names_are_told_in_one_line(void **state)
     assert_ptr_equal(strchr(buffer_text(&notices), '\n'), buffer_text(&notices) + notices.size - 1);
 }
 
-static void the_name_of_a_flag_is_answered_with_that_of_its_key(void **state)
+TEST_F(the_name_of_a_flag_is_answered_with_that_of_its_key, set_up, tear_down)
 {
-    (void)state;
     char *environment[] = {"SERF_AGENT_ENCRYPT=x",
                            "SERF_AGENT_ENCRYPT_FILE=/x",
                            "SERF_AGENT_NODE=a",
@@ -385,9 +366,8 @@ static void the_name_of_a_flag_is_answered_with_that_of_its_key(void **state)
         "SERF_AGENT_RETRY_MAX_ATTEMPTS), SERF_AGENT_BIND_ADDR (write SERF_AGENT_BIND); ");
 }
 
-static void no_secret_of_the_agent_reaches_a_handler(void **state)
+TEST_F(no_secret_of_the_agent_reaches_a_handler, set_up, tear_down)
 {
-    (void)state;
     struct text_map tags = {NULL, 0};
     setenv("SERF_AGENT_ENCRYPT_KEY", "precious", 1);
     setenv("SERF_AGENT_RPC_AUTH", "jewel", 1);
@@ -409,33 +389,4 @@ static void no_secret_of_the_agent_reaches_a_handler(void **state)
     unsetenv("SERF_AGENT_RPC_AUTH");
     unsetenv("SERF_AGENT_ENCRYPT");
     unsetenv("SERF_AGENT_NODE_NAME");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(every_key_has_a_variable),
-        TEST(the_environment_stands_between_files_and_flags),
-        TEST(a_list_is_appended_one_element_a_line),
-        TEST(the_source_of_a_value_is_its_variable),
-        TEST(a_pod_s_address_is_advertised_whatever_it_looks_like),
-        TEST(empty_takes_back_what_a_file_said),
-        TEST(false_and_zero_take_back_what_a_file_said),
-        TEST(a_tag_has_a_variable_and_an_empty_one_sets_none),
-        TEST(a_tag_of_its_own_beats_the_tags_in_any_order),
-        TEST(a_secret_may_be_in_a_file),
-        TEST(what_is_saved_around_a_secret_is_no_part_of_it),
-        TEST(a_secret_that_cannot_be_had_is_an_error_without_its_value),
-        TEST(a_list_may_be_json_and_its_lines_may_have_quotes),
-        TEST(quotes_and_newlines_around_a_single_value_are_no_part_of_it),
-        TEST(a_value_of_the_wrong_kind_is_named),
-        TEST(what_kubernetes_and_docker_set_is_ignored),
-        TEST(a_tag_may_be_called_port),
-        TEST(unknown_names_are_told_in_one_line),
-        TEST(the_name_of_a_flag_is_answered_with_that_of_its_key),
-        TEST(no_secret_of_the_agent_reaches_a_handler),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

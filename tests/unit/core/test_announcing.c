@@ -1,10 +1,6 @@
 /* What a member announces of itself, that it leaves or has new tags, and when that is done
  * (src/swim/swim.c). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_member.h"
 #include "serf.h"
@@ -39,9 +35,8 @@ static void changes_tags(struct lone *lone, const char *meta)
     lone_drain(lone);
 }
 
-static void all_that_live_hear_of_a_leave_directly(void **state)
+TEST(all_that_live_hear_of_a_leave_directly)
 {
-    (void)state;
     struct lone *lone = among(10, false);
     lone_hears_suspect(lone, 3, 1, 6);
     lone_hears_dead(lone, 4, 1, 6);
@@ -61,9 +56,8 @@ static void all_that_live_hear_of_a_leave_directly(void **state)
 }
 
 /* Gossip reaches the others. */
-static void at_most_1024_members_hear_of_a_leave_directly(void **state)
+TEST(at_most_1024_members_hear_of_a_leave_directly)
 {
-    (void)state;
     struct lone *lone = among(1, false);
     for (uint32_t member = 2; member <= 1500; member++)
         lone_hears_alive(lone, member, 1);
@@ -73,9 +67,8 @@ static void at_most_1024_members_hear_of_a_leave_directly(void **state)
     lone_free(lone);
 }
 
-static void a_leave_lasts_until_others_have_heard_of_it(void **state)
+TEST(a_leave_lasts_until_others_have_heard_of_it)
 {
-    (void)state;
     for (uint32_t last = 1; last <= 4; last += 3) {
         struct lone *lone = among(last, true);
         leaves(lone);
@@ -89,9 +82,8 @@ static void a_leave_lasts_until_others_have_heard_of_it(void **state)
     }
 }
 
-static void a_leave_that_gossip_does_not_carry_ends_when_its_time_is_over(void **state)
+TEST(a_leave_that_gossip_does_not_carry_ends_when_its_time_is_over)
 {
-    (void)state;
     struct lone *lone = among(4, false);
     leaves(lone);
     lone_run(lone, S(5) - 1);
@@ -101,9 +93,8 @@ static void a_leave_that_gossip_does_not_carry_ends_when_its_time_is_over(void *
     lone_free(lone);
 }
 
-static void new_tags_have_a_higher_incarnation_and_are_passed_on(void **state)
+TEST(new_tags_have_a_higher_incarnation_and_are_passed_on)
 {
-    (void)state;
     struct lone *lone = among(4, true);
     changes_tags(lone, "new");
     assert_int_equal(lone_report(lone, EFFECT_SWIM_UPDATE)->swim_member.member, lone->swim.self);
@@ -118,9 +109,8 @@ static void new_tags_have_a_higher_incarnation_and_are_passed_on(void **state)
     lone_free(lone);
 }
 
-static void a_member_without_others_waits_for_nobody_to_hear_of_its_tags(void **state)
+TEST(a_member_without_others_waits_for_nobody_to_hear_of_its_tags)
 {
-    (void)state;
     struct lone *lone = among(1, true);
     changes_tags(lone, "new");
     assert_false(lone_report(lone, EFFECT_SWIM_UPDATED)->broadcast.timed_out);
@@ -129,9 +119,8 @@ static void a_member_without_others_waits_for_nobody_to_hear_of_its_tags(void **
     lone_free(lone);
 }
 
-static void only_the_last_change_of_tags_is_waited_for(void **state)
+TEST(only_the_last_change_of_tags_is_waited_for)
 {
-    (void)state;
     struct lone *lone = among(4, false);
     changes_tags(lone, "first");
     lone_run(lone, S(3));
@@ -144,9 +133,8 @@ static void only_the_last_change_of_tags_is_waited_for(void **state)
 }
 
 /* Or the order in a file would be a change that all members hear of. */
-static void tags_are_the_same_in_any_order(void **state)
+TEST(tags_are_the_same_in_any_order)
 {
-    (void)state;
     const struct tag tags[] = {
         {span_text("role"), span_text("web")}, {span_text("dc"), span_text("east")},
         {span_text("dc2"), span_text("")},     {span_text("role"), span_text("web")},
@@ -159,19 +147,4 @@ static void tags_are_the_same_in_any_order(void **state)
     assert_true(span_equal(buffer_span(&first), buffer_span(&second)));
     buffer_fini(&first);
     buffer_fini(&second);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_that_live_hear_of_a_leave_directly),
-        cmocka_unit_test(a_leave_lasts_until_others_have_heard_of_it),
-        cmocka_unit_test(a_leave_that_gossip_does_not_carry_ends_when_its_time_is_over),
-        cmocka_unit_test(new_tags_have_a_higher_incarnation_and_are_passed_on),
-        cmocka_unit_test(a_member_without_others_waits_for_nobody_to_hear_of_its_tags),
-        cmocka_unit_test(only_the_last_change_of_tags_is_waited_for),
-        cmocka_unit_test(at_most_1024_members_hear_of_a_leave_directly),
-        cmocka_unit_test(tags_are_the_same_in_any_order),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

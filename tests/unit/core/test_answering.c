@@ -1,9 +1,5 @@
 /* What a member does with the queries of others (Serf specification, 5.2 to 5.5). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -34,9 +30,8 @@ static void hears(struct lone_serf *lone, const struct query_message *query)
     says(lone, SERF_QUERY, &query_structure, query);
 }
 
-static void a_query_is_acknowledged_only_if_it_asks_for_that(void **state)
+TEST(a_query_is_acknowledged_only_if_it_asks_for_that)
 {
-    (void)state;
     struct lone_serf *lone = among(4);
     struct query_message query = question();
     hears(lone, &query);
@@ -54,9 +49,8 @@ static void a_query_is_acknowledged_only_if_it_asks_for_that(void **state)
     lone_serf_free(lone);
 }
 
-static void an_answer_goes_to_whom_asked(void **state)
+TEST(an_answer_goes_to_whom_asked)
 {
-    (void)state;
     struct lone_serf *lone = among(4);
     struct query_message query = question();
     lone->host->answer = "pong";
@@ -70,9 +64,8 @@ static void an_answer_goes_to_whom_asked(void **state)
     lone_serf_free(lone);
 }
 
-static void a_query_is_taken_up_and_passed_on_once(void **state)
+TEST(a_query_is_taken_up_and_passed_on_once)
 {
-    (void)state;
     static const char line[] = "query q  from asker";
     struct lone_serf *lone = among(4);
     struct query_message query = question();
@@ -98,9 +91,8 @@ static void a_query_is_taken_up_and_passed_on_once(void **state)
     lone_serf_free(lone);
 }
 
-static void a_reminder_is_answered_again_and_no_other_copy(void **state)
+TEST(a_reminder_is_answered_again_and_no_other_copy)
 {
-    (void)state;
     struct lone_serf *lone = among(4);
     struct query_message query = question();
     query.flags = QUERY_FLAG_ACK | QUERY_FLAG_NO_BROADCAST;
@@ -124,9 +116,8 @@ static void a_reminder_is_answered_again_and_no_other_copy(void **state)
     lone_serf_free(lone);
 }
 
-static void answers_go_through_as_many_members_as_the_query_says(void **state)
+TEST(answers_go_through_as_many_members_as_the_query_says)
 {
-    (void)state;
     for (uint8_t factor = 0; factor <= 4; factor++) {
         struct lone_serf *lone = among(4);
         struct query_message query = question();
@@ -153,9 +144,8 @@ static void answers_go_through_as_many_members_as_the_query_says(void **state)
 }
 
 /* Those before protocol 5 would not understand it. */
-static void no_member_of_an_earlier_version_is_asked_to_help(void **state)
+TEST(no_member_of_an_earlier_version_is_asked_to_help)
 {
-    (void)state;
     static const uint8_t versions[VERSIONS_SIZE] = {1, 4, 2, 2, 5, 5};
     static const uint8_t address[4] = {10, 0, 0, 3};
     struct lone_serf *lone = among(4);
@@ -179,9 +169,8 @@ static void no_member_of_an_earlier_version_is_asked_to_help(void **state)
     lone_serf_free(lone);
 }
 
-static void a_query_may_be_answered_until_its_time_is_over(void **state)
+TEST(a_query_may_be_answered_until_its_time_is_over)
 {
-    (void)state;
     struct lone_serf *lone = among(2);
     struct query_message query = question();
     struct buffer error;
@@ -197,9 +186,8 @@ static void a_query_may_be_answered_until_its_time_is_over(void **state)
     lone_serf_free(lone);
 }
 
-static void only_an_asker_that_wants_statuses_gets_them_and_only_without_an_answer(void **state)
+TEST(only_an_asker_that_wants_statuses_gets_them_and_only_without_an_answer)
 {
-    (void)state;
     struct lone_serf *lone = among(4);
     struct query_message query = question();
     struct buffer error;
@@ -230,9 +218,8 @@ static void only_an_asker_that_wants_statuses_gets_them_and_only_without_an_answ
 }
 
 /* Also where other members have to pass it on. */
-static void of_a_long_output_the_end_comes_with_the_status(void **state)
+TEST(of_a_long_output_the_end_comes_with_the_status)
 {
-    (void)state;
     static uint8_t output[4000];
     memset(output, 'x', sizeof output);
     memcpy(output + sizeof output - 3, "end", 3);
@@ -262,9 +249,8 @@ static void of_a_long_output_the_end_comes_with_the_status(void **state)
     }
 }
 
-static void no_query_is_open_for_more_than_an_hour(void **state)
+TEST(no_query_is_open_for_more_than_an_hour)
 {
-    (void)state;
     static const struct {
         int64_t timeout;
         uint64_t open;
@@ -281,9 +267,8 @@ static void no_query_is_open_for_more_than_an_hour(void **state)
 }
 
 /* Anything else would let strangers send what they like from this member's address. */
-static void nothing_but_answers_is_passed_on_for_others(void **state)
+TEST(nothing_but_answers_is_passed_on_for_others)
 {
-    (void)state;
     static const uint8_t address[4] = {10, 0, 0, 8};
     struct lone_serf *lone = among(2);
     struct relay_address destination = {.address = span_make(address, 4), .port = 7946};
@@ -311,22 +296,4 @@ static void nothing_but_answers_is_passed_on_for_others(void **state)
     assert_int_equal(last_sent(lone, SERF_QUERY_RESPONSE)->to, 8);
     assert_int_equal(last_sent(lone, SERF_QUERY_RESPONSE)->id, 6);
     lone_serf_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_query_is_acknowledged_only_if_it_asks_for_that),
-        cmocka_unit_test(an_answer_goes_to_whom_asked),
-        cmocka_unit_test(a_query_is_taken_up_and_passed_on_once),
-        cmocka_unit_test(a_reminder_is_answered_again_and_no_other_copy),
-        cmocka_unit_test(answers_go_through_as_many_members_as_the_query_says),
-        cmocka_unit_test(no_member_of_an_earlier_version_is_asked_to_help),
-        cmocka_unit_test(a_query_may_be_answered_until_its_time_is_over),
-        cmocka_unit_test(only_an_asker_that_wants_statuses_gets_them_and_only_without_an_answer),
-        cmocka_unit_test(of_a_long_output_the_end_comes_with_the_status),
-        cmocka_unit_test(no_query_is_open_for_more_than_an_hour),
-        cmocka_unit_test(nothing_but_answers_is_passed_on_for_others),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* Queries of a member's own: how long they wait, who is asked again, and which answers count (Serf
  * specification, 5.1 and 5.4). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -33,9 +29,8 @@ static void answers(struct lone_serf *lone, const char *from, uint32_t id, bool 
     says(lone, SERF_QUERY_RESPONSE, &query_response_structure, &response);
 }
 
-static void the_time_for_answers_grows_with_the_cluster(void **state)
+TEST(the_time_for_answers_grows_with_the_cluster)
 {
-    (void)state;
     static const struct {
         uint32_t members;
         uint64_t ms;
@@ -47,9 +42,8 @@ static void the_time_for_answers_grows_with_the_cluster(void **state)
     }
 }
 
-static void a_member_counts_once_and_only_for_the_query_that_it_answers(void **state)
+TEST(a_member_counts_once_and_only_for_the_query_that_it_answers)
 {
-    (void)state;
     struct lone_serf *lone = among(3);
     struct serf_query_parameters parameters = {.name = span_text("q"), .acknowledge = true};
     ask(lone, &parameters);
@@ -73,9 +67,8 @@ static void a_member_counts_once_and_only_for_the_query_that_it_answers(void **s
     lone_serf_free(lone);
 }
 
-static void an_ack_that_nobody_wanted_is_not_told(void **state)
+TEST(an_ack_that_nobody_wanted_is_not_told)
 {
-    (void)state;
     struct lone_serf *lone = among(3);
     struct serf_query_parameters parameters = {.name = span_text("q")};
     ask(lone, &parameters);
@@ -90,9 +83,8 @@ static bool is_reminder(const struct sent *sent)
     return sent->type == SERF_QUERY && (sent->flags & QUERY_FLAG_REMINDER);
 }
 
-static void who_has_not_acknowledged_is_asked_three_times_more(void **state)
+TEST(who_has_not_acknowledged_is_asked_three_times_more)
 {
-    (void)state;
     struct lone_serf *lone = among(5);
     struct serf_query_parameters parameters = {.name = span_text("q"), .acknowledge = true};
     uint64_t began = lone->network->now;
@@ -121,9 +113,8 @@ static void who_has_not_acknowledged_is_asked_three_times_more(void **state)
 }
 
 /* Of a query with filters it is not known who should answer. */
-static void nobody_is_reminded_of_a_query_that_is_not_for_all(void **state)
+TEST(nobody_is_reminded_of_a_query_that_is_not_for_all)
 {
-    (void)state;
     struct span node = span_text("m2");
     struct serf_query_parameters rows[] = {
         {.name = span_text("q"), .acknowledge = true, .nodes = &node, .node_count = 1},
@@ -137,16 +128,4 @@ static void nobody_is_reminded_of_a_query_that_is_not_for_all(void **state)
             assert_false(is_reminder(&lone->sent[k]));
         lone_serf_free(lone);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_time_for_answers_grows_with_the_cluster),
-        cmocka_unit_test(a_member_counts_once_and_only_for_the_query_that_it_answers),
-        cmocka_unit_test(an_ack_that_nobody_wanted_is_not_told),
-        cmocka_unit_test(who_has_not_acknowledged_is_asked_three_times_more),
-        cmocka_unit_test(nobody_is_reminded_of_a_query_that_is_not_for_all),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

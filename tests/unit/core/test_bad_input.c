@@ -1,10 +1,6 @@
 /* What strangers and broken peers may send: input that the memberlist specification, section 11,
  * and "Rejected input" in tests/interop/differences.md list. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "serf_message.h"
 #include "swim_metrics.h"
@@ -62,7 +58,7 @@ static void expect_unknown(struct network *network, const char *name)
     assert_int_equal(host_count(&network->hosts[0], STATUS_ALIVE), 2);
 }
 
-static void a_valid_alive_message_is_believed(void **state)
+TEST(a_valid_alive_message_is_believed)
 {
     (void)state; /* so that the refusals below are refusals of what is wrong */
     struct network *network = pair();
@@ -72,9 +68,8 @@ static void a_valid_alive_message_is_believed(void **state)
     network_free(network);
 }
 
-static void an_alive_message_without_a_usable_address_is_refused(void **state)
+TEST(an_alive_message_without_a_usable_address_is_refused)
 {
-    (void)state;
     struct network *network = pair();
     for (size_t size = 0; size <= 16; size++) {
         if (size == 4 || size == 16)
@@ -89,9 +84,8 @@ static void an_alive_message_without_a_usable_address_is_refused(void **state)
     network_free(network);
 }
 
-static void an_alive_message_about_a_new_name_needs_six_version_bytes(void **state)
+TEST(an_alive_message_about_a_new_name_needs_six_version_bytes)
 {
-    (void)state;
     struct network *network = pair();
     for (size_t size = 0; size < 6; size++) {
         struct alive_message alive = valid_alive("x");
@@ -102,9 +96,8 @@ static void an_alive_message_about_a_new_name_needs_six_version_bytes(void **sta
     network_free(network);
 }
 
-static void incarnation_zero_leaves_no_phantom(void **state)
+TEST(incarnation_zero_leaves_no_phantom)
 {
-    (void)state;
     struct network *network = pair();
     struct alive_message alive = valid_alive("x");
     alive.incarnation = 0;
@@ -115,9 +108,8 @@ static void incarnation_zero_leaves_no_phantom(void **state)
     network_free(network);
 }
 
-static void metadata_and_names_that_no_datagram_has_room_for_are_refused(void **state)
+TEST(metadata_and_names_that_no_datagram_has_room_for_are_refused)
 {
-    (void)state;
     struct network *network = pair();
     static char large[2000];
     memset(large, 'm', sizeof large - 1);
@@ -134,9 +126,8 @@ static void metadata_and_names_that_no_datagram_has_room_for_are_refused(void **
     network_free(network);
 }
 
-static void nobody_is_accused_beyond_what_he_could_refute(void **state)
+TEST(nobody_is_accused_beyond_what_he_could_refute)
 {
-    (void)state;
     struct network *network = pair();
     struct suspect_message accusation = {
         .incarnation = UINT32_MAX, .node = span_text("a"), .from = span_text("b")};
@@ -152,9 +143,8 @@ static void nobody_is_accused_beyond_what_he_could_refute(void **state)
     network_free(network);
 }
 
-static void the_highest_incarnation_that_is_believed_can_be_refuted(void **state)
+TEST(the_highest_incarnation_that_is_believed_can_be_refuted)
 {
-    (void)state;
     struct network *network = pair();
     struct suspect_message accusation = {
         .incarnation = 0x7fffffff, .node = span_text("b"), .from = span_text("x")};
@@ -167,9 +157,8 @@ static void the_highest_incarnation_that_is_believed_can_be_refuted(void **state
     network_free(network);
 }
 
-static void a_member_that_was_forged_against_restarts_as_any_other(void **state)
+TEST(a_member_that_was_forged_against_restarts_as_any_other)
 {
-    (void)state;
     struct network *network = pair();
     struct suspect_message accusation = {
         .incarnation = 0x7fffffff, .node = span_text("b"), .from = span_text("x")};
@@ -190,9 +179,8 @@ static void a_member_that_was_forged_against_restarts_as_any_other(void **state)
     network_free(network);
 }
 
-static void a_name_that_nobody_knows_has_no_last_incarnation(void **state)
+TEST(a_name_that_nobody_knows_has_no_last_incarnation)
 {
-    (void)state;
     struct network *network = pair();
     struct alive_message alive = valid_alive("x");
     alive.incarnation = UINT32_MAX;
@@ -201,9 +189,8 @@ static void a_name_that_nobody_knows_has_no_last_incarnation(void **state)
     network_free(network);
 }
 
-static void forged_news_about_oneself_is_refuted_without_a_flood_of_lines(void **state)
+TEST(forged_news_about_oneself_is_refuted_without_a_flood_of_lines)
 {
-    (void)state;
     struct network *network = pair();
     struct alive_message alive = valid_alive("a");
     static const uint8_t own_address[4] = {10, 0, 0, 1};
@@ -216,9 +203,8 @@ static void forged_news_about_oneself_is_refuted_without_a_flood_of_lines(void *
     network_free(network);
 }
 
-static void an_answer_sent_to_a_third_party_carries_no_gossip(void **state)
+TEST(an_answer_sent_to_a_third_party_carries_no_gossip)
 {
-    (void)state;
     struct network *network = pair();
     network->tracing = true;
     for (int i = 0; i < 20; i++) {
@@ -252,9 +238,8 @@ static uint32_t traced(struct network *network, const char *text)
     return times;
 }
 
-static void answers_to_third_parties_are_few(void **state)
+TEST(answers_to_third_parties_are_few)
 {
-    (void)state;
     struct network *network = pair();
     static const uint8_t victim[4] = {192, 0, 2, 1};
     struct ping_message ping = {.sequence = 1,
@@ -276,9 +261,8 @@ static void answers_to_third_parties_are_few(void **state)
     network_free(network);
 }
 
-static void a_leave_from_behind_a_full_queue_still_ends(void **state)
+TEST(a_leave_from_behind_a_full_queue_still_ends)
 {
-    (void)state;
     struct serf_config config = network_config();
     config.max_queue_depth = 8;
     struct network *network = network_new(21);
@@ -323,9 +307,8 @@ static uint32_t depth_after_a_storm(const struct serf_config *config, uint32_t m
     return (uint32_t)stats.intent_queue;
 }
 
-static void a_queue_holds_what_its_limits_say(void **state)
+TEST(a_queue_holds_what_its_limits_say)
 {
-    (void)state;
     struct serf_config config = network_config();
     config.max_queue_depth = 100;
     assert_in_range(depth_after_a_storm(&config, 2), 100, 100 + QUEUE_SLACK);
@@ -334,9 +317,8 @@ static void a_queue_holds_what_its_limits_say(void **state)
     assert_in_range(depth_after_a_storm(&config, 600), 1200, 1200 + QUEUE_SLACK);
 }
 
-static void two_spellings_of_one_ipv4_address_are_one_address(void **state)
+TEST(two_spellings_of_one_ipv4_address_are_one_address)
 {
-    (void)state;
     struct network *network = pair();
     static const uint8_t mapped[16] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 10, 7, 7, 7};
     struct alive_message alive = valid_alive("x");
@@ -348,9 +330,8 @@ static void two_spellings_of_one_ipv4_address_are_one_address(void **state)
     network_free(network);
 }
 
-static void versions_that_contradict_themselves_are_refused(void **state)
+TEST(versions_that_contradict_themselves_are_refused)
 {
-    (void)state;
     struct network *network = pair();
     static const uint8_t wrong[6] = {3, 2, 2, 2, 5, 5};
     struct alive_message alive = valid_alive("x");
@@ -363,9 +344,8 @@ static void versions_that_contradict_themselves_are_refused(void **state)
     network_free(network);
 }
 
-static void lamport_times_that_would_stop_a_clock_are_refused(void **state)
+TEST(lamport_times_that_would_stop_a_clock_are_refused)
 {
-    (void)state;
     struct network *network = pair();
     struct join_intent join = {.ltime = UINT64_MAX, .node = span_text("b")};
     struct leave_intent leave = {.ltime = UINT64_MAX, .node = span_text("b")};
@@ -382,9 +362,8 @@ static void lamport_times_that_would_stop_a_clock_are_refused(void **state)
     network_free(network);
 }
 
-static void the_highest_lamport_time_that_is_believed_leaves_room(void **state)
+TEST(the_highest_lamport_time_that_is_believed_leaves_room)
 {
-    (void)state;
     struct network *network = pair();
     struct join_intent join = {.ltime = (UINT64_C(1) << 61) - 1, .node = span_text("x")};
     send_user(network, SERF_JOIN, &join_intent_structure, &join);
@@ -395,9 +374,8 @@ static void the_highest_lamport_time_that_is_believed_leaves_room(void **state)
     network_free(network);
 }
 
-static void who_said_goodbye_has_left_although_the_intent_was_lost(void **state)
+TEST(who_said_goodbye_has_left_although_the_intent_was_lost)
 {
-    (void)state;
     struct network *network = pair();
     struct alive_message alive = valid_alive("x");
     struct suspect_message goodbye = {
@@ -408,9 +386,8 @@ static void who_said_goodbye_has_left_although_the_intent_was_lost(void **state)
     network_free(network);
 }
 
-static void ten_thousand_bad_datagrams_are_a_few_log_lines(void **state)
+TEST(ten_thousand_bad_datagrams_are_a_few_log_lines)
 {
-    (void)state;
     struct network *network = pair();
     for (int i = 0; i < 10000; i++) {
         uint8_t bytes[64];
@@ -425,9 +402,8 @@ static void ten_thousand_bad_datagrams_are_a_few_log_lines(void **state)
     network_free(network);
 }
 
-static void intents_about_strangers_are_bounded_and_forgotten(void **state)
+TEST(intents_about_strangers_are_bounded_and_forgotten)
 {
-    (void)state;
     struct network *network = pair();
     size_t before = network->pool.bytes;
     for (int i = 0; i < 70000; i++) {
@@ -456,9 +432,8 @@ static uint32_t intents_queued(struct network *network)
 
 /* Earlier releases of the reference passed on for ever what two intents of different times said
  * about one member. */
-static void intents_that_disagree_do_not_circulate_for_ever(void **state)
+TEST(intents_that_disagree_do_not_circulate_for_ever)
 {
-    (void)state;
     struct network *network = pair();
     struct alive_message alive = valid_alive("x");
     struct suspect_message death = {
@@ -480,9 +455,8 @@ static void intents_that_disagree_do_not_circulate_for_ever(void **state)
     network_free(network);
 }
 
-static void user_messages_are_queued_up_to_a_limit(void **state)
+TEST(user_messages_are_queued_up_to_a_limit)
 {
-    (void)state;
     struct network *network = pair();
     for (uint64_t i = 1; i <= 20000; i++) {
         struct user_event_message event = {
@@ -512,9 +486,8 @@ static void feed(struct network *network, uint32_t stream, struct span bytes)
     host_drain(network, &network->hosts[0]);
 }
 
-static void a_push_pull_that_announces_too_much_is_refused_at_once(void **state)
+TEST(a_push_pull_that_announces_too_much_is_refused_at_once)
 {
-    (void)state;
     struct network *network = pair();
     int64_t counts[] = {-1, 1048577, INT64_MAX};
     for (size_t i = 0; i < 3; i++) {
@@ -531,9 +504,8 @@ static void a_push_pull_that_announces_too_much_is_refused_at_once(void **state)
     network_free(network);
 }
 
-static void a_silent_connection_gives_its_place_to_a_new_one(void **state)
+TEST(a_silent_connection_gives_its_place_to_a_new_one)
 {
-    (void)state;
     struct network *network = pair();
     for (int i = 0; i < 400; i++)
         assert_int_not_equal(connect_stranger(network), 0);
@@ -545,9 +517,8 @@ static void a_silent_connection_gives_its_place_to_a_new_one(void **state)
     network_free(network);
 }
 
-static void connections_that_began_to_talk_keep_their_places_up_to_a_limit(void **state)
+TEST(connections_that_began_to_talk_keep_their_places_up_to_a_limit)
 {
-    (void)state;
     struct network *network = pair();
     static const uint8_t beginning[] = {MESSAGE_PUSH_PULL, 0x83};
     uint32_t accepted = 0;
@@ -567,9 +538,8 @@ static void connections_that_began_to_talk_keep_their_places_up_to_a_limit(void 
     network_free(network);
 }
 
-static void a_state_with_bad_members_teaches_only_the_good_ones(void **state)
+TEST(a_state_with_bad_members_teaches_only_the_good_ones)
 {
-    (void)state;
     struct network *network = pair();
     struct push_pull_header header = {.nodes = 3, .join = true};
     static const uint8_t address[4] = {10, 7, 7, 7};
@@ -617,9 +587,8 @@ static void exchange(struct network *network, const struct push_node_state *node
     buffer_fini(&bytes);
 }
 
-static void a_state_accuses_nobody_beyond_what_he_could_refute(void **state)
+TEST(a_state_accuses_nobody_beyond_what_he_could_refute)
 {
-    (void)state;
     struct network *network = pair();
     static const uint8_t address[4] = {10, 0, 0, 2};
     static const uint8_t versions[6] = {1, 5, 2, 2, 5, 5};
@@ -637,7 +606,7 @@ static void a_state_accuses_nobody_beyond_what_he_could_refute(void **state)
     network_free(network);
 }
 
-static void a_departure_in_a_state_counts_although_its_time_is_known(void **state)
+TEST(a_departure_in_a_state_counts_although_its_time_is_known)
 {
     (void)state; /* otherwise a leave that was only heard of in an exchange would never arrive */
     struct network *network = pair();
@@ -658,9 +627,8 @@ static void a_departure_in_a_state_counts_although_its_time_is_known(void **stat
     network_free(network);
 }
 
-static void a_stale_list_of_those_who_left_is_refuted(void **state)
+TEST(a_stale_list_of_those_who_left_is_refuted)
 {
-    (void)state;
     struct network *network = pair();
     static const char serf[] = "\x02\x83\xabLeftMembers\x91\xa1"
                                "b\xa5LTime\x21"
@@ -680,9 +648,8 @@ static void a_stale_list_of_those_who_left_is_refuted(void **state)
     network_free(network);
 }
 
-static void the_end_of_an_earlier_life_is_none_of_this_one(void **state)
+TEST(the_end_of_an_earlier_life_is_none_of_this_one)
 {
-    (void)state;
     struct network *network = pair();
     static const uint8_t elsewhere[4] = {10, 0, 0, 77};
     struct alive_message alive = valid_alive("b");
@@ -703,9 +670,8 @@ static void the_end_of_an_earlier_life_is_none_of_this_one(void **state)
     network_free(network);
 }
 
-static void a_state_that_is_broken_in_the_middle_changes_nothing(void **state)
+TEST(a_state_that_is_broken_in_the_middle_changes_nothing)
 {
-    (void)state;
     struct network *network = pair();
     struct alive_message alive = valid_alive("x");
     struct push_node_state node = {.name = alive.node,
@@ -726,9 +692,8 @@ static void a_state_that_is_broken_in_the_middle_changes_nothing(void **state)
     network_free(network);
 }
 
-static void a_name_that_would_break_logs_is_refused(void **state)
+TEST(a_name_that_would_break_logs_is_refused)
 {
-    (void)state;
     static const char *const names[] = {"a\nb", "a\x7f", "\x01"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         struct network *network = network_new(1);
@@ -745,9 +710,8 @@ static void a_name_that_would_break_logs_is_refused(void **state)
     }
 }
 
-static void a_member_of_another_time_is_told_why_it_may_not_join(void **state)
+TEST(a_member_of_another_time_is_told_why_it_may_not_join)
 {
-    (void)state;
     struct network *network = pair();
     struct push_pull_header header = {.nodes = 1, .join = true};
     static const uint8_t address[4] = {10, 7, 7, 7};
@@ -824,9 +788,8 @@ static void expect_open(struct network *network, const char *name)
     assert_int_equal(host_sees(third, "a"), STATUS_ALIVE);
 }
 
-static void no_news_with_senseless_versions_closes_a_cluster(void **state)
+TEST(no_news_with_senseless_versions_closes_a_cluster)
 {
-    (void)state;
     for (uint32_t i = 0; i < SENSELESS_COUNT; i++) {
         struct network *network = pair();
         struct alive_message alive = valid_alive("x");
@@ -843,9 +806,8 @@ static void no_news_with_senseless_versions_closes_a_cluster(void **state)
     }
 }
 
-static void no_state_with_senseless_versions_closes_a_cluster(void **state)
+TEST(no_state_with_senseless_versions_closes_a_cluster)
 {
-    (void)state;
     for (uint32_t i = 0; i < SENSELESS_COUNT; i++) {
         struct network *network = pair();
         struct push_node_state nodes[] = {listed("x", 7, senseless_versions[i]),
@@ -861,9 +823,8 @@ static void no_state_with_senseless_versions_closes_a_cluster(void **state)
 }
 
 /* The state of a member of another implementation, which has taken in what it was told. */
-static void a_member_that_none_of_a_cluster_can_speak_with_keeps_nobody_out(void **state)
+TEST(a_member_that_none_of_a_cluster_can_speak_with_keeps_nobody_out)
 {
-    (void)state;
     for (uint32_t i = 0; i < SENSELESS_COUNT; i++) {
         if (senseless_versions[i][4] == 4) /* that one is of a cluster of another time */
             continue;
@@ -881,9 +842,8 @@ static void a_member_that_none_of_a_cluster_can_speak_with_keeps_nobody_out(void
 }
 
 /* "pinned" could speak with us, but "old" is of its cluster and could not. */
-static void a_cluster_with_a_member_of_another_time_is_not_merged(void **state)
+TEST(a_cluster_with_a_member_of_another_time_is_not_merged)
 {
-    (void)state;
     static const uint8_t pinned[6] = {1, 5, 2, 2, 5, 4}, old[6] = {1, 5, 2, 2, 4, 4};
     struct network *network = pair();
     struct push_node_state nodes[] = {listed("pinned", 7, pinned), listed("old", 8, old)};
@@ -894,9 +854,8 @@ static void a_cluster_with_a_member_of_another_time_is_not_merged(void **state)
     network_free(network);
 }
 
-static void news_of_a_member_that_others_cant_speak_with_waits_until_they_are_gone(void **state)
+TEST(news_of_a_member_that_others_cant_speak_with_waits_until_they_are_gone)
 {
-    (void)state;
     static const uint8_t pinned[6] = {1, 5, 2, 2, 5, 4}, narrow[6] = {1, 5, 2, 5, 5, 5};
     struct network *network = pair();
     struct alive_message alive = valid_alive("pinned");
@@ -914,9 +873,8 @@ static void news_of_a_member_that_others_cant_speak_with_waits_until_they_are_go
     network_free(network);
 }
 
-static void a_name_may_be_limited_to_what_host_names_have(void **state)
+TEST(a_name_may_be_limited_to_what_host_names_have)
 {
-    (void)state;
     char longest[130];
     memset(longest, 'x', sizeof longest);
     const struct {
@@ -945,9 +903,8 @@ static void a_name_may_be_limited_to_what_host_names_have(void **state)
     }
 }
 
-static void tags_have_512_bytes_at_most(void **state)
+TEST(tags_have_512_bytes_at_most)
 {
-    (void)state;
     static const uint8_t meta[META_SIZE_MAX + 1] = {0xff, 0x80}, seed[RANDOM_SEED_SIZE];
     for (size_t size = 512; size <= 513; size++) {
         struct network *network = network_new(1);
@@ -963,52 +920,4 @@ static void tags_have_512_bytes_at_most(void **state)
         buffer_fini(&error);
         network_free(network);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_valid_alive_message_is_believed),
-        cmocka_unit_test(an_alive_message_without_a_usable_address_is_refused),
-        cmocka_unit_test(an_alive_message_about_a_new_name_needs_six_version_bytes),
-        cmocka_unit_test(incarnation_zero_leaves_no_phantom),
-        cmocka_unit_test(metadata_and_names_that_no_datagram_has_room_for_are_refused),
-        cmocka_unit_test(nobody_is_accused_beyond_what_he_could_refute),
-        cmocka_unit_test(the_highest_incarnation_that_is_believed_can_be_refuted),
-        cmocka_unit_test(a_member_that_was_forged_against_restarts_as_any_other),
-        cmocka_unit_test(a_name_that_nobody_knows_has_no_last_incarnation),
-        cmocka_unit_test(forged_news_about_oneself_is_refuted_without_a_flood_of_lines),
-        cmocka_unit_test(an_answer_sent_to_a_third_party_carries_no_gossip),
-        cmocka_unit_test(answers_to_third_parties_are_few),
-        cmocka_unit_test(a_leave_from_behind_a_full_queue_still_ends),
-        cmocka_unit_test(a_queue_holds_what_its_limits_say),
-        cmocka_unit_test(two_spellings_of_one_ipv4_address_are_one_address),
-        cmocka_unit_test(versions_that_contradict_themselves_are_refused),
-        cmocka_unit_test(lamport_times_that_would_stop_a_clock_are_refused),
-        cmocka_unit_test(the_highest_lamport_time_that_is_believed_leaves_room),
-        cmocka_unit_test(who_said_goodbye_has_left_although_the_intent_was_lost),
-        cmocka_unit_test(ten_thousand_bad_datagrams_are_a_few_log_lines),
-        cmocka_unit_test(intents_about_strangers_are_bounded_and_forgotten),
-        cmocka_unit_test(intents_that_disagree_do_not_circulate_for_ever),
-        cmocka_unit_test(user_messages_are_queued_up_to_a_limit),
-        cmocka_unit_test(a_push_pull_that_announces_too_much_is_refused_at_once),
-        cmocka_unit_test(a_silent_connection_gives_its_place_to_a_new_one),
-        cmocka_unit_test(connections_that_began_to_talk_keep_their_places_up_to_a_limit),
-        cmocka_unit_test(a_state_with_bad_members_teaches_only_the_good_ones),
-        cmocka_unit_test(a_state_accuses_nobody_beyond_what_he_could_refute),
-        cmocka_unit_test(a_departure_in_a_state_counts_although_its_time_is_known),
-        cmocka_unit_test(a_stale_list_of_those_who_left_is_refuted),
-        cmocka_unit_test(the_end_of_an_earlier_life_is_none_of_this_one),
-        cmocka_unit_test(a_state_that_is_broken_in_the_middle_changes_nothing),
-        cmocka_unit_test(a_name_that_would_break_logs_is_refused),
-        cmocka_unit_test(a_member_of_another_time_is_told_why_it_may_not_join),
-        cmocka_unit_test(no_news_with_senseless_versions_closes_a_cluster),
-        cmocka_unit_test(no_state_with_senseless_versions_closes_a_cluster),
-        cmocka_unit_test(a_member_that_none_of_a_cluster_can_speak_with_keeps_nobody_out),
-        cmocka_unit_test(a_cluster_with_a_member_of_another_time_is_not_merged),
-        cmocka_unit_test(news_of_a_member_that_others_cant_speak_with_waits_until_they_are_gone),
-        cmocka_unit_test(a_name_may_be_limited_to_what_host_names_have),
-        cmocka_unit_test(tags_have_512_bytes_at_most),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

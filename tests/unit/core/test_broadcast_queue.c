@@ -1,9 +1,5 @@
 /* Whatever is added, taken back and drawn: each message goes out as often as it should. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "broadcast_queue.h"
 #include "random.h"
@@ -67,9 +63,8 @@ static void draw(struct trial *trial, uint32_t room)
     assert_true(used <= room);
 }
 
-static void no_message_is_forgotten_or_sent_too_often(void **state)
+TEST(no_message_is_forgotten_or_sent_too_often)
 {
-    (void)state;
     for (uint8_t seed = 0; seed < 10; seed++) {
         static struct trial trial;
         uint8_t bytes[RANDOM_SEED_SIZE] = {seed};
@@ -97,9 +92,8 @@ static void no_message_is_forgotten_or_sent_too_often(void **state)
     }
 }
 
-static void what_is_left_at_the_end_is_dropped_once(void **state)
+TEST(what_is_left_at_the_end_is_dropped_once)
 {
-    (void)state;
     static struct trial trial;
     uint8_t bytes[RANDOM_SEED_SIZE] = {1};
     memset(&trial, 0, sizeof trial);
@@ -113,13 +107,4 @@ static void what_is_left_at_the_end_is_dropped_once(void **state)
     broadcast_queue_fini(&trial.queue, finish);
     for (int i = 0; i < 4; i++)
         assert_int_equal(trial.finished[i], 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_message_is_forgotten_or_sent_too_often),
-        cmocka_unit_test(what_is_left_at_the_end_is_dropped_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,5 @@
 /* Calls of the core (serf.h): each brings the time, so that none is handled as if it had come earlier. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -14,9 +10,8 @@
         assert_int_equal(serf->swim.now, now);                                                     \
     } while (0)
 
-static void each_call_about_the_network_brings_the_time(void **state)
+TEST(each_call_about_the_network_brings_the_time)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     struct serf *serf = lone->serf;
     struct endpoint peer;
@@ -35,9 +30,8 @@ static void each_call_about_the_network_brings_the_time(void **state)
     lone_serf_free(lone);
 }
 
-static void each_command_brings_the_time(void **state)
+TEST(each_command_brings_the_time)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     struct serf *serf = lone->serf;
     struct span address = span_text("10.0.0.2"), name = span_text("x");
@@ -63,22 +57,11 @@ static void each_command_brings_the_time(void **state)
     lone_serf_free(lone);
 }
 
-static void time_never_goes_back(void **state)
+TEST(time_never_goes_back)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     uint64_t now = lone->network->now;
     serf_advance(lone->serf, now - SECONDS(1));
     assert_int_equal(lone->serf->swim.now, now);
     lone_serf_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_call_about_the_network_brings_the_time),
-        cmocka_unit_test(each_command_brings_the_time),
-        cmocka_unit_test(time_never_goes_back),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

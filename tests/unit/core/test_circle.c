@@ -1,10 +1,6 @@
 /* User events and queries travel the circle: they reach everybody once, soon and with few
  * datagrams, also where some members are of Serf; and what would be too much is refused. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "packet.h"
 #include "serf_message.h"
@@ -77,9 +73,8 @@ static void assert_everybody_got(struct network *network, const char *name)
         assert_int_equal(times_in(&network->hosts[i].events, line), 1);
 }
 
-static void a_flood_reaches_everybody_once_although_datagrams_get_lost(void **state)
+TEST(a_flood_reaches_everybody_once_although_datagrams_get_lost)
 {
-    (void)state;
     struct network *network = cluster(1, MEMBERS, 1000000);
     network->packet_loss = 0.05;
     for (int i = 0; i < 300; i++) {
@@ -117,9 +112,8 @@ static void count_copies(void *context, const struct host *from, const struct ef
         copies->longest = datagram.size;
 }
 
-static void each_member_sends_three_copies_and_gets_three(void **state)
+TEST(each_member_sends_three_copies_and_gets_three)
 {
-    (void)state;
     struct network *network = cluster(2, MEMBERS, 1000000);
     struct copies copies = {.name = "deploy"};
     network->look = count_copies;
@@ -137,9 +131,8 @@ static void each_member_sends_three_copies_and_gets_three(void **state)
 }
 
 /* It can't notice that itself: no later event shows the gap. */
-static void a_member_whose_copies_were_all_lost_gets_the_event_from_those_that_miss_it(void **state)
+TEST(a_member_whose_copies_were_all_lost_gets_the_event_from_those_that_miss_it)
 {
-    (void)state;
     struct network *network = cluster(16, MEMBERS, 1000000);
     struct host *deaf = &network->hosts[20];
     for (uint32_t i = 0; i < MEMBERS; i++)
@@ -157,10 +150,8 @@ static void a_member_whose_copies_were_all_lost_gets_the_event_from_those_that_m
 /* Gossip would bring them less than half of these. */
 /* Probes between the halves succeed by TCP. */
 /* Of 17 members with these names, only n4, n9 and n14 stand beside n15. */
-static void
-a_member_whose_neighbours_all_crashed_gets_the_event_once_they_are_suspects(void **state)
+TEST(a_member_whose_neighbours_all_crashed_gets_the_event_once_they_are_suspects)
 {
-    (void)state;
     uint32_t late = 0;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = cluster_with(17, seed, 17, 1000000);
@@ -178,9 +169,8 @@ a_member_whose_neighbours_all_crashed_gets_the_event_once_they_are_suspects(void
 }
 
 /* As when a switch restarts: the copies that replace lost ones get lost as well. */
-static void an_event_outlasts_a_second_without_a_network(void **state)
+TEST(an_event_outlasts_a_second_without_a_network)
 {
-    (void)state;
     for (uint32_t members = 2; members <= MEMBERS; members += 6) {
         struct network *network = cluster_with(members, members, members, 1000000);
         for (uint32_t a = 0; a < members; a++)
@@ -195,9 +185,8 @@ static void an_event_outlasts_a_second_without_a_network(void **state)
     }
 }
 
-static void an_event_reaches_its_half_while_no_datagram_reaches_the_other(void **state)
+TEST(an_event_reaches_its_half_while_no_datagram_reaches_the_other)
 {
-    (void)state;
     enum { HALF = MEMBERS / 2 };
     uint32_t late = 0;
     for (uint64_t seed = 0; seed < 3; seed++) {
@@ -220,9 +209,8 @@ static void an_event_reaches_its_half_while_no_datagram_reaches_the_other(void *
     assert_int_equal(late, 0);
 }
 
-static void a_flood_reaches_members_of_serf(void **state)
+TEST(a_flood_reaches_members_of_serf)
 {
-    (void)state;
     struct network *network = cluster(17, MEMBERS * 4 / 5, 1000000);
     char name[16];
     for (int i = 0; i < 1000; i++) {
@@ -238,9 +226,8 @@ static void a_flood_reaches_members_of_serf(void **state)
     network_free(network);
 }
 
-static void members_of_serf_get_events_and_no_more_copies_than_by_gossip(void **state)
+TEST(members_of_serf_get_events_and_no_more_copies_than_by_gossip)
 {
-    (void)state;
     uint32_t copies_to_serf[2];
     for (uint32_t mixed = 0; mixed < 2; mixed++) {
         struct network *network = cluster(3, mixed ? MEMBERS / 2 : 0, 1000000);
@@ -261,9 +248,8 @@ static void members_of_serf_get_events_and_no_more_copies_than_by_gossip(void **
     assert_true(copies_to_serf[1] <= copies_to_serf[0] * 21 / 20);
 }
 
-static void no_member_shows_the_bit_of_the_circle(void **state)
+TEST(no_member_shows_the_bit_of_the_circle)
 {
-    (void)state;
     struct network *network = cluster(4, MEMBERS, 1000000);
     struct member_view member;
     uint32_t position = 0;
@@ -272,9 +258,8 @@ static void no_member_shows_the_bit_of_the_circle(void **state)
     network_free(network);
 }
 
-static void an_event_longer_than_a_datagram_of_gossip_travels_alone(void **state)
+TEST(an_event_longer_than_a_datagram_of_gossip_travels_alone)
 {
-    (void)state;
     struct network *network = cluster(5, MEMBERS, 1000000);
     struct copies copies = {.name = "large"};
     network->look = count_copies;
@@ -295,9 +280,8 @@ static uint64_t bytes_sent(const struct host *host)
     return serf_swim_metrics(host->serf)->packet_bytes_sent;
 }
 
-static void events_take_no_more_than_their_bandwidth_and_still_arrive(void **state)
+TEST(events_take_no_more_than_their_bandwidth_and_still_arrive)
 {
-    (void)state;
     struct network *network = cluster(6, MEMBERS, 50000);
     uint64_t before = bytes_sent(&network->hosts[0]);
     for (int i = 0; i < 500; i++) {
@@ -314,9 +298,8 @@ static void events_take_no_more_than_their_bandwidth_and_still_arrive(void **sta
     network_free(network);
 }
 
-static void a_query_overtakes_events_that_wait(void **state)
+TEST(a_query_overtakes_events_that_wait)
 {
-    (void)state;
     struct network *network = cluster(11, MEMBERS, 50000);
     struct host *host = &network->hosts[0];
     struct serf_query_parameters question = {.name = span_text("load"), .timeout = SECONDS(60)};
@@ -335,9 +318,8 @@ static void a_query_overtakes_events_that_wait(void **state)
 }
 
 /* An event handler may send it while the agent ends. */
-static void an_event_after_the_last_ones_is_not_late(void **state)
+TEST(an_event_after_the_last_ones_is_not_late)
 {
-    (void)state;
     struct network *network = cluster(10, MEMBERS, 1000000);
     struct host *host = &network->hosts[0];
     for (int i = 0; i < 99; i++) /* more than a round sends */
@@ -350,26 +332,4 @@ static void an_event_after_the_last_ones_is_not_late(void **state)
     assert_everybody_got(network, "last");
     assert_everybody_got(network, "more");
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_flood_reaches_everybody_once_although_datagrams_get_lost),
-        cmocka_unit_test(each_member_sends_three_copies_and_gets_three),
-        cmocka_unit_test(
-            a_member_whose_copies_were_all_lost_gets_the_event_from_those_that_miss_it),
-        cmocka_unit_test(
-            a_member_whose_neighbours_all_crashed_gets_the_event_once_they_are_suspects),
-        cmocka_unit_test(an_event_outlasts_a_second_without_a_network),
-        cmocka_unit_test(an_event_reaches_its_half_while_no_datagram_reaches_the_other),
-        cmocka_unit_test(a_flood_reaches_members_of_serf),
-        cmocka_unit_test(members_of_serf_get_events_and_no_more_copies_than_by_gossip),
-        cmocka_unit_test(no_member_shows_the_bit_of_the_circle),
-        cmocka_unit_test(an_event_longer_than_a_datagram_of_gossip_travels_alone),
-        cmocka_unit_test(events_take_no_more_than_their_bandwidth_and_still_arrive),
-        cmocka_unit_test(a_query_overtakes_events_that_wait),
-        cmocka_unit_test(an_event_after_the_last_ones_is_not_late),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

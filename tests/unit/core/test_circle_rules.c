@@ -1,10 +1,6 @@
 /* To whom one member passes events and queries on, when, and how it notices that copies were lost
  * (Serf specification, 10.3). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 #include "hash_index.h"
@@ -79,9 +75,8 @@ static bool is_next(uint32_t member, const bool *passed_over)
     return false;
 }
 
-static void a_message_goes_to_the_next_member_of_each_circle(void **state)
+TEST(a_message_goes_to_the_next_member_of_each_circle)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, LAST);
     uint64_t before = serf_metrics(lone->serf)->messages_sent.count;
     says_event(lone, "e", "", 5);
@@ -92,9 +87,8 @@ static void a_message_goes_to_the_next_member_of_each_circle(void **state)
     lone_serf_free(lone);
 }
 
-static void who_is_next_in_two_circles_gets_one_copy(void **state)
+TEST(who_is_next_in_two_circles_gets_one_copy)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, 11);
     assert_int_equal(follower(0, 0, 11), follower(2, 0, 11));
     says_event(lone, "e", "", 5);
@@ -105,9 +99,8 @@ static void who_is_next_in_two_circles_gets_one_copy(void **state)
     lone_serf_free(lone);
 }
 
-static void who_stands_after_a_suspect_gets_it_too(void **state)
+TEST(who_stands_after_a_suspect_gets_it_too)
 {
-    (void)state;
     for (uint64_t circle = 0; circle < CIRCLE_COUNT; circle++) {
         struct lone_serf *lone = in_circle(NULL, LAST);
         bool suspected[LAST + 1] = {false};
@@ -123,9 +116,8 @@ static void who_stands_after_a_suspect_gets_it_too(void **state)
     }
 }
 
-static void who_is_gone_leaves_its_place_to_the_next(void **state)
+TEST(who_is_gone_leaves_its_place_to_the_next)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, LAST);
     uint32_t gone = follower(0, 0, LAST);
     bool dead[LAST + 1] = {false};
@@ -140,9 +132,8 @@ static void who_is_gone_leaves_its_place_to_the_next(void **state)
     lone_serf_free(lone);
 }
 
-static void who_comes_between_takes_the_place_of_the_next(void **state)
+TEST(who_comes_between_takes_the_place_of_the_next)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, 41);
     uint32_t before = follower(0, 0, 41), next = follower(0, 0, 42);
     assert_int_equal(next, 42);
@@ -159,9 +150,8 @@ static void who_comes_between_takes_the_place_of_the_next(void **state)
 }
 
 /* So that a large circle with much coming and going costs little. */
-static void who_has_looked_at_its_neighbours_does_so_again_after_20_us_for_each(void **state)
+TEST(who_has_looked_at_its_neighbours_does_so_again_after_20_us_for_each)
 {
-    (void)state;
     enum { OF_SERF = 10 };
     struct lone_serf *lone = in_circle(NULL, LAST);
     uint64_t pause = (LAST - 1 + OF_SERF) * SECONDS(1) / 50000, ltime = 5;
@@ -201,9 +191,8 @@ static void assert_silent_get(const struct lone_serf *lone, const char *name, ui
     }
 }
 
-static void who_lacks_a_copy_sends_one_to_the_member_that_owes_it(void **state)
+TEST(who_lacks_a_copy_sends_one_to_the_member_that_owes_it)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, LAST);
     for (int copies = 1; copies <= 4; copies++) {
         lone->sent_count = 0;
@@ -219,9 +208,8 @@ static void who_lacks_a_copy_sends_one_to_the_member_that_owes_it(void **state)
     lone_serf_free(lone);
 }
 
-static void who_has_sent_its_copy_gets_none(void **state)
+TEST(who_has_sent_its_copy_gets_none)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, LAST);
     struct user_event_message event = {.ltime = 5, .name = span_text("e")};
     struct buffer bytes;
@@ -240,9 +228,8 @@ static void who_has_sent_its_copy_gets_none(void **state)
     lone_serf_free(lone);
 }
 
-static void an_event_that_hardly_anybody_has_is_sent_four_times_more(void **state)
+TEST(an_event_that_hardly_anybody_has_is_sent_four_times_more)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.swim.probe_interval =
         SECONDS(1000); /* nobody becomes a suspect, and messages are kept */
@@ -258,9 +245,8 @@ static void an_event_that_hardly_anybody_has_is_sent_four_times_more(void **stat
     lone_serf_free(lone);
 }
 
-static void each_event_that_lacks_copies_is_sent_when_its_time_has_come(void **state)
+TEST(each_event_that_lacks_copies_is_sent_when_its_time_has_come)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, LAST);
     char name[16];
     for (uint64_t i = 0; i < 20; i++) { /* in several rounds */
@@ -276,9 +262,8 @@ static void each_event_that_lacks_copies_is_sent_when_its_time_has_come(void **s
     lone_serf_free(lone);
 }
 
-static void no_copy_is_missed_because_many_events_come_at_once(void **state)
+TEST(no_copy_is_missed_because_many_events_come_at_once)
 {
-    (void)state;
     enum { EVENTS = 400 };
     struct lone_serf *lone = in_circle(NULL, LAST);
     for (int copy = 0; copy < CIRCLE_COUNT; copy++)
@@ -290,9 +275,8 @@ static void no_copy_is_missed_because_many_events_come_at_once(void **state)
 }
 
 /* More than a datagram has room for. */
-static void all_events_that_lack_copies_at_one_time_are_sent(void **state)
+TEST(all_events_that_lack_copies_at_one_time_are_sent)
 {
-    (void)state;
     static const char payload[401] = {[0 ... 399] = 'x'};
     struct lone_serf *lone = in_circle(NULL, LAST);
     char name[16];
@@ -309,9 +293,8 @@ static void all_events_that_lack_copies_at_one_time_are_sent(void **state)
 }
 
 /* Where events wait for bandwidth, they wait at the members before this one as well. */
-static void copies_are_awaited_for_longer_if_events_wait(void **state)
+TEST(copies_are_awaited_for_longer_if_events_wait)
 {
-    (void)state;
     static const char payload[401] = {[0 ... 399] = 'x'};
     struct serf_config config = lone_serf_config();
     config.event_bandwidth = 20000;
@@ -366,9 +349,8 @@ static void assert_served(const struct lone_serf *lone, uint32_t events, uint32_
         assert_true(seen[hosts] > 0); /* or this says nothing */
 }
 
-static void members_of_serf_get_fewer_copies_if_many_events_wait_or_time_is_short(void **state)
+TEST(members_of_serf_get_fewer_copies_if_many_events_wait_or_time_is_short)
 {
-    (void)state;
     static const struct {
         uint64_t late;
         uint32_t events, nearer;
@@ -385,9 +367,8 @@ static void members_of_serf_get_fewer_copies_if_many_events_wait_or_time_is_shor
     }
 }
 
-static void a_single_member_of_serf_gets_its_copies_too(void **state)
+TEST(a_single_member_of_serf_gets_its_copies_too)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, 8);
     uint32_t of_serf = 9;
     while (between(0, of_serf, 8) > 0) /* m1 stands right before it */
@@ -417,9 +398,8 @@ static uint32_t gossip_rounds(struct lone_serf *lone)
 }
 
 /* One member would often be next in all three. */
-static void in_a_small_cluster_a_message_goes_to_the_next_three_of_one_circle(void **state)
+TEST(in_a_small_cluster_a_message_goes_to_the_next_three_of_one_circle)
 {
-    (void)state;
     for (uint32_t last = 4; last <= 7; last++) {
         struct lone_serf *lone = in_circle(NULL, last);
         assert_int_equal(gossip_rounds(lone), 0);
@@ -429,9 +409,8 @@ static void in_a_small_cluster_a_message_goes_to_the_next_three_of_one_circle(vo
     }
 }
 
-static void in_a_small_cluster_the_next_members_are_the_three_after_those_in_doubt(void **state)
+TEST(in_a_small_cluster_the_next_members_are_the_three_after_those_in_doubt)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, 7);
     says_suspect(lone, follower(0, 1, 7), 1, follower(0, 2, 7));
     lone->sent_count = 0;
@@ -442,9 +421,8 @@ static void in_a_small_cluster_the_next_members_are_the_three_after_those_in_dou
     lone_serf_free(lone);
 }
 
-static void gossip_helps_members_of_serf_in_a_small_cluster(void **state)
+TEST(gossip_helps_members_of_serf_in_a_small_cluster)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, 4);
     lone->others_in_circle = false;
     says_alive(lone, 5, 1);
@@ -454,9 +432,8 @@ static void gossip_helps_members_of_serf_in_a_small_cluster(void **state)
     lone_serf_free(lone);
 }
 
-static void gossip_helps_if_more_than_two_thirds_are_of_serf(void **state)
+TEST(gossip_helps_if_more_than_two_thirds_are_of_serf)
 {
-    (void)state;
     enum { OF_CSERF = 8 };
     for (uint32_t of_serf = 2 * OF_CSERF; of_serf <= 2 * OF_CSERF + 1; of_serf++) {
         struct lone_serf *lone = in_circle(NULL, OF_CSERF);
@@ -504,9 +481,8 @@ static struct lone_serf *with_bandwidth(uint64_t bandwidth)
     return in_circle(&config, LAST);
 }
 
-static void a_round_sends_four_datagrams_and_comes_20_ms_after_the_last(void **state)
+TEST(a_round_sends_four_datagrams_and_comes_20_ms_after_the_last)
 {
-    (void)state;
     struct lone_serf *lone = with_bandwidth(100000000);
     uint64_t begin = lone->network->now, rounds = 0;
     says_many(lone, 30);
@@ -524,9 +500,8 @@ static void a_round_sends_four_datagrams_and_comes_20_ms_after_the_last(void **s
 }
 
 /* A query is in a hurry, and so is a command that waits until its event is sent. */
-static void in_a_burst_events_wait_for_others_for_half_a_gossip_interval(void **state)
+TEST(in_a_burst_events_wait_for_others_for_half_a_gossip_interval)
 {
-    (void)state;
     struct buffer error;
     buffer_init(&error, 256);
     for (int hurry = 0; hurry < 3; hurry++) {
@@ -549,9 +524,8 @@ static void in_a_burst_events_wait_for_others_for_half_a_gossip_interval(void **
     buffer_fini(&error);
 }
 
-static void a_datagram_takes_all_messages_that_have_room(void **state)
+TEST(a_datagram_takes_all_messages_that_have_room)
 {
-    (void)state;
     static const char payload[1001] = {[0 ... 999] = 'x'};
     for (size_t size = 600; size < 680; size++) {
         struct lone_serf *lone = in_circle(NULL, LAST);
@@ -573,9 +547,8 @@ static void a_datagram_takes_all_messages_that_have_room(void **state)
     }
 }
 
-static void a_query_goes_before_the_events_that_wait(void **state)
+TEST(a_query_goes_before_the_events_that_wait)
 {
-    (void)state;
     struct lone_serf *lone = in_circle(NULL, LAST);
     struct serf_query_parameters load = {.name = span_text("q1")};
     struct buffer error;
@@ -592,9 +565,8 @@ static void a_query_goes_before_the_events_that_wait(void **state)
     lone_serf_free(lone);
 }
 
-static void a_round_waits_until_the_bandwidth_allows_it(void **state)
+TEST(a_round_waits_until_the_bandwidth_allows_it)
 {
-    (void)state;
     enum { BANDWIDTH = 20000 };
     struct lone_serf *lone = with_bandwidth(BANDWIDTH);
     uint64_t begin = lone->network->now, before = serf_swim_metrics(lone->serf)->packet_bytes_sent;
@@ -607,9 +579,8 @@ static void a_round_waits_until_the_bandwidth_allows_it(void **state)
 }
 
 /* Copies for those that may lack the event are paid for as well. */
-static void copies_that_replace_lost_ones_take_bandwidth(void **state)
+TEST(copies_that_replace_lost_ones_take_bandwidth)
 {
-    (void)state;
     enum { BANDWIDTH = 1000 };
     struct lone_serf *lone = with_bandwidth(BANDWIDTH);
     says_event(lone, "lost", "", 1);
@@ -625,9 +596,8 @@ static void copies_that_replace_lost_ones_take_bandwidth(void **state)
     lone_serf_free(lone);
 }
 
-static void rounds_are_rare_on_a_machine_that_lets_the_member_wait(void **state)
+TEST(rounds_are_rare_on_a_machine_that_lets_the_member_wait)
 {
-    (void)state;
     static const uint64_t late[] = {SECONDS(1) / 20, SECONDS(2)};
     static const uint64_t spacing[] = {SECONDS(1) / 5, SECONDS(1)};
     for (int i = 0; i < 2; i++) {
@@ -654,9 +624,8 @@ static bool sends(struct lone_serf *lone, const char *name, size_t size, struct 
     return sent;
 }
 
-static void own_messages_have_half_the_room_and_are_refused_beyond_it(void **state)
+TEST(own_messages_have_half_the_room_and_are_refused_beyond_it)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     struct serf_query_parameters load = {.name = span_text("load")};
     struct buffer error;
@@ -681,9 +650,8 @@ static void own_messages_have_half_the_room_and_are_refused_beyond_it(void **sta
     lone_serf_free(lone);
 }
 
-static void messages_of_others_that_find_no_room_are_not_passed_on(void **state)
+TEST(messages_of_others_that_find_no_room_are_not_passed_on)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.max_queue_depth = ROOM;
     struct lone_serf *lone = in_circle(&config, LAST);
@@ -696,9 +664,8 @@ static void messages_of_others_that_find_no_room_are_not_passed_on(void **state)
     lone_serf_free(lone);
 }
 
-static void long_messages_are_refused_before_they_take_much_memory(void **state)
+TEST(long_messages_are_refused_before_they_take_much_memory)
 {
-    (void)state;
     enum { SIZE = 9000 };
     struct serf_config config = lone_serf_config();
     struct buffer error;
@@ -722,50 +689,12 @@ static void long_messages_are_refused_before_they_take_much_memory(void **state)
     lone_serf_free(lone);
 }
 
-static void who_ends_sends_all_events_that_wait_immediately(void **state)
+TEST(who_ends_sends_all_events_that_wait_immediately)
 {
-    (void)state;
     struct lone_serf *lone = with_bandwidth(1000);
     says_many(lone, 40);
     serf_release_events(lone->serf, lone->network->now);
     host_drain(lone->network, lone->host);
     assert_int_equal(copies_to(lone, "e", follower(0, 0, LAST)), 40);
     lone_serf_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_message_goes_to_the_next_member_of_each_circle),
-        cmocka_unit_test(who_is_next_in_two_circles_gets_one_copy),
-        cmocka_unit_test(who_stands_after_a_suspect_gets_it_too),
-        cmocka_unit_test(who_is_gone_leaves_its_place_to_the_next),
-        cmocka_unit_test(who_comes_between_takes_the_place_of_the_next),
-        cmocka_unit_test(who_has_looked_at_its_neighbours_does_so_again_after_20_us_for_each),
-        cmocka_unit_test(who_lacks_a_copy_sends_one_to_the_member_that_owes_it),
-        cmocka_unit_test(who_has_sent_its_copy_gets_none),
-        cmocka_unit_test(an_event_that_hardly_anybody_has_is_sent_four_times_more),
-        cmocka_unit_test(each_event_that_lacks_copies_is_sent_when_its_time_has_come),
-        cmocka_unit_test(no_copy_is_missed_because_many_events_come_at_once),
-        cmocka_unit_test(all_events_that_lack_copies_at_one_time_are_sent),
-        cmocka_unit_test(copies_are_awaited_for_longer_if_events_wait),
-        cmocka_unit_test(members_of_serf_get_fewer_copies_if_many_events_wait_or_time_is_short),
-        cmocka_unit_test(a_single_member_of_serf_gets_its_copies_too),
-        cmocka_unit_test(gossip_helps_members_of_serf_in_a_small_cluster),
-        cmocka_unit_test(gossip_helps_if_more_than_two_thirds_are_of_serf),
-        cmocka_unit_test(a_round_sends_four_datagrams_and_comes_20_ms_after_the_last),
-        cmocka_unit_test(in_a_burst_events_wait_for_others_for_half_a_gossip_interval),
-        cmocka_unit_test(a_datagram_takes_all_messages_that_have_room),
-        cmocka_unit_test(a_query_goes_before_the_events_that_wait),
-        cmocka_unit_test(a_round_waits_until_the_bandwidth_allows_it),
-        cmocka_unit_test(copies_that_replace_lost_ones_take_bandwidth),
-        cmocka_unit_test(rounds_are_rare_on_a_machine_that_lets_the_member_wait),
-        cmocka_unit_test(in_a_small_cluster_a_message_goes_to_the_next_three_of_one_circle),
-        cmocka_unit_test(in_a_small_cluster_the_next_members_are_the_three_after_those_in_doubt),
-        cmocka_unit_test(own_messages_have_half_the_room_and_are_refused_beyond_it),
-        cmocka_unit_test(messages_of_others_that_find_no_room_are_not_passed_on),
-        cmocka_unit_test(long_messages_are_refused_before_they_take_much_memory),
-        cmocka_unit_test(who_ends_sends_all_events_that_wait_immediately),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

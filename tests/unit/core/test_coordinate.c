@@ -1,10 +1,6 @@
 /* Network coordinates, compared with those that Serf computes (tests/support/captures.txt) and with
  * round-trip times that are known. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "coordinate.h"
 
@@ -31,9 +27,8 @@ static uint64_t bits(double number)
 static const struct coordinate peer_of_the_appendix = {
     .vector = {0.01, -0.02, 0, 0.003}, .error = 0.5, .adjustment = 0.001, .height = 0.002};
 
-static void the_first_answer_moves_as_in_the_reference(void **state)
+TEST(the_first_answer_moves_as_in_the_reference)
 {
-    (void)state;
     struct coordinate_model model;
     struct coordinate_peer peer = {0};
     coordinate_model_init(&model);
@@ -49,9 +44,8 @@ static void the_first_answer_moves_as_in_the_reference(void **state)
     assert_true(model.own.vector[2] == 0 && model.own.vector[7] == 0);
 }
 
-static void a_run_of_answers_moves_as_in_the_reference(void **state)
+TEST(a_run_of_answers_moves_as_in_the_reference)
 {
-    (void)state;
     static const struct {
         uint64_t round_trip;
         double error, adjustment, height, x, y, w;
@@ -84,9 +78,8 @@ static void a_run_of_answers_moves_as_in_the_reference(void **state)
     }
 }
 
-static void distances_ignore_adjustments_that_would_make_them_negative(void **state)
+TEST(distances_ignore_adjustments_that_would_make_them_negative)
 {
-    (void)state;
     struct coordinate a = {.vector = {-0.5, 1.3, 2.4}, .height = 0.7, .adjustment = 0.1};
     struct coordinate b = {.vector = {1.2, -2.3, 3.4}, .height = 0.1, .adjustment = 0.2};
     assert_int_equal(coordinate_distance(&a, &b), 5204875150);
@@ -97,9 +90,8 @@ static void distances_ignore_adjustments_that_would_make_them_negative(void **st
     assert_int_equal(coordinate_distance(&a, &b), INT64_MAX);
 }
 
-static void a_single_late_answer_is_filtered_out(void **state)
+TEST(a_single_late_answer_is_filtered_out)
 {
-    (void)state;
     static const uint64_t times[] = {201, 200, 207, 1900, 203, 199, 211};
     static const double medians[] = {.201, .201, .201, .207, .207, .203, .203};
     struct coordinate_model model;
@@ -116,9 +108,8 @@ static void a_single_late_answer_is_filtered_out(void **state)
     }
 }
 
-static void the_adjustment_is_half_the_mean_of_the_last_twenty_deviations(void **state)
+TEST(the_adjustment_is_half_the_mean_of_the_last_twenty_deviations)
 {
-    (void)state;
     struct coordinate_model model;
     struct coordinate_peer peer = {0};
     coordinate_model_init(&model);
@@ -137,9 +128,8 @@ static void the_adjustment_is_half_the_mean_of_the_last_twenty_deviations(void *
     }
 }
 
-static void what_is_no_number_or_no_time_changes_nothing(void **state)
+TEST(what_is_no_number_or_no_time_changes_nothing)
 {
-    (void)state;
     struct coordinate_model model, before;
     struct coordinate_peer peer = {0};
     coordinate_model_init(&model);
@@ -160,9 +150,8 @@ static void what_is_no_number_or_no_time_changes_nothing(void **state)
                      COORDINATE_TAKEN);
 }
 
-static void a_position_that_became_no_number_starts_anew(void **state)
+TEST(a_position_that_became_no_number_starts_anew)
 {
-    (void)state;
     struct coordinate_model model;
     struct coordinate_peer peer = {0};
     struct coordinate huge = {.vector = {1.7e308, 1.7e308}, .error = 1.5, .height = 1e-5};
@@ -174,9 +163,8 @@ static void a_position_that_became_no_number_starts_anew(void **state)
     assert_true(model.resets > 0);
 }
 
-static void one_broken_coordinate_costs_one_start(void **state)
+TEST(one_broken_coordinate_costs_one_start)
 {
-    (void)state;
     struct coordinate_model model;
     struct coordinate_peer broken = {0}, good = {0};
     const struct coordinate huge = {.vector = {1e200}, .error = 1.5, .height = 1e-5};
@@ -188,9 +176,8 @@ static void one_broken_coordinate_costs_one_start(void **state)
     assert_int_equal(model.resets, 1);
 }
 
-static void the_payload_has_the_reference_s_fields_with_32_bits(void **state)
+TEST(the_payload_has_the_reference_s_fields_with_32_bits)
 {
-    (void)state;
     static const uint8_t head[] =
         "\x01\x84\xaa\x41\x64\x6a\x75\x73\x74\x6d\x65\x6e\x74\xca\0\0\0\0\xa5\x45\x72\x72\x6f\x72"
         "\xca\x3f\xc0\0\0\xa6\x48\x65\x69\x67\x68\x74\xca\x37\x27\xc5\xac\xa3\x56\x65\x63\x98\xca";
@@ -213,9 +200,8 @@ static void the_payload_has_the_reference_s_fields_with_32_bits(void **state)
 }
 
 /* Others would refuse an infinite one. */
-static void a_number_beyond_32_bits_is_sent_whole(void **state)
+TEST(a_number_beyond_32_bits_is_sent_whole)
 {
-    (void)state;
     struct coordinate far = {.vector = {-1e100}}, again;
     BUFFER(payload, 512);
     coordinate_write(&payload, &far);
@@ -225,9 +211,8 @@ static void a_number_beyond_32_bits_is_sent_whole(void **state)
 
 /* Members on a plane, whose round-trip times are distances: after some hundreds of probes each
  * estimate is near the truth. */
-static void estimates_come_near_to_true_times(void **state)
+TEST(estimates_come_near_to_true_times)
 {
-    (void)state;
     enum { MEMBERS = 25, ROUNDS = 300 };
     struct coordinate_model models[MEMBERS];
     static struct coordinate_peer peers[MEMBERS][MEMBERS];
@@ -259,9 +244,8 @@ static void estimates_come_near_to_true_times(void **state)
     assert_true(worst < 0.5);
 }
 
-static void a_round_trip_of_more_than_a_second_counts_in_full(void **state)
+TEST(a_round_trip_of_more_than_a_second_counts_in_full)
 {
-    (void)state;
     struct coordinate_model model, other;
     struct coordinate_peer peer = {0};
     coordinate_model_init(&model);
@@ -271,9 +255,8 @@ static void a_round_trip_of_more_than_a_second_counts_in_full(void **state)
     assert_true(peer.latencies[0] == 3.5);
 }
 
-static void a_coordinate_has_numbers_only(void **state)
+TEST(a_coordinate_has_numbers_only)
 {
-    (void)state;
     struct coordinate_model model;
     struct coordinate again;
     struct buffer payload;
@@ -285,22 +268,4 @@ static void a_coordinate_has_numbers_only(void **state)
     buffer_fini(&payload);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_first_answer_moves_as_in_the_reference),
-        cmocka_unit_test(a_run_of_answers_moves_as_in_the_reference),
-        cmocka_unit_test(distances_ignore_adjustments_that_would_make_them_negative),
-        cmocka_unit_test(a_single_late_answer_is_filtered_out),
-        cmocka_unit_test(the_adjustment_is_half_the_mean_of_the_last_twenty_deviations),
-        cmocka_unit_test(what_is_no_number_or_no_time_changes_nothing),
-        cmocka_unit_test(a_position_that_became_no_number_starts_anew),
-        cmocka_unit_test(one_broken_coordinate_costs_one_start),
-        cmocka_unit_test(the_payload_has_the_reference_s_fields_with_32_bits),
-        cmocka_unit_test(a_number_beyond_32_bits_is_sent_whole),
-        cmocka_unit_test(estimates_come_near_to_true_times),
-        cmocka_unit_test(a_round_trip_of_more_than_a_second_counts_in_full),
-        cmocka_unit_test(a_coordinate_has_numbers_only),
-    };
-    return cmocka_run_group_tests(tests, set_up, NULL);
-}
+TEST_GROUP(set_up, NULL)

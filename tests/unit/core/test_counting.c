@@ -1,9 +1,5 @@
 /* What the core counts while a cluster lives. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_member.h"
 #include "lone_serf.h"
@@ -34,9 +30,8 @@ static const struct swim_metrics *swim_of(struct network *network, uint32_t host
     return serf_swim_metrics(network->hosts[host].serf);
 }
 
-static void changes_of_members_are_counted_one_by_one(void **state)
+TEST(changes_of_members_are_counted_one_by_one)
 {
-    (void)state;
     struct network *network = three();
     assert_int_equal(serf_of(network, 0)->joined, 3); /* itself, too */
     assert_int_equal(swim_of(network, 0)->alive, 3);
@@ -72,18 +67,16 @@ static uint64_t flaps_after(uint64_t wait)
     return flaps;
 }
 
-static void a_return_within_a_minute_is_a_flap(void **state)
+TEST(a_return_within_a_minute_is_a_flap)
 {
-    (void)state;
     assert_int_equal(flaps_after(SECONDS(5)), 1);
     assert_int_equal(flaps_after(SECONDS(25)), 1);
     assert_int_equal(flaps_after(SECONDS(45)), 1); /* the core has forgotten it by then */
     assert_int_equal(flaps_after(SECONDS(120)), 0);
 }
 
-static void events_and_queries_are_counted_once_and_by_name(void **state)
+TEST(events_and_queries_are_counted_once_and_by_name)
 {
-    (void)state;
     struct network *network = three();
     struct buffer error;
     buffer_init(&error, 512);
@@ -111,9 +104,8 @@ static void events_and_queries_are_counted_once_and_by_name(void **state)
     network_free(network);
 }
 
-static void names_beyond_a_hundred_are_counted_together(void **state)
+TEST(names_beyond_a_hundred_are_counted_together)
 {
-    (void)state;
     struct name_counts counts = {0};
     for (int round = 0; round < 2; round++)
         for (int i = 0; i < NAME_COUNTS_MAX + 50; i++) {
@@ -127,9 +119,8 @@ static void names_beyond_a_hundred_are_counted_together(void **state)
     name_counts_fini(&counts);
 }
 
-static void bytes_and_packets_are_what_went_over_the_links(void **state)
+TEST(bytes_and_packets_are_what_went_over_the_links)
 {
-    (void)state;
     struct network *network = three();
     network_run(network, SECONDS(60));
     uint64_t sent = 0, received = 0, sent_bytes = 0, received_bytes = 0, answered = 0;
@@ -153,9 +144,8 @@ static void bytes_and_packets_are_what_went_over_the_links(void **state)
     network_free(network);
 }
 
-static void only_exchanges_that_the_member_began_are_measured(void **state)
+TEST(only_exchanges_that_the_member_began_are_measured)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     lone_hears_state(lone, 2, 1, NODE_ALIVE);
     lone_hears_state(lone, 2, 1, NODE_ALIVE);
@@ -163,9 +153,8 @@ static void only_exchanges_that_the_member_began_are_measured(void **state)
     lone_free(lone);
 }
 
-static void coordinates_that_are_refused_are_counted(void **state)
+TEST(coordinates_that_are_refused_are_counted)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     struct coordinate coordinate = {.error = 1, .height = 1e-5};
     struct buffer payload;
@@ -187,9 +176,8 @@ static void coordinates_that_are_refused_are_counted(void **state)
     lone_serf_free(lone);
 }
 
-static void refutations_slow_probes_and_deaths_that_nobody_confirmed_are_counted(void **state)
+TEST(refutations_slow_probes_and_deaths_that_nobody_confirmed_are_counted)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     const struct swim_metrics *metrics = &lone->swim.metrics;
     lone_meets(lone, 10);
@@ -212,9 +200,8 @@ static void refutations_slow_probes_and_deaths_that_nobody_confirmed_are_counted
     lone_free(lone);
 }
 
-static void the_bytes_of_streams_are_counted(void **state)
+TEST(the_bytes_of_streams_are_counted)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     const struct swim_metrics *metrics = &lone->swim.metrics;
     struct endpoint from;
@@ -229,9 +216,8 @@ static void the_bytes_of_streams_are_counted(void **state)
     lone_free(lone);
 }
 
-static void each_packet_and_stream_without_the_label_is_counted_as_refused(void **state)
+TEST(each_packet_and_stream_without_the_label_is_counted_as_refused)
 {
-    (void)state;
     struct swim_config config;
     swim_config_lan(&config);
     config.label = span_text("blue");
@@ -244,9 +230,8 @@ static void each_packet_and_stream_without_the_label_is_counted_as_refused(void 
     lone_free(lone);
 }
 
-static void each_unprotected_packet_and_stream_is_counted(void **state)
+TEST(each_unprotected_packet_and_stream_is_counted)
 {
-    (void)state;
     struct keyring *keyring = keyring_new();
     struct swim_config config;
     keyring_add(keyring, span_text("0123456789abcdef"));
@@ -267,32 +252,12 @@ static void each_unprotected_packet_and_stream_is_counted(void **state)
     keyring_free(keyring);
 }
 
-static void an_event_may_have_a_name_of_one_letter(void **state)
+TEST(an_event_may_have_a_name_of_one_letter)
 {
-    (void)state;
     struct name_counts counts = {0};
     name_counts_add(&counts, span_text("x"));
     name_counts_add(&counts, span_text(""));
     assert_true(span_equal_text(name_counts_name(&counts, 0), "x"));
     assert_true(span_equal_text(name_counts_name(&counts, 1), ""));
     name_counts_fini(&counts);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(changes_of_members_are_counted_one_by_one),
-        cmocka_unit_test(a_return_within_a_minute_is_a_flap),
-        cmocka_unit_test(events_and_queries_are_counted_once_and_by_name),
-        cmocka_unit_test(names_beyond_a_hundred_are_counted_together),
-        cmocka_unit_test(bytes_and_packets_are_what_went_over_the_links),
-        cmocka_unit_test(only_exchanges_that_the_member_began_are_measured),
-        cmocka_unit_test(coordinates_that_are_refused_are_counted),
-        cmocka_unit_test(refutations_slow_probes_and_deaths_that_nobody_confirmed_are_counted),
-        cmocka_unit_test(each_unprotected_packet_and_stream_is_counted),
-        cmocka_unit_test(each_packet_and_stream_without_the_label_is_counted_as_refused),
-        cmocka_unit_test(the_bytes_of_streams_are_counted),
-        cmocka_unit_test(an_event_may_have_a_name_of_one_letter),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

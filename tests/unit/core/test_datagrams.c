@@ -1,9 +1,5 @@
 /* What a member puts into a datagram (src/swim/gossip.c). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_member.h"
 #include "swim_internal.h"
@@ -31,9 +27,8 @@ static uint32_t largest(const struct lone *lone)
     return size;
 }
 
-static void news_fills_a_datagram_to_its_limit_and_no_further(void **state)
+TEST(news_fills_a_datagram_to_its_limit_and_no_further)
 {
-    (void)state;
     static const char tags[] = "0123456789012345678901234567890123456789";
     uint32_t unused = UINT32_MAX;
     for (uint32_t limit = 600; limit < 640; limit++) {
@@ -49,9 +44,8 @@ static void news_fills_a_datagram_to_its_limit_and_no_further(void **state)
     assert_int_equal(unused, SEAL_OVERHEAD_V1 - CRC_HEADER_SIZE); /* for encryption */
 }
 
-static void a_datagram_has_at_most_255_messages(void **state)
+TEST(a_datagram_has_at_most_255_messages)
 {
-    (void)state;
     struct lone *lone = with_datagrams_of(60000);
     for (uint32_t member = 2; member <= 600; member++)
         lone_hears_alive(lone, member, 1);
@@ -65,9 +59,8 @@ static void a_datagram_has_at_most_255_messages(void **state)
     lone_free(lone);
 }
 
-static void the_same_datagram_goes_to_each_of_some_members(void **state)
+TEST(the_same_datagram_goes_to_each_of_some_members)
 {
-    (void)state;
     struct lone *lone = with_datagrams_of(1400);
     struct ping_message ping = {.sequence = 7, .node = span_text("m9")};
     uint32_t members[3];
@@ -88,9 +81,8 @@ static void the_same_datagram_goes_to_each_of_some_members(void **state)
 }
 
 /* A peer must not be able to fill the log. */
-static void of_lines_that_peers_provoke_ten_are_logged_in_ten_seconds(void **state)
+TEST(of_lines_that_peers_provoke_ten_are_logged_in_ten_seconds)
 {
-    (void)state;
     static const uint8_t wrong[] = {99};
     struct lone *lone = with_datagrams_of(1400);
     struct endpoint from;
@@ -139,21 +131,8 @@ static size_t complaints_about_twenty_messages(bool is_cut)
     return size;
 }
 
-static void only_a_message_that_is_cut_off_is_complained_about(void **state)
+TEST(only_a_message_that_is_cut_off_is_complained_about)
 {
-    (void)state;
     assert_int_equal(complaints_about_twenty_messages(false), 0);
     assert_true(complaints_about_twenty_messages(true) > 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(news_fills_a_datagram_to_its_limit_and_no_further),
-        cmocka_unit_test(a_datagram_has_at_most_255_messages),
-        cmocka_unit_test(the_same_datagram_goes_to_each_of_some_members),
-        cmocka_unit_test(of_lines_that_peers_provoke_ten_are_logged_in_ten_seconds),
-        cmocka_unit_test(only_a_message_that_is_cut_off_is_complained_about),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,5 @@
 /* The seam between a member and its host: what effects point to, and the time that calls bring. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "serf_internal.h"
 #include "virtual_network.h"
@@ -42,9 +38,8 @@ static void call_all(struct host *host, uint64_t now, int round)
     buffer_fini(&error);
 }
 
-static void effects_keep_what_they_point_to_until_the_host_takes_them(void **state)
+TEST(effects_keep_what_they_point_to_until_the_host_takes_them)
 {
-    (void)state;
     struct network *network = network_new(1);
     struct host *host = start(network, 3); /* which has no queries: a key command ends at once */
     for (int round = 0; round < ROUNDS; round++)
@@ -172,9 +167,8 @@ static void leave(struct serf *serf, uint64_t now)
     serf_leave(serf, now);
 }
 
-static void no_call_turns_the_time_back(void **state)
+TEST(no_call_turns_the_time_back)
 {
-    (void)state;
     void (*const calls[])(struct serf * serf, uint64_t now) = {
         packet,  packet_failed, stream,      stream_outwards, resolved,
         join,    retry_join,    force_leave, set_tags,        user_event,
@@ -195,13 +189,4 @@ static void no_call_turns_the_time_back(void **state)
     assert_int_equal(serf_state(host->serf), SERF_LEFT);
     buffer_fini(&ignored);
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(effects_keep_what_they_point_to_until_the_host_takes_them),
-        cmocka_unit_test(no_call_turns_the_time_back),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

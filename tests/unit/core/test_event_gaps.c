@@ -1,10 +1,6 @@
 /* A member that gossip has not brought an event to notices that by the next one, and gets it by an
  * early state exchange. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -56,9 +52,8 @@ static void send_past_the_last_one(struct network *network, const char *name)
     network_heal(network);
 }
 
-static void an_event_that_gossip_did_not_bring_is_fetched(void **state)
+TEST(an_event_that_gossip_did_not_bring_is_fetched)
 {
-    (void)state;
     struct network *network = cluster();
     struct host *host = &network->hosts[MEMBERS - 1];
     send_past_the_last_one(network, "first");
@@ -74,9 +69,8 @@ static void an_event_that_gossip_did_not_bring_is_fetched(void **state)
     network_free(network);
 }
 
-static void gaps_that_nobody_can_close_lead_to_few_exchanges(void **state)
+TEST(gaps_that_nobody_can_close_lead_to_few_exchanges)
 {
-    (void)state;
     struct network *network = cluster();
     struct host *host = &network->hosts[MEMBERS - 1];
     struct buffer bytes;
@@ -106,9 +100,8 @@ static struct lone_serf *listener(void)
     return lone_serf_new(&config);
 }
 
-static void a_gap_leads_to_two_exchanges_ten_seconds_apart(void **state)
+TEST(a_gap_leads_to_two_exchanges_ten_seconds_apart)
 {
-    (void)state;
     static const uint64_t patience = 800 * NANOSECONDS_PER_MS; /* it may still come */
     struct lone_serf *lone = listener();
     says_event(lone, "e", "", 5);
@@ -129,9 +122,8 @@ static void a_gap_leads_to_two_exchanges_ten_seconds_apart(void **state)
     lone_serf_free(lone);
 }
 
-static void a_gap_right_after_an_exchange_waits_for_its_turn(void **state)
+TEST(a_gap_right_after_an_exchange_waits_for_its_turn)
 {
-    (void)state;
     struct lone_serf *lone = listener();
     says_event(lone, "e", "", 3);
     lone_serf_run(lone, SECONDS(1));
@@ -146,9 +138,8 @@ static void a_gap_right_after_an_exchange_waits_for_its_turn(void **state)
     lone_serf_free(lone);
 }
 
-static void a_gap_that_stayed_open_is_none_of_the_next_one(void **state)
+TEST(a_gap_that_stayed_open_is_none_of_the_next_one)
 {
-    (void)state;
     struct lone_serf *lone = listener();
     says_event(lone, "e", "", 5);
     lone_serf_run(lone, SECONDS(60));
@@ -160,9 +151,8 @@ static void a_gap_that_stayed_open_is_none_of_the_next_one(void **state)
     lone_serf_free(lone);
 }
 
-static void what_a_join_leaves_out_is_not_missing(void **state)
+TEST(what_a_join_leaves_out_is_not_missing)
 {
-    (void)state;
     for (uint64_t clock = 9; clock <= 10; clock++) {
         struct lone_serf *lone = listener();
         struct host *silent = network_start(lone->network, 1, "m2", NULL);
@@ -174,17 +164,4 @@ static void what_a_join_leaves_out_is_not_missing(void **state)
         assert_int_equal(early_exchanges(lone->host) > 0, clock < 10);
         lone_serf_free(lone);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_event_that_gossip_did_not_bring_is_fetched),
-        cmocka_unit_test(gaps_that_nobody_can_close_lead_to_few_exchanges),
-        cmocka_unit_test(a_gap_leads_to_two_exchanges_ten_seconds_apart),
-        cmocka_unit_test(a_gap_right_after_an_exchange_waits_for_its_turn),
-        cmocka_unit_test(a_gap_that_stayed_open_is_none_of_the_next_one),
-        cmocka_unit_test(what_a_join_leaves_out_is_not_missing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* A join leaves out the user events from before it. Where it meets its own cluster there is no
  * before: whatever is on its way is for this member, too. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "virtual_network.h"
 
@@ -88,28 +84,24 @@ static void assert_no_event_is_missed(again *join, bool others_come)
     }
 }
 
-static void a_member_that_joins_its_own_cluster_misses_no_event(void **state)
+TEST(a_member_that_joins_its_own_cluster_misses_no_event)
 {
-    (void)state;
     assert_no_event_is_missed(by_command, false);
 }
 
-static void a_new_join_policy_misses_no_event(void **state)
+TEST(a_new_join_policy_misses_no_event)
 {
-    (void)state;
     assert_no_event_is_missed(by_a_new_policy, false);
 }
 
-static void newcomers_make_no_difference_to_a_member_that_joins_again(void **state)
+TEST(newcomers_make_no_difference_to_a_member_that_joins_again)
 {
-    (void)state;
     assert_no_event_is_missed(by_command, true);
 }
 
 /* The other one still holds it alive, and its gossip is there before the answer to the join. */
-static void a_restarted_member_gets_no_old_events_when_gossip_comes_first(void **state)
+TEST(a_restarted_member_gets_no_old_events_when_gossip_comes_first)
 {
-    (void)state;
     uint32_t known_before = 0;
     for (uint64_t seed = 0; seed < 30; seed++) {
         struct network *network = cluster(seed, 2);
@@ -134,9 +126,8 @@ static void a_restarted_member_gets_no_old_events_when_gossip_comes_first(void *
     assert_true(known_before > 5);
 }
 
-static void a_join_of_another_cluster_leaves_out_what_happened_there(void **state)
+TEST(a_join_of_another_cluster_leaves_out_what_happened_there)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = cluster(seed, 3);
         for (uint32_t i = 3; i < 6; i++)
@@ -159,9 +150,8 @@ static void looks_for_others(struct network *network, struct host *host)
     assert_true(network_agrees(network));
 }
 
-static void a_member_that_was_cut_off_gets_what_it_missed(void **state)
+TEST(a_member_that_was_cut_off_gets_what_it_missed)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct network *network = cluster(seed, 1);
         fire(network, &network->hosts[0], "old");
@@ -182,9 +172,8 @@ static void a_member_that_was_cut_off_gets_what_it_missed(void **state)
 }
 
 /* Its snapshot holds itself. */
-static void who_was_alone_in_its_life_before_has_missed_nothing(void **state)
+TEST(who_was_alone_in_its_life_before_has_missed_nothing)
 {
-    (void)state;
     for (uint32_t had_others = 0; had_others < 2; had_others++) {
         struct serf_config config = network_config();
         config.record = true;
@@ -235,9 +224,8 @@ static bool gets_what_it_missed(bool by_command)
     return heard;
 }
 
-static void who_crashed_after_all_others_left_gets_what_it_missed(void **state)
+TEST(who_crashed_after_all_others_left_gets_what_it_missed)
 {
-    (void)state;
     assert_true(gets_what_it_missed(false));
     assert_true(gets_what_it_missed(true));
 }
@@ -264,9 +252,8 @@ static bool gets_the_old_event_by_replay(bool searches)
     return heard;
 }
 
-static void a_join_with_replay_brings_old_events_even_if_a_search_goes_on(void **state)
+TEST(a_join_with_replay_brings_old_events_even_if_a_search_goes_on)
 {
-    (void)state;
     assert_true(gets_the_old_event_by_replay(false));
     assert_true(gets_the_old_event_by_replay(true));
 }
@@ -292,9 +279,8 @@ static uint32_t newcomers_that_hear_an_old_event(uint64_t seed, uint64_t delay, 
     return heard;
 }
 
-static void members_that_start_together_beside_a_cluster_get_no_old_events(void **state)
+TEST(members_that_start_together_beside_a_cluster_get_no_old_events)
 {
-    (void)state;
     static const uint64_t ms = NANOSECONDS_PER_MS;
     for (uint64_t seed = 0; seed < 20; seed++) {
         assert_int_equal(newcomers_that_hear_an_old_event(seed, ms / 2, 10 * ms), 0);
@@ -304,9 +290,8 @@ static void members_that_start_together_beside_a_cluster_get_no_old_events(void 
 }
 
 /* It asks for nobody: a member of the cluster joins it. */
-static void a_newcomer_that_is_found_by_others_gets_no_old_events(void **state)
+TEST(a_newcomer_that_is_found_by_others_gets_no_old_events)
 {
-    (void)state;
     struct network *network = cluster(5, 3);
     fire(network, &network->hosts[0], "old");
     network_run(network, SECONDS(20));
@@ -327,9 +312,8 @@ static bool has_joined(const struct host *host)
 }
 
 /* An event that is sent right after a join is for the newcomer, too, however many others come. */
-static void newcomers_miss_no_event_that_follows_their_join(void **state)
+TEST(newcomers_miss_no_event_that_follows_their_join)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 30; seed++) {
         struct network *network = cluster(seed, 5);
         uint32_t last = 5 + (uint32_t)seed;
@@ -350,23 +334,4 @@ static void newcomers_miss_no_event_that_follows_their_join(void **state)
                          network->hosts[i].name);
         network_free(network);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_member_that_joins_its_own_cluster_misses_no_event),
-        cmocka_unit_test(a_new_join_policy_misses_no_event),
-        cmocka_unit_test(newcomers_make_no_difference_to_a_member_that_joins_again),
-        cmocka_unit_test(a_restarted_member_gets_no_old_events_when_gossip_comes_first),
-        cmocka_unit_test(a_join_of_another_cluster_leaves_out_what_happened_there),
-        cmocka_unit_test(a_member_that_was_cut_off_gets_what_it_missed),
-        cmocka_unit_test(who_was_alone_in_its_life_before_has_missed_nothing),
-        cmocka_unit_test(who_crashed_after_all_others_left_gets_what_it_missed),
-        cmocka_unit_test(a_join_with_replay_brings_old_events_even_if_a_search_goes_on),
-        cmocka_unit_test(members_that_start_together_beside_a_cluster_get_no_old_events),
-        cmocka_unit_test(a_newcomer_that_is_found_by_others_gets_no_old_events),
-        cmocka_unit_test(newcomers_miss_no_event_that_follows_their_join),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

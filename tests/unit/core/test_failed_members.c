@@ -1,9 +1,5 @@
 /* What a member that has just started knows of those that failed before (src/serf/exchange.c). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "virtual_network.h"
 
@@ -35,9 +31,8 @@ static void restart(struct network *network, uint32_t number, const char *name)
     network_run(network, SECONDS(1));
 }
 
-static void a_newcomer_learns_of_members_that_failed_long_ago(void **state)
+TEST(a_newcomer_learns_of_members_that_failed_long_ago)
 {
-    (void)state;
     struct network *network = start(5);
     struct member_view member;
     network_kill(network, hosts[4]);
@@ -59,9 +54,8 @@ static void a_newcomer_learns_of_members_that_failed_long_ago(void **state)
     network_free(network);
 }
 
-static void a_newcomer_learns_of_a_member_that_is_failing(void **state)
+TEST(a_newcomer_learns_of_a_member_that_is_failing)
 {
-    (void)state;
     for (uint64_t delay = 1; delay <= 8; delay++) {
         struct network *network = start(5);
         network_kill(network, hosts[4]);
@@ -73,9 +67,8 @@ static void a_newcomer_learns_of_a_member_that_is_failing(void **state)
     }
 }
 
-static void a_removed_member_does_not_come_back(void **state)
+TEST(a_removed_member_does_not_come_back)
 {
-    (void)state;
     struct network *network = start(5);
     network_kill(network, hosts[5]);
     network_run(network, SECONDS(60));
@@ -93,14 +86,4 @@ static void a_removed_member_does_not_come_back(void **state)
     assert_int_equal(host_sees(hosts[1], "m4"), STATUS_ALIVE);
     assert_int_equal(host_sees(hosts[1], "m5"), STATUS_NONE);
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_newcomer_learns_of_members_that_failed_long_ago),
-        cmocka_unit_test(a_newcomer_learns_of_a_member_that_is_failing),
-        cmocka_unit_test(a_removed_member_does_not_come_back),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* When gossip goes out (at once after a silence, and never more often than once an interval), what
  * goes first, and what is not told on. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "swim.h"
 #include "virtual_network.h"
@@ -54,9 +50,8 @@ static uint32_t count_who_know(struct network *network)
 }
 
 /* A quarter of an interval: with a clock of its own on every hop, hardly anybody would know. */
-static void news_after_a_silence_is_told_at_once(void **state)
+TEST(news_after_a_silence_is_told_at_once)
 {
-    (void)state;
     uint64_t interval = network_config().swim.gossip_interval;
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct network *network = settled(seed);
@@ -86,9 +81,8 @@ static void look_for_ticks(void *context, const struct host *from, const struct 
     ticks->count++;
 }
 
-static void a_flood_of_news_goes_out_once_an_interval(void **state)
+TEST(a_flood_of_news_goes_out_once_an_interval)
 {
-    (void)state;
     uint64_t interval = network_config().swim.gossip_interval;
     struct network *network = settled(1);
     struct ticks ticks = {.network = network, .shortest = UINT64_MAX};
@@ -161,9 +155,8 @@ static bool both_know_all(struct network *network)
            host_count(&network->hosts[MEMBERS], STATUS_ALIVE) == MEMBERS + 1 + CROWD;
 }
 
-static void a_newcomer_does_not_repeat_a_large_cluster_to_it(void **state)
+TEST(a_newcomer_does_not_repeat_a_large_cluster_to_it)
 {
-    (void)state;
     struct network *network = settled(1);
     tell_of_a_crowd(network, &network->hosts[0], CROWD);
     struct host *newcomer = start_another(network);
@@ -173,9 +166,8 @@ static void a_newcomer_does_not_repeat_a_large_cluster_to_it(void **state)
     network_free(network);
 }
 
-static void who_has_company_tells_it_all_of_a_state(void **state)
+TEST(who_has_company_tells_it_all_of_a_state)
 {
-    (void)state;
     struct network *network = settled(1);
     tell_of_a_crowd(network, start_another(network), CROWD);
     host_join(network, &network->hosts[0], "10.0.0.13");
@@ -184,9 +176,8 @@ static void who_has_company_tells_it_all_of_a_state(void **state)
     network_free(network);
 }
 
-static void a_crowd_that_arrives_fills_the_queue_to_its_limit_only(void **state)
+TEST(a_crowd_that_arrives_fills_the_queue_to_its_limit_only)
 {
-    (void)state;
     struct network *network = settled(1);
     struct host *host = &network->hosts[0];
     tell_of_a_crowd(network, host, 2 * ARRIVALS_MAX);
@@ -220,9 +211,8 @@ static void look_into_the_first(void *context, const struct host *from, const st
 /* More than would fit into what arrivals leave of a datagram. */
 enum { FAILURES = 8 };
 
-static void failures_are_told_before_the_arrivals_of_a_crowd(void **state)
+TEST(failures_are_told_before_the_arrivals_of_a_crowd)
 {
-    (void)state;
     struct network *network = settled(1);
     struct host *host = &network->hosts[0];
     struct first_datagram first = {0};
@@ -241,17 +231,4 @@ static void failures_are_told_before_the_arrivals_of_a_crowd(void **state)
     assert_true(first.seen);
     assert_int_equal(first.failures, FAILURES);
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(news_after_a_silence_is_told_at_once),
-        cmocka_unit_test(a_flood_of_news_goes_out_once_an_interval),
-        cmocka_unit_test(a_newcomer_does_not_repeat_a_large_cluster_to_it),
-        cmocka_unit_test(who_has_company_tells_it_all_of_a_state),
-        cmocka_unit_test(a_crowd_that_arrives_fills_the_queue_to_its_limit_only),
-        cmocka_unit_test(failures_are_told_before_the_arrivals_of_a_crowd),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

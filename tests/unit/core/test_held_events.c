@@ -1,10 +1,6 @@
 /* Events that are held back to be coalesced, when the member leaves, stops or restarts meanwhile:
  * the application receives each of them once. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "serf_message.h"
 #include "snapshot.h"
@@ -61,9 +57,8 @@ static bool last_command_is_done(struct network *network)
 
 /* --- at the end of a life --- */
 
-static void a_leave_hands_out_what_is_held_before_it_is_done(void **state)
+TEST(a_leave_hands_out_what_is_held_before_it_is_done)
 {
-    (void)state;
     struct serf_config config = coalescing();
     for (uint32_t size = 1; size <= 3; size++) { /* the last one of `size` leaves */
         struct network *network = cluster(size, &config);
@@ -85,9 +80,8 @@ static void a_leave_hands_out_what_is_held_before_it_is_done(void **state)
     }
 }
 
-static void a_member_that_has_left_holds_nothing_back(void **state)
+TEST(a_member_that_has_left_holds_nothing_back)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
     struct host *host = &network->hosts[2];
@@ -99,9 +93,8 @@ static void a_member_that_has_left_holds_nothing_back(void **state)
     network_free(network);
 }
 
-static void what_is_held_is_released_for_a_stop_without_a_leave(void **state)
+TEST(what_is_held_is_released_for_a_stop_without_a_leave)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = cluster(1, &config);
     struct host *host = &network->hosts[0];
@@ -144,9 +137,8 @@ static struct network *restarted(const char *const *names, const bool *coalesce,
     return network;
 }
 
-static void a_restart_loses_no_event_that_was_held_back(void **state)
+TEST(a_restart_loses_no_event_that_was_held_back)
 {
-    (void)state;
     static const char *const names[] = {"deploy", "restart", "deploy"};
     static const bool held[] = {true, true, true}, mixed[] = {true, false, true};
     for (int written_anew = 0; written_anew < 2; written_anew++) {
@@ -166,9 +158,8 @@ static void a_restart_loses_no_event_that_was_held_back(void **state)
     }
 }
 
-static void an_event_that_was_held_back_and_delivered_is_not_delivered_again(void **state)
+TEST(an_event_that_was_held_back_and_delivered_is_not_delivered_again)
 {
-    (void)state;
     static const char *const names[] = {"deploy", "restart"};
     static const bool mixed[] = {true, false};
     for (int written_anew = 0; written_anew < 2; written_anew++) {
@@ -179,9 +170,8 @@ static void an_event_that_was_held_back_and_delivered_is_not_delivered_again(voi
     }
 }
 
-static void events_of_one_time_are_told_apart_over_a_restart(void **state)
+TEST(events_of_one_time_are_told_apart_over_a_restart)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
     struct host *host = &network->hosts[2];
@@ -198,9 +188,8 @@ static void events_of_one_time_are_told_apart_over_a_restart(void **state)
     network_free(network);
 }
 
-static void what_waits_is_remembered_until_a_peer_sends_it_again(void **state)
+TEST(what_waits_is_remembered_until_a_peer_sends_it_again)
 {
-    (void)state;
     struct serf_config config = coalescing();
     for (int written_anew = 0; written_anew < 2; written_anew++) {
         struct network *network = cluster(3, &config);
@@ -230,9 +219,8 @@ static void what_waits_is_remembered_until_a_peer_sends_it_again(void **state)
 }
 
 /* More wait than a snapshot has room for. Of many events with one name only the last counts. */
-static void the_latest_events_that_waited_survive_a_restart(void **state)
+TEST(the_latest_events_that_waited_survive_a_restart)
 {
-    (void)state;
     struct siphash_key key = {1, 2};
     struct intern_pool pool;
     struct snapshot snapshot;
@@ -252,9 +240,8 @@ static void the_latest_events_that_waited_survive_a_restart(void **state)
     intern_fini(&pool);
 }
 
-static void an_event_that_nobody_can_send_again_is_forgotten(void **state)
+TEST(an_event_that_nobody_can_send_again_is_forgotten)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = network_new(5);
     struct host *host = network_start(network, 0, "n1", &config);
@@ -269,9 +256,8 @@ static void an_event_that_nobody_can_send_again_is_forgotten(void **state)
     network_free(network);
 }
 
-static void a_member_that_was_pruned_is_not_reported_as_gone(void **state)
+TEST(a_member_that_was_pruned_is_not_reported_as_gone)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = cluster(2, &config);
     struct host *host = &network->hosts[0];
@@ -287,9 +273,8 @@ static void a_member_that_was_pruned_is_not_reported_as_gone(void **state)
     network_free(network);
 }
 
-static void a_member_that_restarts_right_after_its_own_event_can_send_it_again(void **state)
+TEST(a_member_that_restarts_right_after_its_own_event_can_send_it_again)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
     struct host *host = &network->hosts[2];
@@ -333,9 +318,8 @@ static struct network *restarted_after_a_departure(bool leaves, uint64_t after, 
     return network;
 }
 
-static void a_restart_loses_no_departure_that_was_held_back(void **state)
+TEST(a_restart_loses_no_departure_that_was_held_back)
 {
-    (void)state;
     for (int i = 0; i < 8; i++) {
         bool leaves = i & 1, written_anew = i & 2;
         uint64_t after = i & 4 ? SECONDS(5) : 0;
@@ -352,9 +336,8 @@ static void a_restart_loses_no_departure_that_was_held_back(void **state)
     }
 }
 
-static void a_member_that_has_come_back_is_not_reported_as_gone(void **state)
+TEST(a_member_that_has_come_back_is_not_reported_as_gone)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
     struct host *host = &network->hosts[2];
@@ -372,9 +355,8 @@ static void a_member_that_has_come_back_is_not_reported_as_gone(void **state)
     network_free(network);
 }
 
-static void what_a_leave_has_handed_out_does_not_come_again(void **state)
+TEST(what_a_leave_has_handed_out_does_not_come_again)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
     struct host *host = &network->hosts[2];
@@ -396,9 +378,8 @@ static void what_a_leave_has_handed_out_does_not_come_again(void **state)
     network_free(network);
 }
 
-static void a_member_that_has_just_joined_is_not_reported_as_gone(void **state)
+TEST(a_member_that_has_just_joined_is_not_reported_as_gone)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = cluster(2, &config);
     struct host *host = &network->hosts[1];
@@ -415,9 +396,8 @@ static void a_member_that_has_just_joined_is_not_reported_as_gone(void **state)
     network_free(network);
 }
 
-static void events_of_one_name_keep_their_order_however_many_are_held(void **state)
+TEST(events_of_one_name_keep_their_order_however_many_are_held)
 {
-    (void)state;
     enum { HELD_MAX = 4096 };
     struct serf_config config = coalescing();
     struct network *network = cluster(1, &config);
@@ -438,9 +418,8 @@ static void events_of_one_name_keep_their_order_however_many_are_held(void **sta
     network_free(network);
 }
 
-static void of_events_with_one_name_and_one_time_all_are_told(void **state)
+TEST(of_events_with_one_name_and_one_time_all_are_told)
 {
-    (void)state;
     struct serf_config config = coalescing();
     struct network *network = cluster(1, &config);
     struct host *host = &network->hosts[0];
@@ -463,28 +442,4 @@ static void of_events_with_one_name_and_one_time_all_are_told(void **state)
     assert_int_equal(seen(host, "user deploy"), 2);
     buffer_fini(&bytes);
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_leave_hands_out_what_is_held_before_it_is_done),
-        cmocka_unit_test(a_member_that_has_left_holds_nothing_back),
-        cmocka_unit_test(what_is_held_is_released_for_a_stop_without_a_leave),
-        cmocka_unit_test(a_restart_loses_no_event_that_was_held_back),
-        cmocka_unit_test(an_event_that_was_held_back_and_delivered_is_not_delivered_again),
-        cmocka_unit_test(events_of_one_time_are_told_apart_over_a_restart),
-        cmocka_unit_test(what_waits_is_remembered_until_a_peer_sends_it_again),
-        cmocka_unit_test(a_restart_loses_no_departure_that_was_held_back),
-        cmocka_unit_test(a_member_that_has_come_back_is_not_reported_as_gone),
-        cmocka_unit_test(what_a_leave_has_handed_out_does_not_come_again),
-        cmocka_unit_test(the_latest_events_that_waited_survive_a_restart),
-        cmocka_unit_test(an_event_that_nobody_can_send_again_is_forgotten),
-        cmocka_unit_test(a_member_that_was_pruned_is_not_reported_as_gone),
-        cmocka_unit_test(a_member_that_restarts_right_after_its_own_event_can_send_it_again),
-        cmocka_unit_test(a_member_that_has_just_joined_is_not_reported_as_gone),
-        cmocka_unit_test(events_of_one_name_keep_their_order_however_many_are_held),
-        cmocka_unit_test(of_events_with_one_name_and_one_time_all_are_told),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

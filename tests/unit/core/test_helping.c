@@ -1,9 +1,5 @@
 /* What a member does for the probes of others: it answers pings, and pings for those that ask. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_member.h"
 
@@ -35,9 +31,8 @@ static void hear_ping(struct lone *lone, const char *name, uint8_t named_source)
     lone_hears(lone, ASKER, MESSAGE_PING, &ping_structure, &ping);
 }
 
-static void a_ping_is_answered_under_the_own_name_or_none(void **state)
+TEST(a_ping_is_answered_under_the_own_name_or_none)
 {
-    (void)state;
     struct lone *lone = quiet_member();
     hear_ping(lone, "m2", 0);
     hear_ping(lone, "m", 0);
@@ -51,9 +46,8 @@ static void a_ping_is_answered_under_the_own_name_or_none(void **state)
     lone_free(lone);
 }
 
-static void an_answer_goes_where_the_ping_says_and_news_only_where_it_came_from(void **state)
+TEST(an_answer_goes_where_the_ping_says_and_news_only_where_it_came_from)
 {
-    (void)state;
     struct lone *lone = quiet_member();
     lone_hears_dead(lone, 2, 1, 5);
     hear_ping(lone, "m1", 9);
@@ -65,9 +59,8 @@ static void an_answer_goes_where_the_ping_says_and_news_only_where_it_came_from(
     lone_free(lone);
 }
 
-static void an_address_without_a_port_is_none_to_answer_to(void **state)
+TEST(an_address_without_a_port_is_none_to_answer_to)
 {
-    (void)state;
     static const uint8_t address[4] = {10, 0, 0, 9};
     struct ping_message ping = {.sequence = SEQUENCE, .source_address = span_make(address, 4)};
     struct lone *lone = quiet_member();
@@ -94,9 +87,8 @@ static const struct said *hear_request(struct lone *lone, const char *name, bool
     return hear_request_of(lone, ASKER, name, nack);
 }
 
-static void an_ack_is_passed_on_under_the_number_of_the_asker(void **state)
+TEST(an_ack_is_passed_on_under_the_number_of_the_asker)
 {
-    (void)state;
     struct lone *lone = quiet_member();
     const struct said *ping = hear_request(lone, "m4", true);
     assert_int_equal(ping->to, TARGET);
@@ -113,9 +105,8 @@ static void an_ack_is_passed_on_under_the_number_of_the_asker(void **state)
     lone_free(lone);
 }
 
-static void a_thousand_and_twenty_four_pings_for_others_are_under_way_at_once(void **state)
+TEST(a_thousand_and_twenty_four_pings_for_others_are_under_way_at_once)
 {
-    (void)state;
     struct lone *lone = quiet_member();
     for (int i = 0; i < 1100; i++)
         hear_request(lone, "m4", true);
@@ -127,9 +118,8 @@ static void a_thousand_and_twenty_four_pings_for_others_are_under_way_at_once(vo
     lone_free(lone);
 }
 
-static void a_ping_for_the_member_that_asks_most_gives_way(void **state)
+TEST(a_ping_for_the_member_that_asks_most_gives_way)
 {
-    (void)state;
     struct lone *lone = quiet_member();
     uint32_t first = hear_request_of(lone, 5, "m4", false)->sequence;
     lone_run(lone, MS(1));
@@ -148,9 +138,8 @@ static void a_ping_for_the_member_that_asks_most_gives_way(void **state)
     lone_free(lone);
 }
 
-static void a_nack_comes_in_time_and_only_when_it_is_wanted(void **state)
+TEST(a_nack_comes_in_time_and_only_when_it_is_wanted)
 {
-    (void)state;
     for (int wanted = 0; wanted < 2; wanted++) {
         struct lone *lone = quiet_member();
         hear_request(lone, "m4", wanted);
@@ -169,9 +158,8 @@ static void a_nack_comes_in_time_and_only_when_it_is_wanted(void **state)
 }
 
 /* What the interval of the asker has left when it asks, or the probe timeout, less a fifth. */
-static void a_nack_comes_in_time_with_each_profile(void **state)
+TEST(a_nack_comes_in_time_with_each_profile)
 {
-    (void)state;
     static const struct {
         void (*profile)(struct swim_config *);
         uint32_t ms;
@@ -192,9 +180,8 @@ static void a_nack_comes_in_time_with_each_profile(void **state)
     }
 }
 
-static void an_ack_is_passed_on_within_the_probe_timeout(void **state)
+TEST(an_ack_is_passed_on_within_the_probe_timeout)
 {
-    (void)state;
     for (int late = 0; late < 2; late++) {
         for (int nack = 0; nack < 2; nack++) {
             struct lone *lone = quiet_member();
@@ -208,9 +195,8 @@ static void an_ack_is_passed_on_within_the_probe_timeout(void **state)
     }
 }
 
-static void news_rides_on_a_ping_for_others_to_members_only(void **state)
+TEST(news_rides_on_a_ping_for_others_to_members_only)
 {
-    (void)state;
     struct lone *lone = quiet_member();
     lone_hears_dead(lone, 2, 1, 5);
     hear_request(lone, "", false);
@@ -222,9 +208,8 @@ static void news_rides_on_a_ping_for_others_to_members_only(void **state)
     lone_free(lone);
 }
 
-static void a_request_without_a_port_means_the_usual_one(void **state)
+TEST(a_request_without_a_port_means_the_usual_one)
 {
-    (void)state;
     static const uint8_t address[4] = {10, 0, 0, TARGET};
     struct indirect_ping_message request = {
         .sequence = SEQUENCE, .target = span_make(address, 4), .node = span_text("m4")};
@@ -234,22 +219,4 @@ static void a_request_without_a_port_means_the_usual_one(void **state)
     assert_int_equal(lone_last(lone, MESSAGE_PING, 4)->to, TARGET);
     assert_int_equal(lone_last(lone, MESSAGE_DEAD, 2)->to, TARGET); /* it is the member's own */
     lone_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_ping_is_answered_under_the_own_name_or_none),
-        cmocka_unit_test(an_answer_goes_where_the_ping_says_and_news_only_where_it_came_from),
-        cmocka_unit_test(an_ack_is_passed_on_under_the_number_of_the_asker),
-        cmocka_unit_test(a_nack_comes_in_time_and_only_when_it_is_wanted),
-        cmocka_unit_test(a_nack_comes_in_time_with_each_profile),
-        cmocka_unit_test(an_ack_is_passed_on_within_the_probe_timeout),
-        cmocka_unit_test(news_rides_on_a_ping_for_others_to_members_only),
-        cmocka_unit_test(a_request_without_a_port_means_the_usual_one),
-        cmocka_unit_test(an_address_without_a_port_is_none_to_answer_to),
-        cmocka_unit_test(a_thousand_and_twenty_four_pings_for_others_are_under_way_at_once),
-        cmocka_unit_test(a_ping_for_the_member_that_asks_most_gives_way),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

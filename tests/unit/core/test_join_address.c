@@ -1,9 +1,5 @@
 /* What an entry of a list of addresses to join means. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "serf.h"
 
@@ -35,9 +31,8 @@ static void refuses(const char *text, const char *reason)
     buffer_fini(&error);
 }
 
-static void a_host_is_written_as_in_every_option(void **state)
+TEST(a_host_is_written_as_in_every_option)
 {
-    (void)state;
     means("10.0.0.1", RESOLVE_HOST, "10.0.0.1", PORT);
     means("10.0.0.1:1", RESOLVE_HOST, "10.0.0.1", 1);
     means("10.0.0.1:", RESOLVE_HOST, "10.0.0.1", PORT);
@@ -48,15 +43,13 @@ static void a_host_is_written_as_in_every_option(void **state)
     means("fd00::1%eth0", RESOLVE_HOST, "fd00::1%eth0", PORT);
 }
 
-static void a_bare_ipv6_address_is_taken_whole(void **state)
+TEST(a_bare_ipv6_address_is_taken_whole)
 {
-    (void)state;
     means("fd00::5:7946", RESOLVE_HOST, "fd00::5:7946", PORT);
 }
 
-static void a_link_local_address_is_refused_with_the_reason(void **state)
+TEST(a_link_local_address_is_refused_with_the_reason)
 {
-    (void)state;
     static const char *const texts[] = {"fe80::1", "[fe80::1]:7946", "febf::1%eth0", "n1/fe80::1"};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         struct join_address address;
@@ -69,25 +62,22 @@ static void a_link_local_address_is_refused_with_the_reason(void **state)
     }
 }
 
-static void the_name_of_a_member_may_stand_before_its_address(void **state)
+TEST(the_name_of_a_member_may_stand_before_its_address)
 {
-    (void)state;
     means("n1/10.0.0.1:1", RESOLVE_HOST, "10.0.0.1", 1);
     means("a:b/::1", RESOLVE_HOST, "::1", PORT);
     refuses("/10.0.0.1", "empty node name provided");
     refuses("n1/", "no host is named");
 }
 
-static void the_name_of_a_port_is_for_the_host_to_look_up(void **state)
+TEST(the_name_of_a_port_is_for_the_host_to_look_up)
 {
-    (void)state;
     means("n1/h:http", RESOLVE_ADDRESS, "h:http", PORT);
     means("[::1]:http", RESOLVE_ADDRESS, "[::1]:http", PORT);
 }
 
-static void services_and_providers_have_a_prefix(void **state)
+TEST(services_and_providers_have_a_prefix)
 {
-    (void)state;
     means("srv+_serf._tcp.example", RESOLVE_SERVICE, "_serf._tcp.example", PORT);
     means(" srv+serf ", RESOLVE_SERVICE, "serf", PORT);
     means("provider=k8s a=b:c/d", RESOLVE_PROVIDER, "provider=k8s a=b:c/d", PORT);
@@ -96,9 +86,8 @@ static void services_and_providers_have_a_prefix(void **state)
     refuses("srv+", "no host is named");
 }
 
-static void what_names_no_host_is_refused_with_the_reason(void **state)
+TEST(what_names_no_host_is_refused_with_the_reason)
 {
-    (void)state;
     char name[300];
     refuses("", "no host is named");
     refuses(":7946", "no host is named");
@@ -112,18 +101,4 @@ static void what_names_no_host_is_refused_with_the_reason(void **state)
     means(name, RESOLVE_HOST, name, PORT);
     snprintf(name, sizeof name, "%0254d", 0);
     refuses(name, "a host name has at most 253 characters");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_host_is_written_as_in_every_option),
-        cmocka_unit_test(a_bare_ipv6_address_is_taken_whole),
-        cmocka_unit_test(a_link_local_address_is_refused_with_the_reason),
-        cmocka_unit_test(the_name_of_a_member_may_stand_before_its_address),
-        cmocka_unit_test(the_name_of_a_port_is_for_the_host_to_look_up),
-        cmocka_unit_test(services_and_providers_have_a_prefix),
-        cmocka_unit_test(what_names_no_host_is_refused_with_the_reason),
-    };
-    return cmocka_run_group_tests_name("join_address", tests, NULL, NULL);
 }

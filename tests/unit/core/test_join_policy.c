@@ -1,10 +1,6 @@
 /* How members find their cluster behind a service address that picks one of them at random,
  * oneself included. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "join_policy.h"
 #include "keyring.h"
@@ -14,9 +10,8 @@
 
 static const char calls[] = "Initiating push/pull sync with:  "; /* whom, it does not know */
 
-static void the_first_member_keeps_looking_although_it_reaches_itself(void **state)
+TEST(the_first_member_keeps_looking_although_it_reaches_itself)
 {
-    (void)state;
     struct network *network = network_new(5);
     struct host *first = network_start(network, 0, "first", NULL);
     host_retry_join(network, first, "10.3.0.48", 0);
@@ -29,9 +24,8 @@ static void the_first_member_keeps_looking_although_it_reaches_itself(void **sta
     network_free(network);
 }
 
-static void a_member_that_stays_the_only_one_says_so_rarely(void **state)
+TEST(a_member_that_stays_the_only_one_says_so_rarely)
 {
-    (void)state;
     struct network *network = network_new(5);
     struct host *first = network_start(network, 0, "first", NULL);
     host_retry_join(network, first, "10.3.0.48", 0);
@@ -51,9 +45,8 @@ static void a_member_that_stays_the_only_one_says_so_rarely(void **state)
     network_free(network);
 }
 
-static void who_is_led_to_itself_several_times_has_found_nobody_else(void **state)
+TEST(who_is_led_to_itself_several_times_has_found_nobody_else)
 {
-    (void)state;
     struct network *network = network_new(5);
     struct host *first = network_start(network, 0, "first", NULL);
     struct host *refused = network_start(network, 1, "refused", NULL);
@@ -67,9 +60,8 @@ static void who_is_led_to_itself_several_times_has_found_nobody_else(void **stat
     network_free(network);
 }
 
-static void the_first_retry_comes_in_under_a_second(void **state)
+TEST(the_first_retry_comes_in_under_a_second)
 {
-    (void)state;
     struct network *network = network_new(6);
     struct host *host = network_start(network, 0, "a", NULL);
     host_retry_join(network, host, "10.0.0.200", 0);
@@ -80,9 +72,8 @@ static void the_first_retry_comes_in_under_a_second(void **state)
     network_free(network);
 }
 
-static void a_try_that_hangs_holds_nobody_up(void **state)
+TEST(a_try_that_hangs_holds_nobody_up)
 {
-    (void)state;
     struct network *network = network_new(7);
     struct host *a = network_start(network, 0, "a", NULL);
     struct host *b = network_start(network, 1, "b", NULL);
@@ -98,9 +89,8 @@ static void a_try_that_hangs_holds_nobody_up(void **state)
     network_free(network);
 }
 
-static void names_are_resolved_again_at_every_try(void **state)
+TEST(names_are_resolved_again_at_every_try)
 {
-    (void)state;
     struct network *network = network_new(8);
     struct host *a = network_start(network, 0, "a", NULL);
     host_retry_join(network, a, "headless:7946", 0);
@@ -110,9 +100,8 @@ static void names_are_resolved_again_at_every_try(void **state)
     network_free(network);
 }
 
-static void a_name_server_that_does_not_answer_gets_two_questions_at_a_time(void **state)
+TEST(a_name_server_that_does_not_answer_gets_two_questions_at_a_time)
 {
-    (void)state;
     struct network *network = network_new(8);
     struct host *a = network_start(network, 0, "a", NULL);
     struct span address = span_text("headless");
@@ -138,9 +127,8 @@ static void a_name_server_that_does_not_answer_gets_two_questions_at_a_time(void
     network_free(network);
 }
 
-static void a_new_policy_asks_its_own_addresses_and_no_other(void **state)
+TEST(a_new_policy_asks_its_own_addresses_and_no_other)
 {
-    (void)state;
     struct network *network = network_new(23);
     struct host *a = network_start(network, 0, "a", NULL);
     host_retry_join(network, a, "10.0.0.200", 0);
@@ -160,9 +148,8 @@ static void a_new_policy_asks_its_own_addresses_and_no_other(void **state)
     network_free(network);
 }
 
-static void an_unresolvable_name_is_named_once(void **state)
+TEST(an_unresolvable_name_is_named_once)
 {
-    (void)state;
     struct network *network = network_new(18);
     struct host *a = network_start(network, 0, "a", NULL);
     host_join(network, a, "nohost:99");
@@ -175,9 +162,8 @@ static void an_unresolvable_name_is_named_once(void **state)
     network_free(network);
 }
 
-static void identical_seed_lists_that_name_oneself_find_the_peers(void **state)
+TEST(identical_seed_lists_that_name_oneself_find_the_peers)
 {
-    (void)state;
     struct network *network = network_new(19);
     struct span seeds[] = {span_text("10.0.0.1"), span_text("10.0.0.2"), span_text("10.0.0.3")};
     for (uint32_t i = 0; i < 3; i++) {
@@ -198,9 +184,8 @@ static void identical_seed_lists_that_name_oneself_find_the_peers(void **state)
     network_free(network);
 }
 
-static void a_lone_member_behind_a_service_address_fills_no_queue(void **state)
+TEST(a_lone_member_behind_a_service_address_fills_no_queue)
 {
-    (void)state;
     struct network *network = network_new(20);
     struct host *host = network_start(network, 0, "a", NULL);
     host_retry_join(network, host, "10.3.0.48", 0);
@@ -211,9 +196,8 @@ static void a_lone_member_behind_a_service_address_fills_no_queue(void **state)
     network_free(network);
 }
 
-static void checks_send_no_join_intent(void **state)
+TEST(checks_send_no_join_intent)
 {
-    (void)state;
     struct network *network = network_new(9);
     network_start(network, 0, "a", NULL);
     struct host *b = network_start(network, 1, "b", NULL);
@@ -228,9 +212,8 @@ static void checks_send_no_join_intent(void **state)
     network_free(network);
 }
 
-static void a_member_that_lost_everybody_asks_its_join_addresses_again(void **state)
+TEST(a_member_that_lost_everybody_asks_its_join_addresses_again)
 {
-    (void)state;
     struct network *network = network_new(10);
     struct host *a = network_start(network, 0, "a", NULL);
     struct host *b = network_start(network, 1, "b", NULL);
@@ -272,9 +255,8 @@ static uint32_t calls_of_all(struct network *network)
     return count;
 }
 
-static void a_cluster_that_watches_looks_about_every_ten_seconds(void **state)
+TEST(a_cluster_that_watches_looks_about_every_ten_seconds)
 {
-    (void)state;
     struct network *network = content_cluster(22, 20, "10.3.0.48", true);
     network_run(network, SECONDS(600));
     assert_in_range(calls_of_all(network), 40, 80);
@@ -285,9 +267,8 @@ static void a_cluster_that_watches_looks_about_every_ten_seconds(void **state)
     network_free(network);
 }
 
-static void an_address_without_a_member_is_named_once_until_it_has_one(void **state)
+TEST(an_address_without_a_member_is_named_once_until_it_has_one)
 {
-    (void)state;
     static const char vacancy[] = "a join address has no member";
     struct network *network = network_new(26);
     struct span seeds[] = {span_text("10.0.0.2"), span_text("10.0.0.3")};
@@ -308,9 +289,8 @@ static void an_address_without_a_member_is_named_once_until_it_has_one(void **st
     network_free(network);
 }
 
-static void a_content_member_without_label_or_key_asks_no_address_again(void **state)
+TEST(a_content_member_without_label_or_key_asks_no_address_again)
 {
-    (void)state;
     struct network *network = content_cluster(24, 5, "10.3.0.48", false);
     struct host *stranger = network_start(network, 5, "stranger", NULL);
     network->service = stranger->endpoint; /* somebody else has the old address now */
@@ -348,9 +328,8 @@ static bool reused_address_merges_clusters(uint64_t seed, uint64_t after, bool l
     return merged;
 }
 
-static void a_check_asks_no_address_of_a_member_that_is_gone(void **state)
+TEST(a_check_asks_no_address_of_a_member_that_is_gone)
 {
-    (void)state;
     int merged[2] = {0};
     for (uint64_t seed = 0; seed < 100; seed++)
         for (int leaves = 0; leaves < 2; leaves++)
@@ -360,9 +339,8 @@ static void a_check_asks_no_address_of_a_member_that_is_gone(void **state)
     assert_int_equal(merged[1], 0);
 }
 
-static void a_failed_member_hears_of_no_other_member(void **state)
+TEST(a_failed_member_hears_of_no_other_member)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = content_cluster(60 + seed, 4, "10.0.0.1", false);
         network_kill(network, &network->hosts[3]);
@@ -380,9 +358,8 @@ static void a_failed_member_hears_of_no_other_member(void **state)
     }
 }
 
-static void a_label_or_a_key_lets_a_member_look_for_life(void **state)
+TEST(a_label_or_a_key_lets_a_member_look_for_life)
 {
-    (void)state;
     for (int keyed = 0; keyed < 2; keyed++) {
         struct network *network = network_new(25);
         struct keyring *keyring = keyring_new();
@@ -405,9 +382,8 @@ static void a_label_or_a_key_lets_a_member_look_for_life(void **state)
     }
 }
 
-static void who_replaces_all_members_at_once_forms_one_cluster(void **state)
+TEST(who_replaces_all_members_at_once_forms_one_cluster)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 50; seed++) {
         struct network *network = content_cluster(500 + seed, 5, "headless", true);
         struct endpoint old[5];
@@ -447,9 +423,8 @@ static struct network *cluster_of(uint32_t size, uint64_t seed)
 }
 
 /* The first answer names all others, and no later exchange is needed. */
-static void who_joins_a_cluster_asks_one_member(void **state)
+TEST(who_joins_a_cluster_asks_one_member)
 {
-    (void)state;
     struct network *network = cluster_of(40, 21);
     struct host *host = network_start(network, 40, "last", NULL);
     host_retry_join(network, host, "headless", 0);
@@ -465,9 +440,8 @@ static void who_joins_a_cluster_asks_one_member(void **state)
 }
 
 /* A copy of a machine, which still has its name: the original's list teaches it nothing. */
-static void a_copy_asks_the_original_once_at_most(void **state)
+TEST(a_copy_asks_the_original_once_at_most)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct network *network = cluster_of(4, seed);
         struct host *copy = network_start(network, 4, "n2", NULL);
@@ -478,9 +452,8 @@ static void a_copy_asks_the_original_once_at_most(void **state)
     }
 }
 
-static void a_try_is_content_with_three_that_know_nobody(void **state)
+TEST(a_try_is_content_with_three_that_know_nobody)
 {
-    (void)state;
     struct network *network = network_new(22);
     for (uint32_t i = 0; i < 8; i++) {
         char name[8];
@@ -496,9 +469,8 @@ static void a_try_is_content_with_three_that_know_nobody(void **state)
     network_free(network);
 }
 
-static void addresses_are_asked_one_at_a_time_in_random_order(void **state)
+TEST(addresses_are_asked_one_at_a_time_in_random_order)
 {
-    (void)state;
     uint32_t first[4] = {0};
     for (uint64_t seed = 0; seed < 40; seed++) {
         struct network *network = network_new(800 + seed);
@@ -530,9 +502,8 @@ static void addresses_are_asked_one_at_a_time_in_random_order(void **state)
         assert_in_range(first[i], 2, 25);
 }
 
-static void exhausted_attempts_stop_the_member(void **state)
+TEST(exhausted_attempts_stop_the_member)
 {
-    (void)state;
     struct network *network = network_new(11);
     struct host *a = network_start(network, 0, "a", NULL);
     host_retry_join(network, a, "10.0.0.200", 2);
@@ -545,9 +516,8 @@ static void exhausted_attempts_stop_the_member(void **state)
     network_free(network);
 }
 
-static void reaching_oneself_satisfies_the_limit_of_attempts(void **state)
+TEST(reaching_oneself_satisfies_the_limit_of_attempts)
 {
-    (void)state;
     struct network *network = network_new(12);
     struct host *a = network_start(network, 0, "a", NULL);
     host_retry_join(network, a, "10.3.0.48", 1);
@@ -561,9 +531,8 @@ static void reaching_oneself_satisfies_the_limit_of_attempts(void **state)
     network_free(network);
 }
 
-static void reaching_oneself_counts_for_a_join_that_was_asked_for(void **state)
+TEST(reaching_oneself_counts_for_a_join_that_was_asked_for)
 {
-    (void)state;
     struct network *network = network_new(13);
     struct host *a = network_start(network, 0, "a", NULL);
     host_join(network, a, "10.3.0.48");
@@ -573,9 +542,8 @@ static void reaching_oneself_counts_for_a_join_that_was_asked_for(void **state)
     network_free(network);
 }
 
-static void a_leave_ends_the_policy(void **state)
+TEST(a_leave_ends_the_policy)
 {
-    (void)state;
     struct network *network = network_new(14);
     struct host *a = network_start(network, 0, "a", NULL);
     host_retry_join(network, a, "10.0.0.200", 0);
@@ -587,39 +555,4 @@ static void a_leave_ends_the_policy(void **state)
     network_run(network, SECONDS(60));
     assert_int_equal(host_logged_times(a, "agent: Joining cluster"), tries);
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_first_member_keeps_looking_although_it_reaches_itself),
-        cmocka_unit_test(a_member_that_stays_the_only_one_says_so_rarely),
-        cmocka_unit_test(who_is_led_to_itself_several_times_has_found_nobody_else),
-        cmocka_unit_test(the_first_retry_comes_in_under_a_second),
-        cmocka_unit_test(a_try_that_hangs_holds_nobody_up),
-        cmocka_unit_test(names_are_resolved_again_at_every_try),
-        cmocka_unit_test(a_name_server_that_does_not_answer_gets_two_questions_at_a_time),
-        cmocka_unit_test(a_new_policy_asks_its_own_addresses_and_no_other),
-        cmocka_unit_test(an_unresolvable_name_is_named_once),
-        cmocka_unit_test(identical_seed_lists_that_name_oneself_find_the_peers),
-        cmocka_unit_test(a_lone_member_behind_a_service_address_fills_no_queue),
-        cmocka_unit_test(checks_send_no_join_intent),
-        cmocka_unit_test(a_member_that_lost_everybody_asks_its_join_addresses_again),
-        cmocka_unit_test(a_cluster_that_watches_looks_about_every_ten_seconds),
-        cmocka_unit_test(an_address_without_a_member_is_named_once_until_it_has_one),
-        cmocka_unit_test(a_content_member_without_label_or_key_asks_no_address_again),
-        cmocka_unit_test(a_check_asks_no_address_of_a_member_that_is_gone),
-        cmocka_unit_test(a_failed_member_hears_of_no_other_member),
-        cmocka_unit_test(a_label_or_a_key_lets_a_member_look_for_life),
-        cmocka_unit_test(who_replaces_all_members_at_once_forms_one_cluster),
-        cmocka_unit_test(who_joins_a_cluster_asks_one_member),
-        cmocka_unit_test(a_copy_asks_the_original_once_at_most),
-        cmocka_unit_test(a_try_is_content_with_three_that_know_nobody),
-        cmocka_unit_test(addresses_are_asked_one_at_a_time_in_random_order),
-        cmocka_unit_test(exhausted_attempts_stop_the_member),
-        cmocka_unit_test(reaching_oneself_satisfies_the_limit_of_attempts),
-        cmocka_unit_test(reaching_oneself_counts_for_a_join_that_was_asked_for),
-        cmocka_unit_test(a_leave_ends_the_policy),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

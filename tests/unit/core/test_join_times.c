@@ -1,10 +1,6 @@
 /* When a member asks its join addresses: while it searches, just after it has found others, and from
  * then on (join_policy.h). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "join_policy.h"
 #include "virtual_network.h"
@@ -81,9 +77,8 @@ static void assert_half_drawn(uint64_t wait, uint64_t longest)
 
 /* --- until it has found others --- */
 
-static void tries_come_ever_later_up_to_the_interval(void **state)
+TEST(tries_come_ever_later_up_to_the_interval)
 {
-    (void)state;
     static const uint64_t intervals[] = {SECONDS(30), SECONDS(2), 1};
     for (int row = 0; row < 3; row++) {
         struct calls *calls = watched(1, NULL);
@@ -109,9 +104,8 @@ static uint32_t failures(struct calls *calls)
     return host_logged_times(&calls->network->hosts[0], "memberlist: failed to join ");
 }
 
-static void an_address_that_is_silent_gets_a_second_and_later_the_whole_timeout(void **state)
+TEST(an_address_that_is_silent_gets_a_second_and_later_the_whole_timeout)
 {
-    (void)state;
     struct calls *calls = watched(2, NULL);
     network_cut(calls->network, &calls->network->hosts[0], &calls->network->hosts[1], true, true);
     searches(calls, "10.0.0.2", SECONDS(30), false);
@@ -131,9 +125,8 @@ static void an_address_that_is_silent_gets_a_second_and_later_the_whole_timeout(
     end(calls);
 }
 
-static void no_more_than_eight_tries_wait_for_an_answer(void **state)
+TEST(no_more_than_eight_tries_wait_for_an_answer)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     config.swim.tcp_timeout = SECONDS(60);
     struct calls *calls = watched(2, &config);
@@ -149,9 +142,8 @@ static void no_more_than_eight_tries_wait_for_an_answer(void **state)
     end(calls);
 }
 
-static void an_address_that_is_listed_twice_is_asked_once(void **state)
+TEST(an_address_that_is_listed_twice_is_asked_once)
 {
-    (void)state;
     const struct span addresses[] = {span_text("10.0.0.200"), span_text("10.0.0.200"),
                                      span_text("10.0.0.201")};
     struct calls *calls = watched(1, NULL);
@@ -179,9 +171,8 @@ static struct calls *joined(uint32_t size, const struct serf_config *config, uin
     return calls;
 }
 
-static void at_least_four_checks_follow_within_five_seconds(void **state)
+TEST(at_least_four_checks_follow_within_five_seconds)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     struct calls *calls = joined(2, &config, SECONDS(30), false);
     network_run(calls->network, SECONDS(600));
@@ -193,9 +184,8 @@ static void at_least_four_checks_follow_within_five_seconds(void **state)
     end(calls);
 }
 
-static void checks_that_bring_nothing_new_end_soon(void **state)
+TEST(checks_that_bring_nothing_new_end_soon)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     struct calls *calls = joined(12, &config, SECONDS(30), false);
     network_run(calls->network, SECONDS(600));
@@ -204,9 +194,8 @@ static void checks_that_bring_nothing_new_end_soon(void **state)
     end(calls);
 }
 
-static void checks_that_reach_nobody_become_rare_and_end(void **state)
+TEST(checks_that_reach_nobody_become_rare_and_end)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     struct calls *calls = joined(2, &config, SECONDS(30), false);
     calls->network->service_down = true;
@@ -221,9 +210,8 @@ static void checks_that_reach_nobody_become_rare_and_end(void **state)
     end(calls);
 }
 
-static void the_address_of_a_live_member_is_not_checked(void **state)
+TEST(the_address_of_a_live_member_is_not_checked)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     struct calls *calls = watched(2, &config);
     searches(calls, "10.0.0.2", SECONDS(30), true);
@@ -248,9 +236,8 @@ static bool finds_another(struct calls *calls, uint64_t within)
     return false;
 }
 
-static void who_finds_others_checks_until_three_checks_have_found_none(void **state)
+TEST(who_finds_others_checks_until_three_checks_have_found_none)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     for (uint32_t i = 0; i < 20; i++) {
         struct calls *calls = watched(2 + i / 2, &config);
@@ -270,9 +257,8 @@ static void who_finds_others_checks_until_three_checks_have_found_none(void **st
 
 /* --- from then on --- */
 
-static void who_watches_checks_the_more_rarely_the_more_members_there_are(void **state)
+TEST(who_watches_checks_the_more_rarely_the_more_members_there_are)
 {
-    (void)state;
     for (uint32_t size = 3; size <= 12; size += 9) {
         struct serf_config config = quiet_config();
         struct calls *calls = joined(size, &config, SECONDS(1), true);
@@ -293,9 +279,8 @@ static void who_watches_checks_the_more_rarely_the_more_members_there_are(void *
     }
 }
 
-static void who_finds_more_members_while_it_watches_goes_on_checking(void **state)
+TEST(who_finds_more_members_while_it_watches_goes_on_checking)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     struct calls *calls = joined(2, &config, SECONDS(30), true);
     struct host *host = &calls->network->hosts[0];
@@ -321,9 +306,8 @@ static void has_joined(struct calls *calls, const char *address)
     host_drain(calls->network, host);
 }
 
-static void checks_of_an_address_without_a_member_end_when_it_has_one(void **state)
+TEST(checks_of_an_address_without_a_member_end_when_it_has_one)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     struct calls *calls = watched(3, &config);
     struct host *host = &calls->network->hosts[0], *seed = &calls->network->hosts[1];
@@ -345,9 +329,8 @@ static void checks_of_an_address_without_a_member_end_when_it_has_one(void **sta
     end(calls);
 }
 
-static void an_address_that_answers_after_a_departure_is_checked_once(void **state)
+TEST(an_address_that_answers_after_a_departure_is_checked_once)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     struct calls *calls = watched(6, &config);
     has_joined(calls, "10.3.0.48");
@@ -360,9 +343,8 @@ static void an_address_that_answers_after_a_departure_is_checked_once(void **sta
 }
 
 /* A check ends with the first address that answers: the others have their turn in later ones. */
-static void an_address_that_answers_ends_no_check_of_another_without_a_member(void **state)
+TEST(an_address_that_answers_ends_no_check_of_another_without_a_member)
 {
-    (void)state;
     static const struct span addresses[] = {{(const uint8_t *)"10.3.0.48", 9},
                                             {(const uint8_t *)"10.0.0.200", 10}};
     struct serf_config config = quiet_config();
@@ -380,9 +362,8 @@ static void an_address_that_answers_ends_no_check_of_another_without_a_member(vo
     assert_in_range(count, 2500, 5000); /* 1000 if the first answer ended them */
 }
 
-static void who_is_alone_again_searches_as_often_as_at_first(void **state)
+TEST(who_is_alone_again_searches_as_often_as_at_first)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     struct calls *calls = watched(2, &config);
     struct host *host = &calls->network->hosts[0], *other = &calls->network->hosts[1];
@@ -401,9 +382,8 @@ static void who_is_alone_again_searches_as_often_as_at_first(void **state)
 }
 
 /* Its addresses were joined by a command: they are not its own to search. */
-static void who_is_alone_without_addresses_to_retry_does_not_search(void **state)
+TEST(who_is_alone_without_addresses_to_retry_does_not_search)
 {
-    (void)state;
     struct serf_config config = quiet_config();
     struct calls *calls = watched(2, &config);
     struct host *host = &calls->network->hosts[0];
@@ -423,9 +403,8 @@ static void who_is_alone_without_addresses_to_retry_does_not_search(void **state
     end(calls);
 }
 
-static void all_together_check_every_four_seconds_after_a_member_has_gone(void **state)
+TEST(all_together_check_every_four_seconds_after_a_member_has_gone)
 {
-    (void)state;
     enum { SIZE = 6 };
     struct serf_config config = quiet_config();
     struct calls *calls = joined(SIZE, &config, SECONDS(30), true);
@@ -444,28 +423,4 @@ static void all_together_check_every_four_seconds_after_a_member_has_gone(void *
     assert_in_range(calls->count, 6000 / 25, 6000 / 18);
     assert_true(longest > SECONDS(38));
     end(calls);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tries_come_ever_later_up_to_the_interval),
-        cmocka_unit_test(an_address_that_is_silent_gets_a_second_and_later_the_whole_timeout),
-        cmocka_unit_test(no_more_than_eight_tries_wait_for_an_answer),
-        cmocka_unit_test(an_address_that_is_listed_twice_is_asked_once),
-        cmocka_unit_test(at_least_four_checks_follow_within_five_seconds),
-        cmocka_unit_test(checks_that_bring_nothing_new_end_soon),
-        cmocka_unit_test(checks_that_reach_nobody_become_rare_and_end),
-        cmocka_unit_test(who_finds_others_checks_until_three_checks_have_found_none),
-        cmocka_unit_test(the_address_of_a_live_member_is_not_checked),
-        cmocka_unit_test(who_watches_checks_the_more_rarely_the_more_members_there_are),
-        cmocka_unit_test(who_finds_more_members_while_it_watches_goes_on_checking),
-        cmocka_unit_test(who_is_alone_without_addresses_to_retry_does_not_search),
-        cmocka_unit_test(checks_of_an_address_without_a_member_end_when_it_has_one),
-        cmocka_unit_test(an_address_that_answers_after_a_departure_is_checked_once),
-        cmocka_unit_test(an_address_that_answers_ends_no_check_of_another_without_a_member),
-        cmocka_unit_test(who_is_alone_again_searches_as_often_as_at_first),
-        cmocka_unit_test(all_together_check_every_four_seconds_after_a_member_has_gone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

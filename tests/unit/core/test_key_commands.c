@@ -1,10 +1,6 @@
 /* Commands about keys while members come, go, or are thought dead: they succeed when everybody who
  * is there has done what was asked. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "keyring.h"
 #include "virtual_network.h"
@@ -122,9 +118,8 @@ static void assert_all_did_it(struct locked *locked, uint32_t members)
     assert_null(strstr(buffer_text(&locked->network->hosts[0].answers), "reported"));
 }
 
-static void a_member_that_joins_meanwhile_is_counted_when_it_answers(void **state)
+TEST(a_member_that_joins_meanwhile_is_counted_when_it_answers)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof operations / sizeof *operations; i++) {
         struct locked locked;
         set_up(&locked);
@@ -141,9 +136,8 @@ static void a_member_that_joins_meanwhile_is_counted_when_it_answers(void **stat
     }
 }
 
-static void a_member_that_joins_late_gets_the_key(void **state)
+TEST(a_member_that_joins_late_gets_the_key)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked);
     struct host *slow = &locked.network->hosts[LAST];
@@ -159,9 +153,8 @@ static void a_member_that_joins_late_gets_the_key(void **state)
     tear_down(&locked);
 }
 
-static void a_member_that_is_thought_dead_is_counted_when_it_answers(void **state)
+TEST(a_member_that_is_thought_dead_is_counted_when_it_answers)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof operations / sizeof *operations; i++) {
         struct locked locked;
         set_up(&locked);
@@ -178,9 +171,8 @@ static void a_member_that_is_thought_dead_is_counted_when_it_answers(void **stat
     }
 }
 
-static void a_member_that_leaves_meanwhile_is_not_missed(void **state)
+TEST(a_member_that_leaves_meanwhile_is_not_missed)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked);
     struct host *host = &locked.network->hosts[LAST];
@@ -191,9 +183,8 @@ static void a_member_that_leaves_meanwhile_is_not_missed(void **state)
     tear_down(&locked);
 }
 
-static void a_member_that_is_there_and_silent_is_missed_by_name(void **state)
+TEST(a_member_that_is_there_and_silent_is_missed_by_name)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked);
     locked.network->hosts[LAST].paused = true;
@@ -203,9 +194,8 @@ static void a_member_that_is_there_and_silent_is_missed_by_name(void **state)
     tear_down(&locked);
 }
 
-static void a_change_reaches_everybody_although_datagrams_get_lost(void **state)
+TEST(a_change_reaches_everybody_although_datagrams_get_lost)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked);
     locked.network->packet_loss = 0.05;
@@ -214,17 +204,4 @@ static void a_change_reaches_everybody_although_datagrams_get_lost(void **state)
         assert_all_did_it(&locked, MEMBERS);
     }
     tear_down(&locked);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_member_that_joins_meanwhile_is_counted_when_it_answers),
-        cmocka_unit_test(a_member_that_joins_late_gets_the_key),
-        cmocka_unit_test(a_member_that_is_thought_dead_is_counted_when_it_answers),
-        cmocka_unit_test(a_member_that_leaves_meanwhile_is_not_missed),
-        cmocka_unit_test(a_member_that_is_there_and_silent_is_missed_by_name),
-        cmocka_unit_test(a_change_reaches_everybody_although_datagrams_get_lost),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* Commands about keys as one member runs them: in which order, when each ends, and what its report
  * says of those that answer (Serf specification, section 6). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "keyring.h"
 #include "lone_serf.h"
@@ -102,9 +98,8 @@ static void assert_report(struct lone_serf *lone, const char *expected)
 
 /* --- order --- */
 
-static void listings_run_side_by_side_and_a_change_waits_for_them(void **state)
+TEST(listings_run_side_by_side_and_a_change_waits_for_them)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 2);
     ask(locked.lone, KEY_LIST, 0);
@@ -121,9 +116,8 @@ static void listings_run_side_by_side_and_a_change_waits_for_them(void **state)
     tear_down(&locked);
 }
 
-static void a_listing_waits_for_a_change(void **state)
+TEST(a_listing_waits_for_a_change)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 2);
     ask(locked.lone, KEY_INSTALL, 16);
@@ -135,9 +129,8 @@ static void a_listing_waits_for_a_change(void **state)
     tear_down(&locked);
 }
 
-static void no_more_than_64_commands_wait(void **state)
+TEST(no_more_than_64_commands_wait)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 2);
     for (int i = 0; i < 64; i++)
@@ -150,9 +143,8 @@ static void no_more_than_64_commands_wait(void **state)
     tear_down(&locked);
 }
 
-static void a_key_that_is_far_too_long_is_refused(void **state)
+TEST(a_key_that_is_far_too_long_is_refused)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 2);
     ask(locked.lone, KEY_INSTALL, KEY_REQUEST_SIZE_MAX + 1);
@@ -165,9 +157,8 @@ static void a_key_that_is_far_too_long_is_refused(void **state)
     tear_down(&locked);
 }
 
-static void a_command_that_cannot_be_asked_says_why(void **state)
+TEST(a_command_that_cannot_be_asked_says_why)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.protocol_version = 3; /* without queries */
     struct lone_serf *lone = lone_serf_new(&config);
@@ -181,9 +172,8 @@ static void a_command_that_cannot_be_asked_says_why(void **state)
 
 /* --- the report --- */
 
-static void a_listing_tells_how_many_members_have_each_key(void **state)
+TEST(a_listing_tells_how_many_members_have_each_key)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 3);
     assert_true(says_that_it_is_encrypted(locked.lone));
@@ -195,9 +185,8 @@ static void a_listing_tells_how_many_members_have_each_key(void **state)
     tear_down(&locked);
 }
 
-static void a_listing_has_no_more_than_1024_keys(void **state)
+TEST(a_listing_has_no_more_than_1024_keys)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 4);
     ask(locked.lone, KEY_LIST, 0);
@@ -210,9 +199,8 @@ static void a_listing_has_no_more_than_1024_keys(void **state)
     tear_down(&locked);
 }
 
-static void what_a_member_cannot_do_is_reported_by_its_name(void **state)
+TEST(what_a_member_cannot_do_is_reported_by_its_name)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 3);
     ask(locked.lone, KEY_INSTALL, 16);
@@ -224,9 +212,8 @@ static void what_a_member_cannot_do_is_reported_by_its_name(void **state)
     tear_down(&locked);
 }
 
-static void a_remark_of_a_member_that_did_it_is_no_failure(void **state)
+TEST(a_remark_of_a_member_that_did_it_is_no_failure)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 2);
     ask(locked.lone, KEY_INSTALL, 16);
@@ -236,9 +223,8 @@ static void a_remark_of_a_member_that_did_it_is_no_failure(void **state)
     tear_down(&locked);
 }
 
-static void an_answer_that_is_none_is_a_failure(void **state)
+TEST(an_answer_that_is_none_is_a_failure)
 {
-    (void)state;
     static const uint8_t wrong_type[] = {SERF_QUERY, 0x80}, broken[] = {SERF_KEY_RESPONSE, 0x81};
     struct locked locked;
     set_up(&locked, 4);
@@ -254,9 +240,8 @@ static void an_answer_that_is_none_is_a_failure(void **state)
     tear_down(&locked);
 }
 
-static void all_silent_members_are_counted_and_64_of_them_named(void **state)
+TEST(all_silent_members_are_counted_and_64_of_them_named)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 80);
     ask(locked.lone, KEY_INSTALL, 16);
@@ -275,9 +260,8 @@ static void all_silent_members_are_counted_and_64_of_them_named(void **state)
 
 /* --- whose answer is awaited --- */
 
-static void a_command_ends_when_all_that_live_have_answered(void **state)
+TEST(a_command_ends_when_all_that_live_have_answered)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 3);
     ask(locked.lone, KEY_INSTALL, 16);
@@ -292,9 +276,8 @@ static void a_command_ends_when_all_that_live_have_answered(void **state)
     tear_down(&locked);
 }
 
-static void a_silent_member_is_missed_unless_it_is_gone_for_good(void **state)
+TEST(a_silent_member_is_missed_unless_it_is_gone_for_good)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 9);
     says_dead(locked.lone, 2, 1, 9); /* failed before: it is not asked */
@@ -312,9 +295,8 @@ static void a_silent_member_is_missed_unless_it_is_gone_for_good(void **state)
     tear_down(&locked);
 }
 
-static void a_member_that_comes_meanwhile_is_asked_about_keys_and_nothing_else(void **state)
+TEST(a_member_that_comes_meanwhile_is_asked_about_keys_and_nothing_else)
 {
-    (void)state;
     struct locked locked;
     struct buffer error;
     struct serf_query_parameters load = {.name = span_text("load"), .acknowledge = true};
@@ -332,9 +314,8 @@ static void a_member_that_comes_meanwhile_is_asked_about_keys_and_nothing_else(v
     tear_down(&locked);
 }
 
-static void of_two_listings_the_later_one_may_end_first(void **state)
+TEST(of_two_listings_the_later_one_may_end_first)
 {
-    (void)state;
     struct locked locked;
     set_up(&locked, 2);
     ask(locked.lone, KEY_LIST, 0);
@@ -349,26 +330,4 @@ static void of_two_listings_the_later_one_may_end_first(void **state)
     lone_serf_run(locked.lone, SECONDS(4));
     assert_non_null(strstr(buffer_text(&locked.lone->host->answers), "keys 1 nodes=2"));
     tear_down(&locked);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(listings_run_side_by_side_and_a_change_waits_for_them),
-        cmocka_unit_test(a_listing_waits_for_a_change),
-        cmocka_unit_test(no_more_than_64_commands_wait),
-        cmocka_unit_test(a_key_that_is_far_too_long_is_refused),
-        cmocka_unit_test(a_command_that_cannot_be_asked_says_why),
-        cmocka_unit_test(a_listing_tells_how_many_members_have_each_key),
-        cmocka_unit_test(a_listing_has_no_more_than_1024_keys),
-        cmocka_unit_test(what_a_member_cannot_do_is_reported_by_its_name),
-        cmocka_unit_test(a_remark_of_a_member_that_did_it_is_no_failure),
-        cmocka_unit_test(an_answer_that_is_none_is_a_failure),
-        cmocka_unit_test(all_silent_members_are_counted_and_64_of_them_named),
-        cmocka_unit_test(a_command_ends_when_all_that_live_have_answered),
-        cmocka_unit_test(a_silent_member_is_missed_unless_it_is_gone_for_good),
-        cmocka_unit_test(a_member_that_comes_meanwhile_is_asked_about_keys_and_nothing_else),
-        cmocka_unit_test(of_two_listings_the_later_one_may_end_first),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* The clocks of the Serf layer, and what the times decide (Serf specification, 2, 4, 5 and 9): which
  * user events and queries are new, and what a state exchange teaches. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -20,9 +16,8 @@ static void assert_clocks(const struct lone_serf *lone, uint64_t members, uint64
 
 /* --- clocks --- */
 
-static void a_clock_is_above_all_that_it_has_seen(void **state)
+TEST(a_clock_is_above_all_that_it_has_seen)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 3);
     assert_clocks(lone, 1, 1, 1);
@@ -42,9 +37,8 @@ static void a_clock_is_above_all_that_it_has_seen(void **state)
     lone_serf_free(lone);
 }
 
-static void what_a_member_says_has_the_time_of_its_clock(void **state)
+TEST(what_a_member_says_has_the_time_of_its_clock)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     struct serf_query_parameters parameters = {.name = span_text("q")};
     struct buffer error;
@@ -70,9 +64,8 @@ static void what_a_member_says_has_the_time_of_its_clock(void **state)
 
 /* --- user events --- */
 
-static void an_event_is_delivered_and_passed_on_once(void **state)
+TEST(an_event_is_delivered_and_passed_on_once)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 4);
     says_event(lone, "a", "x", 5);
@@ -93,9 +86,8 @@ static void an_event_is_delivered_and_passed_on_once(void **state)
     lone_serf_free(lone);
 }
 
-static void an_event_from_before_what_is_remembered_is_dropped(void **state)
+TEST(an_event_from_before_what_is_remembered_is_dropped)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.event_buffer = config.query_buffer = 16;
     struct lone_serf *lone = lone_serf_new(&config);
@@ -114,9 +106,8 @@ static void an_event_from_before_what_is_remembered_is_dropped(void **state)
 
 /* --- states --- */
 
-static void the_clocks_of_a_state_are_the_next_times_that_are_unused(void **state)
+TEST(the_clocks_of_a_state_are_the_next_times_that_are_unused)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     says_state(lone, &(struct said_state){.clock = 10, .event_clock = 20, .query_clock = 30});
     assert_clocks(lone, 10, 20, 30);
@@ -125,9 +116,8 @@ static void the_clocks_of_a_state_are_the_next_times_that_are_unused(void **stat
     lone_serf_free(lone);
 }
 
-static void a_state_teaches_the_times_of_intents(void **state)
+TEST(a_state_teaches_the_times_of_intents)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 3);
     says_state(lone, &(struct said_state){.clock = 10, .member = "m2", .member_ltime = 8});
@@ -141,9 +131,8 @@ static void a_state_teaches_the_times_of_intents(void **state)
     lone_serf_free(lone);
 }
 
-static void who_left_by_a_state_left_after_it_joined(void **state)
+TEST(who_left_by_a_state_left_after_it_joined)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 5);
     says_join(lone, "m2", 8);
@@ -165,9 +154,8 @@ static void who_left_by_a_state_left_after_it_joined(void **state)
 
 /* The state has counted the leave one later than it was; a member of Serf prunes without a look at
  * that. */
-static void who_left_by_a_state_is_pruned_by_the_next_intent(void **state)
+TEST(who_left_by_a_state_is_pruned_by_the_next_intent)
 {
-    (void)state;
     for (uint64_t ltime = 6; ltime <= 7; ltime++) {
         struct lone_serf *lone = lone_serf_new(NULL);
         lone_serf_meets(lone, 4);
@@ -180,9 +168,8 @@ static void who_left_by_a_state_is_pruned_by_the_next_intent(void **state)
     }
 }
 
-static void events_of_a_state_are_delivered_once_and_not_passed_on(void **state)
+TEST(events_of_a_state_are_delivered_once_and_not_passed_on)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     struct said_state said = {.event_clock = 10, .event = "e", .event_ltime = 9};
     lone_serf_meets(lone, 4);
@@ -197,9 +184,8 @@ static void events_of_a_state_are_delivered_once_and_not_passed_on(void **state)
 }
 
 /* A member of Serf that others have joined lists itself without a time. */
-static void an_event_after_the_join_is_taken_although_a_further_state_knows_of_it(void **state)
+TEST(an_event_after_the_join_is_taken_although_a_further_state_knows_of_it)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.swim.push_pull_interval = SECONDS(30);
     struct lone_serf *lone = lone_serf_new(&config);
@@ -213,9 +199,8 @@ static void an_event_after_the_join_is_taken_although_a_further_state_knows_of_i
     lone_serf_free(lone);
 }
 
-static void an_event_is_delivered_and_passed_on_at_each_log_level(void **state)
+TEST(an_event_is_delivered_and_passed_on_at_each_log_level)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.swim.log_level = LOG_LEVEL_INFO;
     struct lone_serf *lone = lone_serf_new(&config);
@@ -228,9 +213,8 @@ static void an_event_is_delivered_and_passed_on_at_each_log_level(void **state)
     lone_serf_free(lone);
 }
 
-static void a_newcomer_that_wants_them_gets_all_events_that_are_remembered(void **state)
+TEST(a_newcomer_that_wants_them_gets_all_events_that_are_remembered)
 {
-    (void)state;
     enum { REMEMBERED = 16 };
     struct serf_config config = lone_serf_config();
     struct span address = span_text("10.0.0.1");
@@ -247,9 +231,8 @@ static void a_newcomer_that_wants_them_gets_all_events_that_are_remembered(void 
 }
 
 /* 4 MB, and never fewer than a member of Serf remembers. */
-static void the_oldest_events_are_forgotten_if_all_take_too_much_memory(void **state)
+TEST(the_oldest_events_are_forgotten_if_all_take_too_much_memory)
 {
-    (void)state;
     enum { SIZE = 7000, EVENTS = 800 };
     static const uint8_t payload[SIZE];
     struct lone_serf *lone = lone_serf_new(NULL);
@@ -263,9 +246,8 @@ static void the_oldest_events_are_forgotten_if_all_take_too_much_memory(void **s
     lone_serf_free(lone);
 }
 
-static void what_is_remembered_to_the_limit_is_still_delivered_once(void **state)
+TEST(what_is_remembered_to_the_limit_is_still_delivered_once)
 {
-    (void)state;
     enum { SIZE = 7000, EVENTS = 800 };
     static const uint8_t payload[SIZE];
     struct lone_serf *lone = lone_serf_new(NULL);
@@ -277,25 +259,4 @@ static void what_is_remembered_to_the_limit_is_still_delivered_once(void **state
         }
     assert_int_equal(serf_metrics(lone->serf)->events, EVENTS);
     lone_serf_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_clock_is_above_all_that_it_has_seen),
-        cmocka_unit_test(what_a_member_says_has_the_time_of_its_clock),
-        cmocka_unit_test(an_event_is_delivered_and_passed_on_once),
-        cmocka_unit_test(an_event_from_before_what_is_remembered_is_dropped),
-        cmocka_unit_test(the_clocks_of_a_state_are_the_next_times_that_are_unused),
-        cmocka_unit_test(a_state_teaches_the_times_of_intents),
-        cmocka_unit_test(who_left_by_a_state_left_after_it_joined),
-        cmocka_unit_test(who_left_by_a_state_is_pruned_by_the_next_intent),
-        cmocka_unit_test(events_of_a_state_are_delivered_once_and_not_passed_on),
-        cmocka_unit_test(an_event_after_the_join_is_taken_although_a_further_state_knows_of_it),
-        cmocka_unit_test(an_event_is_delivered_and_passed_on_at_each_log_level),
-        cmocka_unit_test(a_newcomer_that_wants_them_gets_all_events_that_are_remembered),
-        cmocka_unit_test(the_oldest_events_are_forgotten_if_all_take_too_much_memory),
-        cmocka_unit_test(what_is_remembered_to_the_limit_is_still_delivered_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

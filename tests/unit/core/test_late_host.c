@@ -1,11 +1,7 @@
 /* A host may take effects whenever it likes. One member of a cluster has a twin, which is made
  * alike and called alike, but whose effects are taken at the very end: they must be the same, byte
  * by byte. Under AddressSanitizer this finds what an effect points to and does not own. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "keyring.h"
 #include "virtual_network.h"
@@ -284,9 +280,8 @@ static void assert_the_same(const char *expected, const char *got)
     fail_msg("expected: %.300s\ngot: %.300s", line, got + (line - expected));
 }
 
-static void effects_are_the_same_however_late_they_are_taken(void **state)
+TEST(effects_are_the_same_however_late_they_are_taken)
 {
-    (void)state;
     struct keyring *keyrings[4];
     struct serf_config config;
     serf_config_init(&config, swim_config_lan);
@@ -313,12 +308,4 @@ static void effects_are_the_same_however_late_they_are_taken(void **state)
     keyring_free(twin_keyring);
     buffer_fini(&late);
     buffer_fini(&taken);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(effects_are_the_same_however_late_they_are_taken),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

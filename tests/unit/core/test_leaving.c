@@ -1,9 +1,5 @@
 /* Goodbyes that arrive, and news that gossip missed: what is not left to luck. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "packet.h"
 #include "serf_message.h"
@@ -37,9 +33,8 @@ static struct serf_config without_gossip(void)
     return config;
 }
 
-static void everybody_hears_a_goodbye_that_gossip_does_not_carry(void **state)
+TEST(everybody_hears_a_goodbye_that_gossip_does_not_carry)
 {
-    (void)state;
     struct serf_config config = without_gossip();
     struct network *network = joined_at_once(12, &config);
     assert_true(network_run_until(network, SECONDS(60), network_agrees));
@@ -102,9 +97,8 @@ static struct leave_seen leave_watched(struct network *network, uint32_t leaver)
     return seen;
 }
 
-static void a_goodbye_follows_the_intent_after_a_gossip_interval_and_never_with_it(void **state)
+TEST(a_goodbye_follows_the_intent_after_a_gossip_interval_and_never_with_it)
 {
-    (void)state;
     struct serf_config config = network_config();
     for (uint32_t size = 2; size <= 40; size += 6) {
         struct network *network = joined_at_once(size, &config);
@@ -118,9 +112,8 @@ static void a_goodbye_follows_the_intent_after_a_gossip_interval_and_never_with_
     }
 }
 
-static void an_intent_that_nobody_could_be_told_is_taken_back_before_the_goodbye(void **state)
+TEST(an_intent_that_nobody_could_be_told_is_taken_back_before_the_goodbye)
 {
-    (void)state;
     struct serf_config config = network_config();
     struct buffer error;
     buffer_init(&error, 256);
@@ -141,9 +134,8 @@ static void an_intent_that_nobody_could_be_told_is_taken_back_before_the_goodbye
     network_free(network);
 }
 
-static void a_leave_ends_within_its_timeout_whatever_is_lost(void **state)
+TEST(a_leave_ends_within_its_timeout_whatever_is_lost)
 {
-    (void)state;
     static const uint32_t timeouts[] = {1, 3, 15, 60};
     for (int i = 0; i < 4; i++) {
         struct serf_config config = without_gossip(); /* no broadcast ever ends */
@@ -162,9 +154,8 @@ static void a_leave_ends_within_its_timeout_whatever_is_lost(void **state)
     }
 }
 
-static void a_goodbye_is_known_everywhere_within_one_or_two_seconds(void **state)
+TEST(a_goodbye_is_known_everywhere_within_one_or_two_seconds)
 {
-    (void)state;
     for (uint32_t size = 2; size <= 50; size += 8) {
         struct network *network = joined_at_once(size, NULL);
         assert_true(network_run_until(network, SECONDS(60), network_agrees));
@@ -176,9 +167,8 @@ static void a_goodbye_is_known_everywhere_within_one_or_two_seconds(void **state
     }
 }
 
-static void a_leave_amid_a_join_is_heard_by_whom_it_reached(void **state)
+TEST(a_leave_amid_a_join_is_heard_by_whom_it_reached)
 {
-    (void)state;
     for (uint64_t wait = 0; wait <= 60; wait++) {
         struct network *network = network_new(wait);
         struct host *a = network_start(network, 0, "a", NULL);
@@ -199,9 +189,8 @@ static void a_leave_amid_a_join_is_heard_by_whom_it_reached(void **state)
     }
 }
 
-static void a_leave_does_not_wait_for_a_join_that_hangs(void **state)
+TEST(a_leave_does_not_wait_for_a_join_that_hangs)
 {
-    (void)state;
     struct network *network = network_new(3);
     struct host *a = network_start(network, 0, "a", NULL);
     struct host *b = network_start(network, 1, "b", NULL);
@@ -216,9 +205,8 @@ static void a_leave_does_not_wait_for_a_join_that_hangs(void **state)
 }
 
 /* Its search asks a machine that is off. */
-static void the_last_member_removes_others_and_leaves_without_a_wait(void **state)
+TEST(the_last_member_removes_others_and_leaves_without_a_wait)
 {
-    (void)state;
     for (uint64_t second = 0; second < 30; second++) {
         struct network *network = network_new(3);
         struct host *survivor = network_start(network, 0, "n1", NULL);
@@ -241,9 +229,8 @@ static void the_last_member_removes_others_and_leaves_without_a_wait(void **stat
     }
 }
 
-static void a_leave_ends_when_whom_it_waited_for_is_gone(void **state)
+TEST(a_leave_ends_when_whom_it_waited_for_is_gone)
 {
-    (void)state;
     struct network *network = network_new(4);
     struct host *a = network_start(network, 0, "a", NULL);
     struct host *b = network_start(network, 1, "b", NULL);
@@ -272,9 +259,8 @@ static void suspect(struct network *network, struct host *told, const char *addr
 }
 
 /* It has refuted, and the accuser, which probes it late, has not heard of it. */
-static void a_warned_suspect_that_lives_is_not_declared_dead(void **state)
+TEST(a_warned_suspect_that_lives_is_not_declared_dead)
 {
-    (void)state;
     static const char *const accusers[] = {"n3", "n4", "n5"};
     struct serf_config config = network_config();
     config.swim.gossip_interval = 0;
@@ -327,9 +313,8 @@ static void start_again(struct network *network, uint32_t number)
 }
 
 /* A newcomer hears of a returning member from one that has yet to hear that it returns. */
-static void who_returns_with_others_is_alive_for_all(void **state)
+TEST(who_returns_with_others_is_alive_for_all)
 {
-    (void)state;
     for (uint64_t run = 0; run < 30; run++) {
         uint32_t returning = run % 3 == 2 ? 12 : 1; /* of all but n1, and a newcomer */
         struct network *network = network_new(run);
@@ -358,9 +343,8 @@ static void who_returns_with_others_is_alive_for_all(void **state)
 }
 
 /* As a forced leave that an exchange of states overtakes. */
-static void a_state_does_not_tell_a_leave_intent_as_if_it_were_a_join(void **state)
+TEST(a_state_does_not_tell_a_leave_intent_as_if_it_were_a_join)
 {
-    (void)state;
     struct serf_config config = without_gossip();
     struct network *network = joined_at_once(3, &config);
     assert_true(network_run_until(network, SECONDS(60), network_agrees));
@@ -376,9 +360,8 @@ static void a_state_does_not_tell_a_leave_intent_as_if_it_were_a_join(void **sta
     network_free(network);
 }
 
-static void a_settled_cluster_makes_no_extra_push_pulls(void **state)
+TEST(a_settled_cluster_makes_no_extra_push_pulls)
 {
-    (void)state;
     struct network *network = joined_at_once(5, NULL);
     network_run(network, SECONDS(10));
     assert_true(network_agrees(network));
@@ -390,9 +373,8 @@ static void a_settled_cluster_makes_no_extra_push_pulls(void **state)
     network_free(network);
 }
 
-static void every_member_that_is_made_to_leave_while_it_lives_hears_of_it(void **state)
+TEST(every_member_that_is_made_to_leave_while_it_lives_hears_of_it)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 200; seed++) {
         struct network *network = network_new(9000 + seed);
         for (uint32_t i = 0; i < 8; i++) {
@@ -418,9 +400,8 @@ static void every_member_that_is_made_to_leave_while_it_lives_hears_of_it(void *
 }
 
 /* Only one member has heard the intent, and it is not told on. */
-static void nobody_that_lives_is_held_leaving_for_good(void **state)
+TEST(nobody_that_lives_is_held_leaving_for_good)
 {
-    (void)state;
     struct network *network = network_new(91);
     struct host *hosts[4];
     for (uint32_t i = 0; i < 4; i++) {
@@ -448,9 +429,8 @@ static bool second_sees_first_leaving(struct network *network)
 }
 
 /* No intent has moved its clock yet. Members of Serf that ignore the intent see a failure. */
-static void the_first_member_is_heard_to_leave_right_after_it_was_joined(void **state)
+TEST(the_first_member_is_heard_to_leave_right_after_it_was_joined)
 {
-    (void)state;
     struct network *network = network_new(1);
     struct host *first = network_start(network, 0, "n1", NULL);
     struct host *second = network_start(network, 1, "n2", NULL);
@@ -461,27 +441,4 @@ static void the_first_member_is_heard_to_leave_right_after_it_was_joined(void **
     network_heal(network);
     assert_true(network_run_until(network, SECONDS(10), second_sees_first_leaving));
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(everybody_hears_a_goodbye_that_gossip_does_not_carry),
-        cmocka_unit_test(a_goodbye_follows_the_intent_after_a_gossip_interval_and_never_with_it),
-        cmocka_unit_test(an_intent_that_nobody_could_be_told_is_taken_back_before_the_goodbye),
-        cmocka_unit_test(a_leave_ends_within_its_timeout_whatever_is_lost),
-        cmocka_unit_test(a_goodbye_is_known_everywhere_within_one_or_two_seconds),
-        cmocka_unit_test(a_leave_amid_a_join_is_heard_by_whom_it_reached),
-        cmocka_unit_test(a_leave_does_not_wait_for_a_join_that_hangs),
-        cmocka_unit_test(the_last_member_removes_others_and_leaves_without_a_wait),
-        cmocka_unit_test(a_leave_ends_when_whom_it_waited_for_is_gone),
-        cmocka_unit_test(a_warned_suspect_that_lives_is_not_declared_dead),
-        cmocka_unit_test(who_returns_with_others_is_alive_for_all),
-        cmocka_unit_test(a_state_does_not_tell_a_leave_intent_as_if_it_were_a_join),
-        cmocka_unit_test(a_settled_cluster_makes_no_extra_push_pulls),
-        cmocka_unit_test(every_member_that_is_made_to_leave_while_it_lives_hears_of_it),
-        cmocka_unit_test(nobody_that_lives_is_held_leaving_for_good),
-        cmocka_unit_test(the_first_member_is_heard_to_leave_right_after_it_was_joined),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* When the application hears of members (Serf specification, 4.4), and how long those that are gone
  * are remembered and looked for (3.5 and 3.6). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -41,9 +37,8 @@ static void m2_says_alive_elsewhere(struct lone_serf *lone)
     buffer_fini(&bytes);
 }
 
-static void events_of_one_kind_are_told_together_after_a_second_of_quiet(void **state)
+TEST(events_of_one_kind_are_told_together_after_a_second_of_quiet)
 {
-    (void)state;
     struct lone_serf *lone = patient(4);
     says_dead(lone, 2, 1, 4);
     says_alive(lone, 5, 1);
@@ -56,9 +51,8 @@ static void events_of_one_kind_are_told_together_after_a_second_of_quiet(void **
     lone_serf_free(lone);
 }
 
-static void no_event_waits_for_more_than_three_seconds(void **state)
+TEST(no_event_waits_for_more_than_three_seconds)
 {
-    (void)state;
     struct lone_serf *lone = patient(2);
     for (uint32_t i = 0; i < 6; i++) {
         assert_string_equal(events(lone), "");
@@ -69,9 +63,8 @@ static void no_event_waits_for_more_than_three_seconds(void **state)
     lone_serf_free(lone);
 }
 
-static void a_member_that_only_blinked_is_no_news(void **state)
+TEST(a_member_that_only_blinked_is_no_news)
 {
-    (void)state;
     struct lone_serf *lone = patient(4);
     says_dead(lone, 2, 1, 4);
     says_alive(lone, 2, 2);
@@ -85,10 +78,8 @@ static void a_member_that_only_blinked_is_no_news(void **state)
     lone_serf_free(lone);
 }
 
-static void
-a_member_that_changes_its_tags_right_after_its_join_has_joined_and_been_updated(void **state)
+TEST(a_member_that_changes_its_tags_right_after_its_join_has_joined_and_been_updated)
 {
-    (void)state;
     struct lone_serf *lone = patient(4);
     says_alive(lone, 5, 1);
     says_alive_with(lone, 5, 2, "web");
@@ -104,9 +95,8 @@ a_member_that_changes_its_tags_right_after_its_join_has_joined_and_been_updated(
     lone_serf_free(lone);
 }
 
-static void a_member_that_blinked_and_has_other_tags_is_updated(void **state)
+TEST(a_member_that_blinked_and_has_other_tags_is_updated)
 {
-    (void)state;
     struct lone_serf *lone = patient(4);
     says_dead(lone, 2, 1, 4);
     says_alive_with(lone, 2, 2, "db"); /* started with them */
@@ -118,9 +108,8 @@ static void a_member_that_blinked_and_has_other_tags_is_updated(void **state)
     lone_serf_free(lone);
 }
 
-static void a_member_that_left_and_is_back_at_another_address_is_updated(void **state)
+TEST(a_member_that_left_and_is_back_at_another_address_is_updated)
 {
-    (void)state;
     struct lone_serf *lone = patient(4);
     says_dead(lone, 2, 1, 2);
     m2_says_alive_elsewhere(lone);
@@ -129,9 +118,8 @@ static void a_member_that_left_and_is_back_at_another_address_is_updated(void **
     lone_serf_free(lone);
 }
 
-static void a_member_that_only_blinked_is_no_news_after_an_update_either(void **state)
+TEST(a_member_that_only_blinked_is_no_news_after_an_update_either)
 {
-    (void)state;
     struct lone_serf *lone = patient(4);
     says_alive_with(lone, 2, 2, "web");
     lone_serf_run(lone, SECONDS(2));
@@ -142,9 +130,8 @@ static void a_member_that_only_blinked_is_no_news_after_an_update_either(void **
     lone_serf_free(lone);
 }
 
-static void of_several_events_the_last_one_is_told(void **state)
+TEST(of_several_events_the_last_one_is_told)
 {
-    (void)state;
     struct lone_serf *lone = patient(4);
     says_dead(lone, 2, 1, 4);
     says_leave(lone, "m2", 5, false);
@@ -153,9 +140,8 @@ static void of_several_events_the_last_one_is_told(void **state)
     lone_serf_free(lone);
 }
 
-static void a_suspect_that_refutes_causes_no_event(void **state)
+TEST(a_suspect_that_refutes_causes_no_event)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 4);
     says_suspect(lone, 2, 1, 3);
@@ -167,9 +153,8 @@ static void a_suspect_that_refutes_causes_no_event(void **state)
 
 /* --- members that are gone --- */
 
-static void who_is_gone_is_forgotten_after_its_timeout(void **state)
+TEST(who_is_gone_is_forgotten_after_its_timeout)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.reconnect_timeout = SECONDS(100);
     config.tombstone_timeout = SECONDS(200);
@@ -194,9 +179,8 @@ static void who_is_gone_is_forgotten_after_its_timeout(void **state)
 }
 
 /* All together try each failed member about once in half a minute. */
-static void a_failed_member_is_looked_for_by_one_member_at_a_time(void **state)
+TEST(a_failed_member_is_looked_for_by_one_member_at_a_time)
 {
-    (void)state;
     static const struct {
         uint32_t last, least, most; /* attempts in 100 intervals */
     } rows[] = {{2, 100, 100}, {3, 35, 65}, {11, 4, 20}};
@@ -211,9 +195,8 @@ static void a_failed_member_is_looked_for_by_one_member_at_a_time(void **state)
     }
 }
 
-static void who_has_left_is_not_looked_for(void **state)
+TEST(who_has_left_is_not_looked_for)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 2);
     says_dead(lone, 2, 1, 2);
@@ -222,9 +205,8 @@ static void who_has_left_is_not_looked_for(void **state)
     lone_serf_free(lone);
 }
 
-static void a_member_that_is_forgotten_is_reported_after_a_second_of_quiet_too(void **state)
+TEST(a_member_that_is_forgotten_is_reported_after_a_second_of_quiet_too)
 {
-    (void)state;
     struct lone_serf *lone = patient(4);
     says_dead(lone, 2, 1, 4);
     lone_serf_run(lone, SECONDS(2));
@@ -235,9 +217,8 @@ static void a_member_that_is_forgotten_is_reported_after_a_second_of_quiet_too(v
     lone_serf_free(lone);
 }
 
-static void who_failed_came_back_and_failed_again_is_no_news(void **state)
+TEST(who_failed_came_back_and_failed_again_is_no_news)
 {
-    (void)state;
     struct lone_serf *lone = patient(4);
     says_dead(lone, 2, 1, 4);
     lone_serf_run(lone, SECONDS(2));
@@ -248,9 +229,8 @@ static void who_failed_came_back_and_failed_again_is_no_news(void **state)
     lone_serf_free(lone);
 }
 
-static void without_a_period_no_event_waits(void **state)
+TEST(without_a_period_no_event_waits)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.quiescent_period = config.user_quiescent_period = SECONDS(1);
     struct lone_serf *lone = lone_serf_new(&config);
@@ -267,9 +247,8 @@ static void without_a_period_no_event_waits(void **state)
 }
 
 /* Or a cluster with much coming and going would need ever more memory. */
-static void the_place_of_a_forgotten_member_is_used_again(void **state)
+TEST(the_place_of_a_forgotten_member_is_used_again)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.reconnect_timeout = SECONDS(60);
     config.swim.probe_interval = SECONDS(1);
@@ -284,9 +263,8 @@ static void the_place_of_a_forgotten_member_is_used_again(void **state)
     lone_serf_free(lone);
 }
 
-static void two_members_with_one_name_are_reported(void **state)
+TEST(two_members_with_one_name_are_reported)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 4);
     m2_says_alive_elsewhere(lone);
@@ -294,29 +272,4 @@ static void two_members_with_one_name_are_reported(void **state)
     assert_true(host_logged(lone->host, "serf: Name conflict for 'm2' both 10.0.0.2:7946 and "
                                         "10.0.0.99:7946 are claiming"));
     lone_serf_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(events_of_one_kind_are_told_together_after_a_second_of_quiet),
-        cmocka_unit_test(no_event_waits_for_more_than_three_seconds),
-        cmocka_unit_test(a_member_that_only_blinked_is_no_news),
-        cmocka_unit_test(
-            a_member_that_changes_its_tags_right_after_its_join_has_joined_and_been_updated),
-        cmocka_unit_test(a_member_that_blinked_and_has_other_tags_is_updated),
-        cmocka_unit_test(a_member_that_left_and_is_back_at_another_address_is_updated),
-        cmocka_unit_test(a_member_that_only_blinked_is_no_news_after_an_update_either),
-        cmocka_unit_test(of_several_events_the_last_one_is_told),
-        cmocka_unit_test(a_suspect_that_refutes_causes_no_event),
-        cmocka_unit_test(who_is_gone_is_forgotten_after_its_timeout),
-        cmocka_unit_test(a_failed_member_is_looked_for_by_one_member_at_a_time),
-        cmocka_unit_test(who_has_left_is_not_looked_for),
-        cmocka_unit_test(a_member_that_is_forgotten_is_reported_after_a_second_of_quiet_too),
-        cmocka_unit_test(who_failed_came_back_and_failed_again_is_no_news),
-        cmocka_unit_test(without_a_period_no_event_waits),
-        cmocka_unit_test(the_place_of_a_forgotten_member_is_used_again),
-        cmocka_unit_test(two_members_with_one_name_are_reported),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

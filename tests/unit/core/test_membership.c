@@ -1,9 +1,5 @@
 /* The rules of membership, on a small network in virtual time. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "serf_message.h"
 #include "virtual_network.h"
@@ -44,9 +40,8 @@ static void expect_seen_as(struct network *network, const char *name, enum membe
     assert_true(network_run_until(network, limit, others_see));
 }
 
-static void a_join_makes_two_members_known_to_each_other(void **state)
+TEST(a_join_makes_two_members_known_to_each_other)
 {
-    (void)state;
     struct network *network = network_new(1);
     struct host *a = network_start(network, 0, "a", NULL);
     struct host *b = network_start(network, 1, "b", NULL);
@@ -62,9 +57,8 @@ static void a_join_makes_two_members_known_to_each_other(void **state)
     network_free(network);
 }
 
-static void a_refused_join_says_whom_it_could_not_reach(void **state)
+TEST(a_refused_join_says_whom_it_could_not_reach)
 {
-    (void)state;
     struct network *network = network_new(1);
     struct host *a = network_start(network, 0, "a", NULL);
     host_join(network, a, "10.0.0.77");
@@ -76,18 +70,16 @@ static void a_refused_join_says_whom_it_could_not_reach(void **state)
     network_free(network);
 }
 
-static void gossip_spreads_a_join_to_members_that_were_not_asked(void **state)
+TEST(gossip_spreads_a_join_to_members_that_were_not_asked)
 {
-    (void)state;
     struct network *network = cluster(8, NULL);
     for (uint32_t i = 0; i < 8; i++)
         assert_int_equal(host_count(&network->hosts[i], STATUS_ALIVE), 8);
     network_free(network);
 }
 
-static void a_killed_member_is_failed_everywhere_and_no_other_is(void **state)
+TEST(a_killed_member_is_failed_everywhere_and_no_other_is)
 {
-    (void)state;
     struct network *network = cluster(5, NULL);
     network_kill(network, &network->hosts[4]);
     /* found by a probe within 5 s or so, then suspected for 4 to 24 s */
@@ -100,9 +92,8 @@ static void a_killed_member_is_failed_everywhere_and_no_other_is(void **state)
     network_free(network);
 }
 
-static void a_leaving_member_is_left_everywhere_and_never_failed(void **state)
+TEST(a_leaving_member_is_left_everywhere_and_never_failed)
 {
-    (void)state;
     struct network *network = cluster(5, NULL);
     uint32_t command = host_leave(network, &network->hosts[2]);
     network_run(network, SECONDS(8));
@@ -121,9 +112,8 @@ static void a_leaving_member_is_left_everywhere_and_never_failed(void **state)
     network_free(network);
 }
 
-static void members_that_all_leave_at_once_do_not_wait_for_each_other(void **state)
+TEST(members_that_all_leave_at_once_do_not_wait_for_each_other)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = cluster(5, NULL);
         network_run(network, seed * 37 * NANOSECONDS_PER_MS);
@@ -142,9 +132,8 @@ static void members_that_all_leave_at_once_do_not_wait_for_each_other(void **sta
     }
 }
 
-static void an_idle_member_wakes_up_for_no_gossip(void **state)
+TEST(an_idle_member_wakes_up_for_no_gossip)
 {
-    (void)state;
     for (uint32_t size = 1; size <= 3; size++) {
         struct network *network = cluster(size, NULL);
         network_run(network, SECONDS(20));
@@ -165,9 +154,8 @@ static void an_idle_member_wakes_up_for_no_gossip(void **state)
     }
 }
 
-static void a_lone_member_leaves_at_once(void **state)
+TEST(a_lone_member_leaves_at_once)
 {
-    (void)state;
     struct network *network = network_new(3);
     struct host *a = network_start(network, 0, "a", NULL);
     host_leave(network, a);
@@ -181,9 +169,8 @@ static void a_lone_member_leaves_at_once(void **state)
     network_free(network);
 }
 
-static void helpers_keep_a_member_alive_whose_direct_path_is_cut(void **state)
+TEST(helpers_keep_a_member_alive_whose_direct_path_is_cut)
 {
-    (void)state;
     struct network *network = cluster(4, NULL);
     network_cut(network, &network->hosts[0], &network->hosts[1], true, true);
     network_run(network, SECONDS(120));
@@ -195,9 +182,8 @@ static void helpers_keep_a_member_alive_whose_direct_path_is_cut(void **state)
     network_free(network);
 }
 
-static void tcp_keeps_two_members_alive_whose_datagrams_are_lost(void **state)
+TEST(tcp_keeps_two_members_alive_whose_datagrams_are_lost)
 {
-    (void)state;
     struct network *network = cluster(2, NULL);
     network_cut(network, &network->hosts[0], &network->hosts[1], true, false);
     network_run(network, SECONDS(60));
@@ -207,9 +193,8 @@ static void tcp_keeps_two_members_alive_whose_datagrams_are_lost(void **state)
     network_free(network);
 }
 
-static void a_suspected_member_refutes(void **state)
+TEST(a_suspected_member_refutes)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     struct suspect_message suspect = {
         .incarnation = 1, .node = span_text("n2"), .from = span_text("n3")};
@@ -225,9 +210,8 @@ static void a_suspected_member_refutes(void **state)
     network_free(network);
 }
 
-static void thirty_percent_loss_fails_nobody_for_long(void **state)
+TEST(thirty_percent_loss_fails_nobody_for_long)
 {
-    (void)state;
     struct network *network = cluster(6, NULL);
     network->packet_loss = 0.3;
     network_run(network, SECONDS(120));
@@ -237,9 +221,8 @@ static void thirty_percent_loss_fails_nobody_for_long(void **state)
     network_free(network);
 }
 
-static void a_restarted_member_is_alive_again_under_its_name(void **state)
+TEST(a_restarted_member_is_alive_again_under_its_name)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     network_kill(network, &network->hosts[2]);
     network_start(network, 2, "n3", NULL);
@@ -249,9 +232,8 @@ static void a_restarted_member_is_alive_again_under_its_name(void **state)
     network_free(network);
 }
 
-static void a_member_that_left_may_return_at_another_address(void **state)
+TEST(a_member_that_left_may_return_at_another_address)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     host_leave(network, &network->hosts[2]);
     network_run(network, SECONDS(8));
@@ -265,9 +247,8 @@ static void a_member_that_left_may_return_at_another_address(void **state)
     network_free(network);
 }
 
-static void a_living_members_name_cannot_be_taken(void **state)
+TEST(a_living_members_name_cannot_be_taken)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     network_start(network, 3, "n2", NULL);
     host_join(network, &network->hosts[3], "10.0.0.1");
@@ -281,9 +262,8 @@ static void a_living_members_name_cannot_be_taken(void **state)
     network_free(network);
 }
 
-static void changed_tags_reach_everybody_as_an_update(void **state)
+TEST(changed_tags_reach_everybody_as_an_update)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     struct tag tag = {span_text("role"), span_text("web")};
     struct host *host = &network->hosts[1];
@@ -305,9 +285,8 @@ static void changed_tags_reach_everybody_as_an_update(void **state)
     network_free(network);
 }
 
-static void tags_of_more_than_512_bytes_are_refused(void **state)
+TEST(tags_of_more_than_512_bytes_are_refused)
 {
-    (void)state;
     struct network *network = cluster(1, NULL);
     char value[600];
     memset(value, 'x', sizeof value);
@@ -320,9 +299,8 @@ static void tags_of_more_than_512_bytes_are_refused(void **state)
     network_free(network);
 }
 
-static void a_change_of_tags_is_not_answered_before_it_was_told(void **state)
+TEST(a_change_of_tags_is_not_answered_before_it_was_told)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     struct host *host = &network->hosts[2];
     struct tag first = {span_text("k"), span_text("1")}, second = {span_text("k"), span_text("2")};
@@ -336,9 +314,8 @@ static void a_change_of_tags_is_not_answered_before_it_was_told(void **state)
     network_free(network);
 }
 
-static void tags_cannot_be_changed_during_a_leave(void **state)
+TEST(tags_cannot_be_changed_during_a_leave)
 {
-    (void)state;
     for (uint64_t wait_ms = 0; wait_ms < 2000; wait_ms += 200) {
         struct network *network = cluster(3, NULL);
         struct host *leaver = &network->hosts[2];
@@ -358,9 +335,8 @@ static void tags_cannot_be_changed_during_a_leave(void **state)
     }
 }
 
-static void force_leave_turns_a_failed_member_into_one_that_left(void **state)
+TEST(force_leave_turns_a_failed_member_into_one_that_left)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     network_kill(network, &network->hosts[2]);
     expect_seen_as(network, "n3", STATUS_FAILED, SECONDS(40));
@@ -372,9 +348,8 @@ static void force_leave_turns_a_failed_member_into_one_that_left(void **state)
     network_free(network);
 }
 
-static void force_leave_of_an_odd_target_says_so(void **state)
+TEST(force_leave_of_an_odd_target_says_so)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     struct host *host = &network->hosts[0];
     host_force_leave(network, host, "nobody", false);
@@ -389,9 +364,8 @@ static void force_leave_of_an_odd_target_says_so(void **state)
     network_free(network);
 }
 
-static void force_leave_with_prune_forgets_a_failed_member(void **state)
+TEST(force_leave_with_prune_forgets_a_failed_member)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     network_kill(network, &network->hosts[2]);
     expect_seen_as(network, "n3", STATUS_FAILED, SECONDS(40));
@@ -402,9 +376,8 @@ static void force_leave_with_prune_forgets_a_failed_member(void **state)
 }
 
 /* Gossip that also goes to the dead can miss the few that live, and no state exchange prunes. */
-static void prunes_reach_the_few_that_live_among_many_dead(void **state)
+TEST(prunes_reach_the_few_that_live_among_many_dead)
 {
-    (void)state;
     struct network *network = cluster(8, NULL);
     static const char *const dead[] = {"n4", "n5", "n6", "n7", "n8"};
     for (size_t i = 0; i < 5; i++)
@@ -419,9 +392,8 @@ static void prunes_reach_the_few_that_live_among_many_dead(void **state)
 }
 
 /* Every exchange adds one to the Lamport time of a leave, and this member heard of none of them. */
-static void who_exchanged_states_after_a_leave_forgets_the_member_when_told_to(void **state)
+TEST(who_exchanged_states_after_a_leave_forgets_the_member_when_told_to)
 {
-    (void)state;
     struct network *network = cluster(4, NULL);
     struct host *hosts = network->hosts;
     network_kill(network, &hosts[3]);
@@ -440,9 +412,8 @@ static void who_exchanged_states_after_a_leave_forgets_the_member_when_told_to(v
     network_free(network);
 }
 
-static void force_leave_of_a_living_member_is_refuted(void **state)
+TEST(force_leave_of_a_living_member_is_refuted)
 {
-    (void)state;
     struct network *network = cluster(3, NULL);
     host_force_leave(network, &network->hosts[0], "n3", true);
     network_run(network, SECONDS(15));
@@ -451,9 +422,8 @@ static void force_leave_of_a_living_member_is_refuted(void **state)
     network_free(network);
 }
 
-static void force_leave_of_the_only_other_member_reaches_it(void **state)
+TEST(force_leave_of_the_only_other_member_reaches_it)
 {
-    (void)state;
     struct network *network = cluster(2, NULL);
     host_force_leave(network, &network->hosts[0], "n2", false);
     assert_int_equal(host_sees(&network->hosts[0], "n2"), STATUS_LEAVING);
@@ -462,9 +432,8 @@ static void force_leave_of_the_only_other_member_reaches_it(void **state)
     network_free(network);
 }
 
-static void failed_members_are_reaped_after_the_reconnect_timeout(void **state)
+TEST(failed_members_are_reaped_after_the_reconnect_timeout)
 {
-    (void)state;
     struct serf_config config = network_config();
     config.reconnect_timeout = SECONDS(60);
     struct network *network = cluster(3, &config);
@@ -477,9 +446,8 @@ static void failed_members_are_reaped_after_the_reconnect_timeout(void **state)
     network_free(network);
 }
 
-static void a_healed_partition_is_found_by_reconnecting(void **state)
+TEST(a_healed_partition_is_found_by_reconnecting)
 {
-    (void)state;
     struct network *network = cluster(4, NULL);
     for (uint32_t i = 0; i < 2; i++)
         for (uint32_t k = 2; k < 4; k++)
@@ -492,9 +460,8 @@ static void a_healed_partition_is_found_by_reconnecting(void **state)
     network_free(network);
 }
 
-static void a_stopped_process_that_wakes_up_suspects_nobody_for_good(void **state)
+TEST(a_stopped_process_that_wakes_up_suspects_nobody_for_good)
 {
-    (void)state;
     struct network *network = cluster(4, NULL);
     network->hosts[1].paused = true;
     network_run(network, SECONDS(60));
@@ -506,9 +473,8 @@ static void a_stopped_process_that_wakes_up_suspects_nobody_for_good(void **stat
 }
 
 /* The others have forgotten those members when it tells of them. */
-static void a_process_that_wakes_up_brings_back_nobody_who_is_gone(void **state)
+TEST(a_process_that_wakes_up_brings_back_nobody_who_is_gone)
 {
-    (void)state;
     struct network *network = cluster(6, NULL);
     network->hosts[1].paused = true;
     for (uint32_t i = 0; i < 6; i++)
@@ -528,9 +494,8 @@ static void a_process_that_wakes_up_brings_back_nobody_who_is_gone(void **state)
 }
 
 /* The core hears of that by the time of day alone. */
-static void a_machine_that_was_suspended_asks_others_who_lives(void **state)
+TEST(a_machine_that_was_suspended_asks_others_who_lives)
 {
-    (void)state;
     struct network *network = cluster(4, NULL);
     struct host *host = &network->hosts[0];
     for (uint64_t slept = 20; slept <= 60; slept += 40) {
@@ -542,9 +507,8 @@ static void a_machine_that_was_suspended_asks_others_who_lives(void **state)
     network_free(network);
 }
 
-static void all_profiles_form_a_cluster_and_notice_a_death(void **state)
+TEST(all_profiles_form_a_cluster_and_notice_a_death)
 {
-    (void)state;
     void (*const profiles[])(struct swim_config *) = {swim_config_lan, swim_config_wan,
                                                       swim_config_local};
     for (size_t i = 0; i < 3; i++) {
@@ -558,9 +522,8 @@ static void all_profiles_form_a_cluster_and_notice_a_death(void **state)
     }
 }
 
-static void coalescing_gathers_the_joins_of_one_moment(void **state)
+TEST(coalescing_gathers_the_joins_of_one_moment)
 {
-    (void)state;
     struct serf_config config = network_config();
     config.coalesce_period = SECONDS(3);
     config.quiescent_period = SECONDS(1);
@@ -579,9 +542,8 @@ static void coalescing_gathers_the_joins_of_one_moment(void **state)
     network_free(network);
 }
 
-static void a_user_event_is_delivered_once_everywhere(void **state)
+TEST(a_user_event_is_delivered_once_everywhere)
 {
-    (void)state;
     struct network *network = cluster(4, NULL);
     struct user_event_message event = {
         .ltime = 5, .name = span_text("deploy"), .payload = span_text("v1")};
@@ -614,9 +576,8 @@ static void deliver_event(struct network *network, struct host *host, uint64_t l
     buffer_fini(&message);
 }
 
-static void gossip_reaches_members_that_have_been_alive_for_long(void **state)
+TEST(gossip_reaches_members_that_have_been_alive_for_long)
 {
-    (void)state;
     struct network *network = cluster(4, NULL);
     network_run(network, SECONDS(90));
     deliver_event(network, &network->hosts[0], 3, "late");
@@ -626,9 +587,8 @@ static void gossip_reaches_members_that_have_been_alive_for_long(void **state)
     network_free(network);
 }
 
-static void events_from_before_a_join_are_delivered_only_on_request(void **state)
+TEST(events_from_before_a_join_are_delivered_only_on_request)
 {
-    (void)state;
     struct network *network = cluster(2, NULL);
     deliver_event(network, &network->hosts[0], 3, "old");
     network_run(network, SECONDS(3));
@@ -644,9 +604,8 @@ static void events_from_before_a_join_are_delivered_only_on_request(void **state
     network_free(network);
 }
 
-static void clusters_with_different_keys_do_not_merge(void **state)
+TEST(clusters_with_different_keys_do_not_merge)
 {
-    (void)state;
     struct keyring *one = keyring_new(), *two = keyring_new();
     keyring_add(one, span_text("0123456789abcdef"));
     keyring_add(two, span_text("fedcba9876543210"));
@@ -669,9 +628,8 @@ static void clusters_with_different_keys_do_not_merge(void **state)
     keyring_free(two);
 }
 
-static void clusters_with_different_labels_do_not_merge(void **state)
+TEST(clusters_with_different_labels_do_not_merge)
 {
-    (void)state;
     struct network *network = network_new(4);
     struct serf_config config = network_config();
     config.swim.label = span_text("blue");
@@ -687,9 +645,8 @@ static void clusters_with_different_labels_do_not_merge(void **state)
     network_free(network);
 }
 
-static void the_same_seed_gives_the_same_trace(void **state)
+TEST(the_same_seed_gives_the_same_trace)
 {
-    (void)state;
     struct buffer first;
     buffer_init(&first, 1 << 28);
     for (int run = 0; run < 2; run++) {
@@ -711,50 +668,4 @@ static void the_same_seed_gives_the_same_trace(void **state)
         network_free(network);
     }
     buffer_fini(&first);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_join_makes_two_members_known_to_each_other),
-        cmocka_unit_test(a_refused_join_says_whom_it_could_not_reach),
-        cmocka_unit_test(gossip_spreads_a_join_to_members_that_were_not_asked),
-        cmocka_unit_test(a_killed_member_is_failed_everywhere_and_no_other_is),
-        cmocka_unit_test(a_leaving_member_is_left_everywhere_and_never_failed),
-        cmocka_unit_test(members_that_all_leave_at_once_do_not_wait_for_each_other),
-        cmocka_unit_test(an_idle_member_wakes_up_for_no_gossip),
-        cmocka_unit_test(a_lone_member_leaves_at_once),
-        cmocka_unit_test(helpers_keep_a_member_alive_whose_direct_path_is_cut),
-        cmocka_unit_test(tcp_keeps_two_members_alive_whose_datagrams_are_lost),
-        cmocka_unit_test(a_suspected_member_refutes),
-        cmocka_unit_test(thirty_percent_loss_fails_nobody_for_long),
-        cmocka_unit_test(a_restarted_member_is_alive_again_under_its_name),
-        cmocka_unit_test(a_member_that_left_may_return_at_another_address),
-        cmocka_unit_test(a_living_members_name_cannot_be_taken),
-        cmocka_unit_test(changed_tags_reach_everybody_as_an_update),
-        cmocka_unit_test(tags_of_more_than_512_bytes_are_refused),
-        cmocka_unit_test(a_change_of_tags_is_not_answered_before_it_was_told),
-        cmocka_unit_test(tags_cannot_be_changed_during_a_leave),
-        cmocka_unit_test(force_leave_turns_a_failed_member_into_one_that_left),
-        cmocka_unit_test(force_leave_of_an_odd_target_says_so),
-        cmocka_unit_test(force_leave_with_prune_forgets_a_failed_member),
-        cmocka_unit_test(prunes_reach_the_few_that_live_among_many_dead),
-        cmocka_unit_test(who_exchanged_states_after_a_leave_forgets_the_member_when_told_to),
-        cmocka_unit_test(force_leave_of_a_living_member_is_refuted),
-        cmocka_unit_test(force_leave_of_the_only_other_member_reaches_it),
-        cmocka_unit_test(failed_members_are_reaped_after_the_reconnect_timeout),
-        cmocka_unit_test(a_healed_partition_is_found_by_reconnecting),
-        cmocka_unit_test(a_stopped_process_that_wakes_up_suspects_nobody_for_good),
-        cmocka_unit_test(a_process_that_wakes_up_brings_back_nobody_who_is_gone),
-        cmocka_unit_test(a_machine_that_was_suspended_asks_others_who_lives),
-        cmocka_unit_test(all_profiles_form_a_cluster_and_notice_a_death),
-        cmocka_unit_test(coalescing_gathers_the_joins_of_one_moment),
-        cmocka_unit_test(a_user_event_is_delivered_once_everywhere),
-        cmocka_unit_test(gossip_reaches_members_that_have_been_alive_for_long),
-        cmocka_unit_test(events_from_before_a_join_are_delivered_only_on_request),
-        cmocka_unit_test(clusters_with_different_keys_do_not_merge),
-        cmocka_unit_test(clusters_with_different_labels_do_not_merge),
-        cmocka_unit_test(the_same_seed_gives_the_same_trace),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* What a member says when others hold it at an earlier address of its own, step by step
  * (src/swim/move.c). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_member.h"
 
@@ -72,9 +68,8 @@ static void makes_serf_of_all(struct lone *lone, bool ours)
     }
 }
 
-static void only_members_of_serf_hear_a_farewell(void **state)
+TEST(only_members_of_serf_hear_a_farewell)
 {
-    (void)state;
     for (int ours = 0; ours < 2; ours++) {
         struct lone *lone = among_four();
         lone->swim.config.gossip_interval = 0;
@@ -95,18 +90,16 @@ static void only_members_of_serf_hear_a_farewell(void **state)
     }
 }
 
-static void the_own_address_is_no_other_one(void **state)
+TEST(the_own_address_is_no_other_one)
 {
-    (void)state;
     struct lone *lone = among_four();
     is_held_at(lone, 1, 5);
     assert_false(asks(lone));
     lone_free(lone);
 }
 
-static void who_leaves_does_not_move(void **state)
+TEST(who_leaves_does_not_move)
 {
-    (void)state;
     struct lone *lone = among_four();
     is_held_at(lone, 101, 5);
     swim_prepare_leave(&lone->swim);
@@ -129,9 +122,8 @@ static void hears_question(struct lone *lone, uint8_t from)
 
 /* Its machine still has the old address, and it listens on all of them. All others get answers from
  * there. */
-static void a_question_that_comes_back_to_the_member_is_no_answer(void **state)
+TEST(a_question_that_comes_back_to_the_member_is_no_answer)
 {
-    (void)state;
     struct lone *lone = among_four();
     makes_serf_of_all(lone, true);
     is_held_at(lone, 101, 5);
@@ -144,15 +136,4 @@ static void a_question_that_comes_back_to_the_member_is_no_answer(void **state)
     assert_int_equal(lone->reports[EFFECT_SWIM_NAMESAKE].count, 0);
     assert_true(lone_said(lone, MESSAGE_DEAD, 1) >= 4);
     lone_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_members_of_serf_hear_a_farewell),
-        cmocka_unit_test(the_own_address_is_no_other_one),
-        cmocka_unit_test(who_leaves_does_not_move),
-        cmocka_unit_test(a_question_that_comes_back_to_the_member_is_no_answer),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,5 @@
 /* Members that come back at another address, most of them without having left. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "packet.h"
 #include "serf_message.h"
@@ -50,9 +46,8 @@ static void come_back_elsewhere(struct network *network)
     host_join(network, &network->hosts[2], "10.0.0.1");
 }
 
-static void who_vanished_is_alive_at_its_new_address_in_seconds(void **state)
+TEST(who_vanished_is_alive_at_its_new_address_in_seconds)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = cluster(seed);
         network_kill(network, &network->hosts[2]);
@@ -74,9 +69,8 @@ static void change_address_of_n3(struct network *network)
 }
 
 /* The machine has another address, and its process goes on. */
-static void a_member_whose_address_changes_is_found_there_in_a_second(void **state)
+TEST(a_member_whose_address_changes_is_found_there_in_a_second)
 {
-    (void)state;
     /* In some of these, lists are exchanged meanwhile. */
     for (uint64_t seed = 170; seed < 200; seed++) {
         struct network *network = cluster(seed);
@@ -92,9 +86,8 @@ static void a_member_whose_address_changes_is_found_there_in_a_second(void **sta
 }
 
 /* Its former life has failed, and that is what the others are told, before it is back. */
-static void who_returns_at_a_new_address_is_never_taken_for_leaving(void **state)
+TEST(who_returns_at_a_new_address_is_never_taken_for_leaving)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 150; seed++) {
         struct network *network = cluster(seed);
         network_kill(network, &network->hosts[2]);
@@ -160,9 +153,8 @@ static bool all_are_where_they_returned(struct network *network)
 }
 
 /* The pods of a machine that went down, for example. */
-static void many_that_return_together_are_alive_in_seconds(void **state)
+TEST(many_that_return_together_are_alive_in_seconds)
 {
-    (void)state;
     static const uint64_t away[] = {0, 2, 40};
     for (uint32_t turn = 0; turn < 3; turn++) {
         struct network *network = crowd(turn);
@@ -181,9 +173,8 @@ static void many_that_return_together_are_alive_in_seconds(void **state)
     }
 }
 
-static void packets_that_are_lost_do_not_keep_it_from_moving(void **state)
+TEST(packets_that_are_lost_do_not_keep_it_from_moving)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 100; seed++) {
         struct network *network = cluster(seed);
         network_kill(network, &network->hosts[2]);
@@ -213,9 +204,8 @@ static void expect_the_name_to_stay(struct network *network)
 }
 
 /* Its machine stands still, and a clone of it starts. */
-static void who_is_silent_for_four_seconds_keeps_its_name(void **state)
+TEST(who_is_silent_for_four_seconds_keeps_its_name)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = cluster(seed);
         struct host *holder = &network->hosts[2];
@@ -237,15 +227,13 @@ static void who_is_silent_for_four_seconds_keeps_its_name(void **state)
     }
 }
 
-static void a_name_that_is_answered_to_is_not_moved(void **state)
+TEST(a_name_that_is_answered_to_is_not_moved)
 {
-    (void)state;
     expect_the_name_to_stay(cluster(1));
 }
 
-static void an_answer_through_helpers_counts_as_well(void **state)
+TEST(an_answer_through_helpers_counts_as_well)
 {
-    (void)state;
     struct network *network = cluster(2);
     struct host *thief = network_start(network, SIZE, "thief", NULL);
     network_kill(network, thief);
@@ -277,9 +265,8 @@ static void claim(struct network *network, struct host *told, const char *addres
     claim_name(network, told, "n3", address);
 }
 
-static void a_name_moves_to_no_address_that_is_silent_itself(void **state)
+TEST(a_name_moves_to_no_address_that_is_silent_itself)
 {
-    (void)state;
     struct network *network = cluster(34);
     network_kill(network, &network->hosts[2]);
     claim(network, &network->hosts[0], "10.0.0.77");
@@ -288,9 +275,8 @@ static void a_name_moves_to_no_address_that_is_silent_itself(void **state)
     network_free(network);
 }
 
-static void a_name_stays_where_it_is_answered_to_and_nobody_asks_again_at_once(void **state)
+TEST(a_name_stays_where_it_is_answered_to_and_nobody_asks_again_at_once)
 {
-    (void)state;
     struct network *network = cluster(35);
     struct host *told = &network->hosts[0];
     network->tracing = true;
@@ -322,9 +308,8 @@ static uint32_t votes_for(const struct host *asker, uint8_t last)
     return votes;
 }
 
-static void who_asks_which_life_is_meant_gets_the_vote_when_the_other_is_silent(void **state)
+TEST(who_asks_which_life_is_meant_gets_the_vote_when_the_other_is_silent)
 {
-    (void)state;
     for (int silent = 0; silent < 2; silent++) {
         struct network *network = cluster(40);
         struct buffer error;
@@ -352,9 +337,8 @@ static void who_asks_which_life_is_meant_gets_the_vote_when_the_other_is_silent(
 }
 
 /* A replacement was started too early, and again when the former instance had ended. */
-static void a_name_that_was_answered_to_moves_once_its_member_is_gone(void **state)
+TEST(a_name_that_was_answered_to_moves_once_its_member_is_gone)
 {
-    (void)state;
     struct network *network = cluster(37);
     for (uint32_t i = 0; i < SIZE; i++)
         if (i != 2)
@@ -387,9 +371,8 @@ static int clones_that_live(uint64_t seed)
     return count;
 }
 
-static void one_of_two_clones_that_start_together_keeps_the_name(void **state)
+TEST(one_of_two_clones_that_start_together_keeps_the_name)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 300; seed++)
         if (clones_that_live(seed) != 1)
             fail_msg("seed %llu", (unsigned long long)seed);
@@ -412,9 +395,8 @@ static void leave_and_come_back_elsewhere(struct network *network, uint32_t numb
 }
 
 /* Gossip of a leave outlasts it. Who takes it for news of the next life tells that one nothing of its own leave. */
-static void nobody_fails_when_all_leave_in_turn_and_are_back_elsewhere_at_once(void **state)
+TEST(nobody_fails_when_all_leave_in_turn_and_are_back_elsewhere_at_once)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = cluster(seed);
         for (uint32_t i = 0; i < SIZE; i++) {
@@ -427,25 +409,4 @@ static void nobody_fails_when_all_leave_in_turn_and_are_back_elsewhere_at_once(v
             assert_false(host_logged(&network->hosts[i], "EventMemberFailed"));
         network_free(network);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_vanished_is_alive_at_its_new_address_in_seconds),
-        cmocka_unit_test(one_of_two_clones_that_start_together_keeps_the_name),
-        cmocka_unit_test(a_member_whose_address_changes_is_found_there_in_a_second),
-        cmocka_unit_test(who_returns_at_a_new_address_is_never_taken_for_leaving),
-        cmocka_unit_test(nobody_fails_when_all_leave_in_turn_and_are_back_elsewhere_at_once),
-        cmocka_unit_test(many_that_return_together_are_alive_in_seconds),
-        cmocka_unit_test(packets_that_are_lost_do_not_keep_it_from_moving),
-        cmocka_unit_test(who_is_silent_for_four_seconds_keeps_its_name),
-        cmocka_unit_test(a_name_that_is_answered_to_is_not_moved),
-        cmocka_unit_test(a_name_moves_to_no_address_that_is_silent_itself),
-        cmocka_unit_test(a_name_stays_where_it_is_answered_to_and_nobody_asks_again_at_once),
-        cmocka_unit_test(who_asks_which_life_is_meant_gets_the_vote_when_the_other_is_silent),
-        cmocka_unit_test(an_answer_through_helpers_counts_as_well),
-        cmocka_unit_test(a_name_that_was_answered_to_moves_once_its_member_is_gone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

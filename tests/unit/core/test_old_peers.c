@@ -1,9 +1,5 @@
 /* Members of protocol 1 name no port: they are on the one that this member uses. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_member.h"
 
@@ -24,9 +20,8 @@ static struct lone *on_port_7950(void)
     return lone_new(1, &config);
 }
 
-static void news_without_a_port_means_the_usual_one(void **state)
+TEST(news_without_a_port_means_the_usual_one)
 {
-    (void)state;
     struct lone *lone = on_port_7950();
     struct alive_message alive = {.incarnation = 1,
                                   .node = span_text("m2"),
@@ -37,9 +32,8 @@ static void news_without_a_port_means_the_usual_one(void **state)
     lone_free(lone);
 }
 
-static void a_state_without_a_port_means_the_usual_one(void **state)
+TEST(a_state_without_a_port_means_the_usual_one)
 {
-    (void)state;
     struct lone *lone = on_port_7950();
     struct endpoint from;
     struct buffer bytes;
@@ -60,9 +54,8 @@ static void a_state_without_a_port_means_the_usual_one(void **state)
     lone_free(lone);
 }
 
-static void news_without_versions_leave_those_that_are_known(void **state)
+TEST(news_without_versions_leave_those_that_are_known)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     struct alive_message alive = {.incarnation = 2,
                                   .node = span_text("m2"),
@@ -75,14 +68,4 @@ static void news_without_versions_leave_those_that_are_known(void **state)
     assert_true(span_equal_text(identity_meta(identity), "new"));
     assert_memory_equal(identity->versions, versions, VERSIONS_SIZE);
     lone_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(news_without_a_port_means_the_usual_one),
-        cmocka_unit_test(a_state_without_a_port_means_the_usual_one),
-        cmocka_unit_test(news_without_versions_leave_those_that_are_known),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* Members end in one cluster, however they start and whatever breaks meanwhile: many runs of each
  * case. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "virtual_network.h"
 
@@ -38,33 +34,28 @@ static void members_started_at_once_end_in_one_cluster(uint32_t size, uint64_t f
     }
 }
 
-static void five_started_at_once_end_in_one_cluster(void **state)
+TEST(five_started_at_once_end_in_one_cluster)
 {
-    (void)state;
     members_started_at_once_end_in_one_cluster(5, 1, 1000, "10.3.0.48");
 }
 
-static void five_started_at_once_find_each_other_by_name(void **state)
+TEST(five_started_at_once_find_each_other_by_name)
 {
-    (void)state;
     members_started_at_once_end_in_one_cluster(5, 1, 1000, "headless");
 }
 
-static void twenty_started_at_once_end_in_one_cluster(void **state)
+TEST(twenty_started_at_once_end_in_one_cluster)
 {
-    (void)state;
     members_started_at_once_end_in_one_cluster(20, 1000, 30, "10.3.0.48");
 }
 
-static void hundred_started_at_once_end_in_one_cluster(void **state)
+TEST(hundred_started_at_once_end_in_one_cluster)
 {
-    (void)state;
     members_started_at_once_end_in_one_cluster(100, 5000, 2, "10.3.0.48");
 }
 
-static void an_outage_right_after_the_first_success_leaves_no_split(void **state)
+TEST(an_outage_right_after_the_first_success_leaves_no_split)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = network_new(700 + seed);
         struct host *hosts[4];
@@ -90,9 +81,8 @@ static void an_outage_right_after_the_first_success_leaves_no_split(void **state
     }
 }
 
-static void clusters_that_began_apart_find_each_other(void **state)
+TEST(clusters_that_began_apart_find_each_other)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct network *network = network_new(900 + seed);
         network->watch = true;
@@ -116,9 +106,8 @@ static void clusters_that_began_apart_find_each_other(void **state)
     }
 }
 
-static void a_split_of_two_and_three_behind_one_address_heals(void **state)
+TEST(a_split_of_two_and_three_behind_one_address_heals)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 50; seed++) {
         struct network *network = network_new(400 + seed);
         network->watch = true;
@@ -142,9 +131,8 @@ static void a_split_of_two_and_three_behind_one_address_heals(void **state)
     }
 }
 
-static void stale_answers_that_name_a_foreign_cluster_bring_nobody_in(void **state)
+TEST(stale_answers_that_name_a_foreign_cluster_bring_nobody_in)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = network_new(600 + seed);
         struct serf_config config = network_config();
@@ -173,19 +161,4 @@ static void stale_answers_that_name_a_foreign_cluster_bring_nobody_in(void **sta
             assert_int_equal(host_count(&network->hosts[i], STATUS_ALIVE), i < 3 ? 3 : 4);
         network_free(network);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(five_started_at_once_end_in_one_cluster),
-        cmocka_unit_test(five_started_at_once_find_each_other_by_name),
-        cmocka_unit_test(twenty_started_at_once_end_in_one_cluster),
-        cmocka_unit_test(hundred_started_at_once_end_in_one_cluster),
-        cmocka_unit_test(an_outage_right_after_the_first_success_leaves_no_split),
-        cmocka_unit_test(clusters_that_began_apart_find_each_other),
-        cmocka_unit_test(a_split_of_two_and_three_behind_one_address_heals),
-        cmocka_unit_test(stale_answers_that_name_a_foreign_cluster_bring_nobody_in),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

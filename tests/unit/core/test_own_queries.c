@@ -1,10 +1,6 @@
 /* Queries that a member asks: for how long, whom it reminds, and which answers count (Serf
  * specification, 5.1 and 5.4). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -36,9 +32,8 @@ static void assert_answers(struct lone_serf *lone, const char *expected)
 
 /* --- time --- */
 
-static void the_time_for_answers_grows_with_each_power_of_ten(void **state)
+TEST(the_time_for_answers_grows_with_each_power_of_ten)
 {
-    (void)state;
     static const struct {
         uint32_t members;
         uint64_t timeout;
@@ -68,9 +63,8 @@ static uint32_t reminders(const struct lone_serf *lone, uint64_t *at, uint32_t m
     return count;
 }
 
-static void who_has_not_acknowledged_a_query_is_reminded_three_times(void **state)
+TEST(who_has_not_acknowledged_a_query_is_reminded_three_times)
 {
-    (void)state;
     static const uint64_t timeouts[] = {0, SECONDS(60), SECONDS(2)};
     static const uint64_t waits[] = {800, 800,
                                      500}; /* a quarter of the time, or of the usual one */
@@ -89,9 +83,8 @@ static void who_has_not_acknowledged_a_query_is_reminded_three_times(void **stat
     }
 }
 
-static void nobody_is_reminded_who_need_not_answer(void **state)
+TEST(nobody_is_reminded_who_need_not_answer)
 {
-    (void)state;
     struct span node = span_text("m3");
     struct tag tag = {span_text("role"), span_text("web")};
     const struct serf_query_parameters parameters[] = {
@@ -119,9 +112,8 @@ static void nobody_is_reminded_who_need_not_answer(void **state)
 /* --- which answers count --- */
 
 /* A long one that nobody is reminded of would be lost. */
-static void a_query_too_long_for_gossip_needs_reminders_where_some_need_gossip(void **state)
+TEST(a_query_too_long_for_gossip_needs_reminders_where_some_need_gossip)
 {
-    (void)state;
     static const uint8_t payload[2500];
     struct serf_config config = lone_serf_config();
     config.query_size_limit = 4096;
@@ -141,9 +133,8 @@ static void a_query_too_long_for_gossip_needs_reminders_where_some_need_gossip(v
     lone_serf_free(lone);
 }
 
-static void a_status_counts_once_if_it_was_asked_for_and_an_answer_may_follow(void **state)
+TEST(a_status_counts_once_if_it_was_asked_for_and_an_answer_may_follow)
 {
-    (void)state;
     for (int wanted = 0; wanted < 2; wanted++) {
         struct lone_serf *lone = lone_serf_new(NULL);
         lone_serf_meets(lone, 3);
@@ -161,9 +152,8 @@ static void a_status_counts_once_if_it_was_asked_for_and_an_answer_may_follow(vo
     }
 }
 
-static void of_each_member_the_first_ack_and_the_first_answer_count(void **state)
+TEST(of_each_member_the_first_ack_and_the_first_answer_count)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 3);
     ask(lone, &(struct serf_query_parameters){.name = span_text("q"), .acknowledge = true});
@@ -184,9 +174,8 @@ static void of_each_member_the_first_ack_and_the_first_answer_count(void **state
     lone_serf_free(lone);
 }
 
-static void an_answer_to_an_ended_query_is_late_and_any_other_is_a_warning(void **state)
+TEST(an_answer_to_an_ended_query_is_late_and_any_other_is_a_warning)
 {
-    (void)state;
     static const char warning[] = "serf: reply for non-running query";
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 3);
@@ -200,9 +189,8 @@ static void an_answer_to_an_ended_query_is_late_and_any_other_is_a_warning(void 
     lone_serf_free(lone);
 }
 
-static void to_cancel_what_is_no_query_changes_nothing(void **state)
+TEST(to_cancel_what_is_no_query_changes_nothing)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 3);
     uint32_t query = ask(lone, &(struct serf_query_parameters){.name = span_text("q")});
@@ -221,9 +209,8 @@ static bool is_equal(struct span expression, struct span text, struct buffer *er
     return span_equal(expression, text);
 }
 
-static void a_query_for_nodes_and_tags_needs_both(void **state)
+TEST(a_query_for_nodes_and_tags_needs_both)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.expression_matches = is_equal;
     struct span own = span_text("m1"), other = span_text("m2");
@@ -240,9 +227,8 @@ static void a_query_for_nodes_and_tags_needs_both(void **state)
     }
 }
 
-static void queries_need_version_4_of_the_protocol(void **state)
+TEST(queries_need_version_4_of_the_protocol)
 {
-    (void)state;
     for (uint8_t version = 2; version <= 5; version++) {
         struct serf_config config = lone_serf_config();
         struct serf_query_parameters parameters = {.name = span_text("q")};
@@ -258,9 +244,8 @@ static void queries_need_version_4_of_the_protocol(void **state)
     }
 }
 
-static void an_answer_has_1024_bytes_at_most(void **state)
+TEST(an_answer_has_1024_bytes_at_most)
 {
-    (void)state;
     static const uint8_t payload[1024];
     struct lone_serf *lone = lone_serf_new(NULL);
     struct buffer message, error;
@@ -283,22 +268,4 @@ static void an_answer_has_1024_bytes_at_most(void **state)
     buffer_fini(&message);
     buffer_fini(&error);
     lone_serf_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_time_for_answers_grows_with_each_power_of_ten),
-        cmocka_unit_test(who_has_not_acknowledged_a_query_is_reminded_three_times),
-        cmocka_unit_test(nobody_is_reminded_who_need_not_answer),
-        cmocka_unit_test(a_query_too_long_for_gossip_needs_reminders_where_some_need_gossip),
-        cmocka_unit_test(of_each_member_the_first_ack_and_the_first_answer_count),
-        cmocka_unit_test(a_status_counts_once_if_it_was_asked_for_and_an_answer_may_follow),
-        cmocka_unit_test(an_answer_to_an_ended_query_is_late_and_any_other_is_a_warning),
-        cmocka_unit_test(to_cancel_what_is_no_query_changes_nothing),
-        cmocka_unit_test(a_query_for_nodes_and_tags_needs_both),
-        cmocka_unit_test(queries_need_version_4_of_the_protocol),
-        cmocka_unit_test(an_answer_has_1024_bytes_at_most),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

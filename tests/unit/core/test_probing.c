@@ -1,9 +1,5 @@
 /* Who is to blame when a probe fails: the member that is probed, or the one that probes. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "packet.h"
 #include "lone_member.h"
@@ -33,9 +29,8 @@ static uint32_t health_score(const struct host *host)
     return stats.health_score;
 }
 
-static void members_that_probe_a_dead_one_stay_healthy(void **state)
+TEST(members_that_probe_a_dead_one_stay_healthy)
 {
-    (void)state;
     static void (*const profiles[])(struct swim_config *) = {swim_config_lan, swim_config_wan,
                                                              swim_config_local};
     for (uint64_t seed = 0; seed < 30; seed++) {
@@ -118,9 +113,8 @@ static void ask_for_ping(struct network *network)
     buffer_fini(&bytes);
 }
 
-static void a_helper_says_in_time_that_it_got_no_answer(void **state)
+TEST(a_helper_says_in_time_that_it_got_no_answer)
 {
-    (void)state;
     struct network *network = cluster(1, 2, NULL);
     struct watch watch;
     watch_begin(&watch, network, 77);
@@ -133,9 +127,8 @@ static void a_helper_says_in_time_that_it_got_no_answer(void **state)
     watch_end(&watch);
 }
 
-static void an_ack_that_comes_after_the_nack_is_passed_on(void **state)
+TEST(an_ack_that_comes_after_the_nack_is_passed_on)
 {
-    (void)state;
     struct network *network = cluster(1, 2, NULL);
     struct watch watch;
     watch_begin(&watch, network, 77);
@@ -152,9 +145,8 @@ static void an_ack_that_comes_after_the_nack_is_passed_on(void **state)
 }
 
 /* As helpers of the reference send it: half a second after they were asked. */
-static void a_nack_that_comes_when_the_interval_is_just_over_counts(void **state)
+TEST(a_nack_that_comes_when_the_interval_is_just_over_counts)
 {
-    (void)state;
     struct network *network = cluster(2, 3, NULL);
     struct watch watch;
     watch_begin(&watch, network, 3);
@@ -188,9 +180,8 @@ static void stand_still_during_a_probe(struct watch *watch)
     network->hosts[0].paused = false;
 }
 
-static void who_stood_still_during_a_probe_begins_it_again(void **state)
+TEST(who_stood_still_during_a_probe_begins_it_again)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = cluster(seed, 4, NULL);
         struct watch watch;
@@ -205,9 +196,8 @@ static void who_stood_still_during_a_probe_begins_it_again(void **state)
     }
 }
 
-static void who_stands_still_again_and_again_still_notices_a_death(void **state)
+TEST(who_stands_still_again_and_again_still_notices_a_death)
 {
-    (void)state;
     struct network *network = cluster(3, 4, NULL);
     struct watch watch;
     watch_begin(&watch, network, 2);
@@ -220,9 +210,8 @@ static void who_stands_still_again_and_again_still_notices_a_death(void **state)
 }
 
 /* An ack may end it before it has called anybody. */
-static void a_probe_closes_no_stream_but_its_own(void **state)
+TEST(a_probe_closes_no_stream_but_its_own)
 {
-    (void)state;
     struct endpoint from;
     endpoint_from_text(&from, "10.0.0.9", 7946);
     for (int called = 0; called < 2; called++) {
@@ -242,9 +231,8 @@ static void a_probe_closes_no_stream_but_its_own(void **state)
     }
 }
 
-static void who_stood_still_for_half_a_probe_timeout_begins_the_probe_again(void **state)
+TEST(who_stood_still_for_half_a_probe_timeout_begins_the_probe_again)
 {
-    (void)state;
     static const uint64_t late_ms[] = {240, 260};
     for (int i = 0; i < 2; i++) {
         struct lone *lone = lone_new(1, NULL);
@@ -260,9 +248,8 @@ static void who_stood_still_for_half_a_probe_timeout_begins_the_probe_again(void
 }
 
 /* The news is read before the timers are looked at. */
-static void who_wakes_up_to_the_news_of_a_death_probes_the_dead_no_more(void **state)
+TEST(who_wakes_up_to_the_news_of_a_death_probes_the_dead_no_more)
 {
-    (void)state;
     for (uint32_t died = 0; died < 2; died++) {
         struct lone *lone = lone_new(1, NULL);
         lone_meets(lone, 2);
@@ -277,9 +264,8 @@ static void who_wakes_up_to_the_news_of_a_death_probes_the_dead_no_more(void **s
     }
 }
 
-static void a_probe_goes_on_when_another_member_dies(void **state)
+TEST(a_probe_goes_on_when_another_member_dies)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     lone_meets(lone, 4);
     lone->answers = false;
@@ -290,9 +276,8 @@ static void a_probe_goes_on_when_another_member_dies(void **state)
     lone_free(lone);
 }
 
-static void who_leaves_during_a_probe_is_blamed_for_no_silence(void **state)
+TEST(who_leaves_during_a_probe_is_blamed_for_no_silence)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     lone_meets(lone, 2);
     lone_next(lone, MESSAGE_PING);
@@ -305,9 +290,8 @@ static void who_leaves_during_a_probe_is_blamed_for_no_silence(void **state)
     lone_free(lone);
 }
 
-static void who_wakes_up_makes_up_for_no_probe_that_it_missed(void **state)
+TEST(who_wakes_up_makes_up_for_no_probe_that_it_missed)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     lone_meets(lone, 5);
     lone->answers = true;
@@ -317,9 +301,8 @@ static void who_wakes_up_makes_up_for_no_probe_that_it_missed(void **state)
     lone_free(lone);
 }
 
-static void a_suspect_is_pinged_with_a_checksum_if_it_understands_that(void **state)
+TEST(a_suspect_is_pinged_with_a_checksum_if_it_understands_that)
 {
-    (void)state;
     for (uint8_t version = 4; version <= 5; version++) {
         struct lone *lone = lone_new(1, NULL);
         lone->answers = true;
@@ -330,9 +313,8 @@ static void a_suspect_is_pinged_with_a_checksum_if_it_understands_that(void **st
     }
 }
 
-static void an_ack_on_a_stream_counts_for_its_own_ping_only(void **state)
+TEST(an_ack_on_a_stream_counts_for_its_own_ping_only)
 {
-    (void)state;
     for (uint32_t wrong = 0; wrong < 2; wrong++) {
         struct lone *lone = lone_new(1, NULL);
         struct buffer bytes;
@@ -366,9 +348,8 @@ static void answers_by_tcp(struct lone *lone, uint32_t sequence)
     lone_drain(lone);
 }
 
-static void an_answer_by_tcp_counts_for_its_own_probe_only(void **state)
+TEST(an_answer_by_tcp_counts_for_its_own_probe_only)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     lone_meets(lone, 2);
     uint32_t sequence = lone_next(lone, MESSAGE_PING)->sequence;
@@ -381,9 +362,8 @@ static void an_answer_by_tcp_counts_for_its_own_probe_only(void **state)
     lone_free(lone);
 }
 
-static void a_ping_by_tcp_names_the_member_that_is_meant(void **state)
+TEST(a_ping_by_tcp_names_the_member_that_is_meant)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     struct ping_message ping;
     lone_meets(lone, 2);
@@ -399,9 +379,8 @@ static void a_ping_by_tcp_names_the_member_that_is_meant(void **state)
     lone_free(lone);
 }
 
-static void a_probe_takes_no_longer_than_its_interval(void **state)
+TEST(a_probe_takes_no_longer_than_its_interval)
 {
-    (void)state;
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_timeout = 3 * config.probe_interval;
@@ -411,28 +390,4 @@ static void a_probe_takes_no_longer_than_its_interval(void **state)
     lone_run(lone, config.probe_interval);
     assert_int_equal(lone_sees(lone, 2), NODE_SUSPECT);
     lone_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(members_that_probe_a_dead_one_stay_healthy),
-        cmocka_unit_test(a_helper_says_in_time_that_it_got_no_answer),
-        cmocka_unit_test(an_ack_that_comes_after_the_nack_is_passed_on),
-        cmocka_unit_test(a_nack_that_comes_when_the_interval_is_just_over_counts),
-        cmocka_unit_test(who_stood_still_during_a_probe_begins_it_again),
-        cmocka_unit_test(who_stands_still_again_and_again_still_notices_a_death),
-        cmocka_unit_test(a_probe_closes_no_stream_but_its_own),
-        cmocka_unit_test(who_stood_still_for_half_a_probe_timeout_begins_the_probe_again),
-        cmocka_unit_test(who_wakes_up_to_the_news_of_a_death_probes_the_dead_no_more),
-        cmocka_unit_test(a_probe_goes_on_when_another_member_dies),
-        cmocka_unit_test(who_leaves_during_a_probe_is_blamed_for_no_silence),
-        cmocka_unit_test(who_wakes_up_makes_up_for_no_probe_that_it_missed),
-        cmocka_unit_test(a_suspect_is_pinged_with_a_checksum_if_it_understands_that),
-        cmocka_unit_test(an_ack_on_a_stream_counts_for_its_own_ping_only),
-        cmocka_unit_test(an_answer_by_tcp_counts_for_its_own_probe_only),
-        cmocka_unit_test(a_probe_takes_no_longer_than_its_interval),
-        cmocka_unit_test(a_ping_by_tcp_names_the_member_that_is_meant),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* A label, or encryption, brought into a cluster that runs: its members are restarted one after the
  * other, three times over, and none is ever missed. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "virtual_network.h"
 
@@ -124,33 +120,28 @@ static void roll_through(struct serf_config (*stage)(int stage))
     keyring_free(keyring);
 }
 
-static void a_label_comes_into_a_running_cluster_in_three_rollouts(void **state)
+TEST(a_label_comes_into_a_running_cluster_in_three_rollouts)
 {
-    (void)state;
     roll_through(label_stage);
 }
 
-static void a_label_comes_into_an_encrypted_cluster_as_well(void **state)
+TEST(a_label_comes_into_an_encrypted_cluster_as_well)
 {
-    (void)state;
     roll_through(encrypted_label_stage);
 }
 
-static void encryption_comes_into_a_running_cluster_in_three_rollouts(void **state)
+TEST(encryption_comes_into_a_running_cluster_in_three_rollouts)
 {
-    (void)state;
     roll_through(encryption_stage);
 }
 
-static void encryption_comes_into_a_labelled_cluster_as_well(void **state)
+TEST(encryption_comes_into_a_labelled_cluster_as_well)
 {
-    (void)state;
     roll_through(labelled_encryption_stage);
 }
 
-static void what_is_accepted_unprotected_is_counted_until_nobody_sends_it(void **state)
+TEST(what_is_accepted_unprotected_is_counted_until_nobody_sends_it)
 {
-    (void)state;
     keyring = keyring_new();
     keyring_add(keyring, span_text("0123456789abcdef"));
     struct serf_config config = encryption_stage(1);
@@ -182,9 +173,8 @@ static void what_is_accepted_unprotected_is_counted_until_nobody_sends_it(void *
     keyring_free(keyring);
 }
 
-static void what_is_refused_for_its_label_is_counted_and_logged_a_few_times(void **state)
+TEST(what_is_refused_for_its_label_is_counted_and_logged_a_few_times)
 {
-    (void)state;
     struct serf_config config = label_stage(3);
     struct network *network = cluster(&config);
     static const uint8_t red[] = {244, 3, 'r', 'e', 'd', 0, 0x80};
@@ -208,9 +198,8 @@ static void what_is_refused_for_its_label_is_counted_and_logged_a_few_times(void
     network_free(network);
 }
 
-static void who_joins_with_another_label_is_told_what_may_be_wrong(void **state)
+TEST(who_joins_with_another_label_is_told_what_may_be_wrong)
 {
-    (void)state;
     struct serf_config config = label_stage(3);
     struct network *network = cluster(&config);
     config.swim.label = span_text("red");
@@ -221,18 +210,4 @@ static void who_joins_with_another_label_is_told_what_may_be_wrong(void **state)
     assert_non_null(
         strstr(buffer_text(&host->done_error), "EOF; only members with the label 'red' answer"));
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_label_comes_into_a_running_cluster_in_three_rollouts),
-        cmocka_unit_test(a_label_comes_into_an_encrypted_cluster_as_well),
-        cmocka_unit_test(encryption_comes_into_a_running_cluster_in_three_rollouts),
-        cmocka_unit_test(encryption_comes_into_a_labelled_cluster_as_well),
-        cmocka_unit_test(what_is_accepted_unprotected_is_counted_until_nobody_sends_it),
-        cmocka_unit_test(what_is_refused_for_its_label_is_counted_and_logged_a_few_times),
-        cmocka_unit_test(who_joins_with_another_label_is_told_what_may_be_wrong),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* User events, queries, keys over the cluster, the vote on a name, and coordinates, on a small
  * network in virtual time. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "coordinate.h"
 #include "keyring.h"
@@ -75,9 +71,8 @@ static bool send_event(struct network *network, struct host *host, size_t payloa
     return sent;
 }
 
-static void an_event_is_told_to_everybody_once(void **state)
+TEST(an_event_is_told_to_everybody_once)
 {
-    (void)state;
     struct network *network = cluster(8);
     struct buffer error;
     buffer_init(&error, 256);
@@ -91,9 +86,8 @@ static void an_event_is_told_to_everybody_once(void **state)
     network_free(network);
 }
 
-static void an_event_that_is_too_long_is_refused_in_the_words_of_the_reference(void **state)
+TEST(an_event_that_is_too_long_is_refused_in_the_words_of_the_reference)
 {
-    (void)state;
     struct serf_config config = settings();
     struct network *network = cluster(1);
     struct host *host = &network->hosts[0];
@@ -123,9 +117,8 @@ static void hears(struct network *network, uint64_t ltime, const char *name)
     host_hears_event(network, &network->hosts[0], ltime, name, span_make(&ltime, 1));
 }
 
-static void of_coalesced_events_the_newest_are_told(void **state)
+TEST(of_coalesced_events_the_newest_are_told)
 {
-    (void)state;
     struct serf_config config = settings();
     config.user_coalesce_period = SECONDS(3);
     config.user_quiescent_period = SECONDS(1);
@@ -170,9 +163,8 @@ static uint32_t ask(struct network *network, struct host *host,
     return query;
 }
 
-static void a_query_is_acknowledged_and_answered_once_by_everybody(void **state)
+TEST(a_query_is_acknowledged_and_answered_once_by_everybody)
 {
-    (void)state;
     for (uint8_t relays = 0; relays < 4; relays++) {
         struct network *network = cluster(6);
         struct host *host = &network->hosts[3];
@@ -197,9 +189,8 @@ static void a_query_is_acknowledged_and_answered_once_by_everybody(void **state)
 }
 
 /* In the reference two of them may take one Lamport time, and one then gets no answers. */
-static void queries_asked_at_one_instant_each_have_their_answers(void **state)
+TEST(queries_asked_at_one_instant_each_have_their_answers)
 {
-    (void)state;
     struct network *network = cluster(3);
     uint32_t queries[8];
     struct serf_query_parameters parameters = question();
@@ -216,9 +207,8 @@ static void queries_asked_at_one_instant_each_have_their_answers(void **state)
     network_free(network);
 }
 
-static void relays_carry_an_answer_around_a_broken_path(void **state)
+TEST(relays_carry_an_answer_around_a_broken_path)
 {
-    (void)state;
     uint32_t answered = 0;
     for (uint8_t relays = 0; relays < 2; relays++) {
         struct network *network = cluster(6);
@@ -233,9 +223,8 @@ static void relays_carry_an_answer_around_a_broken_path(void **state)
     }
 }
 
-static void only_the_named_nodes_answer(void **state)
+TEST(only_the_named_nodes_answer)
 {
-    (void)state;
     struct network *network = cluster(5);
     struct span nodes[] = {span_text("n2"), span_text("n5"), span_text("nobody")};
     struct serf_query_parameters parameters = question();
@@ -250,9 +239,8 @@ static void only_the_named_nodes_answer(void **state)
     network_free(network);
 }
 
-static void only_members_whose_tags_match_answer(void **state)
+TEST(only_members_whose_tags_match_answer)
 {
-    (void)state;
     struct network *network = cluster(4);
     struct tag web[] = {{span_text("role"), span_text("web")},
                         {span_text("dc"), span_text("east")}};
@@ -313,9 +301,8 @@ static void deliver_query(struct network *network, uint64_t ltime, struct span f
     buffer_fini(&bytes);
 }
 
-static void filters_that_make_no_sense_select_nobody_and_are_passed_on(void **state)
+TEST(filters_that_make_no_sense_select_nobody_and_are_passed_on)
 {
-    (void)state;
     static const char *const filters[] = {"\x91\xa0",             /* one of no bytes */
                                           "\x91\xa1\x07",         /* unknown kind */
                                           "\x91\xa1\x01",         /* no body */
@@ -336,9 +323,8 @@ static void filters_that_make_no_sense_select_nobody_and_are_passed_on(void **st
     network_free(network);
 }
 
-static void an_answer_is_sent_once_in_time_and_not_too_long(void **state)
+TEST(an_answer_is_sent_once_in_time_and_not_too_long)
 {
-    (void)state;
     struct network *network = cluster(1);
     struct host *host = &network->hosts[0];
     struct buffer error;
@@ -370,9 +356,8 @@ static void an_answer_is_sent_once_in_time_and_not_too_long(void **state)
     network_free(network);
 }
 
-static void queries_that_cannot_be_asked_are_refused(void **state)
+TEST(queries_that_cannot_be_asked_are_refused)
 {
-    (void)state;
     static const char payload[2000] = {0};
     struct serf_config config = settings();
     struct network *network = cluster(1);
@@ -393,9 +378,8 @@ static void queries_that_cannot_be_asked_are_refused(void **state)
     network_free(network);
 }
 
-static void answers_to_nothing_are_a_warning(void **state)
+TEST(answers_to_nothing_are_a_warning)
 {
-    (void)state;
     struct network *network = cluster(1);
     struct query_response_message response = {.ltime = 9, .id = 8, .from = span_text("x")};
     struct buffer bytes;
@@ -409,9 +393,8 @@ static void answers_to_nothing_are_a_warning(void **state)
     network_free(network);
 }
 
-static void forged_senders_fill_no_memory(void **state)
+TEST(forged_senders_fill_no_memory)
 {
-    (void)state;
     struct network *network = cluster(3);
     struct serf_query_parameters parameters = question();
     ask(network, &network->hosts[0], &parameters);
@@ -434,9 +417,8 @@ static void forged_senders_fill_no_memory(void **state)
     network_free(network);
 }
 
-static void a_cancelled_query_tells_nothing_more(void **state)
+TEST(a_cancelled_query_tells_nothing_more)
 {
-    (void)state;
     struct network *network = cluster(3);
     struct serf_query_parameters parameters = question();
     uint32_t query = ask(network, &network->hosts[0], &parameters);
@@ -447,9 +429,8 @@ static void a_cancelled_query_tells_nothing_more(void **state)
     network_free(network);
 }
 
-static void everybody_acknowledges_a_query_although_datagrams_get_lost(void **state)
+TEST(everybody_acknowledges_a_query_although_datagrams_get_lost)
 {
-    (void)state;
     struct network *network = cluster(20);
     struct host *host = &network->hosts[0];
     struct serf_query_parameters parameters = question();
@@ -465,9 +446,8 @@ static void everybody_acknowledges_a_query_although_datagrams_get_lost(void **st
     network_free(network);
 }
 
-static void a_late_answer_is_no_warning(void **state)
+TEST(a_late_answer_is_no_warning)
 {
-    (void)state;
     struct network *network = cluster(5);
     struct host *host = &network->hosts[0];
     struct serf_query_parameters parameters = question();
@@ -490,9 +470,8 @@ static void a_late_answer_is_no_warning(void **state)
     network_free(network);
 }
 
-static void an_answer_to_a_query_of_the_life_before_is_no_warning(void **state)
+TEST(an_answer_to_a_query_of_the_life_before_is_no_warning)
 {
-    (void)state;
     struct serf_config config = settings();
     config.record = true;
     struct network *network = cluster_of(3, config);
@@ -509,9 +488,8 @@ static void an_answer_to_a_query_of_the_life_before_is_no_warning(void **state)
     network_free(network);
 }
 
-static void the_application_does_not_see_internal_queries(void **state)
+TEST(the_application_does_not_see_internal_queries)
 {
-    (void)state;
     struct network *network = cluster(3);
     struct serf_query_parameters parameters = {.name = span_text("_serf_ping"),
                                                .acknowledge = true};
@@ -572,9 +550,8 @@ static const char *key_command(struct network *network, enum key_operation opera
     return buffer_text(&host->answers);
 }
 
-static void a_rotation_of_keys_loses_nobody(void **state)
+TEST(a_rotation_of_keys_loses_nobody)
 {
-    (void)state;
     struct keyring *keyrings[4];
     struct network *network = locked_cluster(4, keyrings);
     assert_non_null(strstr(key_command(network, KEY_INSTALL, key_two),
@@ -600,9 +577,8 @@ static void a_rotation_of_keys_loses_nobody(void **state)
     unlock(network, keyrings);
 }
 
-static void what_members_refuse_is_in_the_report(void **state)
+TEST(what_members_refuse_is_in_the_report)
 {
-    (void)state;
     struct keyring *keyrings[2];
     struct network *network = locked_cluster(2, keyrings);
     const char *report = key_command(network, KEY_USE, key_two);
@@ -621,9 +597,8 @@ static void what_members_refuse_is_in_the_report(void **state)
     unlock(network, keyrings);
 }
 
-static void members_without_encryption_have_no_keys(void **state)
+TEST(members_without_encryption_have_no_keys)
 {
-    (void)state;
     struct network *network = cluster(2);
     const char *report = key_command(network, KEY_INSTALL, key_two);
     assert_non_null(strstr(report, "[n2: No keyring to modify (encryption not enabled)]"));
@@ -632,9 +607,8 @@ static void members_without_encryption_have_no_keys(void **state)
     network_free(network);
 }
 
-static void a_member_that_is_silent_is_missed_in_the_report(void **state)
+TEST(a_member_that_is_silent_is_missed_in_the_report)
 {
-    (void)state;
     struct keyring *keyrings[3];
     struct network *network = locked_cluster(3, keyrings);
     network_kill(network, &network->hosts[2]);
@@ -644,9 +618,8 @@ static void a_member_that_is_silent_is_missed_in_the_report(void **state)
     unlock(network, keyrings);
 }
 
-static void a_list_of_many_keys_is_cut_to_fit(void **state)
+TEST(a_list_of_many_keys_is_cut_to_fit)
 {
-    (void)state;
     struct keyring *keyrings[1];
     struct network *network = locked_cluster(1, keyrings);
     for (int i = 0; i < 59; i++) {
@@ -661,9 +634,8 @@ static void a_list_of_many_keys_is_cut_to_fit(void **state)
     unlock(network, keyrings);
 }
 
-static void commands_that_change_keys_run_one_after_the_other(void **state)
+TEST(commands_that_change_keys_run_one_after_the_other)
 {
-    (void)state;
     struct keyring *keyrings[2];
     struct network *network = locked_cluster(2, keyrings);
     struct host *host = &network->hosts[0];
@@ -680,9 +652,8 @@ static void commands_that_change_keys_run_one_after_the_other(void **state)
 
 /* --- coordinates --- */
 
-static void coordinates_tell_the_round_trip_time(void **state)
+TEST(coordinates_tell_the_round_trip_time)
 {
-    (void)state;
     struct network *network = cluster(6);
     network->delay = 20 * NANOSECONDS_PER_MS; /* one way 20 to 40 ms: 60 there and back */
     network_run(network, SECONDS(300));
@@ -701,9 +672,8 @@ static void coordinates_tell_the_round_trip_time(void **state)
     network_free(network);
 }
 
-static void coordinates_can_be_switched_off(void **state)
+TEST(coordinates_can_be_switched_off)
 {
-    (void)state;
     struct serf_config config = settings();
     config.coordinates = false;
     struct network *network = cluster_of(2, config);
@@ -712,37 +682,4 @@ static void coordinates_can_be_switched_off(void **state)
     assert_false(serf_coordinate(network->hosts[0].serf, span_text("n1"), &coordinate));
     assert_false(serf_coordinate(network->hosts[0].serf, span_text("n2"), &coordinate));
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_event_is_told_to_everybody_once),
-        cmocka_unit_test(an_event_that_is_too_long_is_refused_in_the_words_of_the_reference),
-        cmocka_unit_test(of_coalesced_events_the_newest_are_told),
-        cmocka_unit_test(a_query_is_acknowledged_and_answered_once_by_everybody),
-        cmocka_unit_test(queries_asked_at_one_instant_each_have_their_answers),
-        cmocka_unit_test(relays_carry_an_answer_around_a_broken_path),
-        cmocka_unit_test(only_the_named_nodes_answer),
-        cmocka_unit_test(only_members_whose_tags_match_answer),
-        cmocka_unit_test(filters_that_make_no_sense_select_nobody_and_are_passed_on),
-        cmocka_unit_test(an_answer_is_sent_once_in_time_and_not_too_long),
-        cmocka_unit_test(queries_that_cannot_be_asked_are_refused),
-        cmocka_unit_test(answers_to_nothing_are_a_warning),
-        cmocka_unit_test(forged_senders_fill_no_memory),
-        cmocka_unit_test(a_cancelled_query_tells_nothing_more),
-        cmocka_unit_test(everybody_acknowledges_a_query_although_datagrams_get_lost),
-        cmocka_unit_test(a_late_answer_is_no_warning),
-        cmocka_unit_test(an_answer_to_a_query_of_the_life_before_is_no_warning),
-        cmocka_unit_test(the_application_does_not_see_internal_queries),
-        cmocka_unit_test(a_rotation_of_keys_loses_nobody),
-        cmocka_unit_test(what_members_refuse_is_in_the_report),
-        cmocka_unit_test(members_without_encryption_have_no_keys),
-        cmocka_unit_test(a_member_that_is_silent_is_missed_in_the_report),
-        cmocka_unit_test(a_list_of_many_keys_is_cut_to_fit),
-        cmocka_unit_test(commands_that_change_keys_run_one_after_the_other),
-        cmocka_unit_test(coordinates_tell_the_round_trip_time),
-        cmocka_unit_test(coordinates_can_be_switched_off),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

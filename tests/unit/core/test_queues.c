@@ -1,10 +1,6 @@
 /* The limits of the Serf layer's queues (Serf specification, section 10), and the defaults of all
  * settings of the core. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -39,9 +35,8 @@ static void assert_queued(const struct lone_serf *lone, uint32_t count)
     assert_int_equal(stats.query_queue, count);
 }
 
-static void a_long_queue_is_told_of_every_half_a_minute(void **state)
+TEST(a_long_queue_is_told_of_every_half_a_minute)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.queue_depth_warning = 5;
     for (uint32_t count = 4; count <= 5; count++) {
@@ -57,9 +52,8 @@ static void a_long_queue_is_told_of_every_half_a_minute(void **state)
     }
 }
 
-static void what_exceeds_the_limit_is_dropped_every_half_a_minute(void **state)
+TEST(what_exceeds_the_limit_is_dropped_every_half_a_minute)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.max_queue_depth = 3;
     struct lone_serf *lone = with_messages(&config, 5);
@@ -70,9 +64,8 @@ static void what_exceeds_the_limit_is_dropped_every_half_a_minute(void **state)
 }
 
 /* Serf specification, 10.2. Nobody has a key here. */
-static void gossip_takes_a_message_of_1366_bytes_and_none_that_is_longer(void **state)
+TEST(gossip_takes_a_message_of_1366_bytes_and_none_that_is_longer)
 {
-    (void)state;
     static const uint8_t text[1400];
     for (size_t size = 1366; size <= 1367; size++) {
         struct lone_serf *lone = lone_serf_new(NULL);
@@ -92,9 +85,8 @@ static void gossip_takes_a_message_of_1366_bytes_and_none_that_is_longer(void **
     }
 }
 
-static void the_length_of_each_queue_is_measured_every_half_a_minute(void **state)
+TEST(the_length_of_each_queue_is_measured_every_half_a_minute)
 {
-    (void)state;
     struct lone_serf *lone = with_messages(NULL, 4);
     const struct serf_metrics *metrics = serf_metrics(lone->serf);
     const struct measurements *const queues[] = {&metrics->intent_queue, &metrics->event_queue,
@@ -107,9 +99,8 @@ static void the_length_of_each_queue_is_measured_every_half_a_minute(void **stat
     lone_serf_free(lone);
 }
 
-static void a_smallest_limit_grows_with_the_cluster(void **state)
+TEST(a_smallest_limit_grows_with_the_cluster)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.min_queue_depth = 6;
     for (uint32_t members = 1; members <= 5; members++) {
@@ -124,9 +115,8 @@ static void a_smallest_limit_grows_with_the_cluster(void **state)
 
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 
-static void each_profile_has_the_times_of_memberlist(void **state)
+TEST(each_profile_has_the_times_of_memberlist)
 {
-    (void)state;
     static const struct {
         void (*profile)(struct swim_config *config);
         uint64_t tcp_timeout, push_pull_interval, probe_timeout, probe_interval, gossip_interval,
@@ -161,9 +151,8 @@ static void each_profile_has_the_times_of_memberlist(void **state)
     }
 }
 
-static void the_serf_layer_has_the_times_of_serf(void **state)
+TEST(the_serf_layer_has_the_times_of_serf)
 {
-    (void)state;
     struct serf_config config;
     serf_config_init(&config, swim_config_lan);
     assert_true(config.broadcast_timeout == SECONDS(5));
@@ -189,9 +178,8 @@ static void the_serf_layer_has_the_times_of_serf(void **state)
     assert_true(config.coordinates && config.resolve_name_conflicts && config.circle);
 }
 
-static void events_and_queries_that_wait_are_counted_apart(void **state)
+TEST(events_and_queries_that_wait_are_counted_apart)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     struct serf_query_parameters parameters = {.name = span_text("q")};
     struct serf_stats stats;
@@ -208,19 +196,4 @@ static void events_and_queries_that_wait_are_counted_apart(void **state)
     assert_int_equal(stats.query_queue, 3);
     buffer_fini(&error);
     lone_serf_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_long_queue_is_told_of_every_half_a_minute),
-        cmocka_unit_test(what_exceeds_the_limit_is_dropped_every_half_a_minute),
-        cmocka_unit_test(gossip_takes_a_message_of_1366_bytes_and_none_that_is_longer),
-        cmocka_unit_test(the_length_of_each_queue_is_measured_every_half_a_minute),
-        cmocka_unit_test(a_smallest_limit_grows_with_the_cluster),
-        cmocka_unit_test(each_profile_has_the_times_of_memberlist),
-        cmocka_unit_test(the_serf_layer_has_the_times_of_serf),
-        cmocka_unit_test(events_and_queries_that_wait_are_counted_apart),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

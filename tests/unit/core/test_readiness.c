@@ -3,10 +3,7 @@
  * named before they are ready, the asker is among them. */
 #include "virtual_network.h"
 
-#include <stdarg.h>
-#include <setjmp.h>
-#include <stddef.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static const char *const own = "10.0.0.1";
 
@@ -27,49 +24,32 @@ static bool is_first_after_search(const char *const *places, size_t count)
     return first;
 }
 
-static void a_name_that_leads_to_oneself_alone_names_nobody_else(void **state)
+TEST(a_name_that_leads_to_oneself_alone_names_nobody_else)
 {
-    (void)state;
     assert_true(is_first_after_search((const char *[]){"headless"}, 1));
     assert_true(is_first_after_search((const char *[]){own}, 1));
 }
 
 /* NXDOMAIN, or an answer without addresses: a cache may have remembered it from before the asker
  * came. */
-static void a_name_without_addresses_says_nothing(void **state)
+TEST(a_name_without_addresses_says_nothing)
 {
-    (void)state;
     assert_false(is_first_after_search((const char *[]){"nobody.example"}, 1));
     assert_false(is_first_after_search((const char *[]){own, "nobody.example"}, 2));
 }
 
-static void an_answer_with_hosts_that_could_not_be_looked_up_says_nothing(void **state)
+TEST(an_answer_with_hosts_that_could_not_be_looked_up_says_nothing)
 {
-    (void)state;
     assert_false(is_first_after_search((const char *[]){"partly"}, 1));
 }
 
-static void old_addresses_say_nothing(void **state)
+TEST(old_addresses_say_nothing)
 {
-    (void)state;
     assert_false(is_first_after_search((const char *[]){"10.0.0.200"}, 1));
     assert_false(is_first_after_search((const char *[]){own, "10.0.0.200"}, 2));
 }
 
-static void who_searches_nowhere_has_not_found_nobody(void **state)
+TEST(who_searches_nowhere_has_not_found_nobody)
 {
-    (void)state;
     assert_false(is_first_after_search(NULL, 0));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_name_that_leads_to_oneself_alone_names_nobody_else),
-        cmocka_unit_test(a_name_without_addresses_says_nothing),
-        cmocka_unit_test(an_answer_with_hosts_that_could_not_be_looked_up_says_nothing),
-        cmocka_unit_test(old_addresses_say_nothing),
-        cmocka_unit_test(who_searches_nowhere_has_not_found_nobody),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

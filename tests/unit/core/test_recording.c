@@ -1,10 +1,6 @@
 /* When a member records what must survive a restart, and what its next instance makes of the clocks
  * (Serf specification, 8.1 and 8.2). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -28,9 +24,8 @@ static void restarts(struct lone_serf *lone)
     lone->serf = network_start(lone->network, 0, "m1", &config)->serf;
 }
 
-static void the_member_clock_is_recorded_half_a_second_after_it_has_moved(void **state)
+TEST(the_member_clock_is_recorded_half_a_second_after_it_has_moved)
 {
-    (void)state;
     struct lone_serf *lone = recording();
     lone_serf_run(lone, SECONDS(1));
     says_join(lone, "m2", 40);
@@ -46,9 +41,8 @@ static void the_member_clock_is_recorded_half_a_second_after_it_has_moved(void *
     lone_serf_free(lone);
 }
 
-static void a_member_that_stops_records_its_clock_immediately(void **state)
+TEST(a_member_that_stops_records_its_clock_immediately)
 {
-    (void)state;
     struct lone_serf *lone = recording();
     says_join(lone, "m2", 41);
     serf_record_clock(lone->serf, lone->network->now);
@@ -57,9 +51,8 @@ static void a_member_that_stops_records_its_clock_immediately(void **state)
     lone_serf_free(lone);
 }
 
-static void after_a_restart_the_clocks_go_on_and_nothing_comes_twice(void **state)
+TEST(after_a_restart_the_clocks_go_on_and_nothing_comes_twice)
 {
-    (void)state;
     struct lone_serf *lone = recording();
     struct serf_stats stats;
     says_join(lone, "m2", 41);
@@ -85,9 +78,8 @@ static void after_a_restart_the_clocks_go_on_and_nothing_comes_twice(void **stat
 
 /* A host writes them before the application has seen what they are about: a crash right after that
  * would have it delivered twice. */
-static void what_was_delivered_and_a_leave_are_urgent(void **state)
+TEST(what_was_delivered_and_a_leave_are_urgent)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.record = true;
     config.coalesce_period = config.user_coalesce_period = SECONDS(3);
@@ -118,9 +110,8 @@ static void what_was_delivered_and_a_leave_are_urgent(void **state)
     lone_serf_free(lone);
 }
 
-static void of_a_coalesced_event_it_is_reported_that_it_was(void **state)
+TEST(of_a_coalesced_event_it_is_reported_that_it_was)
 {
-    (void)state;
     struct serf_config config = lone_serf_config();
     config.user_coalesce_period = config.user_quiescent_period = SECONDS(1);
     struct lone_serf *lone = lone_serf_new(&config);
@@ -141,16 +132,4 @@ static void of_a_coalesced_event_it_is_reported_that_it_was(void **state)
     assert_int_equal(seen, 2);
     buffer_fini(&error);
     lone_serf_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_member_clock_is_recorded_half_a_second_after_it_has_moved),
-        cmocka_unit_test(a_member_that_stops_records_its_clock_immediately),
-        cmocka_unit_test(after_a_restart_the_clocks_go_on_and_nothing_comes_twice),
-        cmocka_unit_test(what_was_delivered_and_a_leave_are_urgent),
-        cmocka_unit_test(of_a_coalesced_event_it_is_reported_that_it_was),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

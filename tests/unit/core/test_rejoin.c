@@ -1,9 +1,5 @@
 /* Members that look for those whom they remember: after a restart, and after a failure. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "serf_internal.h"
 #include "serf_message.h"
@@ -63,9 +59,8 @@ static void lose_all(struct network *network, uint32_t size)
     }
 }
 
-static void a_cluster_whose_members_saw_each_other_fail_finds_itself_again(void **state)
+TEST(a_cluster_whose_members_saw_each_other_fail_finds_itself_again)
 {
-    (void)state;
     struct network *network = cluster(5);
     lose_all(network, 5);
     network_run(network, SECONDS(3600));
@@ -76,9 +71,8 @@ static void a_cluster_whose_members_saw_each_other_fail_finds_itself_again(void 
     network_free(network);
 }
 
-static void failed_members_are_remembered_over_several_restarts_and_a_compaction(void **state)
+TEST(failed_members_are_remembered_over_several_restarts_and_a_compaction)
 {
-    (void)state;
     struct network *network = cluster(3);
     lose_all(network, 3);
     for (int life = 0; life < 3; life++) { /* alone, each time */
@@ -100,9 +94,8 @@ static void failed_members_are_remembered_over_several_restarts_and_a_compaction
     network_free(network);
 }
 
-static void a_remembered_address_without_a_port_has_the_member_s_own(void **state)
+TEST(a_remembered_address_without_a_port_has_the_member_s_own)
 {
-    (void)state;
     struct network *network = cluster(2);
     struct host *host = &network->hosts[1];
     network_kill(network, host);
@@ -115,9 +108,8 @@ static void a_remembered_address_without_a_port_has_the_member_s_own(void **stat
     network_free(network);
 }
 
-static void who_is_remembered_is_forgotten_when_reconnect_timeout_has_passed(void **state)
+TEST(who_is_remembered_is_forgotten_when_reconnect_timeout_has_passed)
 {
-    (void)state;
     struct network *network = cluster(3);
     lose_all(network, 3);
     network_heal(network);
@@ -137,9 +129,8 @@ static void who_is_remembered_is_forgotten_when_reconnect_timeout_has_passed(voi
 }
 
 /* Of those that were alive at the end the time counts from the restart, once. */
-static void who_never_comes_back_after_a_restart_expires_too(void **state)
+TEST(who_never_comes_back_after_a_restart_expires_too)
 {
-    (void)state;
     struct network *network = cluster(3);
     struct host *host = &network->hosts[0];
     for (uint32_t i = 0; i < 3; i++)
@@ -154,9 +145,8 @@ static void who_never_comes_back_after_a_restart_expires_too(void **state)
     network_free(network);
 }
 
-static void two_halves_that_came_back_apart_find_each_other(void **state)
+TEST(two_halves_that_came_back_apart_find_each_other)
 {
-    (void)state;
     struct network *network = cluster(4);
     for (uint32_t i = 0; i < 4; i++)
         network_kill(network, &network->hosts[i]);
@@ -173,9 +163,8 @@ static void two_halves_that_came_back_apart_find_each_other(void **state)
     network_free(network);
 }
 
-static void who_left_meanwhile_is_not_looked_for(void **state)
+TEST(who_left_meanwhile_is_not_looked_for)
 {
-    (void)state;
     struct network *network = cluster(3);
     struct host *host = &network->hosts[0];
     network_kill(network, host);
@@ -189,9 +178,8 @@ static void who_left_meanwhile_is_not_looked_for(void **state)
     network_free(network);
 }
 
-static void who_was_made_to_leave_is_not_looked_for_after_a_restart(void **state)
+TEST(who_was_made_to_leave_is_not_looked_for_after_a_restart)
 {
-    (void)state;
     struct network *network = cluster(3);
     struct host *host = &network->hosts[0];
     network_kill(network, &network->hosts[2]);
@@ -215,9 +203,8 @@ static struct host *start_stranger(struct network *network, uint32_t number)
     return network_start(network, number, "stranger", &config);
 }
 
-static void a_rejoin_merges_no_stranger_at_a_remembered_address(void **state)
+TEST(a_rejoin_merges_no_stranger_at_a_remembered_address)
 {
-    (void)state;
     struct network *network = cluster(2);
     for (uint32_t i = 0; i < 2; i++)
         network_kill(network, &network->hosts[i]);
@@ -232,9 +219,8 @@ static void a_rejoin_merges_no_stranger_at_a_remembered_address(void **state)
     network_free(network);
 }
 
-static void a_reconnect_merges_no_stranger_at_a_remembered_address(void **state)
+TEST(a_reconnect_merges_no_stranger_at_a_remembered_address)
 {
-    (void)state;
     struct network *network = cluster(3);
     network_kill(network, &network->hosts[0]);
     network_run(network, SECONDS(120)); /* the dead one is no longer gossiped to */
@@ -248,9 +234,8 @@ static void a_reconnect_merges_no_stranger_at_a_remembered_address(void **state)
     network_free(network);
 }
 
-static void a_failed_member_that_is_there_again_is_reconnected(void **state)
+TEST(a_failed_member_that_is_there_again_is_reconnected)
 {
-    (void)state;
     struct network *network = cluster(3);
     for (uint32_t i = 1; i < 3; i++)
         network_cut(network, &network->hosts[0], &network->hosts[i], true, true);
@@ -267,9 +252,8 @@ static bool first_sees_second(struct network *network)
 }
 
 /* Here the connection is slow; at the end of a partition it is late. */
-static void a_reconnect_waits_for_a_connection_as_long_as_a_join_does(void **state)
+TEST(a_reconnect_waits_for_a_connection_as_long_as_a_join_does)
 {
-    (void)state;
     struct network *network = cluster(2);
     cut_all(network, 2);
     network_run(network, SECONDS(120));
@@ -279,9 +263,8 @@ static void a_reconnect_waits_for_a_connection_as_long_as_a_join_does(void **sta
     network_free(network);
 }
 
-static void frequent_reconnects_do_not_pile_up(void **state)
+TEST(frequent_reconnects_do_not_pile_up)
 {
-    (void)state;
     struct network *network = network_new(3);
     struct serf_config config = network_config();
     config.reconnect_interval = 200 * NANOSECONDS_PER_MS;
@@ -297,9 +280,8 @@ static void frequent_reconnects_do_not_pile_up(void **state)
     network_free(network);
 }
 
-static void lost_pings_do_not_keep_a_member_from_its_cluster(void **state)
+TEST(lost_pings_do_not_keep_a_member_from_its_cluster)
 {
-    (void)state;
     struct network *network = cluster(5);
     struct host *host = &network->hosts[4];
     for (int life = 0; life < 20; life++) {
@@ -334,9 +316,8 @@ static uint32_t deploys_seen(struct host *host)
     return count;
 }
 
-static void what_a_join_left_out_is_not_told_after_a_restart(void **state)
+TEST(what_a_join_left_out_is_not_told_after_a_restart)
 {
-    (void)state;
     struct network *network = network_new(5);
     start(network, 0);
     for (int i = 0; i < 3; i++)
@@ -354,9 +335,8 @@ static void what_a_join_left_out_is_not_told_after_a_restart(void **state)
 }
 
 /* As it is for the cluster, which has forgotten it. */
-static void a_member_that_was_away_for_longer_than_reconnect_timeout_is_a_newcomer(void **state)
+TEST(a_member_that_was_away_for_longer_than_reconnect_timeout_is_a_newcomer)
 {
-    (void)state;
     for (int late = 0; late <= 1; late++) {
         struct network *network = cluster(3);
         struct host *host = &network->hosts[2];
@@ -373,9 +353,8 @@ static void a_member_that_was_away_for_longer_than_reconnect_timeout_is_a_newcom
 }
 
 /* The policy's join, which leaves old events out, runs beside the rejoin, and may be first. */
-static void a_join_beside_the_rejoin_takes_away_nothing_that_was_missed(void **state)
+TEST(a_join_beside_the_rejoin_takes_away_nothing_that_was_missed)
 {
-    (void)state;
     for (int way = 0; way < 3; way++) {
         struct network *network = cluster(3);
         struct host *host = &network->hosts[2];
@@ -402,9 +381,8 @@ static bool third_sees_second(struct network *network)
 }
 
 /* Both answer before the join of the first has failed. */
-static void of_two_that_answer_the_second_is_joined_if_the_first_takes_no_connection(void **state)
+TEST(of_two_that_answer_the_second_is_joined_if_the_first_takes_no_connection)
 {
-    (void)state;
     for (uint32_t run = 0; run < 8; run++) {
         struct network *network = cluster(3);
         network_run(network, run * SECONDS(1));
@@ -419,9 +397,8 @@ static void of_two_that_answer_the_second_is_joined_if_the_first_takes_no_connec
 }
 
 /* A machine without a clock of its own starts in 1970, until it has found a time server. */
-static void a_clock_that_is_corrected_after_the_start_loses_no_member(void **state)
+TEST(a_clock_that_is_corrected_after_the_start_loses_no_member)
 {
-    (void)state;
     struct network *network = cluster(2);
     network->clock_ahead = 1000000;
     network_run(network, SECONDS(10));
@@ -437,9 +414,8 @@ static void a_clock_that_is_corrected_after_the_start_loses_no_member(void **sta
 }
 
 /* It has asked all in vain. */
-static void a_member_that_is_found_by_one_it_remembers_gets_what_it_missed(void **state)
+TEST(a_member_that_is_found_by_one_it_remembers_gets_what_it_missed)
 {
-    (void)state;
     struct network *network = cluster(2);
     struct host *host = &network->hosts[1];
     network_kill(network, host);
@@ -466,9 +442,8 @@ static void hear_of(struct network *network, struct host *host, struct host *oth
 }
 
 /* Gossip names one member. What was missed, and who else is there, comes only with a state. */
-static void gossip_that_overtakes_a_rejoin_takes_away_nothing_that_was_missed(void **state)
+TEST(gossip_that_overtakes_a_rejoin_takes_away_nothing_that_was_missed)
 {
-    (void)state;
     for (uint32_t silent = 0; silent < 2; silent++) {
         struct network *network = cluster(2 + silent);
         struct host *peer = &network->hosts[0], *host = &network->hosts[1];
@@ -485,9 +460,8 @@ static void gossip_that_overtakes_a_rejoin_takes_away_nothing_that_was_missed(vo
     }
 }
 
-static void a_member_that_turns_up_while_it_is_asked_in_vain_brings_what_was_missed(void **state)
+TEST(a_member_that_turns_up_while_it_is_asked_in_vain_brings_what_was_missed)
 {
-    (void)state;
     struct network *network = cluster(2);
     struct host *peer = &network->hosts[0], *host = &network->hosts[1];
     network_run(network, SECONDS(30));
@@ -507,9 +481,8 @@ static void a_member_that_turns_up_while_it_is_asked_in_vain_brings_what_was_mis
 
 /* The snapshot is read before anything can arrive: here a peer's exchange of states is the very
  * first thing that happens to the new life. */
-static void the_first_exchange_of_states_cannot_overtake_the_snapshot(void **state)
+TEST(the_first_exchange_of_states_cannot_overtake_the_snapshot)
 {
-    (void)state;
     struct network *network = cluster(2);
     struct host *host = &network->hosts[1];
     for (int i = 0; i < 4; i++)
@@ -526,9 +499,8 @@ static void the_first_exchange_of_states_cannot_overtake_the_snapshot(void **sta
 
 /* --- how long a member is remembered --- */
 
-static void a_member_may_say_by_a_tag_for_how_long_it_is_remembered(void **state)
+TEST(a_member_may_say_by_a_tag_for_how_long_it_is_remembered)
 {
-    (void)state;
     static const char *const values[] = {"5m", "rubbish", "-1s", "0s"};
     struct network *network = network_new(3);
     for (uint32_t i = 0; i < 6; i++) {
@@ -564,9 +536,8 @@ static void a_member_may_say_by_a_tag_for_how_long_it_is_remembered(void **state
     network_free(network);
 }
 
-static void a_single_remembered_member_is_asked_until_it_is_there(void **state)
+TEST(a_single_remembered_member_is_asked_until_it_is_there)
 {
-    (void)state;
     struct network *network = network_new(12);
     struct serf_config config = network_config();
     config.record = true;
@@ -581,36 +552,4 @@ static void a_single_remembered_member_is_asked_until_it_is_there(void **state)
     network_start(network, 1, "b", NULL); /* which remembers nobody */
     assert_true(network_run_until(network, SECONDS(60), network_agrees));
     network_free(network);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_cluster_whose_members_saw_each_other_fail_finds_itself_again),
-        cmocka_unit_test(failed_members_are_remembered_over_several_restarts_and_a_compaction),
-        cmocka_unit_test(a_remembered_address_without_a_port_has_the_member_s_own),
-        cmocka_unit_test(who_is_remembered_is_forgotten_when_reconnect_timeout_has_passed),
-        cmocka_unit_test(who_never_comes_back_after_a_restart_expires_too),
-        cmocka_unit_test(two_halves_that_came_back_apart_find_each_other),
-        cmocka_unit_test(who_left_meanwhile_is_not_looked_for),
-        cmocka_unit_test(who_was_made_to_leave_is_not_looked_for_after_a_restart),
-        cmocka_unit_test(a_rejoin_merges_no_stranger_at_a_remembered_address),
-        cmocka_unit_test(a_reconnect_merges_no_stranger_at_a_remembered_address),
-        cmocka_unit_test(a_failed_member_that_is_there_again_is_reconnected),
-        cmocka_unit_test(a_reconnect_waits_for_a_connection_as_long_as_a_join_does),
-        cmocka_unit_test(frequent_reconnects_do_not_pile_up),
-        cmocka_unit_test(lost_pings_do_not_keep_a_member_from_its_cluster),
-        cmocka_unit_test(what_a_join_left_out_is_not_told_after_a_restart),
-        cmocka_unit_test(a_member_that_was_away_for_longer_than_reconnect_timeout_is_a_newcomer),
-        cmocka_unit_test(a_join_beside_the_rejoin_takes_away_nothing_that_was_missed),
-        cmocka_unit_test(of_two_that_answer_the_second_is_joined_if_the_first_takes_no_connection),
-        cmocka_unit_test(a_clock_that_is_corrected_after_the_start_loses_no_member),
-        cmocka_unit_test(a_member_that_is_found_by_one_it_remembers_gets_what_it_missed),
-        cmocka_unit_test(gossip_that_overtakes_a_rejoin_takes_away_nothing_that_was_missed),
-        cmocka_unit_test(a_member_that_turns_up_while_it_is_asked_in_vain_brings_what_was_missed),
-        cmocka_unit_test(the_first_exchange_of_states_cannot_overtake_the_snapshot),
-        cmocka_unit_test(a_member_may_say_by_a_tag_for_how_long_it_is_remembered),
-        cmocka_unit_test(a_single_remembered_member_is_asked_until_it_is_there),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

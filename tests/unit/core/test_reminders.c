@@ -1,10 +1,6 @@
 /* Who is asked again for the response to a query, and whose responses count, while members come
  * (turnout.c). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -48,9 +44,8 @@ static uint32_t count_reminders(const struct lone_serf *lone, uint32_t times[256
     return count;
 }
 
-static void a_response_is_asked_for_again_where_most_have_sent_one(void **state)
+TEST(a_response_is_asked_for_again_where_most_have_sent_one)
 {
-    (void)state;
     for (uint32_t answering = 4; answering <= 5; answering++) { /* with m1 these are 4 or 5 of 8 */
         struct lone_serf *lone = asking(8);
         uint32_t times[256];
@@ -66,9 +61,8 @@ static void a_response_is_asked_for_again_where_most_have_sent_one(void **state)
     }
 }
 
-static void a_reminder_goes_to_64_members_and_the_next_one_to_others(void **state)
+TEST(a_reminder_goes_to_64_members_and_the_next_one_to_others)
 {
-    (void)state;
     struct lone_serf *lone = asking(180);
     uint32_t times[256], reached = 0;
     lone_serf_run(lone, SECONDS(3)); /* of 9.6 s, with three reminders */
@@ -81,9 +75,8 @@ static void a_reminder_goes_to_64_members_and_the_next_one_to_others(void **stat
     lone_serf_free(lone);
 }
 
-static void nobody_who_is_gone_is_reminded(void **state)
+TEST(nobody_who_is_gone_is_reminded)
 {
-    (void)state;
     struct lone_serf *lone = asking(4);
     uint32_t times[256];
     says_dead(lone, 2, 1, 4); /* failed */
@@ -94,9 +87,8 @@ static void nobody_who_is_gone_is_reminded(void **state)
     lone_serf_free(lone);
 }
 
-static void a_query_lasts_its_time_although_all_have_responded(void **state)
+TEST(a_query_lasts_its_time_although_all_have_responded)
 {
-    (void)state;
     struct lone_serf *lone = asking(2);
     reply(lone, 2, true);
     reply(lone, 2, false);
@@ -108,9 +100,8 @@ static void a_query_lasts_its_time_although_all_have_responded(void **state)
     lone_serf_free(lone);
 }
 
-static void all_that_come_meanwhile_may_respond(void **state)
+TEST(all_that_come_meanwhile_may_respond)
 {
-    (void)state;
     struct lone_serf *lone = asking(2);
     for (uint32_t member = 3; member <= 19; member++)
         says_alive(lone, member, 1);
@@ -118,16 +109,4 @@ static void all_that_come_meanwhile_may_respond(void **state)
         reply(lone, member, false);
     assert_non_null(strstr(buffer_text(&lone->host->answers), "answer 1 m19 \n"));
     lone_serf_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_response_is_asked_for_again_where_most_have_sent_one),
-        cmocka_unit_test(a_reminder_goes_to_64_members_and_the_next_one_to_others),
-        cmocka_unit_test(nobody_who_is_gone_is_reminded),
-        cmocka_unit_test(a_query_lasts_its_time_although_all_have_responded),
-        cmocka_unit_test(all_that_come_meanwhile_may_respond),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* The member at a join address is gone for good, and another one, of another name, lives there now:
  * who stands in a member's configuration is meant, whoever it is, if retry_watch says so. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "keyring.h"
 #include "virtual_network.h"
@@ -81,21 +77,18 @@ static void assert_replaced_seed_is_found(const struct serf_config *config, enum
     }
 }
 
-static void a_cluster_finds_the_new_member_at_its_seeds_address(void **state)
+TEST(a_cluster_finds_the_new_member_at_its_seeds_address)
 {
-    (void)state;
     assert_replaced_seed_is_found(NULL, BY_RETRY);
 }
 
-static void an_address_joined_at_the_start_is_meant_as_well(void **state)
+TEST(an_address_joined_at_the_start_is_meant_as_well)
 {
-    (void)state;
     assert_replaced_seed_is_found(NULL, BY_START);
 }
 
-static void a_replaced_seed_is_found_with_a_key_and_a_label(void **state)
+TEST(a_replaced_seed_is_found_with_a_key_and_a_label)
 {
-    (void)state;
     struct keyring *keyring = keyring_new();
     struct serf_config config = network_config();
     assert_int_equal(keyring_add(keyring, span_text("0123456789abcdef")), KEYRING_OK);
@@ -105,9 +98,8 @@ static void a_replaced_seed_is_found_with_a_key_and_a_label(void **state)
     keyring_free(keyring);
 }
 
-static void a_seed_that_left_or_was_forgotten_may_be_replaced(void **state)
+TEST(a_seed_that_left_or_was_forgotten_may_be_replaced)
 {
-    (void)state;
     struct serf_config config = network_config();
     config.reconnect_timeout = config.tombstone_timeout = SECONDS(30);
     for (int leaves = 0; leaves < 2; leaves++)
@@ -127,9 +119,8 @@ static void a_seed_that_left_or_was_forgotten_may_be_replaced(void **state)
         }
 }
 
-static void a_name_may_lead_to_the_new_seed_elsewhere(void **state)
+TEST(a_name_may_lead_to_the_new_seed_elsewhere)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct network *network = settled(seed, NULL, "headless", BY_RETRY);
         network_kill(network, &network->hosts[0]);
@@ -142,9 +133,8 @@ static void a_name_may_lead_to_the_new_seed_elsewhere(void **state)
     }
 }
 
-static void a_seed_may_be_replaced_at_an_address_of_ipv6(void **state)
+TEST(a_seed_may_be_replaced_at_an_address_of_ipv6)
 {
-    (void)state;
     struct network *network = network_new(3);
     for (uint32_t i = 0; i < 3; i++) {
         char name[] = {(char)('a' + i), '\0'}, address[16];
@@ -165,9 +155,8 @@ static void a_seed_may_be_replaced_at_an_address_of_ipv6(void **state)
     network_free(network);
 }
 
-static void a_member_that_restarts_meanwhile_joins_both_sides(void **state)
+TEST(a_member_that_restarts_meanwhile_joins_both_sides)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct serf_config config = network_config();
         config.record = true;
@@ -182,9 +171,8 @@ static void a_member_that_restarts_meanwhile_joins_both_sides(void **state)
     }
 }
 
-static void an_address_that_is_added_later_is_asked_as_well(void **state)
+TEST(an_address_that_is_added_later_is_asked_as_well)
 {
-    (void)state;
     struct network *network = settled(9, NULL, "10.0.0.1", BY_COMMAND);
     network_start(network, 3, "d", NULL);
     join(network, network_start(network, 4, "e", NULL), "10.0.0.4", BY_COMMAND);
@@ -195,9 +183,8 @@ static void an_address_that_is_added_later_is_asked_as_well(void **state)
     network_free(network);
 }
 
-static void two_seeds_may_be_replaced_at_once(void **state)
+TEST(two_seeds_may_be_replaced_at_once)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = network_new(seed);
         static const char *const names[] = {"a", "b", "c", "d", "e"};
@@ -216,9 +203,8 @@ static void two_seeds_may_be_replaced_at_once(void **state)
     }
 }
 
-static void a_vacant_address_costs_a_cluster_a_call_in_seconds_however_large_it_is(void **state)
+TEST(a_vacant_address_costs_a_cluster_a_call_in_seconds_however_large_it_is)
 {
-    (void)state;
     struct network *network = network_new(9);
     for (uint32_t i = 0; i < 30; i++) {
         char name[8];
@@ -238,9 +224,8 @@ static void a_vacant_address_costs_a_cluster_a_call_in_seconds_however_large_it_
     network_free(network);
 }
 
-static void an_address_that_is_only_remembered_merges_nobody_and_the_log_says_why(void **state)
+TEST(an_address_that_is_only_remembered_merges_nobody_and_the_log_says_why)
 {
-    (void)state;
     struct network *network = settled(4, NULL, "10.0.0.1", BY_COMMAND);
     network_kill(network, &network->hosts[0]);
     network_run(network, SECONDS(20));
@@ -280,10 +265,8 @@ static struct network *gives_an_address_away(const struct serf_config *config,
     return network;
 }
 
-static void
-clusters_without_a_key_stay_apart_although_one_gets_an_address_of_the_other(void **state)
+TEST(clusters_without_a_key_stay_apart_although_one_gets_an_address_of_the_other)
 {
-    (void)state;
     struct network *network = gives_an_address_away(NULL, NULL);
     network_run(network, SECONDS(7200));
     assert_int_equal(host_sees(&network->hosts[1], "d"), STATUS_NONE);
@@ -292,9 +275,8 @@ clusters_without_a_key_stay_apart_although_one_gets_an_address_of_the_other(void
     network_free(network);
 }
 
-static void a_member_with_another_key_is_asked_ever_less_often(void **state)
+TEST(a_member_with_another_key_is_asked_ever_less_often)
 {
-    (void)state;
     struct keyring *keyrings[] = {keyring_new(), keyring_new()};
     struct serf_config configs[] = {network_config(), network_config()};
     for (int i = 0; i < 2; i++) {
@@ -314,25 +296,4 @@ static void a_member_with_another_key_is_asked_ever_less_often(void **state)
     network_free(network);
     for (int i = 0; i < 2; i++)
         keyring_free(keyrings[i]);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_cluster_finds_the_new_member_at_its_seeds_address),
-        cmocka_unit_test(an_address_joined_at_the_start_is_meant_as_well),
-        cmocka_unit_test(a_replaced_seed_is_found_with_a_key_and_a_label),
-        cmocka_unit_test(a_seed_that_left_or_was_forgotten_may_be_replaced),
-        cmocka_unit_test(a_name_may_lead_to_the_new_seed_elsewhere),
-        cmocka_unit_test(a_seed_may_be_replaced_at_an_address_of_ipv6),
-        cmocka_unit_test(a_member_that_restarts_meanwhile_joins_both_sides),
-        cmocka_unit_test(an_address_that_is_added_later_is_asked_as_well),
-        cmocka_unit_test(two_seeds_may_be_replaced_at_once),
-        cmocka_unit_test(a_vacant_address_costs_a_cluster_a_call_in_seconds_however_large_it_is),
-        cmocka_unit_test(an_address_that_is_only_remembered_merges_nobody_and_the_log_says_why),
-        cmocka_unit_test(
-            clusters_without_a_key_stay_apart_although_one_gets_an_address_of_the_other),
-        cmocka_unit_test(a_member_with_another_key_is_asked_ever_less_often),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

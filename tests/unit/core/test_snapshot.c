@@ -1,9 +1,5 @@
 /* What survives a restart: the snapshot's lines, and members that come back with them. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "base64.h"
 #include "serf_message.h"
@@ -48,9 +44,8 @@ static void assert_at(const struct snapshot *snapshot, const char *name, const c
     assert_string_equal(endpoint_text(&peer->endpoint, text), address);
 }
 
-static void a_file_of_the_reference_is_understood(void **state)
+TEST(a_file_of_the_reference_is_understood)
 {
-    (void)state;
     struct snapshot snapshot;
     read_text(&snapshot,
               span_text("alive: n1 127.0.0.1:7946\n"
@@ -75,9 +70,8 @@ static void a_file_of_the_reference_is_understood(void **state)
     done(&snapshot);
 }
 
-static void names_may_hold_spaces_and_bytes_of_any_kind(void **state)
+TEST(names_may_hold_spaces_and_bytes_of_any_kind)
 {
-    (void)state;
     static const char name[] = "two words \0 and \xff";
     struct endpoint endpoint;
     endpoint_from_text(&endpoint, "10.1.2.3", 99);
@@ -95,9 +89,8 @@ static void names_may_hold_spaces_and_bytes_of_any_kind(void **state)
     buffer_fini(&text);
 }
 
-static void a_torn_last_line_is_left_out(void **state)
+TEST(a_torn_last_line_is_left_out)
 {
-    (void)state;
     static const char text[] = "alive: a 10.0.0.1:1\nalive: b 10.0.0.2:2\nalive: c 10.0.0.3:";
     struct snapshot snapshot;
     read_text(&snapshot, span_text(text), false);
@@ -107,9 +100,8 @@ static void a_torn_last_line_is_left_out(void **state)
     done(&snapshot);
 }
 
-static void lines_that_mean_nothing_are_skipped_and_counted(void **state)
+TEST(lines_that_mean_nothing_are_skipped_and_counted)
 {
-    (void)state;
     static const char text[] = "alive: a 10.0.0.1:1\n"
                                "alive: nowhere\n"
                                "alive:  10.0.0.1:1\n"
@@ -138,9 +130,8 @@ static void lines_that_mean_nothing_are_skipped_and_counted(void **state)
 
 /* --- files that people and programs have touched --- */
 
-static void what_editors_and_templates_add_changes_nothing(void **state)
+TEST(what_editors_and_templates_add_changes_nothing)
 {
-    (void)state;
     static const char *const files[] = {
         "alive: a 10.0.0.1:1\nalive: two words 10.0.0.2:2\nalive: c 10.0.0.3:3\nnot-alive: c\n"
         "clock: 7\nevent-clock: 8\nquery-clock: 9\n",
@@ -170,9 +161,8 @@ static void what_editors_and_templates_add_changes_nothing(void **state)
     }
 }
 
-static void an_address_may_lack_its_port_and_an_ipv6_address_its_brackets(void **state)
+TEST(an_address_may_lack_its_port_and_an_ipv6_address_its_brackets)
 {
-    (void)state;
     struct snapshot snapshot;
     read_text(&snapshot,
               span_text("alive: a 10.0.0.1\n"
@@ -192,9 +182,8 @@ static void an_address_may_lack_its_port_and_an_ipv6_address_its_brackets(void *
     done(&snapshot);
 }
 
-static void half_a_line_takes_no_member_out_and_replaces_no_address(void **state)
+TEST(half_a_line_takes_no_member_out_and_replaces_no_address)
 {
-    (void)state;
     static const char known[] = "alive: n1 10.0.0.1:7946\nalive: n10 10.0.0.2:7946\nclock: 123\n";
     static const char *const torn[] = {
         "not-alive: n1", "not-alive: ",         "alive: n1 10.0.0.7:79",
@@ -214,9 +203,8 @@ static void half_a_line_takes_no_member_out_and_replaces_no_address(void **state
     }
 }
 
-static void a_leave_forgets_all_before_it_unless_told_otherwise(void **state)
+TEST(a_leave_forgets_all_before_it_unless_told_otherwise)
 {
-    (void)state;
     static const char text[] =
         "alive: a 10.0.0.1:1\nclock: 7\nevent-clock: 8\nquery-clock: 9\nleave\nclock: 8\n";
     struct snapshot snapshot;
@@ -233,9 +221,8 @@ static void a_leave_forgets_all_before_it_unless_told_otherwise(void **state)
     done(&snapshot);
 }
 
-static void failed_members_are_comments_with_a_time(void **state)
+TEST(failed_members_are_comments_with_a_time)
 {
-    (void)state;
     static const char text[] = "alive: a 10.0.0.1:1\n"
                                "alive: b 10.0.0.2:2\n"
                                "not-alive: a\n"
@@ -259,9 +246,8 @@ static void failed_members_are_comments_with_a_time(void **state)
     done(&snapshot);
 }
 
-static void a_comment_that_is_no_record_of_a_failure_is_nothing_to_complain_about(void **state)
+TEST(a_comment_that_is_no_record_of_a_failure_is_nothing_to_complain_about)
 {
-    (void)state;
     static const char text[] = "# failed:\n"
                                "# failed: \n"
                                "# failed: a\n"
@@ -279,9 +265,8 @@ static void a_comment_that_is_no_record_of_a_failure_is_nothing_to_complain_abou
     done(&snapshot);
 }
 
-static void a_leave_forgets_failed_members_too(void **state)
+TEST(a_leave_forgets_failed_members_too)
 {
-    (void)state;
     struct snapshot snapshot;
     read_text(&snapshot, span_text("# failed: a 10.0.0.1:1 5\nleave\n"), false);
     assert_int_equal(snapshot.peer_count, 0);
@@ -289,9 +274,8 @@ static void a_leave_forgets_failed_members_too(void **state)
 }
 
 /* Against a plain list, in any order of comings and goings. */
-static void comings_and_goings_add_up(void **state)
+TEST(comings_and_goings_add_up)
 {
-    (void)state;
     static uint16_t ports[200];
     static uint64_t times[200];
     struct buffer text;
@@ -373,9 +357,8 @@ static uint32_t events_seen(struct host *host)
     return count;
 }
 
-static void a_restarted_member_finds_its_cluster_by_itself_and_nobody_notices(void **state)
+TEST(a_restarted_member_finds_its_cluster_by_itself_and_nobody_notices)
 {
-    (void)state;
     struct serf_config config = recording();
     struct network *network = recorded_cluster(5);
     struct host *host = &network->hosts[4];
@@ -395,9 +378,8 @@ static void a_restarted_member_finds_its_cluster_by_itself_and_nobody_notices(vo
     network_free(network);
 }
 
-static void events_are_not_told_again_and_missed_ones_are(void **state)
+TEST(events_are_not_told_again_and_missed_ones_are)
 {
-    (void)state;
     struct serf_config config = recording();
     struct network *network = recorded_cluster(3);
     struct host *host = &network->hosts[2];
@@ -413,9 +395,8 @@ static void events_are_not_told_again_and_missed_ones_are(void **state)
     network_free(network);
 }
 
-static void a_member_that_left_stays_alone_unless_told_otherwise(void **state)
+TEST(a_member_that_left_stays_alone_unless_told_otherwise)
 {
-    (void)state;
     for (int rejoin = 0; rejoin < 2; rejoin++) {
         struct serf_config config = recording();
         struct network *network = recorded_cluster(3);
@@ -431,9 +412,8 @@ static void a_member_that_left_stays_alone_unless_told_otherwise(void **state)
     }
 }
 
-static void a_cluster_that_was_down_as_a_whole_comes_back(void **state)
+TEST(a_cluster_that_was_down_as_a_whole_comes_back)
 {
-    (void)state;
     struct serf_config config = recording();
     struct network *network = recorded_cluster(4);
     for (uint32_t i = 0; i < 4; i++)
@@ -453,9 +433,8 @@ static void a_cluster_that_was_down_as_a_whole_comes_back(void **state)
     network_free(network);
 }
 
-static void a_snapshot_written_anew_says_the_same(void **state)
+TEST(a_snapshot_written_anew_says_the_same)
 {
-    (void)state;
     struct network *network = recorded_cluster(6);
     network_kill(network, &network->hosts[3]);
     host_leave(network, &network->hosts[4]);
@@ -489,9 +468,8 @@ static void a_snapshot_written_anew_says_the_same(void **state)
 }
 
 /* The file may grow past its limit at any moment, also between the leave and the end. */
-static void a_snapshot_written_anew_during_a_leave_keeps_members_for_a_rejoin(void **state)
+TEST(a_snapshot_written_anew_during_a_leave_keeps_members_for_a_rejoin)
 {
-    (void)state;
     struct serf_config config = recording();
     struct network *network = recorded_cluster(4);
     struct host *host = &network->hosts[3];
@@ -526,9 +504,8 @@ static void a_snapshot_written_anew_during_a_leave_keeps_members_for_a_rejoin(vo
     network_free(network);
 }
 
-static void nothing_is_recorded_unless_wanted(void **state)
+TEST(nothing_is_recorded_unless_wanted)
 {
-    (void)state;
     struct network *network = network_new(2);
     network_start(network, 0, "a", NULL);
     network_start(network, 1, "b", NULL);
@@ -538,9 +515,8 @@ static void nothing_is_recorded_unless_wanted(void **state)
     network_free(network);
 }
 
-static void a_last_line_without_its_newline_takes_out_whom_it_names(void **state)
+TEST(a_last_line_without_its_newline_takes_out_whom_it_names)
 {
-    (void)state;
     struct snapshot snapshot;
     read_text(&snapshot, span_text("alive: a 10.0.0.1:1\nalive: b 10.0.0.2:2\nnot-alive: a"),
               false);
@@ -552,9 +528,8 @@ static void a_last_line_without_its_newline_takes_out_whom_it_names(void **state
     done(&snapshot);
 }
 
-static void a_leave_forgets_events_that_were_held_back(void **state)
+TEST(a_leave_forgets_events_that_were_held_back)
 {
-    (void)state;
     static const char text[] = "# event-held: 5 7\n# event-held: 5 x\n# event-held: x 7\n";
     struct snapshot snapshot;
     read_text(&snapshot, span_text(text), false);
@@ -575,9 +550,8 @@ static void write_departure(struct buffer *out, struct span name, size_t address
     intern_release(&pool, identity);
 }
 
-static void departures_of_all_possible_members_are_read_as_they_were_written(void **state)
+TEST(departures_of_all_possible_members_are_read_as_they_were_written)
 {
-    (void)state;
     char longest[MEMBER_NAME_SIZE_MAX + 1];
     struct snapshot snapshot;
     struct buffer lines;
@@ -596,9 +570,8 @@ static void departures_of_all_possible_members_are_read_as_they_were_written(voi
     done(&snapshot);
 }
 
-static void a_departure_of_an_impossible_member_is_skipped(void **state)
+TEST(a_departure_of_an_impossible_member_is_skipped)
 {
-    (void)state;
     static const uint8_t bytes[META_SIZE_MAX + 1];
     static const struct {
         size_t name, address, meta, versions;
@@ -627,9 +600,8 @@ static void a_departure_of_an_impossible_member_is_skipped(void **state)
     }
 }
 
-static void a_name_has_255_bytes_at_most(void **state)
+TEST(a_name_has_255_bytes_at_most)
 {
-    (void)state;
     for (size_t size = 255; size <= 256; size++) {
         char text[300];
         struct snapshot snapshot;
@@ -638,35 +610,4 @@ static void a_name_has_255_bytes_at_most(void **state)
         assert_int_equal(snapshot.peer_count, size == 255);
         done(&snapshot);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_file_of_the_reference_is_understood),
-        cmocka_unit_test(names_may_hold_spaces_and_bytes_of_any_kind),
-        cmocka_unit_test(a_torn_last_line_is_left_out),
-        cmocka_unit_test(lines_that_mean_nothing_are_skipped_and_counted),
-        cmocka_unit_test(what_editors_and_templates_add_changes_nothing),
-        cmocka_unit_test(an_address_may_lack_its_port_and_an_ipv6_address_its_brackets),
-        cmocka_unit_test(half_a_line_takes_no_member_out_and_replaces_no_address),
-        cmocka_unit_test(a_leave_forgets_all_before_it_unless_told_otherwise),
-        cmocka_unit_test(failed_members_are_comments_with_a_time),
-        cmocka_unit_test(a_comment_that_is_no_record_of_a_failure_is_nothing_to_complain_about),
-        cmocka_unit_test(a_leave_forgets_failed_members_too),
-        cmocka_unit_test(comings_and_goings_add_up),
-        cmocka_unit_test(a_restarted_member_finds_its_cluster_by_itself_and_nobody_notices),
-        cmocka_unit_test(events_are_not_told_again_and_missed_ones_are),
-        cmocka_unit_test(a_member_that_left_stays_alone_unless_told_otherwise),
-        cmocka_unit_test(a_cluster_that_was_down_as_a_whole_comes_back),
-        cmocka_unit_test(a_snapshot_written_anew_says_the_same),
-        cmocka_unit_test(a_snapshot_written_anew_during_a_leave_keeps_members_for_a_rejoin),
-        cmocka_unit_test(nothing_is_recorded_unless_wanted),
-        cmocka_unit_test(a_last_line_without_its_newline_takes_out_whom_it_names),
-        cmocka_unit_test(a_leave_forgets_events_that_were_held_back),
-        cmocka_unit_test(departures_of_all_possible_members_are_read_as_they_were_written),
-        cmocka_unit_test(a_departure_of_an_impossible_member_is_skipped),
-        cmocka_unit_test(a_name_has_255_bytes_at_most),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

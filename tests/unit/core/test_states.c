@@ -1,11 +1,7 @@
 /* The Serf layer's part of a state exchange: what a member says of itself and the others, and what
  * it makes of what it is told (Serf specification, 9). The Lamport times in it are the subject of
  * test_lamport_times.c. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_serf.h"
 
@@ -44,9 +40,8 @@ static uint64_t time_of(struct span map, const char *name)
     return of_name;
 }
 
-static void a_state_has_the_clocks_the_last_intents_and_who_left(void **state)
+TEST(a_state_has_the_clocks_the_last_intents_and_who_left)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     struct serf_push_pull told;
     struct buffer bytes;
@@ -83,9 +78,8 @@ static void a_state_has_the_clocks_the_last_intents_and_who_left(void **state)
 }
 
 /* A member of Serf would report those as too old. */
-static void events_of_the_last_minute_are_told_if_all_members_are_in_the_circle(void **state)
+TEST(events_of_the_last_minute_are_told_if_all_members_are_in_the_circle)
 {
-    (void)state;
     for (int in_circle = 0; in_circle < 2; in_circle++) {
         struct lone_serf *lone = lone_serf_new(NULL);
         struct serf_push_pull told;
@@ -111,9 +105,8 @@ static void events_of_the_last_minute_are_told_if_all_members_are_in_the_circle(
 
 /* --- what it is told --- */
 
-static void clocks_of_zero_teach_nothing(void **state)
+TEST(clocks_of_zero_teach_nothing)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     struct serf_stats stats;
     lone_serf_meets(lone, 2);
@@ -126,9 +119,8 @@ static void clocks_of_zero_teach_nothing(void **state)
 }
 
 /* The agent subtracts its own time of day from it. */
-static void a_time_of_day_that_no_clock_shows_is_ignored(void **state)
+TEST(a_time_of_day_that_no_clock_shows_is_ignored)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     struct buffer told;
     buffer_init(&told, 256);
@@ -147,9 +139,8 @@ static void a_time_of_day_that_no_clock_shows_is_ignored(void **state)
 
 /* Of an earlier instance, or of an intent to leave that others sent about it. */
 /* Serf lists one that is said to leave by the time of that, as if it were a join. */
-static void a_state_hides_no_intent_that_the_member_has_yet_to_refute(void **state)
+TEST(a_state_hides_no_intent_that_the_member_has_yet_to_refute)
 {
-    (void)state;
     struct lone_serf *lone = lone_serf_new(NULL);
     lone_serf_meets(lone, 3);
     says_state(lone, &(struct said_state){.clock = 51, .member = "m1", .member_ltime = 50});
@@ -160,9 +151,8 @@ static void a_state_hides_no_intent_that_the_member_has_yet_to_refute(void **sta
     lone_serf_free(lone);
 }
 
-static void all_that_left_have_left_however_many(void **state)
+TEST(all_that_left_have_left_however_many)
 {
-    (void)state;
     enum { LAST = 90 };
     struct lone_serf *lone = lone_serf_new(NULL);
     struct buffer told;
@@ -197,9 +187,8 @@ static void all_that_left_have_left_however_many(void **state)
 
 #define STATE(text) (text), sizeof(text) - 1
 
-static void a_state_with_any_malformed_part_changes_nothing(void **state)
+TEST(a_state_with_any_malformed_part_changes_nothing)
 {
-    (void)state;
     static const struct {
         const char *bytes;
         size_t size;
@@ -246,18 +235,4 @@ static void a_state_with_any_malformed_part_changes_nothing(void **state)
                          !rows[i].good);
         lone_serf_free(lone);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_state_has_the_clocks_the_last_intents_and_who_left),
-        cmocka_unit_test(events_of_the_last_minute_are_told_if_all_members_are_in_the_circle),
-        cmocka_unit_test(clocks_of_zero_teach_nothing),
-        cmocka_unit_test(a_time_of_day_that_no_clock_shows_is_ignored),
-        cmocka_unit_test(a_state_hides_no_intent_that_the_member_has_yet_to_refute),
-        cmocka_unit_test(all_that_left_have_left_however_many),
-        cmocka_unit_test(a_state_with_any_malformed_part_changes_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

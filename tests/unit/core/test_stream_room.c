@@ -1,10 +1,6 @@
 /* Which streams end when the unfinished ones hold more bytes than the limit
  * (src/swim/stream_failure.c). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_member.h"
 #include "swim.h"
@@ -61,9 +57,8 @@ static bool is_open(const struct lone *lone, uint32_t stream)
     return number_map_find(&lone->swim.streams, stream) != NULL;
 }
 
-static void streams_may_hold_as_much_as_the_limit(void **state)
+TEST(streams_may_hold_as_much_as_the_limit)
 {
-    (void)state;
     struct lone *lone = with_limit();
     uint32_t large = stream_of(lone, HOG, 6000), small = stream_of(lone, OTHER, 4000);
     assert_true(is_open(lone, large) && is_open(lone, small));
@@ -73,9 +68,8 @@ static void streams_may_hold_as_much_as_the_limit(void **state)
     lone_free(lone);
 }
 
-static void what_streams_held_that_are_over_counts_no_more(void **state)
+TEST(what_streams_held_that_are_over_counts_no_more)
 {
-    (void)state;
     struct lone *lone = with_limit();
     for (int i = 0; i < 5; i++) {
         uint32_t stream = stream_of(lone, HOG, 6000);
@@ -87,9 +81,8 @@ static void what_streams_held_that_are_over_counts_no_more(void **state)
     lone_free(lone);
 }
 
-static void of_the_source_that_holds_most_the_largest_stream_ends(void **state)
+TEST(of_the_source_that_holds_most_the_largest_stream_ends)
 {
-    (void)state;
     struct lone *lone = with_limit();
     uint32_t first = stream_of(lone, HOG, 1500), largest = stream_of(lone, HOG, 2500),
              last = stream_of(lone, HOG, 2000), other = stream_of(lone, OTHER, 4000);
@@ -99,9 +92,8 @@ static void of_the_source_that_holds_most_the_largest_stream_ends(void **state)
     lone_free(lone);
 }
 
-static void as_many_streams_end_as_are_needed(void **state)
+TEST(as_many_streams_end_as_are_needed)
 {
-    (void)state;
     struct lone *lone = with_limit();
     uint32_t streams[3];
     for (int i = 0; i < 3; i++)
@@ -114,25 +106,12 @@ static void as_many_streams_end_as_are_needed(void **state)
     lone_free(lone);
 }
 
-static void a_stream_that_holds_most_itself_ends(void **state)
+TEST(a_stream_that_holds_most_itself_ends)
 {
-    (void)state;
     struct lone *lone = with_limit();
     uint32_t small = stream_of(lone, OTHER, 4000), large = stream_of(lone, HOG, 6001);
     assert_true(is_open(lone, small));
     assert_false(is_open(lone, large));
     assert_int_equal(lone->swim.stream_bytes, 4000);
     lone_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(streams_may_hold_as_much_as_the_limit),
-        cmocka_unit_test(of_the_source_that_holds_most_the_largest_stream_ends),
-        cmocka_unit_test(as_many_streams_end_as_are_needed),
-        cmocka_unit_test(a_stream_that_holds_most_itself_ends),
-        cmocka_unit_test(what_streams_held_that_are_over_counts_no_more),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,5 @@
 /* What a member says on streams, and how long it waits there (src/swim/sync.c). */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_member.h"
 #include "swim_internal.h"
@@ -59,9 +55,8 @@ static void hears_ping(struct lone *lone, uint32_t stream, const char *name)
 
 /* --- what others ask --- */
 
-static void a_ping_on_a_stream_is_answered_under_the_own_name_or_none(void **state)
+TEST(a_ping_on_a_stream_is_answered_under_the_own_name_or_none)
 {
-    (void)state;
     static const struct {
         const char *name;
         bool is_answered;
@@ -85,9 +80,8 @@ static void a_ping_on_a_stream_is_answered_under_the_own_name_or_none(void **sta
     lone_free(lone);
 }
 
-static void a_user_message_on_a_stream_is_for_the_layer_above(void **state)
+TEST(a_user_message_on_a_stream_is_for_the_layer_above)
 {
-    (void)state;
     for (int64_t size = 0; size <= 3; size += 3) {
         struct lone *lone = quiet_member(0);
         struct user_header header = {.size = size};
@@ -105,9 +99,8 @@ static void a_user_message_on_a_stream_is_for_the_layer_above(void **state)
     }
 }
 
-static void a_browser_is_answered_in_http_and_nobody_else(void **state)
+TEST(a_browser_is_answered_in_http_and_nobody_else)
 {
-    (void)state;
     static const struct {
         const char *said, *answer;
     } callers[] = {{"GET / HTTP/1.1\r\n\r\n", "HTTP/1."}, {"\x63what is this", ""}};
@@ -126,9 +119,8 @@ static void a_browser_is_answered_in_http_and_nobody_else(void **state)
 }
 
 /* As load balancers do. */
-static void who_only_looks_whether_the_port_is_open_causes_no_line(void **state)
+TEST(who_only_looks_whether_the_port_is_open_causes_no_line)
 {
-    (void)state;
     struct lone *lone = quiet_member(0);
     lone->swim.config.log_level = LOG_LEVEL_INFO;
     buffer_reset(&lone->log);
@@ -140,9 +132,8 @@ static void who_only_looks_whether_the_port_is_open_causes_no_line(void **state)
     lone_free(lone);
 }
 
-static void a_join_reports_what_the_other_side_objects_to(void **state)
+TEST(a_join_reports_what_the_other_side_objects_to)
 {
-    (void)state;
     struct lone *lone = quiet_member(0);
     struct error_message error = {.error = span_text("remote state is encrypted")};
     struct buffer bytes;
@@ -158,9 +149,8 @@ static void a_join_reports_what_the_other_side_objects_to(void **state)
 
 /* --- how long, and how many --- */
 
-static void a_caller_has_ten_seconds_to_say_what_it_wants(void **state)
+TEST(a_caller_has_ten_seconds_to_say_what_it_wants)
 {
-    (void)state;
     struct lone *lone = quiet_member(0);
     uint32_t stream = is_called(lone);
     lone_run(lone, S(10) - 1);
@@ -170,9 +160,8 @@ static void a_caller_has_ten_seconds_to_say_what_it_wants(void **state)
     lone_free(lone);
 }
 
-static void a_join_waits_for_the_connection_and_then_for_the_answer(void **state)
+TEST(a_join_waits_for_the_connection_and_then_for_the_answer)
 {
-    (void)state;
     for (int opened = 0; opened < 2; opened++) {
         struct lone *lone = quiet_member(0);
         uint32_t stream = calls(lone);
@@ -188,9 +177,8 @@ static void a_join_waits_for_the_connection_and_then_for_the_answer(void **state
     }
 }
 
-static void a_join_can_be_called_off_until_it_is_connected(void **state)
+TEST(a_join_can_be_called_off_until_it_is_connected)
 {
-    (void)state;
     struct lone *lone = quiet_member(0);
     uint32_t first = calls(lone), second = calls(lone);
     swim_stream_opened(&lone->swim, second);
@@ -203,9 +191,8 @@ static void a_join_can_be_called_off_until_it_is_connected(void **state)
     lone_free(lone);
 }
 
-static void a_quarter_of_the_streams_is_kept_for_the_members_own_calls(void **state)
+TEST(a_quarter_of_the_streams_is_kept_for_the_members_own_calls)
 {
-    (void)state;
     struct lone *lone = quiet_member(8);
     for (int i = 0; i < 20; i++)
         is_called(lone);
@@ -223,9 +210,8 @@ static uint32_t lines_with(struct lone *lone, const char *text)
     return count;
 }
 
-static void a_large_state_causes_one_warning_however_it_comes(void **state)
+TEST(a_large_state_causes_one_warning_however_it_comes)
 {
-    (void)state;
     static const uint8_t frame[] = {MESSAGE_ENCRYPT, 0x00, 0xc0, 0x00, 0x01};
     struct keyring *keyring = keyring_new();
     struct swim_config config;
@@ -241,21 +227,4 @@ static void a_large_state_causes_one_warning_however_it_comes(void **state)
     assert_int_equal(lines_with(lone, "Remote node state size is"), 1);
     lone_free(lone);
     keyring_free(keyring);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_ping_on_a_stream_is_answered_under_the_own_name_or_none),
-        cmocka_unit_test(a_user_message_on_a_stream_is_for_the_layer_above),
-        cmocka_unit_test(who_only_looks_whether_the_port_is_open_causes_no_line),
-        cmocka_unit_test(a_caller_has_ten_seconds_to_say_what_it_wants),
-        cmocka_unit_test(a_join_waits_for_the_connection_and_then_for_the_answer),
-        cmocka_unit_test(a_join_can_be_called_off_until_it_is_connected),
-        cmocka_unit_test(a_quarter_of_the_streams_is_kept_for_the_members_own_calls),
-        cmocka_unit_test(a_browser_is_answered_in_http_and_nobody_else),
-        cmocka_unit_test(a_join_reports_what_the_other_side_objects_to),
-        cmocka_unit_test(a_large_state_causes_one_warning_however_it_comes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

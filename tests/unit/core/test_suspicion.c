@@ -1,10 +1,6 @@
 /* How the time goes in which a suspect may defend itself (Lifeguard; memberlist specification, 7.6),
  * when others accuse it later than the first one. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "lone_member.h"
 
@@ -23,9 +19,8 @@ static struct lone *with_a_suspect(void)
 }
 
 /* 24 s with one accuser, 11.381 s with two, whenever the second one comes. */
-static void a_suspicion_is_counted_from_the_first_accusation(void **state)
+TEST(a_suspicion_is_counted_from_the_first_accusation)
 {
-    (void)state;
     struct lone *lone = with_a_suspect();
     lone_run(lone, MS(5000));
     lone_hears_suspect(lone, 2, 1, 4);
@@ -36,9 +31,8 @@ static void a_suspicion_is_counted_from_the_first_accusation(void **state)
     lone_free(lone);
 }
 
-static void a_late_accuser_leaves_the_suspect_the_time_to_answer(void **state)
+TEST(a_late_accuser_leaves_the_suspect_the_time_to_answer)
 {
-    (void)state;
     struct lone *lone = with_a_suspect();
     lone_run(lone, MS(10000));
     lone_hears_suspect(lone, 2, 1, 4);
@@ -54,9 +48,8 @@ static void a_late_accuser_leaves_the_suspect_the_time_to_answer(void **state)
 }
 
 /* Gossip may have missed this member when the suspect refuted. */
-static void a_suspect_hears_directly_that_its_time_is_nearly_over(void **state)
+TEST(a_suspect_hears_directly_that_its_time_is_nearly_over)
 {
-    (void)state;
     struct lone *lone = with_a_suspect();
     lone_run(lone, MS(23499));
     lone_forget(lone);
@@ -78,9 +71,8 @@ static void a_suspect_hears_directly_that_its_time_is_nearly_over(void **state)
     lone_free(lone);
 }
 
-static void not_only_the_accuser_hears_that_the_accused_lives(void **state)
+TEST(not_only_the_accuser_hears_that_the_accused_lives)
 {
-    (void)state;
     struct lone *lone = lone_new(1, NULL);
     lone_meets(lone, 10);
     lone_hears_suspect(lone, 1, 1, 3);
@@ -108,9 +100,8 @@ static struct lone *without_gossip(void)
 }
 
 /* It has refuted already, and the accuser has not heard of it. */
-static void an_accuser_that_accuses_itself_is_answered_directly(void **state)
+TEST(an_accuser_that_accuses_itself_is_answered_directly)
 {
-    (void)state;
     static const struct {
         const char *node, *from;
         uint32_t by;
@@ -137,9 +128,8 @@ static void an_accuser_that_accuses_itself_is_answered_directly(void **state)
     lone_free(lone);
 }
 
-static void answers_to_accusers_have_a_limit(void **state)
+TEST(answers_to_accusers_have_a_limit)
 {
-    (void)state;
     struct lone *lone = without_gossip();
     for (int second = 0; second < 2; second++) {
         lone_forget(lone);
@@ -152,9 +142,8 @@ static void answers_to_accusers_have_a_limit(void **state)
 }
 
 /* Gossip has missed this member when the suspect refuted, or the suspect is of Serf and has yet to. */
-static void a_suspect_that_answers_has_as_much_time_again(void **state)
+TEST(a_suspect_that_answers_has_as_much_time_again)
 {
-    (void)state;
     struct lone *lone = with_a_suspect();
     lone_hears_suspect(lone, 2, 1, 4);
     lone_hears_suspect(lone, 2, 1, 5);
@@ -171,9 +160,8 @@ static void a_suspect_that_answers_has_as_much_time_again(void **state)
     lone_free(lone);
 }
 
-static void an_accuser_after_the_warning_takes_no_time_from_the_suspect(void **state)
+TEST(an_accuser_after_the_warning_takes_no_time_from_the_suspect)
 {
-    (void)state;
     struct lone *lone = with_a_suspect();
     lone_run(lone, MS(23500));
     assert_int_equal(lone_last(lone, MESSAGE_SUSPECT, 2)->to, 2);
@@ -184,19 +172,4 @@ static void an_accuser_after_the_warning_takes_no_time_from_the_suspect(void **s
     assert_int_equal(lone_sees(lone, 2), NODE_ALIVE);
     assert_int_equal(lone->swim.metrics.dead, 0);
     lone_free(lone);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_suspicion_is_counted_from_the_first_accusation),
-        cmocka_unit_test(a_late_accuser_leaves_the_suspect_the_time_to_answer),
-        cmocka_unit_test(a_suspect_hears_directly_that_its_time_is_nearly_over),
-        cmocka_unit_test(not_only_the_accuser_hears_that_the_accused_lives),
-        cmocka_unit_test(an_accuser_that_accuses_itself_is_answered_directly),
-        cmocka_unit_test(answers_to_accusers_have_a_limit),
-        cmocka_unit_test(a_suspect_that_answers_has_as_much_time_again),
-        cmocka_unit_test(an_accuser_after_the_warning_takes_no_time_from_the_suspect),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

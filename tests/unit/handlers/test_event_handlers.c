@@ -160,9 +160,8 @@ static size_t count(const char *part)
     return found;
 }
 
-static void output_and_endings_are_logged(void **state)
+TEST_F(output_and_endings_are_logged, set_up, tear_down)
 {
-    (void)state;
     SET("user=echo hi", "user=exit 3", "user=printf 'a\\nb\\n'", "query=echo no");
     user("x");
     wait_until_idle();
@@ -173,9 +172,8 @@ static void output_and_endings_are_logged(void **state)
                         "[DEBUG] agent: Event 'user' script output: a\\nb\n");
 }
 
-static void output_that_was_cut_is_told_and_so_is_input_that_nobody_read(void **state)
+TEST_F(output_that_was_cut_is_told_and_so_is_input_that_nobody_read, set_up, tear_down)
 {
-    (void)state;
     static char payload[300 * 1024];
     SET("user=exec 0<&-; head -c 10000 /dev/zero");
     event_handlers_take(handlers,
@@ -188,9 +186,8 @@ static void output_that_was_cut_is_told_and_so_is_input_that_nobody_read(void **
                        "[DEBUG] agent: Event 'user' script output: ");
 }
 
-static void the_first_output_with_status_0_answers_a_query(void **state)
+TEST_F(the_first_output_with_status_0_answers_a_query, set_up, tear_down)
 {
-    (void)state;
     SET("query=echo bad; exit 1", "query=true", "query=printf 'an\\nswer\\n'", "query=echo late");
     event_handlers_take(handlers, QUERY_EVENT(7, 1, UINT64_MAX, span_text("q"), SPAN_EMPTY));
     assert_int_equal(event_handlers_running(handlers), 0); /* never from inside the call */
@@ -201,9 +198,8 @@ static void the_first_output_with_status_0_answers_a_query(void **state)
 }
 
 /* Once, when the last has ended: until then, a later one may still answer. */
-static void the_first_failure_of_all_handlers_is_the_status_for_a_query(void **state)
+TEST_F(the_first_failure_of_all_handlers_is_the_status_for_a_query, set_up, tear_down)
 {
-    (void)state;
     SET("query:silent=true", "query:failed=true", "query:failed=echo first; exit 3",
         "query:failed=echo second; exit 4", "query:killed=kill -KILL $$", "query:killed=true");
     event_handlers_take(handlers, QUERY_EVENT(1, 1, UINT64_MAX, span_text("silent"), SPAN_EMPTY));
@@ -214,9 +210,8 @@ static void the_first_failure_of_all_handlers_is_the_status_for_a_query(void **s
     assert_string_equal(buffer_text(&statuses), "1: 0 \n2: 3 first\n\n3: 137 \n");
 }
 
-static void what_is_dropped_is_told_in_few_lines(void **state)
+TEST_F(what_is_dropped_is_told_in_few_lines, set_up, tear_down)
 {
-    (void)state;
     SET("user=true");
     for (int i = 0; i < 4096 + 100; i++)
         user("x");
@@ -253,9 +248,8 @@ static pid_t start_script(const char *name, const char *file)
     return (pid_t)number;
 }
 
-static void a_script_that_hangs_is_named_again_and_again_while_others_wait(void **state)
+TEST_F(a_script_that_hangs_is_named_again_and_again_while_others_wait, set_up_impatient, tear_down)
 {
-    (void)state;
     char file[] = "/tmp/cserf-hang-XXXXXX", script[128];
     close(mkstemp(file));
     snprintf(script, sizeof(script), "user:hang=echo $$ > %s; sleep 600", file);
@@ -281,9 +275,8 @@ static void wait_for_hang_lines(size_t wanted)
     assert_int_equal(count("and others wait"), wanted);
 }
 
-static void a_script_is_named_when_it_has_hung_for_a_minute_whatever_hung_before(void **state)
+TEST_F(a_script_is_named_when_it_has_hung_for_a_minute_whatever_hung_before, set_up, tear_down)
 {
-    (void)state;
     char file[] = "/tmp/cserf-hang-XXXXXX", script[128];
     close(mkstemp(file));
     snprintf(script, sizeof(script), "user:hang=echo $$ > %s; sleep 600", file);
@@ -302,27 +295,24 @@ static void a_script_is_named_when_it_has_hung_for_a_minute_whatever_hung_before
     assert_int_equal(kill(-pid, SIGKILL), 0);
 }
 
-static void a_long_script_that_holds_up_nothing_is_not_named(void **state)
+TEST_F(a_long_script_that_holds_up_nothing_is_not_named, set_up_impatient, tear_down)
 {
-    (void)state;
     SET("user=sleep 0.5");
     user("first");
     wait_until_idle();
     assert_int_equal(count("has not ended"), 0);
 }
 
-static void the_end_comes_though_there_is_nothing_to_wait_for(void **state)
+TEST_F(the_end_comes_though_there_is_nothing_to_wait_for, set_up, tear_down)
 {
-    (void)state;
     SET("user=true");
     for (int i = 0; i < 3; i++)
         loop_turn(loop, false);
     wait_until_idle();
 }
 
-static void info_shows_the_last_script_of_each_filter(void **state)
+TEST_F(info_shows_the_last_script_of_each_filter, set_up, tear_down)
 {
-    (void)state;
     struct buffer out;
     buffer_init(&out, 1024);
     SET("user,query:q=a", "user=b", "user:x,user:x=c");
@@ -341,9 +331,8 @@ static void info_shows_the_last_script_of_each_filter(void **state)
     buffer_fini(&out);
 }
 
-static void as_many_handlers_run_as_may_run(void **state)
+TEST_F(as_many_handlers_run_as_may_run, set_up, tear_down)
 {
-    (void)state;
     const char *texts[] = {"user=cat /proc/sys/kernel/ostype; sleep 3", "user=sleep 3",
                            "user=sleep 3", NULL};
     set(texts, 2);
@@ -354,9 +343,8 @@ static void as_many_handlers_run_as_may_run(void **state)
     assert_int_equal(event_handlers_running(handlers), 2);
 }
 
-static void one_handler_runs_where_no_number_is_set(void **state)
+TEST_F(one_handler_runs_where_no_number_is_set, set_up, tear_down)
 {
-    (void)state;
     const char *texts[] = {"user=sleep 3", "user=sleep 3", NULL};
     set(texts, 0);
     user("x");
@@ -379,9 +367,8 @@ static void users_without_room(const char *const *names, int count)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
 }
 
-static void what_could_not_be_started_for_want_of_descriptors_is_for_the_new_handlers(void **state)
+TEST_F(what_could_not_be_started_for_want_of_descriptors_is_for_the_new_handlers, set_up, tear_down)
 {
-    (void)state;
     SET("user=echo old");
     users_without_room((const char *[]){"x"}, 1);
     SET("user=echo new");
@@ -390,9 +377,9 @@ static void what_could_not_be_started_for_want_of_descriptors_is_for_the_new_han
     assert_int_equal(count("script output: new"), 1);
 }
 
-static void what_could_not_be_started_for_want_of_descriptors_runs_when_there_are_some(void **state)
+TEST_F(what_could_not_be_started_for_want_of_descriptors_runs_when_there_are_some, set_up,
+       tear_down)
 {
-    (void)state;
     SET("user=echo $SERF_USER_EVENT");
     users_without_room((const char *[]){"first", "second", "third"}, 3);
     wait_until_idle();
@@ -412,9 +399,8 @@ static size_t waiting_later(uint64_t nanoseconds)
     return event_handlers_waiting(handlers);
 }
 
-static void each_shortage_is_told_and_tried_again_after_a_second(void **state)
+TEST_F(each_shortage_is_told_and_tried_again_after_a_second, set_up, tear_down)
 {
-    (void)state;
     SET("user=echo ran");
     for (unsigned shortage = 1; shortage <= 2; shortage++) {
         clock_stop();
@@ -430,9 +416,8 @@ static void each_shortage_is_told_and_tried_again_after_a_second(void **state)
     }
 }
 
-static void a_script_that_can_not_be_started_does_not_stop_the_next(void **state)
+TEST_F(a_script_that_can_not_be_started_does_not_stop_the_next, set_up, tear_down)
 {
-    (void)state;
     SET("user=true", "*=echo next");
     event_handlers_take(handlers, USER_EVENT(1, span_make("a\0b", 3), SPAN_EMPTY));
     SET("user=true", "*=echo next");
@@ -444,18 +429,16 @@ static void a_script_that_can_not_be_started_does_not_stop_the_next(void **state
     assert_int_equal(count("Event 'member-join' script output: next"), 1);
 }
 
-static void a_query_learns_that_its_script_can_not_be_started(void **state)
+TEST_F(a_query_learns_that_its_script_can_not_be_started, set_up, tear_down)
 {
-    (void)state;
     SET("query=true", "query=true");
     event_handlers_take(handlers, QUERY_EVENT(1, 1, UINT64_MAX, span_make("a\0b", 3), SPAN_EMPTY));
     wait_until_idle();
     assert_string_equal(buffer_text(&statuses), "1: 127 exec: environment variable contains NUL\n");
 }
 
-static void a_script_that_asked_for_the_end_is_not_waited_for_and_the_others_are(void **state)
+TEST_F(a_script_that_asked_for_the_end_is_not_waited_for_and_the_others_are, set_up, tear_down)
 {
-    (void)state;
     char file[] = "/tmp/cserf-asker-XXXXXX", script[128];
     close(mkstemp(file));
     snprintf(script, sizeof(script), "user:restart=echo $$ > %s; sleep 600", file);
@@ -475,9 +458,8 @@ static void a_script_that_asked_for_the_end_is_not_waited_for_and_the_others_are
     assert_int_equal(kill(-asker, SIGKILL), 0);
 }
 
-static void without_a_leave_only_scripts_that_began_since_are_waited_for(void **state)
+TEST_F(without_a_leave_only_scripts_that_began_since_are_waited_for, set_up, tear_down)
 {
-    (void)state;
     char file[] = "/tmp/cserf-old-XXXXXX", script[128];
     close(mkstemp(file));
     snprintf(script, sizeof(script), "user:hang=echo $$ > %s; sleep 600", file);
@@ -491,33 +473,4 @@ static void without_a_leave_only_scripts_that_began_since_are_waited_for(void **
         loop_turn(loop, true);
     assert_int_equal(count("Event 'user' script output: ran"), 1);
     assert_int_equal(kill(-old, SIGKILL), 0);
-}
-
-#define TEST(name)      cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-#define IMPATIENT(name) cmocka_unit_test_setup_teardown(name, set_up_impatient, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(output_and_endings_are_logged),
-        TEST(output_that_was_cut_is_told_and_so_is_input_that_nobody_read),
-        TEST(the_first_output_with_status_0_answers_a_query),
-        TEST(the_first_failure_of_all_handlers_is_the_status_for_a_query),
-        TEST(what_is_dropped_is_told_in_few_lines),
-        IMPATIENT(a_script_that_hangs_is_named_again_and_again_while_others_wait),
-        TEST(a_script_is_named_when_it_has_hung_for_a_minute_whatever_hung_before),
-        IMPATIENT(a_long_script_that_holds_up_nothing_is_not_named),
-        TEST(the_end_comes_though_there_is_nothing_to_wait_for),
-        TEST(info_shows_the_last_script_of_each_filter),
-        TEST(as_many_handlers_run_as_may_run),
-        TEST(one_handler_runs_where_no_number_is_set),
-        TEST(what_could_not_be_started_for_want_of_descriptors_runs_when_there_are_some),
-        TEST(what_could_not_be_started_for_want_of_descriptors_is_for_the_new_handlers),
-        TEST(each_shortage_is_told_and_tried_again_after_a_second),
-        TEST(a_script_that_can_not_be_started_does_not_stop_the_next),
-        TEST(a_query_learns_that_its_script_can_not_be_started),
-        TEST(a_script_that_asked_for_the_end_is_not_waited_for_and_the_others_are),
-        TEST(without_a_leave_only_scripts_that_began_since_are_waited_for),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static char directory[64];
 
@@ -60,9 +60,8 @@ static void gives(bool good, const char *wanted, int notices)
     buffer_fini(&found);
 }
 
-static void a_script_is_named_after_its_event(void **state)
+TEST(a_script_is_named_after_its_event)
 {
-    (void)state;
     empty_directory();
     put("user-deploy", 0755);
     put("query-up-time", 0755);
@@ -75,9 +74,8 @@ static void a_script_is_named_after_its_event(void **state)
           0);
 }
 
-static void a_path_is_safe_from_the_shell(void **state)
+TEST(a_path_is_safe_from_the_shell)
 {
-    (void)state;
     empty_directory();
     put("user-a b;c'd", 0755);
     struct text_list handlers = {0};
@@ -92,9 +90,8 @@ static void a_path_is_safe_from_the_shell(void **state)
     buffer_fini(&error);
 }
 
-static void backup_files_are_ignored_with_a_notice(void **state)
+TEST(backup_files_are_ignored_with_a_notice)
 {
-    (void)state;
     empty_directory();
     put("member-join", 0755);
     put("member-join~", 0755);
@@ -104,11 +101,10 @@ static void backup_files_are_ignored_with_a_notice(void **state)
     gives(true, "member-join=/member-join\n", 3);
 }
 
-static void what_can_never_run_is_refused(void **state)
+TEST(what_can_never_run_is_refused)
 {
     static const char *const names[] = {"member-faild", "README",  "deploy", "user-a,b",
                                         "query-a=b",    "member-", "user:x"};
-    (void)state;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         empty_directory();
         put(names[i], 0755);
@@ -130,14 +126,11 @@ static void what_can_never_run_is_refused(void **state)
     gives(false, "No such file or directory", 0);
 }
 
-int main(void)
+static int choose_directory(void **state)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_script_is_named_after_its_event),
-        cmocka_unit_test(a_path_is_safe_from_the_shell),
-        cmocka_unit_test(backup_files_are_ignored_with_a_notice),
-        cmocka_unit_test(what_can_never_run_is_refused),
-    };
+    (void)state;
     snprintf(directory, sizeof directory, "/tmp/test_handler_dir.%d", (int)getpid());
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return 0;
 }
+
+TEST_GROUP(choose_directory, NULL)

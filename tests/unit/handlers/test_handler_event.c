@@ -14,9 +14,8 @@ static struct member_view member_with(const char *name, struct span meta)
     return member;
 }
 
-static void a_member_is_a_line_of_name_address_role_and_tags(void **state)
+TEST(a_member_is_a_line_of_name_address_role_and_tags)
 {
-    (void)state;
     static const struct {
         const char *name, *meta, *line;
     } rows[] = {
@@ -44,9 +43,8 @@ static void a_member_is_a_line_of_name_address_role_and_tags(void **state)
     }
 }
 
-static void a_payload_ends_with_a_newline(void **state)
+TEST(a_payload_ends_with_a_newline)
 {
-    (void)state;
     static const char *const rows[][2] = {{"", ""}, {"x", "x\n"}, {"x\n", "x\n"}, {"\n", "\n"}};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct handler_event *event =
@@ -79,9 +77,8 @@ static void assert_value(char **environment, const char *name, const char *wante
     assert_string_equal(value, wanted);
 }
 
-static void the_environment_tells_of_the_event_and_of_this_member(void **state)
+TEST(the_environment_tells_of_the_event_and_of_this_member)
 {
-    (void)state;
     char role[] = "role", web[] = "web", zone[] = "zone-1", east[] = "east";
     struct text_pair pairs[] = {{role, web}, {zone, east}};
     const struct text_map tags = {.pairs = pairs, .count = 2};
@@ -126,9 +123,8 @@ static void the_environment_tells_of_the_event_and_of_this_member(void **state)
 }
 
 /* What is no letter or digit of ASCII is one "_", a byte that is no UTF-8 as well. */
-static void the_name_of_a_tag_becomes_that_of_a_variable(void **state)
+TEST(the_name_of_a_tag_becomes_that_of_a_variable)
 {
-    (void)state;
     static const char *const rows[][2] = {
         {"azAZ09", "AZAZ09"},
         {"a.b-c", "A_B_C"},
@@ -177,13 +173,4 @@ static int tear_down(void **state)
     return 0;
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_member_is_a_line_of_name_address_role_and_tags),
-        cmocka_unit_test(a_payload_ends_with_a_newline),
-        cmocka_unit_test(the_environment_tells_of_the_event_and_of_this_member),
-        cmocka_unit_test(the_name_of_a_tag_becomes_that_of_a_variable),
-    };
-    return cmocka_run_group_tests(tests, set_up, tear_down);
-}
+TEST_GROUP(set_up, tear_down)

@@ -94,9 +94,8 @@ static const char *run_all(void)
     return buffer_text(&ran);
 }
 
-static void events_run_in_order_and_each_through_the_list(void **state)
+TEST_F(events_run_in_order_and_each_through_the_list, set_up, tear_down)
 {
-    (void)state;
     SET("user=A", "query=B", "*=C");
     user("1");
     query("2", 10);
@@ -104,18 +103,16 @@ static void events_run_in_order_and_each_through_the_list(void **state)
     assert_string_equal(run_all(), "A:user-1 C:user-1 B:query-2 C:query-2 A:user-3 C:user-3 ");
 }
 
-static void a_filter_that_matches_again_runs_the_script_again(void **state)
+TEST_F(a_filter_that_matches_again_runs_the_script_again, set_up, tear_down)
 {
-    (void)state;
     SET("*,user:x=A", "user=B");
     user("x");
     user("y");
     assert_string_equal(run_all(), "A:user-x A:user-x B:user-x A:user-y B:user-y ");
 }
 
-static void a_handler_never_runs_twice_at_once(void **state)
+TEST_F(a_handler_never_runs_twice_at_once, set_up, tear_down)
 {
-    (void)state;
     SET("user=A", "user=B");
     user("1");
     user("2");
@@ -130,9 +127,8 @@ static void a_handler_never_runs_twice_at_once(void **state)
     assert_string_equal(run_all(), "A:user-2 ");
 }
 
-static void a_query_past_its_deadline_is_not_run(void **state)
+TEST_F(a_query_past_its_deadline_is_not_run, set_up, tear_down)
 {
-    (void)state;
     SET("query=A");
     query("late", 10);
     query("in-time", 11);
@@ -150,9 +146,8 @@ static void fill_with_users(size_t count)
     }
 }
 
-static void a_full_queue_drops_the_oldest_user_events(void **state)
+TEST_F(a_full_queue_drops_the_oldest_user_events, set_up, tear_down)
 {
-    (void)state;
     SET("*=A");
     fill_with_users(HANDLER_QUEUE_EVENTS_MAX + 2);
     assert_int_equal(handler_queue_waiting(queue), HANDLER_QUEUE_EVENTS_MAX);
@@ -160,9 +155,8 @@ static void a_full_queue_drops_the_oldest_user_events(void **state)
     assert_starts_with(run_all(), "A:user-2 A:user-3 ");
 }
 
-static void bytes_fill_a_queue_too(void **state)
+TEST_F(bytes_fill_a_queue_too, set_up, tear_down)
 {
-    (void)state;
     static char payload[1024 * 1024];
     SET("*=A");
     for (size_t i = 0; i < 20; i++)
@@ -175,9 +169,8 @@ static void bytes_fill_a_queue_too(void **state)
                      20 - handler_queue_waiting(queue));
 }
 
-static void late_queries_go_before_user_events_and_those_before_other_queries(void **state)
+TEST_F(late_queries_go_before_user_events_and_those_before_other_queries, set_up, tear_down)
 {
-    (void)state;
     SET("*=A");
     query("late", 5);
     query("open", 100);
@@ -191,9 +184,8 @@ static void late_queries_go_before_user_events_and_those_before_other_queries(vo
     assert_starts_with(run_all(), "A:query-open A:user-1 ");
 }
 
-static void a_queue_of_open_queries_drops_the_oldest(void **state)
+TEST_F(a_queue_of_open_queries_drops_the_oldest, set_up, tear_down)
 {
-    (void)state;
     SET("*=A");
     for (size_t i = 0; i <= HANDLER_QUEUE_EVENTS_MAX; i++)
         query(i == 0 ? "first" : i == 1 ? "second" : "later", 100);
@@ -201,9 +193,8 @@ static void a_queue_of_open_queries_drops_the_oldest(void **state)
     assert_starts_with(run_all(), "A:query-second ");
 }
 
-static void a_full_queue_keeps_the_latest_change_of_every_member(void **state)
+TEST_F(a_full_queue_keeps_the_latest_change_of_every_member, set_up, tear_down)
 {
-    (void)state;
     SET("*=A");
     for (int i = 0; i < FOLDED_EVENTS_MAX; i++)
         change(MEMBER_EVENT_JOIN, "a", "1");
@@ -223,9 +214,8 @@ static void a_full_queue_keeps_the_latest_change_of_every_member(void **state)
     assert_null(strstr(text, "member-leave"));
 }
 
-static void members_whose_names_begin_alike_are_told_apart(void **state)
+TEST_F(members_whose_names_begin_alike_are_told_apart, set_up, tear_down)
 {
-    (void)state;
     SET("*=A");
     for (int i = 0; i < 3; i++) {
         change(MEMBER_EVENT_JOIN, "a", "1");
@@ -239,9 +229,8 @@ static void members_whose_names_begin_alike_are_told_apart(void **state)
     assert_null(strstr(text, "member-join"));
 }
 
-static void a_queue_that_holds_few_changes_folds_none(void **state)
+TEST_F(a_queue_that_holds_few_changes_folds_none, set_up, tear_down)
 {
-    (void)state;
     SET("*=A");
     for (int i = 0; i < 20; i++)
         change(MEMBER_EVENT_JOIN, "a", "1");
@@ -251,9 +240,8 @@ static void a_queue_that_holds_few_changes_folds_none(void **state)
     assert_int_equal(handler_queue_counts(queue).coalesced, 0);
 }
 
-static void a_storm_of_changes_loses_no_member(void **state)
+TEST_F(a_storm_of_changes_loses_no_member, set_up, tear_down)
 {
-    (void)state;
     enum { MEMBERS = 3 * HANDLER_QUEUE_EVENTS_MAX };
     SET("member-join=A");
     for (size_t i = 0; i < MEMBERS; i++) {
@@ -270,9 +258,8 @@ static void a_storm_of_changes_loses_no_member(void **state)
     assert_true(handler_queue_counts(queue).coalesced > 0);
 }
 
-static void a_slow_handler_loses_only_its_own_events(void **state)
+TEST_F(a_slow_handler_loses_only_its_own_events, set_up, tear_down)
 {
-    (void)state;
     SET("user=A", "user=B");
     user("0");
     struct handler *a = begin(0);
@@ -287,9 +274,8 @@ static void a_slow_handler_loses_only_its_own_events(void **state)
     handler_queue_finished(queue, a);
 }
 
-static void new_handlers_get_what_no_handler_has_got(void **state)
+TEST_F(new_handlers_get_what_no_handler_has_got, set_up, tear_down)
 {
-    (void)state;
     SET("user=old", "user=older");
     user("1");
     user("2");
@@ -301,9 +287,8 @@ static void new_handlers_get_what_no_handler_has_got(void **state)
     assert_string_equal(run_all(), "older:user-1 new:user-2 ");
 }
 
-static void only_handlers_of_the_present_list_want_events(void **state)
+TEST_F(only_handlers_of_the_present_list_want_events, set_up, tear_down)
 {
-    (void)state;
     const struct event_key event = {.subject = EVENT_USER}, query = {.subject = EVENT_QUERY};
     SET("user=old");
     user("1");
@@ -314,9 +299,8 @@ static void only_handlers_of_the_present_list_want_events(void **state)
     handler_queue_finished(queue, running);
 }
 
-static void a_handler_that_stays_does_not_run_beside_itself(void **state)
+TEST_F(a_handler_that_stays_does_not_run_beside_itself, set_up, tear_down)
 {
-    (void)state;
     SET("user=same");
     user("1");
     struct handler *running = begin(0);
@@ -331,9 +315,8 @@ static void a_handler_that_stays_does_not_run_beside_itself(void **state)
     assert_string_equal(run_all(), "same:user-2 ");
 }
 
-static void folded_changes_are_told_once_after_a_reload(void **state)
+TEST_F(folded_changes_are_told_once_after_a_reload, set_up, tear_down)
 {
-    (void)state;
     SET("*=A", "*=B");
     for (int i = 0; i < 20; i++)
         change(MEMBER_EVENT_JOIN, "a", "1");
@@ -342,9 +325,8 @@ static void folded_changes_are_told_once_after_a_reload(void **state)
     assert_string_equal(run_all(), "C:member-join(a 1;) ");
 }
 
-static void changes_that_a_handler_has_had_do_not_come_again_after_a_reload(void **state)
+TEST_F(changes_that_a_handler_has_had_do_not_come_again_after_a_reload, set_up, tear_down)
 {
-    (void)state;
     struct handler *stuck = NULL, *handler;
     SET("member-failed=alert", "*=hangs");
     for (int i = 0; i < 20; i++) {
@@ -369,9 +351,8 @@ static void changes_that_a_handler_has_had_do_not_come_again_after_a_reload(void
     handler_queue_finished(queue, stuck);
 }
 
-static void a_reload_folds_nothing_where_there_is_room(void **state)
+TEST_F(a_reload_folds_nothing_where_there_is_room, set_up, tear_down)
 {
-    (void)state;
     SET("*=A");
     for (int i = 0; i < 20; i++)
         change(MEMBER_EVENT_JOIN, "a", "1");
@@ -384,9 +365,8 @@ static void a_reload_folds_nothing_where_there_is_room(void **state)
     assert_string_equal(run_all(), "A:member-failed(a 1;) A:member-join(a 1;) ");
 }
 
-static void handlers_that_can_not_be_read_change_nothing(void **state)
+TEST_F(handlers_that_can_not_be_read_change_nothing, set_up, tear_down)
 {
-    (void)state;
     const char *texts[] = {"user=new", "bogus=x"};
     struct text_list list = {(char **)texts, 2};
     SET("user=A");
@@ -396,40 +376,9 @@ static void handlers_that_can_not_be_read_change_nothing(void **state)
     assert_string_equal(run_all(), "A:user-1 ");
 }
 
-static void an_event_for_which_memory_was_out_is_counted(void **state)
+TEST_F(an_event_for_which_memory_was_out_is_counted, set_up, tear_down)
 {
-    (void)state;
     SET("user=A");
     handler_queue_push(queue, NULL, 0);
     assert_int_equal(handler_queue_counts(queue).lost, 1);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(events_run_in_order_and_each_through_the_list),
-        TEST(a_filter_that_matches_again_runs_the_script_again),
-        TEST(a_handler_never_runs_twice_at_once),
-        TEST(a_query_past_its_deadline_is_not_run),
-        TEST(a_full_queue_drops_the_oldest_user_events),
-        TEST(bytes_fill_a_queue_too),
-        TEST(late_queries_go_before_user_events_and_those_before_other_queries),
-        TEST(a_queue_of_open_queries_drops_the_oldest),
-        TEST(a_full_queue_keeps_the_latest_change_of_every_member),
-        TEST(members_whose_names_begin_alike_are_told_apart),
-        TEST(a_queue_that_holds_few_changes_folds_none),
-        TEST(a_storm_of_changes_loses_no_member),
-        TEST(a_slow_handler_loses_only_its_own_events),
-        TEST(new_handlers_get_what_no_handler_has_got),
-        TEST(only_handlers_of_the_present_list_want_events),
-        TEST(a_handler_that_stays_does_not_run_beside_itself),
-        TEST(folded_changes_are_told_once_after_a_reload),
-        TEST(changes_that_a_handler_has_had_do_not_come_again_after_a_reload),
-        TEST(a_reload_folds_nothing_where_there_is_room),
-        TEST(handlers_that_can_not_be_read_change_nothing),
-        TEST(an_event_for_which_memory_was_out_is_counted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

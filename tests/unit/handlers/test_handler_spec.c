@@ -42,9 +42,8 @@ static size_t matches(enum event_subject subject, const char *name)
     return event_filters_match(&spec.filters, &key);
 }
 
-static void without_filters_a_script_is_for_everything(void **state)
+TEST_F(without_filters_a_script_is_for_everything, set_up, tear_down)
 {
-    (void)state;
     const char *texts[] = {"script", "=script", "*=script"};
     for (size_t i = 0; i < 3; i++) {
         parse(texts[i]);
@@ -55,16 +54,14 @@ static void without_filters_a_script_is_for_everything(void **state)
     }
 }
 
-static void the_first_equals_sign_ends_the_filters(void **state)
+TEST_F(the_first_equals_sign_ends_the_filters, set_up, tear_down)
 {
-    (void)state;
     parse("user=a=b");
     assert_string_equal(spec.script, "a=b");
 }
 
-static void each_filter_matches_its_own_events(void **state)
+TEST_F(each_filter_matches_its_own_events, set_up, tear_down)
 {
-    (void)state;
     parse("member-join,user:deploy,query=x");
     assert_int_equal(matches_member(MEMBER_EVENT_JOIN), 1);
     assert_int_equal(matches_member(MEMBER_EVENT_LEAVE), 0);
@@ -82,17 +79,15 @@ static void each_filter_matches_its_own_events(void **state)
     assert_int_equal(matches_member(MEMBER_EVENT_JOIN), 0);
 }
 
-static void a_script_runs_once_for_each_filter_that_matches(void **state)
+TEST_F(a_script_runs_once_for_each_filter_that_matches, set_up, tear_down)
 {
-    (void)state;
     parse("*,user,user:a,user:b=x");
     assert_int_equal(matches(EVENT_USER, "a"), 3);
     assert_int_equal(matches(EVENT_QUERY, "a"), 1);
 }
 
-static void what_is_no_event_is_refused_and_named(void **state)
+TEST_F(what_is_no_event_is_refused_and_named, set_up, tear_down)
 {
-    (void)state;
     const struct {
         const char *text, *start;
     } refusals[] = {
@@ -115,9 +110,8 @@ static void what_is_no_event_is_refused_and_named(void **state)
     }
 }
 
-static void a_command_line_may_have_an_equals_sign_of_its_own(void **state)
+TEST_F(a_command_line_may_have_an_equals_sign_of_its_own, set_up, tear_down)
 {
-    (void)state;
     const char *texts[] = {"/usr/bin/notify --to=ops", "notify --to=ops", "./run x=1", "/x=1"};
     for (size_t i = 0; i < 4; i++) {
         parse(texts[i]);
@@ -126,9 +120,8 @@ static void a_command_line_may_have_an_equals_sign_of_its_own(void **state)
     }
 }
 
-static void a_list_of_filters_has_a_limit(void **state)
+TEST_F(a_list_of_filters_has_a_limit, set_up, tear_down)
 {
-    (void)state;
     char text[4 * HANDLER_FILTERS_MAX + 8] = "*";
     for (size_t i = 0; i < HANDLER_FILTERS_MAX; i++)
         memcpy(text + 1 + 2 * i, ",*", 3);
@@ -157,9 +150,8 @@ static struct member_view member(const char *name, struct buffer *meta, const st
     return view;
 }
 
-static void each_member_is_a_line_of_name_address_role_and_tags(void **state)
+TEST_F(each_member_is_a_line_of_name_address_role_and_tags, set_up, tear_down)
 {
-    (void)state;
     const struct tag tags[] = {{span_text("a\tb"), span_text("c\nd,e=f")},
                                {span_text("role"), span_text("db\t")}};
     struct buffer meta[2];
@@ -173,9 +165,8 @@ static void each_member_is_a_line_of_name_address_role_and_tags(void **state)
     buffer_fini(&meta[1]);
 }
 
-static void a_payload_gets_a_newline_only_when_it_lacks_one(void **state)
+TEST_F(a_payload_gets_a_newline_only_when_it_lacks_one, set_up, tear_down)
 {
-    (void)state;
     assert_input(handler_event_new(USER_EVENT(1, span_text("e"), SPAN_EMPTY)), "");
     assert_input(handler_event_new(USER_EVENT(1, span_text("e"), span_text("x"))), "x\n");
     assert_input(handler_event_new(QUERY_EVENT(1, 1, 1, span_text("e"), span_text("x\n"))), "x\n");
@@ -205,9 +196,8 @@ static void assert_variable(char **environment, const char *name, const char *va
     assert_string_equal(found, value);
 }
 
-static void the_environment_describes_event_and_member(void **state)
+TEST_F(the_environment_describes_event_and_member, set_up, tear_down)
 {
-    (void)state;
     struct text_map tags = {0};
     text_map_set(&tags, span_text("role"), span_text("web server"));
     text_map_set(&tags, span_text("data-center.1"), span_text("a=b\nc"));
@@ -231,9 +221,8 @@ static void the_environment_describes_event_and_member(void **state)
     text_map_fini(&tags);
 }
 
-static void a_query_has_its_own_variables_and_no_role_is_an_empty_one(void **state)
+TEST_F(a_query_has_its_own_variables_and_no_role_is_an_empty_one, set_up, tear_down)
 {
-    (void)state;
     struct text_map tags = {0};
     struct handler_event *event =
         handler_event_new(QUERY_EVENT(1, UINT64_MAX, 1, span_text("load"), SPAN_EMPTY));
@@ -248,9 +237,8 @@ static void a_query_has_its_own_variables_and_no_role_is_an_empty_one(void **sta
     handler_event_release(event);
 }
 
-static void tag_names_become_upper_case_one_character_for_each_code_point(void **state)
+TEST_F(tag_names_become_upper_case_one_character_for_each_code_point, set_up, tear_down)
 {
-    (void)state;
     const struct {
         const char *tag, *variable;
     } names[] = {
@@ -276,35 +264,12 @@ static void tag_names_become_upper_case_one_character_for_each_code_point(void *
     }
 }
 
-static void a_name_with_a_nul_can_not_be_a_variable(void **state)
+TEST_F(a_name_with_a_nul_can_not_be_a_variable, set_up, tear_down)
 {
-    (void)state;
     struct text_map tags = {0};
     struct handler_event *event =
         handler_event_new(USER_EVENT(1, span_make("a\0b", 3), SPAN_EMPTY));
     assert_null(handler_environment(event, "n1", &tags, &error));
     assert_string_equal(buffer_text(&error), "exec: environment variable contains NUL");
     handler_event_release(event);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(without_filters_a_script_is_for_everything),
-        TEST(the_first_equals_sign_ends_the_filters),
-        TEST(each_filter_matches_its_own_events),
-        TEST(a_script_runs_once_for_each_filter_that_matches),
-        TEST(what_is_no_event_is_refused_and_named),
-        TEST(a_command_line_may_have_an_equals_sign_of_its_own),
-        TEST(a_list_of_filters_has_a_limit),
-        TEST(each_member_is_a_line_of_name_address_role_and_tags),
-        TEST(a_payload_gets_a_newline_only_when_it_lacks_one),
-        TEST(the_environment_describes_event_and_member),
-        TEST(a_query_has_its_own_variables_and_no_role_is_an_empty_one),
-        TEST(tag_names_become_upper_case_one_character_for_each_code_point),
-        TEST(a_name_with_a_nul_can_not_be_a_variable),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -113,9 +113,8 @@ static void run(const char *script, struct span input)
     wait_until_ended();
 }
 
-static void a_script_gets_its_input_and_its_output_is_kept(void **state)
+TEST_F(a_script_gets_its_input_and_its_output_is_kept, set_up, tear_down)
 {
-    (void)state;
     run("cat; echo \"$MARK\" >&2; echo \"$0\"", span_text("input\n"));
     assert_true(success);
     assert_string_equal(ending, "");
@@ -123,17 +122,15 @@ static void a_script_gets_its_input_and_its_output_is_kept(void **state)
     assert_string_equal(buffer_text(&output), "input\nhere\n/bin/sh\n");
 }
 
-static void silence_is_an_empty_output(void **state)
+TEST_F(silence_is_an_empty_output, set_up, tear_down)
 {
-    (void)state;
     run("true", SPAN_EMPTY);
     assert_true(success);
     assert_int_equal(output_size, 0);
 }
 
-static void an_exit_status_and_a_signal_are_told_in_the_references_words(void **state)
+TEST_F(an_exit_status_and_a_signal_are_told_in_the_references_words, set_up, tear_down)
 {
-    (void)state;
     run("exit 3", SPAN_EMPTY);
     assert_false(success);
     assert_string_equal(ending, "exit status 3");
@@ -146,9 +143,8 @@ static void an_exit_status_and_a_signal_are_told_in_the_references_words(void **
     assert_string_equal(ending, "signal: signal 40");
 }
 
-static void of_a_flood_the_last_bytes_are_kept(void **state)
+TEST_F(of_a_flood_the_last_bytes_are_kept, set_up, tear_down)
 {
-    (void)state;
     run("head -c 3000000 /dev/zero | tr '\\0' x; printf END", SPAN_EMPTY);
     assert_true(success);
     assert_int_equal(output_size, 3000003);
@@ -156,9 +152,8 @@ static void of_a_flood_the_last_bytes_are_kept(void **state)
     assert_string_equal(buffer_text(&output) + INVOKE_OUTPUT_SIZE_MAX - 5, "xxEND");
 }
 
-static void a_full_ring_is_in_order_at_every_size(void **state)
+TEST_F(a_full_ring_is_in_order_at_every_size, set_up, tear_down)
 {
-    (void)state;
     static const unsigned sizes[] = {8191, 8192, 8193, 16384, 20000};
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         char script[64];
@@ -177,9 +172,8 @@ static void a_full_ring_is_in_order_at_every_size(void **state)
     }
 }
 
-static void input_beyond_what_a_pipe_holds_is_written_as_it_is_read(void **state)
+TEST_F(input_beyond_what_a_pipe_holds_is_written_as_it_is_read, set_up, tear_down)
 {
-    (void)state;
     static char input[1024 * 1024];
     memset(input, 'i', sizeof(input));
     run("sleep 0.1; wc -c", span_make(input, sizeof(input)));
@@ -188,9 +182,8 @@ static void input_beyond_what_a_pipe_holds_is_written_as_it_is_read(void **state
     assert_string_equal(input_error, "");
 }
 
-static void a_script_that_closes_its_input_early_does_no_harm(void **state)
+TEST_F(a_script_that_closes_its_input_early_does_no_harm, set_up, tear_down)
 {
-    (void)state;
     static char input[1024 * 1024];
     run("exec 0<&-; echo fine", span_make(input, sizeof(input)));
     assert_true(success);
@@ -198,33 +191,29 @@ static void a_script_that_closes_its_input_early_does_no_harm(void **state)
     assert_string_equal(input_error, "write |1: broken pipe");
 }
 
-static void a_background_child_that_keeps_the_output_is_waited_for(void **state)
+TEST_F(a_background_child_that_keeps_the_output_is_waited_for, set_up, tear_down)
 {
-    (void)state;
     run("(sleep 0.3; echo late) & echo early", SPAN_EMPTY);
     assert_true(success);
     assert_string_equal(buffer_text(&output), "early\nlate\n");
 }
 
-static void a_background_child_that_has_let_go_is_not_waited_for(void **state)
+TEST_F(a_background_child_that_has_let_go_is_not_waited_for, set_up, tear_down)
 {
-    (void)state;
     run("sleep 30 >/dev/null 2>&1 & echo $!", SPAN_EMPTY);
     kill((pid_t)strtol(buffer_text(&output), NULL, 10), SIGKILL);
 }
 
-static void a_slow_script_is_told_once(void **state)
+TEST_F(a_slow_script_is_told_once, set_up, tear_down)
 {
-    (void)state;
     run("sleep 0.5", SPAN_EMPTY);
     assert_int_equal(slow_count, 1);
     assert_int_equal(overdue_count, 0);
     assert_true(success);
 }
 
-static void a_time_limit_ends_the_whole_group(void **state)
+TEST_F(a_time_limit_ends_the_whole_group, set_up, tear_down)
 {
-    (void)state;
     start("echo before; sleep 60 & sleep 60; echo never", SPAN_EMPTY, 100000000);
     wait_until_ended();
     assert_int_equal(overdue_count, 1);
@@ -232,9 +221,8 @@ static void a_time_limit_ends_the_whole_group(void **state)
     assert_string_equal(buffer_text(&output), "before\n");
 }
 
-static void what_ignores_term_is_killed_and_kept_output_is_not_waited_for(void **state)
+TEST_F(what_ignores_term_is_killed_and_kept_output_is_not_waited_for, set_up, tear_down)
 {
-    (void)state;
     start("trap '' TERM; setsid sleep 60 & echo $!; while :; do sleep 60; done", SPAN_EMPTY,
           100000000);
     wait_until_ended();
@@ -257,10 +245,9 @@ static bool is_dead(pid_t pid)
     return !state || state[2] == 'Z' || state[2] == 'X';
 }
 
-static void
-what_ignores_term_is_killed_though_the_script_is_gone_and_the_output_closed(void **state)
+TEST_F(what_ignores_term_is_killed_though_the_script_is_gone_and_the_output_closed, set_up,
+       tear_down)
 {
-    (void)state;
     start("(trap '' TERM; exec sh -c 'echo $$; exec >/dev/null 2>&1; while :; do sleep 0.05; "
           "done') & "
           "wait",
@@ -276,9 +263,8 @@ what_ignores_term_is_killed_though_the_script_is_gone_and_the_output_closed(void
     assert_int_equal(overdue_count, 1);
 }
 
-static void the_time_limit_of_a_script_that_is_gone_signals_no_stranger(void **state)
+TEST_F(the_time_limit_of_a_script_that_is_gone_signals_no_stranger, set_up, tear_down)
 {
-    (void)state;
     start("setsid sleep 60 & echo $!", SPAN_EMPTY, 300000000);
     wait_until_ended();
     assert_int_equal(overdue_count, 1);
@@ -287,9 +273,8 @@ static void the_time_limit_of_a_script_that_is_gone_signals_no_stranger(void **s
     kill((pid_t)strtol(buffer_text(&output), NULL, 10), SIGKILL);
 }
 
-static void a_script_without_a_time_limit_leaves_no_zombie(void **state)
+TEST_F(a_script_without_a_time_limit_leaves_no_zombie, set_up, tear_down)
 {
-    (void)state;
     char script[256];
     snprintf(script, sizeof(script), "(while ! [ -e %s/go ]; do sleep 0.05; done) &",
              test_directory);
@@ -305,9 +290,8 @@ static void a_script_without_a_time_limit_leaves_no_zombie(void **state)
     wait_until_ended();
 }
 
-static void an_abandoned_script_runs_on_and_nothing_is_called_back(void **state)
+TEST_F(an_abandoned_script_runs_on_and_nothing_is_called_back, set_up, tear_down)
 {
-    (void)state;
     char script[256];
     snprintf(script, sizeof(script), "sleep 0.2; touch %s/done", test_directory);
     struct invocation *invocation = start(script, SPAN_EMPTY, 0);
@@ -318,9 +302,8 @@ static void an_abandoned_script_runs_on_and_nothing_is_called_back(void **state)
     assert_false(ended);
 }
 
-static void a_start_that_fails_says_why(void **state)
+TEST_F(a_start_that_fails_says_why, set_up, tear_down)
 {
-    (void)state;
     static char script[200 * 1024]; /* longer than one argument may be */
     memset(script, 'x', sizeof(script) - 1);
     char *environment[] = {NULL};
@@ -328,30 +311,4 @@ static void a_start_that_fails_says_why(void **state)
         .loop = loop, .reaper = reaper, .script = script, .environment = environment};
     assert_null(invocation_start(&config, &error));
     assert_string_equal(buffer_text(&error), "fork/exec /bin/sh: argument list too long");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_script_gets_its_input_and_its_output_is_kept),
-        TEST(silence_is_an_empty_output),
-        TEST(an_exit_status_and_a_signal_are_told_in_the_references_words),
-        TEST(of_a_flood_the_last_bytes_are_kept),
-        TEST(a_full_ring_is_in_order_at_every_size),
-        TEST(input_beyond_what_a_pipe_holds_is_written_as_it_is_read),
-        TEST(a_script_that_closes_its_input_early_does_no_harm),
-        TEST(a_background_child_that_keeps_the_output_is_waited_for),
-        TEST(a_background_child_that_has_let_go_is_not_waited_for),
-        TEST(a_slow_script_is_told_once),
-        TEST(a_time_limit_ends_the_whole_group),
-        TEST(what_ignores_term_is_killed_and_kept_output_is_not_waited_for),
-        TEST(what_ignores_term_is_killed_though_the_script_is_gone_and_the_output_closed),
-        TEST(the_time_limit_of_a_script_that_is_gone_signals_no_stranger),
-        TEST(a_script_without_a_time_limit_leaves_no_zombie),
-        TEST(an_abandoned_script_runs_on_and_nothing_is_called_back),
-        TEST(a_start_that_fails_says_why),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "endpoint.h"
 

@@ -47,9 +47,8 @@ static void work_with_much_memory(void *context)
     *(unsigned *)context = 1;
 }
 
-static void memory_of_each_thread_leaves_room_for_the_work(void **state)
+TEST(memory_of_each_thread_leaves_room_for_the_work)
 {
-    (void)state;
     struct loop *loop = loop_new();
     unsigned worked = 0;
     struct background *background = start(loop, work_with_much_memory, nothing, &worked);
@@ -59,9 +58,8 @@ static void memory_of_each_thread_leaves_room_for_the_work(void **state)
     loop_free(loop);
 }
 
-static void the_end_of_work_comes_back_through_the_loop(void **state)
+TEST(the_end_of_work_comes_back_through_the_loop)
 {
-    (void)state;
     struct loop *loop = loop_new();
     struct job job = {0};
     struct background *background = start(loop, work, on_done, &job);
@@ -72,9 +70,8 @@ static void the_end_of_work_comes_back_through_the_loop(void **state)
     loop_free(loop);
 }
 
-static void work_that_was_waited_for_calls_nobody_back_and_can_be_repeated(void **state)
+TEST(work_that_was_waited_for_calls_nobody_back_and_can_be_repeated)
 {
-    (void)state;
     struct loop *loop = loop_new();
     struct job job = {0};
     struct background *background = start(loop, work, on_done, &job);
@@ -103,9 +100,8 @@ static void clean_up(void *context)
     sem_post(&((struct stuck_job *)context)->cleaned_up);
 }
 
-static void who_waits_in_vain_goes_away_and_the_thread_cleans_up(void **state)
+TEST(who_waits_in_vain_goes_away_and_the_thread_cleans_up)
 {
-    (void)state;
     struct loop *loop = loop_new();
     struct stuck_job job;
     sem_init(&job.go_on, 0, 0);
@@ -116,15 +112,4 @@ static void who_waits_in_vain_goes_away_and_the_thread_cleans_up(void **state)
     loop_free(loop);
     sem_post(&job.go_on);
     assert_int_equal(sem_wait(&job.cleaned_up), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(memory_of_each_thread_leaves_room_for_the_work),
-        cmocka_unit_test(the_end_of_work_comes_back_through_the_loop),
-        cmocka_unit_test(work_that_was_waited_for_calls_nobody_back_and_can_be_repeated),
-        cmocka_unit_test(who_waits_in_vain_goes_away_and_the_thread_cleans_up),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,25 +51,22 @@ static int run_shell(const char *script, const char *input)
     return status;
 }
 
-static void input_goes_in_and_both_outputs_come_out_in_one_stream(void **state)
+TEST(input_goes_in_and_both_outputs_come_out_in_one_stream)
 {
-    (void)state;
     int status = run_shell("cat; echo to stderr >&2; echo to stdout; exit 3", "input\n");
     assert_string_equal(text, "input\nto stderr\nto stdout\n");
     assert_int_equal(WEXITSTATUS(status), 3);
 }
 
-static void the_environment_is_the_one_that_was_given(void **state)
+TEST(the_environment_is_the_one_that_was_given)
 {
-    (void)state;
     setenv("INHERITED", "yes", 1);
     run_shell("echo \"$MARK$INHERITED\"", "");
     assert_string_equal(text, "only this\n");
 }
 
-static void it_leads_a_process_group_of_its_own(void **state)
+TEST(it_leads_a_process_group_of_its_own)
 {
-    (void)state;
     struct child_pipes pipes;
     pid_t pid = start_shell("read line", &pipes);
     assert_true(pid > 0);
@@ -79,9 +76,8 @@ static void it_leads_a_process_group_of_its_own(void **state)
     waitpid(pid, NULL, 0);
 }
 
-static void no_signal_is_blocked_or_ignored(void **state)
+TEST(no_signal_is_blocked_or_ignored)
 {
-    (void)state;
     sigset_t blocked, before;
     sigemptyset(&blocked);
     sigaddset(&blocked, SIGTERM);
@@ -110,9 +106,8 @@ static void no_signal_is_blocked_or_ignored(void **state)
     assert_int_equal(masks[1] & ~(3ull << 31), 0); /* 32 and 33 are the C library's own */
 }
 
-static void only_the_three_standard_descriptors_are_open(void **state)
+TEST(only_the_three_standard_descriptors_are_open)
 {
-    (void)state;
     int inherited = open("/dev/null", O_RDONLY);
     int high = dup2(inherited, 200);
     run_shell("ls /proc/self/fd | tr '\\n' ' '", "");
@@ -121,9 +116,8 @@ static void only_the_three_standard_descriptors_are_open(void **state)
     assert_string_equal(text, "0 1 2 3 "); /* 3 is the folder that is listed */
 }
 
-static void pipes_work_where_the_standard_descriptors_were_closed(void **state)
+TEST(pipes_work_where_the_standard_descriptors_were_closed)
 {
-    (void)state;
     struct child_pipes pipes;
     int saved = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 10);
     close(STDIN_FILENO);
@@ -141,9 +135,8 @@ static void pipes_work_where_the_standard_descriptors_were_closed(void **state)
     assert_string_equal(text, "x");
 }
 
-static void the_pipes_never_block_and_are_not_passed_on(void **state)
+TEST(the_pipes_never_block_and_are_not_passed_on)
 {
-    (void)state;
     struct child_pipes pipes;
     char byte;
     pid_t pid = start_shell("exec sleep 600", &pipes);
@@ -161,9 +154,8 @@ static void the_pipes_never_block_and_are_not_passed_on(void **state)
     waitpid(pid, NULL, 0);
 }
 
-static void input_is_in_the_pipe_before_the_program_begins(void **state)
+TEST(input_is_in_the_pipe_before_the_program_begins)
 {
-    (void)state;
     struct child_pipes pipes;
     const char *const arguments[] = {"/bin/sh", "-c", "head -c 3", NULL};
     char *const environment[] = {NULL};
@@ -194,9 +186,8 @@ static size_t count_descriptors(void)
     return count;
 }
 
-static void a_program_that_is_not_there_is_an_error_and_leaves_nothing_open(void **state)
+TEST(a_program_that_is_not_there_is_an_error_and_leaves_nothing_open)
 {
-    (void)state;
     struct child_pipes pipes;
     const char *const arguments[] = {"x", NULL};
     char *const environment[] = {NULL};
@@ -206,20 +197,4 @@ static void a_program_that_is_not_there_is_an_error_and_leaves_nothing_open(void
     assert_int_equal(errno, ENOENT);
     assert_int_equal(count_descriptors(), before);
     assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(input_goes_in_and_both_outputs_come_out_in_one_stream),
-        cmocka_unit_test(the_environment_is_the_one_that_was_given),
-        cmocka_unit_test(it_leads_a_process_group_of_its_own),
-        cmocka_unit_test(no_signal_is_blocked_or_ignored),
-        cmocka_unit_test(only_the_three_standard_descriptors_are_open),
-        cmocka_unit_test(pipes_work_where_the_standard_descriptors_were_closed),
-        cmocka_unit_test(the_pipes_never_block_and_are_not_passed_on),
-        cmocka_unit_test(input_is_in_the_pipe_before_the_program_begins),
-        cmocka_unit_test(a_program_that_is_not_there_is_an_error_and_leaves_nothing_open),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "files.h"
 
@@ -60,10 +60,9 @@ static unsigned files_in_folder(void)
     return count;
 }
 
-static void what_is_written_is_read_back_and_replaced(void **state)
+TEST_F(what_is_written_is_read_back_and_replaced, set_up, tear_down)
 {
     struct stat status;
-    (void)state;
     mode_t mask = umask(0077);
     assert_true(file_write(path, span_text("one"), 0644, &error));
     umask(mask);
@@ -77,10 +76,9 @@ static void what_is_written_is_read_back_and_replaced(void **state)
     assert_int_equal(files_in_folder(), 1);
 }
 
-static void a_reader_that_opened_before_keeps_the_old_contents(void **state)
+TEST_F(a_reader_that_opened_before_keeps_the_old_contents, set_up, tear_down)
 {
     char text[8] = "";
-    (void)state;
     assert_true(file_write(path, span_text("old"), 0600, &error));
     FILE *before = fopen(path, "r");
     assert_non_null(before);
@@ -90,11 +88,10 @@ static void a_reader_that_opened_before_keeps_the_old_contents(void **state)
     fclose(before);
 }
 
-static void a_file_beyond_the_limit_is_refused(void **state)
+TEST_F(a_file_beyond_the_limit_is_refused, set_up, tear_down)
 {
     char expected[128];
     uint8_t many[101] = {0};
-    (void)state;
     assert_true(file_write(path, span_make(many, 100), 0600, &error));
     assert_true(file_read(path, &contents, &error));
     buffer_reset(&contents);
@@ -104,10 +101,9 @@ static void a_file_beyond_the_limit_is_refused(void **state)
     assert_string_equal(buffer_text(&error), expected);
 }
 
-static void failures_name_the_file_and_leave_nothing_behind(void **state)
+TEST_F(failures_name_the_file_and_leave_nothing_behind, set_up, tear_down)
 {
     char expected[128];
-    (void)state;
     assert_false(file_read(path, &contents, &error));
     snprintf(expected, sizeof expected, "open %s: no such file or directory", path);
     assert_string_equal(buffer_text(&error), expected);
@@ -148,11 +144,10 @@ static void name_in_folder(char name[64], const char *last)
     snprintf(name, 64, "%s/%s", folder, last);
 }
 
-static void links_stay_and_the_file_at_their_end_is_written(void **state)
+TEST_F(links_stay_and_the_file_at_their_end_is_written, set_up, tear_down)
 {
     char real[64], relative[64], stays[64];
     struct stat status;
-    (void)state;
     name_in_folder(real, "real");
     name_in_folder(relative, "relative");
     name_in_folder(stays, "..data");
@@ -173,21 +168,19 @@ static void links_stay_and_the_file_at_their_end_is_written(void **state)
     unlink(stays);
 }
 
-static void links_in_a_circle_are_refused(void **state)
+TEST_F(links_in_a_circle_are_refused, set_up, tear_down)
 {
     char expected[128];
-    (void)state;
     assert_int_equal(symlink("file", path), 0);
     assert_false(file_write(path, span_text("new"), 0600, &error));
     snprintf(expected, sizeof expected, "open %s: too many levels of symbolic links", path);
     assert_string_equal(buffer_text(&error), expected);
 }
 
-static void a_file_with_two_names_keeps_both(void **state)
+TEST_F(a_file_with_two_names_keeps_both, set_up, tear_down)
 {
     static const char *const texts[] = {"longer than it was", "short", "", "again"};
     char second[64];
-    (void)state;
     name_in_folder(second, "second");
     put(path, "old");
     assert_int_equal(link(path, second), 0);
@@ -199,13 +192,12 @@ static void a_file_with_two_names_keeps_both(void **state)
     unlink(second);
 }
 
-static void a_mode_is_kept_unless_it_shows_a_secret_to_everybody(void **state)
+TEST_F(a_mode_is_kept_unless_it_shows_a_secret_to_everybody, set_up, tear_down)
 {
     static const struct {
         mode_t old, asked, kept;
     } cases[] = {{0640, 0600, 0640}, {0400, 0600, 0400}, {0644, 0600, 0600}, {0664, 0644, 0664}};
     struct stat status;
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         put(path, "old");
         assert_int_equal(chmod(path, cases[i].old), 0);
@@ -237,10 +229,9 @@ static void allow_new_files(void)
     assert_int_equal(chmod(folder, 0700), 0);
 }
 
-static void a_file_stays_its_owners(void **state)
+TEST_F(a_file_stays_its_owners, set_up, tear_down)
 {
     struct stat status;
-    (void)state;
     if (geteuid() != 0)
         skip();
     put(path, "old");
@@ -251,9 +242,8 @@ static void a_file_stays_its_owners(void **state)
     assert_int_equal(status.st_gid, 1);
 }
 
-static void a_file_in_a_directory_of_somebody_else_is_written_in_place(void **state)
+TEST_F(a_file_in_a_directory_of_somebody_else_is_written_in_place, set_up, tear_down)
 {
-    (void)state;
     put(path, "old and long");
     forbid_new_files();
     bool written = file_write(path, span_text("new"), 0600, &error);
@@ -262,10 +252,9 @@ static void a_file_in_a_directory_of_somebody_else_is_written_in_place(void **st
     assert_contents(path, "new");
 }
 
-static void a_file_without_room_to_grow_in_place_keeps_its_contents(void **state)
+TEST_F(a_file_without_room_to_grow_in_place_keeps_its_contents, set_up, tear_down)
 {
     struct rlimit limit, small;
-    (void)state;
     put(path, "old");
     forbid_new_files();
     signal(SIGXFSZ, SIG_IGN);
@@ -281,10 +270,9 @@ static void a_file_without_room_to_grow_in_place_keeps_its_contents(void **state
     assert_contents(path, "old");
 }
 
-static void a_file_that_has_the_contents_already_needs_no_room(void **state)
+TEST_F(a_file_that_has_the_contents_already_needs_no_room, set_up, tear_down)
 {
     struct rlimit limit, small;
-    (void)state;
     put(path, "the same");
     signal(SIGXFSZ, SIG_IGN);
     getrlimit(RLIMIT_FSIZE, &limit);
@@ -301,11 +289,10 @@ static void a_file_that_has_the_contents_already_needs_no_room(void **state)
     assert_int_equal(files_in_folder(), 1);
 }
 
-static void somebody_elses_file_beside_it_stays(void **state)
+TEST_F(somebody_elses_file_beside_it_stays, set_up, tear_down)
 {
     static const char *const endings[] = {".new", ".old", ".tmp", "~"};
     char other[80];
-    (void)state;
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
         snprintf(other, sizeof other, "%s%s", path, endings[i]);
         put(other, "a template, or the work of a day");
@@ -330,10 +317,9 @@ static void assert_access_list(const char *where)
     assert_memory_equal(now, backup_reads, sizeof backup_reads);
 }
 
-static void new_contents_are_for_the_same_users(void **state)
+TEST_F(new_contents_are_for_the_same_users, set_up, tear_down)
 {
     char other[64];
-    (void)state;
     put(path, "keys");
     assert_int_equal(chmod(path, 0600), 0);
     if (setxattr(path, access_list, backup_reads, sizeof backup_reads, 0) != 0)
@@ -351,10 +337,9 @@ static void new_contents_are_for_the_same_users(void **state)
 }
 
 /* New files get it from the directory, but this one is to replace an old file. */
-static void the_access_list_of_the_directory_gives_nobody_new_rights(void **state)
+TEST_F(the_access_list_of_the_directory_gives_nobody_new_rights, set_up, tear_down)
 {
     static const char for_new_files[] = "system.posix_acl_default";
-    (void)state;
     put(path, "keys");
     if (setxattr(folder, for_new_files, backup_reads, sizeof backup_reads, 0) != 0)
         skip();
@@ -365,11 +350,10 @@ static void the_access_list_of_the_directory_gives_nobody_new_rights(void **stat
 }
 
 /* A file of another user in a directory of our own is replaced by one in our group. */
-static void another_group_gets_only_the_rights_of_everybody(void **state)
+TEST_F(another_group_gets_only_the_rights_of_everybody, set_up, tear_down)
 {
     static const mode_t modes[][2] = {{0640, 0600}, {0644, 0644}};
     struct stat status;
-    (void)state;
     if (geteuid() != 0)
         skip();
     assert_int_equal(chown(folder, NOBODY, NOBODY), 0);
@@ -388,10 +372,9 @@ static void another_group_gets_only_the_rights_of_everybody(void **state)
     assert_int_equal(chown(folder, 0, 0), 0);
 }
 
-static void a_copy_that_a_crash_left_is_named_until_the_next_write(void **state)
+TEST_F(a_copy_that_a_crash_left_is_named_until_the_next_write, set_up, tear_down)
 {
     char copy[80], expected[256];
-    (void)state;
     snprintf(copy, sizeof copy, "%s.serf-new", path);
     put(path, "to");
     file_add_copy_hint(path, &error);
@@ -405,28 +388,4 @@ static void a_copy_that_a_crash_left_is_named_until_the_next_write(void **state)
     assert_int_equal(files_in_folder(), 1);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(what_is_written_is_read_back_and_replaced),
-        TEST(a_reader_that_opened_before_keeps_the_old_contents),
-        TEST(a_file_beyond_the_limit_is_refused),
-        TEST(failures_name_the_file_and_leave_nothing_behind),
-        TEST(links_stay_and_the_file_at_their_end_is_written),
-        TEST(links_in_a_circle_are_refused),
-        TEST(a_file_with_two_names_keeps_both),
-        TEST(a_mode_is_kept_unless_it_shows_a_secret_to_everybody),
-        TEST(a_file_stays_its_owners),
-        TEST(a_file_in_a_directory_of_somebody_else_is_written_in_place),
-        TEST(a_file_without_room_to_grow_in_place_keeps_its_contents),
-        TEST(a_file_that_has_the_contents_already_needs_no_room),
-        TEST(somebody_elses_file_beside_it_stays),
-        TEST(new_contents_are_for_the_same_users),
-        TEST(the_access_list_of_the_directory_gives_nobody_new_rights),
-        TEST(another_group_gets_only_the_rights_of_everybody),
-        TEST(a_copy_that_a_crash_left_is_named_until_the_next_write),
-    };
-    return cmocka_run_group_tests_name("files", tests, make_folder, remove_folder);
-}
+TEST_GROUP(make_folder, remove_folder)

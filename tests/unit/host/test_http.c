@@ -1,9 +1,5 @@
 /* The small HTTP server, and the parser of what its clients say. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <setjmp.h>
-#include <cmocka.h>
+#include "unit_test.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -19,9 +15,8 @@ static enum http_verdict parse(const char *text, struct http_request *request)
     return http_request_parse(span_text(text), request);
 }
 
-static void a_request_is_a_line_and_headers_up_to_an_empty_line(void **state)
+TEST(a_request_is_a_line_and_headers_up_to_an_empty_line)
 {
-    (void)state;
     struct http_request request;
     assert_int_equal(parse("GET /a?b=c HTTP/1.1\r\nHost: x\r\n\r\n", &request), HTTP_READY);
     assert_true(span_equal_text(request.path, "/a"));
@@ -32,9 +27,8 @@ static void a_request_is_a_line_and_headers_up_to_an_empty_line(void **state)
     assert_int_equal(parse("", &request), HTTP_SHORT);
 }
 
-static void what_is_not_understood_is_refused_with_a_status(void **state)
+TEST(what_is_not_understood_is_refused_with_a_status)
 {
-    (void)state;
     const struct {
         const char *text;
         unsigned status;
@@ -51,9 +45,8 @@ static void what_is_not_understood_is_refused_with_a_status(void **state)
     }
 }
 
-static void a_head_has_at_most_eight_kibibytes(void **state)
+TEST(a_head_has_at_most_eight_kibibytes)
 {
-    (void)state;
     static char text[HTTP_HEAD_SIZE_MAX + 4];
     struct http_request request;
     memset(text, 'x', sizeof text);
@@ -211,9 +204,8 @@ static const char *body_of(const char *text)
     return body + 4;
 }
 
-static void an_answer_tells_its_length_and_ends_the_connection(void **state)
+TEST_F(an_answer_tells_its_length_and_ends_the_connection, begin, end)
 {
-    (void)state;
     const char *text = ask("GET /hello HTTP/1.1\r\nHost: x\r\n\r\n");
     assert_memory_equal(text, "HTTP/1.1 200 OK\r\n", 17);
     assert_non_null(strstr(text, "Content-Length: 6\r\n"));
@@ -221,9 +213,8 @@ static void an_answer_tells_its_length_and_ends_the_connection(void **state)
     assert_string_equal(body_of(ask("HEAD /hello HTTP/1.1\r\n\r\n")), "");
 }
 
-static void a_long_answer_comes_in_chunks(void **state)
+TEST_F(a_long_answer_comes_in_chunks, begin, end)
 {
-    (void)state;
     const char *text = ask("GET /list HTTP/1.1\r\n\r\n");
     assert_non_null(strstr(text, "Transfer-Encoding: chunked\r\n"));
     assert_string_equal(body_of(text), "4\r\npart\r\n4\r\npart\r\n4\r\npart\r\n4\r\npart\r\n"
@@ -234,9 +225,8 @@ static void a_long_answer_comes_in_chunks(void **state)
     assert_string_equal(body_of(ask("HEAD /list HTTP/1.1\r\n\r\n")), "");
 }
 
-static void a_refused_request_reaches_nobody(void **state)
+TEST_F(a_refused_request_reaches_nobody, begin, end)
 {
-    (void)state;
     const char *text = ask("DELETE / HTTP/1.1\r\n\r\n");
     assert_memory_equal(text, "HTTP/1.1 405 ", 13);
     assert_non_null(strstr(text, "Allow: GET, HEAD\r\n"));
@@ -244,14 +234,13 @@ static void a_refused_request_reaches_nobody(void **state)
 }
 
 /* A page in a browser on this machine asks under the name of its own site. */
-static void on_a_loopback_address_no_foreign_name_is_answered(void **state)
+TEST_F(on_a_loopback_address_no_foreign_name_is_answered, begin, end)
 {
     static const char *const local[] = {"localhost:7374", "127.0.0.1:7374", "[::1]:7374", "web-1",
                                         ""};
     static const char *const foreign[] = {"evil.example", "evil.example:7374",
                                           "127.0.0.1.evil.example", "1.2.3"};
     char text[128];
-    (void)state;
     for (size_t i = 0; i < sizeof local / sizeof *local; i++) {
         snprintf(text, sizeof text, "GET /hello HTTP/1.1\r\nAccept: */*\r\nhost:%s\r\n\r\n",
                  local[i]);
@@ -265,9 +254,8 @@ static void on_a_loopback_address_no_foreign_name_is_answered(void **state)
     assert_int_equal(requests, 0);
 }
 
-static void the_oldest_connections_make_room_for_new_ones(void **state)
+TEST_F(the_oldest_connections_make_room_for_new_ones, begin, end)
 {
-    (void)state;
     struct connection *idle[HTTP_CONNECTIONS_MAX + 3];
     for (size_t i = 0; i < sizeof idle / sizeof *idle; i++)
         idle[i] = connect_to_server(&ended);
@@ -306,9 +294,8 @@ static void turn_until_quiet(void)
     }
 }
 
-static void who_stops_reading_a_long_answer_is_dropped_after_ten_seconds(void **state)
+TEST_F(who_stops_reading_a_long_answer_is_dropped_after_ten_seconds, begin, end)
 {
-    (void)state;
     struct connection *client = ask_and_wait("GET /long HTTP/1.1\r\n\r\n");
     turn_until_quiet();
     int made = long_parts;
@@ -332,9 +319,8 @@ static void who_stops_reading_a_long_answer_is_dropped_after_ten_seconds(void **
     connection_free(client);
 }
 
-static void who_reads_a_long_answer_slowly_gets_all_of_it(void **state)
+TEST_F(who_reads_a_long_answer_slowly_gets_all_of_it, begin, end)
 {
-    (void)state;
     struct connection *client = ask_and_wait("GET /long HTTP/1.1\r\n\r\n");
     while (ended == 0) {
         turn_until_quiet();
@@ -348,9 +334,8 @@ static void who_reads_a_long_answer_slowly_gets_all_of_it(void **state)
     connection_free(client);
 }
 
-static void what_is_not_read_is_limited_in_all(void **state)
+TEST_F(what_is_not_read_is_limited_in_all, begin, end)
 {
-    (void)state;
     struct connection *clients[3];
     for (int i = 0; i < 3; i++)
         clients[i] = ask_and_wait("GET /page HTTP/1.1\r\n\r\n");
@@ -372,9 +357,8 @@ static void turn_until_received(const char *text)
         loop_turn(loop, false); /* asleep, it would not see that the clock moves */
 }
 
-static void a_stream_goes_on_until_its_client_is_gone(void **state)
+TEST_F(a_stream_goes_on_until_its_client_is_gone, begin, end)
 {
-    (void)state;
     struct connection *client = connect_to_server(&ended);
     buffer_reset(&answer);
     assert_true(connection_write(client, span_text("GET /stream HTTP/1.1\r\n\r\n")));
@@ -402,9 +386,8 @@ static void write_part_to_streams(void)
         loop_turn(loop, false);
 }
 
-static void a_stream_that_nobody_reads_is_dropped(void **state)
+TEST_F(a_stream_that_nobody_reads_is_dropped, begin, end)
 {
-    (void)state;
     size_t taken_by_kernel = 0;
     struct connection *client = ask_and_wait("GET /stream HTTP/1.1\r\n\r\n");
     for (; dropped == 0; taken_by_kernel += LONG_PART_SIZE)
@@ -423,25 +406,4 @@ static void a_stream_that_nobody_reads_is_dropped(void **state)
     }
     assert_int_equal(dropped, 2);
     connection_free(client);
-}
-
-int main(void)
-{
-#define SERVER_TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_is_a_line_and_headers_up_to_an_empty_line),
-        cmocka_unit_test(what_is_not_understood_is_refused_with_a_status),
-        cmocka_unit_test(a_head_has_at_most_eight_kibibytes),
-        SERVER_TEST(an_answer_tells_its_length_and_ends_the_connection),
-        SERVER_TEST(a_long_answer_comes_in_chunks),
-        SERVER_TEST(a_refused_request_reaches_nobody),
-        SERVER_TEST(on_a_loopback_address_no_foreign_name_is_answered),
-        SERVER_TEST(the_oldest_connections_make_room_for_new_ones),
-        SERVER_TEST(who_stops_reading_a_long_answer_is_dropped_after_ten_seconds),
-        SERVER_TEST(who_reads_a_long_answer_slowly_gets_all_of_it),
-        SERVER_TEST(what_is_not_read_is_limited_in_all),
-        SERVER_TEST(a_stream_goes_on_until_its_client_is_gone),
-        SERVER_TEST(a_stream_that_nobody_reads_is_dropped),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "http_response.h"
 
@@ -51,17 +51,15 @@ static void assert_wrong(const char *text, const char *wrong)
     }
 }
 
-static void a_body_has_its_length(void **state)
+TEST(a_body_has_its_length)
 {
-    (void)state;
     assert_body("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello and more", false, 200, "hello");
     assert_body("HTTP/1.1 404 Not Found\r\ncontent-LENGTH:0\r\n\r\n", false, 404, "");
     assert_body("HTTP/1.1 200\nContent-Length: \t2 \n\nhi", false, 200, "hi");
 }
 
-static void a_body_comes_in_chunks(void **state)
+TEST(a_body_comes_in_chunks)
 {
-    (void)state;
     assert_body("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
                 "5\r\nhello\r\n1;name=value\r\n \r\n00A\r\n0123456789\r\n0\r\nTrailer: x\r\n\r\n",
                 false, 200, "hello 0123456789");
@@ -71,30 +69,26 @@ static void a_body_comes_in_chunks(void **state)
                 false, 200, "hi");
 }
 
-static void a_body_without_a_length_ends_with_the_connection(void **state)
+TEST(a_body_without_a_length_ends_with_the_connection)
 {
-    (void)state;
     assert_body("HTTP/1.0 200 OK\r\n\r\nhello", true, 200, "hello");
 }
 
-static void some_answers_have_no_body(void **state)
+TEST(some_answers_have_no_body)
 {
-    (void)state;
     assert_body("HTTP/1.1 204 No Content\r\n\r\n", false, 204, "");
     assert_body("HTTP/1.1 304 Not Modified\r\nContent-Length: 7\r\n\r\n", false, 304, "");
 }
 
-static void interim_answers_are_passed_over(void **state)
+TEST(interim_answers_are_passed_over)
 {
-    (void)state;
     assert_body("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\n"
                 "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi",
                 false, 200, "hi");
 }
 
-static void what_is_no_answer_is_refused(void **state)
+TEST(what_is_no_answer_is_refused)
 {
-    (void)state;
     assert_wrong("SSH-2.0-OpenSSH\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
     assert_wrong("HTTP/2.0 200 OK\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
     assert_wrong("HTTP/1.1 999 Odd\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
@@ -103,10 +97,9 @@ static void what_is_no_answer_is_refused(void **state)
     assert_wrong("HTTP/1.1 200 OK\r\nno colon\r\n\r\n", "a header of the answer has no name");
 }
 
-static void lengths_are_believed_only_whole(void **state)
+TEST(lengths_are_believed_only_whole)
 {
     const char *length = "the answer's Content-Length is not one number";
-    (void)state;
     assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 5x\r\n\r\nhello", length);
     assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: -5\r\n\r\nhello", length);
     assert_wrong("HTTP/1.1 200 OK\r\nContent-Length:\r\n\r\nhello", length);
@@ -122,9 +115,8 @@ static void lengths_are_believed_only_whole(void **state)
                  "a chunk of the answer is longer than its size");
 }
 
-static void limits_hold(void **state)
+TEST(limits_hold)
 {
-    (void)state;
     char text[3 * HTTP_RESPONSE_LINE_MAX];
     assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 1001\r\n\r\n",
                  "the answer is larger than the limit");
@@ -140,11 +132,10 @@ static void limits_hold(void **state)
     assert_wrong(text, "the answer has too many or too long headers");
 }
 
-static void headers_without_end_are_refused(void **state)
+TEST(headers_without_end_are_refused)
 {
     struct http_response response;
     size_t lines = 0;
-    (void)state;
     http_response_init(&response, BODY_MAX);
     assert_true(http_response_feed(&response, span_text("HTTP/1.1 200 OK\r\n")));
     while (http_response_feed(&response, span_text("a: b\r\n")))
@@ -153,30 +144,12 @@ static void headers_without_end_are_refused(void **state)
     http_response_fini(&response);
 }
 
-static void an_answer_that_is_cut_is_wrong(void **state)
+TEST(an_answer_that_is_cut_is_wrong)
 {
     const char *cut = "the connection ended before the answer did";
-    (void)state;
     assert_wrong("", cut);
     assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n", cut);
     assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhell", cut);
     assert_wrong("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n", cut);
     assert_wrong("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n", cut);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_body_has_its_length),
-        cmocka_unit_test(a_body_comes_in_chunks),
-        cmocka_unit_test(a_body_without_a_length_ends_with_the_connection),
-        cmocka_unit_test(some_answers_have_no_body),
-        cmocka_unit_test(interim_answers_are_passed_over),
-        cmocka_unit_test(what_is_no_answer_is_refused),
-        cmocka_unit_test(lengths_are_believed_only_whole),
-        cmocka_unit_test(limits_hold),
-        cmocka_unit_test(headers_without_end_are_refused),
-        cmocka_unit_test(an_answer_that_is_cut_is_wrong),
-    };
-    return cmocka_run_group_tests_name("http_response", tests, NULL, NULL);
 }

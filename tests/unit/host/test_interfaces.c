@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "interfaces.h"
 
@@ -36,9 +36,8 @@ static const char *chosen(struct interface_address *entries, size_t count)
     return endpoint_address_text(&choice, text);
 }
 
-static void the_interface_of_the_default_route_comes_first(void **state)
+TEST(the_interface_of_the_default_route_comes_first)
 {
-    (void)state;
     struct interface_address entries[] = {
         entry("lo", "127.0.0.1", 8, true, false),
         entry("docker0", "172.17.0.1", 16, true, false),
@@ -48,9 +47,8 @@ static void the_interface_of_the_default_route_comes_first(void **state)
     assert_string_equal(chosen(entries, 4), "192.168.1.5");
 }
 
-static void ipv4_comes_before_ipv6_and_the_larger_network_before_the_smaller(void **state)
+TEST(ipv4_comes_before_ipv6_and_the_larger_network_before_the_smaller)
 {
-    (void)state;
     struct interface_address entries[] = {
         entry("a", "fd00::2", 7, true, false),
         entry("b", "192.168.1.5", 24, true, false),
@@ -62,9 +60,8 @@ static void ipv4_comes_before_ipv6_and_the_larger_network_before_the_smaller(voi
     assert_string_equal(chosen(entries, 1), "fd00::2");
 }
 
-static void public_unforwardable_and_downed_addresses_are_passed_over(void **state)
+TEST(public_unforwardable_and_downed_addresses_are_passed_over)
 {
-    (void)state;
     struct interface_address entries[] = {
         entry("lo", "127.0.0.1", 8, true, false),     entry("eth0", "8.8.8.8", 24, true, true),
         entry("eth0", "169.254.7.7", 16, true, true), entry("eth0", "fe80::1", 64, true, true),
@@ -73,10 +70,8 @@ static void public_unforwardable_and_downed_addresses_are_passed_over(void **sta
     assert_string_equal(chosen(entries, 6), "none");
 }
 
-static void
-a_bridge_to_containers_comes_after_every_address_that_leads_to_other_machines(void **state)
+TEST(a_bridge_to_containers_comes_after_every_address_that_leads_to_other_machines)
 {
-    (void)state;
     struct interface_address entries[] = {
         entry("docker0", "172.17.0.1", 16, true, false),
         entry("br-0123456789ab", "172.18.0.1", 16, true, false),
@@ -90,9 +85,8 @@ a_bridge_to_containers_comes_after_every_address_that_leads_to_other_machines(vo
     assert_string_equal(chosen(entries, 3), "192.168.1.1");
 }
 
-static void private_is_what_rfc_6890_lists(void **state)
+TEST(private_is_what_rfc_6890_lists)
 {
-    (void)state;
     const char *inside[] = {"10.255.0.1",  "100.64.0.1", "100.127.255.255", "172.31.0.1",
                             "192.168.0.9", "198.19.0.1", "240.0.0.1",       "127.0.0.1",
                             "::1",         "fd12::1",    "fe80::1",         "64:ff9b::1"};
@@ -109,9 +103,8 @@ static void private_is_what_rfc_6890_lists(void **state)
     }
 }
 
-static void an_interface_gives_its_first_address_that_is_not_link_local(void **state)
+TEST(an_interface_gives_its_first_address_that_is_not_link_local)
 {
-    (void)state;
     struct interface_address entries[] = {
         entry("eth0", "169.254.1.1", 16, true, false),
         entry("eth1", "10.0.0.1", 8, true, false),
@@ -128,9 +121,8 @@ static void an_interface_gives_its_first_address_that_is_not_link_local(void **s
     assert_false(interface_first_address(&table, "eth2", &found));
 }
 
-static void an_address_with_a_label_belongs_to_its_interface(void **state)
+TEST(an_address_with_a_label_belongs_to_its_interface)
 {
-    (void)state;
     struct interface_address entries[] = {
         entry("eth0", "10.0.0.1", 8, true, false),
         entry("eth0", "10.0.0.2", 8, true, false),
@@ -160,10 +152,9 @@ static const char ipv6_routes[] =
     "00000000000000000000000000000000 00 00000000000000000000000000000000 00 "
     "00000000000000000000000000000000 ffffffff 00000001 00000000 00200200       lo\n";
 
-static void the_default_route_with_the_lowest_metric_names_the_interface(void **state)
+TEST(the_default_route_with_the_lowest_metric_names_the_interface)
 {
     char interface[IF_NAMESIZE];
-    (void)state;
     assert_true(default_route_interface(span_text(ipv4_routes), span_text(ipv6_routes), interface));
     assert_string_equal(interface, "eth0");
     assert_true(default_route_interface(SPAN_EMPTY, span_text(ipv6_routes), interface));
@@ -172,12 +163,11 @@ static void the_default_route_with_the_lowest_metric_names_the_interface(void **
     assert_false(default_route_interface(span_text("a 0 0"), span_text("\n\n x"), interface));
 }
 
-static void the_machine_has_a_loopback_interface(void **state)
+TEST(the_machine_has_a_loopback_interface)
 {
     struct interface_table table;
     struct buffer error;
     struct endpoint loopback = address("127.0.0.1");
-    (void)state;
     buffer_init(&error, 256);
     assert_true(interface_table_read(&table, &error));
     assert_true(interface_has_address(&table, "lo", &loopback));
@@ -185,21 +175,4 @@ static void the_machine_has_a_loopback_interface(void **state)
     assert_false(interface_exists("no-such-one"));
     interface_table_fini(&table);
     buffer_fini(&error);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_interface_of_the_default_route_comes_first),
-        cmocka_unit_test(ipv4_comes_before_ipv6_and_the_larger_network_before_the_smaller),
-        cmocka_unit_test(public_unforwardable_and_downed_addresses_are_passed_over),
-        cmocka_unit_test(
-            a_bridge_to_containers_comes_after_every_address_that_leads_to_other_machines),
-        cmocka_unit_test(private_is_what_rfc_6890_lists),
-        cmocka_unit_test(an_interface_gives_its_first_address_that_is_not_link_local),
-        cmocka_unit_test(an_address_with_a_label_belongs_to_its_interface),
-        cmocka_unit_test(the_default_route_with_the_lowest_metric_names_the_interface),
-        cmocka_unit_test(the_machine_has_a_loopback_interface),
-    };
-    return cmocka_run_group_tests_name("interfaces", tests, NULL, NULL);
 }

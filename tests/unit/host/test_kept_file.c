@@ -74,9 +74,8 @@ static void assert_contents(const char *expected)
     buffer_fini(&error);
 }
 
-static void changes_that_come_together_are_one_write(void **state)
+TEST_F(changes_that_come_together_are_one_write, set_up, tear_down)
 {
-    (void)state;
     now = "one";
     kept_file_save(file);
     now = "two";
@@ -88,10 +87,9 @@ static void changes_that_come_together_are_one_write(void **state)
     assert_contents("two");
 }
 
-static void saved_contents_are_not_written_again(void **state)
+TEST_F(saved_contents_are_not_written_again, set_up, tear_down)
 {
     struct stat first, second;
-    (void)state;
     now = "one";
     kept_file_save(file);
     assert_true(loop_until(loop, &saved, 1));
@@ -107,9 +105,8 @@ static void saved_contents_are_not_written_again(void **state)
     assert_int_equal(second.st_mode & 0777, 0600);
 }
 
-static void a_change_during_a_write_is_written_after_it(void **state)
+TEST_F(a_change_during_a_write_is_written_after_it, set_up, tear_down)
 {
-    (void)state;
     now = "one";
     kept_file_save(file);
     assert_true(loop_until(loop, &begun, 1));
@@ -121,9 +118,8 @@ static void a_change_during_a_write_is_written_after_it(void **state)
     assert_contents("two");
 }
 
-static void a_change_while_a_write_begins_waits_for_its_end(void **state)
+TEST_F(a_change_while_a_write_begins_waits_for_its_end, set_up, tear_down)
 {
-    (void)state;
     now = "one";
     changes_meanwhile = true;
     kept_file_save(file);
@@ -135,9 +131,8 @@ static void a_change_while_a_write_begins_waits_for_its_end(void **state)
     assert_false(kept_file_is_unsaved(file));
 }
 
-static void what_fails_is_written_when_it_can_be(void **state)
+TEST_F(what_fails_is_written_when_it_can_be, set_up, tear_down)
 {
-    (void)state;
     now = "one";
     assert_int_equal(rmdir(folder), 0);
     kept_file_save(file);
@@ -160,10 +155,9 @@ static bool finish(uint64_t patience, struct buffer *error)
     return kept_file_finish(file, loop_now() + patience, error);
 }
 
-static void the_end_of_the_program_writes_what_waits(void **state)
+TEST_F(the_end_of_the_program_writes_what_waits, set_up, tear_down)
 {
     struct buffer error;
-    (void)state;
     buffer_init(&error, 512);
     now = "one";
     kept_file_save(file);
@@ -178,10 +172,9 @@ static void the_end_of_the_program_writes_what_waits(void **state)
     buffer_fini(&error);
 }
 
-static void what_is_lost_at_the_end_has_a_reason(void **state)
+TEST_F(what_is_lost_at_the_end_has_a_reason, set_up, tear_down)
 {
     struct buffer error;
-    (void)state;
     buffer_init(&error, 512);
     now = "one";
     assert_int_equal(rmdir(folder), 0);
@@ -218,10 +211,9 @@ static void let_the_writer_end(int pipe)
     close(reader);
 }
 
-static void the_end_does_not_wait_for_a_disk_that_never_answers(void **state)
+TEST_F(the_end_does_not_wait_for_a_disk_that_never_answers, set_up, tear_down)
 {
     struct buffer error;
-    (void)state;
     buffer_init(&error, 512);
     now = "one";
     int pipe = full_pipe();
@@ -230,20 +222,4 @@ static void the_end_does_not_wait_for_a_disk_that_never_answers(void **state)
     assert_string_equal(buffer_text(&error), "the disk does not answer");
     let_the_writer_end(pipe);
     buffer_fini(&error);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(changes_that_come_together_are_one_write),
-        TEST(saved_contents_are_not_written_again),
-        TEST(a_change_during_a_write_is_written_after_it),
-        TEST(a_change_while_a_write_begins_waits_for_its_end),
-        TEST(what_fails_is_written_when_it_can_be),
-        TEST(the_end_of_the_program_writes_what_waits),
-        TEST(what_is_lost_at_the_end_has_a_reason),
-        TEST(the_end_does_not_wait_for_a_disk_that_never_answers),
-    };
-    return cmocka_run_group_tests_name("kept_file", tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-#include "given_back.h"
+#include "leak_check.h"
 #include "loop_fixture.h"
 
 #include <limits.h>
@@ -42,7 +42,7 @@ static void on_letter(void *context)
     note(*(char *)context);
 }
 
-static void timers_fire_in_order_and_never_early(void **state)
+TEST_F(timers_fire_in_order_and_never_early, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct loop_timer a, b, c;
@@ -68,7 +68,7 @@ static void on_again(void *context)
     loop_timer_set(context, 0);
 }
 
-static void a_timer_that_is_always_late_starves_nobody(void **state)
+TEST_F(a_timer_that_is_always_late_starves_nobody, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct loop_timer again, once;
@@ -93,7 +93,7 @@ static void on_readable(void *context)
     note('s');
 }
 
-static void a_loop_does_not_grow_by_timers_that_have_gone(void **state)
+TEST_F(a_loop_does_not_grow_by_timers_that_have_gone, open_loop, close_loop)
 {
     struct loop_timer timer;
     long before = 0;
@@ -106,7 +106,7 @@ static void a_loop_does_not_grow_by_timers_that_have_gone(void **state)
     assert_int_equal(memory_in_use(), before);
 }
 
-static void a_turn_is_sockets_then_deferred_work_then_timers_then_its_end(void **state)
+TEST_F(a_turn_is_sockets_then_deferred_work_then_timers_then_its_end, open_loop, close_loop)
 {
     struct loop *loop = *state;
     int ends[2];
@@ -144,7 +144,7 @@ static void on_chain(void *context)
     loop_defer(&chain->task);
 }
 
-static void deferring_again_waits_for_the_next_turn(void **state)
+TEST_F(deferring_again_waits_for_the_next_turn, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct chain chain = {.runs = 0};
@@ -165,7 +165,7 @@ static void on_stop(void *context)
     loop_stop(context);
 }
 
-static void running_ends_with_stop_or_when_nothing_is_left(void **state)
+TEST_F(running_ends_with_stop_or_when_nothing_is_left, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct loop_timer stop, never;
@@ -194,7 +194,7 @@ static void on_byte(void *context)
 }
 
 /* Somebody else's poll, for as long as it takes: what is waited for comes by itself. */
-static void a_descriptor_tells_another_loop_of_sockets_timers_and_work(void **state)
+TEST_F(a_descriptor_tells_another_loop_of_sockets_timers_and_work, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct loop_timer timer;
@@ -251,7 +251,7 @@ static void a_descriptor_tells_another_loop_of_sockets_timers_and_work(void **st
 }
 
 /* An edge-triggered loop hears of each byte once, and has one turn for each edge. */
-static void what_a_turn_leaves_is_an_edge_of_its_own(void **state)
+TEST_F(what_a_turn_leaves_is_an_edge_of_its_own, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct loop_watch watch;
@@ -281,36 +281,11 @@ static void what_a_turn_leaves_is_an_edge_of_its_own(void **state)
 }
 
 /* poll(2) takes a negative time for "as long as it takes". */
-static void a_wait_whose_end_has_passed_takes_no_time(void **state)
+TEST(a_wait_whose_end_has_passed_takes_no_time)
 {
-    (void)state;
     assert_int_equal(loop_milliseconds_until(loop_now()), 0);
     assert_int_equal(loop_milliseconds_until(0), 0);
     assert_int_equal(loop_milliseconds_until(TIMER_NEVER), -1);
     assert_int_equal(loop_milliseconds_until(TIMER_NEVER - 1), INT_MAX);
     assert_in_range(loop_milliseconds_until(loop_now() + UINT64_C(60000000000)), 1, 60000);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_a_turn_leaves_is_an_edge_of_its_own, open_loop,
-                                        close_loop),
-        cmocka_unit_test(a_wait_whose_end_has_passed_takes_no_time),
-        cmocka_unit_test_setup_teardown(timers_fire_in_order_and_never_early, open_loop,
-                                        close_loop),
-        cmocka_unit_test_setup_teardown(a_timer_that_is_always_late_starves_nobody, open_loop,
-                                        close_loop),
-        cmocka_unit_test_setup_teardown(a_loop_does_not_grow_by_timers_that_have_gone, open_loop,
-                                        close_loop),
-        cmocka_unit_test_setup_teardown(
-            a_turn_is_sockets_then_deferred_work_then_timers_then_its_end, open_loop, close_loop),
-        cmocka_unit_test_setup_teardown(deferring_again_waits_for_the_next_turn, open_loop,
-                                        close_loop),
-        cmocka_unit_test_setup_teardown(a_descriptor_tells_another_loop_of_sockets_timers_and_work,
-                                        open_loop, close_loop),
-        cmocka_unit_test_setup_teardown(running_ends_with_stop_or_when_nothing_is_left, open_loop,
-                                        close_loop),
-    };
-    return cmocka_run_group_tests_name("loop", tests, NULL, NULL);
 }

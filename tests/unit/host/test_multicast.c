@@ -57,9 +57,8 @@ static bool add_interface(int number)
     return system(command) == 0;
 }
 
-static void a_new_interface_is_joined_however_many_have_come_and_gone(void **state)
+TEST_F(a_new_interface_is_joined_however_many_have_come_and_gone, begin, end)
 {
-    (void)state;
     if (!multicast || !add_interface(0))
         skip();
     for (int i = 0; i < MANY; i++) {
@@ -69,9 +68,8 @@ static void a_new_interface_is_joined_however_many_have_come_and_gone(void **sta
     }
 }
 
-static void every_interface_is_heard_when_there_are_many(void **state)
+TEST_F(every_interface_is_heard_when_there_are_many, begin, end)
 {
-    (void)state;
     if (!multicast || !add_interface(0))
         skip();
     for (int i = 1; i < MANY; i++)
@@ -80,14 +78,4 @@ static void every_interface_is_heard_when_there_are_many(void **state)
     assert_int_equal(multicast_refresh(multicast), MANY);
     multicast_ask(multicast, span_text("x"));
     assert_true(loop_until(loop, &received, MANY));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_new_interface_is_joined_however_many_have_come_and_gone,
-                                        begin, end),
-        cmocka_unit_test_setup_teardown(every_interface_is_heard_when_there_are_many, begin, end),
-    };
-    return cmocka_run_group_tests_name("multicast", tests, NULL, NULL);
 }

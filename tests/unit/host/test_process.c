@@ -42,7 +42,7 @@ static pid_t child_that_exits(int status)
     return pid;
 }
 
-static void each_watched_child_is_told_its_own_status(void **state)
+TEST_F(each_watched_child_is_told_its_own_status, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct ending endings[3] = {{.count = 0}};
@@ -57,7 +57,7 @@ static void each_watched_child_is_told_its_own_status(void **state)
     reaper_free(reaper);
 }
 
-static void without_orphans_only_watched_children_are_collected(void **state)
+TEST_F(without_orphans_only_watched_children_are_collected, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct ending ending = {.count = 0};
@@ -79,7 +79,7 @@ static bool is_ours_to_collect(pid_t pid)
     return waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == pid;
 }
 
-static void a_childs_number_is_its_own_until_its_owner_lets_it_go(void **state)
+TEST_F(a_childs_number_is_its_own_until_its_owner_lets_it_go, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct ending ending = {.count = 0}, later = {.count = 0};
@@ -97,7 +97,7 @@ static void a_childs_number_is_its_own_until_its_owner_lets_it_go(void **state)
     assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* and so is the other */
 }
 
-static void a_signal_that_ended_a_child_is_in_its_status(void **state)
+TEST_F(a_signal_that_ended_a_child_is_in_its_status, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct ending ending = {.count = 0};
@@ -142,14 +142,14 @@ static void collect_an_orphan(struct loop *loop, struct reaper *reaper)
     child_unwatch(&ending.child);
 }
 
-static void orphans_are_collected(void **state)
+TEST_F(orphans_are_collected, open_loop, close_loop)
 {
     struct reaper *reaper = reaper_new(*state, true);
     collect_an_orphan(*state, reaper);
     reaper_free(reaper);
 }
 
-static void orphans_are_collected_beside_a_child_that_keeps_its_number(void **state)
+TEST_F(orphans_are_collected_beside_a_child_that_keeps_its_number, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct ending kept = {.count = 0};
@@ -160,19 +160,4 @@ static void orphans_are_collected_beside_a_child_that_keeps_its_number(void **st
     collect_an_orphan(loop, reaper);
     assert_true(is_ours_to_collect(pid));
     reaper_free(reaper);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, open_loop, close_loop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(each_watched_child_is_told_its_own_status),
-        TEST(without_orphans_only_watched_children_are_collected),
-        TEST(a_childs_number_is_its_own_until_its_owner_lets_it_go),
-        TEST(a_signal_that_ended_a_child_is_in_its_status),
-        TEST(orphans_are_collected),
-        TEST(orphans_are_collected_beside_a_child_that_keeps_its_number),
-    };
-    return cmocka_run_group_tests_name("process", tests, NULL, NULL);
 }

@@ -370,7 +370,7 @@ static void assert_found(const char *address)
     assert_found_at(address, 7946);
 }
 
-static void a_numeric_address_answers_itself(void **state)
+TEST_F(a_numeric_address_answers_itself, set_up, tear_down)
 {
     look_up(*state, "10.9.8.7");
     assert_int_equal(answer.endpoint_count, 1);
@@ -380,7 +380,7 @@ static void a_numeric_address_answers_itself(void **state)
     assert_int_equal(name_server.questions, 0);
 }
 
-static void localhost_needs_no_name_server(void **state)
+TEST_F(localhost_needs_no_name_server, set_up, tear_down)
 {
     look_up(*state, "localhost");
     assert_true(answer.endpoint_count > 0);
@@ -388,7 +388,7 @@ static void localhost_needs_no_name_server(void **state)
     assert_int_equal(name_server.questions, 0);
 }
 
-static void a_name_gives_the_addresses_of_both_families(void **state)
+TEST_F(a_name_gives_the_addresses_of_both_families, set_up, tear_down)
 {
     look_up(*state, "both.test");
     assert_int_equal(answer.endpoint_count, 2);
@@ -399,7 +399,7 @@ static void a_name_gives_the_addresses_of_both_families(void **state)
     assert_found("10.1.2.3");
 }
 
-static void every_question_is_asked_anew(void **state)
+TEST_F(every_question_is_asked_anew, set_up, tear_down)
 {
     look_up(*state, "one.test");
     assert_found("10.1.2.3");
@@ -409,7 +409,7 @@ static void every_question_is_asked_anew(void **state)
     assert_found("10.1.2.4");
 }
 
-static void failures_are_told_in_the_references_words(void **state)
+TEST_F(failures_are_told_in_the_references_words, set_up, tear_down)
 {
     look_up(*state, "nohost.test");
     assert_string_equal(answer.error, "lookup nohost.test: no such host");
@@ -419,7 +419,7 @@ static void failures_are_told_in_the_references_words(void **state)
     assert_string_equal(answer.error, "lookup : no such host");
 }
 
-static void a_lookup_ends_at_its_limit_whatever_the_servers_do(void **state)
+TEST_F(a_lookup_ends_at_its_limit_whatever_the_servers_do, set_up, tear_down)
 {
     const struct resolver_config impatient[] = {
         {.servers = servers,
@@ -441,7 +441,7 @@ static void a_lookup_ends_at_its_limit_whatever_the_servers_do(void **state)
     }
 }
 
-static void freeing_the_resolver_silences_its_lookups(void **state)
+TEST_F(freeing_the_resolver_silences_its_lookups, set_up, tear_down)
 {
     assert_true(resolver_lookup(resolver, span_text("mute.test"), 1, on_done, &answer));
     assert_true(resolver_lookup(resolver, span_text("10.0.0.1"), 1, on_done, &answer));
@@ -454,20 +454,20 @@ static void freeing_the_resolver_silences_its_lookups(void **state)
     assert_int_equal(answer.count, 0);
 }
 
-static void questions_allow_large_answers_over_udp(void **state)
+TEST_F(questions_allow_large_answers_over_udp, set_up, tear_down)
 {
     look_up(*state, "both.test");
     assert_int_equal(name_server.extended, name_server.questions);
 }
 
-static void an_answer_that_was_cut_is_asked_for_over_tcp(void **state)
+TEST_F(an_answer_that_was_cut_is_asked_for_over_tcp, set_up, tear_down)
 {
     look_up(*state, "many.test");
     assert_true(name_server.streamed > 0);
     assert_int_equal(answer.endpoint_count, MANY_ADDRESSES);
 }
 
-static void a_domain_without_an_answer_does_not_end_the_search(void **state)
+TEST_F(a_domain_without_an_answer_does_not_end_the_search, set_up, tear_down)
 {
     static const char *const domains[] = {"refusing.test", "failing.test", "missing.test",
                                           "empty.test", "refusing.test failing.test empty.test"};
@@ -485,7 +485,7 @@ static void a_domain_without_an_answer_does_not_end_the_search(void **state)
     }
 }
 
-static void a_domain_whose_servers_are_mute_does_not_end_the_search(void **state)
+TEST_F(a_domain_whose_servers_are_mute_does_not_end_the_search, set_up, tear_down)
 {
     const struct resolver_config impatient = {.servers = servers,
                                               .settings_file = settings_file,
@@ -499,7 +499,7 @@ static void a_domain_whose_servers_are_mute_does_not_end_the_search(void **state
     assert_found("10.1.2.3");
 }
 
-static void a_search_without_an_answer_tells_the_failure(void **state)
+TEST_F(a_search_without_an_answer_tells_the_failure, set_up, tear_down)
 {
     write_settings("search failing.test missing.test\n");
     look_up(*state, "nohost");
@@ -509,7 +509,7 @@ static void a_search_without_an_answer_tells_the_failure(void **state)
     assert_string_equal(answer.error, "lookup nohost: no such host");
 }
 
-static void both_families_may_be_asked_for_one_after_the_other(void **state)
+TEST_F(both_families_may_be_asked_for_one_after_the_other, set_up, tear_down)
 {
     write_settings("search failing.test test\noptions single-request\n");
     look_up(*state, "both");
@@ -524,7 +524,7 @@ static void both_families_may_be_asked_for_one_after_the_other(void **state)
     assert_int_equal(answer.endpoint_count, 1);
 }
 
-static void the_name_of_a_port_is_looked_up_with_the_host(void **state)
+TEST_F(the_name_of_a_port_is_looked_up_with_the_host, set_up, tear_down)
 {
     unsigned before = answer.count;
     resolver_lookup_address(resolver, span_text("one.test:http"), 1, on_done, &answer);
@@ -536,7 +536,7 @@ static void the_name_of_a_port_is_looked_up_with_the_host(void **state)
     assert_string_equal(answer.error, "lookup [fd00::1]:no-such-service: unknown port");
 }
 
-static void of_several_names_the_first_with_an_address_is_meant(void **state)
+TEST_F(of_several_names_the_first_with_an_address_is_meant, set_up, tear_down)
 {
     look_up(*state, "nohost.test|broken.test|one.test|two.test");
     assert_int_equal(answer.endpoint_count, 1);
@@ -552,7 +552,7 @@ static void of_several_names_the_first_with_an_address_is_meant(void **state)
     assert_int_equal(answer.endpoint_count, 4);
 }
 
-static void a_name_with_a_dot_at_its_end_is_not_searched(void **state)
+TEST_F(a_name_with_a_dot_at_its_end_is_not_searched, set_up, tear_down)
 {
     write_settings("search test\n");
     look_up(*state, "one.test.");
@@ -564,7 +564,7 @@ static void a_name_with_a_dot_at_its_end_is_not_searched(void **state)
 }
 
 /* RFC 2782: the record names the host in full. */
-static void the_hosts_of_a_service_are_not_searched(void **state)
+TEST_F(the_hosts_of_a_service_are_not_searched, set_up, tear_down)
 {
     write_settings("search example one.test\noptions ndots:5\n");
     look_up_service(*state, "lost.test.");
@@ -572,7 +572,7 @@ static void the_hosts_of_a_service_are_not_searched(void **state)
     assert_int_equal(name_server.questions, 3); /* the service, and its host's A and AAAA */
 }
 
-static void a_service_gives_the_addresses_of_its_hosts_with_its_ports(void **state)
+TEST_F(a_service_gives_the_addresses_of_its_hosts_with_its_ports, set_up, tear_down)
 {
     look_up_service(*state, "services.test");
     assert_int_equal(answer.endpoint_count, 4); /* one host has no address: it is left out */
@@ -584,7 +584,7 @@ static void a_service_gives_the_addresses_of_its_hosts_with_its_ports(void **sta
     assert_string_equal(answer.error, "lookup nohost.test: no such host"); /* nor is it concealed */
 }
 
-static void a_service_s_failures_name_what_failed(void **state)
+TEST_F(a_service_s_failures_name_what_failed, set_up, tear_down)
 {
     look_up_service(*state, "nohost.test");
     assert_string_equal(answer.error, "lookup nohost.test: no such host");
@@ -598,7 +598,7 @@ static void a_service_s_failures_name_what_failed(void **state)
     assert_string_equal(answer.error, "lookup : no such host");
 }
 
-static void a_host_that_is_late_does_not_hold_back_the_others(void **state)
+TEST_F(a_host_that_is_late_does_not_hold_back_the_others, set_up, tear_down)
 {
     const struct resolver_config impatient = {.servers = servers,
                                               .settings_file = settings_file,
@@ -613,14 +613,14 @@ static void a_host_that_is_late_does_not_hold_back_the_others(void **state)
     assert_string_equal(answer.error, "lookup mute.test: i/o timeout");
 }
 
-static void of_many_hosts_some_are_looked_up(void **state)
+TEST_F(of_many_hosts_some_are_looked_up, set_up, tear_down)
 {
     look_up_service(*state, "crowd.test");
     assert_int_equal(answer.endpoint_count, RESOLVER_TARGETS_MAX);
     assert_string_equal(answer.error, "");
 }
 
-static void that_addresses_are_left_out_is_told_once(void **state)
+TEST_F(that_addresses_are_left_out_is_told_once, set_up, tear_down)
 {
     look_up(*state, "full.test");
     assert_int_equal(answer.endpoint_count, RESOLVER_ADDRESSES_MAX);
@@ -633,14 +633,14 @@ static void that_addresses_are_left_out_is_told_once(void **state)
                         "lookup over.test: more than 1024 addresses: the rest is left out");
 }
 
-static void that_services_are_left_out_is_told(void **state)
+TEST_F(that_services_are_left_out_is_told, set_up, tear_down)
 {
     look_up_service(*state, "crowd.test");
     assert_int_equal(warnings, 1);
     assert_string_equal(warning, "lookup crowd.test: more than 64 services: the rest is left out");
 }
 
-static void freeing_the_resolver_silences_services_too(void **state)
+TEST_F(freeing_the_resolver_silences_services_too, set_up, tear_down)
 {
     assert_true(resolver_lookup_service(resolver, span_text("late.test"), 1, on_done, &answer));
     while (name_server.questions < 4) /* the service, mute's two, one's first */
@@ -651,50 +651,15 @@ static void freeing_the_resolver_silences_services_too(void **state)
     assert_int_equal(answer.count, 0);
 }
 
-static void waiting_resolves_too(void **state)
+TEST_F(waiting_resolves_too, set_up, tear_down)
 {
     struct endpoint endpoints[4];
     struct buffer error;
     char text[ENDPOINT_TEXT_SIZE];
-    (void)state;
     buffer_init(&error, 256);
     assert_int_equal(resolve_now("127.0.0.9", 80, endpoints, 4, &error), 1);
     assert_string_equal(endpoint_text(&endpoints[0], text), "127.0.0.9:80");
     assert_int_equal(resolve_now("", 80, endpoints, 4, &error), 0);
     assert_string_equal(buffer_text(&error), "lookup : no such host");
     buffer_fini(&error);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_numeric_address_answers_itself),
-        TEST(localhost_needs_no_name_server),
-        TEST(a_name_gives_the_addresses_of_both_families),
-        TEST(every_question_is_asked_anew),
-        TEST(failures_are_told_in_the_references_words),
-        TEST(a_lookup_ends_at_its_limit_whatever_the_servers_do),
-        TEST(freeing_the_resolver_silences_its_lookups),
-        TEST(questions_allow_large_answers_over_udp),
-        TEST(an_answer_that_was_cut_is_asked_for_over_tcp),
-        TEST(a_domain_without_an_answer_does_not_end_the_search),
-        TEST(a_domain_whose_servers_are_mute_does_not_end_the_search),
-        TEST(a_search_without_an_answer_tells_the_failure),
-        TEST(both_families_may_be_asked_for_one_after_the_other),
-        TEST(the_name_of_a_port_is_looked_up_with_the_host),
-        TEST(of_several_names_the_first_with_an_address_is_meant),
-        TEST(a_name_with_a_dot_at_its_end_is_not_searched),
-        TEST(the_hosts_of_a_service_are_not_searched),
-        TEST(a_service_gives_the_addresses_of_its_hosts_with_its_ports),
-        TEST(a_service_s_failures_name_what_failed),
-        TEST(a_host_that_is_late_does_not_hold_back_the_others),
-        TEST(of_many_hosts_some_are_looked_up),
-        TEST(that_addresses_are_left_out_is_told_once),
-        TEST(that_services_are_left_out_is_told),
-        TEST(freeing_the_resolver_silences_services_too),
-        TEST(waiting_resolves_too),
-    };
-    return cmocka_run_group_tests_name("resolver", tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "resolver_settings.h"
 
@@ -57,9 +57,8 @@ static void stands_for(const char *name, const char *expected)
     buffer_fini(&names);
 }
 
-static void a_name_with_few_dots_is_searched_first(void **state)
+TEST_F(a_name_with_few_dots_is_searched_first, set_up, tear_down)
 {
-    (void)state;
     read_settings("search a.example b.example.\noptions ndots:2\n");
     stands_for("db", "db.a.example. db.b.example. db. ");
     stands_for("db.x", "db.x.a.example. db.x.b.example. db.x. ");
@@ -67,9 +66,8 @@ static void a_name_with_few_dots_is_searched_first(void **state)
     stands_for("db.", "db. ");
 }
 
-static void the_root_may_be_searched(void **state)
+TEST_F(the_root_may_be_searched, set_up, tear_down)
 {
-    (void)state;
     read_settings("search .\n");
     stands_for("db", "db. ");
     stands_for("db.x", "db.x. ");
@@ -77,18 +75,16 @@ static void the_root_may_be_searched(void **state)
     stands_for("db", "db.a.example. db. db.b.example. ");
 }
 
-static void the_last_search_or_domain_line_counts(void **state)
+TEST_F(the_last_search_or_domain_line_counts, set_up, tear_down)
 {
-    (void)state;
     read_settings("search a b\ndomain c d\n");
     stands_for("db", "db.c. db. ");
     read_settings("domain c\n#search x\n;search y\n search z\nsearch\t a  b \r\nsearching q\n");
     stands_for("db", "db.a. db.b. db. ");
 }
 
-static void the_environment_replaces_domains_and_adds_options(void **state)
+TEST_F(the_environment_replaces_domains_and_adds_options, set_up, tear_down)
 {
-    (void)state;
     setenv("LOCALDOMAIN", "x.example y.example", 1);
     setenv("RES_OPTIONS", "ndots:3 use-vc", 1);
     read_settings("search a\noptions ndots:1 rotate attempts:4\n");
@@ -100,9 +96,8 @@ static void the_environment_replaces_domains_and_adds_options(void **state)
     stands_for("db", "db. ");
 }
 
-static void options_have_the_limits_of_glibc(void **state)
+TEST_F(options_have_the_limits_of_glibc, set_up, tear_down)
 {
-    (void)state;
     read_settings("options timeout:7 attempts:3\noptions no-aaaa\n");
     assert_int_equal(settings.try_seconds, 7);
     assert_int_equal(settings.tries, 3);
@@ -114,10 +109,9 @@ static void options_have_the_limits_of_glibc(void **state)
     assert_int_equal(settings.ndots, RESOLVER_NDOTS_MAX);
 }
 
-static void a_name_that_would_be_too_long_is_left_out(void **state)
+TEST_F(a_name_that_would_be_too_long_is_left_out, set_up, tear_down)
 {
     char name[256], expected[300];
-    (void)state;
     read_settings("search a.example\n");
     snprintf(name, sizeof name, "%0250d", 0);
     snprintf(expected, sizeof expected, "%s. ", name);
@@ -132,9 +126,8 @@ static void assert_server(size_t index, const char *expected, uint32_t interface
     assert_int_equal(settings.servers[index].interface, interface);
 }
 
-static void servers_may_have_an_interface(void **state)
+TEST_F(servers_may_have_an_interface, set_up, tear_down)
 {
-    (void)state;
     read_settings("nameserver fe80::1%lo\nnameserver nonsense\nnameserver fe80::2%no-interface\n"
                   "nameserver fe80::3%7 # by number\nnameserver 10.0.0.1;\nnameserver 10.0.0.2\n");
     assert_int_equal(settings.server_count, RESOLVER_SERVERS_MAX);
@@ -143,9 +136,8 @@ static void servers_may_have_an_interface(void **state)
     assert_server(2, "10.0.0.1:53", 0);
 }
 
-static void without_a_file_this_machine_is_asked(void **state)
+TEST_F(without_a_file_this_machine_is_asked, set_up, tear_down)
 {
-    (void)state;
     resolver_settings_fini(&settings);
     assert_true(resolver_settings_read(&settings, "/nonexistent/resolv.conf"));
     assert_int_equal(settings.server_count, 1);
@@ -169,9 +161,8 @@ static void finds(const char *name, const char *expected)
     buffer_fini(&found);
 }
 
-static void the_file_of_hosts_has_names_and_aliases(void **state)
+TEST_F(the_file_of_hosts_has_names_and_aliases, set_up, tear_down)
 {
-    (void)state;
     write_file("# 10.0.0.9 db\n"
                "10.0.0.1\tdb.example  db # other\n"
                "fd00::1 DB\r\n"
@@ -185,31 +176,11 @@ static void the_file_of_hosts_has_names_and_aliases(void **state)
     finds("", "");
 }
 
-static void localhost_is_this_machine_whatever_the_file_has(void **state)
+TEST_F(localhost_is_this_machine_whatever_the_file_has, set_up, tear_down)
 {
-    (void)state;
     finds("localhost", "127.0.0.1 ::1 ");
     finds("a.localhost.", "127.0.0.1 ::1 ");
     finds("mylocalhost", "");
     write_file("::1 localhost\n");
     finds("localhost", "::1 ");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_name_with_few_dots_is_searched_first),
-        TEST(the_root_may_be_searched),
-        TEST(the_last_search_or_domain_line_counts),
-        TEST(the_environment_replaces_domains_and_adds_options),
-        TEST(options_have_the_limits_of_glibc),
-        TEST(a_name_that_would_be_too_long_is_left_out),
-        TEST(servers_may_have_an_interface),
-        TEST(without_a_file_this_machine_is_asked),
-        TEST(the_file_of_hosts_has_names_and_aliases),
-        TEST(localhost_is_this_machine_whatever_the_file_has),
-    };
-    return cmocka_run_group_tests_name("resolver_files", tests, NULL, NULL);
 }

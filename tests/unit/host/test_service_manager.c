@@ -53,9 +53,8 @@ static const char *receive(int listener)
     return text;
 }
 
-static void each_state_has_its_lines(void **state)
+TEST_F(each_state_has_its_lines, open_loop, close_loop)
 {
-    (void)state;
     int listener = listen_at(path);
     struct service_manager *manager = service_manager_new(loop, path);
     assert_non_null(manager);
@@ -76,9 +75,8 @@ static void each_state_has_its_lines(void **state)
     close(listener);
 }
 
-static void a_socket_in_the_abstract_namespace_is_told_too(void **state)
+TEST_F(a_socket_in_the_abstract_namespace_is_told_too, open_loop, close_loop)
 {
-    (void)state;
     char name[64];
     snprintf(name, sizeof(name), "@test-service-manager-%d", (int)getpid());
     int listener = listen_at(name);
@@ -90,9 +88,8 @@ static void a_socket_in_the_abstract_namespace_is_told_too(void **state)
     close(listener);
 }
 
-static void a_status_stays_one_line_of_limited_length(void **state)
+TEST_F(a_status_stays_one_line_of_limited_length, open_loop, close_loop)
 {
-    (void)state;
     int listener = listen_at(path);
     struct service_manager *manager = service_manager_new(loop, path);
     service_manager_tell(manager, SERVICE_STARTING, "a\nSTOPPING=1");
@@ -107,9 +104,8 @@ static void a_status_stays_one_line_of_limited_length(void **state)
     close(listener);
 }
 
-static void without_a_usable_socket_nobody_is_told(void **state)
+TEST_F(without_a_usable_socket_nobody_is_told, open_loop, close_loop)
 {
-    (void)state;
     char longer[512];
     memset(longer, 'x', sizeof(longer));
     longer[0] = '/';
@@ -123,9 +119,8 @@ static void without_a_usable_socket_nobody_is_told(void **state)
     service_manager_free(NULL);
 }
 
-static void a_manager_that_is_gone_is_no_error_and_told_when_it_is_back(void **state)
+TEST_F(a_manager_that_is_gone_is_no_error_and_told_when_it_is_back, open_loop, close_loop)
 {
-    (void)state;
     struct service_manager *manager = service_manager_new(loop, path);
     assert_non_null(manager);
     service_manager_tell(manager, SERVICE_READY, "unheard");
@@ -139,9 +134,8 @@ static void a_manager_that_is_gone_is_no_error_and_told_when_it_is_back(void **s
 enum { MORE_THAN_WAIT = 5000 };
 
 /* The kernel lets only so many datagrams wait: the last state must come through all the same. */
-static void when_the_queue_was_full_the_latest_state_is_told_later(void **state)
+TEST_F(when_the_queue_was_full_the_latest_state_is_told_later, open_loop, close_loop)
 {
-    (void)state;
     int listener = listen_at(path);
     struct service_manager *manager = service_manager_new(loop, path);
     for (int i = 0; i < MORE_THAN_WAIT; i++)
@@ -164,9 +158,8 @@ static void when_the_queue_was_full_the_latest_state_is_told_later(void **state)
     close(listener);
 }
 
-static void a_state_that_was_told_is_not_tried_again(void **state)
+TEST_F(a_state_that_was_told_is_not_tried_again, open_loop, close_loop)
 {
-    (void)state;
     int listener = listen_at(path);
     struct service_manager *manager = service_manager_new(loop, path);
     for (int i = 0; i < MORE_THAN_WAIT; i++)
@@ -183,28 +176,20 @@ static void a_state_that_was_told_is_not_tried_again(void **state)
     close(listener);
 }
 
-int main(void)
+static int make_directory(void **state)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_state_has_its_lines, open_loop, close_loop),
-        cmocka_unit_test_setup_teardown(a_socket_in_the_abstract_namespace_is_told_too, open_loop,
-                                        close_loop),
-        cmocka_unit_test_setup_teardown(a_status_stays_one_line_of_limited_length, open_loop,
-                                        close_loop),
-        cmocka_unit_test_setup_teardown(without_a_usable_socket_nobody_is_told, open_loop,
-                                        close_loop),
-        cmocka_unit_test_setup_teardown(a_state_that_was_told_is_not_tried_again, open_loop,
-                                        close_loop),
-        cmocka_unit_test_setup_teardown(a_manager_that_is_gone_is_no_error_and_told_when_it_is_back,
-                                        open_loop, close_loop),
-        cmocka_unit_test_setup_teardown(when_the_queue_was_full_the_latest_state_is_told_later,
-                                        open_loop, close_loop),
-    };
+    (void)state;
     if (!mkdtemp(directory))
-        return 1;
+        return -1;
     snprintf(path, sizeof(path), "%s/notify", directory);
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    unlink(path);
-    rmdir(directory);
-    return failed;
+    return 0;
 }
+
+static int remove_directory(void **state)
+{
+    (void)state;
+    unlink(path);
+    return rmdir(directory);
+}
+
+TEST_GROUP(make_directory, remove_directory)

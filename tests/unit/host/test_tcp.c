@@ -133,7 +133,7 @@ static void meet(struct loop *loop)
     assert_true(loop_until(loop, &accepted, 1));
 }
 
-static void both_sides_talk_and_know_their_addresses(void **state)
+TEST_F(both_sides_talk_and_know_their_addresses, set_up, tear_down)
 {
     struct loop *loop = *state;
     meet(loop);
@@ -154,7 +154,7 @@ static void both_sides_talk_and_know_their_addresses(void **state)
     assert_string_equal((const char *)client.last, "hi");
 }
 
-static void bytes_written_before_the_connection_stands_are_sent(void **state)
+TEST_F(bytes_written_before_the_connection_stands_are_sent, set_up, tear_down)
 {
     struct loop *loop = *state;
     dial(loop, &at, TIMER_NEVER);
@@ -164,7 +164,7 @@ static void bytes_written_before_the_connection_stands_are_sent(void **state)
 }
 
 /* A tunnel may drop larger ones in silence. Then no answer to a join would ever arrive. */
-static void the_other_side_answers_in_packets_that_fit_every_path(void **state)
+TEST_F(the_other_side_answers_in_packets_that_fit_every_path, set_up, tear_down)
 {
     union socket_address address;
     struct endpoint other;
@@ -184,7 +184,7 @@ static void the_other_side_answers_in_packets_that_fit_every_path(void **state)
     close(answerer);
 }
 
-static void a_refused_connect_is_told_in_the_references_words(void **state)
+TEST_F(a_refused_connect_is_told_in_the_references_words, set_up, tear_down)
 {
     struct loop *loop = *state;
     char expected[128], address[ENDPOINT_TEXT_SIZE];
@@ -199,7 +199,7 @@ static void a_refused_connect_is_told_in_the_references_words(void **state)
     assert_int_equal(client.opened, 0);
 }
 
-static void a_connect_that_hangs_ends_at_its_deadline(void **state)
+TEST_F(a_connect_that_hangs_ends_at_its_deadline, set_up, tear_down)
 {
     struct loop *loop = *state;
     struct silent_listener silent;
@@ -215,7 +215,7 @@ static void a_connect_that_hangs_ends_at_its_deadline(void **state)
     silent_listener_close(&silent);
 }
 
-static void the_end_of_the_peer_is_told_once_and_writing_goes_on(void **state)
+TEST_F(the_end_of_the_peer_is_told_once_and_writing_goes_on, set_up, tear_down)
 {
     struct loop *loop = *state;
     meet(loop);
@@ -231,7 +231,7 @@ static void the_end_of_the_peer_is_told_once_and_writing_goes_on(void **state)
     assert_int_equal(server.ended, 1);
 }
 
-static void closing_delivers_everything_although_the_peer_still_sends(void **state)
+TEST_F(closing_delivers_everything_although_the_peer_still_sends, set_up, tear_down)
 {
     struct loop *loop = *state;
     size_t size = 3 * 1024 * 1024;
@@ -250,7 +250,7 @@ static void closing_delivers_everything_although_the_peer_still_sends(void **sta
     free(bytes);
 }
 
-static void closing_is_over_when_patience_is(void **state)
+TEST_F(closing_is_over_when_patience_is, set_up, tear_down)
 {
     struct loop *loop = *state;
     size_t size = 8 * 1024 * 1024;
@@ -276,7 +276,7 @@ static void closing_is_over_when_patience_is(void **state)
     free(bytes);
 }
 
-static void more_than_the_write_limit_is_refused_whole(void **state)
+TEST_F(more_than_the_write_limit_is_refused_whole, set_up, tear_down)
 {
     meet(*state);
     connection_set_write_limit(client.connection, 10);
@@ -289,7 +289,7 @@ static void more_than_the_write_limit_is_refused_whole(void **state)
     assert_true(connection_write(client.connection, span_text("1234567890")));
 }
 
-static void a_reset_is_told_with_both_addresses(void **state)
+TEST_F(a_reset_is_told_with_both_addresses, set_up, tear_down)
 {
     struct loop *loop = *state;
     char expected[200], here[ENDPOINT_TEXT_SIZE], there[ENDPOINT_TEXT_SIZE];
@@ -307,7 +307,7 @@ static void a_reset_is_told_with_both_addresses(void **state)
     assert_string_equal(client.reason, expected);
 }
 
-static void a_paused_connection_is_not_read(void **state)
+TEST_F(a_paused_connection_is_not_read, set_up, tear_down)
 {
     struct loop *loop = *state;
     meet(loop);
@@ -322,7 +322,7 @@ static void a_paused_connection_is_not_read(void **state)
     assert_string_equal((const char *)server.last, "wait");
 }
 
-static void freeing_inside_a_callback_is_allowed(void **state)
+TEST_F(freeing_inside_a_callback_is_allowed, set_up, tear_down)
 {
     struct loop *loop = *state;
     meet(loop);
@@ -332,7 +332,7 @@ static void freeing_inside_a_callback_is_allowed(void **state)
     assert_null(server.connection);
 }
 
-static void a_loop_that_is_freed_takes_lingering_connections_along(void **state)
+TEST_F(a_loop_that_is_freed_takes_lingering_connections_along, set_up, tear_down)
 {
     meet(*state);
     assert_true(connection_write(client.connection, span_text("bye")));
@@ -341,7 +341,7 @@ static void a_loop_that_is_freed_takes_lingering_connections_along(void **state)
     /* tear_down frees the loop; the leak checker is the judge. */
 }
 
-static void a_port_in_use_is_named_in_the_references_words(void **state)
+TEST_F(a_port_in_use_is_named_in_the_references_words, set_up, tear_down)
 {
     char expected[128], address[ENDPOINT_TEXT_SIZE];
     struct listener_callbacks callbacks = {0};
@@ -351,9 +351,8 @@ static void a_port_in_use_is_named_in_the_references_words(void **state)
     assert_string_equal(buffer_text(&error), expected);
 }
 
-static void accept_errors_back_off_from_five_milliseconds_to_a_second(void **state)
+TEST(accept_errors_back_off_from_five_milliseconds_to_a_second)
 {
-    (void)state;
     const unsigned expected_ms[] = {5, 10, 20, 40, 80, 160, 320, 640, 1000, 1000};
     uint64_t pause = 0;
     for (size_t i = 0; i < sizeof expected_ms / sizeof *expected_ms; i++) {
@@ -362,9 +361,8 @@ static void accept_errors_back_off_from_five_milliseconds_to_a_second(void **sta
     }
 }
 
-static void accept_errors_are_told_ten_times_in_ten_seconds(void **state)
+TEST(accept_errors_are_told_ten_times_in_ten_seconds)
 {
-    (void)state;
     const uint64_t second = UINT64_C(1000000000), start = 7 * second;
     struct accept_reports reports = {0};
     for (unsigned i = 0; i < 15; i++)
@@ -396,7 +394,7 @@ static unsigned failures_after(struct loop *loop, uint64_t nanoseconds)
     return accept_failures - before;
 }
 
-static void the_pauses_of_a_listener_begin_anew_with_each_shortage(void **state)
+TEST_F(the_pauses_of_a_listener_begin_anew_with_each_shortage, set_up, tear_down)
 {
     struct loop *loop = *state;
     const uint64_t pauses[] = {ACCEPT_BACKOFF_MIN_NS, 2 * ACCEPT_BACKOFF_MIN_NS,
@@ -420,7 +418,7 @@ static void the_pauses_of_a_listener_begin_anew_with_each_shortage(void **state)
     }
 }
 
-static void failures_that_were_not_told_are_counted_in_the_next_line_alone(void **state)
+TEST_F(failures_that_were_not_told_are_counted_in_the_next_line_alone, set_up, tear_down)
 {
     struct loop *loop = *state;
     enum { FAILURES = 24 }; /* for more than one window, with lines left out in the first */
@@ -443,7 +441,7 @@ static void failures_that_were_not_told_are_counted_in_the_next_line_alone(void 
     assert_int_equal(counted, 1);
 }
 
-static void without_descriptors_a_listener_waits_and_then_accepts(void **state)
+TEST_F(without_descriptors_a_listener_waits_and_then_accepts, set_up, tear_down)
 {
     struct loop *loop = *state;
     char expected[128], address[ENDPOINT_TEXT_SIZE];
@@ -457,32 +455,4 @@ static void without_descriptors_a_listener_waits_and_then_accepts(void **state)
              endpoint_text(&at, address));
     assert_string_equal(accept_reason, expected);
     assert_true(loop_until(loop, &accepted, 1));
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(both_sides_talk_and_know_their_addresses),
-        TEST(bytes_written_before_the_connection_stands_are_sent),
-        TEST(the_other_side_answers_in_packets_that_fit_every_path),
-        TEST(a_refused_connect_is_told_in_the_references_words),
-        TEST(a_connect_that_hangs_ends_at_its_deadline),
-        TEST(the_end_of_the_peer_is_told_once_and_writing_goes_on),
-        TEST(closing_delivers_everything_although_the_peer_still_sends),
-        TEST(closing_is_over_when_patience_is),
-        TEST(more_than_the_write_limit_is_refused_whole),
-        TEST(a_reset_is_told_with_both_addresses),
-        TEST(a_paused_connection_is_not_read),
-        TEST(freeing_inside_a_callback_is_allowed),
-        TEST(a_loop_that_is_freed_takes_lingering_connections_along),
-        TEST(a_port_in_use_is_named_in_the_references_words),
-        TEST(without_descriptors_a_listener_waits_and_then_accepts),
-        TEST(the_pauses_of_a_listener_begin_anew_with_each_shortage),
-        TEST(failures_that_were_not_told_are_counted_in_the_next_line_alone),
-        cmocka_unit_test(accept_errors_back_off_from_five_milliseconds_to_a_second),
-        cmocka_unit_test(accept_errors_are_told_ten_times_in_ten_seconds),
-    };
-    return cmocka_run_group_tests_name("tcp", tests, NULL, NULL);
 }

@@ -86,7 +86,7 @@ static int close_loop(void **state)
     return 0;
 }
 
-static void datagrams_leave_in_batches_and_arrive_whole_and_in_order(void **state)
+TEST_F(datagrams_leave_in_batches_and_arrive_whole_and_in_order, open_loop, close_loop)
 {
     struct loop *loop = *state;
     assert_true(open_side(&left, loop, "127.0.0.1"));
@@ -105,7 +105,7 @@ static void datagrams_leave_in_batches_and_arrive_whole_and_in_order(void **stat
     assert_int_equal(udp_counters(right.udp)->received, MANY);
 }
 
-static void one_turn_hands_over_a_bounded_number(void **state)
+TEST_F(one_turn_hands_over_a_bounded_number, open_loop, close_loop)
 {
     enum { MORE = UDP_TURN_DATAGRAMS + MANY };
     struct loop *loop = *state;
@@ -134,7 +134,7 @@ static bool come_one_by_one(struct loop *loop, unsigned wanted)
     return row == wanted;
 }
 
-static void a_busy_socket_gathers_datagrams_until_it_is_quiet_again(void **state)
+TEST_F(a_busy_socket_gathers_datagrams_until_it_is_quiet_again, open_loop, close_loop)
 {
     struct loop *loop = *state;
     assert_true(open_side(&left, loop, "127.0.0.1"));
@@ -173,7 +173,8 @@ static int find_socket(uint16_t port)
     return -1;
 }
 
-static void the_receive_buffer_is_what_is_wanted_or_the_most_that_the_kernel_grants(void **state)
+TEST_F(the_receive_buffer_is_what_is_wanted_or_the_most_that_the_kernel_grants, open_loop,
+       close_loop)
 {
     int most = 0, granted = 0;
     socklen_t size = sizeof granted;
@@ -189,7 +190,7 @@ static void the_receive_buffer_is_what_is_wanted_or_the_most_that_the_kernel_gra
     assert_int_equal(granted / 2, most < 4 * 1024 * 1024 ? most : 4 * 1024 * 1024);
 }
 
-static void the_largest_and_the_empty_datagram_pass(void **state)
+TEST_F(the_largest_and_the_empty_datagram_pass, open_loop, close_loop)
 {
     struct loop *loop = *state;
     assert_true(open_side(&left, loop, "127.0.0.1"));
@@ -208,7 +209,7 @@ static void the_largest_and_the_empty_datagram_pass(void **state)
     free(bytes);
 }
 
-static void a_refused_datagram_is_reported_and_the_others_leave(void **state)
+TEST_F(a_refused_datagram_is_reported_and_the_others_leave, open_loop, close_loop)
 {
     struct loop *loop = *state;
     struct endpoint other_family;
@@ -249,7 +250,7 @@ int __wrap_sendmmsg(int descriptor, struct mmsghdr *messages, unsigned count, in
     return __real_sendmmsg(descriptor, messages, free_count, flags);
 }
 
-static void a_full_interface_costs_its_own_datagrams_only(void **state)
+TEST_F(a_full_interface_costs_its_own_datagrams_only, open_loop, close_loop)
 {
     assert_true(open_side(&left, *state, "127.0.0.1"));
     assert_true(open_side(&right, *state, "127.0.0.1"));
@@ -267,7 +268,7 @@ static void a_full_interface_costs_its_own_datagrams_only(void **state)
     assert_int_equal(left.failed, 0);
 }
 
-static void what_no_process_takes_holds_up_no_other_datagram(void **state)
+TEST_F(what_no_process_takes_holds_up_no_other_datagram, open_loop, close_loop)
 {
     struct endpoint nobody;
     assert_true(open_side(&left, *state, "127.0.0.1"));
@@ -287,7 +288,7 @@ static void what_no_process_takes_holds_up_no_other_datagram(void **state)
     assert_int_equal(left.failed, 0);
 }
 
-static void bound_to_every_address_both_families_arrive(void **state)
+TEST_F(bound_to_every_address_both_families_arrive, open_loop, close_loop)
 {
     struct loop *loop = *state;
     assert_true(open_side(&right, loop, ""));
@@ -310,7 +311,7 @@ static void bound_to_every_address_both_families_arrive(void **state)
     assert_int_equal(right.from.address_size, 16);
 }
 
-static void a_port_in_use_is_named_in_the_references_words(void **state)
+TEST_F(a_port_in_use_is_named_in_the_references_words, open_loop, close_loop)
 {
     char expected[128], address[ENDPOINT_TEXT_SIZE];
     struct udp_callbacks callbacks = {0};
@@ -321,7 +322,7 @@ static void a_port_in_use_is_named_in_the_references_words(void **state)
     assert_string_equal(buffer_text(&error), expected);
 }
 
-static void freeing_inside_a_callback_ends_the_callbacks(void **state)
+TEST_F(freeing_inside_a_callback_ends_the_callbacks, open_loop, close_loop)
 {
     struct loop *loop = *state;
     assert_true(open_side(&left, loop, "127.0.0.1"));
@@ -332,24 +333,4 @@ static void freeing_inside_a_callback_ends_the_callbacks(void **state)
     assert_true(loop_until(loop, &right.received, 1));
     loop_turn(loop, false);
     assert_int_equal(right.received, 1);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, open_loop, close_loop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(datagrams_leave_in_batches_and_arrive_whole_and_in_order),
-        TEST(one_turn_hands_over_a_bounded_number),
-        TEST(a_busy_socket_gathers_datagrams_until_it_is_quiet_again),
-        TEST(the_receive_buffer_is_what_is_wanted_or_the_most_that_the_kernel_grants),
-        TEST(the_largest_and_the_empty_datagram_pass),
-        TEST(a_refused_datagram_is_reported_and_the_others_leave),
-        TEST(a_full_interface_costs_its_own_datagrams_only),
-        TEST(what_no_process_takes_holds_up_no_other_datagram),
-        TEST(bound_to_every_address_both_families_arrive),
-        TEST(a_port_in_use_is_named_in_the_references_words),
-        TEST(freeing_inside_a_callback_ends_the_callbacks),
-    };
-    return cmocka_run_group_tests_name("udp", tests, NULL, NULL);
 }

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static char directory[] = "/tmp/unix-socket-XXXXXX";
 static char path[80];
@@ -52,9 +52,8 @@ static void leave_dead_file(void)
     close(descriptor);
 }
 
-static void only_its_owner_may_connect_whatever_the_umask(void **state)
+TEST_F(only_its_owner_may_connect_whatever_the_umask, make_place, remove_place)
 {
-    (void)state;
     struct stat status;
     mode_t before = umask(0);
     int descriptor = open_here();
@@ -70,9 +69,8 @@ static void only_its_owner_may_connect_whatever_the_umask(void **state)
     assert_int_equal(access(path, F_OK), -1);
 }
 
-static void the_file_of_a_dead_owner_is_replaced(void **state)
+TEST_F(the_file_of_a_dead_owner_is_replaced, make_place, remove_place)
 {
-    (void)state;
     leave_dead_file();
     int descriptor = open_here();
     assert_true(descriptor >= 0);
@@ -80,9 +78,8 @@ static void the_file_of_a_dead_owner_is_replaced(void **state)
     unix_socket_remove(&file);
 }
 
-static void the_place_of_a_living_owner_is_not_taken(void **state)
+TEST_F(the_place_of_a_living_owner_is_not_taken, make_place, remove_place)
 {
-    (void)state;
     struct unix_socket_file other;
     char wanted[256];
     int descriptor = open_here();
@@ -99,18 +96,16 @@ static void the_place_of_a_living_owner_is_not_taken(void **state)
     unix_socket_remove(&file);
 }
 
-static void what_is_no_socket_is_left_alone(void **state)
+TEST_F(what_is_no_socket_is_left_alone, make_place, remove_place)
 {
-    (void)state;
     close(open(path, O_CREAT | O_WRONLY, 0600));
     assert_int_equal(open_here(), -1);
     assert_non_null(strstr(buffer_text(&error), "no socket; remove it"));
     assert_int_equal(access(path, F_OK), 0);
 }
 
-static void the_file_of_a_successor_is_not_removed(void **state)
+TEST_F(the_file_of_a_successor_is_not_removed, make_place, remove_place)
 {
-    (void)state;
     struct unix_socket_file other;
     int first = open_here();
     assert_int_equal(unlink(path), 0);
@@ -125,9 +120,8 @@ static void the_file_of_a_successor_is_not_removed(void **state)
 }
 
 /* Each of them finds the dead file; one gets its place, and keeps it. */
-static void of_many_that_start_at_once_one_listens(void **state)
+TEST_F(of_many_that_start_at_once_one_listens, make_place, remove_place)
 {
-    (void)state;
     enum { MANY = 8 };
     pid_t children[MANY];
     int go[2], done[2], winners = 0;
@@ -164,9 +158,8 @@ static void of_many_that_start_at_once_one_listens(void **state)
     assert_int_equal(winners, 1);
 }
 
-static void a_path_that_the_kernel_cannot_take_is_refused(void **state)
+TEST_F(a_path_that_the_kernel_cannot_take_is_refused, make_place, remove_place)
 {
-    (void)state;
     char longer[200];
     memset(longer, 'x', sizeof longer);
     longer[108] = '\0';
@@ -176,20 +169,4 @@ static void a_path_that_the_kernel_cannot_take_is_refused(void **state)
     assert_int_equal(errno, ENAMETOOLONG);
     assert_int_equal(unix_socket_connect(path, SOCK_STREAM), -1);
     assert_int_equal(errno, ENOENT);
-}
-
-#define PLACED(test) cmocka_unit_test_setup_teardown(test, make_place, remove_place)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        PLACED(only_its_owner_may_connect_whatever_the_umask),
-        PLACED(the_file_of_a_dead_owner_is_replaced),
-        PLACED(the_place_of_a_living_owner_is_not_taken),
-        PLACED(what_is_no_socket_is_left_alone),
-        PLACED(the_file_of_a_successor_is_not_removed),
-        PLACED(of_many_that_start_at_once_one_listens),
-        PLACED(a_path_that_the_kernel_cannot_take_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 enum { ROOM = 4096 };
 
@@ -72,9 +72,8 @@ static void expect_usual_tags(const struct member_view *member)
     expect_by_table(member, span_make(short_tags + 1, sizeof short_tags - 2));
 }
 
-static void ports_names_addresses_and_versions_have_their_shortest_form(void **state)
+TEST(ports_names_addresses_and_versions_have_their_shortest_form)
 {
-    (void)state;
     static const uint16_t ports[] = {0, 1, 127, 128, 255, 256, 7946, 65535};
     static const uint8_t versions[] = {0, 127, 128, 255};
     static const uint8_t bytes[300] = {'n'};
@@ -97,9 +96,8 @@ static void ports_names_addresses_and_versions_have_their_shortest_form(void **s
     }
 }
 
-static void each_status_has_its_name(void **state)
+TEST(each_status_has_its_name)
 {
-    (void)state;
     struct member_view member = usual_member();
     for (int status = STATUS_NONE; status <= STATUS_FAILED; status++) {
         member.status = (enum member_status)status;
@@ -109,9 +107,8 @@ static void each_status_has_its_name(void **state)
 
 #define BYTES(text) span_make(text, sizeof(text) - 1)
 
-static void tags_are_a_map_of_the_strings_that_can_be_read(void **state)
+TEST(tags_are_a_map_of_the_strings_that_can_be_read)
 {
-    (void)state;
     static const char long_value[] = "\xda\x00\x21"
                                      "0123456789012345678901234567890ab";
     char meta[64] = "\xff\x81\xa1"
@@ -163,9 +160,8 @@ static void tags_are_a_map_of_the_strings_that_can_be_read(void **state)
     }
 }
 
-static void a_record_without_room_fails_the_buffer_and_adds_nothing(void **state)
+TEST(a_record_without_room_fails_the_buffer_and_adds_nothing)
 {
-    (void)state;
     const struct member_view member = usual_member();
     BUFFER(record, 400);
     BUFFER(scratch, ROOM);
@@ -178,7 +174,7 @@ static void a_record_without_room_fails_the_buffer_and_adds_nothing(void **state
     assert_int_equal(record.size % size, 0);
 }
 
-static void what_the_agent_saw_of_a_member_is_in_its_record(void **state)
+TEST(what_the_agent_saw_of_a_member_is_in_its_record)
 {
     static const struct member_past pasts[] = {
         {0},
@@ -189,19 +185,6 @@ static void what_the_agent_saw_of_a_member_is_in_its_record(void **state)
         {.failures = UINT32_MAX},
     };
     const struct member_view member = usual_member();
-    (void)state;
     for (size_t i = 0; i < sizeof pasts / sizeof *pasts; i++)
         expect_with_past(&member, span_make(short_tags + 1, sizeof short_tags - 2), &pasts[i]);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_the_agent_saw_of_a_member_is_in_its_record),
-        cmocka_unit_test(ports_names_addresses_and_versions_have_their_shortest_form),
-        cmocka_unit_test(each_status_has_its_name),
-        cmocka_unit_test(tags_are_a_map_of_the_strings_that_can_be_read),
-        cmocka_unit_test(a_record_without_room_fails_the_buffer_and_adds_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

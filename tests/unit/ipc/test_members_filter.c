@@ -1,10 +1,6 @@
 #include "rpc_session.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static enum expression_result match_name(const char *pattern, const char *name)
 {
@@ -32,9 +28,8 @@ static void refuses(const char *pattern, const char *reason)
     buffer_fini(&error);
 }
 
-static void expressions_are_anchored_without_a_group(void **state)
+TEST(expressions_are_anchored_without_a_group)
 {
-    (void)state;
     assert_int_equal(match_name("n1", "n1"), EXPRESSION_YES);
     assert_int_equal(match_name("n", "n1"), EXPRESSION_NO);
     assert_int_equal(match_name("1", "n1"), EXPRESSION_NO);
@@ -44,15 +39,13 @@ static void expressions_are_anchored_without_a_group(void **state)
     assert_int_equal(match_name("n1", "n1\n"), EXPRESSION_NO);
 }
 
-static void an_empty_expression_matches_any_name_and_status(void **state)
+TEST(an_empty_expression_matches_any_name_and_status)
 {
-    (void)state;
     assert_int_equal(match_name("", "whatever"), EXPRESSION_YES);
 }
 
-static void status_is_matched_by_its_word(void **state)
+TEST(status_is_matched_by_its_word)
 {
-    (void)state;
     struct buffer error;
     buffer_init(&error, 1024);
     struct members_filter *filter =
@@ -81,9 +74,8 @@ static enum expression_result match_tag(const char *key, const char *pattern)
     return result;
 }
 
-static void all_tags_must_match_and_an_absent_one_is_empty(void **state)
+TEST(all_tags_must_match_and_an_absent_one_is_empty)
 {
-    (void)state;
     assert_int_equal(match_tag("role", "db"), EXPRESSION_YES);
     assert_int_equal(match_tag("role", "web"), EXPRESSION_NO);
     assert_int_equal(match_tag("nosuch", ".*"), EXPRESSION_YES);
@@ -91,9 +83,8 @@ static void all_tags_must_match_and_an_absent_one_is_empty(void **state)
     assert_int_equal(match_tag("nosuch", ".+"), EXPRESSION_NO);
 }
 
-static void re2_has_these(void **state)
+TEST(re2_has_these)
 {
-    (void)state;
     assert_int_equal(match_name("(?i)N[0-9]+", "n12"), EXPRESSION_YES);
     assert_int_equal(match_name("(?P<x>a+?)(?:b)*", "aab"), EXPRESSION_YES);
     assert_int_equal(match_name("\\d{1,3}\\.\\w+", "12.x"), EXPRESSION_YES);
@@ -107,9 +98,8 @@ static void re2_has_these(void **state)
     assert_int_equal(match_name(".", "\n"), EXPRESSION_NO);
 }
 
-static void what_re2_does_not_have_is_refused(void **state)
+TEST(what_re2_does_not_have_is_refused)
 {
-    (void)state;
     refuses("(a)\\1", "references back");
     refuses("(?P<n>a)(?P=n)", "Perl syntax");
     refuses("(?<n>a)\\k<n>", "escape");
@@ -132,9 +122,8 @@ static void what_re2_does_not_have_is_refused(void **state)
     refuses("\\x{61(?=a)}", "escape");
 }
 
-static void mistakes_are_named(void **state)
+TEST(mistakes_are_named)
 {
-    (void)state;
     refuses("n(", "missing closing parenthesis");
     refuses("[a", "missing closing ]");
     refuses("a|*", "repe");
@@ -145,45 +134,25 @@ static void mistakes_are_named(void **state)
     refuses(pattern, "longer than 1024 bytes");
 }
 
-static void what_is_put_around_an_expression_belongs_to_it(void **state)
+TEST(what_is_put_around_an_expression_belongs_to_it)
 {
-    (void)state;
     assert_int_equal(match_name("*na", "na"), EXPRESSION_YES);
     assert_int_equal(match_name("*na", "ana"), EXPRESSION_YES);
     assert_int_equal(match_name("na\\", "na$"), EXPRESSION_YES);
     assert_int_equal(match_name("na\\", "na"), EXPRESSION_NO);
 }
 
-static void a_match_that_explodes_is_given_up(void **state)
+TEST(a_match_that_explodes_is_given_up)
 {
-    (void)state;
     assert_int_equal(match_name("(a|aa)+[bc]", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaad"),
                      EXPRESSION_TOO_COSTLY);
 }
 
-static void names_that_are_no_utf8_do_no_harm(void **state)
+TEST(names_that_are_no_utf8_do_no_harm)
 {
-    (void)state;
     assert_int_equal(match_name("n.*|\xc3\xa9", "\xff\xfe"), EXPRESSION_NO);
     struct buffer error;
     buffer_init(&error, 1024);
     assert_null(members_filter_new(span_text("\xff"), SPAN_EMPTY, NULL, 0, &error));
     buffer_fini(&error);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(expressions_are_anchored_without_a_group),
-        cmocka_unit_test(an_empty_expression_matches_any_name_and_status),
-        cmocka_unit_test(status_is_matched_by_its_word),
-        cmocka_unit_test(all_tags_must_match_and_an_absent_one_is_empty),
-        cmocka_unit_test(re2_has_these),
-        cmocka_unit_test(what_re2_does_not_have_is_refused),
-        cmocka_unit_test(mistakes_are_named),
-        cmocka_unit_test(what_is_put_around_an_expression_belongs_to_it),
-        cmocka_unit_test(a_match_that_explodes_is_given_up),
-        cmocka_unit_test(names_that_are_no_utf8_do_no_harm),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,5 @@
 /* Who may give commands over RPC, and how much one client may ask for. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "server_fixture.h"
 
@@ -18,9 +14,8 @@ static void assert_nothing_was_done(void)
     assert_null(fake.keys_done);
 }
 
-static void without_a_handshake_no_command_is_carried_out(void **state)
+TEST(without_a_handshake_no_command_is_carried_out)
 {
-    (void)state;
     struct world world;
     world_open(&world, "");
     for (enum rpc_command command = RPC_AUTH; command < RPC_COMMAND_COUNT; command++) {
@@ -35,9 +30,8 @@ static void without_a_handshake_no_command_is_carried_out(void **state)
     world_close(&world);
 }
 
-static void without_the_token_no_command_is_carried_out(void **state)
+TEST(without_the_token_no_command_is_carried_out)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "secret");
@@ -52,9 +46,8 @@ static void without_the_token_no_command_is_carried_out(void **state)
     world_close(&world);
 }
 
-static void a_token_must_match_as_a_whole(void **state)
+TEST(a_token_must_match_as_a_whole)
 {
-    (void)state;
     static const char *const wrong[] = {"",       "s",       "secre",        "secrex",
                                         "xecret", "secrets", "secretsecret", "SECRET"};
     struct world world;
@@ -94,9 +87,8 @@ static void write_pairs(struct buffer *out, uint32_t count)
     }
 }
 
-static void requests_are_small_until_the_token_was_shown(void **state)
+TEST(requests_are_small_until_the_token_was_shown)
 {
-    (void)state;
     struct world world;
     struct buffer list;
     buffer_init(&list, RPC_REQUEST_SIZE_MAX);
@@ -126,9 +118,8 @@ static void requests_are_small_until_the_token_was_shown(void **state)
     world_close(&world);
 }
 
-static void a_join_has_1024_addresses_at_most(void **state)
+TEST(a_join_has_1024_addresses_at_most)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -152,9 +143,8 @@ static void a_join_has_1024_addresses_at_most(void **state)
     world_close(&world);
 }
 
-static void filters_and_tags_have_limits(void **state)
+TEST(filters_and_tags_have_limits)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -196,9 +186,8 @@ static void filters_and_tags_have_limits(void **state)
     world_close(&world);
 }
 
-static void a_client_whose_answer_is_too_large_is_disconnected(void **state)
+TEST(a_client_whose_answer_is_too_large_is_disconnected)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -224,9 +213,8 @@ static void send_unfinished_request(struct peer *peer, size_t size)
     }
 }
 
-static void the_unfinished_requests_of_all_clients_are_limited_together(void **state)
+TEST(the_unfinished_requests_of_all_clients_are_limited_together)
 {
-    (void)state;
     enum { SIZE = 960 * 1024, CLIENTS = RPC_INPUT_BYTES_MAX / SIZE + 1 };
     struct world world;
     struct peer peers[CLIENTS];
@@ -249,9 +237,8 @@ static void the_unfinished_requests_of_all_clients_are_limited_together(void **s
     world_close(&world);
 }
 
-static void a_connection_has_64_streams_at_most(void **state)
+TEST(a_connection_has_64_streams_at_most)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     const struct rpc_stream all = {span_text("*")};
@@ -274,9 +261,8 @@ static void a_connection_has_64_streams_at_most(void **state)
 
 /* --- what a command makes of the member's word --- */
 
-static void a_join_that_reached_anybody_is_no_failure(void **state)
+TEST(a_join_that_reached_anybody_is_no_failure)
 {
-    (void)state;
     static const struct {
         const char *error;
         uint32_t count;
@@ -301,9 +287,8 @@ static void a_join_that_reached_anybody_is_no_failure(void **state)
     world_close(&world);
 }
 
-static void a_force_leave_is_handed_over_as_it_came(void **state)
+TEST(a_force_leave_is_handed_over_as_it_came)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -319,22 +304,4 @@ static void a_force_leave_is_handed_over_as_it_came(void **state)
     }
     peer_close(&peer);
     world_close(&world);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(without_a_handshake_no_command_is_carried_out),
-        cmocka_unit_test(without_the_token_no_command_is_carried_out),
-        cmocka_unit_test(a_token_must_match_as_a_whole),
-        cmocka_unit_test(requests_are_small_until_the_token_was_shown),
-        cmocka_unit_test(a_join_has_1024_addresses_at_most),
-        cmocka_unit_test(filters_and_tags_have_limits),
-        cmocka_unit_test(a_client_whose_answer_is_too_large_is_disconnected),
-        cmocka_unit_test(the_unfinished_requests_of_all_clients_are_limited_together),
-        cmocka_unit_test(a_connection_has_64_streams_at_most),
-        cmocka_unit_test(a_join_that_reached_anybody_is_no_failure),
-        cmocka_unit_test(a_force_leave_is_handed_over_as_it_came),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

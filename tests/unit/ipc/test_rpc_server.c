@@ -20,13 +20,12 @@
 #include <sys/un.h>
 #include <netinet/in.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 /* --- the rules --- */
 
-static void the_first_command_is_a_handshake(void **state)
+TEST(the_first_command_is_a_handshake)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -48,9 +47,8 @@ static void the_first_command_is_a_handshake(void **state)
     world_close(&world);
 }
 
-static void bodies_are_taken_with_their_command_before_auth(void **state)
+TEST(bodies_are_taken_with_their_command_before_auth)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -74,9 +72,8 @@ static void bodies_are_taken_with_their_command_before_auth(void **state)
     world_close(&world);
 }
 
-static void members_are_the_captured_bytes(void **state)
+TEST(members_are_the_captured_bytes)
 {
-    (void)state;
     static const char captured[] =
         "81a74d656d62657273918ba441646472c4047f000002ab44656c656761746543757205"
         "ab44656c65676174654d617805ab44656c65676174654d696e02a44e616d65a26e32a4506f7274cd1f0a"
@@ -99,9 +96,8 @@ static void members_are_the_captured_bytes(void **state)
     world_close(&world);
 }
 
-static void a_bad_regexp_is_answered_and_the_connection_lives(void **state)
+TEST(a_bad_regexp_is_answered_and_the_connection_lives)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -128,9 +124,8 @@ static void a_bad_regexp_is_answered_and_the_connection_lives(void **state)
     world_close(&world);
 }
 
-static void a_slow_command_holds_up_its_own_connection_only(void **state)
+TEST(a_slow_command_holds_up_its_own_connection_only)
 {
-    (void)state;
     struct world world;
     struct peer peer, other;
     struct span body;
@@ -155,9 +150,8 @@ static void a_slow_command_holds_up_its_own_connection_only(void **state)
     world_close(&world);
 }
 
-static void a_client_may_vanish_while_its_command_runs(void **state)
+TEST(a_client_may_vanish_while_its_command_runs)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -176,9 +170,8 @@ static void a_client_may_vanish_while_its_command_runs(void **state)
     world_close(&world);
 }
 
-static void a_command_may_still_run_when_the_server_goes(void **state)
+TEST(a_command_may_still_run_when_the_server_goes)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -190,9 +183,8 @@ static void a_command_may_still_run_when_the_server_goes(void **state)
     peer_close(&peer);
 }
 
-static void the_agent_is_told_after_the_leave_is_answered(void **state)
+TEST(the_agent_is_told_after_the_leave_is_answered)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -215,9 +207,8 @@ static void the_agent_is_told_after_the_leave_is_answered(void **state)
     world_close(&world);
 }
 
-static void a_leave_that_failed_ends_the_agent_only_if_it_has_left(void **state)
+TEST(a_leave_that_failed_ends_the_agent_only_if_it_has_left)
 {
-    (void)state;
     static const enum serf_state states[] = {SERF_ALIVE, SERF_LEAVING, SERF_LEFT};
     for (int i = 0; i < 3; i++) {
         struct world world;
@@ -236,9 +227,8 @@ static void a_leave_that_failed_ends_the_agent_only_if_it_has_left(void **state)
     }
 }
 
-static void tags_are_handed_over(void **state)
+TEST(tags_are_handed_over)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -254,9 +244,8 @@ static void tags_are_handed_over(void **state)
     world_close(&world);
 }
 
-static void streams_get_the_events_that_they_want(void **state)
+TEST(streams_get_the_events_that_they_want)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -302,9 +291,8 @@ static void streams_get_the_events_that_they_want(void **state)
     world_close(&world);
 }
 
-static void a_monitor_gets_the_ring_and_then_what_comes(void **state)
+TEST(a_monitor_gets_the_ring_and_then_what_comes)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -336,9 +324,8 @@ static void a_monitor_gets_the_ring_and_then_what_comes(void **state)
     world_close(&world);
 }
 
-static void a_stop_ends_only_the_stream_or_monitor_of_its_number(void **state)
+TEST(a_stop_ends_only_the_stream_or_monitor_of_its_number)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -370,9 +357,8 @@ static void a_stop_ends_only_the_stream_or_monitor_of_its_number(void **state)
 
 /* Lines are written until the client's socket and its share of our memory are full; the notices
  * that follow come once a second, however many lines are dropped. */
-static void a_slow_monitor_costs_one_notice_not_a_storm(void **state)
+TEST(a_slow_monitor_costs_one_notice_not_a_storm)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     char line[4096];
@@ -430,9 +416,8 @@ static void run_turns(struct world *world)
         turn(world);
 }
 
-static void an_awaited_event_is_answered_when_it_has_left(void **state)
+TEST(an_awaited_event_is_answered_when_it_has_left)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -454,9 +439,8 @@ static void an_awaited_event_is_answered_when_it_has_left(void **state)
     world_close(&world);
 }
 
-static void events_are_sent_or_refused_with_the_members_words(void **state)
+TEST(events_are_sent_or_refused_with_the_members_words)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -482,9 +466,8 @@ static void events_are_sent_or_refused_with_the_members_words(void **state)
 }
 
 /* The bytes are the specification's captures. */
-static void a_query_is_answered_by_records_until_it_is_done(void **state)
+TEST(a_query_is_answered_by_records_until_it_is_done)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -533,9 +516,8 @@ static void a_query_is_answered_by_records_until_it_is_done(void **state)
     world_close(&world);
 }
 
-static void queries_that_cannot_be_asked_are_refused(void **state)
+TEST(queries_that_cannot_be_asked_are_refused)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -575,9 +557,8 @@ static void queries_that_cannot_be_asked_are_refused(void **state)
     world_close(&world);
 }
 
-static void the_queries_of_one_connection_are_limited_and_end_with_it(void **state)
+TEST(the_queries_of_one_connection_are_limited_and_end_with_it)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -603,9 +584,8 @@ static void the_queries_of_one_connection_are_limited_and_end_with_it(void **sta
     assert_int_equal(fake.cancels, RPC_OWN_QUERIES_MAX);
 }
 
-static void a_streamed_query_is_answered_under_the_connections_own_number(void **state)
+TEST(a_streamed_query_is_answered_under_the_connections_own_number)
 {
-    (void)state;
     struct world world;
     struct peer peer, other;
     world_open(&world, "");
@@ -649,9 +629,8 @@ static void a_streamed_query_is_answered_under_the_connections_own_number(void *
     world_close(&world);
 }
 
-static void of_too_many_open_queries_the_oldest_is_forgotten(void **state)
+TEST(of_too_many_open_queries_the_oldest_is_forgotten)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -696,9 +675,8 @@ static void wait_for_keys(struct world *world)
     assert_non_null(fake.keys_done);
 }
 
-static void key_commands_are_answered_with_what_each_member_said(void **state)
+TEST(key_commands_are_answered_with_what_each_member_said)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -735,9 +713,8 @@ static void key_commands_are_answered_with_what_each_member_said(void **state)
     world_close(&world);
 }
 
-static void coordinates_are_answered_with_64_bits(void **state)
+TEST(coordinates_are_answered_with_64_bits)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -761,9 +738,8 @@ static void coordinates_are_answered_with_64_bits(void **state)
     world_close(&world);
 }
 
-static void a_report_is_answered_as_text_and_an_unknown_one_with_an_error(void **state)
+TEST(a_report_is_answered_as_text_and_an_unknown_one_with_an_error)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -781,9 +757,8 @@ static void a_report_is_answered_as_text_and_an_unknown_one_with_an_error(void *
 }
 
 /* The member takes no new commands from inside its callbacks. */
-static void what_waited_for_a_command_runs_outside_of_its_callback(void **state)
+TEST(what_waited_for_a_command_runs_outside_of_its_callback)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -806,9 +781,8 @@ static void what_waited_for_a_command_runs_outside_of_its_callback(void **state)
     world_close(&world);
 }
 
-static void a_unix_socket_serves_and_is_gone_with_the_server(void **state)
+TEST(a_unix_socket_serves_and_is_gone_with_the_server)
 {
-    (void)state;
     char directory[] = "/tmp/rpc-server-XXXXXX", at[64], wanted[64];
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     assert_non_null(mkdtemp(directory));
@@ -832,9 +806,8 @@ static void a_unix_socket_serves_and_is_gone_with_the_server(void **state)
 }
 
 /* Whoever reaches the port can provoke refusals, as fast as it can connect. */
-static void refusals_cost_one_line_a_second_and_are_counted(void **state)
+TEST(refusals_cost_one_line_a_second_and_are_counted)
 {
-    (void)state;
     enum { REFUSED = 40 };
     struct world world;
     world_open(&world, "sesame");
@@ -859,9 +832,8 @@ static void refusals_cost_one_line_a_second_and_are_counted(void **state)
 }
 
 /* Of all clients together, not of each. */
-static void slow_clients_cost_one_line_a_second_together(void **state)
+TEST(slow_clients_cost_one_line_a_second_together)
 {
-    (void)state;
     enum { SLOW = 12 };
     struct world world;
     struct peer slow[SLOW];
@@ -894,9 +866,8 @@ static void slow_clients_cost_one_line_a_second_together(void **state)
     world_close(&world);
 }
 
-static void somebody_who_speaks_http_is_answered_in_it(void **state)
+TEST(somebody_who_speaks_http_is_answered_in_it)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -911,9 +882,8 @@ static void somebody_who_speaks_http_is_answered_in_it(void **state)
     world_close(&world);
 }
 
-static void garbage_and_unknown_commands_close_the_connection(void **state)
+TEST(garbage_and_unknown_commands_close_the_connection)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     world_open(&world, "");
@@ -941,9 +911,8 @@ static void garbage_and_unknown_commands_close_the_connection(void **state)
     world_close(&world);
 }
 
-static void a_client_that_has_said_all_is_answered_then_closed(void **state)
+TEST(a_client_that_has_said_all_is_answered_then_closed)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     struct span body;
@@ -980,9 +949,8 @@ static void crowded_close(struct world *world, struct peer *peers)
     world_close(world);
 }
 
-static void of_too_many_clients_the_one_idle_longest_makes_room(void **state)
+TEST(of_too_many_clients_the_one_idle_longest_makes_room)
 {
-    (void)state;
     static struct peer peers[CLIENTS], more[3];
     struct world world;
     struct span body;
@@ -1022,9 +990,8 @@ static void of_too_many_clients_the_one_idle_longest_makes_room(void **state)
     crowded_close(&world, peers);
 }
 
-static void clients_that_have_gone_make_room_for_others(void **state)
+TEST(clients_that_have_gone_make_room_for_others)
 {
-    (void)state;
     static struct peer peers[CLIENTS];
     struct world world;
     crowded_open(&world, peers);
@@ -1038,9 +1005,8 @@ static void clients_that_have_gone_make_room_for_others(void **state)
     crowded_close(&world, peers);
 }
 
-static void where_no_client_is_idle_a_new_one_is_refused(void **state)
+TEST(where_no_client_is_idle_a_new_one_is_refused)
 {
-    (void)state;
     static struct peer peers[CLIENTS];
     struct world world;
     struct peer more;
@@ -1062,9 +1028,8 @@ static void where_no_client_is_idle_a_new_one_is_refused(void **state)
     crowded_close(&world, peers);
 }
 
-static void a_listener_that_fails_says_why(void **state)
+TEST(a_listener_that_fails_says_why)
 {
-    (void)state;
     struct world world;
     world_open(&world, "");
     struct endpoint bound = listener_bound(world.server->listener);
@@ -1084,46 +1049,4 @@ static void a_listener_that_fails_says_why(void **state)
                         "listen tcp: address nowhere: missing port in address");
     buffer_fini(&error);
     world_close(&world);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_first_command_is_a_handshake),
-        cmocka_unit_test(bodies_are_taken_with_their_command_before_auth),
-        cmocka_unit_test(members_are_the_captured_bytes),
-        cmocka_unit_test(a_bad_regexp_is_answered_and_the_connection_lives),
-        cmocka_unit_test(a_slow_command_holds_up_its_own_connection_only),
-        cmocka_unit_test(a_client_may_vanish_while_its_command_runs),
-        cmocka_unit_test(a_command_may_still_run_when_the_server_goes),
-        cmocka_unit_test(the_agent_is_told_after_the_leave_is_answered),
-        cmocka_unit_test(a_leave_that_failed_ends_the_agent_only_if_it_has_left),
-        cmocka_unit_test(tags_are_handed_over),
-        cmocka_unit_test(streams_get_the_events_that_they_want),
-        cmocka_unit_test(a_monitor_gets_the_ring_and_then_what_comes),
-        cmocka_unit_test(a_stop_ends_only_the_stream_or_monitor_of_its_number),
-        cmocka_unit_test(a_slow_monitor_costs_one_notice_not_a_storm),
-        cmocka_unit_test(events_are_sent_or_refused_with_the_members_words),
-        cmocka_unit_test(an_awaited_event_is_answered_when_it_has_left),
-        cmocka_unit_test(a_query_is_answered_by_records_until_it_is_done),
-        cmocka_unit_test(queries_that_cannot_be_asked_are_refused),
-        cmocka_unit_test(the_queries_of_one_connection_are_limited_and_end_with_it),
-        cmocka_unit_test(a_streamed_query_is_answered_under_the_connections_own_number),
-        cmocka_unit_test(of_too_many_open_queries_the_oldest_is_forgotten),
-        cmocka_unit_test(key_commands_are_answered_with_what_each_member_said),
-        cmocka_unit_test(coordinates_are_answered_with_64_bits),
-        cmocka_unit_test(a_report_is_answered_as_text_and_an_unknown_one_with_an_error),
-        cmocka_unit_test(what_waited_for_a_command_runs_outside_of_its_callback),
-        cmocka_unit_test(a_unix_socket_serves_and_is_gone_with_the_server),
-        cmocka_unit_test(refusals_cost_one_line_a_second_and_are_counted),
-        cmocka_unit_test(slow_clients_cost_one_line_a_second_together),
-        cmocka_unit_test(somebody_who_speaks_http_is_answered_in_it),
-        cmocka_unit_test(garbage_and_unknown_commands_close_the_connection),
-        cmocka_unit_test(a_client_that_has_said_all_is_answered_then_closed),
-        cmocka_unit_test(of_too_many_clients_the_one_idle_longest_makes_room),
-        cmocka_unit_test(clients_that_have_gone_make_room_for_others),
-        cmocka_unit_test(where_no_client_is_idle_a_new_one_is_refused),
-        cmocka_unit_test(a_listener_that_fails_says_why),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 /* Clients that do not read what they asked for. The time is the test's: a minute passes when it says
  * so. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "server_fixture.h"
 #include "later_clock.h"
@@ -39,9 +35,8 @@ static void reads(struct peer *peer, size_t size)
     }
 }
 
-static void a_client_that_reads_nothing_for_a_minute_is_disconnected(void **state)
+TEST(a_client_that_reads_nothing_for_a_minute_is_disconnected)
 {
-    (void)state;
     static const char line[] = "[WARN] agent.ipc: Closing client ";
     struct world world;
     struct peer peer;
@@ -58,9 +53,8 @@ static void a_client_that_reads_nothing_for_a_minute_is_disconnected(void **stat
     world_close(&world);
 }
 
-static void a_client_that_reads_slowly_is_served(void **state)
+TEST(a_client_that_reads_slowly_is_served)
 {
-    (void)state;
     struct world world;
     struct peer peer;
     asks_for_much(&peer, &world);
@@ -73,13 +67,4 @@ static void a_client_that_reads_slowly_is_served(void **state)
     assert_true(peer.input.size >= RESPONSE_SIZE);
     peer_close(&peer);
     world_close(&world);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_client_that_reads_nothing_for_a_minute_is_disconnected),
-        cmocka_unit_test(a_client_that_reads_slowly_is_served),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

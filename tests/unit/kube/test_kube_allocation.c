@@ -155,9 +155,8 @@ static bool parse_settings(void)
     return good;
 }
 
-static void settings(void **state)
+TEST(settings)
 {
-    (void)state;
     fail_each_allocation_alone_and_with_all_that_follow(parse_settings, 6);
 }
 
@@ -182,9 +181,8 @@ static bool read_response(void)
     return good;
 }
 
-static void an_answer_of_http(void **state)
+TEST(an_answer_of_http)
 {
-    (void)state;
     fail_each_allocation_alone_and_with_all_that_follow(read_response, 3);
 }
 
@@ -238,9 +236,8 @@ static bool read_slices(void)
     return read_list(true);
 }
 
-static void lists(void **state)
+TEST(lists)
 {
-    (void)state;
     write_lists();
     fail_each_allocation_alone_and_with_all_that_follow(read_pods, 50);
     fail_each_allocation_alone_and_with_all_that_follow(read_slices, 50);
@@ -259,9 +256,8 @@ static bool write_status(void)
     return whole;
 }
 
-static void what_is_said_about_a_refusal(void **state)
+TEST(what_is_said_about_a_refusal)
 {
-    (void)state;
     fail_each_allocation_alone_and_with_all_that_follow(write_status, 2);
 }
 
@@ -326,9 +322,8 @@ static int stop_server(void **state)
     return 0;
 }
 
-static void a_question_to_the_api_server(void **state)
+TEST_F(a_question_to_the_api_server, start_server, stop_server)
 {
-    (void)state;
     fail_each_allocation_alone_and_with_all_that_follow(discover, 20);
 }
 
@@ -339,27 +334,24 @@ static void use_openssl_s_allocations(bool use)
     memory.step = use ? 29 : 1;
 }
 
-static void a_question_to_the_api_server_inside_openssl(void **state)
+TEST_F(a_question_to_the_api_server_inside_openssl, start_server, stop_server)
 {
-    (void)state;
     use_openssl_s_allocations(true);
     fail_each_allocation_alone_and_with_all_that_follow(discover, 20);
     use_openssl_s_allocations(false);
 }
 
-static void no_failure_makes_a_stranger_s_certificate_good(void **state)
+TEST_F(no_failure_makes_a_stranger_s_certificate_good, start_server, stop_server)
 {
-    (void)state;
     api_use_certificate(&server, &server.stranger, "IP:127.0.0.1");
     use_openssl_s_allocations(true);
     fail_each_allocation(discover, false, ALL);
     use_openssl_s_allocations(false);
 }
 
-static void settings_that_could_not_be_read_are_read_again(void **state)
+TEST_F(settings_that_could_not_be_read_are_read_again, start_server, stop_server)
 {
     struct kube_config config = {.server = server.url, .folder = server.folder};
-    (void)state;
     for (memory.allowed = 0; memory.allowed < 4; memory.allowed++) {
         struct kube_discovery *discovery = kube_discovery_new(loop, &config, NULL, NULL);
         answers = 0;
@@ -373,18 +365,4 @@ static void settings_that_could_not_be_read_are_read_again(void **state)
     }
 }
 
-int main(void)
-{
-#define ASKING(name) cmocka_unit_test_setup_teardown(name, start_server, stop_server)
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(settings),
-        cmocka_unit_test(an_answer_of_http),
-        cmocka_unit_test(lists),
-        cmocka_unit_test(what_is_said_about_a_refusal),
-        ASKING(a_question_to_the_api_server),
-        ASKING(a_question_to_the_api_server_inside_openssl),
-        ASKING(no_failure_makes_a_stranger_s_certificate_good),
-        ASKING(settings_that_could_not_be_read_are_read_again),
-    };
-    return cmocka_run_group_tests_name("kube_allocation", tests, use_refusing_memory, NULL);
-}
+TEST_GROUP(use_refusing_memory, NULL)

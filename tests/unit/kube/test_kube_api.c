@@ -75,7 +75,7 @@ static void assert_failed(const char *reason)
     assert_null(strstr(outcome.error, "secret"));
 }
 
-static void a_request_carries_the_token_and_the_host(void **state)
+TEST_F(a_request_carries_the_token_and_the_host, set_up, tear_down)
 {
     char host[64];
     get(*state, "/api/v1/namespaces/default/pods?limit=1");
@@ -89,7 +89,7 @@ static void a_request_carries_the_token_and_the_host(void **state)
     assert_null(strstr(server.request, "Content-"));
 }
 
-static void a_patch_carries_its_body(void **state)
+TEST_F(a_patch_carries_its_body, set_up, tear_down)
 {
     assert_true(kube_api_request(api, KUBE_PATCH, "/x", "application/merge-patch+json",
                                  span_text("{\"data\": {}}"), on_done, &outcome));
@@ -101,7 +101,7 @@ static void a_patch_carries_its_body(void **state)
     assert_non_null(strstr(server.request, "\r\n\r\n{\"data\": {}}"));
 }
 
-static void a_status_that_is_no_success_is_an_answer(void **state)
+TEST_F(a_status_that_is_no_success_is_an_answer, set_up, tear_down)
 {
     server.answer = "HTTP/1.1 307 Temporary Redirect\r\nLocation: https://127.0.0.1:1/\r\n"
                     "Content-Length: 0\r\n\r\n";
@@ -115,7 +115,7 @@ static void a_status_that_is_no_success_is_an_answer(void **state)
     assert_int_equal(server.requests, 2);
 }
 
-static void files_are_read_anew_for_each_request(void **state)
+TEST_F(files_are_read_anew_for_each_request, set_up, tear_down)
 {
     get(*state, "/");
     api_write_file(&server, "token", "second");
@@ -126,7 +126,7 @@ static void files_are_read_anew_for_each_request(void **state)
     assert_non_null(strstr(server.request, "Bearer second\r\n"));
 }
 
-static void a_server_without_proof_gets_nothing(void **state)
+TEST_F(a_server_without_proof_gets_nothing, set_up, tear_down)
 {
     api_use_certificate(&server, &server.stranger, "IP:127.0.0.1");
     get(*state, "/");
@@ -140,7 +140,7 @@ static void a_server_without_proof_gets_nothing(void **state)
     assert_int_equal(server.requests, 0);
 }
 
-static void a_server_may_be_called_by_its_name(void **state)
+TEST_F(a_server_may_be_called_by_its_name, set_up, tear_down)
 {
     snprintf(server.url, sizeof server.url, "https://localhost:%u/", server.port);
     get(*state, "/");
@@ -173,7 +173,7 @@ static void turn_later(struct loop *loop, uint64_t nanoseconds)
         loop_turn(loop, false);
 }
 
-static void a_silent_server_costs_its_part_of_the_time_and_the_next_is_asked(void **state)
+TEST_F(a_silent_server_costs_its_part_of_the_time_and_the_next_is_asked, set_up, tear_down)
 {
     struct silent_listener silent;
     silent_listener_open(&silent);
@@ -192,7 +192,7 @@ static void a_silent_server_costs_its_part_of_the_time_and_the_next_is_asked(voi
     assert_int_equal(outcome.status, 200);
 }
 
-static void old_versions_of_tls_are_refused(void **state)
+TEST_F(old_versions_of_tls_are_refused, set_up, tear_down)
 {
     SSL_CTX_set_security_level(server.context, 0);
     SSL_CTX_set_min_proto_version(server.context, TLS1_VERSION);
@@ -202,7 +202,7 @@ static void old_versions_of_tls_are_refused(void **state)
     assert_int_equal(server.requests, 0);
 }
 
-static void only_https_is_spoken(void **state)
+TEST_F(only_https_is_spoken, set_up, tear_down)
 {
     const char *wrong[] = {"http://127.0.0.1:80",  "127.0.0.1:443",    "https://",
                            "https://a:0",          "https://a:65536",  "https://a:x",
@@ -217,7 +217,7 @@ static void only_https_is_spoken(void **state)
     }
 }
 
-static void the_environment_names_the_server(void **state)
+TEST_F(the_environment_names_the_server, set_up, tear_down)
 {
     char port[8];
     config.server = NULL;
@@ -244,7 +244,7 @@ static void the_environment_names_the_server(void **state)
     unsetenv("KUBERNETES_SERVICE_PORT");
 }
 
-static void what_is_wrong_with_the_account_is_told(void **state)
+TEST_F(what_is_wrong_with_the_account_is_told, set_up, tear_down)
 {
     char text[256];
     api_write_file(&server, "token", "secret\nX-Header: 1");
@@ -268,7 +268,7 @@ static void what_is_wrong_with_the_account_is_told(void **state)
     assert_string_equal(outcome.error, text);
 }
 
-static void nobody_there_is_told_with_the_address(void **state)
+TEST_F(nobody_there_is_told_with_the_address, set_up, tear_down)
 {
     config.server = "https://127.0.0.1:9";
     use_config(*state);
@@ -277,7 +277,7 @@ static void nobody_there_is_told_with_the_address(void **state)
                                        "connection refused");
 }
 
-static void answers_have_a_limit(void **state)
+TEST_F(answers_have_a_limit, set_up, tear_down)
 {
     config.answer_size_max = 4;
     use_config(*state);
@@ -288,7 +288,7 @@ static void answers_have_a_limit(void **state)
     assert_string_equal(outcome.body, "hell");
 }
 
-static void an_answer_that_is_cut_is_none(void **state)
+TEST_F(an_answer_that_is_cut_is_none, set_up, tear_down)
 {
     server.answer = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhello";
     get(*state, "/");
@@ -302,7 +302,7 @@ static void an_answer_that_is_cut_is_none(void **state)
     assert_failed("the connection ended before the answer did");
 }
 
-static void waiting_has_an_end(void **state)
+TEST_F(waiting_has_an_end, set_up, tear_down)
 {
     server.hang = true;
     config.timeout = 200000000;
@@ -311,7 +311,7 @@ static void waiting_has_an_end(void **state)
     assert_failed("no answer within 0.2 s");
 }
 
-static void freeing_the_client_silences_its_requests(void **state)
+TEST_F(freeing_the_client_silences_its_requests, set_up, tear_down)
 {
     struct loop *loop = *state;
     for (unsigned turns = 0; turns < 12; turns++) {
@@ -329,7 +329,7 @@ static void freeing_the_client_silences_its_requests(void **state)
     }
 }
 
-static void the_client_may_be_freed_inside_an_answer(void **state)
+TEST_F(the_client_may_be_freed_inside_an_answer, set_up, tear_down)
 {
     outcome.free = api;
     api = NULL;
@@ -338,15 +338,14 @@ static void the_client_may_be_freed_inside_an_answer(void **state)
     assert_string_equal(outcome.body, "hello");
 }
 
-static void requests_at_once_have_a_limit(void **state)
+TEST_F(requests_at_once_have_a_limit, set_up, tear_down)
 {
-    (void)state;
     for (unsigned i = 0; i < KUBE_REQUESTS_MAX; i++)
         assert_true(kube_api_request(api, KUBE_GET, "/", NULL, SPAN_EMPTY, on_done, &outcome));
     assert_false(kube_api_request(api, KUBE_GET, "/", NULL, SPAN_EMPTY, on_done, &outcome));
 }
 
-static void requests_that_have_ended_make_room_for_others(void **state)
+TEST_F(requests_that_have_ended_make_room_for_others, set_up, tear_down)
 {
     config.server = "nowhere";
     use_config(*state);
@@ -354,10 +353,9 @@ static void requests_that_have_ended_make_room_for_others(void **state)
         get(*state, "/");
 }
 
-static void the_account_has_a_namespace(void **state)
+TEST_F(the_account_has_a_namespace, set_up, tear_down)
 {
     struct buffer name, error;
-    (void)state;
     buffer_init(&name, 100);
     buffer_init(&error, 256);
     assert_true(kube_account_namespace(&config, &name, &error));
@@ -378,9 +376,8 @@ static void assert_status_text(unsigned status, const char *body, const char *ex
     buffer_fini(&text);
 }
 
-static void a_status_is_told_with_the_server_s_message(void **state)
+TEST_F(a_status_is_told_with_the_server_s_message, set_up, tear_down)
 {
-    (void)state;
     assert_status_text(403, "{\"message\": \"pods is forbidden\\nUser \\\"x\\\"\"}",
                        "403 Forbidden: pods is forbidden\\nUser \"x\"");
     assert_status_text(500, "<html>", "500 Internal Server Error");
@@ -389,43 +386,11 @@ static void a_status_is_told_with_the_server_s_message(void **state)
     assert_status_text(302, "", "302 (a redirect, which is not followed)");
 }
 
-static void text_is_percent_encoded(void **state)
+TEST_F(text_is_percent_encoded, set_up, tear_down)
 {
     struct buffer out;
-    (void)state;
     buffer_init(&out, 256);
     kube_append_encoded(&out, span_text("app=serf,tier in (a,b)&-._~/%\xc3"));
     assert_string_equal(buffer_text(&out), "app%3Dserf%2Ctier%20in%20%28a%2Cb%29%26-._~%2F%25%C3");
     buffer_fini(&out);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_request_carries_the_token_and_the_host),
-        TEST(a_patch_carries_its_body),
-        TEST(a_status_that_is_no_success_is_an_answer),
-        TEST(files_are_read_anew_for_each_request),
-        TEST(a_server_without_proof_gets_nothing),
-        TEST(a_server_may_be_called_by_its_name),
-        TEST(a_silent_server_costs_its_part_of_the_time_and_the_next_is_asked),
-        TEST(old_versions_of_tls_are_refused),
-        TEST(only_https_is_spoken),
-        TEST(the_environment_names_the_server),
-        TEST(what_is_wrong_with_the_account_is_told),
-        TEST(nobody_there_is_told_with_the_address),
-        TEST(answers_have_a_limit),
-        TEST(an_answer_that_is_cut_is_none),
-        TEST(waiting_has_an_end),
-        TEST(freeing_the_client_silences_its_requests),
-        TEST(the_client_may_be_freed_inside_an_answer),
-        TEST(requests_at_once_have_a_limit),
-        TEST(requests_that_have_ended_make_room_for_others),
-        TEST(the_account_has_a_namespace),
-        TEST(a_status_is_told_with_the_server_s_message),
-        TEST(text_is_percent_encoded),
-    };
-    return cmocka_run_group_tests_name("kube_api", tests, NULL, NULL);
 }

@@ -75,7 +75,7 @@ static void discover(struct loop *loop, const char *settings, bool joined)
     assert_true(loop_until(loop, &outcome.count, before + 1));
 }
 
-static void pods_are_asked_for_by_namespace_and_selectors(void **state)
+TEST_F(pods_are_asked_for_by_namespace_and_selectors, set_up, tear_down)
 {
     char address[ENDPOINT_TEXT_SIZE];
     discover(*state, "provider=k8s label_selector=\"app=serf,tier in (a,b)\" field_selector=a=b",
@@ -90,7 +90,7 @@ static void pods_are_asked_for_by_namespace_and_selectors(void **state)
         0);
 }
 
-static void endpoints_are_asked_for_by_service(void **state)
+TEST_F(endpoints_are_asked_for_by_service, set_up, tear_down)
 {
     server.answer = ANSWER("200 OK", "{\"items\": [{\"endpoints\": [{\"addresses\":"
                                      " [\"10.0.0.2\"]}]}]}");
@@ -101,7 +101,7 @@ static void endpoints_are_asked_for_by_service(void **state)
                            "50&labelSelector=kubernetes.io%2Fservice-name%3Dserf HTTP"));
 }
 
-static void pages_follow_each_other(void **state)
+TEST_F(pages_follow_each_other, set_up, tear_down)
 {
     server.answers[0] =
         ANSWER("200 OK", "{\"items\": [" POD("10.0.0.1") "],"
@@ -112,7 +112,7 @@ static void pages_follow_each_other(void **state)
     assert_non_null(strstr(server.request, "limit=50&continue=a%3D HTTP"));
 }
 
-static void a_page_that_is_too_old_begins_the_list_anew_once(void **state)
+TEST_F(a_page_that_is_too_old_begins_the_list_anew_once, set_up, tear_down)
 {
     server.answers[0] = server.answers[2] =
         ANSWER("200 OK", "{\"items\": [" POD("10.0.0.1") "], \"metadata\": {\"continue\": \"a\"}}");
@@ -122,7 +122,7 @@ static void a_page_that_is_too_old_begins_the_list_anew_once(void **state)
     assert_string_equal(outcome.error, "the API server says 410 Gone: too old");
 }
 
-static void each_list_may_begin_anew_once(void **state)
+TEST_F(each_list_may_begin_anew_once, set_up, tear_down)
 {
     server.answers[0] = server.answers[3] =
         ANSWER("200 OK", "{\"items\": [" POD("10.0.0.1") "], \"metadata\": {\"continue\": \"a\"}}");
@@ -135,7 +135,7 @@ static void each_list_may_begin_anew_once(void **state)
     }
 }
 
-static void pages_without_end_are_left_at_a_limit(void **state)
+TEST_F(pages_without_end_are_left_at_a_limit, set_up, tear_down)
 {
     server.answer =
         ANSWER("200 OK", "{\"items\": [" POD("10.0.0.1") "],"
@@ -148,7 +148,7 @@ static void pages_without_end_are_left_at_a_limit(void **state)
                                  "out; a narrower label_selector avoids that");
 }
 
-static void that_addresses_are_left_out_is_told_once(void **state)
+TEST_F(that_addresses_are_left_out_is_told_once, set_up, tear_down)
 {
     struct buffer page;
     buffer_init(&page, 1024 * 1024);
@@ -175,7 +175,7 @@ static void that_addresses_are_left_out_is_told_once(void **state)
     buffer_fini(&page);
 }
 
-static void who_has_joined_is_answered_from_memory(void **state)
+TEST_F(who_has_joined_is_answered_from_memory, set_up, tear_down)
 {
     discover(*state, "provider=k8s", true);
     for (unsigned i = 0; i < 5; i++)
@@ -186,7 +186,7 @@ static void who_has_joined_is_answered_from_memory(void **state)
     assert_int_equal(server.requests, 2);
 }
 
-static void each_failure_is_remembered_for_a_second(void **state)
+TEST_F(each_failure_is_remembered_for_a_second, set_up, tear_down)
 {
     static const char failed[] = ANSWER("500 Internal Server Error", "");
     server.answers[0] = server.answers[2] = failed;
@@ -217,20 +217,20 @@ static void ask_until_found(struct loop *loop, bool joined)
     assert_int_equal(server.requests, 2);
 }
 
-static void who_is_alone_asks_again_soon(void **state)
+TEST_F(who_is_alone_asks_again_soon, set_up, tear_down)
 {
     server.answers[0] = ANSWER("500 Internal Server Error", "");
     ask_until_found(*state, false);
 }
 
 /* Its first list came before its pods had addresses, and another member has joined it since. */
-static void who_has_joined_asks_again_soon_when_nobody_was_found(void **state)
+TEST_F(who_has_joined_asks_again_soon_when_nobody_was_found, set_up, tear_down)
 {
     server.answers[0] = ANSWER("200 OK", "{\"items\": []}");
     ask_until_found(*state, true);
 }
 
-static void who_asks_meanwhile_waits_for_the_same_list(void **state)
+TEST_F(who_asks_meanwhile_waits_for_the_same_list, set_up, tear_down)
 {
     for (unsigned i = 0; i < 3; i++)
         assert_true(kube_discover(discovery, span_text("provider=k8s"), (uint16_t)(7000 + i), false,
@@ -239,7 +239,7 @@ static void who_asks_meanwhile_waits_for_the_same_list(void **state)
     assert_int_equal(server.requests, 1);
 }
 
-static void waiting_has_a_limit(void **state)
+TEST_F(waiting_has_a_limit, set_up, tear_down)
 {
     for (unsigned i = 0; i <= KUBE_DISCOVERIES_MAX; i++)
         assert_true(
@@ -249,14 +249,14 @@ static void waiting_has_a_limit(void **state)
     assert_true(loop_until(*state, &outcome.count, KUBE_DISCOVERIES_MAX + 1));
 }
 
-static void those_who_were_answered_make_room_for_others(void **state)
+TEST_F(those_who_were_answered_make_room_for_others, set_up, tear_down)
 {
     for (unsigned i = 0; i <= KUBE_DISCOVERIES_MAX; i++)
         discover(*state, "provider=k8s", true);
     assert_string_equal(outcome.error, "");
 }
 
-static void old_settings_make_room_for_new_ones(void **state)
+TEST_F(old_settings_make_room_for_new_ones, set_up, tear_down)
 {
     char settings[64];
     for (unsigned i = 0; i < KUBE_SETTINGS_MAX + 3; i++) {
@@ -266,7 +266,7 @@ static void old_settings_make_room_for_new_ones(void **state)
     }
 }
 
-static void nobody_is_an_error_that_says_where_it_looked(void **state)
+TEST_F(nobody_is_an_error_that_says_where_it_looked, set_up, tear_down)
 {
     server.answer = ANSWER("200 OK", "{\"items\": []}");
     discover(*state, "provider=k8s label_selector=app=serf", true);
@@ -275,7 +275,7 @@ static void nobody_is_an_error_that_says_where_it_looked(void **state)
     assert_string_equal(outcome.error, "the Service serf of the namespace x has no endpoint");
 }
 
-static void wrong_settings_ask_nobody(void **state)
+TEST_F(wrong_settings_ask_nobody, set_up, tear_down)
 {
     discover(*state, "provider=aws", false);
     assert_string_equal(outcome.error, "there is no provider \"aws\": the only one is k8s");
@@ -284,14 +284,14 @@ static void wrong_settings_ask_nobody(void **state)
     assert_int_equal(server.requests, 0);
 }
 
-static void without_a_namespace_anywhere_the_file_is_named(void **state)
+TEST_F(without_a_namespace_anywhere_the_file_is_named, set_up, tear_down)
 {
     api_write_file(&server, "namespace", "");
     discover(*state, "provider=k8s", false);
     assert_non_null(strstr(outcome.error, "/namespace is empty"));
 }
 
-static void freeing_silences_who_waits(void **state)
+TEST_F(freeing_silences_who_waits, set_up, tear_down)
 {
     assert_true(kube_discover(discovery, span_text("provider=k8s"), 1, true, on_done, &outcome));
     assert_true(kube_discover(discovery, span_text("provider=x"), 1, true, on_done, &outcome));
@@ -301,7 +301,7 @@ static void freeing_silences_who_waits(void **state)
     assert_int_equal(outcome.count, 0);
 }
 
-static void it_may_be_freed_inside_an_answer(void **state)
+TEST_F(it_may_be_freed_inside_an_answer, set_up, tear_down)
 {
     outcome.free = discovery;
     for (unsigned i = 0; i < 3; i++)
@@ -311,33 +311,4 @@ static void it_may_be_freed_inside_an_answer(void **state)
     assert_true(loop_until(*state, &outcome.count, 1));
     loop_turn(*state, false);
     assert_int_equal(outcome.count, 1);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(pods_are_asked_for_by_namespace_and_selectors),
-        TEST(endpoints_are_asked_for_by_service),
-        TEST(pages_follow_each_other),
-        TEST(a_page_that_is_too_old_begins_the_list_anew_once),
-        TEST(each_list_may_begin_anew_once),
-        TEST(pages_without_end_are_left_at_a_limit),
-        TEST(that_addresses_are_left_out_is_told_once),
-        TEST(who_has_joined_is_answered_from_memory),
-        TEST(each_failure_is_remembered_for_a_second),
-        TEST(who_is_alone_asks_again_soon),
-        TEST(who_has_joined_asks_again_soon_when_nobody_was_found),
-        TEST(who_asks_meanwhile_waits_for_the_same_list),
-        TEST(waiting_has_a_limit),
-        TEST(those_who_were_answered_make_room_for_others),
-        TEST(old_settings_make_room_for_new_ones),
-        TEST(nobody_is_an_error_that_says_where_it_looked),
-        TEST(wrong_settings_ask_nobody),
-        TEST(without_a_namespace_anywhere_the_file_is_named),
-        TEST(freeing_silences_who_waits),
-        TEST(it_may_be_freed_inside_an_answer),
-    };
-    return cmocka_run_group_tests_name("kube_discovery", tests, NULL, NULL);
 }

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "kube_lists.h"
 
@@ -43,9 +43,8 @@ static void assert_address(size_t place, const char *expected)
     assert_string_equal(endpoint_text(&addresses.endpoints[place], text), expected);
 }
 
-static void pods_count_ready_or_not(void **state)
+TEST_F(pods_count_ready_or_not, set_up, tear_down)
 {
-    (void)state;
     read_pods("{\"items\": ["
               "{\"status\": {\"phase\": \"Running\", \"podIP\": \"10.0.0.1\"}},"
               "{\"status\": {\"phase\": \"Pending\", \"podIP\": \"10.0.0.2\", \"conditions\":"
@@ -58,9 +57,8 @@ static void pods_count_ready_or_not(void **state)
     assert_int_equal(more.size, 0);
 }
 
-static void pods_that_ended_end_or_have_no_address_do_not(void **state)
+TEST_F(pods_that_ended_end_or_have_no_address_do_not, set_up, tear_down)
 {
-    (void)state;
     read_pods("{\"items\": ["
               "{\"status\": {\"phase\": \"Succeeded\", \"podIP\": \"10.0.0.1\"}},"
               "{\"status\": {\"phase\": \"Failed\", \"podIP\": \"10.0.0.2\"}},"
@@ -73,9 +71,8 @@ static void pods_that_ended_end_or_have_no_address_do_not(void **state)
     assert_int_equal(addresses.count, 0);
 }
 
-static void a_pod_has_addresses_of_both_families_and_each_counts_once(void **state)
+TEST_F(a_pod_has_addresses_of_both_families_and_each_counts_once, set_up, tear_down)
 {
-    (void)state;
     read_pods("{\"items\": [{\"status\": {\"podIP\": \"10.0.0.1\", \"podIPs\":"
               " [{\"ip\": \"10.0.0.1\"}, {\"ip\": \"fd00::1\"}, {\"ip\": 5}, {}]}},"
               "{\"status\": {\"podIP\": \"10.0.0.1\"}}]}",
@@ -84,9 +81,8 @@ static void a_pod_has_addresses_of_both_families_and_each_counts_once(void **sta
     assert_address(1, "[fd00::1]:0");
 }
 
-static void on_the_host_s_network_the_node_s_address_counts(void **state)
+TEST_F(on_the_host_s_network_the_node_s_address_counts, set_up, tear_down)
 {
-    (void)state;
     read_pods("{\"items\": [{\"status\": {\"podIP\": \"10.0.0.1\", \"hostIP\": \"192.168.0.1\","
               " \"hostIPs\": [{\"ip\": \"192.168.0.1\"}, {\"ip\": \"fd01::1\"}]}}]}",
               true);
@@ -109,9 +105,8 @@ static void read_port(const char *annotation, bool host_network)
     read_pods(page, host_network);
 }
 
-static void an_annotation_names_the_port(void **state)
+TEST_F(an_annotation_names_the_port, set_up, tear_down)
 {
-    (void)state;
     read_port("\"gossip\"", false);
     assert_address(0, "10.0.0.1:7000");
     read_port("\"gossip\"", true);
@@ -128,9 +123,8 @@ static void an_annotation_names_the_port(void **state)
     assert_address(0, "192.168.0.1:0");
 }
 
-static void a_page_says_where_the_next_begins(void **state)
+TEST_F(a_page_says_where_the_next_begins, set_up, tear_down)
 {
-    (void)state;
     read_pods("{\"metadata\": {\"continue\": \"mark\"}, \"items\": []}", false);
     assert_string_equal(buffer_text(&more), "mark");
     static char page[KUBE_CONTINUE_SIZE_MAX + 100];
@@ -152,9 +146,8 @@ static void assert_no_list(const char *page, const char *reason)
     assert_non_null(strstr(buffer_text(&error), reason));
 }
 
-static void what_is_no_list_is_refused(void **state)
+TEST_F(what_is_no_list_is_refused, set_up, tear_down)
 {
-    (void)state;
     assert_no_list("", "no JSON");
     assert_no_list("<html>", "no JSON");
     assert_no_list("{\"items\": [", "no JSON");
@@ -164,10 +157,9 @@ static void what_is_no_list_is_refused(void **state)
     assert_int_equal(addresses.count, 0);
 }
 
-static void more_addresses_than_the_limit_are_left_out(void **state)
+TEST_F(more_addresses_than_the_limit_are_left_out, set_up, tear_down)
 {
     struct buffer page;
-    (void)state;
     buffer_init(&page, 1024 * 1024);
     for (unsigned count = KUBE_ADDRESSES_MAX; count < KUBE_ADDRESSES_MAX + 10; count += 9) {
         buffer_reset(&page);
@@ -185,9 +177,8 @@ static void more_addresses_than_the_limit_are_left_out(void **state)
     buffer_fini(&page);
 }
 
-static void slices_name_endpoints_ready_or_not(void **state)
+TEST_F(slices_name_endpoints_ready_or_not, set_up, tear_down)
 {
-    (void)state;
     assert_true(kube_read_list(
         KUBE_SLICES,
         span_text("{\"metadata\": {\"continue\": \"\"}, \"items\": ["
@@ -206,22 +197,4 @@ static void slices_name_endpoints_ready_or_not(void **state)
     assert_address(2, "10.0.0.3:0");
     assert_address(3, "[fd00::1]:0");
     assert_int_equal(more.size, 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(pods_count_ready_or_not),
-        TEST(pods_that_ended_end_or_have_no_address_do_not),
-        TEST(a_pod_has_addresses_of_both_families_and_each_counts_once),
-        TEST(on_the_host_s_network_the_node_s_address_counts),
-        TEST(an_annotation_names_the_port),
-        TEST(a_page_says_where_the_next_begins),
-        TEST(what_is_no_list_is_refused),
-        TEST(more_addresses_than_the_limit_are_left_out),
-        TEST(slices_name_endpoints_ready_or_not),
-    };
-    return cmocka_run_group_tests_name("kube_lists", tests, NULL, NULL);
 }

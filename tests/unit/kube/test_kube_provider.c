@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "kube_provider.h"
 
@@ -42,9 +42,8 @@ static void assert_refused(const char *text, const char *reason)
     assert_non_null(strstr(buffer_text(&error), reason));
 }
 
-static void settings_are_separated_by_blanks(void **state)
+TEST_F(settings_are_separated_by_blanks, set_up, tear_down)
 {
-    (void)state;
     read_settings("provider=k8s");
     assert_null(provider.namespace);
     assert_false(provider.host_network);
@@ -56,9 +55,8 @@ static void settings_are_separated_by_blanks(void **state)
     assert_true(provider.host_network);
 }
 
-static void values_with_blanks_stand_in_quotes(void **state)
+TEST_F(values_with_blanks_stand_in_quotes, set_up, tear_down)
 {
-    (void)state;
     read_settings("provider=k8s label_selector=\"app=serf,tier in (a, b)\" namespace=\"x\"");
     assert_string_equal(provider.label_selector, "app=serf,tier in (a, b)");
     assert_string_equal(provider.namespace, "x");
@@ -66,9 +64,8 @@ static void values_with_blanks_stand_in_quotes(void **state)
     assert_string_equal(provider.label_selector, "a\"b\\c");
 }
 
-static void a_service_is_named_instead_of_pods(void **state)
+TEST_F(a_service_is_named_instead_of_pods, set_up, tear_down)
 {
-    (void)state;
     read_settings("provider=k8s service=serf-members");
     assert_string_equal(provider.service, "serf-members");
     assert_refused("provider=k8s service=a label_selector=b=c", "give one or the other");
@@ -76,9 +73,8 @@ static void a_service_is_named_instead_of_pods(void **state)
     assert_refused("provider=k8s service=a host_network=true", "give one or the other");
 }
 
-static void what_is_wrong_is_named(void **state)
+TEST_F(what_is_wrong_is_named, set_up, tear_down)
 {
-    (void)state;
     assert_refused("provider=aws tag_key=x", "there is no provider \"aws\": the only one is k8s");
     assert_refused("provider=k8s zone=a", "unknown key \"zone\": provider=k8s knows namespace, "
                                           "label_selector, field_selector, host_network and "
@@ -92,9 +88,8 @@ static void what_is_wrong_is_named(void **state)
                    "\"yes\" is no value of host_network, which is true or false");
 }
 
-static void what_go_discover_takes_is_taken(void **state)
+TEST_F(what_go_discover_takes_is_taken, set_up, tear_down)
 {
-    (void)state;
     read_settings("namespace=\"\" host_network=1 \"provider\"=\"k8s\"");
     assert_null(provider.namespace);
     assert_true(provider.host_network);
@@ -104,9 +99,8 @@ static void what_go_discover_takes_is_taken(void **state)
     assert_null(provider.label_selector);
 }
 
-static void quotes_must_end(void **state)
+TEST_F(quotes_must_end, set_up, tear_down)
 {
-    (void)state;
     assert_refused("provider=k8s namespace=\"a", "the value of namespace must end with a double");
     assert_refused("provider=k8s namespace=\"a\"b", "the value of namespace must end");
     assert_refused("provider=k8s namespace=\"a\\", "the value of namespace must end");
@@ -115,29 +109,12 @@ static void quotes_must_end(void **state)
     assert_refused("provider=k8s namespace=a\\b", "must stand in double quotes");
 }
 
-static void settings_have_a_limit(void **state)
+TEST_F(settings_have_a_limit, set_up, tear_down)
 {
     static char text[KUBE_SETTINGS_SIZE_MAX + 2];
-    (void)state;
     memset(text, 'x', sizeof text - 1);
     memcpy(text, "provider=k8s namespace=", 23);
     assert_refused(text, "more than 4096 bytes of settings");
     text[KUBE_SETTINGS_SIZE_MAX] = '\0';
     read_settings(text);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(settings_are_separated_by_blanks),
-        TEST(values_with_blanks_stand_in_quotes),
-        TEST(a_service_is_named_instead_of_pods),
-        TEST(what_is_wrong_is_named),
-        TEST(what_go_discover_takes_is_taken),
-        TEST(quotes_must_end),
-        TEST(settings_have_a_limit),
-    };
-    return cmocka_run_group_tests_name("kube_provider", tests, NULL, NULL);
 }

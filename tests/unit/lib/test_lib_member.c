@@ -11,7 +11,7 @@
 #include <sys/epoll.h>
 #include <time.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "node.h"
 
@@ -197,9 +197,8 @@ static void join_both(void)
 
 /* --- tests --- */
 
-static void the_version_is_the_projects(void **state)
+TEST(the_version_is_the_projects)
 {
-    (void)state;
     assert_string_equal(cserf_version(), CSERF_VERSION);
     assert_string_equal(CSERF_VERSION_TEXT, CSERF_VERSION);
     int major = CSERF_VERSION_MAJOR, minor = CSERF_VERSION_MINOR, patch = CSERF_VERSION_PATCH;
@@ -209,9 +208,8 @@ static void the_version_is_the_projects(void **state)
     assert_int_equal(cserf_version_number(), CSERF_VERSION_NUMBER);
 }
 
-static void members_find_each_other_and_one_leaves(void **state)
+TEST_F(members_find_each_other_and_one_leaves, start_both, stop_both)
 {
-    (void)state;
     join_both();
     uint32_t position = 0;
     unsigned count = 0;
@@ -235,10 +233,9 @@ static void members_find_each_other_and_one_leaves(void **state)
     assert_int_equal(a.events[CSERF_EVENT_FAILED], 0);
 }
 
-static void a_second_leave_ends_with_the_first(void **state)
+TEST_F(a_second_leave_ends_with_the_first, start_both, stop_both)
 {
     struct program second = {0};
-    (void)state;
     join_both();
     unsigned done = b.done;
     assert_int_equal(cserf_member_leave(b.member, on_done, &b, NULL), CSERF_OK);
@@ -250,11 +247,10 @@ static void a_second_leave_ends_with_the_first(void **state)
     assert_int_equal(b.code, CSERF_OK);
 }
 
-static void user_events_reach_everybody_with_their_payload(void **state)
+TEST_F(user_events_reach_everybody_with_their_payload, start_both, stop_both)
 {
     struct cserf_error error;
     char large[600] = "";
-    (void)state;
     join_both();
     assert_int_equal(cserf_member_user_event(a.member, "deploy", "v1", 2, false, &error), CSERF_OK);
     assert_true(until(&a.events[CSERF_EVENT_USER], 1));
@@ -266,11 +262,10 @@ static void user_events_reach_everybody_with_their_payload(void **state)
     assert_non_null(strstr(error.text, "512"));
 }
 
-static void a_program_learns_when_its_event_has_left(void **state)
+TEST_F(a_program_learns_when_its_event_has_left, start_both, stop_both)
 {
     struct cserf_error error;
     char large[600] = "";
-    (void)state;
     join_both();
     unsigned done = a.done;
     assert_int_equal(cserf_member_user_event_sent(a.member, "deploy", "v1", 2, false, 60000,
@@ -286,11 +281,10 @@ static void a_program_learns_when_its_event_has_left(void **state)
     assert_int_equal(a.code, CSERF_REFUSED);
 }
 
-static void a_query_is_answered_from_inside_the_callback(void **state)
+TEST_F(a_query_is_answered_from_inside_the_callback, start_both, stop_both)
 {
     struct cserf_query_options options = CSERF_QUERY_OPTIONS;
     const struct cserf_tag role = {"role", "^te"};
-    (void)state;
     join_both();
     options.acks = true;
     options.tags = &role;
@@ -307,10 +301,9 @@ static void a_query_is_answered_from_inside_the_callback(void **state)
     assert_int_equal(a.acks, 2);
 }
 
-static void a_cancelled_query_calls_nobody_back(void **state)
+TEST_F(a_cancelled_query_calls_nobody_back, start_both, stop_both)
 {
     struct cserf_query_options options = CSERF_QUERY_OPTIONS;
-    (void)state;
     options.timeout_ms = 1;
     uint64_t query = cserf_member_query(a.member, "who", NULL, 0, &options, on_answer, &a, NULL);
     assert_true(query > 0);
@@ -324,11 +317,10 @@ static void a_cancelled_query_calls_nobody_back(void **state)
     assert_int_equal(a.answers_done + a.responses, 0);
 }
 
-static void changed_tags_are_an_update(void **state)
+TEST_F(changed_tags_are_an_update, start_both, stop_both)
 {
     const struct cserf_tag tags[] = {{"role", "first"},
                                      {"role", "other"}}; /* the last one counts */
-    (void)state;
     join_both();
     assert_int_equal(cserf_member_set_tags(b.member, tags, 2, on_done, &b, NULL), CSERF_OK);
     assert_true(until(&b.done, 2));
@@ -338,21 +330,19 @@ static void changed_tags_are_an_update(void **state)
     assert_int_equal(cserf_member_find(a.member, "b")->tag_count, 1);
 }
 
-static void a_callback_may_free_its_member(void **state)
+TEST_F(a_callback_may_free_its_member, start_both, stop_both)
 {
-    (void)state;
     a.frees_itself = true; /* its first event is its own join */
     assert_true(until(&a.events[CSERF_EVENT_JOIN], 1));
     assert_null(a.member);
     assert_int_equal(a.dispatched, CSERF_CLOSED);
 }
 
-static void a_member_that_gives_up_joining_says_so_last(void **state)
+TEST_F(a_member_that_gives_up_joining_says_so_last, start_both, stop_both)
 {
     const char *nobody = "127.0.0.1:1";
     struct cserf_error error;
     uint32_t position = 0;
-    (void)state;
     assert_int_equal(cserf_member_retry_join(a.member, &nobody, 1, 1, 1, false, &error), CSERF_OK);
     assert_true(until(&a.events[CSERF_EVENT_STOPPED], 1));
     assert_int_equal(a.dispatched, CSERF_CLOSED);
@@ -362,10 +352,9 @@ static void a_member_that_gives_up_joining_says_so_last(void **state)
 }
 
 /* A program that learns of better addresses says so. */
-static void a_search_begins_anew_with_other_addresses(void **state)
+TEST_F(a_search_begins_anew_with_other_addresses, start_both, stop_both)
 {
     const char *nobody = "127.0.0.1:1", *other = cserf_member_advertised(a.member);
-    (void)state;
     assert_int_equal(cserf_member_retry_join(b.member, &nobody, 1, 1000, 0, false, NULL), CSERF_OK);
     assert_int_equal(cserf_member_retry_join(b.member, &other, 1, 1000, 0, false, NULL), CSERF_OK);
     assert_true(until(&b.events[CSERF_EVENT_JOIN], 2));
@@ -373,10 +362,9 @@ static void a_search_begins_anew_with_other_addresses(void **state)
     assert_int_equal(cserf_member_retry_join(b.member, NULL, 0, 1000, 0, false, NULL), CSERF_OK);
 }
 
-static void whether_a_search_goes_on_for_life_is_configured(void **state)
+TEST_F(whether_a_search_goes_on_for_life_is_configured, start_both, stop_both)
 {
     const char *nobody = "127.0.0.1:1";
-    (void)state;
     for (int watch = 0; watch <= 1; watch++) {
         struct cserf_config *config = config_of(&a, "a");
         cserf_config_set_retry_watch(config, watch == 1);
@@ -390,10 +378,9 @@ static void whether_a_search_goes_on_for_life_is_configured(void **state)
     }
 }
 
-static void a_join_of_nobody_is_refused_with_the_reason(void **state)
+TEST_F(a_join_of_nobody_is_refused_with_the_reason, start_both, stop_both)
 {
     struct cserf_error error;
-    (void)state;
     join(&a, "127.0.0.1:1");
     assert_int_equal(a.code, CSERF_REFUSED);
     assert_int_equal(a.contacted, 0);
@@ -412,10 +399,9 @@ static void expect_refusal(struct cserf_config *config, enum cserf_code code, co
     cserf_config_free(config);
 }
 
-static void a_wrong_setting_is_told_at_the_start(void **state)
+TEST_F(a_wrong_setting_is_told_at_the_start, start_both, stop_both)
 {
     char large[600];
-    (void)state;
     memset(large, 'x', sizeof large);
     large[sizeof large - 1] = '\0';
     struct cserf_config *config = config_of(&a, "c");
@@ -446,10 +432,9 @@ static void a_wrong_setting_is_told_at_the_start(void **state)
     expect_refusal(config, CSERF_SYSTEM, "address already in use");
 }
 
-static void both_forms_of_ipv6_addresses_bind(void **state)
+TEST(both_forms_of_ipv6_addresses_bind)
 {
     static const char *const forms[] = {"[::1]:0", "[::1]"};
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         struct program program = {0};
         struct cserf_config *config = config_of(&program, "six");
@@ -465,9 +450,8 @@ static void both_forms_of_ipv6_addresses_bind(void **state)
     }
 }
 
-static void a_descriptor_nests_in_another_epoll_set(void **state)
+TEST_F(a_descriptor_nests_in_another_epoll_set, start_both, stop_both)
 {
-    (void)state;
     int outer = epoll_create1(EPOLL_CLOEXEC);
     struct epoll_event event = {.events = EPOLLIN};
     assert_int_equal(epoll_ctl(outer, EPOLL_CTL_ADD, cserf_member_descriptor(a.member), &event), 0);
@@ -497,9 +481,8 @@ static void start_labelled(struct program *program, const char *name, const char
     start_with(program, config);
 }
 
-static void a_label_keeps_clusters_apart(void **state)
+TEST_F(a_label_keeps_clusters_apart, start_both, stop_both)
 {
-    (void)state;
     start_labelled(&a, "a", "blue");
     join(&b, cserf_member_advertised(a.member));
     assert_int_equal(b.code, CSERF_REFUSED);
@@ -555,9 +538,8 @@ static void start_encrypted(bool b_keeps_keys)
     join_both();
 }
 
-static void keys_of_the_cluster_are_handed_to_the_program(void **state)
+TEST_F(keys_of_the_cluster_are_handed_to_the_program, start_both, stop_both)
 {
-    (void)state;
     start_encrypted(false);
     /* Whoever can't keep them is counted as an error. */
     assert_non_null(strstr(keys(&a, CSERF_KEY_INSTALL, KEY_2), "2 2 1 b: Failed to write keyring"));
@@ -567,9 +549,8 @@ static void keys_of_the_cluster_are_handed_to_the_program(void **state)
     assert_string_equal(b.last_keys, KEY " " KEY_2 " ");
 }
 
-static void a_member_changes_the_keys_of_all(void **state)
+TEST_F(a_member_changes_the_keys_of_all, start_both, stop_both)
 {
-    (void)state;
     start_encrypted(true);
     assert_string_equal(keys(&a, CSERF_KEY_INSTALL, KEY_2), "2 2 0");
     assert_string_equal(keys(&b, CSERF_KEY_LIST, NULL), "2 2 0 HvY8:2/2 T9jn:2/0");
@@ -582,10 +563,9 @@ static void a_member_changes_the_keys_of_all(void **state)
     assert_string_equal(b.last_keys, KEY_2 " ");
 }
 
-static void what_is_no_key_and_a_member_without_keys_are_told(void **state)
+TEST_F(what_is_no_key_and_a_member_without_keys_are_told, start_both, stop_both)
 {
     struct cserf_error error;
-    (void)state;
     assert_int_equal(cserf_member_keys(a.member, CSERF_KEY_INSTALL, "!", NULL, NULL, &error),
                      CSERF_INVALID);
     assert_int_equal(cserf_member_keys(a.member, CSERF_KEY_USE, NULL, NULL, NULL, &error),
@@ -601,12 +581,11 @@ static void what_is_no_key_and_a_member_without_keys_are_told(void **state)
 }
 
 /* Coordinates come with the answers to probes, which come once a second. */
-static void a_round_trip_is_estimated_without_asking(void **state)
+TEST_F(a_round_trip_is_estimated_without_asking, start_both, stop_both)
 {
     double there = 0, back = 0;
     struct cserf_error error;
     time_t end = time(NULL) + PATIENCE_SECONDS;
-    (void)state;
     assert_int_equal(cserf_member_rtt(a.member, "b", NULL, &there, &error), CSERF_REFUSED);
     join_both();
     while (cserf_member_rtt(a.member, "b", NULL, &there, &error) != CSERF_OK) {
@@ -621,10 +600,9 @@ static void a_round_trip_is_estimated_without_asking(void **state)
     assert_int_equal(cserf_member_rtt(a.member, "c", "b", &back, &error), CSERF_REFUSED);
 }
 
-static void a_snapshot_brings_a_member_back(void **state)
+TEST_F(a_snapshot_brings_a_member_back, start_both, stop_both)
 {
     char path[] = "/tmp/cserf-lib-XXXXXX";
-    (void)state;
     int descriptor = mkstemp(path);
     assert_true(descriptor >= 0);
     close(descriptor);
@@ -643,9 +621,8 @@ static void a_snapshot_brings_a_member_back(void **state)
     unlink(path);
 }
 
-static void log_lines_come_at_the_level_asked_for(void **state)
+TEST_F(log_lines_come_at_the_level_asked_for, start_both, stop_both)
 {
-    (void)state;
     cserf_member_free(a.member);
     a = (struct program){0};
     struct cserf_config *config = config_of(&a, "a");
@@ -663,9 +640,8 @@ static void count_line(void *context, enum cserf_log_level level, const char *li
 }
 
 /* The node around the core says which port it got, at DEBUG. */
-static void a_program_that_wants_errors_only_hears_nothing_else(void **state)
+TEST_F(a_program_that_wants_errors_only_hears_nothing_else, start_both, stop_both)
 {
-    (void)state;
     unsigned lines = 0;
     cserf_member_free(a.member);
     a = (struct program){0};
@@ -677,11 +653,10 @@ static void a_program_that_wants_errors_only_hears_nothing_else(void **state)
 }
 
 /* The node reads the snapshot while the program starts the member. */
-static void lines_of_the_start_come_with_the_first_dispatch(void **state)
+TEST_F(lines_of_the_start_come_with_the_first_dispatch, start_both, stop_both)
 {
     char path[] = "/tmp/cserf-lib-XXXXXX";
     unsigned lines = 0;
-    (void)state;
     int descriptor = mkstemp(path);
     assert_int_equal(write(descriptor, "bad\n", 4), 4);
     close(descriptor);
@@ -697,10 +672,9 @@ static void lines_of_the_start_come_with_the_first_dispatch(void **state)
     unlink(path);
 }
 
-static void stats_are_written_as_far_as_the_caller_knows_them(void **state)
+TEST_F(stats_are_written_as_far_as_the_caller_knows_them, start_both, stop_both)
 {
     struct cserf_stats stats;
-    (void)state;
     assert_true(until(&a.events[CSERF_EVENT_JOIN], 1));
     memset(&stats, 0xff, sizeof stats);
     stats.size = offsetof(struct cserf_stats, failed);
@@ -746,50 +720,13 @@ static void *run_pair(void *argument)
     return NULL;
 }
 
-static void members_of_different_threads_do_not_meet(void **state)
+TEST(members_of_different_threads_do_not_meet)
 {
     struct pair pairs[] = {{.first = "a", .second = "b"}, {.first = "c", .second = "d"}};
-    (void)state;
     for (int i = 0; i < 2; i++)
         assert_int_equal(pthread_create(&pairs[i].thread, NULL, run_pair, &pairs[i]), 0);
     for (int i = 0; i < 2; i++) {
         pthread_join(pairs[i].thread, NULL);
         assert_true(pairs[i].met);
     }
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start_both, stop_both)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_version_is_the_projects),
-        TEST(members_find_each_other_and_one_leaves),
-        TEST(a_second_leave_ends_with_the_first),
-        TEST(user_events_reach_everybody_with_their_payload),
-        TEST(a_query_is_answered_from_inside_the_callback),
-        TEST(a_cancelled_query_calls_nobody_back),
-        TEST(a_program_learns_when_its_event_has_left),
-        TEST(changed_tags_are_an_update),
-        TEST(a_callback_may_free_its_member),
-        TEST(a_member_that_gives_up_joining_says_so_last),
-        TEST(a_join_of_nobody_is_refused_with_the_reason),
-        TEST(a_wrong_setting_is_told_at_the_start),
-        cmocka_unit_test(both_forms_of_ipv6_addresses_bind),
-        TEST(a_descriptor_nests_in_another_epoll_set),
-        TEST(a_label_keeps_clusters_apart),
-        TEST(keys_of_the_cluster_are_handed_to_the_program),
-        TEST(a_member_changes_the_keys_of_all),
-        TEST(what_is_no_key_and_a_member_without_keys_are_told),
-        TEST(a_round_trip_is_estimated_without_asking),
-        TEST(a_search_begins_anew_with_other_addresses),
-        TEST(whether_a_search_goes_on_for_life_is_configured),
-        TEST(a_snapshot_brings_a_member_back),
-        TEST(log_lines_come_at_the_level_asked_for),
-        TEST(a_program_that_wants_errors_only_hears_nothing_else),
-        TEST(lines_of_the_start_come_with_the_first_dispatch),
-        TEST(stats_are_written_as_far_as_the_caller_knows_them),
-        cmocka_unit_test(members_of_different_threads_do_not_meet),
-    };
-    return cmocka_run_group_tests_name("lib_member", tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 /* The public RPC client against an agent that says what the test prepared. */
-#include "given_back.h"
+#include "leak_check.h"
 #include "scripted_agent.h"
 
 #include <cserf/rpc.h>
@@ -154,10 +154,9 @@ static enum cserf_code dispatch_until(struct cserf_rpc *rpc, unsigned wanted)
 
 /* --- tests --- */
 
-static void members_come_in_order_with_their_tags(void **state)
+TEST_F(members_come_in_order_with_their_tags, forget, NULL)
 {
     struct script script;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2);
     say_members(&script);
@@ -169,10 +168,9 @@ static void members_come_in_order_with_their_tags(void **state)
     end(&script, rpc);
 }
 
-static void records_are_handed_over_around_answers_and_between(void **state)
+TEST_F(records_are_handed_over_around_answers_and_between, forget, NULL)
 {
     struct script script;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2); /* the stream */
     say_user_event(&script, 2, 1);
@@ -189,11 +187,10 @@ static void records_are_handed_over_around_answers_and_between(void **state)
     end(&script, rpc);
 }
 
-static void who_waits_for_an_event_asks_for_that_and_hears_why_it_takes_longer(void **state)
+TEST_F(who_waits_for_an_event_asks_for_that_and_hears_why_it_takes_longer, forget, NULL)
 {
     struct script script;
     struct cserf_error error;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2);
     say_answer(&script, "too slow", 3);
@@ -206,10 +203,9 @@ static void who_waits_for_an_event_asks_for_that_and_hears_why_it_takes_longer(v
     end(&script, rpc);
 }
 
-static void a_record_that_came_with_an_answer_waits_for_no_other(void **state)
+TEST_F(a_record_that_came_with_an_answer_waits_for_no_other, forget, NULL)
 {
     struct script script;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2);
     say_answer(&script, "", 3);
@@ -222,11 +218,10 @@ static void a_record_that_came_with_an_answer_waits_for_no_other(void **state)
     end(&script, rpc);
 }
 
-static void a_stopped_stream_is_silent(void **state)
+TEST_F(a_stopped_stream_is_silent, forget, NULL)
 {
     struct script script;
     struct cserf_error error;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2);
     say_user_event(&script, 2, 1);
@@ -243,12 +238,11 @@ static void a_stopped_stream_is_silent(void **state)
     end(&script, rpc);
 }
 
-static void a_client_does_not_grow_by_streams_that_were_stopped(void **state)
+TEST_F(a_client_does_not_grow_by_streams_that_were_stopped, forget, NULL)
 {
     enum { STREAMS = 7 };
     struct script script;
     long memory[STREAMS];
-    (void)state;
     begin(&script);
     for (unsigned seq = 2; seq < 2 + 2 * STREAMS; seq++)
         say_answer(&script, "", seq);
@@ -263,11 +257,10 @@ static void a_client_does_not_grow_by_streams_that_were_stopped(void **state)
     end(&script, rpc);
 }
 
-static void a_query_is_over_when_the_agent_says_so(void **state)
+TEST_F(a_query_is_over_when_the_agent_says_so, forget, NULL)
 {
     struct script script;
     struct cserf_query_options options = CSERF_QUERY_OPTIONS;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2);
     say_query_record(&script, 2, "ack", "a");
@@ -282,11 +275,10 @@ static void a_query_is_over_when_the_agent_says_so(void **state)
     end(&script, rpc);
 }
 
-static void a_query_whose_agent_goes_away_is_closed(void **state)
+TEST_F(a_query_whose_agent_goes_away_is_closed, forget, NULL)
 {
     struct script script;
     struct cserf_error error;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2);
     say_query_record(&script, 2, "ack", "a");
@@ -298,14 +290,13 @@ static void a_query_whose_agent_goes_away_is_closed(void **state)
     end(&script, rpc);
 }
 
-static void a_refusal_is_the_agents_words_and_the_connection_goes_on(void **state)
+TEST_F(a_refusal_is_the_agents_words_and_the_connection_goes_on, forget, NULL)
 {
     struct script script;
     struct cserf_error error;
     unsigned contacted = 7;
     const char *peer = "10.0.0.9";
     const struct rpc_join_response one = {1};
-    (void)state;
     begin(&script);
     say_answer(&script, "nobody there", 2);
     say_structure(&script, &rpc_join_response_structure, &(struct rpc_join_response){0});
@@ -321,11 +312,10 @@ static void a_refusal_is_the_agents_words_and_the_connection_goes_on(void **stat
     end(&script, rpc);
 }
 
-static void a_silent_agent_costs_the_time_limit_and_the_connection(void **state)
+TEST_F(a_silent_agent_costs_the_time_limit_and_the_connection, forget, NULL)
 {
     struct script script;
     struct cserf_error error;
-    (void)state;
     begin(&script);
     script.silent = true;
     struct cserf_rpc *rpc = open_client(&script);
@@ -335,10 +325,9 @@ static void a_silent_agent_costs_the_time_limit_and_the_connection(void **state)
     end(&script, rpc);
 }
 
-static void nobody_listening_is_told(void **state)
+TEST_F(nobody_listening_is_told, forget, NULL)
 {
     struct cserf_error error;
-    (void)state;
     assert_null(cserf_rpc_new("127.0.0.1:1", NULL, &error));
     assert_int_equal(error.code, CSERF_SYSTEM);
     assert_string_equal(error.text, "dial tcp 127.0.0.1:1: connect: connection refused");
@@ -351,10 +340,9 @@ static void call_inside(void *context, const struct cserf_node *node)
     calls += cserf_rpc_leave(context, NULL) == CSERF_BUSY;
 }
 
-static void inside_a_callback_the_client_is_busy(void **state)
+TEST_F(inside_a_callback_the_client_is_busy, forget, NULL)
 {
     struct script script;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2);
     say_members(&script);
@@ -372,10 +360,9 @@ static void on_stat(void *context, const char *section, const char *key, const c
     note(text);
 }
 
-static void stats_are_flat_lines(void **state)
+TEST_F(stats_are_flat_lines, forget, NULL)
 {
     struct script script;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2);
     msgpack_write_map(&script.said, 1);
@@ -434,11 +421,10 @@ static void say_key_response(struct script *script, const char *key, const char 
     buffer_fini(&messages);
 }
 
-static void keys_are_reported_whether_all_went_well_or_not(void **state)
+TEST_F(keys_are_reported_whether_all_went_well_or_not, forget, NULL)
 {
     struct script script;
     struct cserf_error error;
-    (void)state;
     begin(&script);
     say_answer(&script, "", 2);
     say_key_response(&script, "a2V5", NULL);
@@ -475,12 +461,11 @@ static void say_coordinate(struct script *script, uint64_t seq, double height, b
     buffer_fini(&vector);
 }
 
-static void a_round_trip_is_the_distance_of_two_coordinates(void **state)
+TEST_F(a_round_trip_is_the_distance_of_two_coordinates, forget, NULL)
 {
     struct script script;
     struct cserf_error error;
     double rtt_ms = 0;
-    (void)state;
     begin(&script);
     say_coordinate(&script, 2, 0.001, true);
     say_coordinate(&script, 3, 0.002, true);
@@ -498,28 +483,4 @@ static void a_round_trip_is_the_distance_of_two_coordinates(void **state)
     assert_int_equal(cserf_rpc_rtt(rpc, "a", NULL, &rtt_ms, &error), CSERF_REFUSED);
     assert_string_equal(error.text, "the agent has no coordinate for a member 'me'");
     end(&script, rpc);
-}
-
-#define TEST(name) cmocka_unit_test_setup(name, forget)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(members_come_in_order_with_their_tags),
-        TEST(records_are_handed_over_around_answers_and_between),
-        TEST(who_waits_for_an_event_asks_for_that_and_hears_why_it_takes_longer),
-        TEST(a_record_that_came_with_an_answer_waits_for_no_other),
-        TEST(a_stopped_stream_is_silent),
-        TEST(a_client_does_not_grow_by_streams_that_were_stopped),
-        TEST(a_query_is_over_when_the_agent_says_so),
-        TEST(a_query_whose_agent_goes_away_is_closed),
-        TEST(a_refusal_is_the_agents_words_and_the_connection_goes_on),
-        TEST(a_silent_agent_costs_the_time_limit_and_the_connection),
-        TEST(nobody_listening_is_told),
-        TEST(inside_a_callback_the_client_is_busy),
-        TEST(stats_are_flat_lines),
-        TEST(keys_are_reported_whether_all_went_well_or_not),
-        TEST(a_round_trip_is_the_distance_of_two_coordinates),
-    };
-    return cmocka_run_group_tests_name("lib_rpc", tests, NULL, NULL);
 }

@@ -94,9 +94,8 @@ static void reader_fini(struct reader *reader)
     buffer_fini(&reader->text);
 }
 
-static void a_line_has_local_time_level_and_four_spaces(void **state)
+TEST_F(a_line_has_local_time_level_and_four_spaces, set_up, tear_down)
 {
-    (void)state;
     agent_log_stream(agent_log);
     setenv("TZ", "XYZ-9", 1);
     tzset();
@@ -112,9 +111,8 @@ static void a_line_has_local_time_level_and_four_spaces(void **state)
     tzset();
 }
 
-static void lines_below_the_threshold_are_not_written(void **state)
+TEST_F(lines_below_the_threshold_are_not_written, set_up, tear_down)
 {
-    (void)state;
     agent_log_stream(agent_log);
     agent_log_printf(agent_log, LOG_LEVEL_DEBUG, "agent: quiet");
     assert_string_equal(read_output(), "");
@@ -123,9 +121,8 @@ static void lines_below_the_threshold_are_not_written(void **state)
     assert_contains(read_output(), "[DEBUG] agent: loud");
 }
 
-static void lines_wait_until_the_log_streams_and_notices_do_not(void **state)
+TEST_F(lines_wait_until_the_log_streams_and_notices_do_not, set_up, tear_down)
 {
-    (void)state;
     agent_log_printf(agent_log, LOG_LEVEL_INFO, "agent: first");
     agent_log_notice(agent_log, "Starting");
     agent_log_info(agent_log, "detail");
@@ -142,9 +139,8 @@ static void count_call(void *context)
     ++*(unsigned *)context;
 }
 
-static void gathered_lines_go_out_in_order_at_a_flush_a_warning_or_a_notice(void **state)
+TEST_F(gathered_lines_go_out_in_order_at_a_flush_a_warning_or_a_notice, set_up, tear_down)
 {
-    (void)state;
     unsigned calls = 0;
     agent_log_stream(agent_log);
     agent_log_gather(agent_log, count_call, &calls);
@@ -167,9 +163,8 @@ static void gathered_lines_go_out_in_order_at_a_flush_a_warning_or_a_notice(void
     assert_matches(read_output(), "^[^\n]* agent: seven\n[^\n]* agent: eight\n$");
 }
 
-static void gathered_lines_that_nobody_takes_are_counted_one_by_one(void **state)
+TEST_F(gathered_lines_that_nobody_takes_are_counted_one_by_one, set_up, tear_down)
 {
-    (void)state;
     unsigned calls = 0;
     agent_log_stream(agent_log);
     fcntl(ends[1], F_SETPIPE_SZ, 2 * 4096);
@@ -189,9 +184,8 @@ static void gathered_lines_that_nobody_takes_are_counted_one_by_one(void **state
     assert_matches(read_output(), "3 lines were dropped here.*\n[^\n]* agent: again\n$");
 }
 
-static void control_characters_are_escaped(void **state)
+TEST_F(control_characters_are_escaped, set_up, tear_down)
 {
-    (void)state;
     agent_log_stream(agent_log);
     agent_log_printf(agent_log, LOG_LEVEL_INFO,
                      "serf: a\nb\tc\x1b[31m\x7f\xc2\x9b\xe2\x80\xae\xff \xc3\xa9");
@@ -201,9 +195,8 @@ static void control_characters_are_escaped(void **state)
     assert_string_equal(read_output(), "==> 1 error:\n\t* x\\x1b\n");
 }
 
-static void a_long_line_is_cut(void **state)
+TEST_F(a_long_line_is_cut, set_up, tear_down)
 {
-    (void)state;
     char text[2 * LOG_LINE_SIZE_MAX];
     memset(text, 'x', sizeof(text));
     agent_log_stream(agent_log);
@@ -213,9 +206,8 @@ static void a_long_line_is_cut(void **state)
     assert_string_equal(line + strlen(line) - 4, "...\n");
 }
 
-static void a_subscriber_gets_the_ring_and_then_every_level(void **state)
+TEST_F(a_subscriber_gets_the_ring_and_then_every_level, set_up, tear_down)
 {
-    (void)state;
     struct reader reader;
     reader_init(&reader);
     agent_log_printf(agent_log, LOG_LEVEL_INFO, "agent: one");
@@ -231,9 +223,8 @@ static void a_subscriber_gets_the_ring_and_then_every_level(void **state)
     reader_fini(&reader);
 }
 
-static void the_ring_keeps_the_last_lines_in_order(void **state)
+TEST_F(the_ring_keeps_the_last_lines_in_order, set_up, tear_down)
 {
-    (void)state;
     struct reader reader;
     reader_init(&reader);
     for (int i = 0; i < LOG_RING_LINES + 10; i++)
@@ -245,9 +236,8 @@ static void the_ring_keeps_the_last_lines_in_order(void **state)
     reader_fini(&reader);
 }
 
-static void the_ring_has_a_limit_of_bytes(void **state)
+TEST_F(the_ring_has_a_limit_of_bytes, set_up, tear_down)
 {
-    (void)state;
     struct reader reader;
     char text[4096];
     memset(text, 'x', sizeof(text));
@@ -260,9 +250,8 @@ static void the_ring_has_a_limit_of_bytes(void **state)
     assert_in_range(replayed, LOG_RING_BYTES_MAX / 2, LOG_RING_BYTES_MAX + 1024);
 }
 
-static void a_subscriber_hears_the_levels_that_it_wants(void **state)
+TEST_F(a_subscriber_hears_the_levels_that_it_wants, set_up, tear_down)
 {
-    (void)state;
     struct reader all, high, shown;
     reader_init(&all);
     reader_init(&high);
@@ -288,9 +277,8 @@ static void a_subscriber_hears_the_levels_that_it_wants(void **state)
     reader_fini(&shown);
 }
 
-static void a_line_that_is_read_later_has_the_time_when_it_was_logged(void **state)
+TEST_F(a_line_that_is_read_later_has_the_time_when_it_was_logged, set_up, tear_down)
 {
-    (void)state;
     struct reader live, late;
     reader_init(&live);
     reader_init(&late);
@@ -322,9 +310,8 @@ static void complain(void *context, enum log_level level, struct span text)
         agent_log_unsubscribe(agent_log, &complainer->subscriber);
 }
 
-static void what_a_subscriber_logs_does_not_feed_itself(void **state)
+TEST_F(what_a_subscriber_logs_does_not_feed_itself, set_up, tear_down)
 {
-    (void)state;
     struct complainer complainer = {.subscriber = {.line = complain, .context = &complainer}};
     agent_log_stream(agent_log);
     agent_log_subscribe(agent_log, &complainer.subscriber);
@@ -334,9 +321,8 @@ static void what_a_subscriber_logs_does_not_feed_itself(void **state)
     agent_log_unsubscribe(agent_log, &complainer.subscriber);
 }
 
-static void a_subscriber_may_leave_from_inside(void **state)
+TEST_F(a_subscriber_may_leave_from_inside, set_up, tear_down)
 {
-    (void)state;
     struct complainer first = {.subscriber = {.line = complain, .context = &first}};
     struct complainer second = {.subscriber = {.line = complain, .context = &second},
                                 .leaves = true};
@@ -349,9 +335,8 @@ static void a_subscriber_may_leave_from_inside(void **state)
     agent_log_unsubscribe(agent_log, &first.subscriber);
 }
 
-static void a_full_pipe_drops_lines_and_says_once_how_many(void **state)
+TEST_F(a_full_pipe_drops_lines_and_says_once_how_many, set_up, tear_down)
 {
-    (void)state;
     agent_log_stream(agent_log);
     fcntl(ends[1], F_SETPIPE_SZ, 16384);
     for (int i = 0; i < 1000; i++)
@@ -371,9 +356,8 @@ static void a_full_pipe_drops_lines_and_says_once_how_many(void **state)
     assert_null(strstr(read_output(), "dropped"));
 }
 
-static void a_terminal_that_nobody_reads_drops_lines_and_says_how_many(void **state)
+TEST_F(a_terminal_that_nobody_reads_drops_lines_and_says_how_many, set_up, tear_down)
 {
-    (void)state;
     int master, terminal;
     assert_int_equal(openpty(&master, &terminal, NULL, NULL, NULL), 0);
     struct agent_log *log = agent_log_new(terminal, LOG_LEVEL_INFO);
@@ -419,18 +403,16 @@ static const char *log_to_a_full_disk(int lines)
     return read_output();
 }
 
-static void a_full_disk_drops_lines_and_says_why_when_there_is_room_again(void **state)
+TEST_F(a_full_disk_drops_lines_and_says_why_when_there_is_room_again, set_up, tear_down)
 {
-    (void)state;
     agent_log_stream(agent_log);
     const char *text = log_to_a_full_disk(3);
     assert_contains(text, "[WARN] agent: 3 lines were dropped here: no space left on device\n");
     assert_contains(text, "agent: after\n");
 }
 
-static void each_gap_is_counted_by_itself_and_in_the_total(void **state)
+TEST_F(each_gap_is_counted_by_itself_and_in_the_total, set_up, tear_down)
 {
-    (void)state;
     agent_log_stream(agent_log);
     assert_contains(log_to_a_full_disk(3), " 3 lines were dropped here");
     assert_int_equal(agent_log_dropped(agent_log), 3);
@@ -438,9 +420,8 @@ static void each_gap_is_counted_by_itself_and_in_the_total(void **state)
     assert_int_equal(agent_log_dropped(agent_log), 5);
 }
 
-static void level_names_are_read_in_any_case(void **state)
+TEST_F(level_names_are_read_in_any_case, set_up, tear_down)
 {
-    (void)state;
     enum log_level level;
     assert_true(log_level_parse(span_text("wArN"), &level));
     assert_int_equal(level, LOG_LEVEL_WARN);
@@ -448,9 +429,8 @@ static void level_names_are_read_in_any_case(void **state)
     assert_false(log_level_parse(SPAN_EMPTY, &level));
 }
 
-static void a_list_of_join_errors_becomes_one_line(void **state)
+TEST_F(a_list_of_join_errors_becomes_one_line, set_up, tear_down)
 {
-    (void)state;
     const struct {
         const char *error, *line;
     } cases[] = {{"2 errors occurred:\n\t* one\n\t* two\n\n", "one; two"},
@@ -465,8 +445,6 @@ static void a_list_of_join_errors_becomes_one_line(void **state)
         buffer_fini(&line);
     }
 }
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 /* --- JSON --- */
 
@@ -490,9 +468,8 @@ static void assert_member(const json_t *object, const char *key, const char *wan
     assert_string_equal(text, wanted);
 }
 
-static void a_json_line_has_time_level_component_and_message(void **state)
+TEST_F(a_json_line_has_time_level_component_and_message, set_up, tear_down)
 {
-    (void)state;
     agent_log_set_format(agent_log, LOG_FORMAT_JSON);
     agent_log_stream(agent_log);
     agent_log_printf(agent_log, LOG_LEVEL_WARN, "agent.ipc: hello: %d", 7);
@@ -514,9 +491,8 @@ static void a_json_line_has_time_level_component_and_message(void **state)
     assert_string_equal(text, "");
 }
 
-static void json_fields_are_the_parts_of_an_event(void **state)
+TEST_F(json_fields_are_the_parts_of_an_event, set_up, tear_down)
 {
-    (void)state;
     const struct log_field given[] = {{"event", span_text("query")}, {"name", span_text("a\"b")}};
     const struct {
         const char *text, *member, *address;
@@ -547,9 +523,8 @@ static void json_fields_are_the_parts_of_an_event(void **state)
     }
 }
 
-static void notices_are_json_lines_with_a_level_too(void **state)
+TEST_F(notices_are_json_lines_with_a_level_too, set_up, tear_down)
 {
-    (void)state;
     const struct log_field field = {"profile", span_text("lan")};
     assert_false(agent_log_json_notice(agent_log, "text", &field, 1));
     agent_log_set_format(agent_log, LOG_FORMAT_JSON);
@@ -572,9 +547,8 @@ static void notices_are_json_lines_with_a_level_too(void **state)
     assert_string_equal(text, "");
 }
 
-static void any_bytes_make_valid_json_of_bounded_size(void **state)
+TEST_F(any_bytes_make_valid_json_of_bounded_size, set_up, tear_down)
 {
-    (void)state;
     char bytes[20000];
     for (size_t i = 0; i < sizeof(bytes); i++)
         bytes[i] = (char)(i * 7);
@@ -587,9 +561,8 @@ static void any_bytes_make_valid_json_of_bounded_size(void **state)
     assert_string_equal(text, "");
 }
 
-static void subscribers_hear_text_whatever_the_format(void **state)
+TEST_F(subscribers_hear_text_whatever_the_format, set_up, tear_down)
 {
-    (void)state;
     struct reader reader;
     reader_init(&reader);
     agent_log_set_format(agent_log, LOG_FORMAT_JSON);
@@ -601,9 +574,8 @@ static void subscribers_hear_text_whatever_the_format(void **state)
     reader_fini(&reader);
 }
 
-static void lost_lines_are_counted_in_json_too(void **state)
+TEST_F(lost_lines_are_counted_in_json_too, set_up, tear_down)
 {
-    (void)state;
     agent_log_set_format(agent_log, LOG_FORMAT_JSON);
     agent_log_stream(agent_log);
     for (int i = 0; i < 5000; i++)
@@ -625,37 +597,4 @@ static void lost_lines_are_counted_in_json_too(void **state)
     }
     assert_true(found);
     assert_true(last);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_json_line_has_time_level_component_and_message),
-        TEST(json_fields_are_the_parts_of_an_event),
-        TEST(notices_are_json_lines_with_a_level_too),
-        TEST(any_bytes_make_valid_json_of_bounded_size),
-        TEST(subscribers_hear_text_whatever_the_format),
-        TEST(lost_lines_are_counted_in_json_too),
-        TEST(a_line_has_local_time_level_and_four_spaces),
-        TEST(lines_below_the_threshold_are_not_written),
-        TEST(lines_wait_until_the_log_streams_and_notices_do_not),
-        TEST(gathered_lines_go_out_in_order_at_a_flush_a_warning_or_a_notice),
-        TEST(gathered_lines_that_nobody_takes_are_counted_one_by_one),
-        TEST(control_characters_are_escaped),
-        TEST(a_long_line_is_cut),
-        TEST(a_subscriber_gets_the_ring_and_then_every_level),
-        TEST(the_ring_keeps_the_last_lines_in_order),
-        TEST(the_ring_has_a_limit_of_bytes),
-        TEST(a_subscriber_hears_the_levels_that_it_wants),
-        TEST(a_line_that_is_read_later_has_the_time_when_it_was_logged),
-        TEST(what_a_subscriber_logs_does_not_feed_itself),
-        TEST(a_subscriber_may_leave_from_inside),
-        TEST(a_full_pipe_drops_lines_and_says_once_how_many),
-        TEST(a_terminal_that_nobody_reads_drops_lines_and_says_how_many),
-        TEST(a_full_disk_drops_lines_and_says_why_when_there_is_room_again),
-        TEST(each_gap_is_counted_by_itself_and_in_the_total),
-        TEST(level_names_are_read_in_any_case),
-        TEST(a_list_of_join_errors_becomes_one_line),
-    };
-    return cmocka_run_group_tests_name("agent log", tests, NULL, NULL);
 }

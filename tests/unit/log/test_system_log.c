@@ -77,9 +77,8 @@ static void start(void)
     assert_non_null(system_log);
 }
 
-static void a_line_is_a_datagram_with_priority_time_and_process(void **state)
+TEST_F(a_line_is_a_datagram_with_priority_time_and_process, set_up, tear_down)
 {
-    (void)state;
     char pattern[128];
     listen_again(SOCK_DGRAM);
     start();
@@ -91,9 +90,8 @@ static void a_line_is_a_datagram_with_priority_time_and_process(void **state)
     assert_string_equal(receive(listener), "");
 }
 
-static void severities_are_the_references_and_the_level_is_that_of_the_log(void **state)
+TEST_F(severities_are_the_references_and_the_level_is_that_of_the_log, set_up, tear_down)
 {
-    (void)state;
     static const char *const starts[] = {"<135>", "<134>", "<133>", "<132>", "<131>"};
     listen_again(SOCK_DGRAM);
     start();
@@ -106,34 +104,30 @@ static void severities_are_the_references_and_the_level_is_that_of_the_log(void 
     }
 }
 
-static void lines_from_before_are_sent_too(void **state)
+TEST_F(lines_from_before_are_sent_too, set_up, tear_down)
 {
-    (void)state;
     listen_again(SOCK_DGRAM);
     agent_log_printf(log_, LOG_LEVEL_INFO, "agent: early");
     start();
     assert_contains(receive(listener), "]: agent: early\n");
 }
 
-static void facilities_are_listed_by_their_numbers(void **state)
+TEST_F(facilities_are_listed_by_their_numbers, set_up, tear_down)
 {
-    (void)state;
     assert_string_equal(system_log_facilities[3], "DAEMON");
     assert_string_equal(system_log_facilities[23], "LOCAL7");
     assert_null(system_log_facilities[24]);
 }
 
-static void where_nobody_listens_the_reason_is_given(void **state)
+TEST_F(where_nobody_listens_the_reason_is_given, set_up, tear_down)
 {
-    (void)state;
     assert_null(system_log_new(log_, 16, paths, &error));
     assert_starts_with(buffer_text(&error),
                        "Unix syslog delivery error; no system log listens on /no/such");
 }
 
-static void a_system_log_that_is_restarted_is_found_again(void **state)
+TEST_F(a_system_log_that_is_restarted_is_found_again, set_up, tear_down)
 {
-    (void)state;
     listen_again(SOCK_DGRAM);
     start();
     for (int lost = 2; lost > 0; lost--) {
@@ -150,9 +144,8 @@ static void a_system_log_that_is_restarted_is_found_again(void **state)
     }
 }
 
-static void a_system_log_that_does_not_read_makes_nobody_wait(void **state)
+TEST_F(a_system_log_that_does_not_read_makes_nobody_wait, set_up, tear_down)
 {
-    (void)state;
     listen_again(SOCK_DGRAM);
     start();
     for (int i = 0; i < 5000; i++)
@@ -166,9 +159,8 @@ static void a_system_log_that_does_not_read_makes_nobody_wait(void **state)
     assert_contains(receive(listener), "agent: after");
 }
 
-static void a_stream_will_do_as_well(void **state)
+TEST_F(a_stream_will_do_as_well, set_up, tear_down)
 {
-    (void)state;
     listen_again(SOCK_STREAM);
     start();
     int accepted = accept(listener, NULL, NULL);
@@ -177,21 +169,4 @@ static void a_stream_will_do_as_well(void **state)
     agent_log_printf(log_, LOG_LEVEL_INFO, "agent: two");
     assert_matches(receive(accepted), "^<133>.*agent: one\n<133>.*agent: two\n$");
     close(accepted);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_line_is_a_datagram_with_priority_time_and_process),
-        TEST(severities_are_the_references_and_the_level_is_that_of_the_log),
-        TEST(lines_from_before_are_sent_too),
-        TEST(facilities_are_listed_by_their_numbers),
-        TEST(where_nobody_listens_the_reason_is_given),
-        TEST(a_system_log_that_is_restarted_is_found_again),
-        TEST(a_system_log_that_does_not_read_makes_nobody_wait),
-        TEST(a_stream_will_do_as_well),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,5 @@
 /* Since when members are as they are, and how often they failed. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <setjmp.h>
-#include <cmocka.h>
+#include "unit_test.h"
 #include <stdio.h>
 
 #include "metrics.h"
@@ -38,9 +34,8 @@ static void check(const char *name, uint32_t since, uint32_t failures)
     assert_int_equal(past->failures, failures);
 }
 
-static void each_status_begins_with_its_event_and_failures_add_up(void **state)
+TEST_F(each_status_begins_with_its_event_and_failures_add_up, begin, end)
 {
-    (void)state;
     assert_null(member_history_find(&history, span_text("a")));
     tell(MEMBER_EVENT_JOIN, "a", 10);
     tell(MEMBER_EVENT_UPDATE, "a", 11); /* other tags are no other status */
@@ -53,11 +48,10 @@ static void each_status_begins_with_its_event_and_failures_add_up(void **state)
     check("a", 15, 2);
 }
 
-static void a_reaped_member_is_forgotten_and_makes_room(void **state)
+TEST_F(a_reaped_member_is_forgotten_and_makes_room, begin, end)
 {
     enum { LIVES = 5000, AT_ONCE = 50 };
     char name[16];
-    (void)state;
     for (uint32_t i = 0; i < LIVES; i++) {
         snprintf(name, sizeof name, "m%u", i);
         tell(MEMBER_EVENT_FAILED, name, i);
@@ -76,9 +70,8 @@ static void a_reaped_member_is_forgotten_and_makes_room(void **state)
     tell(MEMBER_EVENT_REAP, "nobody", 1);
 }
 
-static void times_move_with_a_clock_that_is_set(void **state)
+TEST_F(times_move_with_a_clock_that_is_set, begin, end)
 {
-    (void)state;
     member_history_follow(&history, 1000, 10);
     tell(MEMBER_EVENT_FAILED, "a", 1000);
     tell(MEMBER_EVENT_JOIN, "b", 1005);
@@ -89,15 +82,4 @@ static void times_move_with_a_clock_that_is_set(void **state)
     check("b", 5001005, 0);
     member_history_follow(&history, 1070, 80);
     check("a", 1000, 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_status_begins_with_its_event_and_failures_add_up,
-                                        begin, end),
-        cmocka_unit_test_setup_teardown(times_move_with_a_clock_that_is_set, begin, end),
-        cmocka_unit_test_setup_teardown(a_reaped_member_is_forgotten_and_makes_room, begin, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -90,9 +90,8 @@ static size_t count_of(const char *text, const char *part)
     return found;
 }
 
-static void each_other_member_has_its_status_and_its_distance(void **state)
+TEST_F(each_other_member_has_its_status_and_its_distance, begin, end)
 {
-    (void)state;
     add("near", STATUS_ALIVE, 0.25);
     add("gone\"\n", STATUS_LEFT, -1);
     const char *text = lines();
@@ -107,9 +106,8 @@ static void each_other_member_has_its_status_and_its_distance(void **state)
     assert_null(strstr(text, "self"));
 }
 
-static void beyond_the_limit_peers_are_only_counted(void **state)
+TEST_F(beyond_the_limit_peers_are_only_counted, begin, end)
 {
-    (void)state;
     char name[16];
     for (int i = 0; i < PEERS_MAX + 5; i++) {
         snprintf(name, sizeof name, "web-%d", i);
@@ -122,9 +120,8 @@ static void beyond_the_limit_peers_are_only_counted(void **state)
     assert_null(strstr(text, "\"web-1000\""));
 }
 
-static void a_long_name_is_left_out_and_takes_no_room_from_others(void **state)
+TEST_F(a_long_name_is_left_out_and_takes_no_room_from_others, begin, end)
 {
-    (void)state;
     char name[PEER_NAME_SIZE_MAX + 2];
     memset(name, 'a', sizeof name);
     name[PEER_NAME_SIZE_MAX + 1] = '\0';
@@ -138,9 +135,8 @@ static void a_long_name_is_left_out_and_takes_no_room_from_others(void **state)
 }
 
 /* A thousand names of control characters, each of which takes five bytes. */
-static void names_cannot_make_the_page_grow_without_end(void **state)
+TEST_F(names_cannot_make_the_page_grow_without_end, begin, end)
 {
-    (void)state;
     char name[PEER_NAME_SIZE_MAX + 1];
     memset(name, 1, sizeof name);
     name[PEER_NAME_SIZE_MAX] = '\0';
@@ -159,9 +155,8 @@ static void names_cannot_make_the_page_grow_without_end(void **state)
     assert_in_range(out.size, 1, 3 * PEER_LINES_SIZE_MAX + 1024);
 }
 
-static void without_an_own_position_there_are_no_distances(void **state)
+TEST_F(without_an_own_position_there_are_no_distances, begin, end)
 {
-    (void)state;
     members[0].placed = false;
     add("near", STATUS_FAILED, 0.25);
     const char *text = lines();
@@ -170,10 +165,9 @@ static void without_an_own_position_there_are_no_distances(void **state)
 }
 
 /* An increase from nothing is none to Prometheus. */
-static void the_failures_of_each_member_begin_at_zero(void **state)
+TEST_F(the_failures_of_each_member_begin_at_zero, begin, end)
 {
     const struct member_view flapping = {.name = span_text("flapping")};
-    (void)state;
     add("steady", STATUS_ALIVE, 0.25);
     add("flapping", STATUS_ALIVE, 0.25);
     for (int i = 0; i < 3; i++)
@@ -182,18 +176,4 @@ static void the_failures_of_each_member_begin_at_zero(void **state)
     assert_contains(text, "\nserf_peer_failures_total{peer=\"flapping\"} 3\n");
     assert_contains(text, "\nserf_peer_failures_total{peer=\"steady\"} 0\n");
     member_history_fini(&history);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-    const struct CMUnitTest tests[] = {
-        TEST(each_other_member_has_its_status_and_its_distance),
-        TEST(beyond_the_limit_peers_are_only_counted),
-        TEST(a_long_name_is_left_out_and_takes_no_room_from_others),
-        TEST(names_cannot_make_the_page_grow_without_end),
-        TEST(without_an_own_position_there_are_no_distances),
-        TEST(the_failures_of_each_member_begin_at_zero),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,9 +45,8 @@ static const char *page(void)
     return buffer_text(&out);
 }
 
-static void times_are_in_seconds(void **state)
+TEST_F(times_are_in_seconds, begin, end)
 {
-    (void)state;
     measure(&swim.probes, 1500000000);
     measure(&swim.probes, 500000000);
     assert_contains(page(), "# TYPE serf_memberlist_probe_seconds summary\n"
@@ -55,9 +54,8 @@ static void times_are_in_seconds(void **state)
                             "serf_memberlist_probe_seconds_count 2\n");
 }
 
-static void the_classes_of_a_histogram_add_up(void **state)
+TEST_F(the_classes_of_a_histogram_add_up, begin, end)
 {
-    (void)state;
     swim_count_round_trip(&swim, 250000);     /* exactly a bound */
     swim_count_round_trip(&swim, 250001);     /* just above it */
     swim_count_round_trip(&swim, 9000000000); /* above all */
@@ -70,10 +68,9 @@ static void the_classes_of_a_histogram_add_up(void **state)
 }
 
 /* Whoever reads the page takes another start for a restart. */
-static void the_start_of_the_process_is_the_same_on_each_page(void **state)
+TEST_F(the_start_of_the_process_is_the_same_on_each_page, begin, end)
 {
     char first[64];
-    (void)state;
     const char *line = strstr(page(), "\nprocess_start_time_seconds ");
     assert_non_null(line);
     snprintf(first, sizeof first, "%.*s\n", (int)strcspn(line + 1, "\n") + 1, line);
@@ -81,24 +78,21 @@ static void the_start_of_the_process_is_the_same_on_each_page(void **state)
         assert_contains(page(), first);
 }
 
-static void names_from_peers_stay_within_their_quotes(void **state)
+TEST_F(names_from_peers_stay_within_their_quotes, begin, end)
 {
-    (void)state;
     name_counts_add(&serf.events_by_name, span_text("a\"} 1\n\\b"));
     assert_contains(page(), "serf_events_total{name=\"a\\\"} 1\\n\\\\b\"} 1\n");
 }
 
-static void what_is_no_text_in_a_name_is_shown_by_its_number(void **state)
+TEST_F(what_is_no_text_in_a_name_is_shown_by_its_number, begin, end)
 {
-    (void)state;
     name_counts_add(&serf.events_by_name, span_text("\xc3\xbc \xff\x01\x7f \xe2\x82"));
     assert_contains(page(), "serf_events_total{name=\"\xc3\xbc \\\\xff\\\\x01\\\\x7f "
                             "\\\\xe2\\\\x82\"} 1\n");
 }
 
-static void an_event_called_other_shares_the_count_of_other_names(void **state)
+TEST_F(an_event_called_other_shares_the_count_of_other_names, begin, end)
 {
-    (void)state;
     char long_name[COUNTED_NAME_SIZE_MAX + 1];
     memset(long_name, 'x', sizeof long_name);
     name_counts_add(&serf.events_by_name, span_text("other"));
@@ -109,9 +103,8 @@ static void an_event_called_other_shares_the_count_of_other_names(void **state)
     assert_null(strstr(line + 1, "serf_events_total{"));
 }
 
-static void scripts_are_numbered_and_not_shown(void **state)
+TEST_F(scripts_are_numbered_and_not_shown, begin, end)
 {
-    (void)state;
     agent_metrics_script_ran(&agent, span_text("curl --token=s3cret"), 1000000000, false);
     agent_metrics_script_ran(&agent, span_text("true"), 1000000000, true);
     const char *text = page();
@@ -119,9 +112,8 @@ static void scripts_are_numbered_and_not_shown(void **state)
     assert_null(strstr(text, "s3cret"));
 }
 
-static void members_that_are_neither_failed_nor_gone_are_alive(void **state)
+TEST_F(members_that_are_neither_failed_nor_gone_are_alive, begin, end)
 {
-    (void)state;
     stats = (struct serf_stats){.members = 7, .failed = 2, .left = 1, .encrypted = true};
     const char *text = page();
     assert_contains(text, "serf_members{status=\"alive\"} 4\n");
@@ -129,9 +121,8 @@ static void members_that_are_neither_failed_nor_gone_are_alive(void **state)
     assert_contains(text, "serf_encrypted 1\n");
 }
 
-static void keys_are_told_apart_and_not_told(void **state)
+TEST_F(keys_are_told_apart_and_not_told, begin, end)
 {
-    (void)state;
     static const uint8_t first[16] = {1}, second[32] = {2};
     char text[KEY_FINGERPRINT_SIZE], line[96];
     keyring = keyring_new();
@@ -148,9 +139,8 @@ static void keys_are_told_apart_and_not_told(void **state)
     assert_null(strstr(page(), "serf_key_info"));
 }
 
-static void a_door_that_is_open_to_plaintext_shows(void **state)
+TEST_F(a_door_that_is_open_to_plaintext_shows, begin, end)
 {
-    (void)state;
     struct metric_sources sources = {.swim = &swim,
                                      .serf = &serf,
                                      .node = &node,
@@ -166,22 +156,4 @@ static void a_door_that_is_open_to_plaintext_shows(void **state)
     assert_contains(text, "\nserf_sends_unlabelled 1\n");
     assert_contains(text, "\nserf_accepts_unlabelled 0\n");
     assert_null(strstr(text, "serf_peer"));
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-    const struct CMUnitTest tests[] = {
-        TEST(times_are_in_seconds),
-        TEST(the_classes_of_a_histogram_add_up),
-        TEST(the_start_of_the_process_is_the_same_on_each_page),
-        TEST(names_from_peers_stay_within_their_quotes),
-        TEST(what_is_no_text_in_a_name_is_shown_by_its_number),
-        TEST(an_event_called_other_shares_the_count_of_other_names),
-        TEST(scripts_are_numbered_and_not_shown),
-        TEST(members_that_are_neither_failed_nor_gone_are_alive),
-        TEST(keys_are_told_apart_and_not_told),
-        TEST(a_door_that_is_open_to_plaintext_shows),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -98,9 +98,8 @@ static bool receives_in_the_next_second(void)
     return any;
 }
 
-static void a_statsd_that_works_is_kept_when_its_name_is_looked_up_again(void **state)
+TEST_F(a_statsd_that_works_is_kept_when_its_name_is_looked_up_again, begin, end)
 {
-    (void)state;
     struct metric_sinks_config config = {.loop = loop,
                                          .log = agent_log,
                                          .statsd_address = "statsd.localhost", /* 127.0.0.1, ::1 */
@@ -117,9 +116,8 @@ static void a_statsd_that_works_is_kept_when_its_name_is_looked_up_again(void **
     assert_int_equal(warnings, 1);
 }
 
-static void each_outage_is_told_once_and_loses_no_count(void **state)
+TEST_F(each_outage_is_told_once_and_loses_no_count, begin, end)
 {
-    (void)state;
     struct metric_sinks_config config = {
         .loop = loop, .log = agent_log, .statsd_address = "127.0.0.1", .sources = on_sources};
     if (!enter_own_network())
@@ -140,14 +138,4 @@ static void each_outage_is_told_once_and_loses_no_count(void **state)
         close(statsd);
         statsd = -1;
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(
-            a_statsd_that_works_is_kept_when_its_name_is_looked_up_again, begin, end),
-        cmocka_unit_test_setup_teardown(each_outage_is_told_once_and_loses_no_count, begin, end),
-    };
-    return cmocka_run_group_tests_name("metric_sinks", tests, NULL, NULL);
 }

@@ -53,9 +53,8 @@ static size_t count_of(const char *text, const char *part)
     return count;
 }
 
-static void counters_are_told_as_the_difference_since_the_last_time(void **state)
+TEST_F(counters_are_told_as_the_difference_since_the_last_time, begin, end)
 {
-    (void)state;
     swim.alive = 3;
     assert_contains(write_at(S), "serf-agent.memberlist.msg.alive:3.000000|c\n");
     assert_int_equal(count_of(write_at(S), "msg.alive"), 0);
@@ -63,9 +62,8 @@ static void counters_are_told_as_the_difference_since_the_last_time(void **state
     assert_contains(write_at(S), "serf-agent.memberlist.msg.alive:2.000000|c\n");
 }
 
-static void measurements_are_told_one_by_one_in_milliseconds(void **state)
+TEST_F(measurements_are_told_one_by_one_in_milliseconds, begin, end)
 {
-    (void)state;
     measure(&swim.probes, 1500000);
     measure(&swim.probes, 2000000);
     measure(&serf.messages_sent, 17);
@@ -76,9 +74,8 @@ static void measurements_are_told_one_by_one_in_milliseconds(void **state)
     assert_int_equal(count_of(write_at(S), "probeNode"), 0);
 }
 
-static void more_measurements_than_are_kept_are_told_with_their_share(void **state)
+TEST_F(more_measurements_than_are_kept_are_told_with_their_share, begin, end)
 {
-    (void)state;
     for (int i = 0; i < 4 * MEASUREMENTS_KEPT; i++)
         measure(&serf.messages_received, (uint64_t)i);
     const char *text = write_at(S);
@@ -88,9 +85,8 @@ static void more_measurements_than_are_kept_are_told_with_their_share(void **sta
     assert_int_equal(count_of(text, ":95.000000|ms"), 0);
 }
 
-static void only_gauges_carry_the_host_name(void **state)
+TEST_F(only_gauges_carry_the_host_name, begin, end)
 {
-    (void)state;
     swim.dead = 1;
     const char *text = write_at(S);
     assert_contains(text, "serf-agent.box.memberlist.health.score:0.000000|g\n");
@@ -98,9 +94,8 @@ static void only_gauges_carry_the_host_name(void **state)
     assert_int_equal(count_of(text, "box.memberlist.msg"), 0);
 }
 
-static void gauges_are_told_when_they_change_and_every_ten_seconds(void **state)
+TEST_F(gauges_are_told_when_they_change_and_every_ten_seconds, begin, end)
 {
-    (void)state;
     write_at(S);
     stats.health_score = 2;
     assert_int_equal(count_of(write_at(S + S / 2), "health.score"), 0);
@@ -109,16 +104,14 @@ static void gauges_are_told_when_they_change_and_every_ten_seconds(void **state)
     assert_contains(write_at(12 * S), "health.score:2.000000|g\n");
 }
 
-static void names_from_peers_cannot_break_a_line(void **state)
+TEST_F(names_from_peers_cannot_break_a_line, begin, end)
 {
-    (void)state;
     name_counts_add(&serf.events_by_name, span_text("a b:c|d\ne@f#g"));
     assert_contains(write_at(S), "serf-agent.serf.events.a_b_c_d_e_f_g:1.000000|c\n");
 }
 
-static void beyond_a_hundred_names_all_others_count_together(void **state)
+TEST_F(beyond_a_hundred_names_all_others_count_together, begin, end)
 {
-    (void)state;
     char name[16];
     for (int i = 0; i < NAME_COUNTS_MAX + 7; i++) {
         snprintf(name, sizeof name, "n%d", i);
@@ -132,9 +125,8 @@ static void beyond_a_hundred_names_all_others_count_together(void **state)
     assert_int_equal(count_of(text, "serf.events.n100"), 0);
 }
 
-static void a_long_name_counts_as_other(void **state)
+TEST_F(a_long_name_counts_as_other, begin, end)
 {
-    (void)state;
     char name[COUNTED_NAME_SIZE_MAX + 1];
     memset(name, 'x', sizeof name);
     name_counts_add(&serf.queries_by_name, span_make(name, sizeof name));
@@ -143,16 +135,14 @@ static void a_long_name_counts_as_other(void **state)
     assert_int_equal(serf.queries_by_name.count, 1);
 }
 
-static void scripts_have_a_time_for_each_run(void **state)
+TEST_F(scripts_have_a_time_for_each_run, begin, end)
 {
-    (void)state;
     agent_metrics_script_ran(&agent, span_text("echo hi; true"), 5000000, true);
     assert_contains(write_at(S), "serf-agent.agent.invoke.echo_hi;_true:5.000000|ms\n");
 }
 
-static void packets_end_between_two_lines(void **state)
+TEST_F(packets_end_between_two_lines, begin, end)
 {
-    (void)state;
     struct span text = span_text("aaa\nbbb\nccc\n");
     assert_int_equal(metric_lines_packet(text, 8).size, 8);
     assert_int_equal(metric_lines_packet(text, 11).size, 8);
@@ -172,31 +162,11 @@ static void note_page_name(void *context, const struct metric *metric)
     *last = metric->page_name ? metric->page_name : *last;
 }
 
-static void what_is_on_a_page_says_what_it_is(void **state)
+TEST_F(what_is_on_a_page_says_what_it_is, begin, end)
 {
-    (void)state;
     const char *last = NULL;
     struct metric_sources sources = {
         .swim = &swim, .serf = &serf, .node = &node, .agent = &agent, .stats = stats};
     name_counts_add(&serf.events_by_name, span_text("deploy"));
     metrics_visit(&sources, note_page_name, &last);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
-    const struct CMUnitTest tests[] = {
-        TEST(counters_are_told_as_the_difference_since_the_last_time),
-        TEST(measurements_are_told_one_by_one_in_milliseconds),
-        TEST(more_measurements_than_are_kept_are_told_with_their_share),
-        TEST(only_gauges_carry_the_host_name),
-        TEST(gauges_are_told_when_they_change_and_every_ten_seconds),
-        TEST(names_from_peers_cannot_break_a_line),
-        TEST(beyond_a_hundred_names_all_others_count_together),
-        TEST(a_long_name_counts_as_other),
-        TEST(scripts_have_a_time_for_each_run),
-        TEST(packets_end_between_two_lines),
-        TEST(what_is_on_a_page_says_what_it_is),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 enum { WORDS_MAX = 64 };
 
@@ -35,26 +35,23 @@ static size_t wants_named(const char *list, enum event_subject subject, const ch
     return wants(list, &(struct event_key){.subject = subject, .name = span_text(name)});
 }
 
-static void star_and_nothing_mean_everything(void **state)
+TEST(star_and_nothing_mean_everything)
 {
-    (void)state;
     assert_int_equal(wants_member("*", MEMBER_EVENT_REAP), 1);
     assert_int_equal(wants_named("", EVENT_USER, "x"), 1);
     assert_int_equal(wants_named("user:a,*", EVENT_QUERY, "x"), 1);
 }
 
-static void words_select_their_events_only(void **state)
+TEST(words_select_their_events_only)
 {
-    (void)state;
     assert_int_equal(wants_member("member-join,member-failed", MEMBER_EVENT_FAILED), 1);
     assert_int_equal(wants_member("member-join,member-failed", MEMBER_EVENT_LEAVE), 0);
     assert_int_equal(wants_named("user", EVENT_QUERY, "x"), 0);
     assert_int_equal(wants_named("user:", EVENT_USER, "anything"), 1);
 }
 
-static void each_member_event_has_a_word_of_its_own(void **state)
+TEST(each_member_event_has_a_word_of_its_own)
 {
-    (void)state;
     static const char *const words[] = {"member-join", "member-leave", "member-failed",
                                         "member-update", "member-reap"};
     for (unsigned i = 0; i < 5; i++) {
@@ -67,9 +64,8 @@ static void each_member_event_has_a_word_of_its_own(void **state)
     }
 }
 
-static void names_match_exactly(void **state)
+TEST(names_match_exactly)
 {
-    (void)state;
     assert_int_equal(wants_named("user:deploy", EVENT_USER, "deploy"), 1);
     assert_int_equal(wants_named("user:deploy", EVENT_USER, "deploys"), 0);
     assert_int_equal(wants_named("user:deploy", EVENT_QUERY, "deploy"), 0);
@@ -78,9 +74,8 @@ static void names_match_exactly(void **state)
     assert_int_equal(wants_named("user,user:a,user:b,*", EVENT_USER, "a"), 3);
 }
 
-static void other_words_are_named(void **state)
+TEST(other_words_are_named)
 {
-    (void)state;
     static const char *const bad[][2] = {{"member-join:x", "member-join:x"},
                                          {" user", " user"},
                                          {"user, query", " query"},
@@ -104,16 +99,4 @@ static void other_words_are_named(void **state)
     many[sizeof many - 1] = '\0';
     assert_int_equal(read_list(&filters, many), EVENT_FILTERS_TOO_MANY);
     assert_int_equal(filters.count, WORDS_MAX + 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(star_and_nothing_mean_everything),
-        cmocka_unit_test(words_select_their_events_only),
-        cmocka_unit_test(each_member_event_has_a_word_of_its_own),
-        cmocka_unit_test(names_match_exactly),
-        cmocka_unit_test(other_words_are_named),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,9 +23,8 @@ static void refuses(const char *pattern, const char *reason)
     buffer_fini(&error);
 }
 
-static void an_expression_matches_where_it_is_found(void **state)
+TEST(an_expression_matches_where_it_is_found)
 {
-    (void)state;
     matches("eb", "web", true);
     matches("^eb", "web", false);
     matches("^w|x$", "web", true);
@@ -36,9 +35,8 @@ static void an_expression_matches_where_it_is_found(void **state)
     expressions_forget();
 }
 
-static void a_place_may_be_repeated_as_in_re2(void **state)
+TEST(a_place_may_be_repeated_as_in_re2)
 {
-    (void)state;
     matches("^*web", "a web", true);
     matches("^+web", "a web", false);
     matches("^+web", "web", true);
@@ -52,9 +50,8 @@ static void a_place_may_be_repeated_as_in_re2(void **state)
     expressions_forget();
 }
 
-static void a_character_code_is_no_repeat_count(void **state)
+TEST(a_character_code_is_no_repeat_count)
 {
-    (void)state;
     matches("^\\x{2013}.*|a.*", "\xe2\x80\x93", true);
     matches("^\\x{2013}.*|a.*", "web", false);
     matches("^\\x{61}+$", "aaa", true);
@@ -64,9 +61,8 @@ static void a_character_code_is_no_repeat_count(void **state)
     expressions_forget();
 }
 
-static void what_is_no_expression_is_refused_each_time_it_comes(void **state)
+TEST(what_is_no_expression_is_refused_each_time_it_comes)
 {
-    (void)state;
     for (int i = 0; i < 2; i++) {
         refuses("(", "error parsing regexp: missing closing parenthesis: `(`");
         refuses("(a)\\1", "error parsing regexp: references back are not supported: `(a)\\1`");
@@ -79,9 +75,8 @@ static void what_is_no_expression_is_refused_each_time_it_comes(void **state)
     expressions_forget();
 }
 
-static void one_that_takes_too_many_steps_matches_nobody_and_says_so(void **state)
+TEST(one_that_takes_too_many_steps_matches_nobody_and_says_so)
 {
-    (void)state;
     struct buffer error;
     buffer_init(&error, 4096);
     const char *text = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa!";
@@ -92,9 +87,8 @@ static void one_that_takes_too_many_steps_matches_nobody_and_says_so(void **stat
 }
 
 /* More than stay compiled, twice over: each is matched by its own expression. */
-static void however_many_come_each_is_matched_by_its_own(void **state)
+TEST(however_many_come_each_is_matched_by_its_own)
 {
-    (void)state;
     for (int turn = 0; turn < 2; turn++)
         for (int i = 0; i < 3 * EXPRESSIONS_KNOWN; i++) {
             char pattern[32], text[32], other[32];
@@ -105,17 +99,4 @@ static void however_many_come_each_is_matched_by_its_own(void **state)
             matches(pattern, other, false);
         }
     expressions_forget();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_expression_matches_where_it_is_found),
-        cmocka_unit_test(a_place_may_be_repeated_as_in_re2),
-        cmocka_unit_test(a_character_code_is_no_repeat_count),
-        cmocka_unit_test(what_is_no_expression_is_refused_each_time_it_comes),
-        cmocka_unit_test(one_that_takes_too_many_steps_matches_nobody_and_says_so),
-        cmocka_unit_test(however_many_come_each_is_matched_by_its_own),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

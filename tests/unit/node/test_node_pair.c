@@ -78,10 +78,9 @@ static void join(struct member *member, const struct endpoint *to)
     assert_true(loop_until(loop, &member->done, before + 1));
 }
 
-static void two_members_join_and_one_leaves(void **state)
+TEST_F(two_members_join_and_one_leaves, set_up, tear_down)
 {
     struct endpoint to = node_advertised(a.node);
-    (void)state;
     join(&b, &to);
     assert_string_equal(b.error, "");
     assert_true(b.ok);
@@ -96,10 +95,9 @@ static void two_members_join_and_one_leaves(void **state)
     assert_int_equal(a.events[MEMBER_EVENT_FAILED], 0);
 }
 
-static void a_member_that_is_gone_is_failed_by_the_other(void **state)
+TEST_F(a_member_that_is_gone_is_failed_by_the_other, set_up, tear_down)
 {
     struct endpoint to = node_advertised(a.node);
-    (void)state;
     join(&b, &to);
     assert_true(loop_until(loop, &a.events[MEMBER_EVENT_JOIN], 2));
     node_free(b.node);
@@ -107,11 +105,10 @@ static void a_member_that_is_gone_is_failed_by_the_other(void **state)
     assert_true(loop_until(loop, &a.events[MEMBER_EVENT_FAILED], 1));
 }
 
-static void a_join_that_is_refused_says_so(void **state)
+TEST_F(a_join_that_is_refused_says_so, set_up, tear_down)
 {
     struct endpoint to = node_advertised(b.node);
     char expected[128], text[ENDPOINT_TEXT_SIZE];
-    (void)state;
     node_free(b.node);
     b.node = NULL;
     join(&a, &to);
@@ -119,16 +116,4 @@ static void a_join_that_is_refused_says_so(void **state)
     snprintf(expected, sizeof expected, "dial tcp %s: connect: connection refused",
              endpoint_text(&to, text));
     assert_non_null(strstr(a.error, expected));
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(two_members_join_and_one_leaves),
-        TEST(a_member_that_is_gone_is_failed_by_the_other),
-        TEST(a_join_that_is_refused_says_so),
-    };
-    return cmocka_run_group_tests_name("node_pair", tests, NULL, NULL);
 }

@@ -283,16 +283,14 @@ static void check(const struct meaning *meaning, const char *before, const char 
     buffer_fini(&error);
 }
 
-static void a_pattern_means_what_it_means_to_re2(void **state)
+TEST(a_pattern_means_what_it_means_to_re2)
 {
-    (void)state;
     for (size_t i = 0; i < MEANINGS; i++)
         check(&meanings[i], "", "");
 }
 
-static void a_pattern_means_the_same_in_a_group_and_beside_another(void **state)
+TEST(a_pattern_means_the_same_in_a_group_and_beside_another)
 {
-    (void)state;
     for (size_t i = 0; i < MEANINGS; i++) {
         const char *quoted = strstr(meanings[i].pattern, "\\Q");
         if (quoted && !strstr(quoted, "\\E"))
@@ -304,9 +302,8 @@ static void a_pattern_means_the_same_in_a_group_and_beside_another(void **state)
     }
 }
 
-static void the_longest_pattern_has_room_for_its_translation(void **state)
+TEST(the_longest_pattern_has_room_for_its_translation)
 {
-    (void)state;
     char pattern[EXPRESSION_SIZE_MAX + 1] = "(?i)";
     for (size_t size = 4; size < EXPRESSION_SIZE_MAX; size += 2)
         memcpy(pattern + size, "\\W", 3);
@@ -314,14 +311,4 @@ static void the_longest_pattern_has_room_for_its_translation(void **state)
     buffer_init(&text, RE2_GROWTH_MAX * EXPRESSION_SIZE_MAX);
     assert_null(re2_translate(span_text(pattern), &text));
     buffer_fini(&text);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_pattern_means_what_it_means_to_re2),
-        cmocka_unit_test(a_pattern_means_the_same_in_a_group_and_beside_another),
-        cmocka_unit_test(the_longest_pattern_has_room_for_its_translation),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "files.h"
 #include "snapshot_file.h"
@@ -140,9 +140,8 @@ static void wait_for_size(uint64_t size, struct loop *turning)
     assert_int_equal(file_size(), size);
 }
 
-static void a_new_file_is_made_and_holds_what_was_appended(void **state)
+TEST_F(a_new_file_is_made_and_holds_what_was_appended, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     assert_non_null(file);
     struct stat status;
@@ -155,9 +154,8 @@ static void a_new_file_is_made_and_holds_what_was_appended(void **state)
     assert_int_equal(said.size, 0);
 }
 
-static void a_line_is_written_in_the_next_turn(void **state)
+TEST_F(a_line_is_written_in_the_next_turn, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     snapshot_file_append(file, span_text("clock: 1\n"), false);
     assert_int_equal(file_size(), 0);
@@ -167,9 +165,8 @@ static void a_line_is_written_in_the_next_turn(void **state)
 }
 
 /* A handler that ends the agent must not get its event again. */
-static void an_urgent_line_is_waited_for(void **state)
+TEST_F(an_urgent_line_is_waited_for, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     write_delay_us = 5000;
     snapshot_file_append(file, span_text("clock: 1\n"), false);
@@ -181,9 +178,8 @@ static void an_urgent_line_is_waited_for(void **state)
 }
 
 /* Each of them would be written by itself, if the loop waited for all. */
-static void a_slow_disk_does_not_set_the_pace_of_urgent_lines(void **state)
+TEST_F(a_slow_disk_does_not_set_the_pace_of_urgent_lines, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     write_delay_us = 20000;
     for (int i = 0; i < 100; i++)
@@ -193,9 +189,8 @@ static void a_slow_disk_does_not_set_the_pace_of_urgent_lines(void **state)
     snapshot_file_close(file);
 }
 
-static void a_torn_line_is_cut_off_before_anything_is_appended(void **state)
+TEST_F(a_torn_line_is_cut_off_before_anything_is_appended, set_up, tear_down)
 {
-    (void)state;
     put("alive: a 10.0.0.1:1\nalive: b 10.0");
     struct snapshot_file *file = open_it();
     assert_non_null(file);
@@ -205,9 +200,8 @@ static void a_torn_line_is_cut_off_before_anything_is_appended(void **state)
     assert_file("alive: a 10.0.0.1:1\nclock: 1\n");
 }
 
-static void damaged_lines_are_told_of_in_one_line(void **state)
+TEST_F(damaged_lines_are_told_of_in_one_line, set_up, tear_down)
 {
-    (void)state;
     put("clock: 7\n?\n?\nclock: x\n");
     struct snapshot_file *file = open_it();
     assert_int_equal(snapshot.clock, 7);
@@ -219,9 +213,8 @@ static void damaged_lines_are_told_of_in_one_line(void **state)
     snapshot_file_close(file);
 }
 
-static void the_time_of_the_file_is_that_of_the_end(void **state)
+TEST_F(the_time_of_the_file_is_that_of_the_end, set_up, tear_down)
 {
-    (void)state;
     const struct timespec before[2] = {{.tv_sec = 1000000}, {.tv_sec = 1000000}};
     struct stat status;
     put("clock: 1\n");
@@ -235,9 +228,8 @@ static void the_time_of_the_file_is_that_of_the_end(void **state)
     assert_true(status.st_mtime > 1000000);
 }
 
-static void a_file_that_cannot_be_opened_is_an_error(void **state)
+TEST_F(a_file_that_cannot_be_opened_is_an_error, set_up, tear_down)
 {
-    (void)state;
     assert_int_equal(mkdir(path, 0700), 0);
     assert_null(open_it());
     char expected[256];
@@ -263,9 +255,8 @@ static void grow_until_it_is_replaced(struct snapshot_file *file)
     assert_int_equal(written_anew, 1);
 }
 
-static void a_file_that_has_grown_is_replaced_by_a_short_one(void **state)
+TEST_F(a_file_that_has_grown_is_replaced_by_a_short_one, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     buffer_append_text(&anew, "alive: somebody 10.20.30.40:7946\nclock: 9\n");
     grow_until_it_is_replaced(file);
@@ -289,9 +280,8 @@ static void a_file_that_has_grown_is_replaced_by_a_short_one(void **state)
     buffer_fini(&reason);
 }
 
-static void a_close_amid_a_replacement_loses_nothing(void **state)
+TEST_F(a_close_amid_a_replacement_loses_nothing, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     buffer_append_text(&anew, "clock: 9\n");
     grow_until_it_is_replaced(file);
@@ -313,9 +303,8 @@ static void turn_until_said(const char *text)
     assert_non_null(strstr(buffer_text(&said), text));
 }
 
-static void a_disk_that_hangs_is_named_and_gets_all_lines_later(void **state)
+TEST_F(a_disk_that_hangs_is_named_and_gets_all_lines_later, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     write_delay_us = UINT_MAX;
     snapshot_file_append(file, span_text("clock: 1\n"), true);
@@ -344,9 +333,8 @@ static void limit_files_no_more(void)
     signal(SIGXFSZ, SIG_DFL);
 }
 
-static void a_replacement_that_fails_leaves_the_old_file_whole(void **state)
+TEST_F(a_replacement_that_fails_leaves_the_old_file_whole, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     append_lines(file, 128 * 1024 / 33 + 200);
     snapshot_file_append(file, span_text("clock: 13\n"), true);
@@ -364,9 +352,8 @@ static void a_replacement_that_fails_leaves_the_old_file_whole(void **state)
     assert_file("clock: 14\n");
 }
 
-static void a_full_disk_is_one_line_in_the_log_until_there_is_room(void **state)
+TEST_F(a_full_disk_is_one_line_in_the_log_until_there_is_room, set_up, tear_down)
 {
-    (void)state;
     char expected[512];
     struct snapshot_file *file = open_it();
     buffer_append_text(&anew, "alive: somebody 10.20.30.40:7946\n");
@@ -390,9 +377,8 @@ static void a_full_disk_is_one_line_in_the_log_until_there_is_room(void **state)
     assert_file("alive: somebody 10.20.30.40:7946\n");
 }
 
-static void what_is_lost_at_the_end_is_said(void **state)
+TEST_F(what_is_lost_at_the_end_is_said, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     buffer_append_text(&anew, "alive: somebody 10.20.30.40:7946\n");
     limit_files_to(20);
@@ -404,11 +390,10 @@ static void what_is_lost_at_the_end_is_said(void **state)
 }
 
 /* More than is kept of them while the file is rewritten: that is done once more. */
-static void lines_that_are_too_many_are_part_of_another_rewrite(void **state)
+TEST_F(lines_that_are_too_many_are_part_of_another_rewrite, set_up, tear_down)
 {
     enum { LINE = 1024 * 1024, LINES = 17 };
     char *line = malloc(LINE);
-    (void)state;
     assert_non_null(line);
     memset(line, '#', LINE);
     line[LINE - 1] = '\n';
@@ -423,9 +408,8 @@ static void lines_that_are_too_many_are_part_of_another_rewrite(void **state)
     free(line);
 }
 
-static void what_a_sync_lost_is_written_anew(void **state)
+TEST_F(what_a_sync_lost_is_written_anew, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     buffer_append_text(&anew, "clock: 1\nclock: 2\n");
     snapshot_file_append(file, span_text("clock: 2\n"), false);
@@ -436,9 +420,8 @@ static void what_a_sync_lost_is_written_anew(void **state)
                                             "serf: Snapshot is being kept again\n");
 }
 
-static void a_directory_that_was_removed_and_is_back_gets_the_whole_file(void **state)
+TEST_F(a_directory_that_was_removed_and_is_back_gets_the_whole_file, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     buffer_append_text(&anew, "clock: 1\nclock: 2\n");
     snapshot_file_append(file, span_text("clock: 1\n"), true);
@@ -469,9 +452,8 @@ static void the_file_belongs_to_somebody_who_may_not_write_it(void)
     assert_int_equal(seteuid(NOBODY), 0);
 }
 
-static void a_new_file_that_cannot_be_opened_is_not_replaced_at_once(void **state)
+TEST_F(a_new_file_that_cannot_be_opened_is_not_replaced_at_once, set_up, tear_down)
 {
-    (void)state;
     struct snapshot_file *file = open_it();
     the_file_belongs_to_somebody_who_may_not_write_it();
     buffer_append_text(&anew, "clock: 1\n");
@@ -491,30 +473,4 @@ static void a_new_file_that_cannot_be_opened_is_not_replaced_at_once(void **stat
     assert_null(strstr(buffer_text(&said), "lacks"));
     if (getuid() == 0)
         assert_true(seteuid(0) == 0 && setegid(0) == 0);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(a_new_file_is_made_and_holds_what_was_appended),
-        TEST(a_line_is_written_in_the_next_turn),
-        TEST(an_urgent_line_is_waited_for),
-        TEST(a_slow_disk_does_not_set_the_pace_of_urgent_lines),
-        TEST(a_disk_that_hangs_is_named_and_gets_all_lines_later),
-        TEST(a_torn_line_is_cut_off_before_anything_is_appended),
-        TEST(damaged_lines_are_told_of_in_one_line),
-        TEST(the_time_of_the_file_is_that_of_the_end),
-        TEST(a_file_that_cannot_be_opened_is_an_error),
-        TEST(a_file_that_has_grown_is_replaced_by_a_short_one),
-        TEST(a_close_amid_a_replacement_loses_nothing),
-        TEST(a_replacement_that_fails_leaves_the_old_file_whole),
-        TEST(a_full_disk_is_one_line_in_the_log_until_there_is_room),
-        TEST(what_is_lost_at_the_end_is_said),
-        TEST(lines_that_are_too_many_are_part_of_another_rewrite),
-        TEST(what_a_sync_lost_is_written_anew),
-        TEST(a_new_file_that_cannot_be_opened_is_not_replaced_at_once),
-        TEST(a_directory_that_was_removed_and_is_back_gets_the_whole_file),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

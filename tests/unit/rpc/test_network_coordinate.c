@@ -1,10 +1,6 @@
 #include "member_list.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static void write_coordinate(struct buffer *out, double x, double y, double height,
                              double adjustment)
@@ -36,35 +32,22 @@ static double distance(double adjustment)
     return network_coordinate_distance(&a, &b);
 }
 
-static void the_distance_is_that_of_the_vectors_with_heights_and_adjustments(void **state)
+TEST(the_distance_is_that_of_the_vectors_with_heights_and_adjustments)
 {
-    (void)state;
     assert_true(distance(0) == 5.75);
     assert_true(distance(-0.75) == 5);
 }
 
-static void an_adjustment_that_would_make_it_negative_does_not_count(void **state)
+TEST(an_adjustment_that_would_make_it_negative_does_not_count)
 {
-    (void)state;
     assert_true(distance(-6) == 5.75);
 }
 
-static void what_is_no_coordinate_is_refused(void **state)
+TEST(what_is_no_coordinate_is_refused)
 {
-    (void)state;
     struct network_coordinate coordinate;
     assert_false(network_coordinate_read(span_text("\xa1x"), &coordinate));
     assert_false(network_coordinate_read(span_text("\x81\xa3Vec\x01"), &coordinate));
     assert_false(network_coordinate_read(span_text("\x81\xa3Vec\xdc\x7f\xff"), &coordinate));
     assert_false(network_coordinate_read(span_text("\x81\xa3Vec\x92\x01\xa1x"), &coordinate));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_distance_is_that_of_the_vectors_with_heights_and_adjustments),
-        cmocka_unit_test(an_adjustment_that_would_make_it_negative_does_not_count),
-        cmocka_unit_test(what_is_no_coordinate_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,6 @@
 #include "rpc_client.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static void parses(const char *text, const char *host, unsigned port)
 {
@@ -28,9 +24,8 @@ static void refuses(const char *text, const char *reason)
     buffer_fini(&error);
 }
 
-static void hosts_and_ports_are_taken_apart(void **state)
+TEST(hosts_and_ports_are_taken_apart)
 {
-    (void)state;
     parses("127.0.0.1:7373", "127.0.0.1", 7373);
     parses("[::1]:7373", "::1", 7373);
     parses("localhost:1", "localhost", 1);
@@ -41,9 +36,8 @@ static void hosts_and_ports_are_taken_apart(void **state)
     parses("[fe80::1%eth0]:7373", "fe80::1%eth0", 7373);
 }
 
-static void an_ipv6_address_bare_or_in_brackets_may_leave_its_port_out(void **state)
+TEST(an_ipv6_address_bare_or_in_brackets_may_leave_its_port_out)
 {
-    (void)state;
     parses("::1", "::1", 7373);
     parses("[::1]", "::1", 7373);
     parses("fd00:0:0:0:0:0:0:1234", "fd00:0:0:0:0:0:0:1234", 7373);
@@ -51,9 +45,8 @@ static void an_ipv6_address_bare_or_in_brackets_may_leave_its_port_out(void **st
     parses("::", "::", 7373);
 }
 
-static void a_unix_socket_is_a_path_behind_its_prefix(void **state)
+TEST(a_unix_socket_is_a_path_behind_its_prefix)
 {
-    (void)state;
     struct rpc_address address;
     struct buffer error;
     char path[200];
@@ -78,9 +71,8 @@ static void a_unix_socket_is_a_path_behind_its_prefix(void **state)
     buffer_fini(&error);
 }
 
-static void none_switches_rpc_off(void **state)
+TEST(none_switches_rpc_off)
 {
-    (void)state;
     struct rpc_address address;
     struct buffer error;
     buffer_init(&error, 1024);
@@ -90,9 +82,8 @@ static void none_switches_rpc_off(void **state)
     buffer_fini(&error);
 }
 
-static void what_is_wrong_is_said_in_the_references_words(void **state)
+TEST(what_is_wrong_is_said_in_the_references_words)
 {
-    (void)state;
     refuses("", "missing address");
     refuses("foo", "address foo: missing port in address");
     refuses("127.0.0.1", "address 127.0.0.1: missing port in address");
@@ -105,16 +96,4 @@ static void what_is_wrong_is_said_in_the_references_words(void **state)
     refuses("foo:-1", "address -1: invalid port");
     refuses("foo:-", "lookup tcp/-: unknown port");
     refuses("foo:abc", "lookup tcp/abc: unknown port");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(hosts_and_ports_are_taken_apart),
-        cmocka_unit_test(an_ipv6_address_bare_or_in_brackets_may_leave_its_port_out),
-        cmocka_unit_test(a_unix_socket_is_a_path_behind_its_prefix),
-        cmocka_unit_test(none_switches_rpc_off),
-        cmocka_unit_test(what_is_wrong_is_said_in_the_references_words),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

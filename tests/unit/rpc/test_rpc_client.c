@@ -46,9 +46,8 @@ static void join_ends_with(struct script *script, const char *wanted)
     script_end(script);
 }
 
-static void an_answer_comes_byte_by_byte(void **state)
+TEST(an_answer_comes_byte_by_byte)
 {
-    (void)state;
     struct script script;
     script_init(&script);
     say_header(&script, "", 1);
@@ -57,9 +56,8 @@ static void an_answer_comes_byte_by_byte(void **state)
     join_ends_with(&script, "");
 }
 
-static void an_error_is_the_agents_words_with_or_without_a_body(void **state)
+TEST(an_error_is_the_agents_words_with_or_without_a_body)
 {
-    (void)state;
     struct script script;
     script_init(&script);
     say_header(&script, "", 1);
@@ -76,9 +74,8 @@ static void an_error_is_the_agents_words_with_or_without_a_body(void **state)
     join_ends_with(&script, "Authentication required");
 }
 
-static void a_lost_connection_is_client_closed_or_eof(void **state)
+TEST(a_lost_connection_is_client_closed_or_eof)
 {
-    (void)state;
     struct script script;
     script_init(&script);
     say_header(&script, "", 1);
@@ -89,9 +86,8 @@ static void a_lost_connection_is_client_closed_or_eof(void **state)
     join_ends_with(&script, "EOF");
 }
 
-static void opening_fails_in_the_references_words(void **state)
+TEST(opening_fails_in_the_references_words)
 {
-    (void)state;
     struct script script;
     script_init(&script);
     open_client(&script, "", "client closed");
@@ -112,9 +108,8 @@ static void opening_fails_in_the_references_words(void **state)
 }
 
 /* Whoever only waits for records writes nothing, and would wait for ever. */
-static void a_client_asks_the_kernel_to_notice_that_the_machine_is_gone(void **state)
+TEST(a_client_asks_the_kernel_to_notice_that_the_machine_is_gone)
 {
-    (void)state;
     struct script script;
     script_init(&script);
     say_header(&script, "", 1);
@@ -139,9 +134,8 @@ static void count_record(void *context, uint64_t seq, struct span body)
     ++*count;
 }
 
-static void records_may_come_before_the_answer(void **state)
+TEST(records_may_come_before_the_answer)
 {
-    (void)state;
     struct script script;
     script_init(&script);
     say_header(&script, "", 1);
@@ -168,9 +162,8 @@ static void records_may_come_before_the_answer(void **state)
     script_end(&script);
 }
 
-static void what_another_service_says_is_told_with_the_right_port(void **state)
+TEST(what_another_service_says_is_told_with_the_right_port)
 {
-    (void)state;
     static const struct {
         const char *said, *told;
     } services[] = {
@@ -191,9 +184,8 @@ static void what_another_service_says_is_told_with_the_right_port(void **state)
 }
 
 /* The agent would close the connection, and not say why. */
-static void a_payload_that_no_agent_takes_is_not_sent(void **state)
+TEST(a_payload_that_no_agent_takes_is_not_sent)
 {
-    (void)state;
     static const char payload[RPC_STRING_SIZE_MAX + 1];
     const struct rpc_event event = {.name = span_text("deploy"),
                                     .payload = span_make(payload, sizeof payload)};
@@ -213,9 +205,8 @@ static void a_payload_that_no_agent_takes_is_not_sent(void **state)
     script_end(&script);
 }
 
-static void nobody_listening_is_connection_refused(void **state)
+TEST(nobody_listening_is_connection_refused)
 {
-    (void)state;
     int bound = socket(AF_INET, SOCK_STREAM, 0); /* bound, so that nobody else takes the port */
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof address;
@@ -234,9 +225,8 @@ static void nobody_listening_is_connection_refused(void **state)
 
 /* An agent that keeps the connection open and says nothing more: a deadline that is over at once
  * ends the wait. */
-static void a_silent_agent_is_given_up(void **state)
+TEST(a_silent_agent_is_given_up)
 {
-    (void)state;
     struct script script;
     script_init(&script);
     say_header(&script, "", 1);
@@ -298,9 +288,8 @@ static struct rpc_client *call_second_address(struct script *script, struct buff
     return client;
 }
 
-static void an_address_that_refused_is_no_part_of_a_later_error(void **state)
+TEST(an_address_that_refused_is_no_part_of_a_later_error)
 {
-    (void)state;
     struct script script;
     struct buffer error;
     buffer_init(&error, 4096);
@@ -313,9 +302,8 @@ static void an_address_that_refused_is_no_part_of_a_later_error(void **state)
     script_end(&script);
 }
 
-static void a_silent_address_leaves_time_for_the_next_one(void **state)
+TEST(a_silent_address_leaves_time_for_the_next_one)
 {
-    (void)state;
     struct script script;
     struct buffer error;
     buffer_init(&error, 4096);
@@ -328,23 +316,4 @@ static void a_silent_address_leaves_time_for_the_next_one(void **state)
     rpc_client_free(client);
     buffer_fini(&error);
     script_end(&script);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_answer_comes_byte_by_byte),
-        cmocka_unit_test(an_error_is_the_agents_words_with_or_without_a_body),
-        cmocka_unit_test(a_lost_connection_is_client_closed_or_eof),
-        cmocka_unit_test(opening_fails_in_the_references_words),
-        cmocka_unit_test(a_client_asks_the_kernel_to_notice_that_the_machine_is_gone),
-        cmocka_unit_test(what_another_service_says_is_told_with_the_right_port),
-        cmocka_unit_test(records_may_come_before_the_answer),
-        cmocka_unit_test(a_payload_that_no_agent_takes_is_not_sent),
-        cmocka_unit_test(nobody_listening_is_connection_refused),
-        cmocka_unit_test(a_silent_agent_is_given_up),
-        cmocka_unit_test(an_address_that_refused_is_no_part_of_a_later_error),
-        cmocka_unit_test(a_silent_address_leaves_time_for_the_next_one),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,11 +2,7 @@
 #include "capture.h"
 #include "rpc_message.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 /* Reads the capture, which must be one whole object, into `message`; its spans borrow from
  * `bytes`. */
@@ -34,9 +30,8 @@ static void writes_back(const struct buffer *bytes, const struct msgpack_structu
 
 #define assert_text(span, text) assert_true(span_equal_text((span), (text)))
 
-static void headers_and_handshake(void **state)
+TEST(headers_and_handshake)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_request_header request;
     read_capture("82a7436f6d6d616e64a968616e647368616b65a353657101", &rpc_request_header_structure,
@@ -59,9 +54,8 @@ static void headers_and_handshake(void **state)
     buffer_fini(&bytes);
 }
 
-static void errors_of_32_bytes_are_str8(void **state)
+TEST(errors_of_32_bytes_are_str8)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_response_header response = {span_text("Stream with given sequence exists"), 2};
     buffer_init(&bytes, 256);
@@ -72,9 +66,8 @@ static void errors_of_32_bytes_are_str8(void **state)
     buffer_fini(&bytes);
 }
 
-static void auth_and_force_leave(void **state)
+TEST(auth_and_force_leave)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_auth auth;
     read_capture("81a7417574684b6579a46b657931", &rpc_auth_structure, &bytes, &auth);
@@ -90,9 +83,8 @@ static void auth_and_force_leave(void **state)
     buffer_fini(&bytes);
 }
 
-static void events_and_queries(void **state)
+TEST(events_and_queries)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_event event;
     read_capture("83a8436f616c65736365c2a44e616d65a165a75061796c6f6164c40170", &rpc_event_structure,
@@ -114,9 +106,8 @@ static void events_and_queries(void **state)
     buffer_fini(&bytes);
 }
 
-static void join_and_its_answer(void **state)
+TEST(join_and_its_answer)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_join join;
     read_capture("82a84578697374696e6792a93132372e302e302e31a93132372e302e302e39a65265706c6179c3",
@@ -141,9 +132,8 @@ static void join_and_its_answer(void **state)
     buffer_fini(&bytes);
 }
 
-static void filters_and_members(void **state)
+TEST(filters_and_members)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_members_filtered filter;
     read_capture("83a44e616d65a0a6537461747573a0a45461677381a4726f6c65a27765",
@@ -166,9 +156,8 @@ static void filters_and_members(void **state)
     buffer_fini(&bytes);
 }
 
-static void one_member(void **state)
+TEST(one_member)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_members_response response;
     read_capture("81a74d656d62657273918ba441646472c4047f000002ab44656c656761746543757205"
@@ -202,9 +191,8 @@ static void one_member(void **state)
     buffer_fini(&bytes);
 }
 
-static void records(void **state)
+TEST(records)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_query_record query;
     read_capture("83a446726f6da26e31a75061796c6f6164c0a454797065a361636b",
@@ -244,9 +232,8 @@ static void records(void **state)
     buffer_fini(&bytes);
 }
 
-static void streams_monitors_and_stop(void **state)
+TEST(streams_monitors_and_stop)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_stream stream;
     read_capture("81a454797065a12a", &rpc_stream_structure, &bytes, &stream);
@@ -265,9 +252,8 @@ static void streams_monitors_and_stop(void **state)
     buffer_fini(&bytes);
 }
 
-static void walkers_stop_at_a_wrong_type(void **state)
+TEST(walkers_stop_at_a_wrong_type)
 {
-    (void)state;
     struct rpc_walker walker;
     struct span string;
     assert_false(rpc_list_open(&walker, span_make("\x81\xa1x\x01", 4)));
@@ -285,29 +271,10 @@ static void walkers_stop_at_a_wrong_type(void **state)
     assert_false(walker.failed);
 }
 
-static void commands_are_found_by_their_exact_name(void **state)
+TEST(commands_are_found_by_their_exact_name)
 {
-    (void)state;
     for (int i = 0; i < RPC_COMMAND_COUNT; i++)
         assert_int_equal(rpc_command_find(span_text(rpc_commands[i].name)), i);
     assert_int_equal(rpc_command_find(span_text("Members")), RPC_COMMAND_COUNT);
     assert_int_equal(rpc_command_find(SPAN_EMPTY), RPC_COMMAND_COUNT);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(headers_and_handshake),
-        cmocka_unit_test(errors_of_32_bytes_are_str8),
-        cmocka_unit_test(auth_and_force_leave),
-        cmocka_unit_test(events_and_queries),
-        cmocka_unit_test(join_and_its_answer),
-        cmocka_unit_test(filters_and_members),
-        cmocka_unit_test(one_member),
-        cmocka_unit_test(records),
-        cmocka_unit_test(streams_monitors_and_stop),
-        cmocka_unit_test(walkers_stop_at_a_wrong_type),
-        cmocka_unit_test(commands_are_found_by_their_exact_name),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,7 @@
 #include "capture.h"
 #include "rpc_request.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static struct buffer scratch;
 
@@ -16,9 +12,8 @@ static const char join_hex[] =
     "82a7436f6d6d616e64a46a6f696ea353657103"
     "82a84578697374696e6792a93132372e302e302e31a93132372e302e302e39a65265706c6179c3";
 
-static void requests_are_read_byte_by_byte(void **state)
+TEST(requests_are_read_byte_by_byte)
 {
-    (void)state;
     struct buffer bytes;
     buffer_init(&bytes, 4096);
     append_hex(&bytes, handshake_hex);
@@ -71,9 +66,8 @@ static enum rpc_request_status parse_hex(const char *hex)
     return status;
 }
 
-static void pipelined_requests_are_taken_one_at_a_time(void **state)
+TEST(pipelined_requests_are_taken_one_at_a_time)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_request request;
     struct rpc_request_parser parser;
@@ -88,9 +82,8 @@ static void pipelined_requests_are_taken_one_at_a_time(void **state)
     buffer_fini(&bytes);
 }
 
-static void garbage_is_refused_at_once(void **state)
+TEST(garbage_is_refused_at_once)
 {
-    (void)state;
     struct rpc_request request;
     assert_int_equal(parse_bytes(span_text("GET / HTTP/1.1\r\n\r\n"), &request),
                      RPC_REQUEST_BAD_HEADER);
@@ -102,9 +95,8 @@ static void garbage_is_refused_at_once(void **state)
                      RPC_REQUEST_BAD_BODY); /* Version "x" */
 }
 
-static void announced_lengths_are_refused_before_they_arrive(void **state)
+TEST(announced_lengths_are_refused_before_they_arrive)
 {
-    (void)state;
     assert_int_equal(parse_hex("dbffffffff"), RPC_REQUEST_BAD_HEADER);
     assert_int_equal(parse_hex("82a7436f6d6d616e64dbffffffff"), RPC_REQUEST_BAD_HEADER);
     assert_int_equal(parse_hex("82a7436f6d6d616e64c600010001"), RPC_REQUEST_BAD_HEADER);
@@ -114,18 +106,16 @@ static void announced_lengths_are_refused_before_they_arrive(void **state)
                      RPC_REQUEST_BAD_BODY);
 }
 
-static void deep_nesting_is_refused(void **state)
+TEST(deep_nesting_is_refused)
 {
-    (void)state;
     uint8_t bytes[64];
     struct rpc_request request;
     memset(bytes, 0x91, sizeof bytes);
     assert_int_equal(parse_bytes(span_make(bytes, sizeof bytes), &request), RPC_REQUEST_BAD_HEADER);
 }
 
-static void a_whole_request_is_limited(void **state)
+TEST(a_whole_request_is_limited)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_request request;
     buffer_init(&bytes, 4 * RPC_REQUEST_SIZE_MAX);
@@ -146,9 +136,8 @@ static void a_whole_request_is_limited(void **state)
     buffer_fini(&bytes);
 }
 
-static void nothing_is_inherited_from_the_request_before(void **state)
+TEST(nothing_is_inherited_from_the_request_before)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_request request;
     struct rpc_request_parser parser;
@@ -175,9 +164,8 @@ static void nothing_is_inherited_from_the_request_before(void **state)
     buffer_fini(&bytes);
 }
 
-static void objects_without_a_command_are_passed_over(void **state)
+TEST(objects_without_a_command_are_passed_over)
 {
-    (void)state;
     static const char *const strays[] = {"80",            /* {} */
                                          "90",            /* [] */
                                          "c0",            /* nil */
@@ -206,15 +194,13 @@ static void objects_without_a_command_are_passed_over(void **state)
 }
 
 /* {"command": "members"}: its client waits, and is told. */
-static void a_command_in_the_wrong_letter_case_is_an_unknown_one(void **state)
+TEST(a_command_in_the_wrong_letter_case_is_an_unknown_one)
 {
-    (void)state;
     assert_int_equal(parse_hex("81a7636f6d6d616e64a76d656d62657273"), RPC_REQUEST_READY);
 }
 
-static void texts_and_payloads_may_have_any_size_up_to_the_limit(void **state)
+TEST(texts_and_payloads_may_have_any_size_up_to_the_limit)
 {
-    (void)state;
     static uint8_t text[RPC_STRING_SIZE_MAX + 1];
     static const size_t sizes[] = {
         0, 31, 32, 255, 256, 65535, RPC_STRING_SIZE_MAX, RPC_STRING_SIZE_MAX + 1};
@@ -238,9 +224,8 @@ static void texts_and_payloads_may_have_any_size_up_to_the_limit(void **state)
 }
 
 /* An event whose payload "aé" is [97, 195, 169], as Rust's serde writes it. */
-static void a_payload_may_be_a_list_of_numbers(void **state)
+TEST(a_payload_may_be_a_list_of_numbers)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_request request;
     struct rpc_request_parser parser;
@@ -259,9 +244,8 @@ static void a_payload_may_be_a_list_of_numbers(void **state)
 }
 
 /* Every byte of a good request changed to every value: an answer, and no read out of bounds. */
-static void no_single_byte_breaks_the_parser(void **state)
+TEST(no_single_byte_breaks_the_parser)
 {
-    (void)state;
     struct buffer bytes;
     struct rpc_request request;
     buffer_init(&bytes, 4096);
@@ -277,24 +261,18 @@ static void no_single_byte_breaks_the_parser(void **state)
     buffer_fini(&bytes);
 }
 
-int main(void)
+static int init_scratch(void **state)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(requests_are_read_byte_by_byte),
-        cmocka_unit_test(pipelined_requests_are_taken_one_at_a_time),
-        cmocka_unit_test(garbage_is_refused_at_once),
-        cmocka_unit_test(announced_lengths_are_refused_before_they_arrive),
-        cmocka_unit_test(deep_nesting_is_refused),
-        cmocka_unit_test(a_whole_request_is_limited),
-        cmocka_unit_test(nothing_is_inherited_from_the_request_before),
-        cmocka_unit_test(objects_without_a_command_are_passed_over),
-        cmocka_unit_test(a_command_in_the_wrong_letter_case_is_an_unknown_one),
-        cmocka_unit_test(texts_and_payloads_may_have_any_size_up_to_the_limit),
-        cmocka_unit_test(a_payload_may_be_a_list_of_numbers),
-        cmocka_unit_test(no_single_byte_breaks_the_parser),
-    };
+    (void)state;
     buffer_init(&scratch, RPC_REQUEST_SIZE_MAX);
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    buffer_fini(&scratch);
-    return failed;
+    return 0;
 }
+
+static int free_scratch(void **state)
+{
+    (void)state;
+    buffer_fini(&scratch);
+    return 0;
+}
+
+TEST_GROUP(init_scratch, free_scratch)

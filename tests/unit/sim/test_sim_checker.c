@@ -1,10 +1,6 @@
 /* Each invariant's checker sees a violation that is planted, and stays silent without one. The
  * checker is told what a cluster would tell it; no cluster runs. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "checker.h"
 
@@ -76,15 +72,13 @@ static void assert_healthy(void)
 
 /* --- nothing is wrong --- */
 
-static void a_healthy_cluster_violates_nothing(void **state)
+TEST_F(a_healthy_cluster_violates_nothing, begin, end)
 {
-    (void)state;
     assert_healthy();
 }
 
-static void a_crash_that_all_notice_in_time_violates_nothing(void **state)
+TEST_F(a_crash_that_all_notice_in_time_violates_nothing, begin, end)
 {
-    (void)state;
     checker_crashed(checker, now, 4);
     pass(SECONDS(10));
     for (uint32_t viewer = 0; viewer < 4; viewer++)
@@ -93,9 +87,8 @@ static void a_crash_that_all_notice_in_time_violates_nothing(void **state)
     assert_healthy();
 }
 
-static void a_false_failure_that_heals_in_time_violates_nothing(void **state)
+TEST_F(a_false_failure_that_heals_in_time_violates_nothing, begin, end)
 {
-    (void)state;
     checker_disturbed(checker);
     event(0, MEMBER_EVENT_FAILED, 1);
     pass(SECONDS(500));
@@ -105,9 +98,8 @@ static void a_false_failure_that_heals_in_time_violates_nothing(void **state)
     assert_healthy();
 }
 
-static void a_goodbye_that_nobody_left_has_heard_may_be_called_a_failure(void **state)
+TEST_F(a_goodbye_that_nobody_left_has_heard_may_be_called_a_failure, begin, end)
 {
-    (void)state;
     checker_leaving(checker, now, 4);
     checker_left(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
@@ -117,9 +109,8 @@ static void a_goodbye_that_nobody_left_has_heard_may_be_called_a_failure(void **
 
 /* --- false failures --- */
 
-static void a_member_that_runs_and_is_held_failed_after_the_healing_bound_is_caught(void **state)
+TEST_F(a_member_that_runs_and_is_held_failed_after_the_healing_bound_is_caught, begin, end)
 {
-    (void)state;
     checker_disturbed(checker);
     event(0, MEMBER_EVENT_FAILED, 1);
     pass(SECONDS(5));
@@ -130,17 +121,15 @@ static void a_member_that_runs_and_is_held_failed_after_the_healing_bound_is_cau
     assert_violated(INVARIANT_FALSE_FAILURE, 0, 1);
 }
 
-static void a_failure_declared_long_after_peace_is_caught_at_once(void **state)
+TEST_F(a_failure_declared_long_after_peace_is_caught_at_once, begin, end)
 {
-    (void)state;
     pass(SECONDS(100));
     event(2, MEMBER_EVENT_FAILED, 3);
     assert_violated(INVARIANT_FALSE_FAILURE, 2, 3);
 }
 
-static void a_failure_that_a_scenario_excludes_is_caught(void **state)
+TEST_F(a_failure_that_a_scenario_excludes_is_caught, begin, end)
 {
-    (void)state;
     checker->expect_no_failures = true;
     checker_crashed(checker, now, 4);
     event(0, MEMBER_EVENT_FAILED, 4);
@@ -151,9 +140,8 @@ static void a_failure_that_a_scenario_excludes_is_caught(void **state)
 
 /* --- crashes --- */
 
-static void a_crash_that_one_member_does_not_notice_is_caught(void **state)
+TEST_F(a_crash_that_one_member_does_not_notice_is_caught, begin, end)
 {
-    (void)state;
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 3; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
@@ -163,9 +151,8 @@ static void a_crash_that_one_member_does_not_notice_is_caught(void **state)
     assert_violated(INVARIANT_CRASH_KNOWN, 3, 4);
 }
 
-static void a_disturbance_gives_more_time_to_notice_a_crash(void **state)
+TEST_F(a_disturbance_gives_more_time_to_notice_a_crash, begin, end)
 {
-    (void)state;
     checker_crashed(checker, now, 4);
     checker_disturbed(checker);
     pass(SECONDS(100));
@@ -177,9 +164,8 @@ static void a_disturbance_gives_more_time_to_notice_a_crash(void **state)
     assert_int_equal(checker->violation.invariant, INVARIANT_CRASH_KNOWN);
 }
 
-static void a_dead_member_that_is_declared_alive_is_caught(void **state)
+TEST_F(a_dead_member_that_is_declared_alive_is_caught, begin, end)
 {
-    (void)state;
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
@@ -189,9 +175,8 @@ static void a_dead_member_that_is_declared_alive_is_caught(void **state)
     assert_violated(INVARIANT_CRASH_KNOWN, 1, 4);
 }
 
-static void a_new_life_of_the_same_member_is_no_resurrection(void **state)
+TEST_F(a_new_life_of_the_same_member_is_no_resurrection, begin, end)
 {
-    (void)state;
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
@@ -209,9 +194,8 @@ static void a_new_life_of_the_same_member_is_no_resurrection(void **state)
 static const struct serf_stats stats_now = {
     .incarnation = 7, .member_time = 50, .event_time = 60, .query_time = 70};
 
-static void each_clock_that_goes_back_is_caught(void **state)
+TEST_F(each_clock_that_goes_back_is_caught, begin, end)
 {
-    (void)state;
     for (int which = 0; which < 4; which++) {
         struct serf_stats stats = stats_now;
         checker->violation.found = false;
@@ -228,9 +212,8 @@ static void each_clock_that_goes_back_is_caught(void **state)
     }
 }
 
-static void a_new_life_begins_with_new_clocks(void **state)
+TEST_F(a_new_life_begins_with_new_clocks, begin, end)
 {
-    (void)state;
     struct serf_stats stats = stats_now;
     checker_stats(checker, now, 2, &stats);
     checker_crashed(checker, now, 2);
@@ -242,9 +225,8 @@ static void a_new_life_begins_with_new_clocks(void **state)
 
 /* --- delivered twice --- */
 
-static void a_user_event_that_comes_twice_in_one_life_is_caught(void **state)
+TEST_F(a_user_event_that_comes_twice_in_one_life_is_caught, begin, end)
 {
-    (void)state;
     uint32_t first = deliveries_add_event(&checker->deliveries, now);
     uint32_t second = deliveries_add_event(&checker->deliveries, now);
     checker_user_event(checker, now, 1, first);
@@ -255,9 +237,8 @@ static void a_user_event_that_comes_twice_in_one_life_is_caught(void **state)
     assert_violated(INVARIANT_DELIVERED_TWICE, 1, CHECKER_NOBODY);
 }
 
-static void each_member_event_that_tells_nothing_new_is_caught(void **state)
+TEST_F(each_member_event_that_tells_nothing_new_is_caught, begin, end)
 {
-    (void)state;
     static const struct {
         enum member_event_type before, repeated;
     } cases[] = {
@@ -279,9 +260,8 @@ static void each_member_event_that_tells_nothing_new_is_caught(void **state)
 
 /* --- limits --- */
 
-static void each_queue_beyond_its_limit_is_caught(void **state)
+TEST_F(each_queue_beyond_its_limit_is_caught, begin, end)
 {
-    (void)state;
     struct serf_stats full = {.intent_queue = 100,
                               .event_queue = 100,
                               .query_queue = 100,
@@ -305,9 +285,8 @@ static void each_queue_beyond_its_limit_is_caught(void **state)
 
 /* --- agreement --- */
 
-static void a_member_that_somebody_never_learns_of_is_caught(void **state)
+TEST_F(a_member_that_somebody_never_learns_of_is_caught, begin, end)
 {
-    (void)state;
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
@@ -323,9 +302,8 @@ static void a_member_that_somebody_never_learns_of_is_caught(void **state)
     assert_violated(INVARIANT_AGREEMENT, 3, 4);
 }
 
-static void tags_that_somebody_does_not_learn_are_caught(void **state)
+TEST_F(tags_that_somebody_does_not_learn_are_caught, begin, end)
 {
-    (void)state;
     checker_tags_changed(checker, now, 1, 2);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         checker_member_event(checker, now, viewer, MEMBER_EVENT_UPDATE, 1, 2);
@@ -333,9 +311,8 @@ static void tags_that_somebody_does_not_learn_are_caught(void **state)
     assert_violated(INVARIANT_AGREEMENT, 4, 1);
 }
 
-static void members_that_disagree_whether_one_left_or_failed_are_caught(void **state)
+TEST_F(members_that_disagree_whether_one_left_or_failed_are_caught, begin, end)
 {
-    (void)state;
     checker_leaving(checker, now, 4);
     checker_left(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
@@ -344,9 +321,8 @@ static void members_that_disagree_whether_one_left_or_failed_are_caught(void **s
     assert_violated(INVARIANT_AGREEMENT, 2, 4);
 }
 
-static void a_view_that_changes_after_all_had_agreed_is_caught(void **state)
+TEST_F(a_view_that_changes_after_all_had_agreed_is_caught, begin, end)
 {
-    (void)state;
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
@@ -356,17 +332,15 @@ static void a_view_that_changes_after_all_had_agreed_is_caught(void **state)
     assert_violated(INVARIANT_AGREEMENT, 0, 1);
 }
 
-static void a_run_that_ends_in_disagreement_is_caught(void **state)
+TEST_F(a_run_that_ends_in_disagreement_is_caught, begin, end)
 {
-    (void)state;
     checker_crashed(checker, now, 4);
     checker_finish(checker, now);
     assert_violated(INVARIANT_AGREEMENT, 0, 4);
 }
 
-static void an_answer_that_differs_from_the_events_is_caught(void **state)
+TEST_F(an_answer_that_differs_from_the_events_is_caught, begin, end)
 {
-    (void)state;
     checker_compare(checker, now, 0, 1, STATUS_ALIVE);
     checker_compare(checker, now, 0, 1, STATUS_LEAVING); /* that is no event */
     assert_false(checker->violation.found);
@@ -374,9 +348,8 @@ static void an_answer_that_differs_from_the_events_is_caught(void **state)
     assert_violated(INVARIANT_CROSS_CHECK, 0, 1);
 }
 
-static void dead_members_and_moved_ones_leave_more_time_to_heal(void **state)
+TEST_F(dead_members_and_moved_ones_leave_more_time_to_heal, begin, end)
 {
-    (void)state;
     checker->bounds.reconnect = SECONDS(5);
     assert_true(checker_healing_bound(checker) == SECONDS(45));
     checker_crashed(checker, now, 4);
@@ -389,9 +362,8 @@ static void dead_members_and_moved_ones_leave_more_time_to_heal(void **state)
     assert_true(checker_settle_bound(checker) == SECONDS(7));
 }
 
-static void only_the_first_violation_is_kept(void **state)
+TEST_F(only_the_first_violation_is_kept, begin, end)
 {
-    (void)state;
     pass(SECONDS(100));
     event(0, MEMBER_EVENT_FAILED, 1);
     event(2, MEMBER_EVENT_FAILED, 3);
@@ -416,9 +388,8 @@ static bool agrees_by_looking(void)
     return true;
 }
 
-static void the_sums_are_those_of_all_pairs(void **state)
+TEST_F(the_sums_are_those_of_all_pairs, begin, end)
 {
-    (void)state;
     struct random random;
     uint8_t seed[RANDOM_SEED_SIZE] = {3};
     uint32_t agreed = 0;
@@ -446,9 +417,8 @@ static void the_sums_are_those_of_all_pairs(void **state)
     assert_in_range(agreed, 100, 19900);
 }
 
-static void a_query_that_comes_twice_is_caught(void **state)
+TEST_F(a_query_that_comes_twice_is_caught, begin, end)
 {
-    (void)state;
     assert_int_equal(deliveries_add_query(&checker->deliveries, now, 0), 0);
     checker_query(checker, now, 1, 0);
     checker_query(checker, now, 2, 0);
@@ -457,9 +427,8 @@ static void a_query_that_comes_twice_is_caught(void **state)
     assert_violated(INVARIANT_DELIVERED_TWICE, 1, CHECKER_NOBODY);
 }
 
-static void answers_count_of_those_that_were_and_are_there(void **state)
+TEST_F(answers_count_of_those_that_were_and_are_there, begin, end)
 {
-    (void)state;
     pass(SECONDS(60));
     uint32_t query = deliveries_add_query(&checker->deliveries, now, 0);
     deliveries_answer_came(&checker->deliveries, query, 0);
@@ -473,53 +442,4 @@ static void answers_count_of_those_that_were_and_are_there(void **state)
     checker_crashed(checker, now, 0); /* nobody waits for answers any more */
     checker_coverage(checker, &events, &answers);
     assert_int_equal(answers.expected, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_healthy_cluster_violates_nothing, begin, end),
-        cmocka_unit_test_setup_teardown(a_crash_that_all_notice_in_time_violates_nothing, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(a_false_failure_that_heals_in_time_violates_nothing, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(
-            a_goodbye_that_nobody_left_has_heard_may_be_called_a_failure, begin, end),
-        cmocka_unit_test_setup_teardown(
-            a_member_that_runs_and_is_held_failed_after_the_healing_bound_is_caught, begin, end),
-        cmocka_unit_test_setup_teardown(a_failure_declared_long_after_peace_is_caught_at_once,
-                                        begin, end),
-        cmocka_unit_test_setup_teardown(a_failure_that_a_scenario_excludes_is_caught, begin, end),
-        cmocka_unit_test_setup_teardown(a_crash_that_one_member_does_not_notice_is_caught, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(a_disturbance_gives_more_time_to_notice_a_crash, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(a_dead_member_that_is_declared_alive_is_caught, begin, end),
-        cmocka_unit_test_setup_teardown(a_new_life_of_the_same_member_is_no_resurrection, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(each_clock_that_goes_back_is_caught, begin, end),
-        cmocka_unit_test_setup_teardown(a_new_life_begins_with_new_clocks, begin, end),
-        cmocka_unit_test_setup_teardown(a_user_event_that_comes_twice_in_one_life_is_caught, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(a_query_that_comes_twice_is_caught, begin, end),
-        cmocka_unit_test_setup_teardown(answers_count_of_those_that_were_and_are_there, begin, end),
-        cmocka_unit_test_setup_teardown(each_member_event_that_tells_nothing_new_is_caught, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(each_queue_beyond_its_limit_is_caught, begin, end),
-        cmocka_unit_test_setup_teardown(a_member_that_somebody_never_learns_of_is_caught, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(tags_that_somebody_does_not_learn_are_caught, begin, end),
-        cmocka_unit_test_setup_teardown(members_that_disagree_whether_one_left_or_failed_are_caught,
-                                        begin, end),
-        cmocka_unit_test_setup_teardown(a_view_that_changes_after_all_had_agreed_is_caught, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(a_run_that_ends_in_disagreement_is_caught, begin, end),
-        cmocka_unit_test_setup_teardown(an_answer_that_differs_from_the_events_is_caught, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(dead_members_and_moved_ones_leave_more_time_to_heal, begin,
-                                        end),
-        cmocka_unit_test_setup_teardown(only_the_first_violation_is_kept, begin, end),
-        cmocka_unit_test_setup_teardown(the_sums_are_those_of_all_pairs, begin, end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,5 @@
 /* The parts of the virtual world: links, sets of members, bounds. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "checker.h"
 #include "simulation.h"
@@ -21,9 +17,8 @@ static struct random seeded(uint8_t seed)
 
 static const struct link plain = {.delay_min = 1000, .delay_max = 2000};
 
-static void a_partition_cuts_its_sides_off_from_each_other_only(void **state)
+TEST(a_partition_cuts_its_sides_off_from_each_other_only)
 {
-    (void)state;
     struct links links;
     links_init(&links, 4, &plain);
     links_set_group(&links, (const uint8_t[]){1, 0, 0, 0}, 1);
@@ -39,9 +34,8 @@ static void a_partition_cuts_its_sides_off_from_each_other_only(void **state)
     links_fini(&links);
 }
 
-static void a_block_is_one_way(void **state)
+TEST(a_block_is_one_way)
 {
-    (void)state;
     struct links links;
     links_init(&links, 2, &plain);
     assert_true(links_block(&links, (const uint8_t[]){1, 0}, (const uint8_t[]){0, 1}));
@@ -50,9 +44,8 @@ static void a_block_is_one_way(void **state)
     links_fini(&links);
 }
 
-static void datagrams_are_lost_and_doubled_as_often_as_asked(void **state)
+TEST(datagrams_are_lost_and_doubled_as_often_as_asked)
 {
-    (void)state;
     enum { DATAGRAMS = 100000 };
     struct link link = plain;
     struct random random = seeded(3);
@@ -75,9 +68,8 @@ static void datagrams_are_lost_and_doubled_as_often_as_asked(void **state)
     links_fini(&links);
 }
 
-static void only_the_links_of_the_chosen_members_are_degraded(void **state)
+TEST(only_the_links_of_the_chosen_members_are_degraded)
 {
-    (void)state;
     struct link dead = plain;
     struct random random = seeded(4);
     struct links links;
@@ -91,9 +83,8 @@ static void only_the_links_of_the_chosen_members_are_degraded(void **state)
     links_fini(&links);
 }
 
-static void random_sets_hold_distinct_members_that_run(void **state)
+TEST(random_sets_hold_distinct_members_that_run)
 {
-    (void)state;
     const uint32_t up[] = {1, 3, 5, 7};
     struct random random = seeded(5);
     struct member_set set = {.items = {{.kind = SET_RANDOM_COUNT, .from = 3}}, .count = 1};
@@ -109,9 +100,8 @@ static void random_sets_hold_distinct_members_that_run(void **state)
     }
 }
 
-static void bounds_are_the_sum_of_their_steps(void **state)
+TEST(bounds_are_the_sum_of_their_steps)
 {
-    (void)state;
     struct serf_config config;
     serf_config_init(&config, swim_config_lan);
     struct bounds bounds = bounds_for(&config, 100, 0);
@@ -123,17 +113,4 @@ static void bounds_are_the_sum_of_their_steps(void **state)
     assert_true(bounds.healing == 2 * (bounds.spread + bounds.repair));
     assert_true(bounds.reconnect == 20 * config.reconnect_interval);
     assert_true(bounds_for(&config, 1000, 0).crash > bounds.crash);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_partition_cuts_its_sides_off_from_each_other_only),
-        cmocka_unit_test(a_block_is_one_way),
-        cmocka_unit_test(datagrams_are_lost_and_doubled_as_often_as_asked),
-        cmocka_unit_test(only_the_links_of_the_chosen_members_are_degraded),
-        cmocka_unit_test(random_sets_hold_distinct_members_that_run),
-        cmocka_unit_test(bounds_are_the_sum_of_their_steps),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

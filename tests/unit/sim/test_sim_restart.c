@@ -1,9 +1,5 @@
 /* A process that crashes and is soon started again, as Kubernetes and systemd do it, does not fail. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "simulation.h"
 
@@ -42,9 +38,8 @@ static struct simulation *cluster(void)
     return simulation;
 }
 
-static void a_process_that_is_back_after_a_second_has_not_failed(void **state)
+TEST(a_process_that_is_back_after_a_second_has_not_failed)
 {
-    (void)state;
     struct simulation *simulation = cluster();
     uint32_t failures = 0;
     simulation->reported = count_failure;
@@ -59,12 +54,4 @@ static void a_process_that_is_back_after_a_second_has_not_failed(void **state)
     }
     assert_int_equal(failures, 0);
     simulation_free(simulation);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_that_is_back_after_a_second_has_not_failed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,5 @@
 /* Processes whose network calls block: one with a single thread, and one with several. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
-#include <stdint.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "simulation.h"
 
@@ -47,9 +43,8 @@ static struct simulation *bereaved(uint64_t suspicion, unsigned left_out)
     return simulation;
 }
 
-static void what_a_stalled_process_sends_leaves_when_the_call_returns(void **state)
+TEST(what_a_stalled_process_sends_leaves_when_the_call_returns)
 {
-    (void)state;
     struct simulation *simulation = bereaved(0, 0);
     uint64_t sent = simulation->counts.datagrams;
     simulation_stall(simulation, 0, 8 * second, false);
@@ -62,9 +57,8 @@ static void what_a_stalled_process_sends_leaves_when_the_call_returns(void **sta
     simulation_free(simulation);
 }
 
-static void a_process_of_one_thread_gives_nobody_up_while_it_is_stalled(void **state)
+TEST(a_process_of_one_thread_gives_nobody_up_while_it_is_stalled)
 {
-    (void)state;
     struct simulation *simulation = bereaved(3 * second, 0); /* it suspects the other by then */
     simulation->reported = on_reported;
     simulation->context = &simulation;
@@ -76,9 +70,8 @@ static void a_process_of_one_thread_gives_nobody_up_while_it_is_stalled(void **s
     simulation_free(simulation);
 }
 
-static void suspicions_of_a_process_with_threads_end_while_it_is_stalled(void **state)
+TEST(suspicions_of_a_process_with_threads_end_while_it_is_stalled)
 {
-    (void)state;
     struct simulation *simulation = bereaved(3 * second, SWIM_RULE_LAST_PING);
     simulation->reported = on_reported;
     simulation->context = &simulation;
@@ -88,9 +81,8 @@ static void suspicions_of_a_process_with_threads_end_while_it_is_stalled(void **
     simulation_free(simulation);
 }
 
-static void a_process_may_end_while_it_is_stalled(void **state)
+TEST(a_process_may_end_while_it_is_stalled)
 {
-    (void)state;
     struct simulation *simulation = bereaved(0, 0);
     simulation_stall(simulation, 0, 8 * second, false);
     run_until(simulation, 15 * second);
@@ -101,15 +93,4 @@ static void a_process_may_end_while_it_is_stalled(void **state)
     run_until(simulation, 20 * second);
     assert_int_equal(simulation->stalled_count, 0);
     simulation_free(simulation);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_a_stalled_process_sends_leaves_when_the_call_returns),
-        cmocka_unit_test(a_process_of_one_thread_gives_nobody_up_while_it_is_stalled),
-        cmocka_unit_test(suspicions_of_a_process_with_threads_end_while_it_is_stalled),
-        cmocka_unit_test(a_process_may_end_while_it_is_stalled),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

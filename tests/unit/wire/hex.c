@@ -4,9 +4,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
-#include "given_back.h"
+#include "leak_check.h"
 
 enum { POOL_BLOCKS_MAX = 4096 };
 
@@ -23,7 +23,7 @@ static void free_blocks(void)
 static uint8_t *pool_take(size_t size)
 {
     if (block_count == 0)
-        given_back_later(free_blocks);
+        leak_check_defer(free_blocks);
     if (block_count == POOL_BLOCKS_MAX)
         abort();
     uint8_t *block = malloc(size ? size : 1);

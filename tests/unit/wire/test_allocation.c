@@ -9,7 +9,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include <openssl/crypto.h>
 #include <openssl/err.h>
@@ -114,9 +114,10 @@ static bool use_buffer(void)
     return done;
 }
 
-static void buffer(void **state)
+static int prepare(void **state);
+
+TEST_F(buffer, prepare, NULL)
 {
-    (void)state;
     fail_each_allocation(use_buffer, 3);
 }
 
@@ -141,9 +142,8 @@ static bool use_intern(void)
     return made == 40;
 }
 
-static void interned_atoms(void **state)
+TEST_F(interned_atoms, prepare, NULL)
 {
-    (void)state;
     fail_each_allocation(use_intern, 40);
 }
 
@@ -161,9 +161,8 @@ static bool use_timers(void)
     return set == 40;
 }
 
-static void timers(void **state)
+TEST_F(timers, prepare, NULL)
 {
-    (void)state;
     fail_each_allocation(use_timers, 2);
 }
 
@@ -198,9 +197,8 @@ static bool use_keyring(void)
     return done;
 }
 
-static void keyring(void **state)
+TEST_F(keyring, prepare, NULL)
 {
-    (void)state;
     fail_each_allocation(use_keyring, 5);
 }
 
@@ -236,9 +234,8 @@ static bool seal_packet(void)
     return done;
 }
 
-static void sealing_a_packet(void **state)
+TEST_F(sealing_a_packet, prepare, NULL)
 {
-    (void)state;
     fail_each_allocation(seal_packet, 3);
 }
 
@@ -270,16 +267,14 @@ static bool open_compressed_packet(void)
     return open_one_packet(compressed_packet, false);
 }
 
-static void opening_a_packet(void **state)
+TEST_F(opening_a_packet, prepare, NULL)
 {
-    (void)state;
     fail_each_allocation(open_sealed_packet, 2);
     fail_each_allocation(open_compressed_packet, 1);
 }
 
-static void a_packet_allocates_nothing_once_the_scratch_has_grown(void **state)
+TEST_F(a_packet_allocates_nothing_once_the_scratch_has_grown, prepare, NULL)
 {
-    (void)state;
     struct wire_codec codec;
     struct compound compound;
     struct buffer out;
@@ -323,9 +318,8 @@ static bool seal_stream(void)
     return done;
 }
 
-static void sealing_a_stream(void **state)
+TEST_F(sealing_a_stream, prepare, NULL)
 {
-    (void)state;
     fail_each_allocation(seal_stream, 4);
 }
 
@@ -362,9 +356,8 @@ static bool read_sealed_stream(void)
     return read_stream_in_pieces(sealed_stream, true, 50);
 }
 
-static void reading_a_stream(void **state)
+TEST_F(reading_a_stream, prepare, NULL)
 {
-    (void)state;
     fail_each_allocation(read_plain_stream, 3);
     fail_each_allocation(read_sealed_stream, 4);
 }
@@ -421,20 +414,4 @@ static int prepare(void **state)
     return done ? 0 : -1;
 }
 
-#define TEST(name) cmocka_unit_test_setup(name, prepare)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(buffer),
-        TEST(interned_atoms),
-        TEST(timers),
-        TEST(keyring),
-        TEST(sealing_a_packet),
-        TEST(opening_a_packet),
-        TEST(a_packet_allocates_nothing_once_the_scratch_has_grown),
-        TEST(sealing_a_stream),
-        TEST(reading_a_stream),
-    };
-    return cmocka_run_group_tests(tests, use_refusing_memory, NULL);
-}
+TEST_GROUP(use_refusing_memory, NULL)

@@ -4,11 +4,10 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
-static void checksum_is_the_one_of_ieee(void **state)
+TEST(checksum_is_the_one_of_ieee)
 {
-    (void)state;
     assert_int_equal(crc32_ieee(SPAN_EMPTY), 0);
     assert_int_equal(crc32_ieee(span_text("a")), 0xe8b7be43);
     assert_int_equal(crc32_ieee(span_text("123456789")), 0xcbf43926);
@@ -29,9 +28,8 @@ static uint32_t bit_by_bit(struct span bytes)
     return ~crc;
 }
 
-static void checksum_agrees_with_the_definition_at_every_length_and_alignment(void **state)
+TEST(checksum_agrees_with_the_definition_at_every_length_and_alignment)
 {
-    (void)state;
     uint8_t bytes[96];
     uint32_t x = 1;
     for (size_t i = 0; i < sizeof bytes; i++) {
@@ -43,13 +41,4 @@ static void checksum_agrees_with_the_definition_at_every_length_and_alignment(vo
             struct span part = span_make(bytes + start, size);
             assert_int_equal(crc32_ieee(part), bit_by_bit(part));
         }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(checksum_is_the_one_of_ieee),
-        cmocka_unit_test(checksum_agrees_with_the_definition_at_every_length_and_alignment),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,5 @@
 /* DNS messages: what is written can be read, and nothing hostile can be. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <setjmp.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #include "dns_message.h"
 
@@ -28,9 +24,8 @@ static void assert_name(const struct dns_name *name, const char *text)
     assert_true(dns_name_equal(name, &wanted));
 }
 
-static void names_are_labels_between_dots(void **state)
+TEST(names_are_labels_between_dots)
 {
-    (void)state;
     struct dns_name name = name_of("ab.c.");
     assert_int_equal(name.size, 6);
     assert_memory_equal(name.bytes, "\2ab\1c\0", 6);
@@ -44,9 +39,8 @@ static void names_are_labels_between_dots(void **state)
     buffer_fini(&text);
 }
 
-static void names_that_are_too_long_are_refused(void **state)
+TEST(names_that_are_too_long_are_refused)
 {
-    (void)state;
     struct dns_name name;
     char text[300];
     memset(text, 'x', sizeof text);
@@ -60,18 +54,16 @@ static void names_that_are_too_long_are_refused(void **state)
     assert_false(dns_name_from_text(&name, span_text("a..b")));
 }
 
-static void names_compare_without_case(void **state)
+TEST(names_compare_without_case)
 {
-    (void)state;
     struct dns_name a = name_of("_Serf_X._tcp.LOCAL"), b = name_of("_serf_x._tcp.local");
     struct dns_name c = name_of("_serf_x._udp.local");
     assert_true(dns_name_equal(&a, &b));
     assert_false(dns_name_equal(&a, &c));
 }
 
-static void only_whole_labels_are_a_parent(void **state)
+TEST(only_whole_labels_are_a_parent)
 {
-    (void)state;
     struct dns_name parent = name_of("b.c"), child = name_of("x.y.B.c"), other = name_of("ab.c");
     size_t front = 0;
     assert_true(dns_name_is_below(&child, &parent, &front));
@@ -84,9 +76,8 @@ static void only_whole_labels_are_a_parent(void **state)
     assert_false(dns_name_is_below(&parent, &parent, &front));
 }
 
-static void pointers_are_followed(void **state)
+TEST(pointers_are_followed)
 {
-    (void)state;
     struct dns_reader reader;
     struct dns_question question;
     struct dns_record record;
@@ -103,9 +94,8 @@ static void pointers_are_followed(void **state)
     assert_false(reader.failed);
 }
 
-static void every_cut_message_is_refused(void **state)
+TEST(every_cut_message_is_refused)
 {
-    (void)state;
     for (size_t size = 0; size < sizeof compressed; size++) {
         struct dns_reader reader;
         struct dns_record record;
@@ -116,9 +106,8 @@ static void every_cut_message_is_refused(void **state)
     }
 }
 
-static void a_pointer_that_does_not_lead_back_is_refused(void **state)
+TEST(a_pointer_that_does_not_lead_back_is_refused)
 {
-    (void)state;
     const uint8_t targets[] = {21, 22, 23, 40, 3};
     for (size_t i = 0; i < sizeof targets; i++) {
         uint8_t bytes[sizeof compressed];
@@ -132,9 +121,8 @@ static void a_pointer_that_does_not_lead_back_is_refused(void **state)
     }
 }
 
-static void data_of_the_wrong_size_is_refused(void **state)
+TEST(data_of_the_wrong_size_is_refused)
 {
-    (void)state;
     const struct {
         uint16_t type;
         const char *data;
@@ -161,9 +149,8 @@ static void data_of_the_wrong_size_is_refused(void **state)
     }
 }
 
-static void what_is_written_can_be_read(void **state)
+TEST(what_is_written_can_be_read)
 {
-    (void)state;
     struct buffer out;
     struct dns_writer writer;
     struct dns_reader reader;
@@ -207,9 +194,8 @@ static void what_is_written_can_be_read(void **state)
 }
 
 /* ::ffff:10.0.0.3 is kept as the IPv4 address that it is, and told as it came. */
-static void an_ipv4_address_in_ipv6_is_written_as_it_was_read(void **state)
+TEST(an_ipv4_address_in_ipv6_is_written_as_it_was_read)
 {
-    (void)state;
     struct buffer out;
     struct dns_writer writer;
     struct dns_reader reader;
@@ -227,9 +213,8 @@ static void an_ipv4_address_in_ipv6_is_written_as_it_was_read(void **state)
     buffer_fini(&out);
 }
 
-static void a_buffer_that_is_too_small_is_told(void **state)
+TEST(a_buffer_that_is_too_small_is_told)
 {
-    (void)state;
     struct buffer out;
     struct dns_writer writer;
     struct dns_question question = {name_of("q.local"), DNS_TYPE_PTR, DNS_CLASS_IN};
@@ -240,22 +225,4 @@ static void a_buffer_that_is_too_small_is_told(void **state)
         assert_false(dns_end(&writer));
         buffer_fini(&out);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_are_labels_between_dots),
-        cmocka_unit_test(names_that_are_too_long_are_refused),
-        cmocka_unit_test(names_compare_without_case),
-        cmocka_unit_test(only_whole_labels_are_a_parent),
-        cmocka_unit_test(pointers_are_followed),
-        cmocka_unit_test(every_cut_message_is_refused),
-        cmocka_unit_test(a_pointer_that_does_not_lead_back_is_refused),
-        cmocka_unit_test(data_of_the_wrong_size_is_refused),
-        cmocka_unit_test(what_is_written_can_be_read),
-        cmocka_unit_test(an_ipv4_address_in_ipv6_is_written_as_it_was_read),
-        cmocka_unit_test(a_buffer_that_is_too_small_is_told),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,7 +4,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #define K16   "000102030405060708090a0b0c0d0e0f"
 #define K24   K16 "1011121314151617"
@@ -49,9 +49,8 @@ static void assert_vector(const char *key, uint8_t version, struct span associat
     keyring_free(keyring);
 }
 
-static void packet_vectors_of_the_specification_both_ways(void **state)
+TEST(packet_vectors_of_the_specification_both_ways)
 {
-    (void)state;
     struct span ping = hex(PING);
     assert_vector(
         K16, 1, SPAN_EMPTY, ping,
@@ -75,9 +74,8 @@ static void packet_vectors_of_the_specification_both_ways(void **state)
                       "ba42617292ca8dfccf3b"));
 }
 
-static void stream_vectors_of_the_specification_both_ways(void **state)
+TEST(stream_vectors_of_the_specification_both_ways)
 {
-    (void)state;
     struct span ping = hex(PING);
     assert_vector(
         K16, 1, hex("0a00000030"), ping,
@@ -91,9 +89,8 @@ static void stream_vectors_of_the_specification_both_ways(void **state)
                       "bfe469ea8cf9a9bae686"));
 }
 
-static void every_length_comes_back_in_both_versions(void **state)
+TEST(every_length_comes_back_in_both_versions)
 {
-    (void)state;
     struct keyring *keyring = ring_of(K32);
     struct buffer sealed;
     struct buffer out;
@@ -116,9 +113,8 @@ static void every_length_comes_back_in_both_versions(void **state)
     keyring_free(keyring);
 }
 
-static void a_change_of_any_byte_is_found(void **state)
+TEST(a_change_of_any_byte_is_found)
 {
-    (void)state;
     struct keyring *keyring = ring_of(K16);
     struct buffer sealed;
     struct buffer out;
@@ -153,9 +149,8 @@ static void assert_refused(struct keyring *keyring, struct span sealed, enum ope
     buffer_fini(&out);
 }
 
-static void what_can_not_be_opened_is_named_in_the_references_words(void **state)
+TEST(what_can_not_be_opened_is_named_in_the_references_words)
 {
-    (void)state;
     struct keyring *keyring = ring_of(K16);
     assert_refused(keyring, SPAN_EMPTY, OPEN_EMPTY, "cannot decrypt empty payload");
     assert_refused(keyring, hex("02"), OPEN_UNSUPPORTED_VERSION,
@@ -180,9 +175,8 @@ static void seal_with_padding(struct keyring *keyring, struct span padded, struc
     sealed->data[0] = 0;
 }
 
-static void padding_of_version_0_is_validated(void **state)
+TEST(padding_of_version_0_is_validated)
 {
-    (void)state;
     struct keyring *keyring = ring_of(K16);
     struct buffer sealed;
     struct buffer out;
@@ -209,9 +203,8 @@ static void padding_of_version_0_is_validated(void **state)
     keyring_free(keyring);
 }
 
-static void every_key_is_tried_and_only_the_primary_seals(void **state)
+TEST(every_key_is_tried_and_only_the_primary_seals)
 {
-    (void)state;
     struct keyring *theirs = ring_of(K24);
     struct keyring *ours = ring_of(K16);
     struct buffer sealed;
@@ -237,9 +230,8 @@ static void every_key_is_tried_and_only_the_primary_seals(void **state)
     keyring_free(ours);
 }
 
-static void an_empty_keyring_means_no_encryption(void **state)
+TEST(an_empty_keyring_means_no_encryption)
 {
-    (void)state;
     struct keyring *keyring = keyring_new();
     struct buffer out;
     buffer_init(&out, 1000);
@@ -252,9 +244,8 @@ static void an_empty_keyring_means_no_encryption(void **state)
     keyring_free(NULL);
 }
 
-static void only_keys_of_16_24_or_32_bytes_are_added(void **state)
+TEST(only_keys_of_16_24_or_32_bytes_are_added)
 {
-    (void)state;
     struct keyring *keyring = keyring_new();
     for (size_t size = 0; size <= 64; size++) {
         bool good = size == 16 || size == 24 || size == 32;
@@ -267,9 +258,8 @@ static void only_keys_of_16_24_or_32_bytes_are_added(void **state)
     keyring_free(keyring);
 }
 
-static void the_first_key_is_primary_and_a_known_one_stays_in_its_place(void **state)
+TEST(the_first_key_is_primary_and_a_known_one_stays_in_its_place)
 {
-    (void)state;
     struct keyring *keyring = ring_of(K16);
     assert_int_equal(keyring_add(keyring, hex(K24)), KEYRING_OK);
     assert_int_equal(keyring_add(keyring, hex(K32)), KEYRING_OK);
@@ -282,9 +272,8 @@ static void the_first_key_is_primary_and_a_known_one_stays_in_its_place(void **s
     keyring_free(keyring);
 }
 
-static void use_moves_a_key_to_the_front_and_keeps_the_others_in_order(void **state)
+TEST(use_moves_a_key_to_the_front_and_keeps_the_others_in_order)
 {
-    (void)state;
     struct keyring *keyring = ring_of(K16);
     keyring_add(keyring, hex(K24));
     keyring_add(keyring, hex(K32));
@@ -298,9 +287,8 @@ static void use_moves_a_key_to_the_front_and_keeps_the_others_in_order(void **st
     keyring_free(keyring);
 }
 
-static void remove_refuses_the_primary_and_ignores_an_unknown_key(void **state)
+TEST(remove_refuses_the_primary_and_ignores_an_unknown_key)
 {
-    (void)state;
     struct keyring *keyring = ring_of(K16);
     keyring_add(keyring, hex(K24));
     keyring_add(keyring, hex(K32));
@@ -315,9 +303,8 @@ static void remove_refuses_the_primary_and_ignores_an_unknown_key(void **state)
     keyring_free(keyring);
 }
 
-static void a_full_keyring_takes_no_more(void **state)
+TEST(a_full_keyring_takes_no_more)
 {
-    (void)state;
     struct keyring *keyring = keyring_new();
     for (int i = 0; i < KEYRING_KEYS_MAX; i++)
         assert_int_equal(keyring_add(keyring, repeated((uint8_t)i, 16)), KEYRING_OK);
@@ -328,9 +315,8 @@ static void a_full_keyring_takes_no_more(void **state)
 }
 
 /* As `printf '\1\1...' | sha256sum` says. */
-static void a_fingerprint_is_the_beginning_of_sha_256(void **state)
+TEST(a_fingerprint_is_the_beginning_of_sha_256)
 {
-    (void)state;
     char text[KEY_FINGERPRINT_SIZE];
     assert_string_equal(key_fingerprint(repeated(1, 16), text), "cc8cd41c");
     assert_string_equal(key_fingerprint(repeated(1, 32), text), "72cd6e84");
@@ -343,23 +329,4 @@ static int seed_source(void **state)
     return 0;
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(packet_vectors_of_the_specification_both_ways),
-        cmocka_unit_test(stream_vectors_of_the_specification_both_ways),
-        cmocka_unit_test(every_length_comes_back_in_both_versions),
-        cmocka_unit_test(a_change_of_any_byte_is_found),
-        cmocka_unit_test(what_can_not_be_opened_is_named_in_the_references_words),
-        cmocka_unit_test(padding_of_version_0_is_validated),
-        cmocka_unit_test(every_key_is_tried_and_only_the_primary_seals),
-        cmocka_unit_test(an_empty_keyring_means_no_encryption),
-        cmocka_unit_test(only_keys_of_16_24_or_32_bytes_are_added),
-        cmocka_unit_test(the_first_key_is_primary_and_a_known_one_stays_in_its_place),
-        cmocka_unit_test(use_moves_a_key_to_the_front_and_keeps_the_others_in_order),
-        cmocka_unit_test(remove_refuses_the_primary_and_ignores_an_unknown_key),
-        cmocka_unit_test(a_full_keyring_takes_no_more),
-        cmocka_unit_test(a_fingerprint_is_the_beginning_of_sha_256),
-    };
-    return cmocka_run_group_tests(tests, seed_source, NULL);
-}
+TEST_GROUP(seed_source, NULL)

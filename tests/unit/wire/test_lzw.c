@@ -6,7 +6,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static struct lzw_table *table;
 
@@ -36,9 +36,8 @@ static void assert_compresses_to(struct span plain, const char *expected)
     buffer_fini(&out);
 }
 
-static void vectors_of_the_specification_both_ways(void **state)
+TEST(vectors_of_the_specification_both_ways)
 {
-    (void)state;
     assert_compresses_to(SPAN_EMPTY, "000302");
     assert_compresses_to(span_text("a"), "00c30404");
     assert_compresses_to(span_text("hello hello hello hello hello hello hello"),
@@ -62,9 +61,8 @@ static void assert_round_trip(struct span plain)
     buffer_fini(&unpacked);
 }
 
-static void random_input_of_any_alphabet_comes_back(void **state)
+TEST(random_input_of_any_alphabet_comes_back)
 {
-    (void)state;
     static uint8_t bytes[30000];
     struct random random;
     random_init(&random, (const uint8_t[RANDOM_SEED_SIZE]){7});
@@ -77,9 +75,8 @@ static void random_input_of_any_alphabet_comes_back(void **state)
         }
 }
 
-static void every_length_around_the_width_changes_comes_back(void **state)
+TEST(every_length_around_the_width_changes_comes_back)
 {
-    (void)state;
     static uint8_t bytes[4400];
     uint32_t x = 5;
     for (size_t i = 0; i < sizeof bytes; i++) {
@@ -94,9 +91,8 @@ static void every_length_around_the_width_changes_comes_back(void **state)
         assert_round_trip(span_make(bytes, size));
 }
 
-static void pathological_input_comes_back(void **state)
+TEST(pathological_input_comes_back)
 {
-    (void)state;
     static uint8_t bytes[1 << 20];
     assert_round_trip(span_make(bytes, sizeof bytes)); /* the newest code is used all the time */
     for (size_t i = 0; i < sizeof bytes; i++)
@@ -107,9 +103,8 @@ static void pathological_input_comes_back(void **state)
     assert_round_trip(span_make(bytes, sizeof bytes));
 }
 
-static void one_table_serves_many_calls_without_a_trace(void **state)
+TEST(one_table_serves_many_calls_without_a_trace)
 {
-    (void)state;
     static uint8_t bytes[50000]; /* one that fills the whole table, and one that fills some of it */
     for (size_t i = 0; i < sizeof bytes; i++)
         bytes[i] = (uint8_t)(i * i >> 7);
@@ -120,9 +115,8 @@ static void one_table_serves_many_calls_without_a_trace(void **state)
     }
 }
 
-static void output_stays_what_it_is_across_full_dictionaries(void **state)
+TEST(output_stays_what_it_is_across_full_dictionaries)
 {
-    (void)state;
     /* The sum was taken from the encoder that had given, byte for byte, the 42 kB into which the
      * reference packed a state of 53 kB, with the dictionary filled seven times. */
     static uint8_t bytes[50000];
@@ -138,9 +132,8 @@ static void output_stays_what_it_is_across_full_dictionaries(void **state)
     buffer_fini(&packed);
 }
 
-static void bytes_after_the_end_code_are_ignored(void **state)
+TEST(bytes_after_the_end_code_are_ignored)
 {
-    (void)state;
     struct buffer out;
     buffer_init(&out, 100);
     assert_int_equal(lzw_decompress(hex("00c30404ffffffff"), &out), LZW_OK);
@@ -148,9 +141,8 @@ static void bytes_after_the_end_code_are_ignored(void **state)
     buffer_fini(&out);
 }
 
-static void a_missing_initial_clear_is_fine(void **state)
+TEST(a_missing_initial_clear_is_fine)
 {
-    (void)state;
     struct buffer out;
     buffer_init(&out, 100);
     /* 'a' and the end code, 9 bits each */
@@ -159,9 +151,8 @@ static void a_missing_initial_clear_is_fine(void **state)
     buffer_fini(&out);
 }
 
-static void input_that_ends_before_the_end_code_is_refused(void **state)
+TEST(input_that_ends_before_the_end_code_is_refused)
 {
-    (void)state;
     struct span whole = hex("00d19461c3e60d0881040d222c787020c3850a1d464c1810");
     for (size_t size = 0; size < whole.size; size++) {
         struct buffer out;
@@ -173,9 +164,8 @@ static void input_that_ends_before_the_end_code_is_refused(void **state)
     }
 }
 
-static void a_code_that_is_not_in_the_table_is_refused(void **state)
+TEST(a_code_that_is_not_in_the_table_is_refused)
 {
-    (void)state;
     struct buffer out;
     buffer_init(&out, 100);
     /* clear, 'a', 300 */
@@ -186,9 +176,8 @@ static void a_code_that_is_not_in_the_table_is_refused(void **state)
     buffer_fini(&out);
 }
 
-static void output_is_capped_while_decoding(void **state)
+TEST(output_is_capped_while_decoding)
 {
-    (void)state;
     struct buffer packed;
     struct buffer out;
     buffer_init(&packed, 1 << 20);
@@ -201,9 +190,8 @@ static void output_is_capped_while_decoding(void **state)
     buffer_fini(&packed);
 }
 
-static void a_full_table_without_a_clear_goes_on(void **state)
+TEST(a_full_table_without_a_clear_goes_on)
 {
-    (void)state;
     /* The code for 'a' until all codes are made, as a lazy encoder may send: the decoder must
      * follow the widths, and make no more codes from then on. So the last code, 4095, is still "aa"
      * behind a 'b', and behind itself. */
@@ -231,9 +219,8 @@ static void a_full_table_without_a_clear_goes_on(void **state)
     buffer_fini(&packed);
 }
 
-static void random_bytes_never_do_harm(void **state)
+TEST(random_bytes_never_do_harm)
 {
-    (void)state;
     struct random random;
     struct buffer out;
     random_init(&random, (const uint8_t[RANDOM_SEED_SIZE]){9});
@@ -251,9 +238,8 @@ static void random_bytes_never_do_harm(void **state)
     buffer_fini(&out);
 }
 
-static void compressing_past_the_maximum_appends_nothing(void **state)
+TEST(compressing_past_the_maximum_appends_nothing)
 {
-    (void)state;
     struct buffer out;
     buffer_init(&out, 10);
     buffer_append_text(&out, "xy");
@@ -263,23 +249,4 @@ static void compressing_past_the_maximum_appends_nothing(void **state)
     buffer_fini(&out);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(vectors_of_the_specification_both_ways),
-        cmocka_unit_test(random_input_of_any_alphabet_comes_back),
-        cmocka_unit_test(every_length_around_the_width_changes_comes_back),
-        cmocka_unit_test(pathological_input_comes_back),
-        cmocka_unit_test(one_table_serves_many_calls_without_a_trace),
-        cmocka_unit_test(output_stays_what_it_is_across_full_dictionaries),
-        cmocka_unit_test(bytes_after_the_end_code_are_ignored),
-        cmocka_unit_test(a_missing_initial_clear_is_fine),
-        cmocka_unit_test(input_that_ends_before_the_end_code_is_refused),
-        cmocka_unit_test(a_code_that_is_not_in_the_table_is_refused),
-        cmocka_unit_test(output_is_capped_while_decoding),
-        cmocka_unit_test(a_full_table_without_a_clear_goes_on),
-        cmocka_unit_test(random_bytes_never_do_harm),
-        cmocka_unit_test(compressing_past_the_maximum_appends_nothing),
-    };
-    return cmocka_run_group_tests(tests, make_table, free_table);
-}
+TEST_GROUP(make_table, free_table)

@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static const char ping_bytes[] =
     "0085a44e6f6465a462657461a55365714e6f01aa536f7572636541646472a47f00000baa536f757263654e6f6465"
@@ -52,9 +52,8 @@ static void read_and_write_back(const char *text, enum message_type type,
     buffer_fini(&out);
 }
 
-static void ping(void **state)
+TEST(ping)
 {
-    (void)state;
     struct ping_message m;
     read_and_write_back(ping_bytes, MESSAGE_PING, &ping_structure, &m);
     assert_int_equal(m.sequence, 1);
@@ -74,9 +73,8 @@ static void ping(void **state)
     assert_bytes(m.node, repeated('n', 32));
 }
 
-static void indirect_ping(void **state)
+TEST(indirect_ping)
 {
-    (void)state;
     struct indirect_ping_message m;
     read_and_write_back(indirect_ping_bytes, MESSAGE_INDIRECT_PING, &indirect_ping_structure, &m);
     assert_true(m.nack);
@@ -89,9 +87,8 @@ static void indirect_ping(void **state)
     assert_bytes_text(m.source_node, "alpha");
 }
 
-static void ack_and_nack(void **state)
+TEST(ack_and_nack)
 {
-    (void)state;
     struct ack_message ack;
     read_and_write_back(ack_null_bytes, MESSAGE_ACK, &ack_structure, &ack);
     assert_int_equal(ack.sequence, 1);
@@ -103,9 +100,8 @@ static void ack_and_nack(void **state)
     assert_int_equal(nack.sequence, 9);
 }
 
-static void suspect_dead_and_left(void **state)
+TEST(suspect_dead_and_left)
 {
-    (void)state;
     struct suspect_message m;
     read_and_write_back(suspect_bytes, MESSAGE_SUSPECT, &suspect_structure, &m);
     assert_int_equal(m.incarnation, 1);
@@ -118,9 +114,8 @@ static void suspect_dead_and_left(void **state)
     assert_true(span_equal(m.node, m.from));
 }
 
-static void alive(void **state)
+TEST(alive)
 {
-    (void)state;
     struct alive_message m;
     read_and_write_back(alive_v4_bytes, MESSAGE_ALIVE, &alive_structure, &m);
     assert_bytes(m.address, hex("7f00000b"));
@@ -137,17 +132,15 @@ static void alive(void **state)
     assert_bytes(m.versions, hex("010502020504"));
 }
 
-static void error(void **state)
+TEST(error)
 {
-    (void)state;
     struct error_message m;
     read_and_write_back(error_bytes, MESSAGE_ERROR, &error_structure, &m);
     assert_bytes_text(m.error, "encryption is configured but remote state is not encrypted");
 }
 
-static void only_the_source_of_a_ping_is_left_out_if_it_is_empty(void **state)
+TEST(only_the_source_of_a_ping_is_left_out_if_it_is_empty)
 {
-    (void)state;
     static const struct {
         const struct msgpack_structure *structure;
         uint32_t sent;
@@ -178,9 +171,8 @@ static void only_the_source_of_a_ping_is_left_out_if_it_is_empty(void **state)
     buffer_fini(&out);
 }
 
-static void push_pull_header_in_the_old_and_the_new_form(void **state)
+TEST(push_pull_header_in_the_old_and_the_new_form)
 {
-    (void)state;
     struct push_pull_header m;
     read_and_write_back("0683a44a6f696ec3a54e6f64657302ac5573657253746174654c656e48",
                         MESSAGE_PUSH_PULL, &push_pull_header_structure, &m);
@@ -198,9 +190,8 @@ static void push_pull_header_in_the_old_and_the_new_form(void **state)
     assert_int_equal(m.user_state_size, 588);
 }
 
-static void push_node_state(void **state)
+TEST(push_node_state)
 {
-    (void)state;
     struct push_node_state m;
     /* A node state has no type byte: the one in front is for the helper. */
     read_and_write_back("0087a441646472a47f00000bab496e6361726e6174696f6e01a44d657461a16da44e616d65"
@@ -217,9 +208,8 @@ static void push_node_state(void **state)
     assert_null(m.meta.data);
 }
 
-static void user_header_in_the_old_and_the_new_form(void **state)
+TEST(user_header_in_the_old_and_the_new_form)
 {
-    (void)state;
     struct user_header m;
     read_and_write_back("0881aa557365724d73674c656e05", MESSAGE_USER, &user_header_structure, &m);
     assert_int_equal(m.size, 5);
@@ -229,30 +219,11 @@ static void user_header_in_the_old_and_the_new_form(void **state)
     assert_int_equal(m.size, 128);
 }
 
-static void compress(void **state)
+TEST(compress)
 {
-    (void)state;
     struct compress_message m;
     read_and_write_back("0982a4416c676f00a3427566a400c30404", MESSAGE_COMPRESS, &compress_structure,
                         &m);
     assert_int_equal(m.algorithm, 0);
     assert_bytes(m.data, hex("00c30404"));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ping),
-        cmocka_unit_test(indirect_ping),
-        cmocka_unit_test(ack_and_nack),
-        cmocka_unit_test(suspect_dead_and_left),
-        cmocka_unit_test(alive),
-        cmocka_unit_test(error),
-        cmocka_unit_test(only_the_source_of_a_ping_is_left_out_if_it_is_empty),
-        cmocka_unit_test(push_pull_header_in_the_old_and_the_new_form),
-        cmocka_unit_test(push_node_state),
-        cmocka_unit_test(user_header_in_the_old_and_the_new_form),
-        cmocka_unit_test(compress),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #define ADDR        "a441646472"
 #define INCARNATION "ab496e6361726e6174696f6e"
@@ -26,9 +26,8 @@ static bool read_alive(const char *text, struct alive_message *m)
     return message_read(hex(text), &alive_structure, m);
 }
 
-static void any_integer_width_and_signedness_that_fits(void **state)
+TEST(any_integer_width_and_signedness_that_fits)
 {
-    (void)state;
     static const char *const spellings[] = {
         "81" SEQUENCE "05",     "81" SEQUENCE "cc05",       "81" SEQUENCE "cd0005",
         "81" SEQUENCE "d005",   "81" SEQUENCE "ce00000005", "81" SEQUENCE "cf0000000000000005",
@@ -41,18 +40,16 @@ static void any_integer_width_and_signedness_that_fits(void **state)
     }
 }
 
-static void negative_into_unsigned_is_an_error(void **state)
+TEST(negative_into_unsigned_is_an_error)
 {
-    (void)state;
     struct ping_message m;
     assert_false(read_ping("81" SEQUENCE "ff", &m));
     assert_false(read_ping("81" SEQUENCE "d0ff", &m));
     assert_false(read_ping("81" SEQUENCE "d3ffffffffffffffff", &m));
 }
 
-static void overflow_of_the_field_is_an_error(void **state)
+TEST(overflow_of_the_field_is_an_error)
 {
-    (void)state;
     struct alive_message m;
     assert_true(read_alive("81" PORT "cdffff", &m));
     assert_int_equal(m.port, 65535);
@@ -66,9 +63,8 @@ static void overflow_of_the_field_is_an_error(void **state)
                               &user_header_structure, &header));
 }
 
-static void a_signed_field_takes_negative_numbers(void **state)
+TEST(a_signed_field_takes_negative_numbers)
 {
-    (void)state;
     struct user_header header;
     assert_true(message_read(hex("81aa557365724d73674c656eff"), &user_header_structure, &header));
     assert_int_equal(header.size, -1);
@@ -77,17 +73,15 @@ static void a_signed_field_takes_negative_numbers(void **state)
     assert_int_equal(header.size, -256);
 }
 
-static void float_into_integer_is_an_error(void **state)
+TEST(float_into_integer_is_an_error)
 {
-    (void)state;
     struct ping_message m;
     assert_false(read_ping("81" SEQUENCE "ca3f800000", &m));
     assert_false(read_ping("81" SEQUENCE "cb3ff0000000000000", &m));
 }
 
-static void bool_may_be_a_fixint_0_or_1(void **state)
+TEST(bool_may_be_a_fixint_0_or_1)
 {
-    (void)state;
     struct indirect_ping_message m;
     assert_true(message_read(hex("81" NACK "01"), &indirect_ping_structure, &m));
     assert_true(m.nack);
@@ -97,18 +91,16 @@ static void bool_may_be_a_fixint_0_or_1(void **state)
     assert_false(message_read(hex("81" NACK "a131"), &indirect_ping_structure, &m));
 }
 
-static void str8_is_a_string(void **state)
+TEST(str8_is_a_string)
 {
-    (void)state;
     struct ping_message m;
     assert_true(read_ping("82d9044e6f6465d90462657461" SEQUENCE "01", &m));
     assert_bytes_text(m.node, "beta");
     assert_int_equal(m.sequence, 1);
 }
 
-static void bin_of_each_width_is_a_byte_string(void **state)
+TEST(bin_of_each_width_is_a_byte_string)
 {
-    (void)state;
     static const char *const spellings[] = {
         "81" ADDR "c4047f00000b", "81" ADDR "c500047f00000b", "81" ADDR "c6000000047f00000b",
         "81" ADDR "d9047f00000b", "81" ADDR "da00047f00000b", "81" ADDR "db000000047f00000b",
@@ -120,17 +112,15 @@ static void bin_of_each_width_is_a_byte_string(void **state)
     }
 }
 
-static void bin_is_a_string_and_a_key_as_the_new_decoder_has_it(void **state)
+TEST(bin_is_a_string_and_a_key_as_the_new_decoder_has_it)
 {
-    (void)state;
     struct ping_message m;
     assert_true(read_ping("82c4044e6f6465c40462657461" SEQUENCE "01", &m));
     assert_bytes_text(m.node, "beta");
 }
 
-static void an_array_of_small_integers_is_a_byte_string(void **state)
+TEST(an_array_of_small_integers_is_a_byte_string)
 {
-    (void)state;
     struct alive_message m;
     assert_true(read_alive("82" ADDR "947f00000b" NODE "a161", &m));
     assert_bytes(m.address, hex("7f00000b"));
@@ -145,9 +135,8 @@ static void an_array_of_small_integers_is_a_byte_string(void **state)
     assert_false(read_alive("81" NODE "916e", &m)); /* a string is no byte string */
 }
 
-static void nil_is_the_zero_value_of_any_field(void **state)
+TEST(nil_is_the_zero_value_of_any_field)
 {
-    (void)state;
     struct alive_message m;
     assert_true(
         read_alive("86" ADDR "c0" INCARNATION "c0" META "c0" NODE "c0" PORT "c0a356736ec0", &m));
@@ -159,18 +148,16 @@ static void nil_is_the_zero_value_of_any_field(void **state)
     assert_false(indirect.nack);
 }
 
-static void nil_for_the_whole_body_is_zero_values(void **state)
+TEST(nil_for_the_whole_body_is_zero_values)
 {
-    (void)state;
     struct ping_message m = {.sequence = 7, .node = span_text("left over")};
     assert_true(read_ping("c0", &m));
     assert_int_equal(m.sequence, 0);
     assert_int_equal(m.node.size, 0);
 }
 
-static void an_empty_map_and_missing_fields_are_zero_values(void **state)
+TEST(an_empty_map_and_missing_fields_are_zero_values)
 {
-    (void)state;
     struct ping_message m = {.sequence = 7, .source_port = 7, .node = span_text("left over")};
     assert_true(read_ping("80", &m));
     assert_int_equal(m.sequence, 0);
@@ -182,9 +169,8 @@ static void an_empty_map_and_missing_fields_are_zero_values(void **state)
     assert_bytes_text(m.node, "a");
 }
 
-static void keys_come_in_any_order(void **state)
+TEST(keys_come_in_any_order)
 {
-    (void)state;
     struct alive_message m;
     assert_true(read_alive("84" PORT "05" NODE "a161" ADDR "a47f00000b" INCARNATION "03", &m));
     assert_int_equal(m.port, 5);
@@ -193,25 +179,22 @@ static void keys_come_in_any_order(void **state)
     assert_int_equal(m.incarnation, 3);
 }
 
-static void keys_are_case_sensitive(void **state)
+TEST(keys_are_case_sensitive)
 {
-    (void)state;
     struct ping_message m;
     assert_true(read_ping("81a46e6f6465a161", &m));
     assert_int_equal(m.node.size, 0);
 }
 
-static void a_key_that_begins_like_a_field_is_another_key(void **state)
+TEST(a_key_that_begins_like_a_field_is_another_key)
 {
-    (void)state;
     struct ping_message m;
     assert_true(read_ping("83a34e6f64a161a54e6f646573a162a54e6f646500a163", &m));
     assert_int_equal(m.node.size, 0);
 }
 
-static void unknown_keys_are_skipped_whatever_their_value(void **state)
+TEST(unknown_keys_are_skipped_whatever_their_value)
 {
-    (void)state;
     static const char *const values[] = {
         "c0",
         "c2",
@@ -259,18 +242,16 @@ static void unknown_keys_are_skipped_whatever_their_value(void **state)
     }
 }
 
-static void a_key_that_is_no_string_is_an_error(void **state)
+TEST(a_key_that_is_no_string_is_an_error)
 {
-    (void)state;
     struct ping_message m;
     assert_false(read_ping("8101a161", &m));
     assert_false(read_ping("81c0a161", &m));
     assert_false(read_ping("8190a161", &m));
 }
 
-static void of_duplicate_keys_the_last_wins(void **state)
+TEST(of_duplicate_keys_the_last_wins)
 {
-    (void)state;
     struct ping_message m;
     assert_true(read_ping("83" SEQUENCE "01" NODE "a161" SEQUENCE "02", &m));
     assert_int_equal(m.sequence, 2);
@@ -278,9 +259,8 @@ static void of_duplicate_keys_the_last_wins(void **state)
     assert_int_equal(m.sequence, 0);
 }
 
-static void a_structure_may_be_an_array_in_declaration_order(void **state)
+TEST(a_structure_may_be_an_array_in_declaration_order)
 {
-    (void)state;
     struct ping_message m;
     assert_true(read_ping("9501a462657461a47f00000bcd1f0aa5616c706861", &m));
     assert_int_equal(m.sequence, 1);
@@ -338,9 +318,8 @@ static void a_structure_may_be_an_array_in_declaration_order(void **state)
     assert_true(header.join);
 }
 
-static void a_map_may_have_a_wide_count(void **state)
+TEST(a_map_may_have_a_wide_count)
 {
-    (void)state;
     struct ping_message m;
     assert_true(read_ping("de0002" NODE "a161" SEQUENCE "05", &m));
     assert_int_equal(m.sequence, 5);
@@ -350,17 +329,15 @@ static void a_map_may_have_a_wide_count(void **state)
     assert_true(read_ping("dd0000000206a161", &m));
 }
 
-static void bytes_after_the_body_are_ignored(void **state)
+TEST(bytes_after_the_body_are_ignored)
 {
-    (void)state;
     struct ping_message m;
     assert_true(read_ping("81" SEQUENCE "05c1ffff", &m));
     assert_int_equal(m.sequence, 5);
 }
 
-static void a_body_that_is_neither_map_array_nor_nil_is_an_error(void **state)
+TEST(a_body_that_is_neither_map_array_nor_nil_is_an_error)
 {
-    (void)state;
     static const char *const bodies[] = {"01", "ff", "c2", "a0", "c400", "ca00000000", "d40100"};
     struct ping_message m;
     for (size_t i = 0; i < sizeof bodies / sizeof bodies[0]; i++)
@@ -369,9 +346,8 @@ static void a_body_that_is_neither_map_array_nor_nil_is_an_error(void **state)
     assert_false(read_ping("c1", &m));
 }
 
-static void nesting_has_a_limit(void **state)
+TEST(nesting_has_a_limit)
 {
-    (void)state;
     struct ping_message m;
     struct span deep = joined(repeated(0x91, MSGPACK_DEPTH_MAX), hex("c0"));
     assert_true(message_read(joined(hex("81a158"), deep), &ping_structure, &m));
@@ -381,9 +357,8 @@ static void nesting_has_a_limit(void **state)
     assert_false(message_read(joined(hex("81a158"), deep), &ping_structure, &m));
 }
 
-static void null_and_empty_byte_strings_both_read_as_nothing(void **state)
+TEST(null_and_empty_byte_strings_both_read_as_nothing)
 {
-    (void)state;
     struct alive_message m;
     assert_true(read_alive("81" META "c0", &m));
     assert_int_equal(m.meta.size, 0);
@@ -391,9 +366,8 @@ static void null_and_empty_byte_strings_both_read_as_nothing(void **state)
     assert_int_equal(m.meta.size, 0);
 }
 
-static void a_message_cut_off_anywhere_is_an_error(void **state)
+TEST(a_message_cut_off_anywhere_is_an_error)
 {
-    (void)state;
     struct span whole = hex("86a441646472a47f00000bab496e6361726e6174696f6eceffffffffa44d657461a16d"
                             "a44e6f6465a5616c706861a4506f7274cd1f0aa356736ea6010502020505");
     for (size_t size = 0; size < whole.size; size++) {
@@ -404,9 +378,8 @@ static void a_message_cut_off_anywhere_is_an_error(void **state)
 }
 
 /* Keys in the usual order with short values are read by a way of their own. */
-static void a_usual_message_is_checked_as_any_other(void **state)
+TEST(a_usual_message_is_checked_as_any_other)
 {
-    (void)state;
     struct alive_message m;
     struct nack_message nack;
     const char *const before =
@@ -434,9 +407,8 @@ static void a_usual_message_is_checked_as_any_other(void **state)
     assert_false(message_read(hex("81" SEQUENCE), &nack_structure, &nack));
 }
 
-static void random_changes_never_do_harm(void **state)
+TEST(random_changes_never_do_harm)
 {
-    (void)state;
     struct span whole = hex("86a441646472a47f00000bab496e6361726e6174696f6eceffffffffa44d657461a16d"
                             "a44e6f6465a5616c706861a4506f7274cd1f0aa356736ea6010502020505");
     uint8_t *bytes = malloc(whole.size);
@@ -451,39 +423,4 @@ static void random_changes_never_do_harm(void **state)
             }
         }
     free(bytes);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_integer_width_and_signedness_that_fits),
-        cmocka_unit_test(negative_into_unsigned_is_an_error),
-        cmocka_unit_test(overflow_of_the_field_is_an_error),
-        cmocka_unit_test(a_signed_field_takes_negative_numbers),
-        cmocka_unit_test(float_into_integer_is_an_error),
-        cmocka_unit_test(bool_may_be_a_fixint_0_or_1),
-        cmocka_unit_test(str8_is_a_string),
-        cmocka_unit_test(bin_of_each_width_is_a_byte_string),
-        cmocka_unit_test(bin_is_a_string_and_a_key_as_the_new_decoder_has_it),
-        cmocka_unit_test(an_array_of_small_integers_is_a_byte_string),
-        cmocka_unit_test(nil_is_the_zero_value_of_any_field),
-        cmocka_unit_test(nil_for_the_whole_body_is_zero_values),
-        cmocka_unit_test(an_empty_map_and_missing_fields_are_zero_values),
-        cmocka_unit_test(keys_come_in_any_order),
-        cmocka_unit_test(keys_are_case_sensitive),
-        cmocka_unit_test(a_key_that_begins_like_a_field_is_another_key),
-        cmocka_unit_test(unknown_keys_are_skipped_whatever_their_value),
-        cmocka_unit_test(a_key_that_is_no_string_is_an_error),
-        cmocka_unit_test(of_duplicate_keys_the_last_wins),
-        cmocka_unit_test(a_structure_may_be_an_array_in_declaration_order),
-        cmocka_unit_test(a_map_may_have_a_wide_count),
-        cmocka_unit_test(bytes_after_the_body_are_ignored),
-        cmocka_unit_test(a_body_that_is_neither_map_array_nor_nil_is_an_error),
-        cmocka_unit_test(nesting_has_a_limit),
-        cmocka_unit_test(null_and_empty_byte_strings_both_read_as_nothing),
-        cmocka_unit_test(a_message_cut_off_anywhere_is_an_error),
-        cmocka_unit_test(a_usual_message_is_checked_as_any_other),
-        cmocka_unit_test(random_changes_never_do_harm),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

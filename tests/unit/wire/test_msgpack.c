@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 static struct buffer out;
 
@@ -31,9 +31,8 @@ static void assert_written(const char *expected)
     buffer_reset(&out);
 }
 
-static void integers_take_their_shortest_form(void **state)
+TEST(integers_take_their_shortest_form)
 {
-    (void)state;
     static const struct {
         uint64_t value;
         const char *bytes;
@@ -86,9 +85,8 @@ static void integers_take_their_shortest_form(void **state)
     }
 }
 
-static void signed_forms_of_positive_numbers_are_read(void **state)
+TEST(signed_forms_of_positive_numbers_are_read)
 {
-    (void)state;
     static const char *const spellings[] = {"d064", "d10064", "d200000064", "d30000000000000064"};
     for (size_t i = 0; i < 4; i++) {
         struct msgpack_reader reader = msgpack_reader_of(hex(spellings[i]));
@@ -111,9 +109,8 @@ static void assert_head(void (*write)(struct buffer *, struct span), size_t size
     buffer_reset(&out);
 }
 
-static void gossip_strings_are_the_old_raw_family(void **state)
+TEST(gossip_strings_are_the_old_raw_family)
 {
-    (void)state;
     assert_head(msgpack_write_raw, 0, "a0");
     assert_head(msgpack_write_raw, 31, "bf");
     assert_head(msgpack_write_raw, 32, "da0020");
@@ -122,9 +119,8 @@ static void gossip_strings_are_the_old_raw_family(void **state)
     assert_head(msgpack_write_raw, 65536, "db00010000");
 }
 
-static void rpc_strings_and_byte_strings_are_the_new_families(void **state)
+TEST(rpc_strings_and_byte_strings_are_the_new_families)
 {
-    (void)state;
     assert_head(msgpack_write_string, 31, "bf");
     assert_head(msgpack_write_string, 32, "d920");
     assert_head(msgpack_write_string, 255, "d9ff");
@@ -136,9 +132,8 @@ static void rpc_strings_and_byte_strings_are_the_new_families(void **state)
     assert_head(msgpack_write_binary, 65536, "c600010000");
 }
 
-static void containers_take_their_shortest_form(void **state)
+TEST(containers_take_their_shortest_form)
 {
-    (void)state;
     msgpack_write_array(&out, 15);
     assert_written("9f");
     msgpack_write_array(&out, 16);
@@ -153,9 +148,8 @@ static void containers_take_their_shortest_form(void **state)
     assert_written("df00010000");
 }
 
-static void the_rest_of_the_scalars(void **state)
+TEST(the_rest_of_the_scalars)
 {
-    (void)state;
     msgpack_write_nil(&out);
     msgpack_write_bool(&out, false);
     msgpack_write_bool(&out, true);
@@ -166,9 +160,8 @@ static void the_rest_of_the_scalars(void **state)
     assert_written("c0c2c3cb3ff8000000000000ca3fc00000a161a162");
 }
 
-static void a_double_may_come_as_float_or_integer(void **state)
+TEST(a_double_may_come_as_float_or_integer)
 {
-    (void)state;
     static const struct {
         const char *bytes;
         double value;
@@ -185,9 +178,8 @@ static void a_double_may_come_as_float_or_integer(void **state)
     assert_int_equal(msgpack_read_double(&reader, &value), MSGPACK_INVALID);
 }
 
-static void nil_reads_as_zero(void **state)
+TEST(nil_reads_as_zero)
 {
-    (void)state;
     uint64_t number = 7;
     int64_t integer = 7;
     bool boolean = true;
@@ -200,9 +192,8 @@ static void nil_reads_as_zero(void **state)
     assert_true(number == 0 && integer == 0 && !boolean && bytes.size == 0);
 }
 
-static void a_failed_read_leaves_the_position(void **state)
+TEST(a_failed_read_leaves_the_position)
 {
-    (void)state;
     struct msgpack_reader reader = msgpack_reader_of(hex("01a3616263"));
     struct span bytes;
     bool boolean;
@@ -225,9 +216,8 @@ static void a_failed_read_leaves_the_position(void **state)
     assert_int_equal(reader.offset, 5);
 }
 
-static void short_and_invalid_are_told_apart(void **state)
+TEST(short_and_invalid_are_told_apart)
 {
-    (void)state;
     static const char *const short_values[] = {
         "",     "a261",     "cc",       "cd00",         "ce000000",     "cf00", "ca",
         "cb00", "d9",       "d901",     "da00",         "db",           "c4",   "c401",
@@ -248,9 +238,8 @@ static void short_and_invalid_are_told_apart(void **state)
     }
 }
 
-static void a_skip_counts_containers_within_containers(void **state)
+TEST(a_skip_counts_containers_within_containers)
 {
-    (void)state;
     struct msgpack_reader reader = msgpack_reader_of(hex("9382a16190a16291c0"
                                                          "80"
                                                          "9192c2c3"
@@ -259,9 +248,8 @@ static void a_skip_counts_containers_within_containers(void **state)
     assert_bytes(msgpack_rest(&reader), hex("07"));
 }
 
-static void a_scan_goes_on_where_the_bytes_ended(void **state)
+TEST(a_scan_goes_on_where_the_bytes_ended)
 {
-    (void)state;
     struct span whole = hex("9382a16190a16291cdffff80d902616207");
     struct msgpack_scanner scanner;
     scanner.depth = 0;
@@ -279,9 +267,8 @@ static void a_scan_goes_on_where_the_bytes_ended(void **state)
     assert_bytes(msgpack_rest(&reader), hex("07"));
 }
 
-static void a_huge_count_costs_nothing_before_its_bytes_come(void **state)
+TEST(a_huge_count_costs_nothing_before_its_bytes_come)
 {
-    (void)state;
     struct msgpack_reader reader = msgpack_reader_of(hex("ddffffffffc0"));
     assert_int_equal(msgpack_skip(&reader), MSGPACK_SHORT);
     reader = msgpack_reader_of(hex("dfffffffffc0c0"));
@@ -321,9 +308,8 @@ static const struct msgpack_field required_fields[] = {
 };
 static const struct msgpack_structure required_structure = {required_fields, 3};
 
-static void optional_fields_are_left_out_when_empty(void **state)
+TEST(optional_fields_are_left_out_when_empty)
 {
-    (void)state;
     struct sample sample = {0};
     msgpack_write_structure(&out, &sample_structure, MSGPACK_GOSSIP, &sample);
     assert_written("80");
@@ -334,9 +320,8 @@ static void optional_fields_are_left_out_when_empty(void **state)
     assert_written("83a148a0a149a0a14ac0");
 }
 
-static void the_dialect_chooses_the_family_of_strings(void **state)
+TEST(the_dialect_chooses_the_family_of_strings)
 {
-    (void)state;
     struct sample sample = {
         .text = repeated('t', 32), .bytes = span_text("b"), .value = hex("9101")};
     msgpack_write_structure(&out, &required_structure, MSGPACK_GOSSIP, &sample);
@@ -347,9 +332,8 @@ static void the_dialect_chooses_the_family_of_strings(void **state)
                    "a149c40162a14a9101");
 }
 
-static void every_kind_of_field_comes_back(void **state)
+TEST(every_kind_of_field_comes_back)
 {
-    (void)state;
     struct sample sample = {true,
                             200,
                             60000,
@@ -376,9 +360,8 @@ static void every_kind_of_field_comes_back(void **state)
     }
 }
 
-static void a_half_arrived_structure_is_short(void **state)
+TEST(a_half_arrived_structure_is_short)
 {
-    (void)state;
     struct sample sample = {.text = span_text("text"), .bytes = span_text("bytes")};
     msgpack_write_structure(&out, &required_structure, MSGPACK_RPC, &sample);
     for (size_t size = 0; size < out.size; size++) {
@@ -391,9 +374,8 @@ static void a_half_arrived_structure_is_short(void **state)
     buffer_reset(&out);
 }
 
-static void a_full_buffer_is_seen_once_at_the_end(void **state)
+TEST(a_full_buffer_is_seen_once_at_the_end)
 {
-    (void)state;
     struct buffer small;
     struct sample sample = {.text = repeated('t', 100), .bytes = span_text("bytes")};
     buffer_init(&small, 50);
@@ -403,27 +385,4 @@ static void a_full_buffer_is_seen_once_at_the_end(void **state)
     buffer_fini(&small);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(integers_take_their_shortest_form),
-        cmocka_unit_test(signed_forms_of_positive_numbers_are_read),
-        cmocka_unit_test(gossip_strings_are_the_old_raw_family),
-        cmocka_unit_test(rpc_strings_and_byte_strings_are_the_new_families),
-        cmocka_unit_test(containers_take_their_shortest_form),
-        cmocka_unit_test(the_rest_of_the_scalars),
-        cmocka_unit_test(a_double_may_come_as_float_or_integer),
-        cmocka_unit_test(nil_reads_as_zero),
-        cmocka_unit_test(a_failed_read_leaves_the_position),
-        cmocka_unit_test(short_and_invalid_are_told_apart),
-        cmocka_unit_test(a_skip_counts_containers_within_containers),
-        cmocka_unit_test(a_scan_goes_on_where_the_bytes_ended),
-        cmocka_unit_test(a_huge_count_costs_nothing_before_its_bytes_come),
-        cmocka_unit_test(optional_fields_are_left_out_when_empty),
-        cmocka_unit_test(the_dialect_chooses_the_family_of_strings),
-        cmocka_unit_test(every_kind_of_field_comes_back),
-        cmocka_unit_test(a_half_arrived_structure_is_short),
-        cmocka_unit_test(a_full_buffer_is_seen_once_at_the_end),
-    };
-    return cmocka_run_group_tests(tests, make_buffer, free_buffer);
-}
+TEST_GROUP(make_buffer, free_buffer)

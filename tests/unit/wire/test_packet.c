@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #define K16 "000102030405060708090a0b0c0d0e0f"
 #define K32 K16 "101112131415161718191a1b1c1d1e1f"
@@ -239,9 +239,8 @@ static struct span compound_of(struct span part, unsigned count)
 
 /* --- vectors --- */
 
-static void plaintext_vectors_decode(void **state)
+TEST_F(plaintext_vectors_decode, begin, end)
 {
-    (void)state;
     struct ping_message ping;
     struct ack_message ack;
     struct alive_message alive;
@@ -325,9 +324,8 @@ static void plaintext_vectors_decode(void **state)
     assert_int_equal(alive.port, 17946);
 }
 
-static void plaintext_vectors_encode(void **state)
+TEST_F(plaintext_vectors_encode, begin, end)
 {
-    (void)state;
     static const char *const vectors[] = {A1, A2, A3, A4, A5, A6, A7, A8, A9, A10, A11, A12, A13};
     for (size_t i = 0; i < sizeof vectors / sizeof vectors[0]; i++) {
         struct span datagram = hex(vectors[i]);
@@ -343,9 +341,8 @@ static void next_nonce_is_of(struct span sealed)
     memcpy(source.block + source.used, sealed.data + 1, 12);
 }
 
-static void encrypted_vectors_both_ways(void **state)
+TEST_F(encrypted_vectors_both_ways, begin, end)
 {
-    (void)state;
     struct ack_message ack;
     encrypt_with(K32);
     codec.compress = true;
@@ -366,9 +363,8 @@ static void encrypted_vectors_both_ways(void **state)
     assert_bytes(buffer_span(&out), hex(A20_PLAIN));
 }
 
-static void labelled_vectors_both_ways(void **state)
+TEST_F(labelled_vectors_both_ways, begin, end)
 {
-    (void)state;
     struct alive_message alive;
     encrypt_with(K16);
     codec.label = span_text("blue");
@@ -393,9 +389,8 @@ static void labelled_vectors_both_ways(void **state)
     assert_bytes(buffer_span(&out), hex(A23_PLAIN));
 }
 
-static void encryption_version_0_both_ways(void **state)
+TEST_F(encryption_version_0_both_ways, begin, end)
 {
-    (void)state;
     struct ack_message ack;
     encrypt_with(K16);
     codec.encryption_version = 0;
@@ -409,9 +404,8 @@ static void encryption_version_0_both_ways(void **state)
 
 /* --- labels --- */
 
-static void a_label_must_be_the_configured_one(void **state)
+TEST_F(a_label_must_be_the_configured_one, begin, end)
 {
-    (void)state;
     codec.label = span_text("blue");
     open_packet(hex("f404626c7565" A7));
     assert_next_is(hex(A7));
@@ -432,9 +426,8 @@ static void take_stage(int stage)
     codec.label = stage == 0 ? SPAN_EMPTY : span_text("blue");
 }
 
-static void each_stage_of_a_labels_introduction_understands_its_neighbours(void **state)
+TEST_F(each_stage_of_a_labels_introduction_understands_its_neighbours, begin, end)
 {
-    (void)state;
     static const bool expected[4][4] = {{true, true, true, false},
                                         {true, true, true, false},
                                         {false, true, true, true},
@@ -464,16 +457,14 @@ static void each_stage_of_a_labels_introduction_understands_its_neighbours(void 
     compound_fini(&compound);
 }
 
-static void a_label_is_escaped_before_it_is_shown(void **state)
+TEST_F(a_label_is_escaped_before_it_is_shown, begin, end)
 {
-    (void)state;
     assert_refused(hex("f4050a225c1bff" A7), PACKET_LABEL_UNACCEPTABLE,
                    "discarding packet with unacceptable label \"\\n\\\"\\\\\\x1b\\xff\":");
 }
 
-static void a_malformed_label_is_refused(void **state)
+TEST_F(a_malformed_label_is_refused, begin, end)
 {
-    (void)state;
     assert_refused(hex("f4"), PACKET_LABEL_TRUNCATED,
                    "cannot decode label; packet has been truncated");
     assert_refused(hex("f400" A7), PACKET_LABEL_EMPTY, "label header cannot be empty when present");
@@ -484,9 +475,8 @@ static void a_malformed_label_is_refused(void **state)
                    "cannot decode label; packet has been truncated");
 }
 
-static void without_the_inbound_check_a_label_is_a_double(void **state)
+TEST_F(without_the_inbound_check_a_label_is_a_double, begin, end)
 {
-    (void)state;
     codec.label = span_text("blue");
     codec.skip_inbound_label_check = true;
     open_packet(hex(A7));
@@ -500,9 +490,8 @@ static void without_the_inbound_check_a_label_is_a_double(void **state)
 
 /* --- encryption --- */
 
-static void with_verify_incoming_plaintext_is_refused(void **state)
+TEST_F(with_verify_incoming_plaintext_is_refused, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     assert_refused(hex(A1), PACKET_DECRYPT_FAILED,
                    "Decrypt packet failed: no installed keys could decrypt the message");
@@ -512,9 +501,8 @@ static void with_verify_incoming_plaintext_is_refused(void **state)
                    "Decrypt packet failed: payload is too small to decrypt: 2");
 }
 
-static void an_empty_packet_behind_a_label_is_refused(void **state)
+TEST_F(an_empty_packet_behind_a_label_is_refused, begin, end)
 {
-    (void)state;
     codec.label = span_text("blue");
     open_packet(hex("f404626c7565"));
     assert_next_problem(PACKET_NO_TYPE, "missing message type byte");
@@ -524,9 +512,8 @@ static void an_empty_packet_behind_a_label_is_refused(void **state)
                    "Decrypt packet failed: cannot decrypt empty payload");
 }
 
-static void without_verify_incoming_what_does_not_decrypt_is_plaintext(void **state)
+TEST_F(without_verify_incoming_what_does_not_decrypt_is_plaintext, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     codec.verify_incoming = false;
     open_packet(hex(A1));
@@ -542,9 +529,8 @@ static void without_verify_incoming_what_does_not_decrypt_is_plaintext(void **st
     assert_next_is(hex(A22_PLAIN));
 }
 
-static void without_a_key_nothing_is_decrypted(void **state)
+TEST_F(without_a_key_nothing_is_decrypted, begin, end)
 {
-    (void)state;
     open_packet(hex(A19));
     assert_next(MESSAGE_INDIRECT_PING, NULL, NULL); /* the version byte, read as a type */
     codec.keyring = keyring = keyring_new();        /* a keyring without keys is no encryption */
@@ -553,9 +539,8 @@ static void without_a_key_nothing_is_decrypted(void **state)
     assert_next_is(hex(A1));
 }
 
-static void without_verify_outgoing_we_send_plaintext(void **state)
+TEST_F(without_verify_outgoing_we_send_plaintext, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     codec.verify_incoming = false;
     codec.verify_outgoing = false;
@@ -563,9 +548,8 @@ static void without_verify_outgoing_we_send_plaintext(void **state)
     assert_bytes(buffer_span(&out), hex(A4));
 }
 
-static void an_encrypted_packet_without_content_has_no_type(void **state)
+TEST_F(an_encrypted_packet_without_content_has_no_type, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     assert_true(keyring_seal(keyring, 1, &source, SPAN_EMPTY, SPAN_EMPTY, &out));
     open_packet(buffer_span(&out));
@@ -575,16 +559,14 @@ static void an_encrypted_packet_without_content_has_no_type(void **state)
 
 /* --- checksum --- */
 
-static void a_wrong_checksum_is_refused(void **state)
+TEST_F(a_wrong_checksum_is_refused, begin, end)
 {
-    (void)state;
     assert_refused(hex("0c000000010b81a55365714e6f09"), PACKET_BAD_CHECKSUM,
                    "Got invalid checksum for UDP packet: 7a8d965, 1");
 }
 
-static void a_checksum_counts_only_at_its_one_place(void **state)
+TEST_F(a_checksum_counts_only_at_its_one_place, begin, end)
 {
-    (void)state;
     open_packet(hex("0c112233"));
     assert_next_is(hex("0c112233")); /* too short */
     open_packet(compound_of(hex(A11), 1));
@@ -593,9 +575,8 @@ static void a_checksum_counts_only_at_its_one_place(void **state)
     assert_next_is(hex(A11));
 }
 
-static void a_checksum_over_nothing_has_no_type(void **state)
+TEST_F(a_checksum_over_nothing_has_no_type, begin, end)
 {
-    (void)state;
     open_packet(hex("0c00000000"));
     assert_next_problem(PACKET_NO_TYPE, "missing message type byte");
     assert_end();
@@ -603,24 +584,21 @@ static void a_checksum_over_nothing_has_no_type(void **state)
 
 /* --- compound --- */
 
-static void an_empty_datagram_is_refused(void **state)
+TEST_F(an_empty_datagram_is_refused, begin, end)
 {
-    (void)state;
     assert_refused(SPAN_EMPTY, PACKET_EMPTY, "UDP packet too short (65536 bytes)");
 }
 
-static void a_compound_without_count_is_refused(void **state)
+TEST_F(a_compound_without_count_is_refused, begin, end)
 {
-    (void)state;
     open_packet(hex("07"));
     assert_next_problem(PACKET_COMPOUND_NO_COUNT,
                         "Failed to decode compound request: missing compound length byte");
     assert_end();
 }
 
-static void compound_lengths_are_counted_in_a_wide_integer(void **state)
+TEST_F(compound_lengths_are_counted_in_a_wide_integer, begin, end)
 {
-    (void)state;
     /* 2 * 200 does not fit a byte: 144 length bytes would look enough */
     open_packet(joined(hex("07c8"), repeated(0, 144)));
     assert_next_problem(PACKET_COMPOUND_TRUNCATED,
@@ -632,9 +610,8 @@ static void compound_lengths_are_counted_in_a_wide_integer(void **state)
     assert_end();
 }
 
-static void a_compound_that_lacks_a_length_is_refused(void **state)
+TEST_F(a_compound_that_lacks_a_length_is_refused, begin, end)
 {
-    (void)state;
     struct span whole = hex("070200010001");
     for (size_t size = 2; size < whole.size; size++) {
         open_packet(span_make(whole.data, size));
@@ -643,9 +620,8 @@ static void a_compound_that_lacks_a_length_is_refused(void **state)
     }
 }
 
-static void of_a_cut_off_compound_the_whole_parts_are_read(void **state)
+TEST_F(of_a_cut_off_compound_the_whole_parts_are_read, begin, end)
 {
-    (void)state;
     struct span whole = compound_of(hex(A7), 4);
     open_packet(span_make(whole.data, whole.size - 10));
     assert_next_is(hex(A7));
@@ -654,18 +630,16 @@ static void of_a_cut_off_compound_the_whole_parts_are_read(void **state)
     assert_end();
 }
 
-static void a_lost_part_takes_the_later_ones_with_it(void **state)
+TEST_F(a_lost_part_takes_the_later_ones_with_it, begin, end)
 {
-    (void)state;
     open_packet(hex("07030001ffff000108" A7));
     assert_next_is(hex("08"));
     assert_next_problem(PACKET_COMPOUND_PARTS_LOST, "Compound request had 2 truncated messages");
     assert_end();
 }
 
-static void an_empty_compound_part_is_refused_and_the_others_are_read(void **state)
+TEST_F(an_empty_compound_part_is_refused_and_the_others_are_read, begin, end)
 {
-    (void)state;
     open_packet(hex("0703000900000009" A7 A7));
     assert_next_is(hex(A7));
     assert_next_problem(PACKET_NO_TYPE, "missing message type byte");
@@ -673,9 +647,8 @@ static void an_empty_compound_part_is_refused_and_the_others_are_read(void **sta
     assert_end();
 }
 
-static void a_compound_of_nothing_is_legal_and_trailing_bytes_are_ignored(void **state)
+TEST_F(a_compound_of_nothing_is_legal_and_trailing_bytes_are_ignored, begin, end)
 {
-    (void)state;
     open_packet(hex("0700"));
     assert_end();
     open_packet(hex("07010009" A7 "ffffff"));
@@ -683,9 +656,8 @@ static void a_compound_of_nothing_is_legal_and_trailing_bytes_are_ignored(void *
     assert_end();
 }
 
-static void unknown_types_are_handed_out(void **state)
+TEST_F(unknown_types_are_handed_out, begin, end)
 {
-    (void)state;
     open_packet(hex("0e0102"));
     assert_next_is(hex("0e0102"));
     open_packet(hex("0a0102"));
@@ -696,9 +668,8 @@ static void unknown_types_are_handed_out(void **state)
 
 /* --- compression --- */
 
-static void a_bad_compress_message_is_refused_and_the_others_are_read(void **state)
+TEST_F(a_bad_compress_message_is_refused_and_the_others_are_read, begin, end)
 {
-    (void)state;
     static const struct {
         const char *part;
         const char *text;
@@ -729,9 +700,8 @@ static void a_bad_compress_message_is_refused_and_the_others_are_read(void **sta
     }
 }
 
-static void nested_compound_and_compress_are_read(void **state)
+TEST_F(nested_compound_and_compress_are_read, begin, end)
 {
-    (void)state;
     struct span inner = compound_of(hex(A1), 3);
     open_packet(compress_message_of(inner));
     for (int i = 0; i < 3; i++)
@@ -743,9 +713,8 @@ static void nested_compound_and_compress_are_read(void **state)
     assert_end();
 }
 
-static void nesting_is_limited(void **state)
+TEST_F(nesting_is_limited, begin, end)
 {
-    (void)state;
     struct span nested = hex(A7);
     for (int i = 0; i < PACKET_DEPTH_MAX; i++)
         nested = i % 2 ? compress_message_of(nested) : compound_of(nested, 1);
@@ -766,9 +735,8 @@ static void nesting_is_limited(void **state)
     assert_end();
 }
 
-static void the_bytes_that_one_datagram_decompresses_to_are_limited(void **state)
+TEST_F(the_bytes_that_one_datagram_decompresses_to_are_limited, begin, end)
 {
-    (void)state;
     static const char text[] =
         "Failed to decompress payload: decompressed message is larger than limit (262144)";
     struct span fits = joined(hex("08"), repeated(0, PACKET_EXPANDED_MAX - 1));
@@ -783,9 +751,8 @@ static void the_bytes_that_one_datagram_decompresses_to_are_limited(void **state
     assert_true(codec.expanded.capacity <= PACKET_EXPANDED_MAX);
 }
 
-static void the_limit_is_for_all_parts_together(void **state)
+TEST_F(the_limit_is_for_all_parts_together, begin, end)
 {
-    (void)state;
     struct span part = joined(hex("08"), repeated(0, 99999));
     open_packet(compound_of(compress_message_of(part), 4));
     assert_next_is(part);
@@ -798,9 +765,8 @@ static void the_limit_is_for_all_parts_together(void **state)
     assert_next_is(part);
 }
 
-static void work_on_parts_that_fail_counts_against_the_limit(void **state)
+TEST_F(work_on_parts_that_fail_counts_against_the_limit, begin, end)
 {
-    (void)state;
     struct span packed = compress_message_of(repeated(0, 100000));
     struct compress_message m;
     assert_true(message_read(span_from(packed, 1), &compress_structure, &m));
@@ -813,9 +779,8 @@ static void work_on_parts_that_fail_counts_against_the_limit(void **state)
     assert_end();
 }
 
-static void compression_is_used_only_when_the_message_gets_shorter(void **state)
+TEST_F(compression_is_used_only_when_the_message_gets_shorter, begin, end)
 {
-    (void)state;
     codec.compress = true;
     seal_again(hex(A7), false);
     assert_bytes(buffer_span(&out), hex(A7));
@@ -847,9 +812,8 @@ static void compression_is_used_only_when_the_message_gets_shorter(void **state)
 
 /* --- sealing --- */
 
-static void a_compound_takes_255_parts_of_65535_bytes(void **state)
+TEST_F(a_compound_takes_255_parts_of_65535_bytes, begin, end)
 {
-    (void)state;
     struct compound compound;
     compound_init(&compound);
     assert_true(compound_add(&compound, repeated(8, 65535)));
@@ -867,9 +831,8 @@ static void a_compound_takes_255_parts_of_65535_bytes(void **state)
     compound_fini(&compound);
 }
 
-static void a_refused_seal_leaves_the_output_as_it_was(void **state)
+TEST_F(a_refused_seal_leaves_the_output_as_it_was, begin, end)
 {
-    (void)state;
     struct compound compound;
     struct buffer small;
     compound_init(&compound);
@@ -886,9 +849,8 @@ static void a_refused_seal_leaves_the_output_as_it_was(void **state)
     compound_fini(&compound);
 }
 
-static void the_overhead_is_that_of_label_and_encryption(void **state)
+TEST_F(the_overhead_is_that_of_label_and_encryption, begin, end)
 {
-    (void)state;
     assert_int_equal(wire_codec_overhead(&codec, false), 0);
     assert_int_equal(wire_codec_overhead(&codec, true), 29);
     codec.encryption_version = 0;
@@ -898,9 +860,8 @@ static void the_overhead_is_that_of_label_and_encryption(void **state)
     assert_int_equal(wire_codec_overhead(&codec, false), 6);
 }
 
-static void sealing_while_a_datagram_is_open_does_not_disturb_it(void **state)
+TEST_F(sealing_while_a_datagram_is_open_does_not_disturb_it, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     codec.compress = true;
     struct compound compound;
@@ -923,9 +884,8 @@ static void sealing_while_a_datagram_is_open_does_not_disturb_it(void **state)
     compound_fini(&compound);
 }
 
-static void random_bytes_never_do_harm(void **state)
+TEST_F(random_bytes_never_do_harm, begin, end)
 {
-    (void)state;
     struct span whole = compound_of(compress_message_of(compound_of(hex(A1), 3)), 2);
     uint8_t *bytes = malloc(whole.size);
     for (int i = 0; i < 20000; i++) {
@@ -941,53 +901,4 @@ static void random_bytes_never_do_harm(void **state)
         }
     }
     free(bytes);
-}
-
-#define test(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        test(plaintext_vectors_decode),
-        test(plaintext_vectors_encode),
-        test(encrypted_vectors_both_ways),
-        test(labelled_vectors_both_ways),
-        test(encryption_version_0_both_ways),
-        test(a_label_must_be_the_configured_one),
-        test(each_stage_of_a_labels_introduction_understands_its_neighbours),
-        test(a_label_is_escaped_before_it_is_shown),
-        test(a_malformed_label_is_refused),
-        test(without_the_inbound_check_a_label_is_a_double),
-        test(with_verify_incoming_plaintext_is_refused),
-        test(an_empty_packet_behind_a_label_is_refused),
-        test(without_verify_incoming_what_does_not_decrypt_is_plaintext),
-        test(without_a_key_nothing_is_decrypted),
-        test(without_verify_outgoing_we_send_plaintext),
-        test(an_encrypted_packet_without_content_has_no_type),
-        test(a_wrong_checksum_is_refused),
-        test(a_checksum_counts_only_at_its_one_place),
-        test(a_checksum_over_nothing_has_no_type),
-        test(an_empty_datagram_is_refused),
-        test(a_compound_without_count_is_refused),
-        test(compound_lengths_are_counted_in_a_wide_integer),
-        test(a_compound_that_lacks_a_length_is_refused),
-        test(of_a_cut_off_compound_the_whole_parts_are_read),
-        test(a_lost_part_takes_the_later_ones_with_it),
-        test(an_empty_compound_part_is_refused_and_the_others_are_read),
-        test(a_compound_of_nothing_is_legal_and_trailing_bytes_are_ignored),
-        test(unknown_types_are_handed_out),
-        test(a_bad_compress_message_is_refused_and_the_others_are_read),
-        test(nested_compound_and_compress_are_read),
-        test(nesting_is_limited),
-        test(the_bytes_that_one_datagram_decompresses_to_are_limited),
-        test(the_limit_is_for_all_parts_together),
-        test(work_on_parts_that_fail_counts_against_the_limit),
-        test(compression_is_used_only_when_the_message_gets_shorter),
-        test(a_compound_takes_255_parts_of_65535_bytes),
-        test(a_refused_seal_leaves_the_output_as_it_was),
-        test(the_overhead_is_that_of_label_and_encryption),
-        test(sealing_while_a_datagram_is_open_does_not_disturb_it),
-        test(random_bytes_never_do_harm),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 /* Decodes the bytes behind the type byte, and encodes what came out: the same bytes. */
 static void read_and_write_back(struct span bytes, enum serf_message_type type,
@@ -30,9 +30,8 @@ static bool read_only(const char *body, const struct msgpack_structure *structur
     return msgpack_read_structure(&reader, structure, value) == MSGPACK_OK;
 }
 
-static void join(void **state)
+TEST(join)
 {
-    (void)state;
     struct join_intent m;
     read_and_write_back(hex("0182a54c54696d6501a44e6f6465a26e31"), SERF_JOIN,
                         &join_intent_structure, &m);
@@ -40,18 +39,16 @@ static void join(void **state)
     assert_bytes_text(m.node, "n1");
 }
 
-static void join_as_an_array(void **state)
+TEST(join_as_an_array)
 {
-    (void)state;
     struct join_intent m;
     assert_true(read_only("924da3617272", &join_intent_structure, &m));
     assert_int_equal(m.ltime, 77);
     assert_bytes_text(m.node, "arr");
 }
 
-static void leave_with_and_without_prune(void **state)
+TEST(leave_with_and_without_prune)
 {
-    (void)state;
     struct leave_intent m;
     read_and_write_back(hex("0083a54c54696d6502a44e6f6465a27031a55072756e65c2"), SERF_LEAVE,
                         &leave_intent_structure, &m);
@@ -68,9 +65,8 @@ static void leave_with_and_without_prune(void **state)
     assert_false(m.prune);
 }
 
-static void user_events(void **state)
+TEST(user_events)
 {
-    (void)state;
     struct user_event_message m;
     read_and_write_back(
         hex("0384a24343c2a54c54696d6501a44e616d65a66465706c6f79a75061796c6f6164a568656c6c6f"),
@@ -90,9 +86,8 @@ static void user_events(void **state)
     assert_null(m.payload.data);
 }
 
-static void query_with_its_timeout_in_the_old_and_the_new_form(void **state)
+TEST(query_with_its_timeout_in_the_old_and_the_new_form)
 {
-    (void)state;
     static const char head[] =
         "048ba441646472a47f4d000ba746696c74657273c0a5466c61677301a24944ce3ea20bf4a54c54696d6501a44e"
         "616d65a6757074696d65a75061796c6f6164a178a4506f7274cd1f0aab52656c6179466163746f7200aa536f75"
@@ -120,9 +115,8 @@ static void query_with_its_timeout_in_the_old_and_the_new_form(void **state)
     assert_true(new_form.timeout_ns == m.timeout_ns);
 }
 
-static void query_with_filters(void **state)
+TEST(query_with_filters)
 {
-    (void)state;
     struct span bytes =
         hex("048ba441646472a47f4d000ba746696c7465727393a80092a26e31a27031b30182a445787072a4656173"
             "74a3546167a26463b40182a445787072a3772e2aa3546167a4726f6c65a5466c61677301a24944ce731e3e"
@@ -149,9 +143,8 @@ static void query_with_filters(void **state)
     }
 }
 
-static void query_with_relay_factor_and_a_long_payload(void **state)
+TEST(query_with_relay_factor_and_a_long_payload)
 {
-    (void)state;
     struct span bytes = hex(
         "048ba441646472a47f4d000ba746696c74657273c0a5466c61677300a24944ce5b4408a1a54c54696d6504"
         "a44e616d65a56e6f61636ba75061796c6f6164da002878787878787878787878787878787878787878787878"
@@ -165,9 +158,8 @@ static void query_with_relay_factor_and_a_long_payload(void **state)
     assert_bytes(m.payload, repeated('x', 40));
 }
 
-static void query_of_an_old_sender_lacks_fields(void **state)
+TEST(query_of_an_old_sender_lacks_fields)
 {
-    (void)state;
     struct query_message m;
     assert_true(read_only("82a24944ce3ea20bf4a44e616d65a6757074696d65", &query_structure, &m));
     assert_int_equal(m.id, 1050807284);
@@ -176,9 +168,8 @@ static void query_of_an_old_sender_lacks_fields(void **state)
     assert_int_equal(m.relay_factor, 0);
 }
 
-static void query_ack_and_response(void **state)
+TEST(query_ack_and_response)
 {
-    (void)state;
     struct query_response_message m;
     read_and_write_back(
         hex("0585a5466c61677301a446726f6da26e32a24944cd1092a54c54696d6564a75061796c6f6164c0"),
@@ -195,9 +186,8 @@ static void query_ack_and_response(void **state)
     assert_bytes_text(m.payload, "resp-from-n2");
 }
 
-static void relay_holds_one_complete_message(void **state)
+TEST(relay_holds_one_complete_message)
 {
-    (void)state;
     struct span header = hex("0982a8446573744164647283a24950a47f4d000ba4506f7274cd1f0aa45a6f6e65a0"
                              "a8446573744e616d65a26e31");
     struct span inner = hex("0585a5466c61677301a446726f6da26e32a24944ce050c4b00a54c54696d6501a75061"
@@ -232,9 +222,8 @@ static void relay_holds_one_complete_message(void **state)
     assert_int_equal(address.port, 7946);
 }
 
-static void conflict_query_and_answers(void **state)
+TEST(conflict_query_and_answers)
 {
-    (void)state;
     struct query_message query;
     read_and_write_back(
         hex("048ba441646472a47f4d000ba746696c74657273c0a5466c61677300a24944ce0eb5fc7ba54c54696d6501"
@@ -268,9 +257,8 @@ static void conflict_query_and_answers(void **state)
     assert_int_equal(m.name.size, 0);
 }
 
-static void key_requests(void **state)
+TEST(key_requests)
 {
-    (void)state;
     struct key_request m;
     read_and_write_back(hex("0781a34b6579b030313233343536373839616263646566"), SERF_KEY_REQUEST,
                         &key_request_structure, &m);
@@ -279,9 +267,8 @@ static void key_requests(void **state)
     assert_int_equal(m.key.size, 0);
 }
 
-static void key_responses(void **state)
+TEST(key_responses)
 {
-    (void)state;
     struct key_response m;
     read_and_write_back(
         hex("0884a44b657973c0a74d657373616765a0aa5072696d6172794b6579a0a6526573756c74c3"),
@@ -317,9 +304,8 @@ static void key_responses(void **state)
     assert_bytes_text(key, "AQEBAQEBAQEBAQEBAQEBAQ==");
 }
 
-static void push_pull_of_a_fresh_node(void **state)
+TEST(push_pull_of_a_fresh_node)
 {
-    (void)state;
     struct span bytes = joined(
         joined(hex("0286aa4576656e744c54696d6501a64576656e7473dc0200"), repeated(0xc0, 512)),
         hex("a54c54696d6501ab4c6566744d656d6265727390aa51756572794c54696d6501ac5374617475734c54696d"
@@ -348,9 +334,8 @@ static void push_pull_of_a_fresh_node(void **state)
     assert_int_equal(count, 512);
 }
 
-static void event_slots_of_a_push_pull(void **state)
+TEST(event_slots_of_a_push_pull)
 {
-    (void)state;
     struct span bytes = hex(
         "c082a64576656e74739182a44e616d65a66465706c6f79a75061796c6f6164a568656c6c6fa54c54696d65"
         "0182a64576656e74739182a44e616d65a66465706c6f79a75061796c6f6164a568656c6c6fa54c54696d6502");
@@ -385,9 +370,8 @@ static void event_slots_of_a_push_pull(void **state)
     buffer_fini(&out);
 }
 
-static void whole_datagrams_of_the_gossip_path(void **state)
+TEST(whole_datagrams_of_the_gossip_path)
 {
-    (void)state;
     static const char *const datagrams[] = {
         "0ce7673c57080384a24343c2a54c54696d6501a44e616d65a66465706c6f79a75061796c6f6164a27631",
         "0c28972c14080384a24343c3a54c54696d6502a44e616d65a66465706c6f79a75061796c6f6164a27632",
@@ -422,9 +406,8 @@ static void whole_datagrams_of_the_gossip_path(void **state)
     wire_codec_fini(&codec);
 }
 
-static void coordinates(void **state)
+TEST(coordinates)
 {
-    (void)state;
     struct span zeros = SPAN_EMPTY;
     for (int i = 0; i < 8; i++)
         zeros = joined(zeros, hex("cb0000000000000000"));
@@ -466,9 +449,8 @@ static void assert_no_more_tags(struct tag_reader *reader)
     assert_false(tag_reader_next(reader, &k, &v));
 }
 
-static void fields_are_sent_even_if_they_are_empty(void **state)
+TEST(fields_are_sent_even_if_they_are_empty)
 {
-    (void)state;
     static const struct msgpack_structure *const structures[] = {
         &leave_intent_structure,     &join_intent_structure,
         &user_event_structure,       &query_structure,
@@ -495,9 +477,8 @@ static void fields_are_sent_even_if_they_are_empty(void **state)
     buffer_fini(&out);
 }
 
-static void messages_may_be_arrays_in_the_old_order(void **state)
+TEST(messages_may_be_arrays_in_the_old_order)
 {
-    (void)state;
     struct leave_intent leave;
     assert_true(read_only("9307a161c3", &leave_intent_structure, &leave));
     assert_int_equal(leave.ltime, 7);
@@ -569,9 +550,8 @@ static void messages_may_be_arrays_in_the_old_order(void **state)
     assert_true(coordinate.error == 1 && coordinate.adjustment == 2 && coordinate.height == 3);
 }
 
-static void tags_of_protocol_3_and_later(void **state)
+TEST(tags_of_protocol_3_and_later)
 {
-    (void)state;
     struct tag_reader reader;
     assert_true(tag_reader_open(&reader, hex("ff82a4726f6c65a3776562a178a179")));
     assert_next_tag(&reader, "role", "web");
@@ -586,9 +566,8 @@ static void tags_of_protocol_3_and_later(void **state)
     assert_no_more_tags(&reader);
 }
 
-static void tags_of_protocol_2_are_the_bare_role(void **state)
+TEST(tags_of_protocol_2_are_the_bare_role)
 {
-    (void)state;
     struct tag_reader reader;
     assert_true(tag_reader_open(&reader, hex("776562")));
     assert_next_tag(&reader, "role", "web");
@@ -598,9 +577,8 @@ static void tags_of_protocol_2_are_the_bare_role(void **state)
     assert_no_more_tags(&reader);
 }
 
-static void of_broken_tags_those_before_the_break_are_kept(void **state)
+TEST(of_broken_tags_those_before_the_break_are_kept)
 {
-    (void)state;
     struct tag_reader reader;
     assert_false(tag_reader_open(&reader, hex("ff")));
     assert_false(tag_reader_open(&reader, hex("ff07")));
@@ -610,33 +588,4 @@ static void of_broken_tags_those_before_the_break_are_kept(void **state)
     assert_true(tag_reader_open(&reader, hex("ffdfffffffffa178a179a1")));
     assert_next_tag(&reader, "x", "y");
     assert_no_more_tags(&reader);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(join),
-        cmocka_unit_test(join_as_an_array),
-        cmocka_unit_test(leave_with_and_without_prune),
-        cmocka_unit_test(user_events),
-        cmocka_unit_test(query_with_its_timeout_in_the_old_and_the_new_form),
-        cmocka_unit_test(query_with_filters),
-        cmocka_unit_test(query_with_relay_factor_and_a_long_payload),
-        cmocka_unit_test(query_of_an_old_sender_lacks_fields),
-        cmocka_unit_test(query_ack_and_response),
-        cmocka_unit_test(relay_holds_one_complete_message),
-        cmocka_unit_test(conflict_query_and_answers),
-        cmocka_unit_test(key_requests),
-        cmocka_unit_test(key_responses),
-        cmocka_unit_test(push_pull_of_a_fresh_node),
-        cmocka_unit_test(event_slots_of_a_push_pull),
-        cmocka_unit_test(whole_datagrams_of_the_gossip_path),
-        cmocka_unit_test(coordinates),
-        cmocka_unit_test(fields_are_sent_even_if_they_are_empty),
-        cmocka_unit_test(messages_may_be_arrays_in_the_old_order),
-        cmocka_unit_test(tags_of_protocol_3_and_later),
-        cmocka_unit_test(tags_of_protocol_2_are_the_bare_role),
-        cmocka_unit_test(of_broken_tags_those_before_the_break_are_kept),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

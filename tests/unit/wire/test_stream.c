@@ -6,7 +6,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <cmocka.h>
+#include "unit_test.h"
 
 #define K16 "000102030405060708090a0b0c0d0e0f"
 #define K32 K16 "101112131415161718191a1b1c1d1e1f"
@@ -225,9 +225,8 @@ static struct span a14(void)
 
 /* --- vectors --- */
 
-static void plaintext_vectors_both_ways(void **state)
+TEST_F(plaintext_vectors_both_ways, begin, end)
 {
-    (void)state;
     struct span a15 = joined(joined(hex(A15_PREFIX), repeated(0xc0, 512)), hex(A15_SUFFIX));
     assert_int_equal(a14().size, 689);
     assert_int_equal(a15.size, 786);
@@ -242,9 +241,8 @@ static void plaintext_vectors_both_ways(void **state)
     assert_seals_to(false, a15, a15);
 }
 
-static void a_push_pull_is_walked_node_by_node(void **state)
+TEST_F(a_push_pull_is_walked_node_by_node, begin, end)
 {
-    (void)state;
     struct push_pull_reader walk;
     struct push_node_state node;
     struct span a15 = joined(joined(hex(A15_PREFIX), repeated(0xc0, 512)), hex(A15_SUFFIX));
@@ -277,9 +275,8 @@ static void a_push_pull_is_walked_node_by_node(void **state)
     assert_false(push_pull_open(&walk, SPAN_EMPTY));
 }
 
-static void encrypted_error_reply_both_ways(void **state)
+TEST_F(encrypted_error_reply_both_ways, begin, end)
 {
-    (void)state;
     encrypt_with(K32);
     codec.compress = true;
     assert_int_equal(feed(false, hex(A21), 1), STREAM_COMPLETE);
@@ -296,9 +293,8 @@ static void encrypted_error_reply_both_ways(void **state)
     assert_message(false, hex(A21_PLAIN), message);
 }
 
-static void labelled_user_message_both_ways(void **state)
+TEST_F(labelled_user_message_both_ways, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     codec.label = span_text("blue");
     codec.compress = true;
@@ -313,9 +309,8 @@ static void labelled_user_message_both_ways(void **state)
     assert_seals_to(false, expected, hex(A24_PLAIN));
 }
 
-static void labelled_push_pull_request_and_reply_both_ways(void **state)
+TEST_F(labelled_push_pull_request_and_reply_both_ways, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     codec.label = span_text("blue");
     codec.compress = true;
@@ -348,9 +343,8 @@ static void labelled_push_pull_request_and_reply_both_ways(void **state)
     }
 }
 
-static void encryption_version_0_both_ways(void **state)
+TEST_F(encryption_version_0_both_ways, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     codec.encryption_version = 0;
     assert_int_equal(feed(true, hex(A26_STREAM), SIZE_MAX / 2), STREAM_COMPLETE);
@@ -363,9 +357,8 @@ static void encryption_version_0_both_ways(void **state)
 
 /* --- labels --- */
 
-static void a_connectors_label_must_be_the_configured_one(void **state)
+TEST_F(a_connectors_label_must_be_the_configured_one, begin, end)
 {
-    (void)state;
     assert_refused(true, hex("f404626c7565" A17_REQUEST), STREAM_LABEL_UNACCEPTABLE,
                    "discarding stream with unacceptable label \"blue\":", false);
     codec.label = span_text("blue");
@@ -377,9 +370,8 @@ static void a_connectors_label_must_be_the_configured_one(void **state)
     assert_seals_to(true, hex(A17_REQUEST), hex("f404626c7565" A17_REQUEST));
 }
 
-static void a_reply_carries_no_label(void **state)
+TEST_F(a_reply_carries_no_label, begin, end)
 {
-    (void)state;
     codec.label = span_text("blue");
     assert_message(false, hex(A17_ANSWER), hex(A17_ANSWER));
     assert_seals_to(false, hex(A17_ANSWER), hex(A17_ANSWER));
@@ -387,9 +379,8 @@ static void a_reply_carries_no_label(void **state)
                    "Received invalid msgType (244)", false);
 }
 
-static void a_malformed_label_is_refused(void **state)
+TEST_F(a_malformed_label_is_refused, begin, end)
 {
-    (void)state;
     assert_refused(true, hex("f400"), STREAM_LABEL_EMPTY,
                    "label header cannot be empty when present", false);
     static const char *const parts[] = {"f4", "f404", "f404626c75"};
@@ -401,9 +392,8 @@ static void a_malformed_label_is_refused(void **state)
     }
 }
 
-static void without_the_inbound_check_a_label_is_a_double(void **state)
+TEST_F(without_the_inbound_check_a_label_is_a_double, begin, end)
 {
-    (void)state;
     codec.label = span_text("blue");
     codec.skip_inbound_label_check = true;
     assert_message(true, hex(A17_REQUEST), hex(A17_REQUEST));
@@ -439,9 +429,8 @@ static bool understood(int connector, int acceptor)
     return complete;
 }
 
-static void each_stage_of_a_labels_introduction_understands_its_neighbours(void **state)
+TEST_F(each_stage_of_a_labels_introduction_understands_its_neighbours, begin, end)
 {
-    (void)state;
     static const bool expected[4][4] = {{true, true, true, false},
                                         {true, true, true, false},
                                         {false, true, true, true},
@@ -455,9 +444,8 @@ static void each_stage_of_a_labels_introduction_understands_its_neighbours(void 
     }
 }
 
-static void another_label_is_refused_in_every_stage(void **state)
+TEST_F(another_label_is_refused_in_every_stage, begin, end)
 {
-    (void)state;
     for (int stage = 0; stage < 4; stage++) {
         take_stage(stage);
         assert_refused(true, hex("f403726564" A17_REQUEST), STREAM_LABEL_UNACCEPTABLE,
@@ -467,16 +455,14 @@ static void another_label_is_refused_in_every_stage(void **state)
 
 /* --- encryption --- */
 
-static void what_is_sealed_needs_a_key(void **state)
+TEST_F(what_is_sealed_needs_a_key, begin, end)
 {
-    (void)state;
     assert_refused(true, hex("0a"), STREAM_NOT_CONFIGURED_ENCRYPTED,
                    "remote state is encrypted and encryption is not configured", true);
 }
 
-static void with_verify_incoming_plaintext_is_refused(void **state)
+TEST_F(with_verify_incoming_plaintext_is_refused, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     assert_refused(true, hex("06"), STREAM_NOT_ENCRYPTED,
                    "encryption is configured but remote state is not encrypted", true);
@@ -486,9 +472,8 @@ static void with_verify_incoming_plaintext_is_refused(void **state)
     assert_message(true, hex(A17_REQUEST), hex(A17_REQUEST));
 }
 
-static void a_failed_decryption_is_an_error_even_without_verify_incoming(void **state)
+TEST_F(a_failed_decryption_is_an_error_even_without_verify_incoming, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     codec.verify_incoming = false;
     struct span sealed = joined(hex("0a0000003001"), repeated(7, 47));
@@ -502,9 +487,8 @@ static void a_failed_decryption_is_an_error_even_without_verify_incoming(void **
                    true);
 }
 
-static void the_length_is_part_of_the_seal(void **state)
+TEST_F(the_length_is_part_of_the_seal, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     struct span sealed = hex("0a0000003101a0a1a2a3a4a5a6a7a8a9aaabaa049cf511ed56aee81dc161e341d511"
                              "1d812217bebcd5b8559d5470399a118e642f7b00");
@@ -512,9 +496,8 @@ static void the_length_is_part_of_the_seal(void **state)
                    "no installed keys could decrypt the message", true);
 }
 
-static void an_announced_length_is_checked_before_anything_grows(void **state)
+TEST_F(an_announced_length_is_checked_before_anything_grows, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     assert_refused(true, hex("0a01400001"), STREAM_TOO_LARGE_SEALED,
                    "remote node state is larger than limit (20971521)", true);
@@ -526,9 +509,8 @@ static void an_announced_length_is_checked_before_anything_grows(void **state)
                    "message is larger than this node reads (100000 bytes)", true);
 }
 
-static void a_large_sealed_frame_is_noted(void **state)
+TEST_F(a_large_sealed_frame_is_noted, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     restart(true, 30000000);
     assert_int_equal(stream_reader_feed(&reader, hex("0a00c00000")), STREAM_MORE);
@@ -552,9 +534,8 @@ static struct span sealed_stream(struct span plain)
     return kept;
 }
 
-static void a_sealed_frame_with_nothing_in_it_is_refused(void **state)
+TEST_F(a_sealed_frame_with_nothing_in_it_is_refused, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     assert_refused(true, sealed_stream(SPAN_EMPTY), STREAM_DECRYPT_FAILED,
                    "cannot decrypt empty payload", true);
@@ -563,9 +544,8 @@ static void a_sealed_frame_with_nothing_in_it_is_refused(void **state)
                    "cannot decrypt empty payload", true);
 }
 
-static void a_sealed_message_that_is_cut_off_inside_is_refused(void **state)
+TEST_F(a_sealed_message_that_is_cut_off_inside_is_refused, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     struct span message = a14();
     assert_message(true, sealed_stream(message), message);
@@ -574,9 +554,8 @@ static void a_sealed_message_that_is_cut_off_inside_is_refused(void **state)
                        "unexpected EOF", false);
 }
 
-static void what_trails_a_message_within_the_seal_is_ignored(void **state)
+TEST_F(what_trails_a_message_within_the_seal_is_ignored, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     assert_message(true, sealed_stream(hex(A17_REQUEST "ffff")), hex(A17_REQUEST));
 }
@@ -596,9 +575,8 @@ static struct span compress_message_of(struct span content)
     return kept;
 }
 
-static void a_stream_is_compressed_even_if_that_makes_it_longer(void **state)
+TEST_F(a_stream_is_compressed_even_if_that_makes_it_longer, begin, end)
 {
-    (void)state;
     struct span compressed = compress_message_of(hex("00c0"));
     assert_true(compressed.size > 2);
     codec.compress = true;
@@ -606,26 +584,23 @@ static void a_stream_is_compressed_even_if_that_makes_it_longer(void **state)
     assert_message(true, compressed, hex("00c0"));
 }
 
-static void a_compressed_push_pull_comes_whole_or_in_pieces(void **state)
+TEST_F(a_compressed_push_pull_comes_whole_or_in_pieces, begin, end)
 {
-    (void)state;
     assert_message(true, compress_message_of(a14()), a14());
     codec.compress = false; /* always understood, whatever our own setting */
     assert_message(true, compress_message_of(a14()), a14());
 }
 
-static void compression_goes_one_level_deep(void **state)
+TEST_F(compression_goes_one_level_deep, begin, end)
 {
-    (void)state;
     assert_refused(true, compress_message_of(compress_message_of(hex(A17_REQUEST))),
                    STREAM_UNKNOWN_TYPE, "Received invalid msgType (9)", false);
     encrypt_with(K16);
     assert_message(true, sealed_stream(compress_message_of(hex(A17_REQUEST))), hex(A17_REQUEST));
 }
 
-static void bad_compressed_messages_are_refused(void **state)
+TEST_F(bad_compressed_messages_are_refused, begin, end)
 {
-    (void)state;
     assert_refused(true, hex("0982a4416c676f01a3427566a400c30404"), STREAM_UNKNOWN_ALGORITHM,
                    "cannot decompress unknown algorithm 1", true);
     assert_refused(true, hex("0982a4416c676f00a3427566a300c304"), STREAM_DECOMPRESS_FAILED,
@@ -640,9 +615,8 @@ static void bad_compressed_messages_are_refused(void **state)
                    "decompressed message is empty", true);
 }
 
-static void decompression_has_the_readers_limit(void **state)
+TEST_F(decompression_has_the_readers_limit, begin, end)
 {
-    (void)state;
     struct span big = joined(hex("0881aa557365724d73674c656ece00018600"), repeated(0, 0x18600));
     assert_refused(true, compress_message_of(joined(big, repeated(0, 40000))),
                    STREAM_DECOMPRESS_FAILED, "decompressed message is larger than limit (100000)",
@@ -650,9 +624,8 @@ static void decompression_has_the_readers_limit(void **state)
     assert_true(reader.raw.capacity <= MAXIMUM);
 }
 
-static void decompression_has_the_protocols_limit(void **state)
+TEST_F(decompression_has_the_protocols_limit, begin, end)
 {
-    (void)state;
     struct span bomb = compress_message_of(repeated(0, DECOMPRESSED_MAX + 1));
     assert_true(bomb.size < 40000);
     restart(true, SIZE_MAX / 4);
@@ -663,9 +636,8 @@ static void decompression_has_the_protocols_limit(void **state)
 
 /* --- bodies --- */
 
-static void only_the_requests_come_from_a_connector_and_the_replies_from_a_responder(void **state)
+TEST_F(only_the_requests_come_from_a_connector_and_the_replies_from_a_responder, begin, end)
 {
-    (void)state;
     for (unsigned type = 0; type < 256; type++) {
         uint8_t bytes[] = {(uint8_t)type};
         for (int connector = 0; connector <= 1; connector++) {
@@ -686,18 +658,16 @@ static void only_the_requests_come_from_a_connector_and_the_replies_from_a_respo
     }
 }
 
-static void user_messages_of_every_size(void **state)
+TEST_F(user_messages_of_every_size, begin, end)
 {
-    (void)state;
     assert_message(true, hex("0881aa557365724d73674c656e0568656c6c6f"),
                    hex("0881aa557365724d73674c656e0568656c6c6f"));
     assert_message(true, hex("0881aa557365724d73674c656e00"), hex("0881aa557365724d73674c656e00"));
     assert_message(true, hex("08c0"), hex("08c0"));
 }
 
-static void the_size_of_a_user_message_is_checked_before_anything_grows(void **state)
+TEST_F(the_size_of_a_user_message_is_checked_before_anything_grows, begin, end)
 {
-    (void)state;
     assert_refused(true, hex("0881aa557365724d73674c656eff"), STREAM_BAD_USER_SIZE,
                    "user message length (-1) exceeds limit", false);
     assert_refused(true, hex("0881aa557365724d73674c656ece01400001"), STREAM_BAD_USER_SIZE,
@@ -709,9 +679,8 @@ static void the_size_of_a_user_message_is_checked_before_anything_grows(void **s
     assert_true(reader.raw.capacity < 1000);
 }
 
-static void the_counts_of_a_push_pull_are_checked_before_anything_grows(void **state)
+TEST_F(the_counts_of_a_push_pull_are_checked_before_anything_grows, begin, end)
 {
-    (void)state;
 #define HEADER(nodes, size) "0683a44a6f696ec3a54e6f646573" nodes "ac5573657253746174654c656e" size
     assert_refused(true, hex(HEADER("ff", "00")), STREAM_BAD_NODE_COUNT,
                    "number of nodes in header (-1) exceeds limit", false);
@@ -732,9 +701,8 @@ static void the_counts_of_a_push_pull_are_checked_before_anything_grows(void **s
     assert_message(true, hex(HEADER("02", "01") "c080aa"), hex(HEADER("02", "01") "c080aa"));
 }
 
-static void malformed_bodies_are_refused(void **state)
+TEST_F(malformed_bodies_are_refused, begin, end)
 {
-    (void)state;
     static const char text[] = "message does not decode";
     assert_refused(true, hex("0001"), STREAM_MALFORMED, text, false);
     assert_refused(true, hex("00c1"), STREAM_MALFORMED, text, false);
@@ -748,9 +716,8 @@ static void malformed_bodies_are_refused(void **state)
     assert_refused(true, joined(hex("00"), repeated(0x91, 100)), STREAM_MALFORMED, text, false);
 }
 
-static void a_reader_holds_no_more_than_its_maximum(void **state)
+TEST_F(a_reader_holds_no_more_than_its_maximum, begin, end)
 {
-    (void)state;
     restart(true, 1000);
     /* a string that never ends, in a plaintext ping */
     assert_int_equal(stream_reader_feed(&reader, hex("0081a158dbffffffff")), STREAM_MORE);
@@ -769,9 +736,8 @@ static void a_reader_holds_no_more_than_its_maximum(void **state)
     assert_bytes(stream_reader_message(&reader), message);
 }
 
-static void the_end_of_the_stream_says_where_it_broke_off(void **state)
+TEST_F(the_end_of_the_stream_says_where_it_broke_off, begin, end)
 {
-    (void)state;
     restart(true, MAXIMUM);
     assert_int_equal(stream_reader_end(&reader), STREAM_FAILED);
     assert_int_equal(reader.problem.error, STREAM_CLOSED);
@@ -790,9 +756,8 @@ static void the_end_of_the_stream_says_where_it_broke_off(void **state)
     assert_int_equal(reader.problem.error, STREAM_CLOSED);
 }
 
-static void a_trickle_of_a_long_value_is_not_scanned_again_and_again(void **state)
+TEST_F(a_trickle_of_a_long_value_is_not_scanned_again_and_again, begin, end)
 {
-    (void)state;
     /* One node map whose unknown field holds 60000 nils: byte by byte this is linear only if the
      * scan goes on where it ended. */
     struct span message = joined(hex(HEADER("01", "00") "81a158dcea60"), repeated(0xc0, 60000));
@@ -809,9 +774,8 @@ static void a_trickle_of_a_long_value_is_not_scanned_again_and_again(void **stat
     assert_int_equal(seen, message.size);
 }
 
-static void a_refused_seal_leaves_the_output_as_it_was(void **state)
+TEST_F(a_refused_seal_leaves_the_output_as_it_was, begin, end)
 {
-    (void)state;
     struct buffer small;
     buffer_init(&small, 30);
     buffer_append_text(&small, "before");
@@ -828,17 +792,15 @@ static void a_refused_seal_leaves_the_output_as_it_was(void **state)
     buffer_fini(&small);
 }
 
-static void without_verify_outgoing_we_send_plaintext(void **state)
+TEST_F(without_verify_outgoing_we_send_plaintext, begin, end)
 {
-    (void)state;
     encrypt_with(K16);
     codec.verify_outgoing = false;
     assert_seals_to(true, hex(A17_REQUEST), hex(A17_REQUEST));
 }
 
-static void random_changes_never_do_harm(void **state)
+TEST_F(random_changes_never_do_harm, begin, end)
 {
-    (void)state;
     struct span streams[] = {a14(), compress_message_of(a14()), hex(A17_REQUEST),
                              hex("0881aa557365724d73674c656e0568656c6c6f")};
     for (size_t k = 0; k < 4; k++) {
@@ -858,51 +820,4 @@ static void random_changes_never_do_harm(void **state)
         }
         free(bytes);
     }
-}
-
-#define test(name) cmocka_unit_test_setup_teardown(name, begin, end)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        test(plaintext_vectors_both_ways),
-        test(a_push_pull_is_walked_node_by_node),
-        test(encrypted_error_reply_both_ways),
-        test(labelled_user_message_both_ways),
-        test(labelled_push_pull_request_and_reply_both_ways),
-        test(encryption_version_0_both_ways),
-        test(a_connectors_label_must_be_the_configured_one),
-        test(a_reply_carries_no_label),
-        test(a_malformed_label_is_refused),
-        test(without_the_inbound_check_a_label_is_a_double),
-        test(each_stage_of_a_labels_introduction_understands_its_neighbours),
-        test(another_label_is_refused_in_every_stage),
-        test(what_is_sealed_needs_a_key),
-        test(with_verify_incoming_plaintext_is_refused),
-        test(a_failed_decryption_is_an_error_even_without_verify_incoming),
-        test(the_length_is_part_of_the_seal),
-        test(an_announced_length_is_checked_before_anything_grows),
-        test(a_large_sealed_frame_is_noted),
-        test(a_sealed_frame_with_nothing_in_it_is_refused),
-        test(a_sealed_message_that_is_cut_off_inside_is_refused),
-        test(what_trails_a_message_within_the_seal_is_ignored),
-        test(a_stream_is_compressed_even_if_that_makes_it_longer),
-        test(a_compressed_push_pull_comes_whole_or_in_pieces),
-        test(compression_goes_one_level_deep),
-        test(bad_compressed_messages_are_refused),
-        test(decompression_has_the_readers_limit),
-        test(decompression_has_the_protocols_limit),
-        test(only_the_requests_come_from_a_connector_and_the_replies_from_a_responder),
-        test(user_messages_of_every_size),
-        test(the_size_of_a_user_message_is_checked_before_anything_grows),
-        test(the_counts_of_a_push_pull_are_checked_before_anything_grows),
-        test(malformed_bodies_are_refused),
-        test(a_reader_holds_no_more_than_its_maximum),
-        test(the_end_of_the_stream_says_where_it_broke_off),
-        test(a_trickle_of_a_long_value_is_not_scanned_again_and_again),
-        test(a_refused_seal_leaves_the_output_as_it_was),
-        test(without_verify_outgoing_we_send_plaintext),
-        test(random_changes_never_do_harm),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

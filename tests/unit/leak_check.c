@@ -1,13 +1,8 @@
-/* Each unit test must give back what it took: descriptors and memory. This file stands between the test
- * programs and cmocka (meson.build), and counts both around each test with its fixtures.
+/* Counts heap blocks and open file descriptors before and after each test, fixtures included.
  *
- * Libraries keep a few things for good when they are first used. So a test that left something runs
- * again, and fails if it leaves something every time. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
+ * Libraries allocate a few things permanently on first use. A test that appears to leak is
+ * therefore run again, and fails only if it leaks every time. */
+#include "leak_check.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -21,11 +16,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "given_back.h"
-
 #define DESCRIPTORS_MAX 1024
-#define RUNS            3   /* a test that leaves something in the last of them fails */
-#define PAUSES_MAX      100 /* of a millisecond */
+#define RUNS            3   /* a test fails if it still leaks in the last of these */
+#define PAUSES_MAX      100 /* of one millisecond each, while waiting for other threads */
 
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer)
@@ -33,7 +26,7 @@
 #endif
 #endif
 
-/* Blocks of memory that are in use. */
+/* Heap blocks and bytes currently allocated. */
 static atomic_long live_blocks, live_bytes;
 static _Thread_local bool uncounted;
 
@@ -65,7 +58,7 @@ __attribute__((constructor)) static void count_blocks(void)
 
 #else
 
-/* The allocator of the C library under its other names. */
+/* Without AddressSanitizer, replace malloc and forward to glibc's internal entry points. */
 void *__libc_malloc(size_t size);
 void *__libc_calloc(size_t count, size_t size);
 void *__libc_realloc(void *block, size_t size);
@@ -138,7 +131,7 @@ void free(void *block)
 
 #endif
 
-/* The C library keeps whatever was once in the environment. */
+/* glibc never frees a value that was once in the environment, so setenv is not counted. */
 int __wrap_setenv(const char *name, const char *value, int overwrite);
 int __real_setenv(const char *name, const char *value, int overwrite);
 
@@ -150,14 +143,14 @@ int __wrap_setenv(const char *name, const char *value, int overwrite)
     return status;
 }
 
-struct holdings {
+struct resources {
     long blocks;
     bool descriptors[DESCRIPTORS_MAX];
 };
 
 struct guarded_test {
     const struct CMUnitTest *test;
-    struct holdings before;
+    struct resources before;
     void *first_state;
     bool completed;
 };
@@ -171,20 +164,20 @@ long memory_in_use(void)
     return live_bytes;
 }
 
-static void take_stock(struct holdings *holdings)
+static void count_resources(struct resources *resources)
 {
-    memset(holdings, 0, sizeof(*holdings));
+    memset(resources, 0, sizeof(*resources));
     DIR *directory = opendir("/proc/self/fd");
     if (directory) {
         for (const struct dirent *entry; (entry = readdir(directory));) {
             long descriptor = strtol(entry->d_name, NULL, 10);
             if (entry->d_name[0] != '.' && descriptor != dirfd(directory) &&
                 descriptor < DESCRIPTORS_MAX)
-                holdings->descriptors[descriptor] = true;
+                resources->descriptors[descriptor] = true;
         }
         closedir(directory);
     }
-    holdings->blocks = live_blocks;
+    resources->blocks = live_blocks;
 }
 
 static int set_up(void **state)
@@ -192,7 +185,7 @@ static int set_up(void **state)
     current = &guarded_tests[next_test++];
     current->completed = false;
     current->first_state = *state;
-    take_stock(&current->before);
+    count_resources(&current->before);
     return current->test->setup_func ? current->test->setup_func(state) : 0;
 }
 
@@ -202,23 +195,23 @@ static void run(void **state)
     current->completed = true;
 }
 
-static void (*give_back_last)(void);
+static void (*deferred_cleanup)(void);
 
-void given_back_later(void (*give_back)(void))
+void leak_check_defer(void (*cleanup)(void))
 {
-    give_back_last = give_back;
+    deferred_cleanup = cleanup;
 }
 
 static int end(void **state)
 {
     int status = current->test->teardown_func ? current->test->teardown_func(state) : 0;
-    if (give_back_last)
-        give_back_last();
-    give_back_last = NULL;
+    if (deferred_cleanup)
+        deferred_cleanup();
+    deferred_cleanup = NULL;
     return status;
 }
 
-static bool holds_more(const struct holdings *now, const struct holdings *before)
+static bool holds_more(const struct resources *now, const struct resources *before)
 {
     bool more = now->blocks > before->blocks;
     for (int i = 0; i < DESCRIPTORS_MAX; i++)
@@ -226,19 +219,19 @@ static bool holds_more(const struct holdings *now, const struct holdings *before
     return more;
 }
 
-/* A thread that nobody waits for may still be giving back. */
-static bool left_something(struct holdings *now)
+/* Waits briefly before reporting a leak, because a detached thread may still be cleaning up. */
+static bool has_leaked(struct resources *now)
 {
     const struct timespec pause = {.tv_nsec = 1000000};
-    take_stock(now);
+    count_resources(now);
     for (int i = 0; i < PAUSES_MAX && holds_more(now, &current->before); i++) {
         nanosleep(&pause, NULL);
-        take_stock(now);
+        count_resources(now);
     }
     return holds_more(now, &current->before);
 }
 
-static void report(const struct holdings *now)
+static void report(const struct resources *now)
 {
     const char *name = current->test->name;
     if (now->blocks > current->before.blocks)
@@ -255,17 +248,17 @@ static void report(const struct holdings *now)
 
 static int tear_down(void **state)
 {
-    struct holdings now;
+    struct resources now;
     int status = end(state);
-    if (!current->completed) /* it failed or was skipped half-way */
+    if (!current->completed) /* a failed or skipped test cannot have cleaned up */
         return status;
-    for (int runs = 1; !status && left_something(&now); runs++) {
+    for (int runs = 1; !status && has_leaked(&now); runs++) {
         if (runs == RUNS) {
             report(&now);
             return -1;
         }
         *state = current->first_state;
-        take_stock(&current->before);
+        count_resources(&current->before);
         if (current->test->setup_func && current->test->setup_func(state))
             return -1;
         current->test->test_func(state);
@@ -274,13 +267,8 @@ static int tear_down(void **state)
     return status;
 }
 
-int __wrap__cmocka_run_group_tests(const char *name, const struct CMUnitTest *tests, size_t count,
-                                   CMFixtureFunction group_setup, CMFixtureFunction group_teardown);
-int __real__cmocka_run_group_tests(const char *name, const struct CMUnitTest *tests, size_t count,
-                                   CMFixtureFunction group_setup, CMFixtureFunction group_teardown);
-
-int __wrap__cmocka_run_group_tests(const char *name, const struct CMUnitTest *tests, size_t count,
-                                   CMFixtureFunction group_setup, CMFixtureFunction group_teardown)
+int leak_check_run_tests(const char *group_name, const struct CMUnitTest *tests, size_t count,
+                         CMFixtureFunction group_setup, CMFixtureFunction group_teardown)
 {
     struct CMUnitTest *wrapped = calloc(count, sizeof(*wrapped));
     guarded_tests = calloc(count, sizeof(*guarded_tests));
@@ -295,7 +283,7 @@ int __wrap__cmocka_run_group_tests(const char *name, const struct CMUnitTest *te
                                          .teardown_func = tear_down,
                                          .initial_state = tests[i].initial_state};
     }
-    int status = __real__cmocka_run_group_tests(name, wrapped, count, group_setup, group_teardown);
+    int status = _cmocka_run_group_tests(group_name, wrapped, count, group_setup, group_teardown);
     free(wrapped);
     free(guarded_tests);
     return status;
