@@ -126,7 +126,7 @@ format: ## lay out the C files with clang-format
 
 lint: build ## formatting, the usual linters and the project's own rules
 	@tools/install-packages lint test
-	@$(PYTHON) -m pytest -q tests/system/test_source_rules.py tests/system/test_linters.py
+	@$(PYTHON) -m pytest -q tests/lint/test_source_rules.py tests/lint/test_linters.py
 
 clean: ## stop the cluster and remove what was built
 	@if command -v python3 >/dev/null; then tools/cluster down; fi

@@ -39,6 +39,14 @@ def cluster(tmp_path, private_network, built):
     started.dispose()
 
 
+@pytest.fixture(scope="module")
+def shared_cluster(tmp_path_factory, private_network, built):
+    """An empty cluster for all tests of a file that only look at it, and leave it as it was."""
+    started = Cluster(tmp_path_factory.mktemp("shared"))
+    yield started
+    started.dispose()
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
     outcome = yield

@@ -3,7 +3,7 @@ fuzz_rooms = {
   'config': agent,
   'core': serf,
   'dns': wire,
-  'http': host,
+  'http': os,
   'keyring': agent,
   'kube': kube,
   'packet': wire,

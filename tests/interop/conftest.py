@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from agents import REFERENCE, Cluster
+from agents import REFERENCE
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -16,14 +16,6 @@ def every_test_has_a_network(private_network, built):
 def mixed_cluster(cluster, reference):
     """An empty cluster for a test that needs the reference too."""
     return cluster
-
-
-@pytest.fixture(scope="module")
-def shared_cluster(tmp_path_factory, private_network, built):
-    """An empty cluster for all tests of a file that only look at it, and leave it as it was."""
-    started = Cluster(tmp_path_factory.mktemp("shared"))
-    yield started
-    started.dispose()
 
 
 @pytest.fixture(scope="module")

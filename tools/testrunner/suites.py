@@ -18,7 +18,8 @@ from testrunner.tally import ALL, ROOT, Tally, run, say
 from testrunner.unit import SANITIZED, SANITIZERS
 
 PYTEST = (sys.executable, "-m", "pytest")
-SUITES = ("tests/faults", "tests/interop", "tests/kubernetes", "tests/situations", "tests/system")
+SUITES = ("tests/agent", "tests/faults", "tests/interop", "tests/kubernetes", "tests/lint", "tests/packaging",
+          "tests/situations", "tests/system")
 RESULTS = os.path.join(ROOT, "build", "test-results")
 FILE_TIMEOUT_S = 20 * 60
 PART_S = 75  # a file that takes longer runs in parts, side by side

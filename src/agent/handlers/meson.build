@@ -7,6 +7,6 @@ handlers_sources = files(
 )
 handlers_includes = include_directories('.')
 handlers_library = static_library('handlers', handlers_sources, include_directories: handlers_includes,
-  dependencies: [log, config, metrics, host, serf])
+  dependencies: [log, config, metrics, os, serf])
 handlers = declare_dependency(link_with: handlers_library, include_directories: handlers_includes,
-  dependencies: [log, config, metrics, host, serf])
+  dependencies: [log, config, metrics, os, serf])

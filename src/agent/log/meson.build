@@ -6,6 +6,6 @@ log_sources = files(
 )
 log_includes = include_directories('.')
 log_library = static_library('log', log_sources, include_directories: log_includes,
-  dependencies: [base, wire, swim, host])
+  dependencies: [base, wire, swim, os])
 log = declare_dependency(link_with: log_library, include_directories: log_includes,
-  dependencies: [base, wire, swim, host])
+  dependencies: [base, wire, swim, os])

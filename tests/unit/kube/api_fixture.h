@@ -3,7 +3,7 @@
 #ifndef TESTS_API_FIXTURE_H
 #define TESTS_API_FIXTURE_H
 
-#include "../host/loop_fixture.h"
+#include "../os/loop_fixture.h"
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>

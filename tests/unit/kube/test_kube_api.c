@@ -1,6 +1,6 @@
 #include "api_fixture.h"
 
-#include "../host/silent_listener.h"
+#include "../os/silent_listener.h"
 #include "kube_api.h"
 #include "later_clock.h"
 #include "resolver.h"

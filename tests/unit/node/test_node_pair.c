@@ -1,5 +1,5 @@
 /* Two real members on loopback, driven by one loop: the core and the operating system together. */
-#include "../host/loop_fixture.h"
+#include "../os/loop_fixture.h"
 #include "node.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-host_sources = files(
+os_sources = files(
   'background.c',
   'connection.c',
   'files.c',
@@ -18,10 +18,10 @@ host_sources = files(
   'udp.c',
   'unix_socket.c',
 )
-host_includes = include_directories('.')
+os_includes = include_directories('.')
 # c-ares 1.34 deprecates calls whose successors 1.18 lacks.
-host_library = static_library('host', host_sources, include_directories: host_includes,
+os_library = static_library('os', os_sources, include_directories: os_includes,
   c_args: '-DCARES_NO_DEPRECATED',
   dependencies: [base, libevent, libcares, threads])
-host = declare_dependency(link_with: host_library, include_directories: host_includes,
+os = declare_dependency(link_with: os_library, include_directories: os_includes,
   dependencies: [base, libevent, libcares, threads])

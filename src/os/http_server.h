@@ -2,8 +2,8 @@
  * clients and many clients cost their own connection only: where there are too many, or they leave
  * too much unread, the oldest one's connection is closed, so that who asks for our health is heard
  * whatever others do. */
-#ifndef HOST_HTTP_SERVER_H
-#define HOST_HTTP_SERVER_H
+#ifndef OS_HTTP_SERVER_H
+#define OS_HTTP_SERVER_H
 
 #include "buffer.h"
 #include "endpoint.h"

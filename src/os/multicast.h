@@ -2,8 +2,8 @@
  * family, one bound to a well-known port that hears a multicast group, one on a port of its own
  * that questions are asked from. Made for multicast DNS (RFC 6762), whose groups and port these
  * are. Nothing is sent beyond the link. */
-#ifndef HOST_MULTICAST_H
-#define HOST_MULTICAST_H
+#ifndef OS_MULTICAST_H
+#define OS_MULTICAST_H
 
 #include "loop.h"
 #include "sockets.h"

@@ -1,8 +1,8 @@
 /* A file that follows what the program holds in memory. Another thread writes it, so that a slow
  * disk delays nothing else. Changes that come meanwhile are written together. A write that fails is
  * repeated. */
-#ifndef HOST_KEPT_FILE_H
-#define HOST_KEPT_FILE_H
+#ifndef OS_KEPT_FILE_H
+#define OS_KEPT_FILE_H
 
 #include <sys/types.h>
 

@@ -1,6 +1,6 @@
 /* Unix sockets in the file system: taking the place of one whose owner died, and leaving none. */
-#ifndef HOST_UNIX_SOCKET_H
-#define HOST_UNIX_SOCKET_H
+#ifndef OS_UNIX_SOCKET_H
+#define OS_UNIX_SOCKET_H
 
 #include <sys/types.h>
 

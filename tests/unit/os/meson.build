@@ -4,7 +4,7 @@ wrapped = {'http': later_clock, 'service_manager': later_clock, 'tcp': later_clo
 foreach name : ['background', 'child', 'files', 'http', 'http_response', 'interfaces',
     'kept_file', 'loop', 'multicast', 'process', 'resolver', 'resolver_files', 'service_manager', 'tcp', 'udp', 'unix_socket']
   test(name,
-    executable('test_' + name, 'test_' + name + '.c', dependencies: [host, cmocka],
+    executable('test_' + name, 'test_' + name + '.c', dependencies: [os, cmocka],
       link_args: wrapped.get(name, [])),
-    suite: 'host')
+    suite: 'os')
 endforeach

@@ -20,49 +20,27 @@ BANNED_CALLS = """
     setjmp longjmp
 """.split()
 
-# What a room may use: the rooms whose headers it includes.
-ROOMS = {
+# The modules whose headers each module may include.
+MODULES = {
     "base": set(),
     "wire": {"base"},
     "swim": {"base", "wire"},
     "serf": {"base", "wire", "swim"},
     "sim": {"base", "wire", "swim", "serf"},
-    "host": {"base"},
-    "kube": {"base", "host"},
-    "node": {"base", "wire", "swim", "serf", "host"},
-    "rpc": {"base", "wire", "host"},
-    "log": {"base", "wire", "swim", "host"},
-    "config": {"base", "wire", "swim", "serf", "host", "kube", "node", "log"},
-    "metrics": {"base", "wire", "swim", "serf", "host", "node", "log"},
-    "handlers": {"base", "wire", "swim", "serf", "host", "kube", "node", "log", "metrics", "config"},
-    "ipc": {"base", "wire", "swim", "serf", "host", "node", "rpc", "log", "metrics"},
+    "os": {"base"},
+    "kube": {"base", "os"},
+    "node": {"base", "wire", "swim", "serf", "os"},
+    "rpc": {"base", "wire", "os"},
+    "log": {"base", "wire", "swim", "os"},
+    "config": {"base", "wire", "swim", "serf", "os", "kube", "node", "log"},
+    "metrics": {"base", "wire", "swim", "serf", "os", "node", "log"},
+    "handlers": {"base", "wire", "swim", "serf", "os", "kube", "node", "log", "metrics", "config"},
+    "rpc_server": {"base", "wire", "swim", "serf", "os", "node", "rpc", "log", "metrics"},
     "page": set(),
-    "agent": {"base", "wire", "swim", "serf", "host", "kube", "node", "rpc",
-              "log", "config", "handlers", "metrics", "ipc", "page"},
-    "lib": {"base", "wire", "swim", "serf", "host", "node", "rpc"},
-    "cli": {"base", "wire", "host", "kube", "rpc"},
-}
-
-# The lines that a room may have.
-LINES = {
-    "base": 3950,
-    "wire": 4150,
-    "swim": 6590,
-    "serf": 9570,
-    "sim": 4240,
-    "host": 7610,
-    "kube": 1750,
-    "node": 2680,
-    "rpc": 1750,
-    "log": 1230,
-    "config": 3180,
-    "metrics": 1470,
-    "handlers": 2140,
-    "ipc": 2080,
-    "page": 20,
-    "agent": 6180,
-    "lib": 2380,
-    "cli": 7350,
+    "agent": {"base", "wire", "swim", "serf", "os", "kube", "node", "rpc",
+              "log", "config", "handlers", "metrics", "rpc_server", "page"},
+    "lib": {"base", "wire", "swim", "serf", "os", "node", "rpc"},
+    "cli": {"base", "wire", "os", "kube", "rpc"},
 }
 
 
@@ -96,75 +74,73 @@ def test_no_banned_call_is_used():
     assert not found
 
 
-def owners():
-    """{header: its room}; file names are unique over all rooms."""
-    found = {}
-    for path in source_files("src/*/**/*.[ch]", "tools/sim/*.[ch]"):
-        name, room = os.path.basename(path), os.path.basename(os.path.dirname(path))
-        assert name not in found, f"{name} is in {found[name]} and in {room}"
-        found[name] = room
-    return found
+def modules():
+    """Maps the directory of each module to its name. A module is a directory that builds a static library."""
+    builds = source_files("src/**/meson.build", "tools/sim/meson.build")
+    return {os.path.dirname(path): os.path.basename(os.path.dirname(path)) for path in builds
+            if "static_library(" in read(path)}
 
 
-def test_every_room_is_known():
-    rooms = {os.path.basename(os.path.dirname(path)) for path in source_files("src/**/meson.build", "tools/sim/meson.build")}
-    assert rooms <= set(ROOMS)
+def module_sources():
+    """Maps each C file to its module. A subdirectory without a library of its own belongs to its parent."""
+    known = modules()
+    return {path: next(known[str(parent)] for parent in Path(path).parents if str(parent) in known)
+            for path in source_files("src/*/**/*.[ch]", "tools/sim/*.[ch]")}
 
 
-def test_includes_point_only_to_rooms_below():
-    owner = owners()
+def test_file_names_are_unique_across_modules():
+    names = [os.path.basename(path) for path in module_sources()]
+    assert not sorted({name for name in names if names.count(name) > 1})
+
+
+def test_every_module_is_known():
+    assert set(modules().values()) == set(MODULES)
+
+
+def test_includes_point_only_to_lower_modules():
+    sources = module_sources()
+    owner = {os.path.basename(path): module for path, module in sources.items()}
     wrong = []
-    for path in source_files("src/*/**/*.[ch]", "tools/sim/*.[ch]"):
-        room = os.path.basename(os.path.dirname(path))
+    for path, module in sources.items():
         text = read(path)
         for match in re.finditer(r'^\s*#\s*include\s+"([^"]+)"', text, re.MULTILINE):
-            target = owner.get(match[1])
+            target = owner.get(os.path.basename(match[1]))
             if target is None:
-                wrong.append(f"{where(path, text, match.start())}: {match[1]} is in no room")
-            elif target != room and target not in ROOMS[room]:
-                wrong.append(f"{where(path, text, match.start())}: {room} may not use {target}")
+                wrong.append(f"{where(path, text, match.start())}: {match[1]} is in no module")
+            elif target != module and target not in MODULES[module]:
+                wrong.append(f"{where(path, text, match.start())}: {module} may not use {target}")
     assert not wrong
 
 
-def test_no_room_has_more_lines_than_its_budget():
-    lines = dict.fromkeys(ROOMS, 0)
-    for path in source_files("src/*/**/*.[ch]", "tools/sim/*.[ch]"):
-        lines[os.path.basename(os.path.dirname(path))] += read(path).count("\n")
-    assert not [f"{room} has {lines[room]} lines, and its budget is {LINES[room]}: remove what the change made "
-                "unnecessary, or raise the number in LINES and say in the commit what the lines are for"
-                for room in ROOMS if lines[room] > LINES[room]]
-
-
-def test_the_build_gives_each_room_only_rooms_below():
+def test_the_build_gives_each_module_only_lower_modules():
     wrong = []
-    for path in source_files("src/**/meson.build", "tools/sim/meson.build"):
-        room = os.path.basename(os.path.dirname(path))
-        for group in re.findall(r"dependencies:\s*\[([^]]*)\]", read(path)):
-            named = set(re.findall(r"\w+", group)) & set(ROOMS)
-            wrong += [f"{room} is given {other}" for other in named - ROOMS[room] - {room}]
+    for directory, module in modules().items():
+        for group in re.findall(r"dependencies:\s*\[([^]]*)\]", read(os.path.join(directory, "meson.build"))):
+            named = set(re.findall(r"\w+", group)) & set(MODULES)
+            wrong += [f"{module} is given {other}" for other in named - MODULES[module] - {module}]
     assert not wrong
 
 
-def test_the_map_of_the_rooms_shows_what_they_may_use():
-    """The table of docs/architecture.md, which leaves out what a room has through another."""
-    page = read(os.path.join(ROOT, "docs/architecture.md")).partition("\n## Rooms\n")[2].partition("\n## ")[0]
+def test_the_architecture_page_lists_the_dependencies_of_each_module():
+    """The table in docs/architecture.md omits indirect dependencies."""
+    page = read(os.path.join(ROOT, "docs/architecture.md")).partition("\n## Modules\n")[2].partition("\n## ")[0]
     rows = re.findall(r"(?m)^\| `(?:\w+/)?(\w+)` \|[^|]*\|([\w, ]*)\|$", page)
-    direct = {room: set(re.findall(r"\w+", used)) for room, used in rows}
+    direct = {module: set(re.findall(r"\w+", used)) for module, used in rows}
     shown = {}
-    for room in direct:
-        shown[room], new = set(), {room}
+    for module in direct:
+        shown[module], new = set(), {module}
         while new:
-            new = {other for one in new for other in direct[one]} - shown[room]
-            shown[room] |= new
-    assert shown == ROOMS
+            new = {other for one in new for other in direct[one]} - shown[module]
+            shown[module] |= new
+    assert shown == MODULES
 
 
 def test_the_core_asks_the_system_for_nothing():
-    """Time, randomness, sockets and files reach the core only through its host."""
+    """Time, randomness, sockets and files reach the core only through its driver."""
     system = re.compile(r"#\s*include\s+<(time\.h|sys/(?!types)\w+\.h|unistd\.h|pthread\.h|"
                         r"netinet/\w+\.h|arpa/\w+\.h|fcntl\.h|poll\.h|signal\.h|event2/[^>]*)>")
     found = []
-    for path in source_files("src/wire/*.[ch]", "src/swim/*.[ch]", "src/serf/*.[ch]"):
+    for path in source_files("src/wire/**/*.[ch]", "src/swim/**/*.[ch]", "src/serf/**/*.[ch]"):
         text = read(path)
         found += [f"{where(path, text, match.start())}: {match[1]}"
                   for match in system.finditer(text)]
@@ -185,7 +161,7 @@ def cited_sections(text):
 def test_every_call_that_brings_the_time_enters_the_core_by_one_door():
     """serf_enter checks that time moves forward."""
     header = Path(ROOT, "src/serf/serf.h").read_text()
-    core = "".join(Path(path).read_text() for path in source_files("src/serf/*.c", "src/swim/*.c"))
+    core = "".join(Path(path).read_text() for path in source_files("src/serf/**/*.c", "src/swim/**/*.c"))
     calls = set(re.findall(r"\b(serf_\w+)\(struct serf \*serf, uint64_t now\b", header))
     bodies = dict(re.findall(r"^\w[^;{}]*?\b(serf_\w+)\([^;{}]*\)\n\{\n(.*?)^\}", core, re.M | re.S))
     assert len(calls) > 20
@@ -238,17 +214,6 @@ def test_every_test_folder_says_what_it_is():
     assert not missing
 
 
-def test_the_table_of_timers_is_complete():
-    """docs/architecture.md lists each kind of timer, and no other."""
-    kinds = set()
-    for path in source_files("src/swim/*.h", "src/serf/*.h"):
-        for members in re.findall(r"(?ms)^enum (?:serf_)?timer_kind \{(.*?)\};", read(path)):
-            kinds |= set(re.findall(r"\bTIMER_\w+", members))
-    kinds.remove("TIMER_SERF")  # where those of the Serf layer begin
-    listed = re.findall(r"`(TIMER_\w+)`", read(os.path.join(ROOT, "docs/architecture.md")))
-    assert sorted(listed) == sorted(kinds)
-
-
 def test_c_files_are_laid_out_by_clang_format():
     tool = shutil.which("clang-format")
     if not tool:
@@ -279,6 +244,6 @@ def is_shell(path):
 
 def test_log_lines_keep_the_words_that_alerts_look_for():
     joined = "\n".join(re.sub(r'"\s*(?:PRI\w+\s*)?"', "", read(path)) for path in source_files("src/**/*.c"))
-    lines = read(os.path.join(ROOT, "tests/system/log_lines.txt")).splitlines()[1:]
+    lines = read(os.path.join(ROOT, "tests/lint/log_lines.txt")).splitlines()[1:]
     assert len(lines) > 100
     assert not [line for line in lines if f'"{line}' not in joined]

@@ -1,6 +1,6 @@
 /* A bound UDP socket that reads and writes in batches. */
-#ifndef HOST_UDP_H
-#define HOST_UDP_H
+#ifndef OS_UDP_H
+#define OS_UDP_H
 
 #include "buffer.h"
 #include "endpoint.h"

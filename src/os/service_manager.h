@@ -1,8 +1,8 @@
 /* Tells the service manager that started this process how it is: the protocol of sd_notify(3), a
  * datagram of "NAME=value" lines to the socket that the environment variable NOTIFY_SOCKET names.
  * It is spoken here and not by libsystemd, so that the static binary speaks it too. */
-#ifndef HOST_SERVICE_MANAGER_H
-#define HOST_SERVICE_MANAGER_H
+#ifndef OS_SERVICE_MANAGER_H
+#define OS_SERVICE_MANAGER_H
 
 #include "loop.h"
 

@@ -1,6 +1,6 @@
 /* Opens sockets: bound ones for listeners and UDP, and senders of datagrams. */
-#ifndef HOST_SOCKETS_H
-#define HOST_SOCKETS_H
+#ifndef OS_SOCKETS_H
+#define OS_SOCKETS_H
 
 #include "buffer.h"
 #include "endpoint.h"

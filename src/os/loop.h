@@ -6,8 +6,8 @@
  *
  * Structs are embedded in their owners and their fields are private. A loop belongs to one thread.
  * Every callback may arm, cancel or finish anything, itself included. */
-#ifndef HOST_LOOP_H
-#define HOST_LOOP_H
+#ifndef OS_LOOP_H
+#define OS_LOOP_H
 
 #include "timer_heap.h"
 

@@ -3,8 +3,8 @@
  *
  * Reading goes through one buffer that all connections of the loop share, so that an idle
  * connection costs a few hundred bytes. Nothing raises SIGPIPE. */
-#ifndef HOST_TCP_H
-#define HOST_TCP_H
+#ifndef OS_TCP_H
+#define OS_TCP_H
 
 #include <sys/types.h>
 

@@ -1,6 +1,6 @@
 /* The machine's own addresses, and which of them to tell others (memberlist specification, 9.4). */
-#ifndef HOST_INTERFACES_H
-#define HOST_INTERFACES_H
+#ifndef OS_INTERFACES_H
+#define OS_INTERFACES_H
 
 #include <net/if.h>
 

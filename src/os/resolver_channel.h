@@ -1,7 +1,7 @@
 /* c-ares on a loop: for the resolver alone, which puts the questions. The channel is opened for the
  * first question, reads the settings then, and goes when nobody needs it. */
-#ifndef HOST_RESOLVER_CHANNEL_H
-#define HOST_RESOLVER_CHANNEL_H
+#ifndef OS_RESOLVER_CHANNEL_H
+#define OS_RESOLVER_CHANNEL_H
 
 #include <ares.h>
 

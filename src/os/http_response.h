@@ -1,7 +1,7 @@
 /* One answer of an HTTP/1.1 server (RFC 9112), from bytes as they come. The body may have a length,
  * come in chunks, or end with the connection. Interim answers (1xx) are ignored. */
-#ifndef HOST_HTTP_RESPONSE_H
-#define HOST_HTTP_RESPONSE_H
+#ifndef OS_HTTP_RESPONSE_H
+#define OS_HTTP_RESPONSE_H
 
 #include "buffer.h"
 

@@ -5,8 +5,8 @@
  *
  * Nothing is cached: every question is asked anew, with the files of that time. c-ares is not
  * touched before the first real name, and its memory is given back after the last answer. */
-#ifndef HOST_RESOLVER_H
-#define HOST_RESOLVER_H
+#ifndef OS_RESOLVER_H
+#define OS_RESOLVER_H
 
 #include "buffer.h"
 #include "endpoint.h"

@@ -1,8 +1,8 @@
 /* The files that resolvers read. The first is /etc/resolv.conf, with its environment variables, as
  * resolv.conf(5) of glibc describes them: the last of all "search" and "domain" lines counts, LOCALDOMAIN replaces it, and
  * RES_OPTIONS adds to the options. Without any of them the domain is that of the machine's name. */
-#ifndef HOST_RESOLVER_SETTINGS_H
-#define HOST_RESOLVER_SETTINGS_H
+#ifndef OS_RESOLVER_SETTINGS_H
+#define OS_RESOLVER_SETTINGS_H
 
 #include "buffer.h"
 #include "endpoint.h"

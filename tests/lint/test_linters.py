@@ -44,7 +44,7 @@ def test_the_list_of_older_files_names_only_files_that_exist():
 
 def test_python_files_pass_flake8():
     files = linted(is_python)
-    assert "tests/system/test_linters.py" in files
+    assert "tests/lint/test_linters.py" in files
     result = run("flake8", *files)
     assert result.returncode == 0, result.stdout
 

@@ -1,7 +1,7 @@
 /* Whole files: read with a limit, replaced in one step where that is possible. Errors as the
  * reference words them, such as "open /etc/serf/keys: no such file or directory". */
-#ifndef HOST_FILES_H
-#define HOST_FILES_H
+#ifndef OS_FILES_H
+#define OS_FILES_H
 
 #include <sys/types.h>
 

@@ -4,8 +4,8 @@
  * A process's number, and that of the group it leads, is its own until it is collected, and may be
  * another's right after. So a child that ended is collected by its owner, with child_unwatch: until
  * then a signal to its group reaches what the child started, or nobody. */
-#ifndef HOST_PROCESS_H
-#define HOST_PROCESS_H
+#ifndef OS_PROCESS_H
+#define OS_PROCESS_H
 
 #include <sys/types.h>
 

@@ -1,7 +1,7 @@
 /* Work that may block, such as waiting for a disk, on a thread of its own. Its end comes back as a
  * turn of the loop. */
-#ifndef HOST_BACKGROUND_H
-#define HOST_BACKGROUND_H
+#ifndef OS_BACKGROUND_H
+#define OS_BACKGROUND_H
 
 #include <pthread.h>
 

@@ -1,0 +1,13 @@
+rpc_server_sources = files(
+  'member_record.c',
+  'rpc_commands.c',
+  'rpc_members.c',
+  'rpc_queries.c',
+  'rpc_server.c',
+  'rpc_session.c',
+)
+rpc_server_includes = include_directories('.')
+rpc_server_library = static_library('rpc_server', rpc_server_sources, include_directories: rpc_server_includes,
+  dependencies: [log, metrics, node, rpc, os])
+rpc_server = declare_dependency(link_with: rpc_server_library, include_directories: rpc_server_includes,
+  dependencies: [log, metrics, node, rpc, os])
