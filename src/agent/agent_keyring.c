@@ -151,13 +151,13 @@ static bool load(struct agent *agent, struct buffer *error)
 bool agent_keyring_setup(struct agent *agent, struct buffer *error)
 {
     const struct agent_config *config = &agent->config;
-    const struct file_keeper_config keeper = {.loop = agent->loop,
-                                              .log = agent->log,
-                                              .path = config->keyring_file,
-                                              .words = &words,
-                                              .context = agent,
-                                              .contents = write_keys,
-                                              .answer = answer};
+    const struct state_file_config keeper = {.loop = agent->loop,
+                                             .log = agent->log,
+                                             .path = config->keyring_file,
+                                             .words = &words,
+                                             .context = agent,
+                                             .contents = write_keys,
+                                             .answer = answer};
     if (!config->encrypt_key && !config->keyring_file)
         return true;
     agent->keyring = keyring_new();
@@ -165,7 +165,7 @@ bool agent_keyring_setup(struct agent *agent, struct buffer *error)
         return false;
     bool kept = config->keyring_file && !config->check_only;
     if (agent->keyring && kept)
-        agent->keyring_keeper = file_keeper_new(&keeper);
+        agent->keyring_keeper = state_file_new(&keeper);
     if (agent->keyring && (agent->keyring_keeper || !kept))
         return true;
     return buffer_refuse(error, "out of memory");
@@ -193,14 +193,14 @@ void agent_keyring_changed(void *context, uint32_t query)
     uint64_t now = loop_now(), deadline = serf_query_deadline(node_serf(agent->node), query);
     uint64_t patience = deadline > now ? (deadline - now) / 4 * 3 : 0;
     if (agent->keyring_keeper)
-        file_keeper_change(agent->keyring_keeper,
-                           &(struct file_change){.query = query, .answer_by = now + patience});
+        state_file_change(agent->keyring_keeper,
+                          &(struct file_change){.query = query, .answer_by = now + patience});
     else
         serf_keyring_saved(node_core(agent->node), loop_now(), query, NULL);
 }
 
 void agent_keyring_fini(struct agent *agent, uint64_t deadline)
 {
-    file_keeper_free(agent->keyring_keeper, deadline);
+    state_file_free(agent->keyring_keeper, deadline);
     keyring_free(agent->keyring);
 }

@@ -106,9 +106,9 @@ static void write_agent(struct buffer *out, const struct agent *agent)
     const struct {
         const char *key, *problem;
     } files[] = {
-        {"unsaved_keyring", file_keeper_problem(agent->keyring_keeper)},
+        {"unsaved_keyring", state_file_problem(agent->keyring_keeper)},
         {"unsaved_snapshot", node_snapshot_problem(agent->node)},
-        {"unsaved_tags", file_keeper_problem(agent->tags_keeper)},
+        {"unsaved_tags", state_file_problem(agent->tags_keeper)},
     };
     size_t held_up = event_handlers_held_up(agent->handlers);
     uint32_t problems = held_up > 0;
@@ -154,8 +154,8 @@ void agent_metric_sources(void *context, struct metric_sources *sources)
         .accepts_plaintext = agent->keyring && !config->encrypt_verify_incoming,
         .sends_unlabelled = label_mode == LABEL_ACCEPT,
         .accepts_unlabelled = label_mode != LABEL_STRICT,
-        .keyring_unsaved = file_keeper_problem(agent->keyring_keeper),
-        .tags_unsaved = file_keeper_problem(agent->tags_keeper),
+        .keyring_unsaved = state_file_problem(agent->keyring_keeper),
+        .tags_unsaved = state_file_problem(agent->tags_keeper),
         .snapshot_unsaved = node_snapshot_problem(agent->node),
         .peers = config->metrics_per_peer ? serf : NULL,
     };

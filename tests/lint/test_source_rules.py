@@ -36,9 +36,9 @@ MODULES = {
     "metrics": {"base", "wire", "swim", "serf", "os", "node", "log"},
     "handlers": {"base", "wire", "swim", "serf", "os", "kube", "node", "log", "metrics", "config"},
     "rpc_server": {"base", "wire", "swim", "serf", "os", "node", "rpc", "log", "metrics"},
-    "page": set(),
+    "web_ui": set(),
     "agent": {"base", "wire", "swim", "serf", "os", "kube", "node", "rpc",
-              "log", "config", "handlers", "metrics", "rpc_server", "page"},
+              "log", "config", "handlers", "metrics", "rpc_server", "web_ui"},
     "lib": {"base", "wire", "swim", "serf", "os", "node", "rpc"},
     "cli": {"base", "wire", "os", "kube", "rpc"},
 }

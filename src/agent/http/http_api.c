@@ -7,7 +7,7 @@
 #include "json_reader.h"
 #include "metrics.h"
 #include "msgpack.h"
-#include "page.h"
+#include "web_ui.h"
 
 #include <stdlib.h>
 
@@ -148,8 +148,8 @@ static void describe_unsaved(struct agent *agent, struct buffer *out)
     const struct {
         const char *name, *problem;
     } files[] = {
-        {"keyring file", file_keeper_problem(agent->keyring_keeper)},
-        {"tags file", file_keeper_problem(agent->tags_keeper)},
+        {"keyring file", state_file_problem(agent->keyring_keeper)},
+        {"tags file", state_file_problem(agent->tags_keeper)},
         {"snapshot", node_snapshot_problem(agent->node)},
     };
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
@@ -352,7 +352,7 @@ static bool answer_report(struct agent *agent, struct http_exchange *exchange,
 static void answer_page(struct agent *agent, struct http_exchange *exchange)
 {
     (void)agent;
-    http_answer(exchange, 200, "text/html; charset=utf-8", span_make(page_bytes, page_size));
+    http_answer(exchange, 200, "text/html; charset=utf-8", span_make(web_ui_bytes, web_ui_size));
 }
 
 /* --- routes --- */
@@ -386,7 +386,7 @@ static void requested(void *context, struct http_exchange *exchange,
 bool agent_http_start(struct agent *agent, struct buffer *error)
 {
     struct http_server_config config = {
-        .loop = agent->loop, .headers = page_headers, .context = agent, .requested = requested};
+        .loop = agent->loop, .headers = web_ui_headers, .context = agent, .requested = requested};
     const char *text = agent->config.http_addr;
     if (!text)
         return true;

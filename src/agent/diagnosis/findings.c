@@ -495,8 +495,8 @@ static void find_own_troubles(const struct look *look)
     serf_stats(look->serf, &stats);
     uint32_t waiting = stats.intent_queue + stats.event_queue + stats.query_queue;
     size_t held_up = event_handlers_held_up(agent->handlers);
-    find_unsaved(look, "keyring file", file_keeper_problem(agent->keyring_keeper));
-    find_unsaved(look, "tags file", file_keeper_problem(agent->tags_keeper));
+    find_unsaved(look, "keyring file", state_file_problem(agent->keyring_keeper));
+    find_unsaved(look, "tags file", state_file_problem(agent->tags_keeper));
     find_unsaved(look, "snapshot", node_snapshot_problem(agent->node));
     if (held_up > 0)
         report(findings, FINDING_HANDLER_HANGS, true, 0, nobody,

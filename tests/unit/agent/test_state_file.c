@@ -1,6 +1,6 @@
 #include "support.h"
 
-#include "file_keeper.h"
+#include "state_file.h"
 #include "files.h"
 
 #include <fcntl.h>
@@ -22,7 +22,7 @@ static const struct file_words refused_words = {.name = "tags",
 static struct loop *loop;
 static int log_output;
 static struct agent_log *agent_log;
-static struct file_keeper *keeper;
+static struct state_file *keeper;
 static char path[128], log_path[128];
 static uint32_t counts;    /* the last change that was saved */
 static char answers[4096]; /* "QUERY: ERROR" a line */
@@ -30,7 +30,7 @@ static unsigned answer_count;
 
 static bool write_latest(void *context, struct buffer *out)
 {
-    const struct file_change *latest = file_keeper_changes(keeper);
+    const struct file_change *latest = state_file_changes(keeper);
     (void)context;
     while (latest && latest->next)
         latest = latest->next;
@@ -52,12 +52,12 @@ static void answer(void *context, struct file_change *change, const char *error)
 
 static void keep(const struct file_words *words)
 {
-    keeper = file_keeper_new(&(struct file_keeper_config){.loop = loop,
-                                                          .log = agent_log,
-                                                          .path = path,
-                                                          .words = words,
-                                                          .contents = write_latest,
-                                                          .answer = answer});
+    keeper = state_file_new(&(struct state_file_config){.loop = loop,
+                                                        .log = agent_log,
+                                                        .path = path,
+                                                        .words = words,
+                                                        .contents = write_latest,
+                                                        .answer = answer});
     assert_non_null(keeper);
 }
 
@@ -86,8 +86,8 @@ static int tear_down(void **state)
 
 static void change(uint32_t query, uint64_t patience)
 {
-    file_keeper_change(keeper,
-                       &(struct file_change){.query = query, .answer_by = loop_now() + patience});
+    state_file_change(keeper,
+                      &(struct file_change){.query = query, .answer_by = loop_now() + patience});
 }
 
 /* The log is written by a thread of its own. */
@@ -117,14 +117,14 @@ static void turn_until_answered(unsigned count)
 static void turn_until_complete(bool complete)
 {
     uint64_t end = loop_now() + 10 * NANOSECONDS_PER_S;
-    while (!file_keeper_problem(keeper) != complete && loop_now() < end)
+    while (!state_file_problem(keeper) != complete && loop_now() < end)
         loop_turn(loop, false);
-    assert_int_equal(!file_keeper_problem(keeper), complete);
+    assert_int_equal(!state_file_problem(keeper), complete);
 }
 
 static void finish(void)
 {
-    file_keeper_free(keeper, loop_now() + KEPT_FILE_PATIENCE);
+    state_file_free(keeper, loop_now() + KEPT_FILE_PATIENCE);
 }
 
 TEST_F(changes_are_answered_when_the_file_has_them, set_up, tear_down)
@@ -138,7 +138,7 @@ TEST_F(changes_are_answered_when_the_file_has_them, set_up, tear_down)
     turn_until_answered(3);
     assert_string_equal(answers, "1: saved\n2: saved\n3: saved\n");
     assert_contents(path, "[3]");
-    assert_null(file_keeper_problem(keeper));
+    assert_null(state_file_problem(keeper));
     finish();
 }
 
@@ -167,7 +167,7 @@ TEST_F(a_change_that_counts_already_is_saved_at_the_end, set_up, tear_down)
     snprintf(expected, sizeof expected,
              "7: Failed to write keyring file: open %s: is a directory\n", path);
     assert_string_equal(answers, expected);
-    assert_contains(file_keeper_problem(keeper), "is a directory");
+    assert_contains(state_file_problem(keeper), "is a directory");
     assert_contents(log_path, "agent: The keyring file lacks the latest keys: ");
     counts = 8;
     assert_int_equal(rmdir(path), 0);
@@ -198,7 +198,7 @@ TEST_F(a_refused_change_leaves_the_old_contents, set_up, tear_down)
              path);
     assert_string_equal(answers, expected);
     assert_int_equal(counts, 1);
-    assert_null(file_keeper_changes(keeper));
+    assert_null(state_file_changes(keeper));
     assert_contents(path, "[1]");
     finish();
 }

@@ -2,8 +2,8 @@
  *
  * A change is answered when the file has it. If the disk is full, or too slow for the client, the
  * answer is an error. What the file lacks is written as soon as that works. */
-#ifndef AGENT_FILE_KEEPER_H
-#define AGENT_FILE_KEEPER_H
+#ifndef AGENT_STATE_FILE_H
+#define AGENT_STATE_FILE_H
 
 #include "config.h"
 #include "json_reader.h"
@@ -36,7 +36,7 @@ struct file_words {
     const char *refused;
 };
 
-struct file_keeper_config {
+struct state_file_config {
     struct loop *loop;
     struct agent_log *log;
     const char *path; /* borrowed */
@@ -48,23 +48,23 @@ struct file_keeper_config {
     void (*answer)(void *context, struct file_change *change, const char *error);
 };
 
-struct file_keeper;
+struct state_file;
 
 /* NULL when memory is out. */
-struct file_keeper *file_keeper_new(const struct file_keeper_config *config);
+struct state_file *state_file_new(const struct state_file_config *config);
 
 /* Answers no more. Writes what the file lacks, which waits for the disk until `deadline`
  * (loop_now's time); the log says what is lost. NULL is ignored. */
-void file_keeper_free(struct file_keeper *keeper, uint64_t deadline);
+void state_file_free(struct state_file *keeper, uint64_t deadline);
 
 /* Saves a change, of which the caller sets `answer_by` and what is behind it. Takes the tags over. */
-void file_keeper_change(struct file_keeper *keeper, const struct file_change *change);
+void state_file_change(struct state_file *keeper, const struct file_change *change);
 
 /* The changes that are not saved yet, the oldest first. NULL has none. */
-struct file_change *file_keeper_changes(const struct file_keeper *keeper);
+struct file_change *state_file_changes(const struct state_file *keeper);
 
 /* For people: why the file lacks changes, else NULL (kept_file_problem). NULL has no problem. */
-const char *file_keeper_problem(struct file_keeper *keeper);
+const char *state_file_problem(struct state_file *keeper);
 
 /* Reads the JSON document in such a file. If it fails, `error` says what, where, and `expected`. Values
  * of a file that is `secret` are not shown. */

@@ -1,4 +1,4 @@
-#include "file_keeper.h"
+#include "state_file.h"
 
 #include "files.h"
 #include "readable_text.h"
@@ -7,8 +7,8 @@
 
 enum { ERROR_SIZE_MAX = 16 * 1024 };
 
-struct file_keeper {
-    struct file_keeper_config config;
+struct state_file {
+    struct state_file_config config;
     struct kept_file *file;
     struct loop_timer patience;  /* until the first change must be answered */
     struct file_change *changes; /* owned, oldest first */
@@ -18,7 +18,7 @@ struct file_keeper {
 
 /* --- answers --- */
 
-static void set_patience(struct file_keeper *keeper)
+static void set_patience(struct state_file *keeper)
 {
     uint64_t first = TIMER_NEVER;
     for (const struct file_change *change = keeper->changes; change; change = change->next)
@@ -29,7 +29,7 @@ static void set_patience(struct file_keeper *keeper)
 
 static void on_impatience(void *context)
 {
-    struct file_keeper *keeper = context;
+    struct state_file *keeper = context;
     const struct file_words *words = keeper->config.words;
     BUFFER(error, ERROR_SIZE_MAX);
     buffer_printf(&error, "Failed to write %s file: write %s: the disk is too slow; %s",
@@ -42,7 +42,7 @@ static void on_impatience(void *context)
     set_patience(keeper);
 }
 
-static void finish_first(struct file_keeper *keeper, const char *error)
+static void finish_first(struct state_file *keeper, const char *error)
 {
     struct file_change *change = keeper->changes;
     keeper->changes = change->next;
@@ -56,13 +56,13 @@ static void finish_first(struct file_keeper *keeper, const char *error)
 
 static bool write_contents(void *context, struct buffer *out)
 {
-    struct file_keeper *keeper = context;
+    struct state_file *keeper = context;
     for (struct file_change *change = keeper->changes; change; change = change->next)
         change->being_written = true;
     return keeper->config.contents(keeper->config.context, out);
 }
 
-static void log_outcome(struct file_keeper *keeper, const char *problem)
+static void log_outcome(struct state_file *keeper, const char *problem)
 {
     const struct file_words *words = keeper->config.words;
     if (problem && !keeper->incomplete)
@@ -81,7 +81,7 @@ static void log_outcome(struct file_keeper *keeper, const char *problem)
 /* Later changes of tags are based on the one that failed, and are refused with it. */
 static void on_written(void *context, const char *problem, bool news)
 {
-    struct file_keeper *keeper = context;
+    struct state_file *keeper = context;
     const struct file_words *words = keeper->config.words;
     bool refused = problem && words->refused && keeper->changes;
     (void)news;
@@ -101,7 +101,7 @@ static void on_written(void *context, const char *problem, bool news)
     }
 }
 
-void file_keeper_change(struct file_keeper *keeper, const struct file_change *change)
+void state_file_change(struct state_file *keeper, const struct file_change *change)
 {
     struct file_change *copy = malloc(sizeof *copy), **end = &keeper->changes;
     struct file_change lost = *change;
@@ -118,19 +118,19 @@ void file_keeper_change(struct file_keeper *keeper, const struct file_change *ch
     text_map_fini(&lost.tags);
 }
 
-struct file_change *file_keeper_changes(const struct file_keeper *keeper)
+struct file_change *state_file_changes(const struct state_file *keeper)
 {
     return keeper ? keeper->changes : NULL;
 }
 
-const char *file_keeper_problem(struct file_keeper *keeper)
+const char *state_file_problem(struct state_file *keeper)
 {
     return keeper ? kept_file_problem(keeper->file) : NULL;
 }
 
-struct file_keeper *file_keeper_new(const struct file_keeper_config *config)
+struct state_file *state_file_new(const struct state_file_config *config)
 {
-    struct file_keeper *keeper = calloc(1, sizeof *keeper);
+    struct state_file *keeper = calloc(1, sizeof *keeper);
     if (!keeper)
         return NULL;
     keeper->config = *config;
@@ -149,7 +149,7 @@ struct file_keeper *file_keeper_new(const struct file_keeper_config *config)
     return NULL;
 }
 
-void file_keeper_free(struct file_keeper *keeper, uint64_t deadline)
+void state_file_free(struct state_file *keeper, uint64_t deadline)
 {
     if (!keeper)
         return;
