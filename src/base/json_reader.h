@@ -7,6 +7,8 @@
 #define BASE_JSON_READER_H
 
 #include "buffer.h"
+#include "json_writer.h"
+#include "utf8.h"
 
 enum { JSON_NESTING_MAX = 64 }; /* lists and objects within each other */
 
@@ -52,30 +54,5 @@ bool json_whole_number(const struct json_value *value, int64_t *number);
 
 /* Appends "the string \"x\"", "the number 5", "a list"; a long string is cut. */
 void json_describe(struct buffer *out, const struct json_value *value);
-
-/* --- writing ---
- *
- * Strings in the JSON that the agent and the commands write. */
-
-/* Appends `text` in double quotes, with "<", ">", "&", U+2028 and U+2029 escaped, as Serf does. */
-void json_append_string(struct buffer *out, struct span text);
-
-/* Appends ,"payload":"..." and, if that is no UTF-8, "payload_base64" with the exact bytes. */
-void json_append_payload(struct buffer *out, struct span payload);
-
-/* The size of the UTF-8 character at `p`, where `left` bytes (at least 1) are; 0: there is none. */
-size_t utf8_size(const uint8_t *p, size_t left);
-
-/* The character that these bytes are, as many as utf8_size says. */
-uint32_t utf8_code(const uint8_t *p, size_t size);
-
-bool is_utf8(struct span text);
-
-/* Writes the character and returns its size. */
-size_t utf8_write(char out[4], uint32_t code);
-
-/* Appends `text` in double quotes by `append`, whose `size` is 0 for a byte of no character. */
-typedef void utf8_append(struct buffer *out, const uint8_t *p, size_t size);
-void utf8_append_quoted(struct buffer *out, struct span text, utf8_append *append);
 
 #endif

@@ -1,22 +1,9 @@
 #include "readable_text.h"
 
-#include "json_reader.h"
+#include "utf8.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-
-/* Control characters beyond ASCII, and those that are not seen, or change the direction of text. */
-static bool is_hidden(uint32_t code)
-{
-    static const uint32_t ranges[][2] = {
-        {0x80, 0x9f},     {0x61c, 0x61c},   {0x200b, 0x200b}, {0x200e, 0x200f},   {0x2028, 0x202e},
-        {0x2060, 0x206f}, {0xfeff, 0xfeff}, {0xfff9, 0xfffb}, {0xe0000, 0xe007f},
-    };
-    for (size_t i = 0; i < sizeof ranges / sizeof ranges[0]; i++)
-        if (code >= ranges[i][0] && code <= ranges[i][1])
-            return true;
-    return false;
-}
 
 static void append_escaped(struct buffer *out, uint32_t code)
 {
@@ -40,7 +27,7 @@ static bool append(struct buffer *out, struct span text, bool lines)
         if (size == 0)
             buffer_printf(out, "\\x%02x", text.data[0]);
         else if ((code >= 0x20 && code < 0x7f) || (lines && ends_line(text)) ||
-                 (code > 0x7f && !is_hidden(code)))
+                 (code > 0x7f && !unicode_is_hidden(code)))
             buffer_append(out, text.data, size);
         else
             append_escaped(out, code);

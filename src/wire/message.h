@@ -4,6 +4,7 @@
 #define WIRE_MESSAGE_H
 
 #include "msgpack.h"
+#include "protocol_version.h"
 
 enum message_type {
     MESSAGE_PING = 0,
@@ -24,7 +25,6 @@ enum message_type {
 };
 
 enum {
-    VERSIONS_SIZE = 6, /* protocol min, max, current; delegate min, max, current */
     META_SIZE_MAX = 512,
     MEMBER_NAME_SIZE_MAX = 255, /* a DNS name's limit; the protocol itself has none */
     PUSH_PULL_NODES_MAX = 1048576,

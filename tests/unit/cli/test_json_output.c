@@ -37,7 +37,7 @@ TEST(numbers_have_no_sign)
 TEST(strings_are_escaped_for_html_too)
 {
     writes_string(span_text("<a&b>\"\\/"), "\"\\u003ca\\u0026b\\u003e\\\"\\\\/\"");
-    writes_string(span_text("\n\r\t\b\x01\x7f"), "\"\\n\\r\\t\\u0008\\u0001\x7f\"");
+    writes_string(span_text("\n\r\t\b\x01\x7f"), "\"\\n\\r\\t\\u0008\\u0001\\u007f\"");
     writes_string(span_make("\0", 1), "\"\\u0000\"");
     writes_string(span_text("\xe2\x80\xa8\xe2\x80\xa9"), "\"\\u2028\\u2029\"");
 }
