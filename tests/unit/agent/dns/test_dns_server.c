@@ -1,5 +1,5 @@
 /* DNS over TCP: the server, with answers that are made up here. */
-#include "../os/loop_fixture.h"
+#include "../../os/loop_fixture.h"
 #include "dns_server.h"
 #include "leak_check.h"
 #include "own_network.h"
