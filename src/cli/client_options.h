@@ -3,10 +3,10 @@
 #define CLI_CLIENT_OPTIONS_H
 
 #include "advice.h"
+#include "client_requests.h"
 #include "command.h"
 #include "flags.h"
-#include "member_list.h"
-#include "rpc_client.h"
+#include "text_output.h"
 
 enum {
     CLI_FLAGS_MAX = 16,
@@ -51,28 +51,6 @@ void client_close(struct rpc_client **client);
 
 /* Prints "PREFIX: MESSAGE" and returns 1, for the caller to return. */
 int client_error(const struct client_options *options, const char *prefix, struct buffer *message);
-
-/* Decodes the answer, whose spans last until the next call. False with the reason in `error`. */
-bool client_call(struct rpc_client *client, enum rpc_command command, const void *body,
-                 uint64_t timeout, const struct msgpack_structure *structure, void *response,
-                 struct buffer *error);
-
-/* A callback for rpc_client_on_record that ignores the record, and sets the bool at `context`. */
-void client_note_record(void *context, uint64_t seq, struct span body);
-
-/* Asks for all members. False with the reason in `error`. */
-bool client_read_members(struct rpc_client *client, struct member_list *list, struct buffer *error);
-
-/* The same for a section of `serf info`, such as "agent"; empty when the agent has none. */
-bool client_read_section(struct rpc_client *client, const char *name, struct pair_list *values,
-                         struct buffer *error);
-
-/* The same from all sections, which were read before. */
-bool section_read(const struct pair_list *sections, const char *name, struct pair_list *values,
-                  struct buffer *error);
-
-/* The value of that key; SPAN_EMPTY, with NULL as its data, when there is none. */
-struct span section_find(const struct pair_list *values, const char *key);
 
 /* Prints a text in one of the formats, unless it or `format` is wrong, and returns the exit status. */
 int client_print(const struct client_options *options, const char *format,

@@ -3,6 +3,7 @@
 #include "command.h"
 
 #include "advice.h"
+#include "text_output.h"
 #include "words.h"
 
 #include <stdbool.h>

@@ -10,8 +10,8 @@
 #define KUBE_KUBE_API_H
 
 #include "buffer.h"
+#include "kube_text.h"
 #include "loop.h"
-#include "resolver.h"
 
 #define KUBE_ACCOUNT_FOLDER "/var/run/secrets/kubernetes.io/serviceaccount"
 
@@ -23,7 +23,6 @@ enum {
     KUBE_TOKEN_SIZE_MAX = 64 * 1024,
     KUBE_CERTIFICATES_SIZE_MAX = 1024 * 1024,
     KUBE_NAMESPACE_SIZE_MAX = 253,
-    KUBE_PORT = 443, /* by default */
 };
 
 struct kube_config {
@@ -66,24 +65,5 @@ bool kube_api_request(struct kube_api *api, enum kube_method method, const char 
  * False with the reason in `error` ("open PATH: no such file or directory"). Reads at once. */
 bool kube_account_namespace(const struct kube_config *config, struct buffer *out,
                             struct buffer *error);
-
-/* What an answer that is no success says, for people: `403 Forbidden: pods is forbidden: User ...`
- * from the `message` of a Status object, or the status alone where the body is none. Cut to the
- * room of `out`, control characters escaped. */
-void kube_status_text(unsigned status, struct span body, struct buffer *out);
-
-/* Appends `text` percent-encoded for a path segment or a query value: all but A-Z a-z 0-9 - . _ ~
- */
-void kube_append_encoded(struct buffer *out, struct span text);
-
-struct kube_server {
-    char host[HOST_NAME_SIZE_MAX + 1]; /* a name, or an address without brackets */
-    uint16_t port;
-    char text[HOST_NAME_SIZE_MAX + 32]; /* "https://[fd00::1]:443" */
-};
-
-/* Where the API server is, from the `server` of struct kube_config. Nothing but https is taken, since a
- * token goes there. False with the reason in `error`. */
-bool kube_server_find(struct kube_server *server, const char *url, struct buffer *error);
 
 #endif

@@ -1,5 +1,5 @@
 /* Texts from and for the API server: its address, what its errors say, and parts of paths. */
-#include "kube_api.h"
+#include "kube_text.h"
 
 #include "address_text.h"
 #include "http_response.h"

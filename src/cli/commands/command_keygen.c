@@ -2,6 +2,7 @@
 #include "command.h"
 
 #include "base64.h"
+#include "buffer.h"
 
 #include <stdint.h>
 #include <stdio.h>

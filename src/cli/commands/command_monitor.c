@@ -1,6 +1,7 @@
 #include "client_options.h"
-#include "members_output.h"
+#include "event_json.h"
 #include "readable_text.h"
+#include "value_text.h"
 
 #include <unistd.h>
 

@@ -1,5 +1,7 @@
+#include "client_options.h"
 #include "json_output.h"
 #include "query_run.h"
+#include "responders.h"
 #include "table.h"
 
 #include <unistd.h>

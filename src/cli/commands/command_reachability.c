@@ -1,5 +1,6 @@
 /* Compares the members that acknowledge a query with the live ones. If they differ, the list is
  * read again, since members join and leave meanwhile. Only a member that has failed is missing. */
+#include "client_options.h"
 #include "loop.h"
 #include "query_run.h"
 

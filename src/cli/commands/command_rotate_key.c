@@ -1,7 +1,7 @@
 /* The program of a CronJob in Kubernetes, next to a short-lived member of its own. It may be
  * stopped at any time: the Secret has what to do next (key_rotation.h). */
 #include "cluster_keys.h"
-#include "keyring_secret.h"
+#include "secret_store.h"
 
 #include "duration.h"
 

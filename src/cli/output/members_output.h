@@ -30,27 +30,7 @@ bool members_json(const struct member_list *list, bool detailed, struct buffer *
 
 /* The same as strings of JSON. */
 json_t *json_address(const struct rpc_member *member);
+json_t *tags_json(const struct rpc_member *member);
 json_t *json_time(uint64_t seconds);
-
-/* --- what an agent streams --- */
-
-/* One JSON object a line, for `serf watch` and `serf monitor` with -format=json. The agent's page
- * /v1/events has the same objects.
- *
- * {"time", "event", "name", "addr", "port", "status", "tags"}: the member is that of `serf members
- * -format=json`. */
-void event_json_member(struct buffer *out, struct span event, const struct rpc_member *member);
-
-/* A record of a stream: an object for each member, or one for a user event or query, with "ltime"
- * and "payload". What is no UTF-8 can't be in JSON: then "payload_base64" has the exact bytes.
- * Nothing for a record that does not decode. */
-void event_json_record(struct buffer *out, struct span record);
-
-/* {"time", "event": "log", "line"} */
-void event_json_log(struct buffer *out, struct span line);
-
-/* Appends any msgpack value as `serf monitor` of Serf prints it: the literals of the Go language, such
- * as []byte{0x70} (agent specification, 2; not a stable interface). False when it does not decode. */
-bool value_text(struct span value, struct buffer *out);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "json_reader.h"
 #include "readable_text.h"
-#include "table.h"
+#include "text_width.h"
 
 #include <stdarg.h>
 #include <stdio.h>

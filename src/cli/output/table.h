@@ -7,10 +7,6 @@
 
 enum { TABLE_SIZE_MAX = 256 * 1024 * 1024 };
 
-/* Columns that `text` takes on a terminal: two for a character of East Asia and most emoji, none
- * for one that combines with its neighbour. */
-size_t readable_width(struct span text);
-
 struct table {
     struct buffer text; /* the rows, one behind the other; append fields here */
     size_t *ends;       /* owned; where each row ends in `text` */

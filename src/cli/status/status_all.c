@@ -1,7 +1,10 @@
 /* `serf status -all`: asks every member how it is (SERF_STATUS_QUERY), and prints only what differs
  * between them. Members of Serf do no more than acknowledge the question. */
+#include "status_all.h"
+
 #include "query_run.h"
-#include "status.h"
+#include "responders.h"
+#include "status_findings.h"
 
 #include <stdlib.h>
 #include <time.h>

@@ -1,26 +1,10 @@
 /* What an agent finds wrong, with its remedies (docs/monitoring.md, findings). Agents of Serf and of
  * cserf before 0.2 have no findings: status_next_steps says what their numbers show. */
-#include "status.h"
+#include "status_findings.h"
 
 #include <time.h>
 
 enum { NAMES_SHOWN = 8 }; /* of each finding */
-
-bool status_findings_ask(struct status_report *report, struct rpc_client *client,
-                         struct buffer *error)
-{
-    const struct rpc_report request = {.name = span_text("findings")};
-    struct rpc_report_response response;
-    if (!report->full || span_starts_with(section_find(&report->runtime, "version"), "cserf 0.1."))
-        return true;
-    if (!client_call(client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
-                     &rpc_report_response_structure, &response, error))
-        return false;
-    json_t *root = json_loadb((const char *)response.report.data, response.report.size, 0, NULL);
-    report->findings = json_incref(json_object_get(root, "findings"));
-    json_decref(root);
-    return report->findings || buffer_refuse(error, "malformed answer");
-}
 
 static bool is_urgent(const json_t *finding)
 {

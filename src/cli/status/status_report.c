@@ -1,4 +1,4 @@
-#include "status.h"
+#include "status_report.h"
 
 #include "cluster_keys.h"
 
@@ -44,6 +44,22 @@ bool status_is_encrypted(const struct status_report *report)
 
 /* --- asking --- */
 
+static bool fetch_findings(struct status_report *report, struct rpc_client *client,
+                           struct buffer *error)
+{
+    const struct rpc_report request = {.name = span_text("findings")};
+    struct rpc_report_response response;
+    if (!report->full || span_starts_with(section_find(&report->runtime, "version"), "cserf 0.1."))
+        return true;
+    if (!client_call(client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
+                     &rpc_report_response_structure, &response, error))
+        return false;
+    json_t *root = json_loadb((const char *)response.report.data, response.report.size, 0, NULL);
+    report->findings = json_incref(json_object_get(root, "findings"));
+    json_decref(root);
+    return report->findings || buffer_refuse(error, "malformed answer");
+}
+
 bool status_report_ask(struct status_report *report, struct rpc_client *client,
                        struct buffer *error)
 {
@@ -63,7 +79,7 @@ bool status_report_ask(struct status_report *report, struct rpc_client *client,
     for (size_t i = 0; i < report->members.count; i++)
         report->counts[status_kind(&report->members.members[i])]++;
     report->full = span_starts_with(section_find(&report->runtime, "version"), "cserf ");
-    return status_findings_ask(report, client, error);
+    return fetch_findings(report, client, error);
 }
 
 void status_report_fini(struct status_report *report)

@@ -1,7 +1,8 @@
-#include "status.h"
+#include "status_text.h"
 
 #include "cluster_keys.h"
 #include "members_output.h"
+#include "status_findings.h"
 
 #include <inttypes.h>
 

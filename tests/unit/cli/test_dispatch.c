@@ -1,6 +1,7 @@
 /* Which command runs, with what, and what is printed where. */
 #include "advice.h"
 #include "command.h"
+#include "text_output.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 #include "scripted_agent.h"
 
 #include "query_run.h"
-#include "query_run.h"
+#include "responders.h"
 
 struct seen {
     struct buffer text; /* what the observer was told */

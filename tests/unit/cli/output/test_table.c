@@ -1,4 +1,5 @@
 #include "table.h"
+#include "text_width.h"
 
 #include "unit_test.h"
 

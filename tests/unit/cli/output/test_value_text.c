@@ -1,4 +1,4 @@
-#include "members_output.h"
+#include "value_text.h"
 
 #include "unit_test.h"
 

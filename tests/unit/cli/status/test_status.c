@@ -1,5 +1,8 @@
 /* What `serf status` makes of an agent's answers. */
-#include "status.h"
+#include "status_all.h"
+#include "status_findings.h"
+#include "status_table.h"
+#include "status_text.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,0 +1,52 @@
+#include "client_requests.h"
+
+bool client_call(struct rpc_client *client, enum rpc_command command, const void *body,
+                 uint64_t timeout, const struct msgpack_structure *structure, void *response,
+                 struct buffer *error)
+{
+    struct span answer;
+    if (!rpc_client_call(client, command, body, timeout, &answer, error))
+        return false;
+    return rpc_read(answer, structure, response) ||
+           (buffer_append_text(error, "malformed answer") && false);
+}
+
+void client_note_record(void *context, uint64_t seq, struct span body)
+{
+    (void)seq, (void)body;
+    *(bool *)context = true;
+}
+
+bool client_read_members(struct rpc_client *client, struct member_list *list, struct buffer *error)
+{
+    struct span answer;
+    return rpc_client_call(client, RPC_MEMBERS, NULL, RPC_ANSWER_TIMEOUT_NS, &answer, error) &&
+           member_list_read(list, answer, error);
+}
+
+bool client_read_section(struct rpc_client *client, const char *name, struct pair_list *values,
+                         struct buffer *error)
+{
+    struct span answer;
+    SCOPED(pair_list_fini) struct pair_list sections = {0};
+    *values = (struct pair_list){0};
+    if (!rpc_client_call(client, RPC_STATS, NULL, RPC_ANSWER_TIMEOUT_NS, &answer, error) ||
+        !pair_list_read(&sections, answer, true, error))
+        return false;
+    return section_read(&sections, name, values, error);
+}
+
+bool section_read(const struct pair_list *sections, const char *name, struct pair_list *values,
+                  struct buffer *error)
+{
+    struct span section = section_find(sections, name);
+    return !section.data || pair_list_read(values, section, false, error);
+}
+
+struct span section_find(const struct pair_list *values, const char *key)
+{
+    for (size_t i = 0; i < values->count; i++)
+        if (span_equal_text(values->pairs[i].key, key))
+            return values->pairs[i].value;
+    return SPAN_EMPTY;
+}

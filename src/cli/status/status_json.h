@@ -1,0 +1,9 @@
+#ifndef CLI_STATUS_JSON_H
+#define CLI_STATUS_JSON_H
+
+#include "status_report.h"
+
+void status_write_json(const struct status_report *report, const struct status_context *context,
+                       struct buffer *out);
+
+#endif
