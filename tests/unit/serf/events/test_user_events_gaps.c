@@ -1,0 +1,167 @@
+/* A member that gossip has not brought an event to notices that by the next one, and gets it by an
+ * early state exchange. */
+#include "unit_test.h"
+
+#include "serf_node.h"
+
+#include <stdio.h>
+
+enum { MEMBERS = 8 };
+
+/* No exchange comes by itself. */
+static struct network *cluster(void)
+{
+    struct network *network = network_new(5);
+    struct serf_config config = network_config();
+    config.swim.push_pull_interval = SECONDS(86400);
+    config.user_coalesce_period = config.user_quiescent_period = 0;
+    for (uint32_t i = 0; i < MEMBERS; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "n%u", i + 1);
+        network_start(network, i, name, &config);
+        if (i > 0)
+            host_join(network, &network->hosts[i], "10.0.0.1");
+    }
+    assert_true(network_run_until(network, SECONDS(30), network_agrees));
+    network_run(network, SECONDS(30));
+    return network;
+}
+
+static void send_event(struct network *network, struct host *host, const char *name)
+{
+    struct buffer error;
+    buffer_init(&error, 256);
+    assert_true(
+        serf_user_event(host->serf, network->now, span_text(name), SPAN_EMPTY, false, &error));
+    host_drain(network, host);
+    buffer_fini(&error);
+}
+
+static uint32_t early_exchanges(struct host *host)
+{
+    return host_logged_times(host, "user events are missing, exchanging states early");
+}
+
+/* The last member gets no datagrams for a moment. */
+static void send_past_the_last_one(struct network *network, const char *name)
+{
+    for (uint32_t i = 0; i + 1 < MEMBERS; i++)
+        network_cut(network, &network->hosts[i], &network->hosts[MEMBERS - 1], true, false);
+    send_event(network, &network->hosts[0], name);
+    network_run(network, SECONDS(10));
+    network_heal(network);
+}
+
+TEST(an_event_that_gossip_did_not_bring_is_fetched)
+{
+    struct network *network = cluster();
+    struct host *host = &network->hosts[MEMBERS - 1];
+    send_past_the_last_one(network, "first");
+    send_event(network, &network->hosts[0], "second");
+    network_run(network, SECONDS(1) / 2);
+    assert_null(strstr(buffer_text(&host->events), "user first"));
+    assert_non_null(strstr(buffer_text(&host->events), "user second"));
+    network_run(network, SECONDS(5));
+    assert_non_null(strstr(buffer_text(&host->events), "user first"));
+    assert_int_equal(early_exchanges(host), 1);
+    network_run(network, SECONDS(60));
+    assert_int_equal(early_exchanges(host), 1);
+    network_free(network);
+}
+
+TEST(gaps_that_nobody_can_close_lead_to_few_exchanges)
+{
+    struct network *network = cluster();
+    struct host *host = &network->hosts[MEMBERS - 1];
+    struct buffer bytes;
+    buffer_init(&bytes, 1024);
+    for (uint64_t i = 1; i <= 60; i++) { /* a second apart; nine of ten times are never used */
+        struct user_event_message event = {.ltime = 10 * i, .name = span_text("lonely")};
+        buffer_reset(&bytes);
+        buffer_append_u8(&bytes, MESSAGE_USER);
+        serf_message_write(&bytes, SERF_USER_EVENT, &user_event_structure, &event);
+        host_deliver(network, host, buffer_span(&bytes));
+        network_run(network, SECONDS(1));
+    }
+    network_run(network, SECONDS(60));
+    assert_in_range(early_exchanges(host), 1, 8);
+    uint32_t before = early_exchanges(host);
+    network_run(network, SECONDS(600));
+    assert_int_equal(early_exchanges(host), before);
+    buffer_fini(&bytes);
+    network_free(network);
+}
+
+/* A member by itself, to which events come in any order. */
+static struct serf_node *listener(void)
+{
+    struct serf_config config = serf_node_config();
+    config.swim.push_pull_interval = SECONDS(86400);
+    return serf_node_new(&config);
+}
+
+TEST(a_gap_leads_to_two_exchanges_ten_seconds_apart)
+{
+    static const uint64_t patience = 800 * NANOSECONDS_PER_MS; /* it may still come */
+    struct serf_node *node = listener();
+    serf_node_receive_event(node, "e", "", 5);
+    serf_node_run(node, patience - 1);
+    assert_int_equal(early_exchanges(node->host), 0);
+    serf_node_run(node, 1);
+    assert_int_equal(early_exchanges(node->host), 1);
+    serf_node_run(node, SECONDS(10) - 1);
+    assert_int_equal(early_exchanges(node->host), 1);
+    serf_node_run(node, 1);
+    assert_int_equal(early_exchanges(node->host), 2);
+    serf_node_run(node, SECONDS(15));
+    serf_node_receive_event(node, "e", "", 10); /* the next gap */
+    serf_node_run(node, patience);
+    assert_int_equal(early_exchanges(node->host), 3);
+    serf_node_run(node, SECONDS(600));
+    assert_int_equal(early_exchanges(node->host), 4);
+    serf_node_free(node);
+}
+
+TEST(a_gap_right_after_an_exchange_waits_for_its_turn)
+{
+    struct serf_node *node = listener();
+    serf_node_receive_event(node, "e", "", 3);
+    serf_node_run(node, SECONDS(1));
+    serf_node_receive_event(node, "e", "", 1); /* the exchange has brought them */
+    serf_node_receive_event(node, "e", "", 2);
+    serf_node_run(node, SECONDS(9));
+    serf_node_receive_event(node, "e", "", 5);
+    serf_node_run(node, SECONDS(1) / 2);
+    assert_int_equal(early_exchanges(node->host), 1);
+    serf_node_run(node, SECONDS(1));
+    assert_int_equal(early_exchanges(node->host), 2);
+    serf_node_free(node);
+}
+
+TEST(a_gap_that_stayed_open_is_none_of_the_next_one)
+{
+    struct serf_node *node = listener();
+    serf_node_receive_event(node, "e", "", 5);
+    serf_node_run(node, SECONDS(60));
+    uint32_t before = early_exchanges(node->host);
+    for (uint64_t ltime = 8; ltime > 5; ltime--)
+        serf_node_receive_event(node, "e", "", ltime);
+    serf_node_run(node, SECONDS(60));
+    assert_int_equal(early_exchanges(node->host), before);
+    serf_node_free(node);
+}
+
+TEST(what_a_join_leaves_out_is_not_missing)
+{
+    for (uint64_t clock = 9; clock <= 10; clock++) {
+        struct serf_node *node = listener();
+        struct host *silent = network_start(node->network, 1, "m2", NULL);
+        network_cut(node->network, node->host, silent, true, true);
+        serf_node_receive_event(node, "e", "", 10);
+        host_join(node->network, node->host, "10.0.0.2"); /* it lasts */
+        serf_node_receive_state(node, &(struct remote_state){.event_clock = clock, .join = true});
+        serf_node_run(node, SECONDS(60));
+        assert_int_equal(early_exchanges(node->host) > 0, clock < 10);
+        serf_node_free(node);
+    }
+}

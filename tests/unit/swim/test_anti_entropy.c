@@ -1,0 +1,315 @@
+/* How often gossip tells of an arrival, and when a member whose list has grown asks another one for what
+ * gossip may have missed. */
+#include "unit_test.h"
+
+#include "swim_node.h"
+
+/* How long after these members came to life the next state exchange begins. */
+static uint64_t time_to_catch_up(struct swim_node *node, uint32_t first, uint32_t last)
+{
+    uint64_t start = node->swim.now;
+    for (uint32_t member = first; member <= last; member++)
+        swim_node_receive_alive(node, member, 1);
+    swim_node_clear(node);
+    while (node->opened_count == 0) {
+        assert_true(node->swim.now < start + 10 * NANOSECONDS_PER_S);
+        swim_node_run(node, NANOSECONDS_PER_MS);
+    }
+    return node->opened[0].at - start;
+}
+
+static struct swim_node *member_without_others(void)
+{
+    struct swim_config config;
+    swim_config_lan(&config);
+    config.probe_interval = 0;
+    return swim_node_new(1, &config);
+}
+
+TEST(gossip_tells_more_often_of_an_arrival_than_of_a_change)
+{
+    struct swim_node *node = member_without_others();
+    uint32_t told[2];
+    swim_node_add_peers(node, 10);
+    for (uint32_t incarnation = 1; incarnation <= 2; incarnation++) {
+        swim_node_clear(node);
+        swim_node_receive_alive(node, 11, incarnation);
+        swim_node_run(node, 10 * NANOSECONDS_PER_S);
+        told[incarnation - 1] = swim_node_count_sent(node, MESSAGE_ALIVE, 11);
+    }
+    assert_int_equal(told[0], told[1] + node->swim.config.retransmit_mult);
+    swim_node_free(node);
+}
+
+TEST(a_cluster_that_starts_catches_up_after_one_gossip_interval)
+{
+    struct swim_node *node = member_without_others();
+    uint64_t interval = node->swim.config.gossip_interval;
+    assert_in_range(time_to_catch_up(node, 2, 20), interval, interval + interval / 2);
+    swim_node_free(node);
+}
+
+/* Where members come and go all day, states would be most of the traffic. */
+TEST(members_that_come_to_a_larger_cluster_are_left_to_gossip)
+{
+    struct swim_node *node = swim_node_new(1, NULL);
+    swim_node_add_peers(node, 100);
+    node->auto_ack = true;
+    timer_cancel(&node->swim.timers, &node->swim.push_pull_tick);
+    swim_node_run(node, 20 * NANOSECONDS_PER_S);
+    swim_node_clear(node);
+    for (uint32_t member = 101; member <= 140; member++) {
+        swim_node_receive_alive(node, member, 1);
+        swim_node_run(node, 2 * NANOSECONDS_PER_S);
+    }
+    for (uint32_t member = 141; member <= 180; member++)
+        swim_node_receive_alive(node, member, 1);
+    swim_node_run(node, 20 * NANOSECONDS_PER_S);
+    assert_int_equal(node->opened_count, 0);
+    swim_node_free(node);
+}
+
+/* A cluster that has started is like any other, even if its list is never quiet again. */
+TEST(after_a_start_single_members_are_left_to_gossip)
+{
+    for (uint32_t size = 100; size <= 1000; size += 900) {
+        struct swim_node *node = member_without_others();
+        uint32_t member = size;
+        time_to_catch_up(node, 2, size);
+        timer_cancel(&node->swim.timers, &node->swim.push_pull_tick);
+        for (uint32_t second = 0; second < 100; second++) {
+            if (second < 90)
+                swim_node_clear(node);
+            swim_node_receive_alive(node, ++member, 1);
+            swim_node_run(node, NANOSECONDS_PER_S);
+        }
+        assert_int_equal(node->opened_count, 0);
+        swim_node_free(node);
+    }
+}
+
+TEST(who_comes_after_an_exchange_calls_for_another_one_half_a_second_later)
+{
+    struct swim_node *node = member_without_others();
+    time_to_catch_up(node, 2, 20);
+    uint64_t first = node->opened[0].at;
+    swim_node_run(node, NANOSECONDS_PER_S / 10);
+    swim_node_receive_alive(node, 21, 1);
+    swim_node_run(node, 20 * NANOSECONDS_PER_S);
+    assert_int_equal(node->opened_count, 2);
+    assert_in_range((node->opened[1].at - first) / NANOSECONDS_PER_MS, 500, 600);
+    swim_node_free(node);
+}
+
+static void grows_until_it_has_made(struct swim_node *node, uint32_t exchanges)
+{
+    time_to_catch_up(node, 2, 600);
+    for (uint32_t member = 601; node->opened_count < exchanges; member += 50) {
+        for (uint32_t i = 0; i < 50; i++)
+            swim_node_receive_alive(node, member + i, 1);
+        node->sent_count = 0;
+        swim_node_run(node, NANOSECONDS_PER_S / 5);
+    }
+}
+
+/* A busy machine with a thousand members would do nothing else. */
+TEST(exchanges_become_rarer_while_a_large_cluster_grows)
+{
+    struct swim_node *node = member_without_others();
+    grows_until_it_has_made(node, 5);
+    uint64_t first = node->opened[1].at - node->opened[0].at;
+    assert_true(node->opened[4].at - node->opened[3].at > 3 * first);
+    swim_node_free(node);
+}
+
+TEST(when_a_large_cluster_stops_growing_the_next_exchange_comes_soon)
+{
+    struct swim_node *node = member_without_others();
+    grows_until_it_has_made(node, 2);
+    swim_node_receive_alive(node, 10000, 1);
+    uint64_t stopped = node->swim.now;
+    swim_node_run(node, 2 * NANOSECONDS_PER_S);
+    assert_in_range((node->opened[2].at - stopped) / NANOSECONDS_PER_MS, 600, 1200);
+    swim_node_free(node);
+}
+
+/* Gossip brings a name now and then, so that the list never is quiet. */
+TEST(a_cluster_that_starts_does_not_wait_for_the_last_name)
+{
+    struct swim_node *node = member_without_others();
+    uint64_t interval = node->swim.config.gossip_interval;
+    uint64_t start = node->swim.now;
+    uint32_t member = 2;
+    node->auto_ack = true;
+    for (; node->swim.now < start + 3 * NANOSECONDS_PER_S; member++) {
+        swim_node_receive_alive(node, member, 1);
+        swim_node_run(node, interval / 2);
+    }
+    assert_in_range(node->opened[0].at - start, interval, 3 * interval);
+    assert_in_range(node->opened_count, 3, 6);
+    for (uint32_t i = 1; i < node->opened_count; i++)
+        assert_in_range(node->opened[i].at - node->opened[i - 1].at, NANOSECONDS_PER_S / 2,
+                        NANOSECONDS_PER_S);
+    swim_node_free(node);
+}
+
+/* Under a CPU limit, it may wait for the CPU all its life. */
+TEST(a_member_that_waits_for_the_cpu_puts_no_exchange_off)
+{
+    struct swim_node *node = member_without_others();
+    for (uint32_t member = 2; member <= 600; member++)
+        swim_node_receive_alive(node, member, 1);
+    swim_node_stall(node, NANOSECONDS_PER_S / 2);
+    assert_int_equal(node->opened_count, 1);
+    swim_node_free(node);
+}
+
+TEST(a_member_of_a_large_cluster_checks_its_list_once_when_that_stands_still)
+{
+    struct swim_node *node = member_without_others();
+    timer_cancel(&node->swim.timers, &node->swim.push_pull_tick);
+    time_to_catch_up(node, 2, 300);
+    swim_node_run(node, 30 * NANOSECONDS_PER_S);
+    swim_node_clear(node);
+    swim_node_receive_alive(node, 301, 1);
+    swim_node_run(node, 20 * NANOSECONDS_PER_S);
+    assert_int_equal(node->opened_count, 1);
+    swim_node_free(node);
+}
+
+/* --- a crowd on one machine --- */
+
+enum { JOINED = 7 };
+
+/* It has joined a member that lists so many, and then waits for the CPU, or does not. */
+static struct swim_node *newcomer(uint32_t members, bool waits, const struct swim_config *config)
+{
+    struct swim_node *node = config ? swim_node_new(1, config) : member_without_others();
+    struct endpoint joined = {.address = {10, 0, 0, JOINED}, .address_size = 4, .port = 7946};
+    timer_cancel(&node->swim.timers, &node->swim.push_pull_tick);
+    for (uint32_t member = 2; member <= members; member++) {
+        swim_node_receive_alive(node, member, 1);
+        if (member == JOINED)
+            catch_up_after_join(&node->swim, &joined);
+    }
+    broadcast_queue_prune(&node->swim.arrivals, 0);
+    swim_node_clear(node);
+    if (waits)
+        swim_node_stall(node, NANOSECONDS_PER_S / 2);
+    return node;
+}
+
+/* Answers the latest request with a list of one member. Returns how many the request had. */
+static int64_t answers_with(struct swim_node *node, uint32_t member)
+{
+    uint32_t stream = node->opened[node->opened_count - 1].stream;
+    struct push_pull_reader request;
+    swim_stream_opened(&node->swim, stream);
+    swim_node_drain(node);
+    assert_true(push_pull_open(&request, buffer_span(&node->written)));
+    swim_node_run(node, 15 * NANOSECONDS_PER_S);
+    swim_node_receive_state_on(node, stream, member, 1, NODE_ALIVE);
+    return request.header.nodes;
+}
+
+TEST(a_crowded_member_asks_the_joined_one_until_that_has_nothing_new)
+{
+    struct swim_node *node = newcomer(600, true, NULL);
+    for (uint32_t requests = 1; requests <= 3; requests++) {
+        assert_int_equal(node->opened_count, requests);
+        assert_int_equal(node->opened[requests - 1].to, JOINED);
+        assert_int_equal(answers_with(node, 600 + requests % 3), 1);
+        swim_node_run(node, 2 * NANOSECONDS_PER_S);
+    }
+    assert_int_equal(node->opened_count, 4);
+    assert_int_equal(answers_with(node, 600), 602); /* a usual exchange */
+    swim_node_run(node, 30 * NANOSECONDS_PER_S);
+    assert_int_equal(node->opened_count, 4);
+    swim_node_free(node);
+}
+
+TEST(a_member_with_time_checks_its_list_with_the_joined_one_unless_too_many_would)
+{
+    for (uint32_t members = 600; members <= 2100; members += 1500) {
+        struct swim_node *node = newcomer(members, false, NULL);
+        swim_node_run(node, 9 * NANOSECONDS_PER_S);
+        assert_int_equal(answers_with(node, 600), members == 600 ? 1 : members);
+        swim_node_free(node);
+    }
+}
+
+static bool passes_on(struct swim_node *node, uint32_t member, uint32_t incarnation)
+{
+    swim_node_receive_alive(node, member, incarnation);
+    return swim_node_record(node, member)->broadcast != BROADCAST_NONE;
+}
+
+TEST(only_a_crowded_member_of_a_large_cluster_keeps_arrivals_to_itself)
+{
+    static const struct {
+        uint32_t members;
+        bool waits, passes_on;
+    } cases[] = {{600, true, false}, {600, false, true}, {200, true, true}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct swim_node *node = newcomer(cases[i].members, cases[i].waits, NULL);
+        assert_int_equal(passes_on(node, 1000, 1), cases[i].passes_on);
+        swim_node_free(node);
+    }
+}
+
+TEST(a_crowded_member_passes_on_refutations_and_returns)
+{
+    struct swim_node *node = newcomer(600, true, NULL);
+    assert_true(passes_on(node, 20, 2));
+    swim_node_receive_dead(node, 21, 1, 2);
+    assert_true(passes_on(node, 21, 2));
+    swim_node_free(node);
+}
+
+TEST(without_the_joined_member_a_crowd_goes_back_to_gossip)
+{
+    struct swim_node *node = newcomer(600, true, NULL);
+    swim_node_receive_dead(node, JOINED, 1, 2);
+    assert_true(passes_on(node, 1000, 1));
+    swim_node_free(node);
+}
+
+static uint32_t probes_in_twelve_seconds(struct swim_node *node)
+{
+    swim_node_clear(node);
+    swim_node_run(node, 12 * NANOSECONDS_PER_S);
+    return swim_node_count_sent(node, MESSAGE_PING, 0);
+}
+
+TEST(a_crowd_probes_less_often_for_a_minute)
+{
+    struct swim_config config;
+    swim_config_lan(&config);
+    struct swim_node *node = newcomer(2000, true, &config);
+    node->auto_ack = true;
+    assert_in_range(probes_in_twelve_seconds(node), 3, 4);
+    swim_node_run(node, 52 * NANOSECONDS_PER_S);
+    assert_int_equal(probes_in_twelve_seconds(node), 12);
+    swim_node_free(node);
+}
+
+/* From a gossip tick that came a second late to the next one, in milliseconds. */
+static uint64_t silence_after_a_late_tick(uint32_t members)
+{
+    struct swim_node *node = member_without_others();
+    for (uint32_t member = 2; member <= members; member++)
+        swim_node_receive_alive(node, member, 1);
+    swim_node_run(node, NANOSECONDS_PER_MS);
+    swim_node_stall(node, NANOSECONDS_PER_S);
+    uint64_t late = node->swim.now;
+    swim_node_clear(node);
+    uint64_t silence = swim_node_next_sent(node, MESSAGE_ALIVE)->at - late;
+    swim_node_free(node);
+    return silence / NANOSECONDS_PER_MS;
+}
+
+TEST(after_a_late_tick_gossip_rests_the_longer_the_more_others_there_are)
+{
+    assert_in_range(silence_after_a_late_tick(10), 200, 300);
+    assert_in_range(silence_after_a_late_tick(500), 4000, 4300);
+}

@@ -1,0 +1,93 @@
+/* What a member compresses: the messages to other machines, and a large member list to any. */
+#include "unit_test.h"
+
+#include "swim_node.h"
+#include "swim_internal.h"
+
+enum { LARGE_STATE_SIZE = 2 * 1024 * 1024 };
+
+static void large_state(void *context, bool join, struct buffer *out)
+{
+    (void)context;
+    (void)join;
+    uint8_t *bytes = buffer_extend(out, LARGE_STATE_SIZE);
+    assert_non_null(bytes);
+    memset(bytes, 'a', LARGE_STATE_SIZE);
+}
+
+static struct swim_node *member_that_compresses(void)
+{
+    struct swim_node *node = swim_node_new(1, NULL);
+    node->swim.config.compress = true;
+    return node;
+}
+
+static struct endpoint endpoint_at(const char *address)
+{
+    struct endpoint endpoint;
+    assert_true(endpoint_from_text(&endpoint, address, 7946));
+    return endpoint;
+}
+
+/* The first byte of what the member writes when it joins there. */
+static uint8_t type_of_state(struct swim_node *node, const char *address)
+{
+    struct endpoint to = endpoint_at(address);
+    struct effect effect;
+    uint32_t stream = swim_join(&node->swim, &to, NANOSECONDS_PER_S, node->swim.config.tcp_timeout);
+    swim_stream_opened(&node->swim, stream);
+    uint8_t type = 0xff;
+    while (outbox_next(&node->swim.outbox, &effect))
+        if (effect.kind == EFFECT_STREAM_WRITE)
+            type = effect.write.bytes.data[0];
+    return type;
+}
+
+static uint8_t type_of_datagram(struct swim_node *node, const char *address)
+{
+    uint8_t text[400];
+    memset(text, 'a', sizeof text);
+    struct endpoint to = endpoint_at(address);
+    struct suspect_message suspect = {
+        .incarnation = 1, .node = span_make(text, sizeof text), .from = span_text("m2")};
+    struct effect effect = {.kind = EFFECT_LOG};
+    assert_true(swim_begin_datagram(&node->swim, MESSAGE_SUSPECT, &suspect_structure, &suspect));
+    swim_send(&node->swim, &to, false);
+    while (effect.kind != EFFECT_PACKET)
+        assert_true(outbox_next(&node->swim.outbox, &effect));
+    return effect.packet.datagram.data[0];
+}
+
+TEST(only_other_machines_get_compressed_member_lists)
+{
+    struct swim_node *node = member_that_compresses();
+    assert_int_equal(type_of_state(node, "10.0.0.2"), MESSAGE_COMPRESS);
+    assert_int_equal(type_of_state(node, "127.0.0.2"), MESSAGE_PUSH_PULL);
+    assert_int_equal(type_of_state(node, "::1"), MESSAGE_PUSH_PULL);
+    assert_int_equal(type_of_state(node, "10.0.0.1"), MESSAGE_PUSH_PULL); /* its own address */
+    swim_node_free(node);
+}
+
+TEST(only_other_machines_get_compressed_datagrams)
+{
+    struct swim_node *node = member_that_compresses();
+    assert_int_equal(type_of_datagram(node, "10.0.0.2"), MESSAGE_COMPRESS);
+    assert_int_equal(type_of_datagram(node, "127.0.0.2"), MESSAGE_SUSPECT);
+    swim_node_free(node);
+}
+
+TEST(a_large_member_list_is_always_compressed)
+{
+    struct swim_node *node = member_that_compresses();
+    node->swim.hooks.local_state = large_state;
+    assert_int_equal(type_of_state(node, "127.0.0.2"), MESSAGE_COMPRESS);
+    swim_node_free(node);
+}
+
+TEST(compression_stays_off_when_it_is_off)
+{
+    struct swim_node *node = swim_node_new(1, NULL);
+    assert_int_equal(type_of_state(node, "10.0.0.2"), MESSAGE_PUSH_PULL);
+    assert_int_equal(type_of_datagram(node, "10.0.0.2"), MESSAGE_SUSPECT);
+    swim_node_free(node);
+}

@@ -1,0 +1,138 @@
+/* What a member puts into a datagram (src/swim/gossip.c). */
+#include "unit_test.h"
+
+#include "swim_node.h"
+#include "swim_internal.h"
+
+#include <string.h>
+
+#define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+
+/* Says nothing but news, in datagrams of at most so many bytes. */
+static struct swim_node *with_datagrams_of(uint32_t bytes)
+{
+    struct swim_config config;
+    swim_config_lan(&config);
+    config.probe_interval = config.push_pull_interval = 0;
+    config.udp_buffer_size = bytes;
+    return swim_node_new(1, &config);
+}
+
+static uint32_t largest(const struct swim_node *node)
+{
+    uint32_t size = 0;
+    for (uint32_t i = 0; i < node->sent_count; i++)
+        if (node->sent[i].datagram_size > size)
+            size = node->sent[i].datagram_size;
+    return size;
+}
+
+TEST(news_fills_a_datagram_to_its_limit_and_no_further)
+{
+    static const char tags[] = "0123456789012345678901234567890123456789";
+    uint32_t unused = UINT32_MAX;
+    for (uint32_t limit = 600; limit < 640; limit++) {
+        struct swim_node *node = with_datagrams_of(limit);
+        for (uint32_t member = 2; member <= 40; member++) /* of all sizes */
+            swim_node_receive_alive_with(node, member, 1, 5, tags + member);
+        swim_node_run(node, S(5));
+        assert_true(largest(node) <= limit);
+        if (limit - largest(node) < unused)
+            unused = limit - largest(node);
+        swim_node_free(node);
+    }
+    assert_int_equal(unused, SEAL_OVERHEAD_V1 - CRC_HEADER_SIZE); /* for encryption */
+}
+
+TEST(a_datagram_has_at_most_255_messages)
+{
+    struct swim_node *node = with_datagrams_of(60000);
+    for (uint32_t member = 2; member <= 600; member++)
+        swim_node_receive_alive(node, member, 1);
+    swim_node_run(node, S(1));
+    uint32_t count = 0, most = 0;
+    for (uint32_t i = 0; i < node->sent_count; i++) {
+        count = i > 0 && node->sent[i].datagram == node->sent[i - 1].datagram ? count + 1 : 1;
+        most = count > most ? count : most;
+    }
+    assert_int_equal(most, 255);
+    swim_node_free(node);
+}
+
+TEST(the_same_datagram_goes_to_each_of_some_members)
+{
+    struct swim_node *node = with_datagrams_of(1400);
+    struct ping_message ping = {.sequence = 7, .node = span_text("m9")};
+    uint32_t members[3];
+    swim_node_add_peers(node, 4);
+    for (uint32_t i = 0; i < 3; i++)
+        members[i] = (uint32_t)(swim_node_record(node, 2 + i) - node->swim.table.records);
+    assert_true(swim_begin_datagram(&node->swim, MESSAGE_PING, &ping_structure, &ping));
+    size_t bytes = swim_send_to_each(&node->swim, members, 3);
+    swim_node_drain(node);
+    assert_int_equal(node->sent_count, 3);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(node->sent[i].to, 2 + i);
+        assert_int_equal(node->sent[i].sequence, 7);
+        assert_true(node->sent[i].checked);
+        assert_int_equal(3 * node->sent[i].datagram_size, bytes);
+    }
+    swim_node_free(node);
+}
+
+/* A peer must not be able to fill the log. */
+TEST(of_lines_that_peers_provoke_ten_are_logged_in_ten_seconds)
+{
+    static const uint8_t wrong[] = {99};
+    struct swim_node *node = with_datagrams_of(1400);
+    struct endpoint from;
+    endpoint_from_text(&from, "10.0.0.9", 7946);
+    for (int i = 0; i < 26; i++) {
+        if (i == 25)
+            swim_node_run(node, S(10));
+        swim_packet(&node->swim, &from, span_make(wrong, 1));
+        swim_node_drain(node);
+    }
+    uint32_t lines = 0;
+    const char *text = buffer_text(&node->log);
+    for (const char *at = text; (at = strstr(at, "(99) not supported")); at++)
+        lines++;
+    assert_int_equal(lines, 11);
+    assert_non_null(strstr(text, "15 lines like the next were left out"));
+    swim_node_free(node);
+}
+
+/* Twenty acks that nobody waits for, the last of them cut off or not. */
+static size_t complaints_about_twenty_messages(bool is_cut)
+{
+    struct swim_node *node = with_datagrams_of(1400);
+    struct ack_message ack = {.sequence = 9999};
+    struct endpoint from;
+    struct buffer message, datagram;
+    buffer_init(&message, 64);
+    buffer_init(&datagram, 1400);
+    message_write(&message, MESSAGE_ACK, &ack_structure, &ack);
+    buffer_append_u8(&datagram, MESSAGE_COMPOUND);
+    buffer_append_u8(&datagram, 20);
+    for (int i = 0; i < 20; i++) {
+        buffer_append_u8(&datagram, 0);
+        buffer_append_u8(&datagram, (uint8_t)message.size);
+    }
+    for (int i = 0; i < 20; i++)
+        buffer_append_span(&datagram, buffer_span(&message));
+    endpoint_from_text(&from, "10.0.0.9", 7946);
+    buffer_reset(&node->log);
+    swim_packet(&node->swim, &from, span_make(datagram.data, datagram.size - is_cut));
+    swim_node_drain(node);
+    size_t size = node->log.size;
+    buffer_fini(&message);
+    buffer_fini(&datagram);
+    swim_node_free(node);
+    return size;
+}
+
+TEST(only_a_message_that_is_cut_off_is_complained_about)
+{
+    assert_int_equal(complaints_about_twenty_messages(false), 0);
+    assert_true(complaints_about_twenty_messages(true) > 0);
+}

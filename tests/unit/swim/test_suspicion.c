@@ -1,0 +1,175 @@
+/* How the time goes in which a suspect may defend itself (Lifeguard; memberlist specification, 7.6),
+ * when others accuse it later than the first one. */
+#include "unit_test.h"
+
+#include "swim_node.h"
+
+#define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
+
+/* m3 has accused m2. This member itself probes nobody. */
+static struct swim_node *with_a_suspect(void)
+{
+    struct swim_config config;
+    swim_config_lan(&config);
+    config.probe_interval = config.push_pull_interval = 0;
+    struct swim_node *node = swim_node_new(1, &config);
+    swim_node_add_peers(node, 10);
+    swim_node_receive_suspect(node, 2, 1, 3);
+    return node;
+}
+
+/* 24 s with one accuser, 11.381 s with two, whenever the second one comes. */
+TEST(a_suspicion_is_counted_from_the_first_accusation)
+{
+    struct swim_node *node = with_a_suspect();
+    swim_node_run(node, MS(5000));
+    swim_node_receive_suspect(node, 2, 1, 4);
+    swim_node_run(node, MS(6380));
+    assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
+    swim_node_run(node, MS(2));
+    assert_int_equal(swim_node_state_of(node, 2), NODE_DEAD);
+    swim_node_free(node);
+}
+
+TEST(a_late_accuser_leaves_the_suspect_the_time_to_answer)
+{
+    struct swim_node *node = with_a_suspect();
+    swim_node_run(node, MS(10000));
+    swim_node_receive_suspect(node, 2, 1, 4);
+    swim_node_receive_suspect(node, 2, 1, 5); /* with these it had 4 s, which are over */
+    /* A timer in the past would be reported as a standstill of the process. */
+    assert_true(timer_heap_next(&node->swim.timers) >= node->swim.now);
+    swim_node_run(node, MS(1));
+    swim_node_run(node, MS(498));
+    assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
+    swim_node_run(node, MS(2));
+    assert_int_equal(swim_node_state_of(node, 2), NODE_DEAD);
+    swim_node_free(node);
+}
+
+/* Gossip may have missed this member when the suspect refuted. */
+TEST(a_suspect_hears_directly_that_its_time_is_nearly_over)
+{
+    struct swim_node *node = with_a_suspect();
+    swim_node_run(node, MS(23499));
+    swim_node_clear(node);
+    swim_node_run(node, MS(2));
+    const struct sent_message *warning = swim_node_last_sent(node, MESSAGE_SUSPECT, 2);
+    assert_ptr_equal(warning, &node->sent[0]);
+    assert_ptr_equal(swim_node_last_sent(node, MESSAGE_PING, 2),
+                     &node->sent[1]); /* its ack has the refutation */
+    assert_int_equal(node->sent[1].datagram, warning->datagram);
+    assert_int_equal(node->sent_count, 2);
+    assert_int_equal(warning->to, 2);
+    assert_string_equal(warning->from, "m1");
+    assert_int_equal(warning->incarnation, 1);
+    assert_true(warning->checked);
+    swim_node_run(node, MS(498));
+    assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
+    swim_node_run(node, MS(2));
+    assert_int_equal(swim_node_state_of(node, 2), NODE_DEAD);
+    swim_node_free(node);
+}
+
+TEST(not_only_the_accuser_hears_that_the_accused_lives)
+{
+    struct swim_node *node = swim_node_new(1, NULL);
+    swim_node_add_peers(node, 10);
+    swim_node_receive_suspect(node, 1, 1, 3);
+    uint32_t others = 0;
+    swim_node_run(node, MS(2000));
+    for (uint32_t i = 0; i < node->sent_count; i++)
+        others += node->sent[i].type == MESSAGE_ALIVE && node->sent[i].to != 3;
+    assert_true(others > 0);
+    swim_node_free(node);
+}
+
+static void accuses(struct swim_node *node, const char *name, const char *from, uint32_t by)
+{
+    struct suspect_message suspect = {
+        .incarnation = 1, .node = span_text(name), .from = span_text(from)};
+    swim_node_receive(node, by, MESSAGE_SUSPECT, &suspect_structure, &suspect);
+}
+
+static struct swim_node *without_gossip(void)
+{
+    struct swim_node *node = swim_node_new(1, NULL);
+    swim_node_add_peers(node, 10);
+    node->swim.config.gossip_interval = 0;
+    return node;
+}
+
+/* It has refuted already, and the accuser has not heard of it. */
+TEST(an_accuser_that_accuses_itself_is_answered_directly)
+{
+    static const struct {
+        const char *node, *from;
+        uint32_t by;
+        bool is_answered;
+    } accusations[] = {{"m1", "m3", 3, true},  {"m1", "m3", 3, true},    {"m1", "m3", 4, false},
+                       {"m2", "m3", 3, false}, {"m1", "m99", 99, false}, {"m1", "m1", 1, false}};
+    struct swim_node *node = without_gossip();
+    for (size_t i = 0; i < sizeof accusations / sizeof *accusations; i++) {
+        swim_node_clear(node);
+        accuses(node, accusations[i].node, accusations[i].from, accusations[i].by);
+        assert_int_equal(node->sent_count, accusations[i].is_answered);
+        if (accusations[i].is_answered) {
+            assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 1)->to, 3);
+            assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 1)->incarnation, 2);
+        }
+    }
+    swim_node_receive_dead(node, 1, 1, 3);
+    assert_int_equal(node->sent_count, 1);
+    swim_leave(&node->swim, MS(5000));
+    swim_node_drain(node);
+    swim_node_clear(node);
+    accuses(node, "m1", "m3", 3);
+    assert_int_equal(node->sent_count, 0);
+    swim_node_free(node);
+}
+
+TEST(answers_to_accusers_have_a_limit)
+{
+    struct swim_node *node = without_gossip();
+    for (int second = 0; second < 2; second++) {
+        swim_node_clear(node);
+        for (int i = 0; i < 2 * ANSWERS_ELSEWHERE_MAX; i++)
+            accuses(node, "m1", "m3", 3);
+        assert_int_equal(node->sent_count, ANSWERS_ELSEWHERE_MAX);
+        swim_node_run(node, MS(1000));
+    }
+    swim_node_free(node);
+}
+
+/* Gossip has missed this member when the suspect refuted, or the suspect is of Serf and has yet to. */
+TEST(a_suspect_that_answers_has_as_much_time_again)
+{
+    struct swim_node *node = with_a_suspect();
+    swim_node_receive_suspect(node, 2, 1, 4);
+    swim_node_receive_suspect(node, 2, 1, 5);
+    for (int rounds = 0; rounds < 3; rounds++) {
+        swim_node_run(node, MS(3550));
+        const struct sent_message *ping = swim_node_last_sent(node, MESSAGE_PING, 2);
+        assert_true(node->swim.now - ping->at <= MS(50));
+        swim_node_receive_ack(node, 2, ping->sequence);
+    }
+    swim_node_run(node, MS(3900));
+    assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
+    swim_node_run(node, MS(200));
+    assert_int_equal(swim_node_state_of(node, 2), NODE_DEAD);
+    swim_node_free(node);
+}
+
+TEST(an_accuser_after_the_warning_takes_no_time_from_the_suspect)
+{
+    struct swim_node *node = with_a_suspect();
+    swim_node_run(node, MS(23500));
+    assert_int_equal(swim_node_last_sent(node, MESSAGE_SUSPECT, 2)->to, 2);
+    swim_node_run(node, MS(1));
+    swim_node_receive_suspect(node, 2, 1, 4); /* with this one it had 11.381 s */
+    swim_node_run(node, MS(9));
+    swim_node_receive_alive(node, 2, 2);
+    assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
+    assert_int_equal(node->swim.metrics.dead, 0);
+    swim_node_free(node);
+}
