@@ -261,7 +261,7 @@ struct retry_join {
 };
 
 /* The policy that brings a member into its cluster and keeps looking while it is alone: see
- * join_policy.h. Addresses are "[name/]host[:port]", "srv+NAME" and "provider=...". Called again,
+ * retry_join.h. Addresses are "[name/]host[:port]", "srv+NAME" and "provider=...". Called again,
  * it starts anew with these addresses; none ends it. Reports with log lines. */
 void serf_retry_join(struct serf *serf, uint64_t now, const struct span *addresses, size_t count,
                      const struct retry_join *options);

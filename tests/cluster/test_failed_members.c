@@ -1,4 +1,4 @@
-/* What a member that has just started knows of those that failed before (src/serf/exchange.c). */
+/* What a member that has just started knows of those that failed before (src/serf/push_pull_state.c). */
 #include "unit_test.h"
 
 #include "virtual_network.h"

@@ -2,7 +2,7 @@
  * oneself included. */
 #include "unit_test.h"
 
-#include "join_policy.h"
+#include "retry_join.h"
 #include "keyring.h"
 #include "virtual_network.h"
 

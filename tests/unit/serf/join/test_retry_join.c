@@ -1,8 +1,8 @@
 /* When a member asks its join addresses: while it searches, just after it has found others, and from
- * then on (join_policy.h). */
+ * then on (retry_join.h). */
 #include "unit_test.h"
 
-#include "join_policy.h"
+#include "retry_join.h"
 #include "virtual_network.h"
 
 #include <stdio.h>
