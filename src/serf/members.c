@@ -224,7 +224,7 @@ void release_events(struct serf *serf)
     queues_send_last(serf);
 }
 
-uint32_t serf_release_events(struct serf *serf, uint64_t now)
+uint32_t serf_flush_events(struct serf *serf, uint64_t now)
 {
     serf_enter(serf, now);
     release_events(serf);

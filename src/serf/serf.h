@@ -152,7 +152,7 @@ uint32_t serf_leave(struct serf *serf, uint64_t now);
 /* Hands out all member and user events that are held back to be coalesced: they come before the
  * EFFECT_COMMAND_DONE, as do the datagrams with user events and queries that others have yet to
  * hear. For the end of a life without a leave. */
-uint32_t serf_release_events(struct serf *serf, uint64_t now);
+uint32_t serf_flush_events(struct serf *serf, uint64_t now);
 
 /* Turns a failed member into one that left; `prune` forgets it. */
 uint32_t serf_force_leave(struct serf *serf, uint64_t now, struct span name, bool prune);
@@ -310,11 +310,11 @@ void serf_stats(const struct serf *serf, struct serf_stats *stats);
 
 /* Whether this member was in a cluster before it was alone. What the others did since is then news,
  * not old: a join should replay it. */
-bool serf_had_others(const struct serf *serf);
+bool serf_was_in_cluster(const struct serf *serf);
 
 /* The join policy has asked its addresses, and each of several times all that answered was this
  * very member: nobody else is there to be found. */
-bool serf_found_nobody_else(const struct serf *serf);
+bool serf_found_only_self(const struct serf *serf);
 
 /* What was counted since the start (swim_metrics.h, serf_metrics.h). */
 struct swim_metrics;

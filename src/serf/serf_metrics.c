@@ -39,7 +39,7 @@ static bool make_room(struct name_counts *counts)
     return true;
 }
 
-uint32_t name_counts_place(struct name_counts *counts, struct span name)
+uint32_t name_counts_index(struct name_counts *counts, struct span name)
 {
     if (name.size > COUNTED_NAME_SIZE_MAX || span_equal(name, span_text("other")))
         return NAME_COUNTS_OTHER;
@@ -58,7 +58,7 @@ uint32_t name_counts_place(struct name_counts *counts, struct span name)
 
 void name_counts_add(struct name_counts *counts, struct span name)
 {
-    uint32_t place = name_counts_place(counts, name);
+    uint32_t place = name_counts_index(counts, name);
     if (place == NAME_COUNTS_OTHER)
         counts->other++;
     else

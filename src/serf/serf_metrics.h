@@ -33,7 +33,7 @@ struct name_counts {
 void name_counts_fini(struct name_counts *counts);
 
 /* The place of a name: below `count`, or NAME_COUNTS_OTHER. Adds it if there is room. */
-uint32_t name_counts_place(struct name_counts *counts, struct span name);
+uint32_t name_counts_index(struct name_counts *counts, struct span name);
 
 /* Counts one more. */
 void name_counts_add(struct name_counts *counts, struct span name);

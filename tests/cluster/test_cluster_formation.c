@@ -153,7 +153,7 @@ TEST(stale_answers_that_name_a_foreign_cluster_bring_nobody_in)
         network_run(network, SECONDS(300));
         for (uint32_t i = 0; i < 7; i++)
             assert_int_equal(host_count(&network->hosts[i], STATUS_ALIVE), i < 3 ? 3 : 1);
-        assert_false(serf_found_nobody_else(network->hosts[3].serf));
+        assert_false(serf_found_only_self(network->hosts[3].serf));
         foreign[3] = network->hosts[5].endpoint; /* one right address among wrong ones */
         network->stale_name_count = 4;
         network_run(network, SECONDS(120));

@@ -103,7 +103,7 @@ TEST(what_is_held_is_released_for_a_stop_without_a_leave)
     network_run(network, SECONDS(1) / 2);
     send_event(network, host, "deploy", true);
     assert_int_equal(seen(host, "user deploy") + seen(host, "member-join n2"), 0);
-    uint32_t command = serf_release_events(host->serf, network->now);
+    uint32_t command = serf_flush_events(host->serf, network->now);
     host_drain(network, host);
     assert_int_equal(host->done_command, command);
     assert_int_equal(seen(host, "user deploy"), 1);
@@ -200,7 +200,7 @@ TEST(what_waits_is_remembered_until_a_peer_sends_it_again)
         network_kill(network, host);
         host = network_start(network, 2, "n3", &config);
         send_event(network, host, "own", true); /* delivered before anybody is found */
-        serf_release_events(host->serf, network->now);
+        serf_flush_events(host->serf, network->now);
         host_drain(network, host);
         assert_int_equal(seen(host, "user own"), 1);
         assert_int_equal(seen(host, "user deploy"), 0);

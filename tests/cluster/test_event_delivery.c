@@ -325,7 +325,7 @@ TEST(an_event_after_the_last_ones_is_not_late)
     for (int i = 0; i < 99; i++) /* more than a round sends */
         must_send(network, host, "many", (size_t)i + 50);
     must_send(network, host, "last", 1);
-    serf_release_events(host->serf, network->now);
+    serf_flush_events(host->serf, network->now);
     host_drain(network, host);
     must_send(network, host, "more", 1);
     network_run(network, SECONDS(1) / 5);

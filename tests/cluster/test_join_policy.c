@@ -50,13 +50,13 @@ TEST(who_is_led_to_itself_several_times_has_found_nobody_else)
     struct network *network = network_new(5);
     struct host *first = network_start(network, 0, "first", NULL);
     struct host *refused = network_start(network, 1, "refused", NULL);
-    assert_false(serf_found_nobody_else(first->serf));
+    assert_false(serf_found_only_self(first->serf));
     host_retry_join(network, first, "10.0.0.1", 0);
     host_retry_join(network, refused, "10.0.0.200", 0);
     network_run(network, SECONDS(60));
-    assert_true(serf_found_nobody_else(first->serf));
+    assert_true(serf_found_only_self(first->serf));
     /* An address that does not answer has not said that nobody is there. */
-    assert_false(serf_found_nobody_else(refused->serf));
+    assert_false(serf_found_only_self(refused->serf));
     network_free(network);
 }
 

@@ -19,7 +19,7 @@ static bool is_first_after_search(const char *const *places, size_t count)
     serf_retry_join(host->serf, network->now, addresses, count, &options);
     host_drain(network, host);
     network_run(network, SECONDS(180));
-    bool first = serf_found_nobody_else(host->serf);
+    bool first = serf_found_only_self(host->serf);
     network_free(network);
     return first;
 }

@@ -112,7 +112,7 @@ void agent_events_send(struct agent *agent, const struct effect *event)
 static bool is_the_first(const struct agent *agent)
 {
     if (agent->config.retry_join.count > 0)
-        return serf_found_nobody_else(node_serf(agent->node));
+        return serf_found_only_self(node_serf(agent->node));
     return !agent->mdns || mdns_found_nobody_else(agent->mdns);
 }
 

@@ -19,7 +19,7 @@ void agent_metrics_script_ran(struct agent_metrics *metrics, struct span script,
                               bool success)
 {
     struct measurements **times =
-        &metrics->script_times[name_counts_place(&metrics->scripts, script)];
+        &metrics->script_times[name_counts_index(&metrics->scripts, script)];
     if (!*times)
         *times = calloc(1, sizeof **times);
     if (*times)

@@ -462,7 +462,7 @@ void serf_retry_join(struct serf *serf, uint64_t now, const struct span *address
     serf_pump(serf);
 }
 
-bool serf_found_nobody_else(const struct serf *serf)
+bool serf_found_only_self(const struct serf *serf)
 {
     return serf->policy.lonely >= LONELY_TRIES;
 }

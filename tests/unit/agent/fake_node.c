@@ -355,13 +355,13 @@ bool serf_find_member(const struct serf *serf, struct span name, struct member_v
     return false;
 }
 
-bool serf_had_others(const struct serf *serf)
+bool serf_was_in_cluster(const struct serf *serf)
 {
     (void)serf;
     return false;
 }
 
-bool serf_found_nobody_else(const struct serf *serf)
+bool serf_found_only_self(const struct serf *serf)
 {
     (void)serf;
     return false;

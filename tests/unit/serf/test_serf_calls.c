@@ -50,7 +50,7 @@ TEST(each_command_brings_the_time)
     assert_brings_time(serf_respond(serf, now, 99, SPAN_EMPTY, &error));
     assert_brings_time(serf_keys(serf, now, KEY_LIST, SPAN_EMPTY, 0));
     assert_brings_time(serf_keyring_saved(serf, now, 99, NULL));
-    assert_brings_time(serf_release_events(serf, now));
+    assert_brings_time(serf_flush_events(serf, now));
     assert_brings_time(serf_record_clock(serf, now));
     assert_brings_time(serf_leave(serf, now));
     buffer_fini(&error);

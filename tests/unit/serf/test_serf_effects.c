@@ -159,7 +159,7 @@ static void keys(struct serf *serf, uint64_t now)
 
 static void release(struct serf *serf, uint64_t now)
 {
-    serf_release_events(serf, now);
+    serf_flush_events(serf, now);
 }
 
 static void leave(struct serf *serf, uint64_t now)

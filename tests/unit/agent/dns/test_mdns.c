@@ -66,7 +66,7 @@ static void *join_context;
 
 static bool had_others, replays; /* the last join */
 
-bool serf_had_others(const struct serf *serf)
+bool serf_was_in_cluster(const struct serf *serf)
 {
     (void)serf;
     return had_others;

@@ -693,7 +693,7 @@ TEST(who_ends_sends_all_events_that_wait_immediately)
 {
     struct serf_node *node = with_bandwidth(1000);
     says_many(node, 40);
-    serf_release_events(node->serf, node->network->now);
+    serf_flush_events(node->serf, node->network->now);
     host_drain(node->network, node->host);
     assert_int_equal(copies_to(node, "e", follower(0, 0, LAST)), 40);
     serf_node_free(node);

@@ -96,7 +96,7 @@ TEST(what_was_delivered_and_a_leave_are_urgent)
     assert_true(serf_user_event(node->serf, now, span_text("e"), SPAN_EMPTY, false, &error));
     assert_true(serf_user_event(node->serf, now, span_text("held"), SPAN_EMPTY, true, &error));
     assert_true(serf_query(node->serf, now, &parameters, &error) > 0);
-    serf_release_events(node->serf, now);
+    serf_flush_events(node->serf, now);
     serf_leave(node->serf, now);
     while (serf_next_effect(node->serf, &effect))
         if (effect.kind == EFFECT_RECORD)
@@ -123,7 +123,7 @@ TEST(of_a_coalesced_event_it_is_reported_that_it_was)
         assert_true(serf_user_event(node->serf, node->network->now,
                                     span_text(coalesce ? "held" : "e"), SPAN_EMPTY, coalesce,
                                     &error));
-    serf_release_events(node->serf, node->network->now);
+    serf_flush_events(node->serf, node->network->now);
     while (serf_next_effect(node->serf, &effect))
         if (effect.kind == EFFECT_USER_EVENT) {
             assert_int_equal(effect.user.coalesce, span_equal_text(effect.user.name, "held"));
