@@ -50,6 +50,6 @@ int main(int argc, char **argv)
         return boot_main(argc, argv);
     /* The agent looks after signals and orphans itself. */
     if (argc < 2 || strcmp(argv[1], command_agent.name) != 0)
-        process_one_to_child();
+        container_init_fork();
     return dispatch(commands, sizeof commands / sizeof commands[0], argc, argv);
 }

@@ -85,14 +85,14 @@ bool keyring_file_load(const char *path, struct keyring *keyring, struct buffer 
 }
 
 bool keyring_file_renew(const char *path, const char *source, struct keyring *keyring,
-                        bool only_checked, struct buffer *error)
+                        bool check_only, struct buffer *error)
 {
     if (!keyring_file_load(source, keyring, error))
         return false;
     bool there = access(path, F_OK) == 0 || errno != ENOENT;
     if (there && !keyring_file_load(path, keyring, error))
         return false;
-    if (!only_checked)
+    if (!check_only)
         return keyring_file_save(path, keyring, error);
     size_t start = error->size;
     return file_check_write(path, true, error) ||

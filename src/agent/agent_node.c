@@ -97,7 +97,7 @@ static void on_event(void *context, const struct effect *event)
     agent_remember(agent, event);
     agent_events_send(agent, event);
     rpc_server_send(agent->rpc, event);
-    event_handlers_take(agent->handlers, event);
+    event_handlers_enqueue(agent->handlers, event);
 }
 
 static void fill_node_config(struct agent *agent, struct node_config *node, struct span meta,
@@ -143,7 +143,7 @@ static void fill_node_config(struct agent *agent, struct node_config *node, stru
     node->bind_port = agent->addresses.bind.port;
     node->snapshot_path = config->snapshot_path;
     node->rejoin_after_leave = config->rejoin_after_leave;
-    node->only_checked = config->check_only;
+    node->check_only = config->check_only;
     node->callbacks = (struct node_callbacks){
         .context = agent,
         .log = node_logged,

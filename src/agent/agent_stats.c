@@ -110,7 +110,7 @@ static void write_agent(struct buffer *out, const struct agent *agent)
         {"unsaved_snapshot", node_snapshot_problem(agent->node)},
         {"unsaved_tags", state_file_problem(agent->tags_keeper)},
     };
-    size_t held_up = event_handlers_held_up(agent->handlers);
+    size_t held_up = event_handlers_blocked(agent->handlers);
     uint32_t problems = held_up > 0;
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
         problems += files[i].problem != NULL;

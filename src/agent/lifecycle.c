@@ -57,7 +57,7 @@ static void leave_timed_out(void *context)
 /* As process 1 the agent takes all scripts with it, so that none can outlive it. */
 static bool asked_by_script(struct agent *agent, pid_t process)
 {
-    return getpid() != 1 && event_handlers_end_asked(agent->handlers, process);
+    return getpid() != 1 && event_handlers_shutdown_requested(agent->handlers, process);
 }
 
 /* --- signals --- */
@@ -110,7 +110,7 @@ static void leave_by_signal(struct agent *agent)
 
 static void reload(struct agent *agent)
 {
-    service_manager_tell(agent->service, SERVICE_RELOADING, "Reloading the configuration");
+    service_manager_notify(agent->service, SERVICE_RELOADING, "Reloading the configuration");
     agent_reload(agent);
     agent_service_tell(agent);
 }

@@ -9,7 +9,7 @@ enum { ERROR_SIZE_MAX = 16 * 1024 };
 
 struct state_file {
     struct state_file_config config;
-    struct kept_file *file;
+    struct persistent_file *file;
     struct loop_timer patience;  /* until the first change must be answered */
     struct file_change *changes; /* owned, oldest first */
     bool incomplete;             /* the log says that the file lacks something */
@@ -70,7 +70,7 @@ static void log_outcome(struct state_file *keeper, const char *problem)
                          "agent: The %s file lacks %s: %s. Correct this, and the agent saves them "
                          "within %d s. Do not restart it before: it %s",
                          words->name, words->latest, problem,
-                         (int)(KEPT_FILE_RETRY_DELAY / NANOSECONDS_PER_S), words->risk);
+                         (int)(PERSISTENT_FILE_RETRY_DELAY_NS / NANOSECONDS_PER_S), words->risk);
     else if (!problem && keeper->incomplete)
         agent_log_printf(keeper->config.log, LOG_LEVEL_INFO,
                          "agent: The %s file is complete again: %s", words->name,
@@ -95,7 +95,7 @@ static void on_written(void *context, const char *problem, bool news)
     set_patience(keeper);
     if (refused) {
         agent_log_printf(keeper->config.log, LOG_LEVEL_ERR, "agent: %s", buffer_text(&error));
-        kept_file_save(keeper->file);
+        persistent_file_save(keeper->file);
     } else {
         log_outcome(keeper, problem);
     }
@@ -107,7 +107,7 @@ void state_file_change(struct state_file *keeper, const struct file_change *chan
     struct file_change lost = *change;
     while (*end)
         end = &(*end)->next;
-    kept_file_save(keeper->file);
+    persistent_file_save(keeper->file);
     if (copy) {
         *copy = *change;
         *end = copy;
@@ -125,7 +125,7 @@ struct file_change *state_file_changes(const struct state_file *keeper)
 
 const char *state_file_problem(struct state_file *keeper)
 {
-    return keeper ? kept_file_problem(keeper->file) : NULL;
+    return keeper ? persistent_file_problem(keeper->file) : NULL;
 }
 
 struct state_file *state_file_new(const struct state_file_config *config)
@@ -134,17 +134,18 @@ struct state_file *state_file_new(const struct state_file_config *config)
     if (!keeper)
         return NULL;
     keeper->config = *config;
-    keeper->file = kept_file_new(&(struct kept_file_config){.loop = config->loop,
-                                                            .path = config->path,
-                                                            .mode = SAVED_JSON_MODE,
-                                                            .size_max = SAVED_JSON_SIZE_MAX,
-                                                            .retry_delay = KEPT_FILE_RETRY_DELAY,
-                                                            .context = keeper,
-                                                            .contents = write_contents,
-                                                            .written = on_written});
+    keeper->file = persistent_file_new(
+        &(struct persistent_file_config){.loop = config->loop,
+                                         .path = config->path,
+                                         .mode = SAVED_JSON_MODE,
+                                         .size_max = SAVED_JSON_SIZE_MAX,
+                                         .retry_delay = PERSISTENT_FILE_RETRY_DELAY_NS,
+                                         .context = keeper,
+                                         .contents = write_contents,
+                                         .written = on_written});
     if (keeper->file && loop_timer_init(&keeper->patience, config->loop, on_impatience, keeper))
         return keeper;
-    kept_file_free(keeper->file);
+    persistent_file_free(keeper->file);
     free(keeper);
     return NULL;
 }
@@ -155,12 +156,12 @@ void state_file_free(struct state_file *keeper, uint64_t deadline)
         return;
     keeper->ending = true;
     BUFFER(reason, ERROR_SIZE_MAX);
-    if (!kept_file_finish(keeper->file, deadline, &reason))
+    if (!persistent_file_finish(keeper->file, deadline, &reason))
         agent_log_printf(keeper->config.log, LOG_LEVEL_ERR, keeper->config.words->lost,
                          buffer_text(&reason), keeper->config.path);
     while (keeper->changes)
         finish_first(keeper, NULL);
-    kept_file_free(keeper->file);
+    persistent_file_free(keeper->file);
     loop_timer_fini(&keeper->patience);
     free(keeper);
 }

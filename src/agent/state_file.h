@@ -7,7 +7,7 @@
 
 #include "config.h"
 #include "json_reader.h"
-#include "kept_file.h"
+#include "persistent_file.h"
 #include "log.h"
 #include "node.h"
 
@@ -63,7 +63,7 @@ void state_file_change(struct state_file *keeper, const struct file_change *chan
 /* The changes that are not saved yet, the oldest first. NULL has none. */
 struct file_change *state_file_changes(const struct state_file *keeper);
 
-/* For people: why the file lacks changes, else NULL (kept_file_problem). NULL has no problem. */
+/* For people: why the file lacks changes, else NULL (persistent_file_problem). NULL has no problem. */
 const char *state_file_problem(struct state_file *keeper);
 
 /* Reads the JSON document in such a file. If it fails, `error` says what, where, and `expected`. Values

@@ -46,10 +46,10 @@ void agent_service_tell(struct agent *agent)
                            agent->finishing ? "Waiting for event handlers" : "Leaving the cluster");
     else
         buffer_append_text(&status, "Shutting down");
-    service_manager_tell(agent->service, state_of(agent), buffer_text(&status));
+    service_manager_notify(agent->service, state_of(agent), buffer_text(&status));
     if (agent->phase == AGENT_STARTING)
         loop_timer_set(&agent->service_timer,
-                       loop_now() + SERVICE_PATIENCE_S / 4 * NANOSECONDS_PER_S);
+                       loop_now() + SERVICE_START_EXTENSION_S / 4 * NANOSECONDS_PER_S);
 }
 
 void agent_service_members_changed(struct agent *agent)

@@ -197,13 +197,13 @@ static void step(struct request *request, struct span received)
     if (open && progress == TLS_ENDED)
         http_response_end(&request->response);
     bool done = request->response.state == HTTP_RESPONSE_DONE;
-    bool wrong = request->response.state == HTTP_RESPONSE_WRONG;
+    bool wrong = request->response.state == HTTP_RESPONSE_INVALID;
     if (done)
         tls_client_end(request->tls, &outgoing);
     if (outgoing.size > 0 && !connection_write(request->connection, buffer_span(&outgoing)) &&
         !done && !wrong) {
         wrong = true;
-        request->response.wrong = "out of memory";
+        request->response.error = "out of memory";
     }
     if (done || wrong || progress == TLS_FAILED) {
         connection_close(request->connection, FAREWELL_NS);
@@ -212,7 +212,7 @@ static void step(struct request *request, struct span received)
     if (done)
         finish(request, NULL);
     else if (wrong)
-        fail(request, request->response.wrong);
+        fail(request, request->response.error);
     else if (progress == TLS_FAILED)
         fail(request, buffer_text(&error));
 }

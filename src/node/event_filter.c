@@ -61,7 +61,7 @@ enum event_filters_status event_filters_read(struct event_filters *filters, stru
         }
         start = end + 1;
     }
-    return EVENT_FILTERS_GOOD;
+    return EVENT_FILTERS_OK;
 }
 
 static bool wants(const struct event_key *filter, const struct event_key *event)

@@ -23,7 +23,7 @@ struct event_filters {
 };
 
 enum event_filters_status {
-    EVENT_FILTERS_GOOD,
+    EVENT_FILTERS_OK,
     EVENT_FILTERS_UNKNOWN,  /* a word is no event */
     EVENT_FILTERS_TOO_MANY, /* `count` is right all the same */
     EVENT_FILTERS_NO_MEMORY,

@@ -19,7 +19,7 @@ struct expression {
 
 /* --- compiling --- */
 
-static void refuse(struct buffer *error, struct span pattern, enum expression_place place,
+static void refuse(struct buffer *error, struct span pattern, enum expression_anchoring place,
                    const char *reason)
 {
     const char *before = place == EXPRESSION_WHOLE ? "^" : "";
@@ -41,7 +41,7 @@ static bool prepare(struct expression *expression, struct buffer *error)
 }
 
 /* The pattern with what anchors it, as PCRE2 has it. */
-static bool build_text(struct span pattern, enum expression_place place, struct buffer *text,
+static bool build_text(struct span pattern, enum expression_anchoring place, struct buffer *text,
                        struct buffer *error)
 {
     uint8_t whole[EXPRESSION_SIZE_MAX + 2];
@@ -59,8 +59,8 @@ static bool build_text(struct span pattern, enum expression_place place, struct 
     return !reason;
 }
 
-static bool compile(struct expression *expression, struct span pattern, enum expression_place place,
-                    struct span text, struct buffer *error)
+static bool compile(struct expression *expression, struct span pattern,
+                    enum expression_anchoring place, struct span text, struct buffer *error)
 {
     pcre2_compile_context *context = pcre2_compile_context_create(NULL);
     if (!context)
@@ -80,7 +80,7 @@ static bool compile(struct expression *expression, struct span pattern, enum exp
     return false;
 }
 
-struct expression *expression_new(struct span pattern, enum expression_place place,
+struct expression *expression_new(struct span pattern, enum expression_anchoring place,
                                   struct buffer *error)
 {
     if (pattern.size > EXPRESSION_SIZE_MAX) {
@@ -148,12 +148,12 @@ struct known_expression {
     uint8_t pattern[EXPRESSION_SIZE_MAX];
 };
 
-static struct known_expression *known; /* EXPRESSIONS_KNOWN places, or NULL before the first */
+static struct known_expression *known; /* EXPRESSION_CACHE_SIZE places, or NULL before the first */
 static unsigned next_known;            /* the place that the next new one takes */
 
 static const struct expression *find_known(struct span pattern)
 {
-    for (unsigned i = 0; known && i < EXPRESSIONS_KNOWN; i++)
+    for (unsigned i = 0; known && i < EXPRESSION_CACHE_SIZE; i++)
         if (known[i].expression && span_equal(pattern, span_make(known[i].pattern, known[i].size)))
             return known[i].expression;
     return NULL;
@@ -162,13 +162,13 @@ static const struct expression *find_known(struct span pattern)
 /* Compiles it, in the place of the one that came first. */
 static const struct expression *learn(struct span pattern, struct buffer *error)
 {
-    if (!known && !(known = allocate_or_refuse(EXPRESSIONS_KNOWN * sizeof *known, error)))
+    if (!known && !(known = allocate_or_refuse(EXPRESSION_CACHE_SIZE * sizeof *known, error)))
         return NULL;
     struct expression *expression = expression_new(pattern, EXPRESSION_ANYWHERE, error);
     if (!expression)
         return NULL;
     struct known_expression *place = &known[next_known];
-    next_known = (next_known + 1) % EXPRESSIONS_KNOWN;
+    next_known = (next_known + 1) % EXPRESSION_CACHE_SIZE;
     expression_free(place->expression);
     place->expression = expression;
     place->size = pattern.size;
@@ -190,9 +190,9 @@ bool expression_matches(struct span pattern, struct span text, struct buffer *er
     return result == EXPRESSION_YES;
 }
 
-void expressions_forget(void)
+void expression_cache_clear(void)
 {
-    for (unsigned i = 0; known && i < EXPRESSIONS_KNOWN; i++)
+    for (unsigned i = 0; known && i < EXPRESSION_CACHE_SIZE; i++)
         expression_free(known[i].expression);
     free(known);
     known = NULL;

@@ -11,19 +11,19 @@ enum {
     EXPRESSION_MATCH_LIMIT = 20000,   /* steps of one match */
     EXPRESSION_DEPTH_LIMIT = 4000,    /* remembered points of return of one match */
     EXPRESSION_HEAP_LIMIT_KIB = 1024, /* memory of one match */
-    EXPRESSIONS_KNOWN = 16,           /* of peers, that stay compiled */
+    EXPRESSION_CACHE_SIZE = 16,       /* of peers, that stay compiled */
 };
 
 struct expression;
 
-enum expression_place {
+enum expression_anchoring {
     EXPRESSION_ANYWHERE, /* matches where it is found */
     EXPRESSION_WHOLE,    /* stands between "^" and "$", without a group around it */
 };
 
 /* NULL with the reason in `error`, such as "error parsing regexp: references back are not
  * supported: `(a)\1`". */
-struct expression *expression_new(struct span pattern, enum expression_place place,
+struct expression *expression_new(struct span pattern, enum expression_anchoring place,
                                   struct buffer *error);
 void expression_free(struct expression *expression); /* NULL is ignored */
 
@@ -36,11 +36,11 @@ enum expression_result {
 enum expression_result expression_match(const struct expression *expression, struct span text);
 
 /* For struct serf_config: whether the pattern, not anchored, is found in `text`. False with the
- * reason in `error` when it is no expression, or too costly. The last EXPRESSIONS_KNOWN patterns
+ * reason in `error` when it is no expression, or too costly. The last EXPRESSION_CACHE_SIZE patterns
  * are kept compiled. */
 bool expression_matches(struct span pattern, struct span text, struct buffer *error);
 /* Frees what expression_matches keeps. */
-void expressions_forget(void);
+void expression_cache_clear(void);
 
 /* --- the language of expressions ---
  *

@@ -154,8 +154,8 @@ static bool check_address(struct node *node, const struct node_config *config, s
 bool node_bind(struct node *node, const struct node_config *config, struct serf_config *serf,
                struct buffer *error)
 {
-    bool bound = config->only_checked ? check_address(node, config, error)
-                                      : open_sockets(node, config, error);
+    bool bound =
+        config->check_only ? check_address(node, config, error) : open_sockets(node, config, error);
     if (!bound)
         return false;
     serf->swim.bind_port = node->bound.port;

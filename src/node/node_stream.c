@@ -148,7 +148,7 @@ static void write_stream(struct node_stream *stream, struct span bytes)
 static void close_stream(struct node_stream *stream)
 {
     struct connection *connection = stream->connection;
-    uint64_t patience = stream->node->close_patience;
+    uint64_t patience = stream->node->close_timeout;
     stream_remove(stream);
     if (connection)
         connection_close(connection, patience);

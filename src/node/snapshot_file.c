@@ -4,7 +4,7 @@
 
 #include "background.h"
 #include "files.h"
-#include "kept_file.h"
+#include "persistent_file.h"
 #include "sockets.h"
 #include "swim_config.h"
 
@@ -22,7 +22,7 @@ enum {
     LINE_SIZE_TYPICAL = 128,           /* for the size of a file before it was rewritten once */
     COMPACT_FACTOR = 2,                /* of what the file would be when written anew */
     REASON_SIZE_MAX = 1024,
-    WAIT_SHARE = NANOSECONDS_PER_S / SNAPSHOT_PATIENCE,
+    WAIT_SHARE = NANOSECONDS_PER_S / SNAPSHOT_WAIT_BUDGET_NS,
 };
 
 static const uint64_t retry_delay = 30 * NANOSECONDS_PER_S;
@@ -259,7 +259,7 @@ static void write_urgently(struct snapshot_file *file)
     if (file->waited_until + NANOSECONDS_PER_S < begin)
         file->waited_until = begin - NANOSECONDS_PER_S;
     uint64_t saved = begin > file->waited_until ? begin - file->waited_until : 0;
-    bool hangs = file->busy && begin > file->began + SNAPSHOT_PATIENCE;
+    bool hangs = file->busy && begin > file->began + SNAPSHOT_WAIT_BUDGET_NS;
     uint64_t deadline = hangs ? 0 : begin + saved / WAIT_SHARE;
     if (wait_for_job(file, deadline)) {
         begin_job(file, false);
@@ -420,7 +420,7 @@ void snapshot_file_close(struct snapshot_file *file)
 {
     if (!file)
         return;
-    if (!write_the_rest(file, loop_now() + KEPT_FILE_PATIENCE)) {
+    if (!write_the_rest(file, loop_now() + PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS)) {
         complain(file, "failed to sync snapshot: ", "the disk does not answer");
     } else if (file->problem.size > 0 && file->rewrite_failed) {
         BUFFER(text, 2 * REASON_SIZE_MAX);

@@ -13,7 +13,7 @@
 #include "snapshot.h"
 
 /* How long urgent lines hold up the loop in each second, at most. */
-#define SNAPSHOT_PATIENCE UINT64_C(100000000)
+#define SNAPSHOT_WAIT_BUDGET_NS UINT64_C(100000000)
 
 struct snapshot_file;
 
@@ -35,10 +35,10 @@ struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
 /* Whether the file could be opened or created, with the same reason, and without doing either. */
 bool snapshot_file_check(const char *path, struct buffer *error);
 
-/* `urgent`: the call returns when the lines are in the file, unless SNAPSHOT_PATIENCE is used up. */
+/* `urgent`: the call returns when the lines are in the file, unless SNAPSHOT_WAIT_BUDGET_NS is used up. */
 void snapshot_file_append(struct snapshot_file *file, struct span lines, bool urgent);
 
-/* Writes and syncs what is left within KEPT_FILE_PATIENCE; may call back. NULL is ignored. */
+/* Writes and syncs what is left within PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS; may call back. NULL is ignored. */
 void snapshot_file_close(struct snapshot_file *file);
 
 /* For people: why the file lacks lines at present, else NULL. Borrowed until the next call. */

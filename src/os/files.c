@@ -488,7 +488,7 @@ bool is_same_file(const char *path, const char *other)
            x.st_ino == y.st_ino;
 }
 
-bool file_holds(const char *path, struct span contents, mode_t mode)
+bool file_is_current(const char *path, struct span contents, mode_t mode)
 {
     struct target *target = calloc(1, sizeof *target);
     bool holds = target && find_target(target, path, mode) && has_contents(target, contents) &&

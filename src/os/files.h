@@ -38,7 +38,7 @@ bool is_same_file(const char *path, const char *other);
 
 /* Whether file_write would change neither the contents nor the mode. They may not be safe on the
  * disk. */
-bool file_holds(const char *path, struct span contents, mode_t mode);
+bool file_is_current(const char *path, struct span contents, mode_t mode);
 
 /* For a reader that finds the file damaged: if a crash interrupted a write in place, and left a
  * copy of the new contents, appends "; ..." with the copy's name and what to do. */

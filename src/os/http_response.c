@@ -58,8 +58,8 @@ const char *http_reason(unsigned status)
 
 static void fail(struct http_response *response, const char *wrong)
 {
-    response->state = HTTP_RESPONSE_WRONG;
-    response->wrong = wrong;
+    response->state = HTTP_RESPONSE_INVALID;
+    response->error = wrong;
 }
 
 /* --- lines --- */
@@ -227,7 +227,7 @@ static struct span take_body(struct http_response *response, struct span bytes)
 
 static bool is_over(const struct http_response *response)
 {
-    return response->state == HTTP_RESPONSE_DONE || response->state == HTTP_RESPONSE_WRONG;
+    return response->state == HTTP_RESPONSE_DONE || response->state == HTTP_RESPONSE_INVALID;
 }
 
 bool http_response_feed(struct http_response *response, struct span bytes)

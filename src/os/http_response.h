@@ -20,14 +20,14 @@ enum http_response_state {
     HTTP_RESPONSE_CHUNK_END,
     HTTP_RESPONSE_TRAILERS,
     HTTP_RESPONSE_DONE,
-    HTTP_RESPONSE_WRONG,
+    HTTP_RESPONSE_INVALID,
 };
 
 struct http_response {
     enum http_response_state state;
     unsigned status; /* 200 to 599 when done */
     struct buffer body;
-    const char *wrong; /* static: what is wrong, when it is */
+    const char *error; /* static: what is wrong, when it is */
     /* private */
     struct buffer line;
     size_t head_size;

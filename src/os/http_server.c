@@ -21,7 +21,7 @@ struct http_exchange {
     struct buffer input;
     struct http_request request;
     bool answered;
-    http_more *more; /* NULL: all has been written */
+    http_body_producer *more; /* NULL: all has been written */
     void *state;
 };
 
@@ -48,7 +48,7 @@ static void exchange_free(void *context)
 /* The answer is written. The connection sends what is left, and then closes itself. */
 static void finish(struct http_exchange *exchange)
 {
-    connection_close(exchange->connection, HTTP_PATIENCE_NS);
+    connection_close(exchange->connection, HTTP_TIMEOUT_NS);
     exchange->connection = NULL;
     exchange_free(exchange);
 }
@@ -75,7 +75,7 @@ static bool free_oldest(struct http_server *server, const struct http_exchange *
 
 static void wait_again(struct http_exchange *exchange)
 {
-    loop_timer_set(&exchange->timer, loop_now() + HTTP_PATIENCE_NS);
+    loop_timer_set(&exchange->timer, loop_now() + HTTP_TIMEOUT_NS);
 }
 
 /* --- answering --- */
@@ -95,8 +95,8 @@ static void write_head(struct http_exchange *exchange, unsigned status, const ch
     exchange->answered = true;
 }
 
-void http_answer(struct http_exchange *exchange, unsigned status, const char *type,
-                 struct span body)
+void http_respond(struct http_exchange *exchange, unsigned status, const char *type,
+                  struct span body)
 {
     char length[64];
     snprintf(length, sizeof length, "Content-Length: %zu\r\n", body.size);
@@ -107,17 +107,18 @@ void http_answer(struct http_exchange *exchange, unsigned status, const char *ty
     }
 }
 
-void http_answer_in_parts(struct http_exchange *exchange, const char *type, http_more *more,
-                          void *state)
+void http_respond_chunked(struct http_exchange *exchange, const char *type,
+                          http_body_producer *more, void *state)
 {
-    write_head(exchange, 200, type, exchange->request.old ? "" : "Transfer-Encoding: chunked\r\n");
+    write_head(exchange, 200, type,
+               exchange->request.http_1_0 ? "" : "Transfer-Encoding: chunked\r\n");
     exchange->state = state;
     exchange->more = exchange->request.head ? NULL : more;
 }
 
 /* Writes the head of an endless answer, and hands the connection over; NULL for HEAD. */
-static struct connection *http_answer_without_end(struct http_exchange *exchange, const char *type,
-                                                  const struct connection_callbacks *callbacks)
+static struct connection *http_respond_streaming(struct http_exchange *exchange, const char *type,
+                                                 const struct connection_callbacks *callbacks)
 {
     struct connection *connection = exchange->connection;
     /* Else nginx keeps what comes until it has enough. */
@@ -136,7 +137,7 @@ static bool write_part(struct http_exchange *exchange)
     BUFFER(chunk, HTTP_PART_SIZE_MAX + 64);
     if (!exchange->more(exchange->state, &part))
         exchange->more = NULL;
-    if (exchange->request.old) {
+    if (exchange->request.http_1_0) {
         buffer_append_span(&chunk, buffer_span(&part));
     } else {
         buffer_printf(&chunk, "%zx\r\n", part.size);
@@ -178,22 +179,22 @@ static bool is_meant(const struct http_exchange *exchange)
     return endpoint_from_text(&here, address, 0);
 }
 
-static void answer(struct http_exchange *exchange, enum http_verdict verdict)
+static void answer(struct http_exchange *exchange, enum http_parse_result verdict)
 {
     struct http_server *server = exchange->server;
     connection_set_reading(exchange->connection, false);
     wait_again(exchange);
     if (verdict == HTTP_READY && !is_meant(exchange))
-        http_answer(
+        http_respond(
             exchange, 421, "text/plain",
             span_text("on a loopback address, this server is localhost or a number, and has no "
                       "other name; a proxy has to send \"Host: localhost\"\n"));
     else if (verdict == HTTP_READY)
         server->config.requested(server->config.context, exchange, &exchange->request);
     else
-        http_answer(exchange, exchange->request.status, "text/plain",
-                    span_text("this server takes GET and HEAD over HTTP/1.1, with at most 8 KiB "
-                              "of headers\n"));
+        http_respond(exchange, exchange->request.status, "text/plain",
+                     span_text("this server takes GET and HEAD over HTTP/1.1, with at most 8 KiB "
+                               "of headers\n"));
     buffer_reset(&exchange->input); /* the request's path was in there */
     if (!exchange->answered || !exchange->connection)
         exchange_free(exchange);
@@ -209,9 +210,9 @@ static void on_received(void *context, struct span bytes)
         exchange_free(exchange);
         return;
     }
-    enum http_verdict verdict =
+    enum http_parse_result verdict =
         http_request_parse(buffer_span(&exchange->input), &exchange->request);
-    if (verdict != HTTP_SHORT)
+    if (verdict != HTTP_INCOMPLETE)
         answer(exchange, verdict);
 }
 
@@ -289,7 +290,7 @@ void http_server_free(struct http_server *server)
  *
  * Of the header fields, only Host is read. */
 
-static enum http_verdict refuse(struct http_request *request, unsigned status)
+static enum http_parse_result refuse(struct http_request *request, unsigned status)
 {
     request->status = status;
     return HTTP_REFUSED;
@@ -319,13 +320,13 @@ static struct span take_part(struct span *line)
     return word;
 }
 
-static enum http_verdict parse_line(struct span line, struct http_request *request)
+static enum http_parse_result parse_line(struct span line, struct http_request *request)
 {
     struct span method = take_part(&line), target = take_part(&line);
     if (method.size == 0 || target.size == 0 || line.size < 6 || memcmp(line.data, "HTTP/", 5) != 0)
         return refuse(request, 400);
-    request->old = span_equal_text(line, "HTTP/1.0");
-    if (!request->old && !span_equal_text(line, "HTTP/1.1"))
+    request->http_1_0 = span_equal_text(line, "HTTP/1.0");
+    if (!request->http_1_0 && !span_equal_text(line, "HTTP/1.1"))
         return refuse(request, 505);
     request->head = span_equal_text(method, "HEAD");
     if (!request->head && !span_equal_text(method, "GET"))
@@ -356,7 +357,7 @@ static bool may_be_http(struct span bytes)
     return first >= 'a' && first <= 'z';
 }
 
-enum http_verdict http_request_parse(struct span bytes, struct http_request *request)
+enum http_parse_result http_request_parse(struct span bytes, struct http_request *request)
 {
     *request = (struct http_request){0};
     if (!may_be_http(bytes))
@@ -365,7 +366,7 @@ enum http_verdict http_request_parse(struct span bytes, struct http_request *req
     if (size > HTTP_HEAD_SIZE_MAX || (size == 0 && bytes.size >= HTTP_HEAD_SIZE_MAX))
         return refuse(request, 431);
     if (size == 0)
-        return HTTP_SHORT;
+        return HTTP_INCOMPLETE;
     if (memchr(bytes.data, '\0', size))
         return refuse(request, 400);
     struct span head = span_make(bytes.data, size), line;
@@ -477,15 +478,15 @@ void http_streams_free(struct http_streams *streams)
     free(streams);
 }
 
-bool http_streams_answer(struct http_streams *streams, struct http_exchange *exchange,
-                         const char *type, struct span start)
+bool http_streams_subscribe(struct http_streams *streams, struct http_exchange *exchange,
+                            const char *type, struct span start)
 {
     struct stream *stream = streams->count < HTTP_STREAMS_MAX ? calloc(1, sizeof *stream) : NULL;
     if (!stream)
         return false;
     struct connection_callbacks callbacks = {
         .context = stream, .ended = stream_free, .failed = on_stream_failed};
-    struct connection *connection = http_answer_without_end(exchange, type, &callbacks);
+    struct connection *connection = http_respond_streaming(exchange, type, &callbacks);
     if (!connection) { /* only the head was asked for */
         free(stream);
         return true;

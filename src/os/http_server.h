@@ -16,8 +16,8 @@
 
 enum { HTTP_HEAD_SIZE_MAX = 8192 };
 
-enum http_verdict {
-    HTTP_SHORT, /* more bytes are to come */
+enum http_parse_result {
+    HTTP_INCOMPLETE, /* more bytes are to come */
     HTTP_READY,
     HTTP_REFUSED, /* with `status` */
 };
@@ -27,11 +27,11 @@ struct http_request {
     struct span query; /* that; or empty */
     struct span host;  /* the name or address that the client knows, and perhaps a port */
     bool head;         /* only the head of the answer is wanted */
-    bool old;          /* HTTP/1.0: knows no chunks */
+    bool http_1_0;     /* HTTP/1.0: knows no chunks */
     unsigned status;   /* 400, 405, 431 or 505 */
 };
 
-enum http_verdict http_request_parse(struct span bytes, struct http_request *request);
+enum http_parse_result http_request_parse(struct span bytes, struct http_request *request);
 
 enum {
     HTTP_CONNECTIONS_MAX = 64,
@@ -39,8 +39,7 @@ enum {
     HTTP_PART_SIZE_MAX = 64 * 1024,
 };
 
-#define HTTP_PATIENCE_NS                                                                           \
-    UINT64_C(10000000000) /* for the request, and for each part of the answer */
+#define HTTP_TIMEOUT_NS UINT64_C(10000000000) /* for the request, and for each part of the answer */
 
 struct connection;
 struct connection_callbacks;
@@ -62,15 +61,15 @@ struct http_server *http_server_new(const struct http_server_config *config, str
 void http_server_free(struct http_server *server);
 
 /* The whole answer. `type` is its media type. */
-void http_answer(struct http_exchange *exchange, unsigned status, const char *type,
-                 struct span body);
+void http_respond(struct http_exchange *exchange, unsigned status, const char *type,
+                  struct span body);
 
 /* An answer that is made as the client takes it: `more` appends a part of it (of any size up to
  * HTTP_PART_SIZE_MAX, not empty), and returns false when it was the last. `state` is freed with
  * free() in the end. */
-typedef bool http_more(void *state, struct buffer *out);
-void http_answer_in_parts(struct http_exchange *exchange, const char *type, http_more *more,
-                          void *state);
+typedef bool http_body_producer(void *state, struct buffer *out);
+void http_respond_chunked(struct http_exchange *exchange, const char *type,
+                          http_body_producer *more, void *state);
 
 /* --- answers without an end ---
  *
@@ -102,8 +101,8 @@ void http_streams_free(struct http_streams *streams);
 
 /* Answers with a stream that begins with `start`. False, and nothing answered, when there are
  * HTTP_STREAMS_MAX clients, or memory is out. */
-bool http_streams_answer(struct http_streams *streams, struct http_exchange *exchange,
-                         const char *type, struct span start);
+bool http_streams_subscribe(struct http_streams *streams, struct http_exchange *exchange,
+                            const char *type, struct span start);
 
 uint32_t http_streams_count(const struct http_streams *streams);
 /* Sends `bytes` to all clients. */

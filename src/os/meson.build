@@ -5,7 +5,7 @@ os_sources = files(
   'http_response.c',
   'http_server.c',
   'interfaces.c',
-  'kept_file.c',
+  'persistent_file.c',
   'listener.c',
   'loop.c',
   'multicast.c',

@@ -367,7 +367,7 @@ static void send_on(int descriptor, int family, unsigned interface, union socket
     sendmsg(descriptor, &header, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-void multicast_ask(struct multicast *multicast, struct span datagram)
+void multicast_send_query(struct multicast *multicast, struct span datagram)
 {
     for (int family = 0; family < FAMILIES; family++) {
         int descriptor = multicast->asks[family].descriptor;
@@ -380,8 +380,8 @@ void multicast_ask(struct multicast *multicast, struct span datagram)
     }
 }
 
-void multicast_answer(struct multicast *multicast, const struct multicast_peer *to, bool group,
-                      struct span datagram)
+void multicast_send_response(struct multicast *multicast, const struct multicast_peer *to,
+                             bool group, struct span datagram)
 {
     int family = to->address.any.sa_family == AF_INET ? V4 : V6;
     union socket_address address = to->address;

@@ -48,10 +48,10 @@ void multicast_free(struct multicast *multicast);
 size_t multicast_refresh(struct multicast *multicast);
 
 /* To the group, on every interface and in every family. */
-void multicast_ask(struct multicast *multicast, struct span datagram);
+void multicast_send_query(struct multicast *multicast, struct span datagram);
 
 /* From the well-known port to the peer, or (`group`) to the group on the peer's interface. */
-void multicast_answer(struct multicast *multicast, const struct multicast_peer *to, bool group,
-                      struct span datagram);
+void multicast_send_response(struct multicast *multicast, const struct multicast_peer *to,
+                             bool group, struct span datagram);
 
 #endif

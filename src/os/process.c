@@ -160,7 +160,7 @@ static void collect(pid_t child)
 
 /* Process 1 gets no signal that it has no handler for, so an ordinary program there ignores
  * SIGTERM. A container's orphans become its children, and stay zombies until it collects them. */
-void process_one_to_child(void)
+void container_init_fork(void)
 {
     sigset_t all, before;
     if (getpid() != 1)
@@ -460,7 +460,7 @@ static int spawn(const struct child_program *program, int input, int output, pid
     return error;
 }
 
-void child_outlives_us(int output)
+void child_discard_output(int output)
 {
     const char *const arguments[] = {"/bin/sh", "-c", "exec cat >/dev/null 2>&1", NULL};
     struct child_program program = {

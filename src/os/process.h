@@ -44,7 +44,7 @@ void child_unwatch(struct child *child);
  * it as usual. Process 1 passes signals on to the child, collects the processes that others leave
  * behind, and ends with the child's status. As any other process, does nothing. To be called before
  * anything is opened or started. */
-void process_one_to_child(void);
+void container_init_fork(void);
 
 /* --- the processes of this machine, or of this container, as /proc shows them --- */
 
@@ -99,7 +99,7 @@ pid_t child_start(const struct child_program *program, struct child_pipes *pipes
 /* Hands the reading end of a child's output to a process of its own, which throws away what comes,
  * so that the child can still write when this process has ended. The descriptor stays the
  * caller's. Where no such process can be started, the child's next write fails. */
-void child_outlives_us(int output);
+void child_discard_output(int output);
 
 /* Raises the number of descriptors that this process may open to the hard limit, as Go does for Serf.
  * Service managers and shells set a low soft limit, because old programs can't count further than

@@ -237,7 +237,7 @@ static void deliver(struct lookup *lookup)
     struct resolver *resolver = lookup->resolver;
     lookup->endpoints = NULL;
     lookup_free(lookup);
-    resolver_channel_settle(&resolver->channel);
+    resolver_channel_update(&resolver->channel);
     done(context, endpoints, count, failed ? buffer_text(&error) : NULL);
     free(endpoints);
 }
@@ -377,7 +377,7 @@ static void ask(struct lookup *lookup, const char *name)
         answer(lookup, ARES_ENOMEM);
         return;
     }
-    resolver_channel_prefer_answering(&resolver->channel);
+    resolver_channel_skip_slow_server(&resolver->channel);
     *question = (struct question){resolver, lookup};
     lookup->question = question;
     resolver->channel.question_count++;
@@ -387,7 +387,7 @@ static void ask(struct lookup *lookup, const char *name)
         hints.ai_family = next_family(lookup);
         ares_getaddrinfo(resolver->channel.ares, name, NULL, &hints, on_addresses, question);
     }
-    resolver_channel_settle(&resolver->channel);
+    resolver_channel_update(&resolver->channel);
 }
 
 static void ask_for_name(struct lookup *lookup)
@@ -425,7 +425,7 @@ static void ask_name_servers(struct lookup *lookup, struct span name)
         return;
     }
     if (lookup->deadline == 0)
-        lookup->deadline = loop_now() + resolver_channel_patience(&resolver->channel);
+        lookup->deadline = loop_now() + resolver_channel_lookup_timeout(&resolver->channel);
     if (lookup->service) /* a record's host is written in full, without the last dot */
         buffer_printf(&lookup->names, "%.*s. ", SPAN_PRINT(name));
     else if (can_be_asked_for(name))
@@ -652,7 +652,7 @@ size_t resolve_now(const char *host, uint16_t port, struct endpoint *endpoints, 
     return waiting.count;
 }
 
-bool resolve_own(const char *host, uint16_t port, struct endpoint *endpoint, struct buffer *error)
+bool resolve_local(const char *host, uint16_t port, struct endpoint *endpoint, struct buffer *error)
 {
     struct endpoint endpoints[RESOLVER_ADDRESSES_MAX];
     size_t count = resolve_now(host, port, endpoints, RESOLVER_ADDRESSES_MAX, error), first = 0;

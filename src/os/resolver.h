@@ -75,6 +75,7 @@ size_t resolve_now(const char *host, uint16_t port, struct endpoint *endpoints, 
 
 /* The same for an address of this machine, to listen at or to give to others: the name's first IPv4
  * address, else its first one, as Serf takes. False with the reason in `error`. */
-bool resolve_own(const char *host, uint16_t port, struct endpoint *endpoint, struct buffer *error);
+bool resolve_local(const char *host, uint16_t port, struct endpoint *endpoint,
+                   struct buffer *error);
 
 #endif

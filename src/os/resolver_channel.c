@@ -100,7 +100,7 @@ static void on_ready(void *context)
     int descriptor = watch->watch.descriptor, ready = watch->watch.ready;
     ares_process_fd(channel->ares, ready & LOOP_READ ? descriptor : ARES_SOCKET_BAD,
                     ready & LOOP_WRITE ? descriptor : ARES_SOCKET_BAD);
-    resolver_channel_settle(channel);
+    resolver_channel_update(channel);
 }
 
 static struct ares_watch *watch_new(struct resolver_channel *channel, int descriptor)
@@ -187,7 +187,7 @@ static int set_servers(struct resolver_channel *channel)
     return ares_set_servers_ports(channel->ares, nodes);
 }
 
-void resolver_channel_prefer_answering(struct resolver_channel *channel)
+void resolver_channel_skip_slow_server(struct resolver_channel *channel)
 {
     if (!channel->first_is_late || channel->question_count > 0)
         return;
@@ -248,7 +248,7 @@ static void close_channel(struct resolver_channel *channel)
     channel->ares = NULL;
 }
 
-void resolver_channel_settle(struct resolver_channel *channel)
+void resolver_channel_update(struct resolver_channel *channel)
 {
     if (channel->question_count == 0) {
         loop_timer_cancel(&channel->timer);
@@ -266,10 +266,10 @@ static void on_ares_timer(void *context)
 {
     struct resolver_channel *channel = context;
     ares_process_fd(channel->ares, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
-    resolver_channel_settle(channel);
+    resolver_channel_update(channel);
 }
 
-uint64_t resolver_channel_patience(const struct resolver_channel *channel)
+uint64_t resolver_channel_lookup_timeout(const struct resolver_channel *channel)
 {
     /* The file may give the servers more time than a lookup has. */
     uint64_t needed = (uint64_t)channel->settings.try_seconds * tries(channel) * SECOND_NS;

@@ -33,13 +33,13 @@ int resolver_channel_open(struct resolver_channel *channel);
 
 /* Before a question: begins with the next server if the first one is late. A search would else wait for
  * it at each of its names. */
-void resolver_channel_prefer_answering(struct resolver_channel *channel);
+void resolver_channel_skip_slow_server(struct resolver_channel *channel);
 
 /* Needed whenever a question was put or a lookup has ended, but never from inside c-ares: sets the
  * next timeout, or closes the channel when nobody needs it. */
-void resolver_channel_settle(struct resolver_channel *channel);
+void resolver_channel_update(struct resolver_channel *channel);
 
 /* How long a lookup may take in all. */
-uint64_t resolver_channel_patience(const struct resolver_channel *channel);
+uint64_t resolver_channel_lookup_timeout(const struct resolver_channel *channel);
 
 #endif

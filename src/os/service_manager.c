@@ -91,7 +91,7 @@ void service_manager_free(struct service_manager *manager)
 static void append_state(struct buffer *message, enum service_state state)
 {
     if (state == SERVICE_STARTING)
-        buffer_printf(message, "EXTEND_TIMEOUT_USEC=%d000000\n", SERVICE_PATIENCE_S);
+        buffer_printf(message, "EXTEND_TIMEOUT_USEC=%d000000\n", SERVICE_START_EXTENSION_S);
     if (state == SERVICE_READY)
         buffer_append_text(message, "READY=1\n");
     if (state ==
@@ -109,8 +109,8 @@ static void append_status(struct buffer *message, const char *status)
         buffer_append_u8(message, (uint8_t)status[i] < ' ' ? ' ' : (uint8_t)status[i]);
 }
 
-void service_manager_tell(struct service_manager *manager, enum service_state state,
-                          const char *status)
+void service_manager_notify(struct service_manager *manager, enum service_state state,
+                            const char *status)
 {
     if (!manager)
         return;

@@ -8,11 +8,11 @@
 
 enum {
     SERVICE_STATUS_SIZE_MAX = 512, /* of the status; a longer one is cut */
-    SERVICE_PATIENCE_S = 60,
+    SERVICE_START_EXTENSION_S = 60,
 };
 
 enum service_state {
-    SERVICE_STARTING, /* lengthens the manager's limit by SERVICE_PATIENCE_S: tell it again before */
+    SERVICE_STARTING, /* lengthens the manager's limit by SERVICE_START_EXTENSION_S: tell it again before */
     SERVICE_READY,
     SERVICE_RELOADING, /* until SERVICE_READY is told again */
     SERVICE_STOPPING,
@@ -29,7 +29,7 @@ void service_manager_free(struct service_manager *manager);
 /* Tells the state, and one line for people. Never waits: while the manager's queue is full it is
  * tried again, and what is told meanwhile takes the place of what was not sent. `manager` may be
  * NULL. */
-void service_manager_tell(struct service_manager *manager, enum service_state state,
-                          const char *status);
+void service_manager_notify(struct service_manager *manager, enum service_state state,
+                            const char *status);
 
 #endif

@@ -9,8 +9,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct http_request request;
     for (size_t available = 0; available <= size; available += 1 + (available * 7) % 40) {
-        enum http_verdict verdict = http_request_parse(span_make(data, available), &request);
-        if (verdict == HTTP_SHORT) {
+        enum http_parse_result verdict = http_request_parse(span_make(data, available), &request);
+        if (verdict == HTTP_INCOMPLETE) {
             assert(available < HTTP_HEAD_SIZE_MAX);
             continue;
         }

@@ -57,10 +57,10 @@ static void read_answer(struct span bytes)
     struct http_response whole, parts;
     feed(&whole, bytes, SIZE_MAX);
     feed(&parts, bytes, 1 + bytes.size % 5);
-    assert(whole.state == parts.state && !whole.wrong == !parts.wrong);
-    assert(!whole.wrong || strcmp(whole.wrong, parts.wrong) == 0);
+    assert(whole.state == parts.state && !whole.error == !parts.error);
+    assert(!whole.error || strcmp(whole.error, parts.error) == 0);
     assert(whole.state == HTTP_RESPONSE_DONE ||
-           (whole.state == HTTP_RESPONSE_WRONG && whole.wrong));
+           (whole.state == HTTP_RESPONSE_INVALID && whole.error));
     assert(whole.body.size <= BODY_MAX);
     if (whole.state == HTTP_RESPONSE_DONE) {
         assert(whole.status >= 200 && whole.status <= 599);

@@ -60,7 +60,7 @@ static bool parse(struct handler_spec *spec, struct buffer *error)
     }
     struct span unknown;
     switch (event_filters_read(&spec->filters, list, HANDLER_FILTERS_MAX, &unknown)) {
-    case EVENT_FILTERS_GOOD:
+    case EVENT_FILTERS_OK:
         return true;
     case EVENT_FILTERS_UNKNOWN:
         return refuse_event(spec, unknown, error);

@@ -494,7 +494,7 @@ static void find_own_troubles(const struct look *look)
     struct serf_stats stats;
     serf_stats(look->serf, &stats);
     uint32_t waiting = stats.intent_queue + stats.event_queue + stats.query_queue;
-    size_t held_up = event_handlers_held_up(agent->handlers);
+    size_t held_up = event_handlers_blocked(agent->handlers);
     find_unsaved(look, "keyring file", state_file_problem(agent->keyring_keeper));
     find_unsaved(look, "tags file", state_file_problem(agent->tags_keeper));
     find_unsaved(look, "snapshot", node_snapshot_problem(agent->node));
@@ -504,11 +504,10 @@ static void find_own_troubles(const struct look *look)
     /* The health score would rise, too, while others can't be reached. */
     if (node->delay >= SLOW_NS)
         report(findings, FINDING_SLOW, false, 0, nobody, "This agent gets too little CPU time");
-    if (is_recent(node->last_standstill, RECENT_NS))
-        report(findings, FINDING_PAUSED, false, time_of(node->last_standstill), nobody,
+    if (is_recent(node->last_stall, RECENT_NS))
+        report(findings, FINDING_PAUSED, false, time_of(node->last_stall), nobody,
                "This agent stood still for %.1f s",
-               (double)node->standstills.recent[(node->standstills.count - 1) % MEASUREMENTS_KEPT] /
-                   1e9);
+               (double)node->stalls.recent[(node->stalls.count - 1) % MEASUREMENTS_KEPT] / 1e9);
     if (waiting > LONG_QUEUE)
         report(findings, FINDING_QUEUE_LONG, false, 0, nobody, "%u messages wait to be sent",
                waiting);

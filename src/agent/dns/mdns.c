@@ -152,7 +152,7 @@ static void on_poll(void *context)
         mdns->responses = 0;
         mdns->heard_self = mdns->heard_others = false;
         mdns->collect_until = loop_now() + MDNS_COLLECT_NS;
-        multicast_ask(mdns->multicast, buffer_span(&query));
+        multicast_send_query(mdns->multicast, buffer_span(&query));
     }
 }
 
@@ -178,7 +178,8 @@ static void take_query(struct mdns *mdns, const struct multicast_peer *from, str
     enum mdns_reply kind = mdns_write_reply(&mdns->service, query, asker.port, &reply);
     if (kind != MDNS_NO_REPLY) {
         mdns->replies++;
-        multicast_answer(mdns->multicast, from, kind == MDNS_REPLY_TO_GROUP, buffer_span(&reply));
+        multicast_send_response(mdns->multicast, from, kind == MDNS_REPLY_TO_GROUP,
+                                buffer_span(&reply));
     }
 }
 

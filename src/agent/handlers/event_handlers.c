@@ -92,10 +92,10 @@ static struct handler_process *longest_running(const struct event_handlers *hand
     return longest;
 }
 
-size_t event_handlers_held_up(const struct event_handlers *handlers)
+size_t event_handlers_blocked(const struct event_handlers *handlers)
 {
     const struct handler_process *process = longest_running(handlers);
-    bool hangs = process && !process->asked_for_end &&
+    bool hangs = process && !process->requested_shutdown &&
                  loop_now() - process->began >= handlers->config.hang_after;
     return hangs ? handler_queue_waiting(handlers->queue) : 0;
 }
@@ -116,7 +116,7 @@ static void report_hanging(void *context)
 {
     struct event_handlers *handlers = context;
     struct handler_process *process = longest_running(handlers);
-    size_t waiting = event_handlers_held_up(handlers);
+    size_t waiting = event_handlers_blocked(handlers);
     if (!process)
         return;
     if (waiting > 0 && loop_now() >= process->report_at) {
@@ -184,7 +184,7 @@ static void run_one(struct event_handlers *handlers, const struct handler_run *r
 static bool is_waited_for(const struct event_handlers *handlers,
                           const struct handler_process *process)
 {
-    return !process->asked_for_end && process->began >= handlers->since;
+    return !process->requested_shutdown && process->began >= handlers->since;
 }
 
 static bool has_finished(const struct event_handlers *handlers)
@@ -275,7 +275,7 @@ bool event_handlers_set(struct event_handlers *handlers,
     return true;
 }
 
-void event_handlers_take(struct event_handlers *handlers, const struct effect *event)
+void event_handlers_enqueue(struct event_handlers *handlers, const struct effect *event)
 {
     struct event_key key = event_key_of(event);
     /* An event that no handler wants is not even composed. */
@@ -327,15 +327,15 @@ static void settle(struct event_handlers *handlers, struct handler_process *proc
         return;
     }
     handlers->concurrency++;
-    if (process->asked_for_end)
+    if (process->requested_shutdown)
         give_up_on(handlers, process);
 }
 
 static void note_asker(struct event_handlers *handlers, struct handler_process *process)
 {
-    if (process->asked_for_end)
+    if (process->requested_shutdown)
         return;
-    process->asked_for_end = true;
+    process->requested_shutdown = true;
     if (handlers->closed)
         settle(handlers, process);
     loop_defer(&handlers->work);
@@ -361,7 +361,7 @@ static bool find_manager_client(void *context, const struct process_entry *entry
     return true;
 }
 
-bool event_handlers_end_asked(struct event_handlers *handlers, pid_t asker)
+bool event_handlers_shutdown_requested(struct event_handlers *handlers, pid_t asker)
 {
     struct process_entry entry;
     if (asker <= 0 || !handlers->processes)
@@ -403,9 +403,9 @@ size_t event_handlers_log_running(const struct event_handlers *handlers)
     return count;
 }
 
-void event_handlers_give_up(struct event_handlers *handlers,
-                            bool (*keep)(void *context, const struct handler_event *event),
-                            void *context)
+void event_handlers_abandon_pending(struct event_handlers *handlers,
+                                    bool (*keep)(void *context, const struct handler_event *event),
+                                    void *context)
 {
     size_t count = 0, kept = 0, kept_members = 0;
     struct handler_event **events = handler_queue_take_unstarted(handlers->queue, &count);

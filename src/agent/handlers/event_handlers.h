@@ -46,7 +46,7 @@ bool event_handlers_set(struct event_handlers *handlers,
                         const struct event_handlers_settings *settings, struct buffer *error);
 
 /* Queues an event of the cluster (event_key_of). The loop runs the scripts. */
-void event_handlers_take(struct event_handlers *handlers, const struct effect *event);
+void event_handlers_enqueue(struct event_handlers *handlers, const struct effect *event);
 
 /* Scripts that run at present. */
 size_t event_handlers_running(const struct event_handlers *handlers);
@@ -54,7 +54,7 @@ size_t event_handlers_running(const struct event_handlers *handlers);
 /* Runs of handlers that wait at present. */
 size_t event_handlers_waiting(const struct event_handlers *handlers);
 /* The same while a script hangs, else 0. */
-size_t event_handlers_held_up(const struct event_handlers *handlers);
+size_t event_handlers_blocked(const struct event_handlers *handlers);
 
 /* --- the agent's end ---
  *
@@ -66,7 +66,7 @@ size_t event_handlers_held_up(const struct event_handlers *handlers);
  * to a script. If that can't be known, since the process is gone or is the service manager, the
  * agent waits for the scripts that run, but does not stop them. 0: a process of another container,
  * or the terminal. */
-bool event_handlers_end_asked(struct event_handlers *handlers, pid_t asker);
+bool event_handlers_shutdown_requested(struct event_handlers *handlers, pid_t asker);
 
 /* To be called once. Takes no more events. Calls back once, from the loop, when no event waits for
  * its handler, and all scripts have ended that began at `since` (loop_now's time) or later. */
@@ -80,9 +80,9 @@ struct handler_event;
 
 /* Gives up what waits. Events that no script has got go to `keep`, which returns whether they come again after the
  * next start. The log says what is lost. NULL: none is kept. */
-void event_handlers_give_up(struct event_handlers *handlers,
-                            bool (*keep)(void *context, const struct handler_event *event),
-                            void *context);
+void event_handlers_abandon_pending(struct event_handlers *handlers,
+                                    bool (*keep)(void *context, const struct handler_event *event),
+                                    void *context);
 
 /* Appends the section "event_handlers" of `serf info`: a map from "user:deploy" to the script, the
  * last script where several have one filter. */

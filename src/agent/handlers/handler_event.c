@@ -144,7 +144,7 @@ size_t handler_event_size(const struct handler_event *event)
     return sizeof(*event) + event->name.capacity + event->input.capacity;
 }
 
-const char *handler_event_word(const struct handler_event *event)
+const char *handler_event_type_name(const struct handler_event *event)
 {
     switch (event->key.subject) {
     case EVENT_MEMBER:
@@ -236,7 +236,7 @@ static void fill(struct variables *variables, const struct handler_event *event,
     add_inherited(variables);
     if (!event)
         return;
-    add_text(variables, "SERF_EVENT", handler_event_word(event));
+    add_text(variables, "SERF_EVENT", handler_event_type_name(event));
     add_text(variables, "SERF_SELF_NAME", self_name);
     add_text(variables, "SERF_SELF_ROLE", find_tag(tags, "role"));
     add_tags(variables, tags);

@@ -75,7 +75,7 @@ static void log_result(struct handler_process *process, const struct invocation_
     if (output.size > 0 && output.data[output.size - 1] == '\n')
         output.size--; /* the line ends with one of its own */
     agent_log_printf(log, LOG_LEVEL_DEBUG, "agent: Event '%s' script output: %.*s",
-                     handler_event_word(process->event), SPAN_PRINT(output));
+                     handler_event_type_name(process->event), SPAN_PRINT(output));
 }
 
 static void on_ended(void *context, const struct invocation_result *result)

@@ -15,8 +15,8 @@ struct handler_process {
     struct invocation *invocation;
     uint64_t time_limit;
     uint64_t began;
-    uint64_t report_at; /* when the log says next that it hangs: the owner's */
-    bool asked_for_end; /* of the agent: the owner's */
+    uint64_t report_at;      /* when the log says next that it hangs: the owner's */
+    bool requested_shutdown; /* of the agent: the owner's */
     void (*ended)(void *context, struct handler_process *process);
     void *context;
 };

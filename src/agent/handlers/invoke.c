@@ -87,7 +87,7 @@ void invocation_abandon(struct invocation *invocation)
     if (!invocation)
         return;
     if (invocation->output >= 0)
-        child_outlives_us(invocation->output);
+        child_discard_output(invocation->output);
     free_invocation(invocation);
 }
 

@@ -26,7 +26,7 @@ static void answer_text(struct http_exchange *exchange, unsigned status, const c
 {
     BUFFER(line, READY_SIZE_MAX);
     buffer_printf(&line, "%s\n", text);
-    http_answer(exchange, status, TEXT_TYPE, buffer_span(&line));
+    http_respond(exchange, status, TEXT_TYPE, buffer_span(&line));
 }
 
 /* --- /v1/events --- */
@@ -52,8 +52,8 @@ static bool start_events(struct agent *agent, struct buffer *error)
 
 static void answer_events(struct agent *agent, struct http_exchange *exchange)
 {
-    if (!http_streams_answer(agent->event_streams, exchange, "text/event-stream",
-                             span_text(":\n\n")))
+    if (!http_streams_subscribe(agent->event_streams, exchange, "text/event-stream",
+                                span_text(":\n\n")))
         answer_text(exchange, 503, "too many clients read the events of this agent");
 }
 
@@ -183,7 +183,7 @@ static void answer_metrics(struct agent *agent, struct http_exchange *exchange)
     if (page.failed)
         answer_text(exchange, 500, "out of memory");
     else
-        http_answer(exchange, 200, METRIC_PAGE_TYPE, buffer_span(&page));
+        http_respond(exchange, 200, METRIC_PAGE_TYPE, buffer_span(&page));
 }
 
 /* Writes a section. That of event handlers is left out, because scripts may contain secrets. */
@@ -227,7 +227,7 @@ static void answer_stats(struct agent *agent, struct http_exchange *exchange)
     if (stats.failed || json.failed)
         answer_text(exchange, 500, "out of memory");
     else
-        http_answer(exchange, 200, JSON_TYPE, buffer_span(&json));
+        http_respond(exchange, 200, JSON_TYPE, buffer_span(&json));
 }
 
 /* --- lists --- */
@@ -273,7 +273,7 @@ static void answer_list(struct agent *agent, struct http_exchange *exchange, con
         return;
     }
     *list = (struct list){.agent = agent, .name = name, .write = write};
-    http_answer_in_parts(exchange, JSON_TYPE, write_list, list);
+    http_respond_chunked(exchange, JSON_TYPE, write_list, list);
 }
 
 /* What this agent saw of the member comes last. */
@@ -345,14 +345,14 @@ static bool answer_report(struct agent *agent, struct http_exchange *exchange,
     else if (found && json.failed)
         answer_text(exchange, 500, "out of memory");
     else if (found)
-        http_answer(exchange, 200, JSON_TYPE, buffer_span(&json));
+        http_respond(exchange, 200, JSON_TYPE, buffer_span(&json));
     return found;
 }
 
 static void answer_page(struct agent *agent, struct http_exchange *exchange)
 {
     (void)agent;
-    http_answer(exchange, 200, "text/html; charset=utf-8", span_make(web_ui_bytes, web_ui_size));
+    http_respond(exchange, 200, "text/html; charset=utf-8", span_make(web_ui_bytes, web_ui_size));
 }
 
 /* --- routes --- */

@@ -67,7 +67,7 @@ static const struct description descriptions[] = {
     COUNTER("serf_agent_log_lines_dropped_total", "Log lines that the output did not take.",
             dropped_log_lines),
     NODE(TIMES, NULL, "serf_agent_standstill_seconds",
-         "Times for which the agent stood still, each longer than a probe.", standstills),
+         "Times for which the agent stood still, each longer than a probe.", stalls),
     SWIM(COUNT, "memberlist.msg.alive", "serf_memberlist_alive_messages_total",
          "Messages that added or changed a member.", alive),
     SWIM(COUNT, "memberlist.msg.suspect", "serf_memberlist_suspect_messages_total",

@@ -51,7 +51,7 @@ static bool find_endpoint(const struct rpc_address *address, struct endpoint *en
                           struct buffer *error)
 {
     *endpoint = (struct endpoint){.port = address->port};
-    return address->host[0] == '\0' || resolve_own(address->host, address->port, endpoint, error);
+    return address->host[0] == '\0' || resolve_local(address->host, address->port, endpoint, error);
 }
 
 static bool open_listener(struct rpc_server *server, const struct rpc_address *address,
@@ -61,7 +61,7 @@ static bool open_listener(struct rpc_server *server, const struct rpc_address *a
     const struct listener_callbacks callbacks = {
         .context = server, .accepted = server_accepted, .accept_failed = server_accept_failed};
     bool is_unix = address->kind == RPC_OVER_UNIX;
-    if (server->config.only_checked)
+    if (server->config.check_only)
         return is_unix ? unix_socket_check(address->path, error)
                        : bound_socket_check(endpoint, error);
     server->listener = is_unix ? listener_new_unix(loop, address->path, &callbacks, error)

@@ -46,7 +46,7 @@ struct rpc_server_config {
     /* A leave over RPC is answered: end with status 0. The server may be freed from inside. */
     void (*left)(void *context);
     struct agent_metrics *metrics;
-    bool only_checked; /* an address that can't be listened on is refused, and nothing is opened */
+    bool check_only; /* an address that can't be listened on is refused, and nothing is opened */
 };
 
 struct rpc_server;

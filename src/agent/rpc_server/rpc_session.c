@@ -188,7 +188,7 @@ void rpc_run_stream(struct rpc_session *session, const struct rpc_request *reque
         stream.text ? event_filters_read(&stream.filters, span_make(stream.text, type.size),
                                          RPC_STREAM_FILTERS_MAX, &unknown)
                     : EVENT_FILTERS_NO_MEMORY;
-    if (status == EVENT_FILTERS_GOOD) {
+    if (status == EVENT_FILTERS_OK) {
         session->streams[session->stream_count++] = stream;
         rpc_respond_ok(session, request);
         return;

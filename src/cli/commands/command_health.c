@@ -82,8 +82,8 @@ static bool find_address(const char *text, struct endpoint *endpoint, struct buf
     uint16_t port;
     BUFFER(host, HOST_NAME_SIZE_MAX);
     return address_split(text, DEFAULT_PORT, &host, &port, error) &&
-           resolve_own(host.size ? buffer_text(&host) : "127.0.0.1", port ? port : DEFAULT_PORT,
-                       endpoint, error);
+           resolve_local(host.size ? buffer_text(&host) : "127.0.0.1", port ? port : DEFAULT_PORT,
+                         endpoint, error);
 }
 
 static int run(int argc, char **argv)

@@ -124,16 +124,16 @@ static void turn_until_complete(bool complete)
 
 static void finish(void)
 {
-    state_file_free(keeper, loop_now() + KEPT_FILE_PATIENCE);
+    state_file_free(keeper, loop_now() + PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
 }
 
 TEST_F(changes_are_answered_when_the_file_has_them, set_up, tear_down)
 {
     keep(&refused_words);
-    change(1, KEPT_FILE_PATIENCE);
+    change(1, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
     loop_turn(loop, false); /* the first is on its way */
-    change(2, KEPT_FILE_PATIENCE);
-    change(3, KEPT_FILE_PATIENCE);
+    change(2, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
+    change(3, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
     assert_int_equal(counts, 0);
     turn_until_answered(3);
     assert_string_equal(answers, "1: saved\n2: saved\n3: saved\n");
@@ -162,7 +162,7 @@ TEST_F(a_change_that_counts_already_is_saved_at_the_end, set_up, tear_down)
     keep(&kept_words);
     unlink(path);
     assert_int_equal(mkdir(path, 0700), 0);
-    change(7, KEPT_FILE_PATIENCE);
+    change(7, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
     turn_until_answered(1);
     snprintf(expected, sizeof expected,
              "7: Failed to write keyring file: open %s: is a directory\n", path);
@@ -181,13 +181,13 @@ TEST_F(a_refused_change_leaves_the_old_contents, set_up, tear_down)
     struct rlimit limit, small;
     char expected[512];
     keep(&refused_words);
-    change(1, KEPT_FILE_PATIENCE);
+    change(1, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
     turn_until_answered(1);
     signal(SIGXFSZ, SIG_IGN);
     getrlimit(RLIMIT_FSIZE, &limit);
     small = (struct rlimit){1, limit.rlim_max};
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &small), 0);
-    change(2, KEPT_FILE_PATIENCE);
+    change(2, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
     turn_until_answered(2);
     turn_until_complete(true); /* the file has what counts */
     setrlimit(RLIMIT_FSIZE, &limit);
@@ -208,7 +208,7 @@ TEST_F(old_contents_that_are_gone_return_when_they_can, set_up, tear_down)
     keep(&refused_words);
     unlink(path);
     assert_int_equal(mkdir(path, 0700), 0);
-    change(2, KEPT_FILE_PATIENCE);
+    change(2, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
     turn_until_answered(1);
     loop_turn(loop, true);
     turn_until_complete(false);

@@ -176,7 +176,7 @@ static bool read_response(void)
     if (good)
         assert_int_equal(response.body.size, 5 + sizeof chunk);
     else
-        assert_string_equal(response.wrong, "out of memory");
+        assert_string_equal(response.error, "out of memory");
     http_response_fini(&response);
     return good;
 }

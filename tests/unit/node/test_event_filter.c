@@ -19,7 +19,7 @@ static enum event_filters_status read_list(struct event_filters *filters, const 
 static size_t wants(const char *list, const struct event_key *event)
 {
     struct event_filters filters;
-    assert_int_equal(read_list(&filters, list), EVENT_FILTERS_GOOD);
+    assert_int_equal(read_list(&filters, list), EVENT_FILTERS_OK);
     size_t count = event_filters_match(&filters, event);
     free(filters.items);
     return count;

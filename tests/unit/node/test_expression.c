@@ -32,7 +32,7 @@ TEST(an_expression_matches_where_it_is_found)
     matches("^$", "web", false);
     matches("", "web", true);
     matches("web$", "web\n", false);
-    expressions_forget();
+    expression_cache_clear();
 }
 
 TEST(a_place_may_be_repeated_as_in_re2)
@@ -47,7 +47,7 @@ TEST(a_place_may_be_repeated_as_in_re2)
     matches("\\Q^*\\E", "a^*", true);
     refuses("^**", "error parsing regexp: invalid nested repetition operator: `^**`");
     refuses("*a", "error parsing regexp: missing argument to repetition operator: `*a`");
-    expressions_forget();
+    expression_cache_clear();
 }
 
 TEST(a_character_code_is_no_repeat_count)
@@ -58,7 +58,7 @@ TEST(a_character_code_is_no_repeat_count)
     matches("^\\x{61}{2}$", "aa", true);
     matches("^[\\x{61}]{2}$", "aa", true);
     refuses("a\\x{61}**", "error parsing regexp: invalid nested repetition operator: `a\\x{61}**`");
-    expressions_forget();
+    expression_cache_clear();
 }
 
 TEST(what_is_no_expression_is_refused_each_time_it_comes)
@@ -72,7 +72,7 @@ TEST(what_is_no_expression_is_refused_each_time_it_comes)
     memset(large, 'a', sizeof large - 1);
     large[sizeof large - 1] = '\0';
     refuses(large, "longer than 1024 bytes");
-    expressions_forget();
+    expression_cache_clear();
 }
 
 TEST(one_that_takes_too_many_steps_matches_nobody_and_says_so)
@@ -83,14 +83,14 @@ TEST(one_that_takes_too_many_steps_matches_nobody_and_says_so)
     assert_false(expression_matches(span_text("^(a|aa|a?)*$"), span_text(text), &error));
     assert_string_equal(buffer_text(&error), "it takes too many steps to match");
     buffer_fini(&error);
-    expressions_forget();
+    expression_cache_clear();
 }
 
 /* More than stay compiled, twice over: each is matched by its own expression. */
 TEST(however_many_come_each_is_matched_by_its_own)
 {
     for (int turn = 0; turn < 2; turn++)
-        for (int i = 0; i < 3 * EXPRESSIONS_KNOWN; i++) {
+        for (int i = 0; i < 3 * EXPRESSION_CACHE_SIZE; i++) {
             char pattern[32], text[32], other[32];
             snprintf(pattern, sizeof pattern, "^n%d$", i);
             snprintf(text, sizeof text, "n%d", i);
@@ -98,5 +98,5 @@ TEST(however_many_come_each_is_matched_by_its_own)
             matches(pattern, text, true);
             matches(pattern, other, false);
         }
-    expressions_forget();
+    expression_cache_clear();
 }

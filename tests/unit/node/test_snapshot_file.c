@@ -173,7 +173,7 @@ TEST_F(an_urgent_line_is_waited_for, set_up, tear_down)
     loop_turn(loop, false);
     uint64_t begin = loop_now();
     snapshot_file_append(file, span_text("leave\n"), true);
-    assert_true(file_size() == 15 || loop_now() - begin >= SNAPSHOT_PATIENCE);
+    assert_true(file_size() == 15 || loop_now() - begin >= SNAPSHOT_WAIT_BUDGET_NS);
     snapshot_file_close(file);
 }
 

@@ -10,7 +10,7 @@
 
 /* --- the parser --- */
 
-static enum http_verdict parse(const char *text, struct http_request *request)
+static enum http_parse_result parse(const char *text, struct http_request *request)
 {
     return http_request_parse(span_text(text), request);
 }
@@ -20,11 +20,11 @@ TEST(a_request_is_a_line_and_headers_up_to_an_empty_line)
     struct http_request request;
     assert_int_equal(parse("GET /a?b=c HTTP/1.1\r\nHost: x\r\n\r\n", &request), HTTP_READY);
     assert_true(span_equal_text(request.path, "/a"));
-    assert_false(request.head || request.old);
+    assert_false(request.head || request.http_1_0);
     assert_int_equal(parse("HEAD / HTTP/1.0\n\n", &request), HTTP_READY);
-    assert_true(request.head && request.old);
-    assert_int_equal(parse("GET / HTTP/1.1\r\nHost: x\r\n", &request), HTTP_SHORT);
-    assert_int_equal(parse("", &request), HTTP_SHORT);
+    assert_true(request.head && request.http_1_0);
+    assert_int_equal(parse("GET / HTTP/1.1\r\nHost: x\r\n", &request), HTTP_INCOMPLETE);
+    assert_int_equal(parse("", &request), HTTP_INCOMPLETE);
 }
 
 TEST(what_is_not_understood_is_refused_with_a_status)
@@ -52,7 +52,7 @@ TEST(a_head_has_at_most_eight_kibibytes)
     memset(text, 'x', sizeof text);
     memcpy(text, "GET / HTTP/1.1\n", 15);
     assert_int_equal(http_request_parse(span_make(text, HTTP_HEAD_SIZE_MAX - 1), &request),
-                     HTTP_SHORT);
+                     HTTP_INCOMPLETE);
     assert_int_equal(http_request_parse(span_make(text, HTTP_HEAD_SIZE_MAX), &request),
                      HTTP_REFUSED);
     assert_int_equal(request.status, 431);
@@ -101,14 +101,14 @@ static void requested(void *context, struct http_exchange *exchange,
         int *left = malloc(sizeof *left);
         assert_non_null(left);
         *left = is_long ? LONG_PARTS : PARTS;
-        http_answer_in_parts(exchange, "text/plain", is_long ? more_of_much : more, left);
+        http_respond_chunked(exchange, "text/plain", is_long ? more_of_much : more, left);
     } else if (span_equal_text(request->path, "/stream")) {
-        if (!http_streams_answer(streams, exchange, "text/event-stream", span_text("begin")))
-            http_answer(exchange, 503, "text/plain", SPAN_EMPTY);
+        if (!http_streams_subscribe(streams, exchange, "text/event-stream", span_text("begin")))
+            http_respond(exchange, 503, "text/plain", SPAN_EMPTY);
     } else if (span_equal_text(request->path, "/page")) {
-        http_answer(exchange, 200, "text/plain", span_make(page, sizeof page));
+        http_respond(exchange, 200, "text/plain", span_make(page, sizeof page));
     } else {
-        http_answer(exchange, 200, "text/plain", request->path);
+        http_respond(exchange, 200, "text/plain", request->path);
     }
 }
 

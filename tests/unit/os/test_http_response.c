@@ -45,8 +45,8 @@ static void assert_wrong(const char *text, const char *wrong)
     for (size_t i = 0; i < sizeof pieces / sizeof pieces[0]; i++) {
         struct http_response response;
         feed(&response, text, pieces[i], true);
-        assert_int_equal(response.state, HTTP_RESPONSE_WRONG);
-        assert_string_equal(response.wrong, wrong);
+        assert_int_equal(response.state, HTTP_RESPONSE_INVALID);
+        assert_string_equal(response.error, wrong);
         http_response_fini(&response);
     }
 }
@@ -140,7 +140,7 @@ TEST(headers_without_end_are_refused)
     assert_true(http_response_feed(&response, span_text("HTTP/1.1 200 OK\r\n")));
     while (http_response_feed(&response, span_text("a: b\r\n")))
         assert_true(++lines < HTTP_RESPONSE_HEAD_MAX);
-    assert_int_equal(response.state, HTTP_RESPONSE_WRONG);
+    assert_int_equal(response.state, HTTP_RESPONSE_INVALID);
     http_response_fini(&response);
 }
 

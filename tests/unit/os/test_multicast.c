@@ -76,6 +76,6 @@ TEST_F(every_interface_is_heard_when_there_are_many, begin, end)
         assert_true(add_interface(i));
     assert_int_equal(multicast_refresh(multicast), MANY);
     assert_int_equal(multicast_refresh(multicast), MANY);
-    multicast_ask(multicast, span_text("x"));
+    multicast_send_query(multicast, span_text("x"));
     assert_true(loop_until(loop, &received, MANY));
 }

@@ -58,18 +58,18 @@ TEST_F(each_state_has_its_lines, open_loop, close_loop)
     int listener = listen_at(path);
     struct service_manager *manager = service_manager_new(loop, path);
     assert_non_null(manager);
-    service_manager_tell(manager, SERVICE_STARTING, "Starting");
+    service_manager_notify(manager, SERVICE_STARTING, "Starting");
     assert_string_equal(receive(listener), "EXTEND_TIMEOUT_USEC=60000000\nSTATUS=Starting");
-    service_manager_tell(manager, SERVICE_READY, "n1: 3 alive");
+    service_manager_notify(manager, SERVICE_READY, "n1: 3 alive");
     assert_string_equal(receive(listener), "READY=1\nSTATUS=n1: 3 alive");
-    service_manager_tell(manager, SERVICE_RELOADING, "Reloading");
+    service_manager_notify(manager, SERVICE_RELOADING, "Reloading");
     const char *text = receive(listener);
     unsigned long long microseconds = 0;
     assert_int_equal(strncmp(text, "RELOADING=1\nMONOTONIC_USEC=", 27), 0);
     microseconds = strtoull(text + 27, NULL, 10);
     assert_in_range(microseconds, 1, loop_now() / 1000);
     assert_non_null(strstr(text, "\nSTATUS=Reloading"));
-    service_manager_tell(manager, SERVICE_STOPPING, "Bye");
+    service_manager_notify(manager, SERVICE_STOPPING, "Bye");
     assert_string_equal(receive(listener), "STOPPING=1\nSTATUS=Bye");
     service_manager_free(manager);
     close(listener);
@@ -82,7 +82,7 @@ TEST_F(a_socket_in_the_abstract_namespace_is_told_too, open_loop, close_loop)
     int listener = listen_at(name);
     struct service_manager *manager = service_manager_new(loop, name);
     assert_non_null(manager);
-    service_manager_tell(manager, SERVICE_READY, "up");
+    service_manager_notify(manager, SERVICE_READY, "up");
     assert_string_equal(receive(listener), "READY=1\nSTATUS=up");
     service_manager_free(manager);
     close(listener);
@@ -92,12 +92,12 @@ TEST_F(a_status_stays_one_line_of_limited_length, open_loop, close_loop)
 {
     int listener = listen_at(path);
     struct service_manager *manager = service_manager_new(loop, path);
-    service_manager_tell(manager, SERVICE_STARTING, "a\nSTOPPING=1");
+    service_manager_notify(manager, SERVICE_STARTING, "a\nSTOPPING=1");
     assert_string_equal(receive(listener), "EXTEND_TIMEOUT_USEC=60000000\nSTATUS=a STOPPING=1");
     char longer[2 * SERVICE_STATUS_SIZE_MAX];
     memset(longer, 'x', sizeof(longer));
     longer[sizeof(longer) - 1] = '\0';
-    service_manager_tell(manager, SERVICE_READY, longer);
+    service_manager_notify(manager, SERVICE_READY, longer);
     assert_int_equal(strlen(receive(listener)),
                      strlen("READY=1\nSTATUS=") + SERVICE_STATUS_SIZE_MAX);
     service_manager_free(manager);
@@ -115,7 +115,7 @@ TEST_F(without_a_usable_socket_nobody_is_told, open_loop, close_loop)
     assert_null(service_manager_new(loop, "@"));
     assert_null(service_manager_new(loop, "relative/path"));
     assert_null(service_manager_new(loop, longer));
-    service_manager_tell(NULL, SERVICE_READY, "up");
+    service_manager_notify(NULL, SERVICE_READY, "up");
     service_manager_free(NULL);
 }
 
@@ -123,9 +123,9 @@ TEST_F(a_manager_that_is_gone_is_no_error_and_told_when_it_is_back, open_loop, c
 {
     struct service_manager *manager = service_manager_new(loop, path);
     assert_non_null(manager);
-    service_manager_tell(manager, SERVICE_READY, "unheard");
+    service_manager_notify(manager, SERVICE_READY, "unheard");
     int listener = listen_at(path);
-    service_manager_tell(manager, SERVICE_READY, "heard");
+    service_manager_notify(manager, SERVICE_READY, "heard");
     assert_string_equal(receive(listener), "READY=1\nSTATUS=heard");
     service_manager_free(manager);
     close(listener);
@@ -139,8 +139,8 @@ TEST_F(when_the_queue_was_full_the_latest_state_is_told_later, open_loop, close_
     int listener = listen_at(path);
     struct service_manager *manager = service_manager_new(loop, path);
     for (int i = 0; i < MORE_THAN_WAIT; i++)
-        service_manager_tell(manager, SERVICE_STARTING, "again");
-    service_manager_tell(manager, SERVICE_READY, "latest");
+        service_manager_notify(manager, SERVICE_STARTING, "again");
+    service_manager_notify(manager, SERVICE_READY, "latest");
     while (strcmp(receive(listener), "STATUS=again") == 0) {
     }
     struct loop_timer guard;
@@ -163,10 +163,10 @@ TEST_F(a_state_that_was_told_is_not_tried_again, open_loop, close_loop)
     int listener = listen_at(path);
     struct service_manager *manager = service_manager_new(loop, path);
     for (int i = 0; i < MORE_THAN_WAIT; i++)
-        service_manager_tell(manager, SERVICE_STARTING, "again");
+        service_manager_notify(manager, SERVICE_STARTING, "again");
     while (*receive(listener)) {
     }
-    service_manager_tell(manager, SERVICE_READY, "latest");
+    service_manager_notify(manager, SERVICE_READY, "latest");
     assert_string_equal(receive(listener), "READY=1\nSTATUS=latest");
     clock_offset_s++;
     loop_turn(loop, false);

@@ -37,7 +37,7 @@ size_t multicast_refresh(struct multicast *multicast)
 
 static struct loop *loop;
 
-void multicast_ask(struct multicast *multicast, struct span datagram)
+void multicast_send_query(struct multicast *multicast, struct span datagram)
 {
     (void)multicast;
     (void)datagram;
@@ -45,8 +45,8 @@ void multicast_ask(struct multicast *multicast, struct span datagram)
     loop_stop(loop);
 }
 
-void multicast_answer(struct multicast *multicast, const struct multicast_peer *to, bool group,
-                      struct span datagram)
+void multicast_send_response(struct multicast *multicast, const struct multicast_peer *to,
+                             bool group, struct span datagram)
 {
     (void)multicast;
     (void)to;

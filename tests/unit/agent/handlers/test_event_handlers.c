@@ -149,7 +149,7 @@ static void wait_until_idle(void)
 
 static void user(const char *name)
 {
-    event_handlers_take(handlers, USER_EVENT(1, span_text(name), SPAN_EMPTY));
+    event_handlers_enqueue(handlers, USER_EVENT(1, span_text(name), SPAN_EMPTY));
 }
 
 static size_t count(const char *part)
@@ -176,8 +176,8 @@ TEST_F(output_that_was_cut_is_told_and_so_is_input_that_nobody_read, set_up, tea
 {
     static char payload[300 * 1024];
     SET("user=exec 0<&-; head -c 10000 /dev/zero");
-    event_handlers_take(handlers,
-                        USER_EVENT(1, span_text("x"), span_make(payload, sizeof(payload))));
+    event_handlers_enqueue(handlers,
+                           USER_EVENT(1, span_text("x"), span_make(payload, sizeof(payload))));
     wait_until_idle();
     assert_starts_with(buffer_text(&lines),
                        "[ERR] Error writing payload: write |1: broken pipe\n"
@@ -189,7 +189,7 @@ TEST_F(output_that_was_cut_is_told_and_so_is_input_that_nobody_read, set_up, tea
 TEST_F(the_first_output_with_status_0_answers_a_query, set_up, tear_down)
 {
     SET("query=echo bad; exit 1", "query=true", "query=printf 'an\\nswer\\n'", "query=echo late");
-    event_handlers_take(handlers, QUERY_EVENT(7, 1, UINT64_MAX, span_text("q"), SPAN_EMPTY));
+    event_handlers_enqueue(handlers, QUERY_EVENT(7, 1, UINT64_MAX, span_text("q"), SPAN_EMPTY));
     assert_int_equal(event_handlers_running(handlers), 0); /* never from inside the call */
     wait_until_idle();
     assert_string_equal(buffer_text(&answers), "7: an\nswer\n");
@@ -202,9 +202,12 @@ TEST_F(the_first_failure_of_all_handlers_is_the_status_for_a_query, set_up, tear
 {
     SET("query:silent=true", "query:failed=true", "query:failed=echo first; exit 3",
         "query:failed=echo second; exit 4", "query:killed=kill -KILL $$", "query:killed=true");
-    event_handlers_take(handlers, QUERY_EVENT(1, 1, UINT64_MAX, span_text("silent"), SPAN_EMPTY));
-    event_handlers_take(handlers, QUERY_EVENT(2, 1, UINT64_MAX, span_text("failed"), SPAN_EMPTY));
-    event_handlers_take(handlers, QUERY_EVENT(3, 1, UINT64_MAX, span_text("killed"), SPAN_EMPTY));
+    event_handlers_enqueue(handlers,
+                           QUERY_EVENT(1, 1, UINT64_MAX, span_text("silent"), SPAN_EMPTY));
+    event_handlers_enqueue(handlers,
+                           QUERY_EVENT(2, 1, UINT64_MAX, span_text("failed"), SPAN_EMPTY));
+    event_handlers_enqueue(handlers,
+                           QUERY_EVENT(3, 1, UINT64_MAX, span_text("killed"), SPAN_EMPTY));
     wait_until_idle();
     assert_string_equal(buffer_text(&answers), "");
     assert_string_equal(buffer_text(&statuses), "1: 0 \n2: 3 first\n\n3: 137 \n");
@@ -261,10 +264,10 @@ TEST_F(a_script_that_hangs_is_named_again_and_again_while_others_wait, set_up_im
              (int)pid);
     while (count(advice) < 2)
         loop_turn(loop, true);
-    assert_int_equal(event_handlers_held_up(handlers), 1);
+    assert_int_equal(event_handlers_blocked(handlers), 1);
     assert_int_equal(kill(-pid, SIGKILL), 0);
     wait_until_idle();
-    assert_int_equal(event_handlers_held_up(handlers), 0);
+    assert_int_equal(event_handlers_blocked(handlers), 0);
 }
 
 static void wait_for_hang_lines(size_t wanted)
@@ -419,9 +422,9 @@ TEST_F(each_shortage_is_told_and_tried_again_after_a_second, set_up, tear_down)
 TEST_F(a_script_that_can_not_be_started_does_not_stop_the_next, set_up, tear_down)
 {
     SET("user=true", "*=echo next");
-    event_handlers_take(handlers, USER_EVENT(1, span_make("a\0b", 3), SPAN_EMPTY));
+    event_handlers_enqueue(handlers, USER_EVENT(1, span_make("a\0b", 3), SPAN_EMPTY));
     SET("user=true", "*=echo next");
-    event_handlers_take(handlers, MEMBERS_EVENT(MEMBER_EVENT_JOIN, NULL, 0));
+    event_handlers_enqueue(handlers, MEMBERS_EVENT(MEMBER_EVENT_JOIN, NULL, 0));
     wait_until_idle();
     assert_int_equal(count("[ERR] agent: Error invoking script 'true': exec: environment variable "
                            "contains NUL\n"),
@@ -432,7 +435,8 @@ TEST_F(a_script_that_can_not_be_started_does_not_stop_the_next, set_up, tear_dow
 TEST_F(a_query_learns_that_its_script_can_not_be_started, set_up, tear_down)
 {
     SET("query=true", "query=true");
-    event_handlers_take(handlers, QUERY_EVENT(1, 1, UINT64_MAX, span_make("a\0b", 3), SPAN_EMPTY));
+    event_handlers_enqueue(handlers,
+                           QUERY_EVENT(1, 1, UINT64_MAX, span_make("a\0b", 3), SPAN_EMPTY));
     wait_until_idle();
     assert_string_equal(buffer_text(&statuses), "1: 127 exec: environment variable contains NUL\n");
 }
@@ -447,13 +451,13 @@ TEST_F(a_script_that_asked_for_the_end_is_not_waited_for_and_the_others_are, set
     unlink(file);
     user("other");
     user("restart");
-    assert_false(event_handlers_end_asked(handlers, getpid()));
-    assert_false(event_handlers_end_asked(handlers, INT32_MAX)); /* is gone */
-    assert_true(event_handlers_end_asked(handlers, asker));
+    assert_false(event_handlers_shutdown_requested(handlers, getpid()));
+    assert_false(event_handlers_shutdown_requested(handlers, INT32_MAX)); /* is gone */
+    assert_true(event_handlers_shutdown_requested(handlers, asker));
     wait_until_idle();
     assert_int_equal(count("Event 'user' script output: ran"), 1);
     assert_int_equal(count("[INFO] agent: Script 'echo $$"), 1);
-    event_handlers_give_up(handlers, NULL, NULL);
+    event_handlers_abandon_pending(handlers, NULL, NULL);
     assert_int_equal(count("[WARN] agent: 1 events that waited for their scripts are lost\n"), 1);
     assert_int_equal(kill(-asker, SIGKILL), 0);
 }

@@ -38,7 +38,7 @@ TEST(a_member_is_a_line_of_name_address_role_and_tags)
         struct handler_event *event =
             handler_event_new(MEMBERS_EVENT(MEMBER_EVENT_JOIN, &member, 1));
         assert_string_equal(buffer_text(&event->input), rows[i].line);
-        assert_string_equal(handler_event_word(event), "member-join");
+        assert_string_equal(handler_event_type_name(event), "member-join");
         handler_event_release(event);
     }
 }

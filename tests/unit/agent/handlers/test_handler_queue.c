@@ -59,7 +59,7 @@ static void change(enum member_event_type type, const char *name, const char *re
 static void describe(const struct handler_run *run)
 {
     struct handler_event *event = run->event;
-    buffer_printf(&ran, "%s:%s", run->script, handler_event_word(event));
+    buffer_printf(&ran, "%s:%s", run->script, handler_event_type_name(event));
     if (event->key.subject == EVENT_MEMBER) {
         buffer_append_u8(&ran, '(');
         for (size_t i = 0; i < event->input.size; i++)

@@ -1,8 +1,8 @@
 /* A file that follows what the program holds in memory. Another thread writes it, so that a slow
  * disk delays nothing else. Changes that come meanwhile are written together. A write that fails is
  * repeated. */
-#ifndef OS_KEPT_FILE_H
-#define OS_KEPT_FILE_H
+#ifndef OS_PERSISTENT_FILE_H
+#define OS_PERSISTENT_FILE_H
 
 #include <sys/types.h>
 
@@ -11,14 +11,14 @@
 
 /* How long the end of a program waits for each file. A disk that is only slow is done by then, and
  * most service managers are still patient. */
-#define KEPT_FILE_PATIENCE UINT64_C(10000000000)
+#define PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS UINT64_C(10000000000)
 
 /* For `retry_delay`: soon enough for an operator who has made room and waits. */
-#define KEPT_FILE_RETRY_DELAY UINT64_C(10000000000)
+#define PERSISTENT_FILE_RETRY_DELAY_NS UINT64_C(10000000000)
 
-struct kept_file;
+struct persistent_file;
 
-struct kept_file_config {
+struct persistent_file_config {
     struct loop *loop;
     const char *path; /* copied */
     mode_t mode;      /* see file_write */
@@ -34,29 +34,29 @@ struct kept_file_config {
 };
 
 /* NULL when memory is out. */
-struct kept_file *kept_file_new(const struct kept_file_config *config);
+struct persistent_file *persistent_file_new(const struct persistent_file_config *config);
 
-/* What has not been written is lost: see kept_file_finish. NULL is ignored. Not for the callbacks.
+/* What has not been written is lost: see persistent_file_finish. NULL is ignored. Not for the callbacks.
  */
-void kept_file_free(struct kept_file *file);
+void persistent_file_free(struct persistent_file *file);
 
 /* There are new contents: they are written from the next turn of the loop on, or after the write
  * under way. */
-void kept_file_save(struct kept_file *file);
+void persistent_file_save(struct persistent_file *file);
 
 /* For the end of the program: writes what is unsaved, and waits for the disk until `deadline`
  * (loop_now's time) at the latest; `written` is called from here. False when contents are lost,
  * with the reason in `error`. */
-bool kept_file_finish(struct kept_file *file, uint64_t deadline, struct buffer *error);
+bool persistent_file_finish(struct persistent_file *file, uint64_t deadline, struct buffer *error);
 
 /* Whether a write is under way. */
-bool kept_file_is_writing(const struct kept_file *file);
+bool persistent_file_is_writing(const struct persistent_file *file);
 
 /* Whether contents wait for a write, are being written, or could not be written. */
-bool kept_file_is_unsaved(const struct kept_file *file);
+bool persistent_file_is_unsaved(const struct persistent_file *file);
 
 /* For people: why the file lacks contents, when the last write failed or takes unusually long; else
  * NULL. Borrowed until the next call or turn of the loop. */
-const char *kept_file_problem(struct kept_file *file);
+const char *persistent_file_problem(struct persistent_file *file);
 
 #endif

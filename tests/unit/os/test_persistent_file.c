@@ -1,5 +1,5 @@
 #include "files.h"
-#include "kept_file.h"
+#include "persistent_file.h"
 #include "loop_fixture.h"
 
 #include <fcntl.h>
@@ -15,13 +15,13 @@ static char folder[32], path[64];
 static const char *now;        /* what the program holds in memory */
 static bool changes_meanwhile; /* while contents are given for the first time */
 static unsigned begun, written, failed, saved, news;
-static struct kept_file *file;
+static struct persistent_file *file;
 
 static bool give_contents(void *context, struct buffer *out)
 {
     (void)context;
     if (begun++ == 0 && changes_meanwhile)
-        kept_file_save(file);
+        persistent_file_save(file);
     return buffer_append_text(out, now);
 }
 
@@ -44,20 +44,20 @@ static int set_up(void **state)
     snprintf(path, sizeof path, "%s/file", folder);
     changes_meanwhile = false;
     begun = written = failed = saved = news = 0;
-    file = kept_file_new(&(struct kept_file_config){.loop = loop,
-                                                    .path = path,
-                                                    .mode = 0600,
-                                                    .size_max = 100,
-                                                    .retry_delay = 1000000,
-                                                    .contents = give_contents,
-                                                    .written = on_written});
+    file = persistent_file_new(&(struct persistent_file_config){.loop = loop,
+                                                                .path = path,
+                                                                .mode = 0600,
+                                                                .size_max = 100,
+                                                                .retry_delay = 1000000,
+                                                                .contents = give_contents,
+                                                                .written = on_written});
     return file ? 0 : -1;
 }
 
 static int tear_down(void **state)
 {
     (void)state;
-    kept_file_free(file);
+    persistent_file_free(file);
     loop_free(loop);
     unlink(path);
     return rmdir(folder);
@@ -77,13 +77,13 @@ static void assert_contents(const char *expected)
 TEST_F(changes_that_come_together_are_one_write, set_up, tear_down)
 {
     now = "one";
-    kept_file_save(file);
+    persistent_file_save(file);
     now = "two";
-    kept_file_save(file);
-    assert_true(kept_file_is_unsaved(file));
+    persistent_file_save(file);
+    assert_true(persistent_file_is_unsaved(file));
     assert_true(loop_until(loop, &written, 1));
     assert_int_equal(begun, 1);
-    assert_false(kept_file_is_unsaved(file));
+    assert_false(persistent_file_is_unsaved(file));
     assert_contents("two");
 }
 
@@ -91,15 +91,15 @@ TEST_F(saved_contents_are_not_written_again, set_up, tear_down)
 {
     struct stat first, second;
     now = "one";
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_true(loop_until(loop, &saved, 1));
     assert_int_equal(stat(path, &first), 0);
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_true(loop_until(loop, &saved, 2));
     assert_int_equal(stat(path, &second), 0);
     assert_int_equal(first.st_ino, second.st_ino);
     assert_int_equal(chmod(path, 0644), 0); /* that shows it to everybody */
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_true(loop_until(loop, &saved, 3));
     assert_int_equal(stat(path, &second), 0);
     assert_int_equal(second.st_mode & 0777, 0600);
@@ -108,13 +108,13 @@ TEST_F(saved_contents_are_not_written_again, set_up, tear_down)
 TEST_F(a_change_during_a_write_is_written_after_it, set_up, tear_down)
 {
     now = "one";
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_true(loop_until(loop, &begun, 1));
     now = "two";
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_true(loop_until(loop, &written, 2));
     assert_int_equal(begun, 2);
-    assert_false(kept_file_is_unsaved(file));
+    assert_false(persistent_file_is_unsaved(file));
     assert_contents("two");
 }
 
@@ -122,37 +122,37 @@ TEST_F(a_change_while_a_write_begins_waits_for_its_end, set_up, tear_down)
 {
     now = "one";
     changes_meanwhile = true;
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_true(loop_until(loop, &begun, 1));
     loop_turn(loop, false);
     assert_int_equal(begun, 1 + written);
     assert_true(loop_until(loop, &written, 2));
     assert_int_equal(begun, 2);
-    assert_false(kept_file_is_unsaved(file));
+    assert_false(persistent_file_is_unsaved(file));
 }
 
 TEST_F(what_fails_is_written_when_it_can_be, set_up, tear_down)
 {
     now = "one";
     assert_int_equal(rmdir(folder), 0);
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_true(loop_until(loop, &failed, 3));
-    assert_true(kept_file_is_unsaved(file));
+    assert_true(persistent_file_is_unsaved(file));
     assert_int_equal(news, 1);
-    assert_non_null(strstr(kept_file_problem(file), "no such file or directory"));
+    assert_non_null(strstr(persistent_file_problem(file), "no such file or directory"));
     now = "two";
     assert_int_equal(mkdir(folder, 0700), 0);
     assert_true(loop_until(loop, &saved, 1));
-    assert_false(kept_file_is_unsaved(file));
+    assert_false(persistent_file_is_unsaved(file));
     assert_int_equal(news, 2);
-    assert_null(kept_file_problem(file));
+    assert_null(persistent_file_problem(file));
     assert_contents("two");
 }
 
 static bool finish(uint64_t patience, struct buffer *error)
 {
     buffer_reset(error);
-    return kept_file_finish(file, loop_now() + patience, error);
+    return persistent_file_finish(file, loop_now() + patience, error);
 }
 
 TEST_F(the_end_of_the_program_writes_what_waits, set_up, tear_down)
@@ -160,10 +160,10 @@ TEST_F(the_end_of_the_program_writes_what_waits, set_up, tear_down)
     struct buffer error;
     buffer_init(&error, 512);
     now = "one";
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_true(loop_until(loop, &begun, 1));
     now = "two";
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_true(finish(PATIENCE_NS, &error));
     assert_int_equal(begun, 2);
     assert_contents("two");
@@ -178,7 +178,7 @@ TEST_F(what_is_lost_at_the_end_has_a_reason, set_up, tear_down)
     buffer_init(&error, 512);
     now = "one";
     assert_int_equal(rmdir(folder), 0);
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_false(finish(PATIENCE_NS, &error));
     assert_non_null(strstr(buffer_text(&error), "no such file or directory"));
     assert_int_equal(mkdir(folder, 0700), 0);
@@ -217,7 +217,7 @@ TEST_F(the_end_does_not_wait_for_a_disk_that_never_answers, set_up, tear_down)
     buffer_init(&error, 512);
     now = "one";
     int pipe = full_pipe();
-    kept_file_save(file);
+    persistent_file_save(file);
     assert_false(finish(1000000, &error));
     assert_string_equal(buffer_text(&error), "the disk does not answer");
     let_the_writer_end(pipe);

@@ -1,7 +1,7 @@
 /* One write at a time, each of the newest contents, so the file never goes back. Contents that the
  * last write saved are not written again: a command that is repeated after "the disk is too slow"
  * then succeeds. */
-#include "kept_file.h"
+#include "persistent_file.h"
 
 #include "background.h"
 #include "files.h"
@@ -17,7 +17,7 @@ static const uint64_t slow_write = UINT64_C(2000000000);
 
 /* What the other thread works on; nobody else touches it meanwhile. */
 struct write_job {
-    struct kept_file *file; /* for the loop's thread only */
+    struct persistent_file *file; /* for the loop's thread only */
     char *path;
     mode_t mode;
     struct buffer contents, error;
@@ -25,8 +25,8 @@ struct write_job {
     bool done;
 };
 
-struct kept_file {
-    struct kept_file_config config;
+struct persistent_file {
+    struct persistent_file_config config;
     char *path;                    /* owned */
     struct loop_timer timer;       /* the next write */
     bool saved;                    /* the last write was good */
@@ -54,12 +54,12 @@ static void work(void *context)
 {
     struct write_job *job = context;
     struct span contents = buffer_span(&job->contents);
-    job->done = (job->saved_before && file_holds(job->path, contents, job->mode)) ||
+    job->done = (job->saved_before && file_is_current(job->path, contents, job->mode)) ||
                 file_write(job->path, contents, job->mode, &job->error);
 }
 
 /* NULL when memory is out. */
-static struct write_job *make_job(struct kept_file *file)
+static struct write_job *make_job(struct persistent_file *file)
 {
     struct write_job *job = calloc(1, sizeof *job);
     if (!job)
@@ -79,7 +79,7 @@ static struct write_job *make_job(struct kept_file *file)
 
 /* --- one after the other --- */
 
-static void end_write(struct kept_file *file, const char *error)
+static void end_write(struct persistent_file *file, const char *error)
 {
     bool failed_before = file->problem.size > 0;
     bool newer = file->unsaved;
@@ -96,7 +96,7 @@ static void end_write(struct kept_file *file, const char *error)
 static void on_written(void *context)
 {
     struct write_job *job = context;
-    struct kept_file *file = job->file;
+    struct persistent_file *file = job->file;
     background_free(file->background, NULL);
     file->background = NULL;
     file->job = NULL;
@@ -105,7 +105,7 @@ static void on_written(void *context)
 }
 
 /* False when memory is out. */
-static bool start(struct kept_file *file)
+static bool start(struct persistent_file *file)
 {
     file->unsaved = false;
     file->began = loop_now();
@@ -124,14 +124,14 @@ static bool start(struct kept_file *file)
 
 static void begin(void *context)
 {
-    struct kept_file *file = context;
+    struct persistent_file *file = context;
     if (!start(file))
         end_write(file, out_of_memory);
     else if (!file->background)
         on_written(file->job);
 }
 
-void kept_file_save(struct kept_file *file)
+void persistent_file_save(struct persistent_file *file)
 {
     file->unsaved = true;
     if (!file->background)
@@ -141,7 +141,7 @@ void kept_file_save(struct kept_file *file)
 /* --- the end --- */
 
 /* False when it goes on: another write beside it could come first. */
-static bool wait_for_write(struct kept_file *file, uint64_t deadline)
+static bool wait_for_write(struct persistent_file *file, uint64_t deadline)
 {
     struct write_job *job = file->job;
     if (file->background && !background_wait(file->background, deadline)) {
@@ -156,7 +156,7 @@ static bool wait_for_write(struct kept_file *file, uint64_t deadline)
     return true;
 }
 
-bool kept_file_finish(struct kept_file *file, uint64_t deadline, struct buffer *error)
+bool persistent_file_finish(struct persistent_file *file, uint64_t deadline, struct buffer *error)
 {
     bool ended = !file->job || wait_for_write(file, deadline);
     if (ended && file->unsaved) {
@@ -173,9 +173,9 @@ bool kept_file_finish(struct kept_file *file, uint64_t deadline, struct buffer *
 
 /* --- the whole --- */
 
-struct kept_file *kept_file_new(const struct kept_file_config *config)
+struct persistent_file *persistent_file_new(const struct persistent_file_config *config)
 {
-    struct kept_file *file = calloc(1, sizeof *file);
+    struct persistent_file *file = calloc(1, sizeof *file);
     if (!file)
         return NULL;
     file->config = *config;
@@ -188,7 +188,7 @@ struct kept_file *kept_file_new(const struct kept_file_config *config)
     return NULL;
 }
 
-void kept_file_free(struct kept_file *file)
+void persistent_file_free(struct persistent_file *file)
 {
     if (!file)
         return;
@@ -200,17 +200,17 @@ void kept_file_free(struct kept_file *file)
     free(file);
 }
 
-bool kept_file_is_writing(const struct kept_file *file)
+bool persistent_file_is_writing(const struct persistent_file *file)
 {
     return file->job != NULL;
 }
 
-bool kept_file_is_unsaved(const struct kept_file *file)
+bool persistent_file_is_unsaved(const struct persistent_file *file)
 {
     return file->job || file->unsaved;
 }
 
-const char *kept_file_problem(struct kept_file *file)
+const char *persistent_file_problem(struct persistent_file *file)
 {
     if (file->problem.size > 0)
         return buffer_text(&file->problem);
