@@ -5,7 +5,7 @@
 #include "boot.h"
 #include "command.h"
 #include "config.h"
-#include "process.h"
+#include "container_init.h"
 
 #include <fcntl.h>
 #include <string.h>

@@ -17,7 +17,7 @@
 
 #include <event2/buffer.h>
 
-#include "process.h"
+#include "process_table.h"
 #include "sockets.h"
 #include "unix_socket.h"
 

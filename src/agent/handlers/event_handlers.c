@@ -8,7 +8,7 @@
 #include "array.h"
 #include "duration.h"
 #include "handler_process.h"
-#include "process.h"
+#include "process_table.h"
 #include "sockets.h"
 #include "swim_config.h"
 

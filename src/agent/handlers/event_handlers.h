@@ -7,7 +7,7 @@
 #include "log.h"
 #include "loop.h"
 #include "effect.h"
-#include "process.h"
+#include "reaper.h"
 #include "snapshot.h"
 
 struct event_handlers;

@@ -9,7 +9,9 @@
 #include "invoke.h"
 
 #include "handler_spec.h"
-#include "process.h"
+#include "child.h"
+#include "process_table.h"
+#include "reaper.h"
 #include "sockets.h"
 
 #include <errno.h>

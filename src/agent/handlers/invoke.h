@@ -5,7 +5,7 @@
 
 #include "buffer.h"
 #include "loop.h"
-#include "process.h"
+#include "reaper.h"
 
 enum {
     INVOKE_OUTPUT_SIZE_MAX = 8192, /* the last bytes of the output survive */

@@ -1,5 +1,5 @@
 /* A line for each change of the members: text, JSON, or input for a command. */
-#include "process.h"
+#include "child.h"
 #include "client_options.h"
 #include "event_json.h"
 #include "members_output.h"

@@ -1,6 +1,6 @@
 #include "rendered_file.h"
 
-#include "process.h"
+#include "child.h"
 #include "files.h"
 
 #include <errno.h>

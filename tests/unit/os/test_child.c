@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "child.h"
 
 static char text[64 * 1024 + 1];
 

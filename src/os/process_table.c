@@ -1,0 +1,155 @@
+/* Reads the process table and the socket tables from /proc. */
+#include "process_table.h"
+
+#include "sockets.h"
+#include "words.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* /proc/PID/stat is "PID (NAME) STATE PARENT GROUP ...". The name may contain anything, parentheses
+ * and spaces too, so the rest begins after the last parenthesis. */
+enum { STAT_SIZE_MAX = 512, PATH_SIZE = 64 };
+
+static bool parse(char *text, struct process_entry *entry)
+{
+    char *name = strchr(text, '('), *rest = strrchr(text, ')');
+    char *word, *more;
+    if (!name || !rest || rest[1] != ' ' || !rest[2])
+        return false;
+    snprintf(entry->name, sizeof entry->name, "%.*s", (int)(rest - name - 1), name + 1);
+    entry->ended = rest[2] == 'Z' || rest[2] == 'X';
+    word = rest + 3;
+    entry->parent = (pid_t)strtol(word, &more, 10);
+    if (more == word)
+        return false;
+    word = more;
+    entry->group = (pid_t)strtol(word, &more, 10);
+    return more != word;
+}
+
+bool process_find(pid_t pid, struct process_entry *entry)
+{
+    char path[PATH_SIZE], text[STAT_SIZE_MAX];
+    snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+    int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file < 0)
+        return false;
+    ssize_t size = read(file, text, sizeof text - 1);
+    close(file);
+    if (size <= 0)
+        return false;
+    text[size] = '\0';
+    *entry = (struct process_entry){.pid = pid};
+    return parse(text, entry);
+}
+
+bool process_visit_all(process_visit *visit, void *context)
+{
+    DIR *directory = opendir("/proc");
+    if (!directory)
+        return false;
+    bool found = false, more = true;
+    const struct dirent *item;
+    while (more && (item = readdir(directory))) {
+        struct process_entry entry;
+        if (!isdigit((unsigned char)item->d_name[0]))
+            continue;
+        if (!process_find((pid_t)strtol(item->d_name, NULL, 10), &entry))
+            continue; /* it has just ended */
+        found = true;
+        more = visit(context, &entry);
+    }
+    closedir(directory);
+    return found;
+}
+
+/* --- the owner of a socket --- */
+
+/* The kernel's tables of sockets (/proc/net/tcp, tcp6) name each by its inode, and a process that
+ * has it open has a link "socket:[INODE]" among its descriptors. */
+enum { LINE_SIZE_MAX = 512, LINK_SIZE_MAX = 64 };
+
+/* As the tables write it: the address as numbers of this machine, in hexadecimal digits. */
+static void table_text(char *text, size_t size, int family, const struct endpoint *endpoint)
+{
+    union socket_address address;
+    uint32_t words[4] = {0};
+    size_t count = family == AF_INET ? 1 : 4, used = 0;
+    socket_address_make(&address, family, endpoint);
+    if (family == AF_INET)
+        memcpy(words, &address.v4.sin_addr, sizeof address.v4.sin_addr);
+    else
+        memcpy(words, &address.v6.sin6_addr, sizeof address.v6.sin6_addr);
+    for (size_t i = 0; i < count; i++)
+        used += (size_t)snprintf(text + used, size - used, "%08X", words[i]);
+    snprintf(text + used, size - used, ":%04X", endpoint->port);
+}
+
+/* The fields of a line that count: its addresses, and the inode. */
+enum { LOCAL_FIELD = 1, REMOTE_FIELD = 2, INODE_FIELD = 9, FIELDS_READ };
+
+/* 0 when the table has no such socket. */
+static unsigned long find_inode(const char *table, int family, const struct endpoint *local,
+                                const struct endpoint *remote)
+{
+    char from[64], to[64], line[LINE_SIZE_MAX];
+    unsigned long inode = 0;
+    FILE *file = fopen(table, "re");
+    if (!file)
+        return 0;
+    table_text(from, sizeof from, family, local);
+    table_text(to, sizeof to, family, remote);
+    while (!inode && fgets(line, sizeof line, file)) {
+        struct span rest = span_text(line), fields[FIELDS_READ];
+        for (size_t i = 0; i < FIELDS_READ; i++)
+            fields[i] = take_word(&rest);
+        if (rest.size > 0 && span_equal_text(fields[LOCAL_FIELD], from) &&
+            span_equal_text(fields[REMOTE_FIELD], to))
+            inode = strtoul((const char *)fields[INODE_FIELD].data, NULL, 10);
+    }
+    fclose(file);
+    return inode;
+}
+
+struct search {
+    char link[LINK_SIZE_MAX];
+    pid_t owner;
+};
+
+static bool has_socket(void *context, const struct process_entry *entry)
+{
+    struct search *search = context;
+    char path[64], link[LINK_SIZE_MAX];
+    snprintf(path, sizeof path, "/proc/%d/fd", (int)entry->pid);
+    DIR *directory = opendir(path);
+    const struct dirent *item;
+    while (directory && !search->owner && (item = readdir(directory))) {
+        ssize_t size = readlinkat(dirfd(directory), item->d_name, link, sizeof link - 1);
+        link[size > 0 ? size : 0] = '\0';
+        if (strcmp(link, search->link) == 0)
+            search->owner = entry->pid;
+    }
+    if (directory)
+        closedir(directory);
+    return !search->owner;
+}
+
+pid_t socket_owner(const struct endpoint *local, const struct endpoint *remote)
+{
+    struct search search = {.owner = 0};
+    unsigned long inode = 0;
+    if (local->address_size == 4)
+        inode = find_inode("/proc/net/tcp", AF_INET, local, remote);
+    if (!inode)
+        inode = find_inode("/proc/net/tcp6", AF_INET6, local, remote);
+    if (!inode)
+        return 0;
+    snprintf(search.link, sizeof search.link, "socket:[%lu]", inode);
+    process_visit_all(has_socket, &search);
+    return search.owner;
+}
