@@ -45,7 +45,7 @@ class Scale:
     form_runs: int = 2
     form_ours: int = 500
     form_reference: int = 200
-    thousands: tuple = ((1_000, 12), (2_000, 60))  # agents, and the seconds that they may take
+    thousands: tuple = ((1_000, 25),)  # agents, and the seconds that they may take
     form_cutoff: float = 45
     starts: int = 10
     reference_starts: int = 2

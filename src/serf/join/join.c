@@ -339,8 +339,6 @@ void join_synced(struct serf *serf, const struct effect *effect)
         join->reached++;
         join->peers += !effect->sync.self;
         join->new_members += effect->sync.new_members;
-        if (join->purpose == JOIN_COMMANDED || (join->purpose == JOIN_TRY && !has_choice(join)))
-            catch_up_after_join(&serf->swim, &contact->endpoint);
     } else {
         fail_contact(serf, contact, effect->sync.error);
         join->refused |= effect->sync.refused;

@@ -42,24 +42,6 @@ TEST(an_intent_counts_and_is_passed_on_only_if_it_is_later)
     serf_node_free(node);
 }
 
-TEST(a_crowded_member_passes_on_all_but_the_first_join_intent_of_a_member)
-{
-    static const struct {
-        const char *name;
-        uint64_t ltime;
-        bool passed_on;
-    } steps[] = {{"m2", 5, false}, {"stranger", 5, false}, {"m2", 6, true}};
-    struct serf_node *node = among(4);
-    node->serf->swim.waited = node->network->now;
-    node->serf->swim.catch_up.start_ends = node->network->now + SECONDS(60);
-    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
-        serf_node_receive_join(node, steps[i].name, steps[i].ltime);
-        serf_node_run(node, SECONDS(1));
-        assert_int_equal(node->sent_count > 0, steps[i].passed_on);
-    }
-    serf_node_free(node);
-}
-
 TEST(who_said_that_it_leaves_has_left_and_any_other_has_failed)
 {
     struct serf_node *node = among(5);

@@ -17,19 +17,6 @@ TEST(a_join_after_a_leave_fails)
     network_free(network);
 }
 
-TEST(a_newcomer_remembers_the_member_that_it_joined)
-{
-    struct network *network = network_new(1);
-    struct host *host = network_start(network, 0, "a", NULL);
-    network_start(network, 1, "b", NULL);
-    host_join(network, host, "10.0.0.2");
-    network_run(network, SECONDS(1));
-    const struct swim *swim = &host->serf->swim;
-    assert_int_equal(swim->catch_up.joined, member_table_find(&swim->table, span_text("b")));
-    assert_int_not_equal(swim->catch_up.joined, MEMBER_NONE);
-    network_free(network);
-}
-
 TEST(a_join_has_1024_addresses_at_most)
 {
     struct span addresses[JOIN_ADDRESSES_MAX + 1];
