@@ -23,6 +23,7 @@ static bool bind_text(const struct node_config *config, struct endpoint *address
 static void wrap(struct buffer *error, const char *what, const struct node_config *config,
                  uint16_t port, struct buffer *reason)
 {
+    error->code = reason->code != ERROR_UNSPECIFIED ? reason->code : ERROR_LISTEN_FAILED;
     buffer_printf(error,
                   "Failed to create memberlist: could not set up network transport: failed to "
                   "obtain an address: failed to start %s listener on \"%s\" port %u: %s",
@@ -113,8 +114,10 @@ static bool find_private_address(struct endpoint *address, struct buffer *error)
         buffer_introduce(error, start,
                          "Failed to create memberlist: failed to get final advertise address: "
                          "failed to get interface addresses: ");
-    else if (!found)
+    if (read && !found) {
         buffer_append_text(error, no_private_address);
+        error->code = ERROR_NO_PRIVATE_ADDRESS;
+    }
     interface_table_fini(&table);
     return found;
 }

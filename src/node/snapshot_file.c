@@ -336,8 +336,10 @@ static bool take_over(struct disk *disk, bool rejoin, struct snapshot *snapshot,
 bool snapshot_file_check(const char *path, struct buffer *error)
 {
     size_t start = error->size;
-    return file_check_write(path, false, error) ||
-           buffer_introduce(error, start, "failed to open snapshot: ");
+    if (file_check_write(path, false, error))
+        return true;
+    error->code = ERROR_SNAPSHOT_UNUSABLE;
+    return buffer_introduce(error, start, "failed to open snapshot: ");
 }
 
 static void free_file(struct snapshot_file *file)
@@ -383,6 +385,7 @@ struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
         return NULL;
     }
     if (!take_over(file->disk, rejoin_after_leave, snapshot, error)) {
+        error->code = ERROR_SNAPSHOT_UNUSABLE;
         free_file(file);
         return NULL;
     }

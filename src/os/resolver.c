@@ -75,7 +75,8 @@ struct lookup {
 struct resolver {
     struct resolver_channel channel;
     struct lookup *lookups;
-    bool warned; /* that an answer has more than is used */
+    enum error_code last_failure; /* of the lookup that was delivered last, for resolve_now */
+    bool warned;                  /* that an answer has more than is used */
 };
 
 /* --- answers --- */
@@ -101,31 +102,36 @@ static void lookup_free(struct lookup *lookup)
     free(lookup);
 }
 
-static const char *status_text(int status)
+struct failure {
+    const char *text; /* as Go's net package words it */
+    enum error_code code;
+};
+
+static struct failure failure_of(int status)
 {
     switch (status) {
     case TIMED_OUT:
     case ARES_ETIMEOUT:
-        return "i/o timeout";
+        return (struct failure){"i/o timeout", ERROR_DNS_FAILED};
     case UNKNOWN_PORT:
-        return "unknown port";
+        return (struct failure){"unknown port", ERROR_UNSPECIFIED};
     case ARES_ENOTFOUND:
     case ARES_ENODATA:
     case ARES_EBADNAME:
     case ARES_ENONAME:
     case ARES_SUCCESS:
-        return "no such host";
+        return (struct failure){"no such host", ERROR_HOST_NOT_FOUND};
     case ARES_ESERVFAIL:
     case ARES_EREFUSED:
     case ARES_EFORMERR:
     case ARES_ENOTIMP:
     case ARES_EBADRESP:
-    case ARES_ECONNREFUSED: /* also what is left when every server has failed */
-        return "server misbehaving";
+    case ARES_ECONNREFUSED: /* c-ares also reports this once every server has failed */
+        return (struct failure){"server misbehaving", ERROR_DNS_FAILED};
     case ARES_ENOMEM:
-        return "out of memory";
+        return (struct failure){"out of memory", ERROR_UNSPECIFIED};
     default:
-        return ares_strerror(status);
+        return (struct failure){ares_strerror(status), ERROR_UNSPECIFIED};
     }
 }
 
@@ -203,9 +209,9 @@ static void write_error(const struct lookup *lookup, struct buffer *error)
         lost++;
     if (lost && lost < lookup->targets + lookup->target_count)
         buffer_printf(error, "lookup %s: %s", lost->host,
-                      status_text(lost->lookup ? TIMED_OUT : lost->status));
+                      failure_of(lost->lookup ? TIMED_OUT : lost->status).text);
     else if (lookup->count == 0)
-        buffer_printf(error, "lookup %s: %s", lookup->host, status_text(lookup->status));
+        buffer_printf(error, "lookup %s: %s", lookup->host, failure_of(lookup->status).text);
 }
 
 static void warn_of_limits(const struct lookup *lookup)
@@ -235,6 +241,7 @@ static void deliver(struct lookup *lookup)
     write_error(lookup, &error);
     bool failed = count == 0 || error.size > 0;
     struct resolver *resolver = lookup->resolver;
+    resolver->last_failure = failure_of(lookup->status).code;
     lookup->endpoints = NULL;
     lookup_free(lookup);
     resolver_channel_update(&resolver->channel);
@@ -644,6 +651,8 @@ size_t resolve_now(const char *host, uint16_t port, struct endpoint *endpoints, 
     if (resolver && resolver_lookup(resolver, span_text(host), port, on_waited, &waiting)) {
         while (!waiting.finished)
             loop_turn(loop, true);
+        if (waiting.count == 0)
+            error->code = strcmp(host, "*") == 0 ? ERROR_HOST_IS_ASTERISK : resolver->last_failure;
     } else {
         buffer_printf(error, "lookup %s: out of memory", host);
     }

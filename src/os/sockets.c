@@ -277,6 +277,9 @@ static void append_reason(struct buffer *error, const char *step, int error_numb
 void listen_error_text(struct buffer *error, const char *network, const struct endpoint *address,
                        const char *step, int error_number)
 {
+    error->code = error_number == EADDRINUSE      ? ERROR_ADDRESS_IN_USE
+                  : error_number == EADDRNOTAVAIL ? ERROR_ADDRESS_NOT_LOCAL
+                                                  : ERROR_LISTEN_FAILED;
     buffer_printf(error, "listen %s %s", network, ENDPOINT_TEXT(address));
     append_reason(error, step, error_number);
 }
