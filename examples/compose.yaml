@@ -5,7 +5,7 @@
 # http://localhost:8080/ leads to the page of one of the members. Your web server takes its place.
 services:
   serf:
-    image: cserf:0.2.0
+    image: cserf:0.3.0
     environment:
       SERF_AGENT_RETRY_JOIN: serf
       SERF_AGENT_TAG_ROLE: web
@@ -26,13 +26,13 @@ services:
 
   # Members with other roles are not behind the balancer. This one answers `serf render`.
   agent:
-    image: cserf:0.2.0
+    image: cserf:0.3.0
     environment:
       SERF_AGENT_RETRY_JOIN: serf
 
   # Writes the configuration when a member comes or goes. Process 1 of the balancer then reads it again.
   render:
-    image: cserf:0.2.0
+    image: cserf:0.3.0
     user: root
     command: [serf, render, "-run=kill -USR2 1", /haproxy.cfg.tmpl, /shared/haproxy.cfg]
     network_mode: service:agent

@@ -41,4 +41,4 @@ configMapGenerator:
       - SERF_AGENT_TOMBSTONE_TIMEOUT=1h
 images:
   - name: cserf
-    newTag: 0.2.0
+    newTag: 0.3.0

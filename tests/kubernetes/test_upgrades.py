@@ -1,7 +1,6 @@
 """What was installed from a release goes on with today's chart and base: values make the same objects, and
 Services lead to the members before, during and after the upgrade."""
 
-import re
 import shutil
 
 import pytest
@@ -12,16 +11,7 @@ from test_chart import CHART, FLAVOURS
 from test_manifests import check_target_ports, workload
 from tool_server import ToolServer
 
-RELEASES = ("d6be942", "a73f681")
-# KIND/NAME/PATH of what differs on purpose, each with its reason.
-ON_PURPOSE = re.compile(r"""
-    # `helm test` runs on the nodes of the release, with its secrets.
-    Pod/my-serf-test/spec/(imagePullSecrets|nodeSelector|tolerations)/.*
-    # It has the labels of all objects, by which others know what is a release's.
-    | Pod/my-serf-test/metadata/labels/.*
-    # Alerts on findings came after the others.
-    | PrometheusRule/my-serf/spec/groups/serf/rules/9/.*
-    """, re.X)
+RELEASES = ("d6be942", "a73f681", "650be7f")
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +45,7 @@ def test_released_values_make_the_same_objects(released, present, flavour):
         words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVOURS[flavour]]
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
         assert not {path: (then.get(path), now.get(path)) for path in {*then, *now}
-                    if then.get(path) != now.get(path) and not ON_PURPOSE.fullmatch(path)}
+                    if then.get(path) != now.get(path)}
 
 
 @pytest.mark.parametrize("release", RELEASES)

@@ -43,4 +43,4 @@ patches:
         value: 7374
 images:
   - name: cserf
-    newTag: 0.2.0
+    newTag: 0.3.0
