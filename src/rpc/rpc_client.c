@@ -1,20 +1,16 @@
 /* One socket, one command at a time. Answers may be long, so each byte is looked at once. */
 #include "rpc_client.h"
 
-#include "address_text.h"
 #include "foreign_protocol.h"
-#include "resolver.h"
+#include "loop.h"
 #include "rpc_request.h"
 #include "readable_text.h"
-#include "sockets.h"
-#include "unix_socket.h"
 
 #include <errno.h>
 #include <math.h>
-#include <net/if.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 /* --- calls of a wrong port --- */
@@ -62,8 +58,6 @@ static void wrong_port_explain(const char *address, struct span answer, struct b
 #define BUFFER_ONLY 1 /* a deadline: nothing is read, nothing waited for */
 
 enum {
-    DIAL_ADDRESSES_MAX = 8, /* of one name */
-    DIAL_AGAIN_MS = 20,
     READ_SIZE = 64 * 1024,
     STRANGER_BYTES = 64, /* that are enough to recognize another service */
 };
@@ -86,147 +80,6 @@ struct rpc_client {
     void *record_context;
 };
 
-/* The end of a step that may take `timeout`, and no longer than until `deadline`. */
-static uint64_t step_end(uint64_t timeout, uint64_t deadline)
-{
-    uint64_t end = loop_now() + timeout;
-    return end < deadline ? end : deadline;
-}
-
-/* --- connecting --- */
-
-/* Waits for the descriptor; 0 or an errno, ETIME at the deadline. */
-static int wait_for(int descriptor, short events, uint64_t deadline)
-{
-    for (;;) {
-        struct pollfd entry = {descriptor, events, 0};
-        int count = poll(&entry, 1, loop_milliseconds_until(deadline));
-        if (count > 0)
-            return 0;
-        if (count < 0 && errno != EINTR)
-            return errno;
-        if (deadline != RPC_WAIT && loop_now() >= deadline)
-            return ETIME;
-    }
-}
-
-/* A connected, non-blocking socket, or -1 with the reason in `error`, which names `shown`. */
-static int dial_endpoint(const struct endpoint *endpoint, const struct endpoint *shown,
-                         uint32_t interface, uint64_t deadline, struct buffer *error)
-{
-    union socket_address address;
-    int family = endpoint->address_size == 16 ? AF_INET6 : AF_INET;
-    socklen_t size = socket_address_make(&address, family, endpoint);
-    if (family == AF_INET6)
-        address.v6.sin6_scope_id = interface;
-    const char *step = "socket";
-    int descriptor = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    int failure = descriptor < 0 ? errno : 0;
-    if (descriptor >= 0) {
-        step = "connect";
-        failure = connect(descriptor, &address.any, size) == 0 ? 0 : errno;
-        if (failure == EINPROGRESS)
-            failure = wait_for(descriptor, POLLOUT, deadline);
-        socklen_t length = sizeof failure;
-        if (failure == 0)
-            getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &failure, &length);
-    }
-    if (failure == 0) {
-        tcp_set_options(descriptor);
-        return descriptor;
-    }
-    dial_error_text(error, "tcp", shown, step, failure);
-    if (descriptor >= 0)
-        close(descriptor);
-    return -1;
-}
-
-/* Connects to the first address that answers. Each gets its share of the time, since one may be
- * silent. `local`: no host was given, so errors show none. */
-static int dial_first(const struct endpoint *endpoints, size_t count, bool local,
-                      uint32_t interface, uint64_t deadline, struct buffer *error)
-{
-    BUFFER(other, 1024);
-    size_t start = error->size;
-    int descriptor = -1;
-    for (size_t i = 0; descriptor < 0 && i < count; i++) {
-        const struct endpoint anywhere = {.port = endpoints[i].port};
-        uint64_t now = loop_now(), left = deadline > now ? deadline - now : 0;
-        descriptor = dial_endpoint(&endpoints[i], local ? &anywhere : &endpoints[i], interface,
-                                   now + left / (count - i), i == 0 ? error : &other);
-    }
-    if (descriptor >= 0)
-        buffer_truncate(error, start);
-    return descriptor;
-}
-
-/* No host means this one. */
-static size_t local_endpoints(uint16_t port, struct endpoint *endpoints)
-{
-    endpoint_from_text(&endpoints[0], "127.0.0.1", port);
-    endpoint_from_text(&endpoints[1], "::1", port);
-    return 2;
-}
-
-/* That of "fe80::1%eth0"; 0 when none is named. */
-static uint32_t interface_in(const char *host)
-{
-    const char *zone = strchr(host, '%');
-    return zone ? if_nametoindex(zone + 1) : 0;
-}
-
-static int dial_tcp(const struct rpc_address *address, uint64_t deadline, struct buffer *error)
-{
-    struct endpoint endpoints[DIAL_ADDRESSES_MAX];
-    bool local = address->host[0] == '\0';
-    size_t start = error->size;
-    size_t count =
-        local ? local_endpoints(address->port, endpoints)
-              : resolve_now(address->host, address->port, endpoints, DIAL_ADDRESSES_MAX, error);
-    if (count > 0)
-        return dial_first(endpoints, count, local, interface_in(address->host),
-                          step_end(RPC_CONNECT_TIMEOUT_NS, deadline), error);
-    buffer_introduce(error, start, "dial tcp: ");
-    return -1;
-}
-
-/* An agent that is slow to accept has a full queue: there is no telling when it has room again. */
-static int dial_unix(const char *path, uint64_t deadline, struct buffer *error)
-{
-    uint64_t end = step_end(RPC_CONNECT_TIMEOUT_NS, deadline);
-    int descriptor;
-    while ((descriptor = unix_socket_connect(path, SOCK_STREAM)) < 0 && errno == EAGAIN &&
-           loop_now() < end)
-        poll(NULL, 0, DIAL_AGAIN_MS);
-    if (descriptor >= 0)
-        return descriptor;
-    int reason = errno;
-    buffer_printf(error, "dial unix %s: connect: %s", path, system_error_text(reason));
-    if (reason == ENOENT || reason == ECONNREFUSED)
-        buffer_append_text(error, "; no agent listens there");
-    return -1;
-}
-
-static int dial(const char *text, uint64_t deadline, struct buffer *error)
-{
-    struct rpc_address address;
-    size_t start = error->size;
-    if (!rpc_address_parse(&address, text, error)) {
-        buffer_introduce(error, start, "dial %s: ", address.kind == RPC_OVER_UNIX ? "unix" : "tcp");
-        return -1;
-    }
-    switch (address.kind) {
-    case RPC_OVER_TCP:
-        return dial_tcp(&address, deadline, error);
-    case RPC_OVER_UNIX:
-        return dial_unix(address.path, deadline, error);
-    case RPC_NOWHERE:
-        break;
-    }
-    buffer_append_text(error, "'none' is no address: an agent with it listens nowhere");
-    return -1;
-}
-
 /* --- bytes --- */
 
 static bool send_all(struct rpc_client *client, struct span bytes, struct buffer *error)
@@ -238,7 +91,7 @@ static bool send_all(struct rpc_client *client, struct span bytes, struct buffer
             bytes = span_from(bytes, (size_t)sent);
             continue;
         }
-        int failure = errno == EAGAIN ? wait_for(client->descriptor, POLLOUT, deadline) : errno;
+        int failure = errno == EAGAIN ? rpc_wait_for(client->descriptor, POLLOUT, deadline) : errno;
         if (failure == 0 || failure == EINTR)
             continue;
         if (failure == ETIME)
@@ -264,7 +117,7 @@ static int receive(struct rpc_client *client, uint64_t deadline)
         received = recv(client->descriptor, place, READ_SIZE, 0);
         failure = received < 0 ? errno : 0;
         if (failure == EAGAIN)
-            failure = wait_for(client->descriptor, POLLIN, deadline);
+            failure = rpc_wait_for(client->descriptor, POLLIN, deadline);
         else if (failure == EINTR)
             failure = 0;
     } while (received < 0 && failure == 0);
@@ -469,7 +322,7 @@ uint64_t rpc_client_seq(const struct rpc_client *client)
 static bool begin(struct rpc_client *client, enum rpc_command command, const void *body,
                   uint64_t deadline, struct buffer *error)
 {
-    uint64_t now = loop_now(), end = step_end(RPC_ANSWER_TIMEOUT_NS, deadline);
+    uint64_t now = loop_now(), end = rpc_step_deadline(RPC_ANSWER_TIMEOUT_NS, deadline);
     return rpc_client_call(client, command, body, end > now ? end - now : 0, NULL, error);
 }
 
@@ -491,41 +344,39 @@ static void explain_stranger(struct rpc_client *client, struct buffer *advice)
     wrong_port_explain(client->address, buffer_span(&client->input), advice);
 }
 
-/* Whether an agent may be there after a failed dial: a container has no name before it runs. */
-static bool dial_may_recover(struct buffer *error)
+/* A peer that answered the first request with something other than RPC is not an agent, so trying
+ * again is pointless. One that closed without sending anything may be a port forwarder. */
+static void classify_handshake_failure(const struct rpc_client *client,
+                                       struct rpc_open_failure *failure)
 {
-    static const char *const passing[] = {": connect: ", ": i/o timeout", ": no such host",
-                                          ": server misbehaving"};
-    bool found = false;
-    for (size_t i = 0; i < sizeof passing / sizeof passing[0]; i++)
-        found = found || strstr(buffer_text(error), passing[i]);
-    return found;
-}
-
-/* The same after an introduction that failed. One that is no agent has said something. */
-static bool introduction_may_recover(const struct rpc_client *client)
-{
-    return client->failure == RPC_CLIENT_TIMED_OUT ||
-           (client->failure == RPC_CLIENT_LOST && (client->seq > 1 || client->input.size == 0));
+    if (client->failure == RPC_CLIENT_TIMED_OUT) {
+        failure->code = RPC_OPEN_TIMED_OUT;
+        failure->may_recover = true;
+    } else if (client->failure == RPC_CLIENT_LOST) {
+        failure->code = RPC_OPEN_CLOSED;
+        failure->may_recover = client->seq > 1 || client->input.size == 0;
+    } else {
+        failure->code = RPC_OPEN_REJECTED;
+    }
 }
 
 struct rpc_client *rpc_client_open(const char *address, const char *auth_key, struct buffer *error,
                                    struct buffer *advice)
 {
-    bool may_recover;
-    return rpc_client_open_until(address, auth_key, RPC_WAIT, &may_recover, error, advice);
+    struct rpc_open_failure failure;
+    return rpc_client_open_until(address, auth_key, RPC_WAIT, &failure, error, advice);
 }
 
 struct rpc_client *rpc_client_open_until(const char *address, const char *auth_key,
-                                         uint64_t deadline, bool *may_recover, struct buffer *error,
-                                         struct buffer *advice)
+                                         uint64_t deadline, struct rpc_open_failure *failure,
+                                         struct buffer *error, struct buffer *advice)
 {
-    int descriptor = dial(address, deadline, error);
-    *may_recover = descriptor < 0 && dial_may_recover(error);
+    int descriptor = rpc_dial(address, deadline, failure, error);
     if (descriptor < 0)
         return NULL;
     struct rpc_client *client = allocate_or_refuse(sizeof *client, error);
     if (!client) {
+        failure->code = RPC_OPEN_SYSTEM;
         close(descriptor);
         return NULL;
     }
@@ -536,7 +387,7 @@ struct rpc_client *rpc_client_open_until(const char *address, const char *auth_k
         return client;
     if (client->failure == RPC_CLIENT_LOST && client->seq == 1)
         explain_stranger(client, advice);
-    *may_recover = introduction_may_recover(client);
+    classify_handshake_failure(client, failure);
     rpc_client_free(client);
     return NULL;
 }
@@ -548,86 +399,4 @@ void rpc_client_free(struct rpc_client *client)
     close(client->descriptor);
     buffer_fini(&client->input);
     free(client);
-}
-
-/* --- addresses of agents --- */
-
-enum { RPC_PORT_DEFAULT = 7373 };
-
-/* In the words of Serf's clients. */
-static bool parse_port(struct span text, uint16_t *port, struct buffer *error)
-{
-    enum port_text is = port_from_text(text, port);
-    if (is == PORT_OUT_OF_RANGE)
-        buffer_printf(error, "address %.*s: invalid port", SPAN_PRINT(text));
-    else if (is == PORT_UNKNOWN)
-        buffer_printf(error, "lookup tcp/%.*s: unknown port", SPAN_PRINT(text));
-    return is == PORT_GOOD;
-}
-
-/* "unix:7373" is a port of a host called "unix". */
-static bool names_unix_socket(const char *text)
-{
-    size_t prefix = strlen(RPC_ADDRESS_UNIX);
-    if (strncmp(text, RPC_ADDRESS_UNIX, prefix) != 0)
-        return false;
-    const char *path = text + prefix;
-    return *path == '\0' || path[strspn(path, "0123456789")] != '\0';
-}
-
-static bool parse_path(struct rpc_address *address, const char *text, struct buffer *error)
-{
-    const char *path = text + strlen(RPC_ADDRESS_UNIX);
-    size_t size = strlen(path);
-    address->kind = RPC_OVER_UNIX;
-    if (size == 0)
-        return buffer_refuse(error, "address %s: missing path; write unix:/path/of/the/socket",
-                             text);
-    if (size >= RPC_PATH_SIZE)
-        return buffer_refuse(
-            error, "address %s: a path of %zu bytes; that of a Unix socket has at most %d", text,
-            size, RPC_PATH_SIZE - 1);
-    memcpy(address->path, path, size + 1);
-    return true;
-}
-
-static bool parse_host_and_port(struct rpc_address *address, const char *text, struct buffer *error)
-{
-    struct address_parts parts;
-    if (!address_cut(span_text(text), &parts, error))
-        return false;
-    bool is_v6 = parts.host.size > 0 && memchr(parts.host.data, ':', parts.host.size);
-    const char *reason = !parts.has_port && !is_v6          ? "missing port in address"
-                         : parts.host.size >= RPC_HOST_SIZE ? "host name longer than 255 bytes"
-                                                            : NULL;
-    if (reason)
-        return buffer_refuse(error, "address %s: %s", text, reason);
-    snprintf(address->host, sizeof address->host, "%.*s", SPAN_PRINT(parts.host));
-    address->port = RPC_PORT_DEFAULT;
-    return !parts.has_port || parse_port(parts.port, &address->port, error);
-}
-
-static bool parse(struct rpc_address *address, const char *text, struct buffer *error)
-{
-    if (*text == '\0')
-        return buffer_refuse(error, "missing address");
-    if (strcmp(text, RPC_ADDRESS_NONE) == 0) {
-        address->kind = RPC_NOWHERE;
-        return true;
-    }
-    if (names_unix_socket(text))
-        return parse_path(address, text, error);
-    return parse_host_and_port(address, text, error);
-}
-
-bool rpc_address_parse(struct rpc_address *address, const char *text, struct buffer *error)
-{
-    *address = (struct rpc_address){.kind = RPC_OVER_TCP};
-    struct span bare = address_trim(span_text(text));
-    char *copy = strndup((const char *)bare.data, bare.size);
-    bool good = copy && parse(address, copy, error);
-    if (!copy)
-        buffer_append_text(error, "out of memory");
-    free(copy);
-    return good;
 }

@@ -3,14 +3,14 @@
 #ifndef CLIENT_RPC_CLIENT_H
 #define CLIENT_RPC_CLIENT_H
 
+#include "rpc_address.h"
+#include "rpc_dial.h"
 #include "rpc_message.h"
 
 enum { RPC_ANSWER_SIZE_MAX = 256 * 1024 * 1024 }; /* a cluster of a million members */
 
-#define RPC_CONNECT_TIMEOUT_NS UINT64_C(10000000000)
-#define RPC_WRITE_DEADLINE_NS  UINT64_C(10000000000)
-#define RPC_ANSWER_TIMEOUT_NS  UINT64_C(30000000000)
-#define RPC_WAIT               UINT64_MAX /* as long as it takes */
+#define RPC_WRITE_DEADLINE_NS UINT64_C(10000000000)
+#define RPC_ANSWER_TIMEOUT_NS UINT64_C(30000000000)
 
 struct rpc_client;
 
@@ -24,8 +24,8 @@ struct rpc_client *rpc_client_open(const char *address, const char *auth_key, st
  * connection is closed without a word. So does a port forwarder (docker-proxy, ssh -L) whose agent
  * does not listen yet, but also an agent's gossip port. */
 struct rpc_client *rpc_client_open_until(const char *address, const char *auth_key,
-                                         uint64_t deadline, bool *may_recover, struct buffer *error,
-                                         struct buffer *advice);
+                                         uint64_t deadline, struct rpc_open_failure *failure,
+                                         struct buffer *error, struct buffer *advice);
 void rpc_client_free(struct rpc_client *client);
 
 /* Called for each record of a stream; `body` is one encoded value, borrowed. */
@@ -67,38 +67,5 @@ int rpc_client_descriptor(const struct rpc_client *client);
 
 /* Hands over records until the agent goes away. */
 void rpc_client_listen(struct rpc_client *client);
-
-/* --- addresses of agents ---
- *
- * Where an agent listens for RPC clients, and where clients find it, as `rpc_addr`, -rpc-addr and
- * SERF_RPC_ADDR are written:
- *
- *     host:port      TCP, with Serf's words for what is wrong (agent specification, 1.3);
- *                    an IPv6 address, bare or in brackets, may leave the port out: 7373
- *     unix:PATH      a Unix socket
- *     none           nowhere: the agent has no RPC server
- */
-
-enum {
-    RPC_HOST_SIZE = 256,
-    RPC_PATH_SIZE = 108, /* what the kernel takes (sun_path), with the byte that ends it */
-};
-
-#define RPC_ADDRESS_DEFAULT "127.0.0.1:7373"
-#define RPC_ADDRESS_NONE    "none"
-#define RPC_ADDRESS_UNIX    "unix:"
-
-enum rpc_address_kind { RPC_OVER_TCP, RPC_OVER_UNIX, RPC_NOWHERE };
-
-struct rpc_address {
-    enum rpc_address_kind kind;
-    char host[RPC_HOST_SIZE]; /* a name or a numeric address without brackets; "" when left out */
-    uint16_t port;
-    char path[RPC_PATH_SIZE];
-};
-
-/* "127.0.0.1:7373", "[::1]:7373", "localhost:7373", ":7373", "unix:/run/serf.sock", "none". False
- * with, for example, "address foo: missing port in address" in `error`; `kind` is set then, too. */
-bool rpc_address_parse(struct rpc_address *address, const char *text, struct buffer *error);
 
 #endif

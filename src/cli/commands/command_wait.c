@@ -49,10 +49,10 @@ static uint64_t attempt_end(const struct waiting *waiting)
 static bool connect_agent(struct waiting *waiting, struct buffer *error, struct buffer *advice)
 {
     const struct client_options *options = &waiting->options->client;
-    bool may_recover;
+    struct rpc_open_failure failure;
     waiting->client = rpc_client_open_until(options->address, options->auth_key,
-                                            attempt_end(waiting), &may_recover, error, advice);
-    return waiting->client || may_recover;
+                                            attempt_end(waiting), &failure, error, advice);
+    return waiting->client || failure.may_recover;
 }
 
 /* The same for one answer. */

@@ -212,7 +212,7 @@ static bool watch(const struct watch_options *options, struct rpc_client *client
 static struct rpc_client *connect_again(const struct watch_options *options)
 {
     struct rpc_client *client;
-    bool may_recover = true;
+    struct rpc_open_failure failure;
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     BUFFER(advice, CLI_ERROR_SIZE_MAX);
     advise("the agent has stopped, or this command was too slow for it; waiting for the agent");
@@ -220,8 +220,8 @@ static struct rpc_client *connect_again(const struct watch_options *options)
         buffer_reset(&error);
         poll(NULL, 0, ASK_AGAIN_MS);
         client = rpc_client_open_until(options->client.address, options->client.auth_key, RPC_WAIT,
-                                       &may_recover, &error, &advice);
-    } while (!client && may_recover);
+                                       &failure, &error, &advice);
+    } while (!client && failure.may_recover);
     if (!client)
         client_error(&options->client, "Error connecting to Serf agent", &error);
     return client;
