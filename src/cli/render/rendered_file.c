@@ -54,13 +54,26 @@ static void append_hidden(struct buffer *out, const char *path, const char *endi
     buffer_printf(out, ".%s%s", name, ending);
 }
 
+/* Returns the mode to pass to file_write. The umask restricts only a file that does not exist yet:
+ * given a stricter mode, file_write would also take permissions away from an existing file. */
+static mode_t mode_for(const char *path)
+{
+    struct stat status;
+    if (stat(path, &status) == 0 && S_ISREG(status.st_mode))
+        return FILE_MODE;
+    mode_t mask = umask(0); /* the only portable way to read it; the command has one thread */
+    umask(mask);
+    return FILE_MODE & ~mask;
+}
+
 static bool check(const struct rendered_file *file, struct span contents, struct buffer *error)
 {
     BUFFER(name, PATH_SIZE_MAX - 1);
     append_hidden(&name, file->path, ".serf-check-XXXXXX");
     snprintf(candidate_path, PATH_SIZE_MAX, "%s", buffer_text(&name));
     int descriptor = mkostemp(candidate_path, O_CLOEXEC);
-    bool good = descriptor >= 0 && file_fill(descriptor, file->path, contents, FILE_MODE);
+    bool good =
+        descriptor >= 0 && file_fill(descriptor, file->path, contents, mode_for(file->path));
     if (!good)
         buffer_printf(error, "write %s, which -check needs: %s", candidate_path, strerror(errno));
     if (descriptor >= 0)
@@ -95,7 +108,7 @@ static bool replace(struct rendered_file *file, struct span contents, struct buf
     bool good = is_standard_output(file->path)
                     ? descriptor_write(STDOUT_FILENO, contents) ||
                           buffer_refuse(error, "write %s: %s", file->path, strerror(errno))
-                    : file_write(file->path, contents, FILE_MODE, error);
+                    : file_write(file->path, contents, mode_for(file->path), error);
     if (good && is_device(file->path)) {
         buffer_reset(&file->printed);
         buffer_append_span(&file->printed, contents);

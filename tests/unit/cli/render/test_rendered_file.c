@@ -97,3 +97,36 @@ TEST_F(the_file_that_is_checked_has_another_ending, set_up, tear_down)
     assert_int_equal(rendered_file_update(&file, span_text("[]"), &error), RENDERED_REPLACED);
     assert_file("seen", "[]");
 }
+
+/* Renders `contents` under the given umask, and returns the mode of the resulting file. */
+static mode_t mode_after_update(mode_t mask, const char *name, const char *contents)
+{
+    char path[128], check[256];
+    struct stat status;
+    snprintf(path, sizeof path, "%s/%s", test_directory, name);
+    snprintf(check, sizeof check, "stat -c %%a \"$1\" >%s/checked", test_directory);
+    write_test_file("checked", "");
+    struct rendered_file file = {.path = path, .check = check};
+    mode_t before = umask(mask);
+    enum rendered_result result = rendered_file_update(&file, span_text(contents), &error);
+    umask(before);
+    assert_int_equal(result, RENDERED_REPLACED);
+    assert_int_equal(stat(path, &status), 0);
+    return status.st_mode & 0777;
+}
+
+TEST_F(umask_applies_to_a_new_file_and_to_the_checked_copy, set_up, tear_down)
+{
+    assert_int_equal(mode_after_update(022, "public", "a"), 0644);
+    assert_int_equal(mode_after_update(027, "group", "a"), 0640);
+    assert_int_equal(mode_after_update(077, "private", "a"), 0600);
+    assert_file("checked", "600\n");
+}
+
+TEST_F(existing_file_keeps_its_mode_under_any_umask, set_up, tear_down)
+{
+    assert_int_equal(mode_after_update(022, "public", "a"), 0644);
+    assert_int_equal(mode_after_update(077, "public", "b"), 0644);
+    assert_int_equal(mode_after_update(077, "private", "a"), 0600);
+    assert_int_equal(mode_after_update(0, "private", "b"), 0600);
+}
