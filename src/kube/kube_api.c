@@ -9,16 +9,18 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "endpoint.h"
 #include "files.h"
 #include "http_response.h"
 #include "resolver.h"
 #include "tcp.h"
+#include "time_units.h"
 #include "tls_client.h"
 
-#define TIMEOUT_NS  UINT64_C(10000000000)
-#define FAREWELL_NS UINT64_C(2000000000)
+#define TIMEOUT_NS  (10 * NANOSECONDS_PER_S)
+#define FAREWELL_NS (2 * NANOSECONDS_PER_S)
 
 enum {
     ADDRESSES_MAX = 8,    /* of the server that are tried */
@@ -52,6 +54,7 @@ struct kube_api {
     struct kube_config config;
     struct request *requests;
     size_t request_count;
+    uint64_t retry_at; /* no request starts before this time of loop_now, because of Retry-After */
 };
 
 /* --- the end of a request --- */
@@ -72,6 +75,25 @@ static void request_free(struct request *request)
     free(request);
 }
 
+/* An overloaded server answers 429 or 503 and says when to return. That applies to every request of
+ * this client, not only to the one that was rejected. */
+static void note_retry_after(struct kube_api *api, const struct http_response *response)
+{
+    if (response->status != 429 && response->status != 503)
+        return;
+    uint64_t seconds = http_response_retry_after(response, time(NULL));
+    if (seconds > KUBE_RETRY_AFTER_MAX_S)
+        seconds = KUBE_RETRY_AFTER_MAX_S;
+    uint64_t retry_at = loop_now() + seconds * NANOSECONDS_PER_S;
+    if (retry_at > api->retry_at)
+        api->retry_at = retry_at;
+}
+
+bool kube_api_is_backing_off(const struct kube_api *api)
+{
+    return loop_now() < api->retry_at;
+}
+
 /* The last that a step calls: the client may be gone afterwards. */
 static void finish(struct request *request, const char *error)
 {
@@ -79,6 +101,7 @@ static void finish(struct request *request, const char *error)
     void *context = request->context;
     struct http_response response = request->response;
     unsigned status = error ? 0 : response.status;
+    note_retry_after(request->api, &response);
     http_response_init(&request->response, 0);
     request_free(request);
     done(context, status, error ? SPAN_EMPTY : buffer_span(&response.body), error);
@@ -308,6 +331,10 @@ static void on_timer(void *context)
 {
     struct request *request = context;
     uint64_t timeout = request->api->config.timeout;
+    if (!request->begun && kube_api_is_backing_off(request->api)) {
+        loop_timer_set(&request->timer, request->api->retry_at);
+        return;
+    }
     if (!request->begun) {
         request->begun = true;
         loop_timer_set(&request->timer, loop_now() + timeout);
@@ -315,7 +342,7 @@ static void on_timer(void *context)
         return;
     }
     char reason[64];
-    snprintf(reason, sizeof reason, "no answer within %.3g s", (double)timeout / 1e9);
+    snprintf(reason, sizeof reason, "no answer within %.3g s", (double)timeout / NANOSECONDS_PER_S);
     fail(request, reason);
 }
 

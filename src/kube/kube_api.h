@@ -23,6 +23,9 @@ enum {
     KUBE_TOKEN_SIZE_MAX = 64 * 1024,
     KUBE_CERTIFICATES_SIZE_MAX = 1024 * 1024,
     KUBE_NAMESPACE_SIZE_MAX = 253,
+    /* The longest Retry-After that is honored. Without a limit, one wrong header from a proxy
+     * could stop discovery for the life of the agent. */
+    KUBE_RETRY_AFTER_MAX_S = 300,
 };
 
 struct kube_config {
@@ -60,6 +63,11 @@ void kube_api_free(struct kube_api *api);
  * called. */
 bool kube_api_request(struct kube_api *api, enum kube_method method, const char *path,
                       const char *type, struct span body, kube_done *done, void *context);
+
+/* Returns true while the delay of a Retry-After header, received with status 429 or 503, has not
+ * passed. Requests are still accepted during that time, but they are sent only after it, and their
+ * timeout starts then. A caller that should not wait checks this first. */
+bool kube_api_is_backing_off(const struct kube_api *api);
 
 /* The namespace of the service account: the file `namespace` in its folder. `config` may be NULL.
  * False with the reason in `error` ("open PATH: no such file or directory"). Reads at once. */

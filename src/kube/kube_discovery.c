@@ -333,6 +333,9 @@ static void begin_list(struct entry *entry)
 static bool is_answered_from_memory(const struct entry *entry, bool joined)
 {
     uint64_t now = loop_now(), pause = 0;
+    /* A new list would be held back for up to minutes, and the whole join with it. */
+    if (kube_api_is_backing_off(entry->discovery->api))
+        return true;
     for (const struct entry *each = entry->discovery->entries; each; each = each->next)
         if (!each->wrong && now - each->asked < IN_USE_NS)
             pause += KUBE_JOINED_PAUSE_NS;
@@ -366,10 +369,15 @@ bool kube_discover(struct kube_discovery *discovery, struct span settings, uint1
         entry->waiting++;
         entry->asked = loop_now();
     }
-    if (!entry || entry->wrong || (!entry->listing && is_answered_from_memory(entry, joined)))
+    if (!entry || entry->wrong) {
         loop_defer(&asker->answer);
-    else if (!entry->listing)
+    } else if (!entry->listing && is_answered_from_memory(entry, joined)) {
+        if (entry->begun == 0) /* nothing is cached yet */
+            asker->error = "the API server is overloaded and has asked for a pause (Retry-After)";
+        loop_defer(&asker->answer);
+    } else if (!entry->listing) {
         begin_list(entry);
+    }
     return true;
 }
 

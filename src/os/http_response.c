@@ -4,6 +4,9 @@
 #include "words.h"
 
 #include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
 
 enum {
     LENGTH_DIGITS_MAX = 18,
@@ -90,6 +93,7 @@ static void read_status(struct http_response *response, struct span line)
     }
     response->status = (unsigned)status;
     response->sized = response->chunked = false;
+    response->retry_after[0] = response->date[0] = '\0';
     response->state = HTTP_RESPONSE_HEADERS;
 }
 
@@ -115,6 +119,10 @@ static void read_header(struct http_response *response, struct span line)
         if (response->chunked || !same_name(value, span_text("chunked")))
             fail(response, "the answer's Transfer-Encoding is not chunked");
         response->chunked = true;
+    } else if (same_name(name, span_text("retry-after"))) {
+        snprintf(response->retry_after, HTTP_DATE_SIZE, "%.*s", SPAN_PRINT(value));
+    } else if (same_name(name, span_text("date"))) {
+        snprintf(response->date, HTTP_DATE_SIZE, "%.*s", SPAN_PRINT(value));
     }
 }
 
@@ -253,4 +261,35 @@ void http_response_end(struct http_response *response)
         response->state = HTTP_RESPONSE_DONE;
     else if (!is_over(response))
         fail(response, "the connection ended before the answer did");
+}
+
+/* --- Retry-After --- */
+
+/* Parses the three date formats that a recipient must accept (RFC 9110, 5.6.7). */
+static bool parse_date(const char *text, int64_t *seconds)
+{
+    static const char *const formats[] = {"%a, %d %b %Y %T GMT", "%a, %d-%b-%y %T GMT",
+                                          "%a %b %d %T %Y"};
+    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
+        struct tm parts = {0};
+        const char *end = strptime(text, formats[i], &parts);
+        if (end && *end == '\0') {
+            *seconds = timegm(&parts);
+            return true;
+        }
+    }
+    return false;
+}
+
+uint64_t http_response_retry_after(const struct http_response *response, int64_t now)
+{
+    const char *value = response->retry_after;
+    int64_t until, sent;
+    if (value[strspn(value, "0123456789")] == '\0')
+        return strtoull(value, NULL, 10); /* saturates on overflow */
+    if (!parse_date(value, &until))
+        return 0;
+    if (!parse_date(response->date, &sent))
+        sent = now;
+    return until > sent ? (uint64_t)(until - sent) : 0;
 }

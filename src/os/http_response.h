@@ -10,6 +10,8 @@ enum {
     HTTP_RESPONSE_HEAD_MAX = 64 * 1024, /* all lines outside of the body, beside chunk heads */
 };
 
+enum { HTTP_DATE_SIZE = 40 }; /* fits every date format of HTTP, with a NUL */
+
 enum http_response_state {
     HTTP_RESPONSE_STATUS,
     HTTP_RESPONSE_HEADERS,
@@ -33,6 +35,8 @@ struct http_response {
     size_t head_size;
     uint64_t left;
     bool sized, chunked;
+    /* The values of the Retry-After and Date headers, or "". Longer values are truncated. */
+    char retry_after[HTTP_DATE_SIZE], date[HTTP_DATE_SIZE];
 };
 
 void http_response_init(struct http_response *response, size_t body_max);
@@ -46,5 +50,11 @@ bool http_response_feed(struct http_response *response, struct span bytes);
 
 /* The connection has ended in order: the answer is complete or wrong from here on. */
 void http_response_end(struct http_response *response);
+
+/* Returns the number of seconds that the Retry-After header asks the client to wait (RFC 9110,
+ * 10.2.3), or 0 if it is missing, malformed or in the past. A date is compared with the Date header
+ * of the response, so that clock skew does not matter; without one, it is compared with `now`, a
+ * Unix time. The server chooses the value, so the caller must limit it. */
+uint64_t http_response_retry_after(const struct http_response *response, int64_t now);
 
 #endif

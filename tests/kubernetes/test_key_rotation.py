@@ -279,3 +279,16 @@ def test_what_trying_again_does_not_help_ends_at_once(cluster, server, words, re
     process = pods.command(*words)
     output = process.communicate(timeout=PATIENCE_SECONDS)[0]
     assert process.returncode == 1 and reason in output, output
+
+
+def test_retry_after_delays_the_next_request_for_the_secret(pods):
+    """The header asks for more than the 5 s that the command pauses after any failure."""
+    def overloaded_once(handler):
+        pods.server.fault = None
+        handler.start(429, "application/json", {"Retry-After": "8", "Content-Length": "0"})
+        return True
+    pods.server.fault = overloaded_once
+    status, output = pods.rotate()
+    assert status == 0 and "429 Too Many Requests" in output, output
+    rejected, following = pods.server.requests[:2]
+    assert following.time - rejected.time >= 8

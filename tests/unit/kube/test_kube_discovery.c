@@ -3,6 +3,7 @@
 #include "kube_discovery.h"
 #include "kube_lists.h"
 #include "later_clock.h"
+#include "time_units.h"
 
 struct outcome {
     unsigned count;
@@ -311,4 +312,69 @@ TEST_F(it_may_be_freed_inside_an_answer, set_up, tear_down)
     assert_true(loop_until(*state, &outcome.count, 1));
     loop_turn(*state, false);
     assert_int_equal(outcome.count, 1);
+}
+
+/* The first response has this status and these headers. No request may follow for `seconds`. */
+static void assert_backs_off(struct loop *loop, const char *head, unsigned seconds)
+{
+    char answer[512];
+    unsigned before = server.requests;
+    snprintf(answer, sizeof answer, "HTTP/1.1 %s\r\n\r\n", head);
+    server.answer = answer;
+    clock_stop();
+    discover(loop, "provider=k8s", false);
+    server.answer = one_pod;
+    clock_stands_at += seconds * NANOSECONDS_PER_S - 1;
+    discover(loop, "provider=k8s", false);
+    assert_int_equal(server.requests, before + 1);
+    assert_non_null(strstr(outcome.error, "the API server says "));
+    clock_stands_at++;
+    discover(loop, "provider=k8s", false);
+    assert_int_equal(server.requests, before + 2);
+    assert_int_equal(outcome.endpoint_count, 1);
+    clock_stands_at += KUBE_ALONE_PAUSE_NS;
+    clock_go_on();
+}
+
+TEST_F(retry_after_in_seconds_is_honored_for_429_and_503, set_up, tear_down)
+{
+    assert_backs_off(*state, "429 Too Many Requests\r\nRetry-After: 30", 30);
+    assert_backs_off(*state, "503 Service Unavailable\r\nretry-after:7 ", 7);
+}
+
+TEST_F(retry_after_date_is_relative_to_the_server_clock, set_up, tear_down)
+{
+#define DATED "429 Too Many Requests\r\nDate: Sun, 06 Nov 1994 08:49:37 GMT\r\nRetry-After: "
+    assert_backs_off(*state, DATED "Sun, 06 Nov 1994 08:50:07 GMT", 30);
+    assert_backs_off(*state, DATED "Sunday, 06-Nov-94 08:50:17 GMT", 40);
+    assert_backs_off(*state, DATED "Sun Nov  6 08:50:27 1994", 50);
+}
+
+TEST_F(retry_after_is_limited, set_up, tear_down)
+{
+    assert_backs_off(*state, "429 Busy\r\nRetry-After: 99999999999999999999999999",
+                     KUBE_RETRY_AFTER_MAX_S);
+    assert_backs_off(*state, "503 Busy\r\nRetry-After: Fri, 31 Dec 2999 23:59:59 GMT",
+                     KUBE_RETRY_AFTER_MAX_S);
+}
+
+TEST_F(unusable_retry_after_leaves_the_normal_pause, set_up, tear_down)
+{
+    assert_backs_off(*state, "429 Busy\r\nRetry-After: -30", 1);
+    assert_backs_off(*state, "429 Busy\r\nRetry-After: soon", 1);
+    assert_backs_off(*state, "429 Busy\r\nRetry-After: Sun, 06 Nov 1994 08:49:37 GMT", 1);
+    assert_backs_off(*state, "500 Internal Server Error\r\nRetry-After: 30", 1);
+}
+
+TEST_F(retry_after_applies_to_all_settings, set_up, tear_down)
+{
+    server.answers[1] = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 30\r\n\r\n";
+    discover(*state, "provider=k8s namespace=cached", false);
+    discover(*state, "provider=k8s namespace=rejected", false);
+    clock_offset_s += 2;
+    discover(*state, "provider=k8s namespace=cached", false);
+    assert_int_equal(outcome.endpoint_count, 1);
+    discover(*state, "provider=k8s namespace=new", false);
+    assert_non_null(strstr(outcome.error, "Retry-After"));
+    assert_int_equal(server.requests, 2);
 }
