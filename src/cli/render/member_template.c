@@ -3,75 +3,58 @@
 #include "member_template.h"
 
 #include "array.h"
-#include "json_reader.h"
-#include "members_output.h"
+#include "json_writer.h"
+#include "member_index.h"
 #include "readable_text.h"
 #include "words.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-enum part_kind { PART_TEXT, PART_VALUE, PART_EACH, PART_BETWEEN, PART_ELSE, PART_END };
-
-enum field {
-    FIELD_NAME,
-    FIELD_IP,
-    FIELD_HOST,
-    FIELD_PORT,
-    FIELD_ADDRESS,
-    FIELD_STATUS,
-    FIELD_TAG,
-    FIELD_COUNT,
-    FIELD_NUMBER, /* of the block's members; no condition can be about it */
-};
-
-static const char *const field_names[FIELD_COUNT] = {"name",    "ip",     "host", "port",
-                                                     "address", "status", "tag."};
+enum part_kind { PART_TEXT, PART_VALUE, PART_NUMBER, PART_EACH, PART_BETWEEN, PART_ELSE, PART_END };
 
 struct part {
     enum part_kind kind;
-    enum field field;   /* of a value */
-    struct span text;   /* of a text; of each: the conditions; of a tag: its key */
-    struct span absent; /* of a tag: the value for members without it */
-    size_t line;
+    enum member_field field; /* of a PART_VALUE */
+    struct span text;        /* the literal of a PART_TEXT, or the key of a tag */
+    struct span fallback;    /* of a tag: the value for members without it */
+    /* The conditions of a PART_EACH, as a range of the template's array. */
+    size_t first_condition, condition_count;
 };
 
 struct member_template {
     struct part *parts; /* owned */
     size_t count;
+    struct member_condition *conditions; /* owned; those of all blocks */
+    size_t condition_count;
 };
 
-/* --- words --- */
+/* --- parsing --- */
 
 static const char blanks[] = " \t\r\n";
 
-/* "name" or "tag.KEY"; FIELD_COUNT: neither. */
-static enum field find_field(struct span word, struct span *key)
+/* Parses "name", "tag.KEY" and so on. Returns false if `word` names no field. */
+static bool parse_field(struct span word, enum member_field *field, struct span *key)
 {
-    if (span_starts_with(word, "tag.") && word.size > strlen("tag.")) {
-        *key = span_from(word, strlen("tag."));
-        return FIELD_TAG;
-    }
-    enum field field = FIELD_NAME;
-    while (field < FIELD_TAG && !span_equal_text(word, field_names[field]))
-        field++;
-    return field < FIELD_TAG ? field : FIELD_COUNT;
+    static const char *const names[FIELD_TAG] = {"name", "ip", "host", "port", "address", "status"};
+    for (*field = FIELD_NAME; *field < FIELD_TAG; ++*field)
+        if (span_equal_text(word, names[*field]))
+            return true;
+    return span_cut_start(word, "tag.", key) && key->size > 0;
 }
 
-/* "status!=left" has the operator "!=", "status=left" the operator "="; false: it has none. */
-static bool split_condition(struct span word, struct span *left, struct span *right, bool *equal)
+/* Parses "FIELD=VALUE" or "FIELD!=VALUE". */
+static bool parse_condition(struct span word, struct member_condition *condition)
 {
-    const uint8_t *sign = word.size > 0 ? memchr(word.data, '=', word.size) : NULL;
+    const uint8_t *sign = memchr(word.data, '=', word.size);
     if (!sign)
         return false;
-    size_t place = (size_t)(sign - word.data);
-    *equal = place == 0 || word.data[place - 1] != '!';
-    *left = span_make(word.data, *equal ? place : place - 1);
-    *right = span_from(word, place + 1);
-    return true;
+    size_t offset = (size_t)(sign - word.data);
+    bool negated = offset > 0 && word.data[offset - 1] == '!';
+    *condition =
+        (struct member_condition){.value = span_from(word, offset + 1), .negated = negated};
+    return parse_field(span_make(word.data, offset - negated), &condition->field, &condition->key);
 }
-
-/* --- reading a template --- */
 
 struct template_reader {
     struct member_template *template;
@@ -97,13 +80,12 @@ static bool add(struct template_reader *reader, struct part part)
         return refuse(reader, part.text,
                       "is one word or text too much; a template has at most "
                       "65,536");
-    part.line = reader->line;
     return array_append(&template->parts, &template->count, &part, sizeof part) ||
            buffer_refuse(reader->error, "out of memory");
 }
 
 /* NULL when the members can have this value, else what is wrong with it. */
-static const char *find_fault(enum field field, struct span value)
+static const char *find_fault(enum member_field field, struct span value)
 {
     /* No member of a list has the last one, so all of them meet status!=none. */
     static const char *const statuses[] = {"alive", "leaving", "left", "failed", "none"};
@@ -120,20 +102,37 @@ static const char *find_fault(enum field field, struct span value)
     return "is no status of members; there are alive, leaving, left and failed";
 }
 
-static bool read_conditions(struct template_reader *reader, struct span conditions)
+static bool add_condition(struct template_reader *reader, struct member_condition condition)
 {
-    for (struct span rest = conditions, word; (word = take_word(&rest)).size > 0;) {
-        struct span left = SPAN_EMPTY, right, key;
-        bool equal, good = split_condition(word, &left, &right, &equal);
-        enum field field = find_field(left, &key);
-        if (!good || field == FIELD_COUNT)
+    struct member_template *template = reader->template;
+    return array_append(&template->conditions, &template->condition_count, &condition,
+                        sizeof condition) ||
+           buffer_refuse(reader->error, "out of memory");
+}
+
+/* Parses the conditions of the block that `each` opens. Without a condition on the status, a block
+ * selects live members only. */
+static bool read_conditions(struct template_reader *reader, struct part *each)
+{
+    const struct member_condition alive = {.field = FIELD_STATUS, .value = span_text("alive")};
+    bool has_status = false;
+    each->first_condition = reader->template->condition_count;
+    for (struct span rest = each->text, word; (word = take_word(&rest)).size > 0;) {
+        struct member_condition condition;
+        if (!parse_condition(word, &condition))
             return refuse(reader, word,
                           "is no condition; write one as status=alive, tag.KEY=VALUE "
                           "or name!=VALUE, without blanks");
-        const char *fault = find_fault(field, right);
+        const char *fault = find_fault(condition.field, condition.value);
         if (fault)
             return refuse(reader, word, fault);
+        if (!add_condition(reader, condition))
+            return false;
+        has_status = has_status || condition.field == FIELD_STATUS;
     }
+    if (!has_status && !add_condition(reader, alive))
+        return false;
+    each->condition_count = reader->template->condition_count - each->first_condition;
     return true;
 }
 
@@ -156,16 +155,15 @@ static bool refuse_value(const struct template_reader *reader, struct span word)
 
 static bool read_value(struct template_reader *reader, struct span word, struct span rest)
 {
-    struct part part = {.kind = PART_VALUE};
-    part.field = span_equal_text(word, "number") ? FIELD_NUMBER : find_field(word, &part.text);
-    if (part.field == FIELD_COUNT)
+    struct part part = {.kind = span_equal_text(word, "number") ? PART_NUMBER : PART_VALUE};
+    if (part.kind == PART_VALUE && !parse_field(word, &part.field, &part.text))
         return refuse_value(reader, word);
     if (reader->block_line == 0 || reader->section == PART_ELSE)
         return refuse(reader, word,
                       "is about a member, and stands between {{each}} and {{end}} "
                       "or {{else}} only");
     if (rest.size > 0 && part.field == FIELD_TAG && span_equal_text(take_word(&rest), "or"))
-        part.absent = span_trim_start(rest, blanks);
+        part.fallback = span_trim_start(rest, blanks);
     else if (rest.size > 0)
         return refuse(reader, rest, "is too much; only a tag may have more: {{tag.KEY or VALUE}}");
     return add(reader, part);
@@ -187,8 +185,8 @@ static bool read_mark(struct template_reader *reader, enum part_kind kind, struc
                          : kind == PART_EACH ? reader->line
                                              : reader->block_line;
     reader->section = kind;
-    return (kind != PART_EACH || read_conditions(reader, rest)) &&
-           add(reader, (struct part){.kind = kind, .text = rest});
+    struct part part = {.kind = kind, .text = rest};
+    return (kind != PART_EACH || read_conditions(reader, &part)) && add(reader, part);
 }
 
 static enum part_kind find_mark(struct span word)
@@ -282,8 +280,10 @@ struct member_template *member_template_new(struct span text, struct buffer *err
 
 void member_template_free(struct member_template *template)
 {
-    if (template)
-        free(template->parts);
+    if (!template)
+        return;
+    free(template->parts);
+    free(template->conditions);
     free(template);
 }
 
@@ -298,9 +298,7 @@ static bool is_plain(uint8_t c)
 static void append_escaped(struct buffer *out, struct span value, enum template_escape escape)
 {
     size_t start = out->size;
-    if (escape == ESCAPE_NOTHING) {
-        buffer_append_span(out, value);
-    } else if (escape == ESCAPE_TEXT) {
+    if (escape == ESCAPE_TEXT) {
         buffer_append_readable(out, value);
     } else if (escape == ESCAPE_JSON) { /* its quotes are the template's */
         json_append_string(out, value);
@@ -327,51 +325,20 @@ static bool find_tag(const struct rpc_member *member, struct span key, struct sp
     return false;
 }
 
-static void append_field(struct buffer *out, const struct rpc_member *member,
+static void append_value(struct buffer *out, const struct rpc_member *member,
                          const struct part *part, enum template_escape escape)
 {
-    enum field field = part->field;
-    struct span value = SPAN_EMPTY;
-    if (field == FIELD_IP)
-        member_append_ip(out, member);
-    else if (field == FIELD_HOST)
-        member_append_host(out, member);
-    else if (field == FIELD_PORT)
-        buffer_printf(out, "%u", member->port);
-    else if (field == FIELD_ADDRESS)
-        member_append_address(out, member);
-    else if (field == FIELD_TAG && !find_tag(member, part->text, &value))
-        buffer_append_span(out, part->absent); /* the template's own text */
+    struct span value;
+    if (part->field == FIELD_NAME)
+        append_escaped(out, member->name, escape);
+    else if (part->field == FIELD_STATUS)
+        append_escaped(out, member->status, escape);
+    else if (part->field != FIELD_TAG)
+        member_append_field(out, member, part->field); /* addresses and ports need no escaping */
+    else if (find_tag(member, part->text, &value))
+        append_escaped(out, value, escape);
     else
-        append_escaped(out,
-                       field == FIELD_TAG    ? value
-                       : field == FIELD_NAME ? member->name
-                                             : member->status,
-                       escape);
-}
-
-/* --- conditions --- */
-
-static bool matches(const struct rpc_member *member, struct span word, bool *about_status)
-{
-    struct span left, right;
-    struct part part = {.kind = PART_VALUE};
-    bool equal;
-    if (!split_condition(word, &left, &right, &equal))
-        return false;
-    part.field = find_field(left, &part.text);
-    *about_status = *about_status || part.field == FIELD_STATUS;
-    BUFFER(value, RENDERED_SIZE_MAX);
-    append_field(&value, member, &part, ESCAPE_NOTHING);
-    return span_equal(buffer_span(&value), right) == equal;
-}
-
-static bool is_wanted(const struct rpc_member *member, struct span conditions)
-{
-    bool about_status = false, wanted = true;
-    for (struct span word; wanted && (word = take_word(&conditions)).size > 0;)
-        wanted = matches(member, word, &about_status);
-    return wanted && (about_status || span_equal_text(member->status, "alive"));
+        buffer_append_span(out, part->fallback); /* written by the template's author */
 }
 
 /* --- rendering --- */
@@ -379,6 +346,7 @@ static bool is_wanted(const struct rpc_member *member, struct span conditions)
 struct rendering {
     const struct member_template *template;
     const struct member_list *list;
+    const struct member_index *index;
     enum template_escape escape;
     struct buffer *out;
 };
@@ -392,11 +360,11 @@ static size_t write_section(const struct rendering *rendering, size_t place,
         const struct part *part = &template->parts[place];
         if (part->kind == PART_TEXT) {
             buffer_append_span(rendering->out, part->text);
-        } else if (part->kind == PART_VALUE && part->field == FIELD_NUMBER) {
+        } else if (part->kind == PART_NUMBER) {
             buffer_printf(rendering->out, "%zu", number);
         } else if (part->kind == PART_VALUE) {
             assert(member); /* the reader takes values only there */
-            append_field(rendering->out, member, part, rendering->escape);
+            append_value(rendering->out, member, part, rendering->escape);
         } else {
             break;
         }
@@ -420,11 +388,16 @@ static size_t write_block(const struct rendering *rendering, size_t each)
         other = find_section(template, between + 1);
     size_t end =
         template->parts[other].kind == PART_ELSE ? find_section(template, other + 1) : other;
+    const struct part *block = &template->parts[each];
+    const struct member_condition *conditions = &template->conditions[block->first_condition];
+    /* A block with nothing to repeat only needs to know whether any member matches. */
+    bool is_empty = between == each + 1 && other <= between + 1;
     size_t written = 0;
-    for (size_t i = 0; i < rendering->list->count; i++) {
+    for (size_t i = 0; !rendering->out->failed && !(is_empty && written > 0); i++) {
+        i = member_index_next(rendering->index, conditions, block->condition_count, i);
+        if (i == rendering->list->count)
+            break;
         const struct rpc_member *member = &rendering->list->members[i];
-        if (!is_wanted(member, template->parts[each].text))
-            continue;
         if (written++ > 0 && template->parts[between].kind == PART_BETWEEN)
             write_section(rendering, between + 1, member, written);
         write_section(rendering, each + 1, member, written);
@@ -437,7 +410,10 @@ static size_t write_block(const struct rendering *rendering, size_t each)
 bool member_template_render(const struct member_template *template, const struct member_list *list,
                             enum template_escape escape, struct buffer *out)
 {
-    const struct rendering rendering = {template, list, escape, out};
+    SCOPED(member_index_fini) struct member_index index;
+    if (!member_index_init(&index, list))
+        return false;
+    const struct rendering rendering = {template, list, &index, escape, out};
     for (size_t place = 0; place < template->count;) {
         place = write_section(&rendering, place, NULL, 0);
         if (place < template->count)

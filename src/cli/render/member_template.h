@@ -23,7 +23,6 @@ enum template_escape {
     ESCAPE_WORD, /* letters, digits and "_", ".", ":", "-"; anything else becomes "_" */
     ESCAPE_JSON, /* for a place between double quotes, in YAML, too */
     ESCAPE_TEXT, /* control characters only, so that a value stays in its line */
-    ESCAPE_NOTHING,
 };
 
 struct member_template;

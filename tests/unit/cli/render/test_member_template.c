@@ -1,6 +1,8 @@
 /* Templates of `serf render`. */
 #include "member_template.h"
 
+#include <stdio.h>
+
 #include "unit_test.h"
 
 static const uint8_t address[] = {10, 0, 0, 5};
@@ -107,4 +109,76 @@ TEST(an_error_names_the_line_and_the_remedy)
     refuses("{{each role=web}}{{end}}", "\"role=web\" is no condition; write one as status=alive");
     refuses("{{each}}{{name or x}}{{end}}", "\"or x\" is too much");
     refuses("{{each}}{{end x}}", "\"x\" is too much");
+}
+
+/* --- cost --- */
+
+static size_t operations; /* comparisons, tags read and conditions parsed */
+
+int __real_span_compare(struct span a, struct span b);
+int __wrap_span_compare(struct span a, struct span b);
+bool __real_rpc_map_next(struct rpc_walker *walker, struct span *key, struct span *value);
+bool __wrap_rpc_map_next(struct rpc_walker *walker, struct span *key, struct span *value);
+struct span __real_take_word(struct span *text);
+struct span __wrap_take_word(struct span *text);
+
+int __wrap_span_compare(struct span a, struct span b)
+{
+    operations++;
+    return __real_span_compare(a, b);
+}
+
+bool __wrap_rpc_map_next(struct rpc_walker *walker, struct span *key, struct span *value)
+{
+    operations++;
+    return __real_rpc_map_next(walker, key, value);
+}
+
+struct span __wrap_take_word(struct span *text)
+{
+    operations++;
+    return __real_take_word(text);
+}
+
+/* Renders `count` blocks for as many members, and returns the operations that it took. Member N is
+ * named N and has the tags role=web and N=yes. Block N is `before`, N and `after`, and must produce
+ * one "x". */
+static size_t rendering_cost(const char *before, const char *after, unsigned count)
+{
+    enum { MEMBERS_MAX = 1000 };
+    static struct rpc_member members[MEMBERS_MAX];
+    static char tags[MEMBERS_MAX][32];
+    BUFFER(text, TEMPLATE_SIZE_MAX);
+    BUFFER(out, RENDERED_SIZE_MAX);
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(tags[i], sizeof tags[i], "\x82\xa3%03u\xa3yes\xa4role\xa3web", i % MEMBERS_MAX);
+        members[i] = (struct rpc_member){.name = span_make(tags[i] + 2, 3),
+                                         .status = span_text("alive"),
+                                         .tags = span_text(tags[i])};
+        buffer_printf(&text, "%s%03u%s", before, i, after);
+    }
+    const struct member_list list = {.members = members, .count = count};
+    operations = 0;
+    struct member_template *template = member_template_new(buffer_span(&text), IGNORED_ERROR);
+    assert_non_null(template);
+    assert_true(member_template_render(template, &list, ESCAPE_WORD, &out));
+    member_template_free(template);
+    assert_int_equal(out.size, count);
+    return operations;
+}
+
+/* Ten times the blocks and members cost a hundred times as much if each pair is tested. */
+TEST(cost_is_not_blocks_times_members)
+{
+    static const char *const blocks[][2] = {
+        {"{{each name=", "}}x{{end}}"},
+        {"{{each tag.role=web tag.", "=yes}}x{{end}}"},
+        {"{{each tag.", "!=}}x{{end}}"},
+        {"{{each tag.role!=web name!=", "}}y{{else}}x{{end}}"},
+        {"{{each name!=", "}}{{else}}y{{end}}x"},
+    };
+    for (size_t i = 0; i < sizeof blocks / sizeof blocks[0]; i++) {
+        size_t small = rendering_cost(blocks[i][0], blocks[i][1], 100);
+        assert_in_range(rendering_cost(blocks[i][0], blocks[i][1], 1000), small, 20 * small);
+    }
 }

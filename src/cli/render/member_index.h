@@ -1,0 +1,49 @@
+/* An inverted index over a member list, which answers the conditions of template blocks.
+ *
+ * A template can have a block for every service or host. Testing each member against each block
+ * would cost members times blocks, so the members are instead sorted once by each of their
+ * attributes, and a block finds its members by binary search. */
+#ifndef CLI_MEMBER_INDEX_H
+#define CLI_MEMBER_INDEX_H
+
+#include "member_list.h"
+
+enum member_field {
+    FIELD_NAME,
+    FIELD_IP,
+    FIELD_HOST,
+    FIELD_PORT,
+    FIELD_ADDRESS,
+    FIELD_STATUS,
+    FIELD_TAG,
+};
+
+/* Appends the unescaped value of any field except FIELD_TAG. */
+void member_append_field(struct buffer *out, const struct rpc_member *member,
+                         enum member_field field);
+
+/* "FIELD=VALUE" or "FIELD!=VALUE". A missing tag has the empty value. */
+struct member_condition {
+    enum member_field field;
+    struct span key; /* of the tag; empty for other fields */
+    struct span value;
+    bool negated;
+};
+
+struct member_index {
+    struct index_entry *entries; /* owned; sorted by field, key, value and member */
+    size_t entry_count, member_count;
+    struct buffer values; /* the text of the fields, which entries point into */
+};
+
+/* Indexes `list`, which must outlive the index. Returns false if memory runs out. Call
+ * member_index_fini in either case. */
+bool member_index_init(struct member_index *index, const struct member_list *list);
+void member_index_fini(struct member_index *index);
+
+/* Returns the position in the list of the first member at or after `from` that meets all `count`
+ * conditions, or the number of members if there is none. */
+size_t member_index_next(const struct member_index *index,
+                         const struct member_condition *conditions, size_t count, size_t from);
+
+#endif
