@@ -30,23 +30,39 @@ static void write_head(struct page *page, const char *name, const char *help, co
     buffer_printf(page->out, "# HELP %s %s\n# TYPE %s %s\n", name, help ? help : "", name, type);
 }
 
-static void append_character(struct buffer *out, const uint8_t *p, size_t size)
+static bool is_lowercase_hex_digit(uint8_t c)
 {
-    uint8_t c = p[0];
-    if (c == '\n')
-        buffer_append_text(out, "\\n");
-    else if (c == '"' || c == '\\')
-        buffer_printf(out, "\\%c", c);
-    else if (size == 0 || c < ' ' || c == 0x7f)
-        buffer_printf(out, "\\\\x%02x", c);
-    else
-        buffer_append(out, p, size);
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
 }
 
-/* A label's value in quotes. Control characters and invalid UTF-8 are shown as `\x1b`. */
+/* Whether the text starts with the four characters of a byte escape, such as `\x1b`. */
+static bool starts_like_byte_escape(struct span text)
+{
+    return text.size >= 4 && span_starts_with(text, "\\x") &&
+           is_lowercase_hex_digit(text.data[2]) && is_lowercase_hex_digit(text.data[3]);
+}
+
+/* Writes a quoted label value. The format has no way to carry arbitrary bytes, so a control
+ * character or invalid UTF-8 becomes the literal text `\x1b`. A backslash that would read as the
+ * start of such an escape becomes `\x5c`. Distinct names therefore get distinct labels, which
+ * matters because Prometheus drops the samples of a duplicate series. */
 static void write_label(struct buffer *out, struct span value)
 {
-    utf8_append_quoted(out, value, append_character);
+    buffer_append_u8(out, '"');
+    while (value.size > 0) {
+        uint8_t c = value.data[0];
+        size_t size = utf8_size(value.data, value.size);
+        if (c == '\n')
+            buffer_append_text(out, "\\n");
+        else if (size == 0 || c < ' ' || c == 0x7f || starts_like_byte_escape(value))
+            buffer_printf(out, "\\\\x%02x", c);
+        else if (c == '"' || c == '\\')
+            buffer_printf(out, "\\%c", c);
+        else
+            buffer_append(out, value.data, size);
+        value = span_from(value, size > 0 ? size : 1);
+    }
+    buffer_append_u8(out, '"');
 }
 
 /* A name without labels, with its head. */

@@ -157,3 +157,29 @@ TEST_F(a_door_that_is_open_to_plaintext_shows, begin, end)
     assert_contains(text, "\nserf_accepts_unlabelled 0\n");
     assert_null(strstr(text, "serf_peer"));
 }
+
+TEST_F(names_that_look_like_each_others_escapes_get_distinct_labels, begin, end)
+{
+    static const char *const cases[][2] = {
+        {"a\x1b", "a\\\\x1b"},
+        {"a\\x1b", "a\\\\x5cx1b"},
+        {"a\\x5cx1b", "a\\\\x5cx5cx1b"},
+        {"a\\\x1b", "a\\\\\\\\x1b"},
+        {"b\xff", "b\\\\xff"},
+        {"b\\xff", "b\\\\x5cxff"},
+        {"c\n", "c\\n"},
+        {"c\\n", "c\\\\n"},
+        {"DOMAIN\\xavier", "DOMAIN\\\\xavier"},
+    };
+    enum { CASES = sizeof cases / sizeof cases[0] };
+    for (size_t i = 0; i < CASES; i++)
+        for (size_t count = 0; count <= i; count++)
+            name_counts_add(&serf.events_by_name, span_text(cases[i][0]));
+
+    const char *text = page();
+    for (size_t i = 0; i < CASES; i++) {
+        char line[128];
+        snprintf(line, sizeof line, "serf_events_total{name=\"%s\"} %zu\n", cases[i][1], i + 1);
+        assert_contains(text, line);
+    }
+}
