@@ -1,4 +1,4 @@
-/* What a node reports, as the argument of a call. */
+/* Constructors for the effects that a node reports, for use as function arguments. */
 #ifndef TESTS_CLUSTER_EVENTS_H
 #define TESTS_CLUSTER_EVENTS_H
 
@@ -20,7 +20,7 @@
                                       .name = (its_name),                                          \
                                       .payload = (its_payload)}})
 
-/* To a query of our own. */
+/* A response to a query that the local member started. */
 #define ANSWER(its_kind, number, sender, its_payload, its_status)                                  \
     (&(const struct effect){.kind = (its_kind),                                                    \
                             .answer = {.query = (number),                                          \

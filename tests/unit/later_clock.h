@@ -1,5 +1,5 @@
-/* A clock that is ahead by as much as the test says, and stands still when it wants. Its program is
- * linked with `later_clock` (meson.build), which puts this in front of the library's. */
+/* A fake monotonic clock that a test can advance or freeze. Link the test with `later_clock`
+ * (meson.build), which wraps clock_gettime and timerfd_settime. */
 #ifndef UNIT_LATER_CLOCK_H
 #define UNIT_LATER_CLOCK_H
 
@@ -8,7 +8,7 @@
 #include <time.h>
 
 static time_t clock_offset_s;
-static uint64_t clock_stands_at; /* nanoseconds; 0: it runs */
+static uint64_t clock_stands_at; /* nanoseconds; 0 while the clock runs */
 
 int __real_clock_gettime(clockid_t clock, struct timespec *now);
 int __wrap_clock_gettime(clockid_t clock, struct timespec *now);
@@ -31,8 +31,7 @@ int __real_timerfd_settime(int descriptor, int flags, const struct itimerspec *w
 int __wrap_timerfd_settime(int descriptor, int flags, const struct itimerspec *when,
                            struct itimerspec *before);
 
-/* Nobody knows when the test moves the clock: a loop that waits for a time looks at it each
- * millisecond. */
+/* The test can move the clock at any moment, so a waiting event loop polls it every millisecond. */
 int __wrap_timerfd_settime(int descriptor, int flags, const struct itimerspec *when,
                            struct itimerspec *before)
 {
@@ -42,7 +41,7 @@ int __wrap_timerfd_settime(int descriptor, int flags, const struct itimerspec *w
     return __real_timerfd_settime(descriptor, flags & ~TFD_TIMER_ABSTIME, &soon, before);
 }
 
-/* From now on time passes only when the test says so: clock_stands_at += N. */
+/* Freezes the clock. Advance it with `clock_stands_at += N`. */
 static inline void clock_stop(void)
 {
     struct timespec now;
@@ -50,7 +49,7 @@ static inline void clock_stop(void)
     clock_stands_at = (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
 }
 
-/* It is not put back: the clock is a little ahead from now on. */
+/* Lets the clock run again. It never goes backwards, so it stays ahead of real time. */
 static inline void clock_go_on(void)
 {
     struct timespec now;

@@ -1,4 +1,4 @@
-/* A network of the test's own, with nothing in it but a loopback interface that is up. */
+/* Moves the test into a private network namespace that has only a loopback interface. */
 #ifndef TESTS_OWN_NETWORK_H
 #define TESTS_OWN_NETWORK_H
 
@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* False where the system does not allow it: the test is then skipped. */
+/* Returns false if the system does not allow it, in which case the test should be skipped. */
 static inline bool enter_own_network(void)
 {
     struct ifreq loopback = {.ifr_name = "lo", .ifr_flags = IFF_UP};

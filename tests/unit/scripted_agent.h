@@ -1,5 +1,5 @@
-/* An agent that says what the test prepared, whatever it is asked, byte by byte, and then closes.
- * Where the test wants it to, it first hears a request. */
+/* A fake agent for RPC client tests. It sends prepared bytes one at a time, whatever the request,
+ * and then closes the connection. It can be told to wait for a request at given points. */
 #ifndef TESTS_CLI_SCRIPTED_AGENT_H
 #define TESTS_CLI_SCRIPTED_AGENT_H
 
@@ -23,11 +23,11 @@ struct script {
     pid_t child;
     char address[32];
     struct buffer said;
-    bool silent;                      /* does not close when all is said */
-    bool whole;                       /* says in one piece what is between two requests */
-    size_t pauses[SCRIPT_PAUSES_MAX]; /* places in `said` before which it hears a request */
+    bool silent;                      /* keep the connection open after the last byte */
+    bool whole;                       /* send everything between two requests in one write */
+    size_t pauses[SCRIPT_PAUSES_MAX]; /* offsets in `said` at which to wait for a request */
     unsigned pause_count;
-    const char *wanted; /* it closes if the last request it hears lacks this; NULL: anything does */
+    const char *wanted; /* close unless the last request contains this; may be NULL */
 };
 
 static inline void script_init(struct script *script)

@@ -1,5 +1,5 @@
-/* What the tests of the agent's files share. Each test executable is one source file, so that all
- * of it lives here. */
+/* Helpers shared by the agent's unit tests. They are defined in this header because each test
+ * program is a single source file. */
 #ifndef TESTS_AGENT_SUPPORT_H
 #define TESTS_AGENT_SUPPORT_H
 

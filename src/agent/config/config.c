@@ -6,6 +6,7 @@
 #include "config_internal.h"
 #include "serf.h"
 #include "log.h"
+#include "system_log.h"
 
 #include <assert.h>
 #include <unistd.h>

@@ -195,7 +195,7 @@ static bool position_of(const void *serf, struct span member, struct coordinate 
 
 static void look_at_member(struct look *look, const struct member_view *member)
 {
-    const struct member_past *past =
+    const struct member_history_entry *past =
         member_history_find(&look->agent->metrics.members, member->name);
     if (past && past->flaps >= FLAPS_MIN && look->now - past->failed < FLAP_PERIOD_S) {
         name(&look->flapping, member->name);

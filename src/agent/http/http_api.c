@@ -8,6 +8,7 @@
 #include "metrics.h"
 #include "msgpack.h"
 #include "web_ui.h"
+#include "metric_page.h"
 
 #include <stdlib.h>
 
@@ -280,7 +281,8 @@ static void answer_list(struct agent *agent, struct http_exchange *exchange, con
 static bool write_member(const struct agent *agent, const struct member_view *member,
                          struct buffer *out)
 {
-    const struct member_past *past = member_history_find(&agent->metrics.members, member->name);
+    const struct member_history_entry *past =
+        member_history_find(&agent->metrics.members, member->name);
     buffer_append_u8(out, '{');
     member_json_append(out, member);
     buffer_printf(out, ",\"protocol\":{\"max\":%u,\"min\":%u,\"version\":%u},\"since\":",

@@ -1,10 +1,13 @@
-/* Under a storm of events, each of which is a line, what a line costs is most of what an event costs.
- * So a line is composed only when the output or a subscriber wants its level. */
+/* Routes log lines to standard output, the ring buffer and the subscribers.
+ *
+ * Every event is logged, so under heavy event load, logging dominates the cost of an event. A line
+ * is therefore formatted only if the output or a subscriber wants its level. */
 #include "log.h"
 
 #include "array.h"
 #include "log_format.h"
 #include "log_output.h"
+#include "log_ring.h"
 #include "readable_text.h"
 #include "sockets.h"
 #include "words.h"
@@ -14,90 +17,11 @@
 #include <stdlib.h>
 #include <time.h>
 
-/* --- the last lines ---
- *
- * They are kept without being composed, since most are never read. */
-
-struct log_line {
-    char *bytes; /* owned, of `capacity`; the text as it was logged, cut at LOG_LINE_SIZE_MAX */
-    size_t size, capacity;
-    time_t time;
-    enum log_level level;
-};
-
-/* At most LOG_RING_LINES lines with LOG_RING_BYTES_MAX bytes. The oldest give way. */
-struct log_ring {
-    struct log_line lines[LOG_RING_LINES];
-    size_t start, count, bytes;
-};
-
-enum {
-    CAPACITY_STEP = 64,
-    PREFIX_SIZE = 28, /* counted for the time and level that a line is read with */
-};
-
-static void log_line_fini(struct log_line *line)
-{
-    free(line->bytes);
-    *line = (struct log_line){0};
-}
-
-/* Copies the text, perhaps into the old line's memory. False, and empty, when memory is out. */
-static bool log_line_set(struct log_line *line, time_t time, enum log_level level, struct span text)
-{
-    size_t size = text.size < LOG_LINE_SIZE_MAX ? text.size : LOG_LINE_SIZE_MAX;
-    size_t capacity = (size / CAPACITY_STEP + 1) * CAPACITY_STEP;
-    if (line->capacity < size || line->capacity > 2 * capacity) {
-        log_line_fini(line);
-        line->bytes = malloc(capacity);
-        if (!line->bytes)
-            return false;
-        line->capacity = capacity;
-    }
-    if (size > 0)
-        memcpy(line->bytes, text.data, size);
-    line->size = size;
-    line->time = time;
-    line->level = level;
-    return true;
-}
-
-static size_t cost_of(const struct log_line *line)
-{
-    return line->size + PREFIX_SIZE;
-}
-
-static void drop_oldest(struct log_ring *ring)
-{
-    ring->bytes -= cost_of(&ring->lines[ring->start]);
-    ring->start = (ring->start + 1) % LOG_RING_LINES;
-    ring->count--;
-}
-
-/* A full ring's oldest line leaves its memory to the newest. */
-static void log_ring_add(struct log_ring *ring, time_t time, enum log_level level, struct span text)
-{
-    if (ring->count == LOG_RING_LINES)
-        drop_oldest(ring);
-    struct log_line *line = &ring->lines[(ring->start + ring->count) % LOG_RING_LINES];
-    if (!log_line_set(line, time, level, text))
-        return;
-    ring->count++;
-    ring->bytes += cost_of(line);
-    while (ring->bytes > LOG_RING_BYTES_MAX) {
-        struct log_line *oldest = &ring->lines[ring->start];
-        drop_oldest(ring);
-        log_line_fini(oldest);
-    }
-}
-
-/* --- the log --- */
-
 enum {
     HELD_BYTES_MAX = 1024 * 1024,
     DEFERRED_LINES_MAX = 64,                     /* logged by subscribers during one delivery */
     JSON_LINE_SIZE_MAX = 64 * LOG_LINE_SIZE_MAX, /* message and fields, escaped */
-    STARTUP_WAIT_MS = 1000, /* for a reader that is slow before the agent runs */
+    STARTUP_WAIT_MS = 1000,                      /* how long a write may block during startup */
 };
 
 static const char log_indent[] = "    ";
@@ -111,23 +35,23 @@ struct agent_log {
 
     struct log_ring ring;
     struct log_subscriber *subscribers;
-    struct log_subscriber *cursor; /* the next one to hear the line being delivered */
+    struct log_subscriber *cursor; /* next subscriber of the line being delivered */
 
     struct log_line deferred[DEFERRED_LINES_MAX];
     size_t deferred_count;
 
-    time_t time;        /* what time_text says */
+    time_t time;        /* the second cached in time_text */
     char time_text[32]; /* "2006/01/02 15:04:05 " */
     struct buffer line; /* the line being written, indented and with its newline */
-    struct buffer json; /* the same as an object */
+    struct buffer json; /* the same line as JSON */
     struct buffer held; /* output before agent_log_stream */
     uint32_t held_lines;
-    void (*waiting)(void *context); /* NULL: lines do not gather */
-    void *waiting_context;
-    struct buffer gathered;
-    uint32_t gathered_lines;
-    uint64_t lost;        /* lines dropped since the last one that went out */
-    uint64_t lost_before; /* lines dropped before */
+    void (*on_batch_started)(void *context); /* NULL unless batching */
+    void *batch_context;
+    struct buffer batch;
+    uint32_t batch_lines;
+    uint64_t lost;        /* lines dropped and not yet reported */
+    uint64_t lost_before; /* lines dropped and already reported */
 };
 
 const char *const log_level_names[] = {"TRACE", "DEBUG", "INFO", "WARN", "ERR", NULL};
@@ -158,7 +82,7 @@ struct agent_log *agent_log_new(int output, enum log_level threshold)
     buffer_init(&log->line, LOG_LINE_SIZE_MAX + 64);
     buffer_init(&log->json, JSON_LINE_SIZE_MAX);
     buffer_init(&log->held, HELD_BYTES_MAX);
-    buffer_init(&log->gathered, LOG_GATHER_SIZE);
+    buffer_init(&log->batch, LOG_BATCH_SIZE);
     return log;
 }
 
@@ -204,7 +128,7 @@ static void compose_line(struct agent_log *log, const struct log_line *message)
     buffer_append_u8(line, '\n');
 }
 
-/* As subscribers get it. */
+/* Returns the current line without indentation and newline, as subscribers receive it. */
 static struct span bare_line(const struct agent_log *log)
 {
     const size_t indent = sizeof log_indent - 1;
@@ -213,14 +137,15 @@ static struct span bare_line(const struct agent_log *log)
 
 /* --- output --- */
 
-/* False when nothing of it went out. */
+/* Writes what the output accepts and keeps the rest for later, so that lines are never torn.
+ * Returns false if nothing could be written. */
 static bool write_whole(struct agent_log *log, struct span bytes)
 {
     size_t written = log_output_write(&log->output, bytes, log->streaming ? 0 : STARTUP_WAIT_MS);
     if (written == 0)
         return false;
     if (written < bytes.size)
-        buffer_append_span(&log->output.begun, span_from(bytes, written));
+        buffer_append_span(&log->output.partial, span_from(bytes, written));
     return true;
 }
 
@@ -247,10 +172,10 @@ static bool report_lost(struct agent_log *log)
         log->lost = 0;
         log->output.error = 0;
     }
-    return written && log->output.begun.size == 0;
+    return written && log->output.partial.size == 0;
 }
 
-/* `bytes` are whole lines. */
+/* Writes `lines` complete lines, or counts them as dropped. */
 static void put(struct agent_log *log, struct span bytes, uint32_t lines)
 {
     if (!log_output_finish(&log->output) || !report_lost(log) || !write_whole(log, bytes))
@@ -259,40 +184,41 @@ static void put(struct agent_log *log, struct span bytes, uint32_t lines)
 
 void agent_log_flush(struct agent_log *log)
 {
-    if (log->gathered_lines == 0)
+    if (log->batch_lines == 0)
         return;
-    put(log, buffer_span(&log->gathered), log->gathered_lines);
-    buffer_reset(&log->gathered);
-    log->gathered_lines = 0;
+    put(log, buffer_span(&log->batch), log->batch_lines);
+    buffer_reset(&log->batch);
+    log->batch_lines = 0;
 }
 
-void agent_log_gather(struct agent_log *log, void (*waiting)(void *context), void *context)
+void agent_log_enable_batching(struct agent_log *log, void (*on_batch_started)(void *context),
+                               void *context)
 {
     agent_log_flush(log);
-    log->waiting = waiting;
-    log->waiting_context = context;
+    log->on_batch_started = on_batch_started;
+    log->batch_context = context;
 }
 
 static void put_line(struct agent_log *log, enum log_level level, struct span line)
 {
-    if (!log->waiting) {
+    if (!log->on_batch_started) {
         put(log, line, 1);
         return;
     }
-    if (log->gathered.size + line.size > LOG_GATHER_SIZE)
+    if (log->batch.size + line.size > LOG_BATCH_SIZE)
         agent_log_flush(log);
-    if (!buffer_append_span(&log->gathered, line)) {
+    if (!buffer_append_span(&log->batch, line)) {
         agent_log_flush(log);
         put(log, line, 1);
         return;
     }
-    if (log->gathered_lines++ == 0)
-        log->waiting(log->waiting_context);
+    if (log->batch_lines++ == 0)
+        log->on_batch_started(log->batch_context);
     if (level > LOG_LEVEL_INFO)
         agent_log_flush(log);
 }
 
-/* In the text format `log->line` holds the line; in JSON it is made from the message here. */
+/* Writes or buffers one line. In text format, `log->line` must already hold it. */
 static void output_line(struct agent_log *log, const struct log_line *message,
                         const struct log_field *fields, size_t field_count)
 {
@@ -329,7 +255,7 @@ static void append_notice(struct agent_log *log, struct buffer *out, enum log_le
                           const char *prefix, const char *text)
 {
     if (log->format == LOG_FORMAT_JSON) {
-        if (text[0]) /* an empty line is for the eye */
+        if (text[0]) /* blank lines only make sense in text format */
             log_json_append(out, level, span_text(text), NULL, 0);
         return;
     }
@@ -375,7 +301,7 @@ static bool is_wanted_by(const struct agent_log *log, const struct log_subscribe
     return level >= (subscriber->level == LOG_LEVEL_OF_OUTPUT ? log->threshold : subscriber->level);
 }
 
-static bool is_heard(const struct agent_log *log, enum log_level level)
+static bool has_subscriber_for(const struct agent_log *log, enum log_level level)
 {
     const struct log_subscriber *s = log->subscribers;
     while (s && !is_wanted_by(log, s, level))
@@ -383,13 +309,14 @@ static bool is_heard(const struct agent_log *log, enum log_level level)
     return s != NULL;
 }
 
-/* Writes the line where the output wants it, and leaves it composed in `log->line` if `heard`. */
-static void accept_line(struct agent_log *log, const struct log_line *message, bool heard,
+/* Sends a line to the output, if its level allows, and to the ring buffer. If `subscribed`, the
+ * formatted line is left in `log->line`. */
+static void accept_line(struct agent_log *log, const struct log_line *message, bool subscribed,
                         const struct log_field *fields, size_t field_count)
 {
     struct span text = span_make(message->bytes, message->size);
     bool written = message->level >= log->threshold;
-    if (heard || (written && log->format == LOG_FORMAT_TEXT))
+    if (subscribed || (written && log->format == LOG_FORMAT_TEXT))
         compose_line(log, message);
     if (written)
         output_line(log, message, fields, field_count);
@@ -449,15 +376,15 @@ void agent_log_write_fields(struct agent_log *log, enum log_level level, struct 
                                      .size = text.size,
                                      .time = time(NULL),
                                      .level = level};
-    bool heard = is_heard(log, level);
-    accept_line(log, &message, heard, fields, field_count);
-    if (heard && !log->line.failed)
+    bool subscribed = has_subscriber_for(log, level);
+    accept_line(log, &message, subscribed, fields, field_count);
+    if (subscribed && !log->line.failed)
         deliver(log, level, bare_line(log));
 }
 
 void agent_log_printf(struct agent_log *log, enum log_level level, const char *format, ...)
 {
-    char text[LOG_LINE_SIZE_MAX + 64]; /* a component comes on top of the size */
+    char text[LOG_LINE_SIZE_MAX + 64]; /* extra space for the component prefix */
     va_list arguments;
     va_start(arguments, format);
     size_t size = log_text_format(text, sizeof(text), format, arguments);
@@ -471,7 +398,7 @@ void agent_log_subscribe(struct agent_log *log, struct log_subscriber *subscribe
     LIST_ADD(log->subscribers, subscriber);
     log->delivering = true;
     for (size_t i = 0; i < log->ring.count && subscriber->link; i++) {
-        const struct log_line *line = &log->ring.lines[(log->ring.start + i) % LOG_RING_LINES];
+        const struct log_line *line = log_ring_at(&log->ring, i);
         if (!is_wanted_by(log, subscriber, line->level))
             continue;
         compose_line(log, line);
@@ -498,12 +425,11 @@ void agent_log_free(struct agent_log *log)
         return;
     assert(!log->subscribers);
     log_output_finish(&log->output);
-    for (size_t i = 0; i < LOG_RING_LINES; i++)
-        log_line_fini(&log->ring.lines[i]);
+    log_ring_fini(&log->ring);
     buffer_fini(&log->line);
     buffer_fini(&log->json);
     buffer_fini(&log->held);
-    buffer_fini(&log->gathered);
+    buffer_fini(&log->batch);
     log_output_fini(&log->output);
     free(log);
 }

@@ -1,6 +1,6 @@
-/* The message stays the text that people know, so that what they search for is found in either
- * format; the fields repeat its parts for programs. The core's lines come as text only: of those
- * about members, which matter most, the parts are found again here. */
+/* Formats log lines. In JSON, the message is the same as in text format, so that a search finds it
+ * in either, and the fields repeat its parts for programs. The core logs plain text only, so the
+ * fields of its member events are parsed back out of the message. */
 #include "log_format.h"
 
 #include "json_reader.h"
@@ -10,7 +10,7 @@
 
 enum { COMPONENT_SIZE_MAX = 32 };
 
-/* UTC with microseconds. */
+/* Appends the current time in RFC 3339 format, in UTC, with microseconds. */
 static void append_time(struct buffer *out)
 {
     struct timespec now = {0};
@@ -22,7 +22,7 @@ static void append_time(struct buffer *out)
     buffer_printf(out, "\"%s.%06ldZ\"", text, now.tv_nsec / 1000);
 }
 
-/* The size of "component" in "component: message", or 0. */
+/* Returns the length of "component" in "component: message", or 0 if there is none. */
 static size_t component_size(struct span text)
 {
     size_t size = 0;
@@ -60,8 +60,8 @@ static size_t last_space(struct span text)
     return place;
 }
 
-/* "EventMemberJoin: NAME ADDRESS"; the lines about updates and reaping have no address. Returns how
- * many fields there are. */
+/* Extracts the fields of "EventMemberJoin: NAME ADDRESS" and similar lines, and returns their
+ * number. Update and reap lines have no address. */
 static size_t member_fields(struct span message, struct log_field fields[2])
 {
     const uint8_t *colon = message.data && span_starts_with(message, "EventMember")
@@ -102,14 +102,14 @@ void log_json_append(struct buffer *out, enum log_level level, struct span text,
 
 /* --- printable text --- */
 
-/* Nearly everything is. */
+/* Printable ASCII, which needs no escaping. */
 static bool is_plain(uint8_t c)
 {
     return c >= 0x20 && c < 0x7f;
 }
 
-/* How many bytes from `i` on are plain: eight at a time, whose highest bits show which are not.
- * Below 0x20 the subtraction borrows, from 0x7f on the addition carries. */
+/* Returns the number of plain bytes starting at `i`. Tests eight bytes at a time: the subtraction
+ * sets the high bit of a byte below 0x20, and the addition that of 0x7f. */
 static size_t plain_run(struct span text, size_t i)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101), high = ones << 7;
@@ -128,10 +128,10 @@ void log_append_printable(struct buffer *out, struct span text, const char *kept
 {
     size_t limit = out->size + LOG_LINE_SIZE_MAX - 16;
     for (size_t i = 0; i < text.size;) {
-        size_t plain = plain_run(text, i), room = limit > out->size ? limit - out->size : 0;
-        buffer_append(out, text.data + i, plain < room ? plain : room);
+        size_t plain = plain_run(text, i), capacity = limit > out->size ? limit - out->size : 0;
+        buffer_append(out, text.data + i, plain < capacity ? plain : capacity);
         i += plain;
-        if (out->size >= limit && (plain > room || i < text.size)) {
+        if (out->size >= limit && (plain > capacity || i < text.size)) {
             buffer_append_text(out, "...");
             return;
         }
@@ -149,8 +149,8 @@ void log_append_printable(struct buffer *out, struct span text, const char *kept
 
 /* --- joins --- */
 
-/* The error of a join is a list of several lines, made for a terminal. In the log that would be
- * one record and some stray lines behind it, so there its items share a line. */
+/* A join error is a multi-line list, meant for a terminal. The log needs one line per record, so
+ * the items are joined. */
 
 static const char item_start[] = "\n\t* ";
 

@@ -1,11 +1,11 @@
-/* Forms that lines of the log take: printable text, JSON, and the lines about joins. */
+/* Formatting for the log: escaping, the JSON format, and the messages about joins. */
 #ifndef LOG_LOG_FORMAT_H
 #define LOG_LOG_FORMAT_H
 
 #include "log.h"
 
-/* Appends the text, escaped as readable_text.h does, but for the characters in `kept`, so that no text
- * can forge a line. At most LOG_LINE_SIZE_MAX bytes come out; what is longer ends in "...". */
+/* Appends the text with control characters escaped as in readable_text.h, except those listed in
+ * `kept`. The result has at most LOG_LINE_SIZE_MAX bytes; longer text is truncated with "...". */
 void log_append_printable(struct buffer *out, struct span text, const char *kept);
 
 /* Appends one JSON object and a newline, for collectors:
@@ -18,16 +18,16 @@ void log_append_printable(struct buffer *out, struct span text, const char *kept
 void log_json_append(struct buffer *out, enum log_level level, struct span text,
                      const struct log_field *fields, size_t field_count);
 
-/* --- joins that a user asked for (agent specification, 6) --- */
+/* --- joins requested by a user (agent specification, 6) --- */
 
-/* "agent: joining: [a b] replay: false". */
+/* Logs "agent: joining: [a b] replay: false". */
 void join_log_begin(struct agent_log *log, const struct span *addresses, size_t count, bool replay);
 
-/* "agent: joined: 2 nodes"; when nothing was joined, "agent: error joining: " and the errors. */
+/* Logs "agent: joined: 2 nodes", or "agent: error joining: ..." if `count` is 0. */
 void join_log_end(struct agent_log *log, uint32_t count, struct span error);
 
-/* Appends a list of errors ("2 errors occurred:", then one a line behind a tab and a star) as one
- * line, its items joined by "; ". Any other text is appended as it is. */
+/* Appends a multi-line error list in Go's style ("2 errors occurred:", then "\t* ..." per error) as
+ * a single line, with the items joined by "; ". Other text is appended unchanged. */
 void join_error_line(struct buffer *out, struct span error);
 
 #endif

@@ -1,3 +1,4 @@
+/* Writes to standard output without blocking the event loop; log_output.h explains how. */
 #include "log_output.h"
 
 #include <errno.h>
@@ -15,14 +16,15 @@
 
 enum { WRITER_PIPE_SIZE = 1024 * 1024, RETRY_MS = 100, HUNG_DISK_S = 10, FULL_DISK_S = 2 };
 
-/* A process has one standard output, and a disk that hangs may keep the thread until the end of the process. */
+/* The writer thread. Its state is static because a process has one standard output, and because a
+ * hung disk can keep the thread alive until the process exits. */
 static struct {
     pthread_t thread;
-    int from, to;     /* the pipe's end, and what it leads to */
-    atomic_int error; /* errno while nothing can be written, as on a full disk */
+    int from, to;     /* the read end of the pipe, and the real output */
+    atomic_int error; /* errno while writes fail, as on a full disk; otherwise 0 */
 } writer;
 
-static void *carry(void *context)
+static void *copy_to_output(void *context)
 {
     char bytes[PIPE_BUF];
     for (ssize_t size; (size = read(writer.from, bytes, sizeof bytes)) != 0;)
@@ -44,7 +46,7 @@ static void start_writer(struct log_output *output)
     fcntl(ends[1], F_SETPIPE_SZ, WRITER_PIPE_SIZE);
     writer.from = ends[0];
     writer.to = output->descriptor;
-    output->has_writer = thread_start(&writer.thread, carry, NULL);
+    output->has_writer = thread_start(&writer.thread, copy_to_output, NULL);
     if (output->has_writer) {
         output->descriptor = ends[1];
         return;
@@ -53,12 +55,12 @@ static void start_writer(struct log_output *output)
     close(ends[1]);
 }
 
-void log_output_init(struct log_output *output, int descriptor, size_t begun_max)
+void log_output_init(struct log_output *output, int descriptor, size_t partial_max)
 {
     struct stat status = {0};
     fstat(descriptor, &status);
     *output = (struct log_output){.descriptor = descriptor, .is_socket = S_ISSOCK(status.st_mode)};
-    buffer_init(&output->begun, begun_max);
+    buffer_init(&output->partial, partial_max);
     if (S_ISREG(status.st_mode) || isatty(descriptor))
         start_writer(output);
 }
@@ -66,7 +68,7 @@ void log_output_init(struct log_output *output, int descriptor, size_t begun_max
 void log_output_fini(struct log_output *output)
 {
     struct timespec until = {.tv_sec = time(NULL) + (writer.error ? FULL_DISK_S : HUNG_DISK_S)};
-    buffer_fini(&output->begun);
+    buffer_fini(&output->partial);
     if (!output->has_writer)
         return;
     close(output->descriptor);
@@ -129,7 +131,8 @@ size_t log_output_write(struct log_output *output, struct span bytes, int wait_m
 
 bool log_output_finish(struct log_output *output)
 {
-    if (output->begun.size > 0)
-        buffer_consume(&output->begun, log_output_write(output, buffer_span(&output->begun), 0));
-    return output->begun.size == 0;
+    if (output->partial.size > 0)
+        buffer_consume(&output->partial,
+                       log_output_write(output, buffer_span(&output->partial), 0));
+    return output->partial.size == 0;
 }

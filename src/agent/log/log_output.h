@@ -1,31 +1,35 @@
-/* A descriptor that is written only as far as it goes without waiting.
+/* Non-blocking writes to standard output.
  *
- * Standard output belongs to somebody else: a terminal, a log collector, a file. A daemon that waits for it stops
- * gossiping, and the cluster declares it failed because of a log line. A pipe that poll(2) calls writable takes PIPE_BUF
- * bytes at once, even if it is shared with others, and sockets have a flag. Nothing says whether a disk answers or a
- * terminal was stopped. So a thread writes there, and gets the lines through a pipe. */
+ * An agent that blocks on its log stops answering probes, and the cluster declares it failed. But
+ * standard output is shared with other processes, so O_NONBLOCK cannot be set on it. Instead:
+ * - a pipe is written in pieces of PIPE_BUF bytes, which never block once poll(2) reports it
+ *   writable;
+ * - a socket is written with MSG_DONTWAIT;
+ * - a file or terminal, which can block without warning, is written by a thread that is fed through
+ *   a pipe. */
 #ifndef LOG_LOG_OUTPUT_H
 #define LOG_LOG_OUTPUT_H
 
 #include "buffer.h"
 
 struct log_output {
-    int descriptor; /* borrowed, or leads to the thread */
+    int descriptor; /* the borrowed output, or the pipe to the writer thread */
     bool is_socket, has_writer;
-    struct buffer begun; /* the rest of a line of which a part went out, for log_output_finish */
-    int error;           /* errno of the last write that failed, or 0; the owner sets it back */
+    struct buffer partial; /* the unwritten remainder of a partially written line */
+    int error;             /* errno of the last failed write, or 0; the owner clears it */
 };
 
-/* Keeps at most `begun_max` bytes of a line that was begun. */
-void log_output_init(struct log_output *output, int descriptor, size_t begun_max);
+/* Prepares to write to `descriptor`. `partial_max` limits the size of `partial`. */
+void log_output_init(struct log_output *output, int descriptor, size_t partial_max);
 void log_output_fini(struct log_output *output);
 
-/* Writes as much as goes out while each piece waits at most `wait_ms`; returns how much. A closed
- * descriptor swallows everything; any other failure, such as a full disk, may pass. When the reader
- * is gone the process ends by SIGPIPE. */
+/* Writes as much as possible, waiting at most `wait_ms` for each piece, and returns the number of
+ * bytes written. A closed descriptor discards everything. Other errors, such as a full disk, are
+ * treated as temporary. If the reader is gone, the process exits on SIGPIPE. */
 size_t log_output_write(struct log_output *output, struct span bytes, int wait_ms);
 
-/* Writes what is kept, without waiting. False as long as some of it is left: then write nothing else. */
+/* Tries to write the remainder of a partial line, without blocking. Nothing else may be written
+ * until this returns true. */
 bool log_output_finish(struct log_output *output);
 
 #endif

@@ -2,6 +2,7 @@ log_sources = files(
   'log.c',
   'log_format.c',
   'log_output.c',
+  'log_ring.c',
   'system_log.c',
 )
 log_includes = include_directories('.')

@@ -1,8 +1,7 @@
-/* Subscribes to the lines that go to standard output, and sends a datagram for each. syslog(3) is not
- * used, because it may wait for the reader.
+/* A log subscriber that writes to the syslog socket. It does not use syslog(3), which can block.
  *
- * After a restart of the system log the old socket refuses, so each line tries to connect again. */
-#include "log.h"
+ * When the syslog daemon restarts, the old socket fails, so every line reconnects if necessary. */
+#include "system_log.h"
 
 #include "unix_socket.h"
 
@@ -13,7 +12,7 @@
 #include <unistd.h>
 
 enum {
-    TIME_SIZE = sizeof("2026/11/22 13:44:42 ") - 1, /* in front of a line of the log */
+    TIME_SIZE = sizeof("2026/11/22 13:44:42 ") - 1, /* the timestamp that starts a line */
     FRAME_SIZE_MAX = LOG_LINE_SIZE_MAX + 128,
 };
 
@@ -25,7 +24,7 @@ struct system_log {
     const char *const *paths;
     int facility;
     int descriptor; /* -1: not connected */
-    uint64_t lost;  /* lines since the last one that was sent */
+    uint64_t lost;  /* lines dropped since the last successful send */
     struct buffer frame;
 };
 
@@ -35,7 +34,8 @@ const char *const system_log_facilities[] = {
     "LOCAL2", "LOCAL3",   "LOCAL4", "LOCAL5", "LOCAL6", "LOCAL7", NULL,
 };
 
-/* Those that HashiCorp Serf sends. Up to INFO, they are one step lower than the names say. */
+/* Maps levels to the syslog severities that HashiCorp Serf uses: DEBUG is sent as "info", and INFO
+ * as "notice". */
 static int severity(enum log_level level)
 {
     static const int severities[] = {
@@ -66,7 +66,7 @@ static void disconnect(struct system_log *system_log)
     system_log->descriptor = -1;
 }
 
-/* Whether the whole frame went out. Failures end the connection, but for a full queue. */
+/* Returns true if the whole frame was sent. Any failure except a full queue disconnects. */
 static bool send_once(struct system_log *system_log, struct span frame)
 {
     ssize_t sent;

@@ -1,5 +1,6 @@
-/* Records have no holes, so that members under ever new names need no more memory. */
-#include "metrics.h"
+/* The member history is a dense array with a hash index. Removing an entry leaves no hole, so a
+ * cluster whose members keep changing names does not grow it. */
+#include "member_history.h"
 
 #include "array.h"
 
@@ -8,7 +9,7 @@
 
 static uint64_t hash_of(const void *table, uint32_t item)
 {
-    return ((const struct member_history *)table)->pasts[item].name;
+    return ((const struct member_history *)table)->entries[item].name;
 }
 
 static bool has_key(const void *table, uint32_t item, const void *key)
@@ -18,104 +19,106 @@ static bool has_key(const void *table, uint32_t item, const void *key)
 
 void member_history_fini(struct member_history *history)
 {
-    if (history->pasts)
+    if (history->entries)
         hash_index_fini(&history->index);
-    free(history->pasts);
+    free(history->entries);
     *history = (struct member_history){0};
 }
 
-static bool make_room(struct member_history *history)
+static bool reserve_entry(struct member_history *history)
 {
     if (history->count < history->capacity)
         return hash_index_reserve(&history->index);
     uint32_t capacity = array_grown(history->capacity);
-    struct member_past *pasts = realloc(history->pasts, capacity * sizeof *pasts);
-    if (!pasts)
+    struct member_history_entry *entries = realloc(history->entries, capacity * sizeof *entries);
+    if (!entries)
         return false;
-    if (!history->pasts)
+    if (!history->entries)
         hash_index_init(&history->index, history, hash_of, has_key);
-    history->pasts = pasts;
+    history->entries = entries;
     history->capacity = capacity;
     return hash_index_reserve(&history->index);
 }
 
-static struct member_past *find(const struct member_history *history, uint64_t name)
+static struct member_history_entry *find(const struct member_history *history, uint64_t name)
 {
     uint32_t item =
         history->count > 0 ? hash_index_find(&history->index, name, &name) : HASH_INDEX_NONE;
-    return item == HASH_INDEX_NONE ? NULL : &history->pasts[item];
+    return item == HASH_INDEX_NONE ? NULL : &history->entries[item];
 }
 
-static struct member_past *add(struct member_history *history, uint64_t name)
+static struct member_history_entry *add(struct member_history *history, uint64_t name)
 {
-    if (history->count >= HASH_INDEX_ITEMS_MAX || !make_room(history))
+    if (history->count >= HASH_INDEX_ITEMS_MAX || !reserve_entry(history))
         return NULL;
     uint32_t item = history->count++;
-    history->pasts[item] = (struct member_past){.name = name};
+    history->entries[item] = (struct member_history_entry){.name = name};
     hash_index_insert(&history->index, name, item);
-    return &history->pasts[item];
+    return &history->entries[item];
 }
 
-/* The last record takes the place. */
-static void forget(struct member_history *history, struct member_past *past)
+/* Removes an entry by moving the last one into its place. */
+static void remove_entry(struct member_history *history, struct member_history_entry *entry)
 {
-    uint32_t item = (uint32_t)(past - history->pasts), last = history->count - 1;
-    hash_index_remove(&history->index, past->name, item);
+    uint32_t item = (uint32_t)(entry - history->entries), last = history->count - 1;
+    hash_index_remove(&history->index, entry->name, item);
     if (item != last) {
-        uint64_t moved = history->pasts[last].name;
+        uint64_t moved = history->entries[last].name;
         hash_index_remove(&history->index, moved, last);
-        history->pasts[item] = history->pasts[last];
+        history->entries[item] = history->entries[last];
         hash_index_insert(&history->index, moved, item);
     }
     history->count--;
 }
 
-static void take(struct member_history *history, enum member_event_type type, uint64_t name,
-                 uint32_t now)
+static void record_event(struct member_history *history, enum member_event_type type, uint64_t name,
+                         uint32_t now)
 {
-    struct member_past *past = find(history, name);
+    struct member_history_entry *entry = find(history, name);
     if (type == MEMBER_EVENT_REAP) {
-        if (past)
-            forget(history, past);
+        if (entry)
+            remove_entry(history, entry);
         return;
     }
-    if (!past)
-        past = add(history, name);
+    if (!entry)
+        entry = add(history, name);
     else if (type == MEMBER_EVENT_UPDATE)
         return;
-    if (!past)
+    if (!entry)
         return;
-    past->since = now;
+    entry->since = now;
     if (type != MEMBER_EVENT_FAILED)
         return;
-    past->failures += past->failures < UINT32_MAX;
-    past->flaps = now - past->failed < FLAP_PERIOD_S ? past->flaps + 1 : 1;
-    past->failed = now;
+    entry->failures += entry->failures < UINT32_MAX;
+    entry->flaps = now - entry->failed < FLAP_PERIOD_S ? entry->flaps + 1 : 1;
+    entry->failed = now;
 }
 
 void member_history_event(struct member_history *history, enum member_event_type type,
                           const struct member_view *members, size_t count, uint32_t now)
 {
-    if (!history->pasts && getrandom(&history->key, sizeof history->key, 0) != sizeof history->key)
+    if (!history->entries &&
+        getrandom(&history->key, sizeof history->key, 0) != sizeof history->key)
         return;
     for (size_t i = 0; i < count; i++)
-        take(history, type, siphash(&history->key, members[i].name), now);
+        record_event(history, type, siphash(&history->key, members[i].name), now);
 }
 
-void member_history_follow(struct member_history *history, int64_t time_of_day, int64_t running)
+void member_history_adjust_clock(struct member_history *history, int64_t time_of_day,
+                                 int64_t running)
 {
     int64_t offset = time_of_day - running, moved = offset - history->offset;
     if (moved >= -1 && moved <= 1)
-        return; /* the two do not tick together */
+        return; /* rounding only: the two clocks do not tick at the same instant */
     for (uint32_t i = 0; i < history->count; i++) {
-        history->pasts[i].since = (uint32_t)(history->pasts[i].since + moved);
-        history->pasts[i].failed = (uint32_t)(history->pasts[i].failed + moved);
+        history->entries[i].since = (uint32_t)(history->entries[i].since + moved);
+        history->entries[i].failed = (uint32_t)(history->entries[i].failed + moved);
     }
     history->offset = offset;
 }
 
-const struct member_past *member_history_find(const struct member_history *history,
-                                              struct span name)
+const struct member_history_entry *member_history_find(const struct member_history *history,
+                                                       struct span name)
 {
     return history->count > 0 ? find(history, siphash(&history->key, name)) : NULL;
 }

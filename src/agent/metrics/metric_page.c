@@ -1,5 +1,6 @@
-/* Members' names become labels. Event handlers have numbers, as their scripts may hold secrets. */
-#include "metrics.h"
+/* Renders the Prometheus exposition format. Member, event and query names become label values.
+ * Event handlers are labeled by number instead, because their commands may contain secrets. */
+#include "metric_page.h"
 
 #include "coordinate.h"
 #include "files.h"
@@ -12,17 +13,15 @@
 #include <time.h>
 #include <unistd.h>
 
-/* --- names and numbers ---
- *
- * All lines of one name stand together, below one head. */
+/* --- formatting --- */
 
 struct page {
     struct buffer *out;
-    const char *last; /* whose head was written last; borrowed */
+    const char *last; /* the metric whose HELP and TYPE were written last; borrowed */
 };
 
-/* The lines above a name's first number, once. `type` is "counter", "gauge" and the like. */
-static void write_head(struct page *page, const char *name, const char *help, const char *type)
+/* Writes the HELP and TYPE lines, unless the previous sample belongs to the same metric. */
+static void write_metadata(struct page *page, const char *name, const char *help, const char *type)
 {
     if (page->last && strcmp(page->last, name) == 0)
         return;
@@ -65,26 +64,26 @@ static void write_label(struct buffer *out, struct span value)
     buffer_append_u8(out, '"');
 }
 
-/* A name without labels, with its head. */
+/* Writes a metric that has a single sample without labels. */
 static void write_plain(struct page *page, const char *name, const char *help, const char *type,
                         double value)
 {
-    write_head(page, name, help, type);
+    write_metadata(page, name, help, type);
     buffer_printf(page->out, "%s %.17g\n", name, value);
 }
 
-/* --- the table of metrics.h --- */
+/* --- metrics from the registry --- */
 
 static void write_name(struct buffer *out, const struct metric *metric, const char *suffix)
 {
     buffer_printf(out, "%s%s", metric->page_name, suffix);
     if (metric->page_label)
         buffer_printf(out, "{%s}", metric->page_label);
-    if (!metric->member_key)
+    if (!metric->label_key)
         return;
-    buffer_printf(out, "{%s=", metric->member_key);
+    buffer_printf(out, "{%s=", metric->label_key);
     if (metric->kind == METRIC_MEASUREMENTS)
-        buffer_printf(out, "\"%" PRIu32 "\"", metric->place);
+        buffer_printf(out, "\"%" PRIu32 "\"", metric->index);
     else
         write_label(out, metric->member);
     buffer_append_u8(out, '}');
@@ -93,7 +92,7 @@ static void write_name(struct buffer *out, const struct metric *metric, const ch
 static void write_measurements(struct page *page, const struct metric *metric)
 {
     double scale = metric->unit == METRIC_NANOSECONDS ? 1e-9 : 1;
-    write_head(page, metric->page_name, metric->help, "summary");
+    write_metadata(page, metric->page_name, metric->help, "summary");
     write_name(page->out, metric, "_sum");
     buffer_printf(page->out, " %.9g\n", (double)metric->measurements->sum * scale);
     write_name(page->out, metric, "_count");
@@ -110,7 +109,7 @@ static void write_metric(void *context, const struct metric *metric)
         return;
     }
     bool counter = metric->kind == METRIC_COUNTER;
-    write_head(page, metric->page_name, metric->help, counter ? "counter" : "gauge");
+    write_metadata(page, metric->page_name, metric->help, counter ? "counter" : "gauge");
     write_name(page->out, metric, "");
     if (counter)
         buffer_printf(page->out, " %" PRIu64 "\n", metric->count);
@@ -122,7 +121,7 @@ static void write_round_trips(struct page *page, const struct swim_metrics *swim
 {
     const char *name = "serf_memberlist_probe_round_trip_seconds";
     uint64_t count = 0;
-    write_head(page, name, "Round trips of probes that were answered in time.", "histogram");
+    write_metadata(page, name, "Round trips of probes that were answered in time.", "histogram");
     for (size_t i = 0; i < ROUND_TRIP_BOUNDS; i++) {
         count += swim->round_trips[i];
         buffer_printf(page->out, "%s_bucket{le=\"%g\"} %" PRIu64 "\n", name,
@@ -134,11 +133,12 @@ static void write_round_trips(struct page *page, const struct swim_metrics *swim
                   (double)swim->round_trip_sum * 1e-9, name, count);
 }
 
-/* All kinds, also those with 0: so an alert sees the first one. */
+/* Kinds without a finding are exported as 0, so that an alert sees the first one as a change. */
 static void write_findings(struct page *page, const struct metric_sources *sources)
 {
     for (size_t i = 0; i < sources->finding_count; i++) {
-        write_head(page, "serf_findings", "What is wrong at present, as in /v1/findings.", "gauge");
+        write_metadata(page, "serf_findings", "What is wrong at present, as in /v1/findings.",
+                       "gauge");
         buffer_printf(page->out, "serf_findings{kind=\"%s\"} %" PRIu32 "\n",
                       sources->finding_kinds[i], sources->finding_counts[i]);
     }
@@ -153,26 +153,27 @@ static void write_keys(struct page *page, const struct keyring *keyring)
     for (size_t i = 0; i < keyring_count(keyring); i++) {
         if (!key_fingerprint(keyring_key(keyring, i), fingerprint)[0])
             continue;
-        write_head(page, name,
-                   "Installed keys, by the first 8 hexadecimal digits of their SHA-256; the "
-                   "primary one encrypts.",
-                   "gauge");
+        write_metadata(page, name,
+                       "Installed keys, by the first 8 hexadecimal digits of their SHA-256; the "
+                       "primary one encrypts.",
+                       "gauge");
         buffer_printf(page->out, "%s{key=\"%s\",primary=\"%s\"} 1\n", name, fingerprint,
                       i == 0 ? "true" : "false");
     }
 }
 
-/* Peers choose their names, so the number of series and the length of names are limited, and what
- * is left out is counted. Later series are about the members that the first had room for. */
+/* State for writing the per-peer metrics. Peers choose their own names, so the number of series and
+ * the length of names are limited. serf_peer_status decides which members fit, and the other two
+ * metrics cover the same members. */
 struct peers {
     struct page page;
     const struct serf *serf;
     struct member_view self;
-    uint32_t shown, left_out;
+    uint32_t shown, omitted;
     bool full;
 };
 
-static bool can_be_shown(const struct peers *peers, const struct member_view *member)
+static bool has_series(const struct peers *peers, const struct member_view *member)
 {
     return !span_equal(member->name, peers->self.name) && member->name.size <= PEER_NAME_SIZE_MAX;
 }
@@ -187,9 +188,9 @@ static void write_statuses(struct peers *peers)
         if (span_equal(member.name, peers->self.name))
             continue;
         peers->full = peers->full || peers->shown == PEERS_MAX;
-        if (!peers->full && can_be_shown(peers, &member)) {
-            write_head(&peers->page, "serf_peer_status",
-                       "1 for each other member, with its address and status.", "gauge");
+        if (!peers->full && has_series(peers, &member)) {
+            write_metadata(&peers->page, "serf_peer_status",
+                           "1 for each other member, with its address and status.", "gauge");
             buffer_append_text(out, "serf_peer_status{peer=");
             write_label(out, member.name);
             buffer_printf(out, ",addr=\"%s\",status=\"%s\"} 1\n", ENDPOINT_TEXT(&member.endpoint),
@@ -201,16 +202,16 @@ static void write_statuses(struct peers *peers)
             }
             buffer_truncate(out, before);
         }
-        peers->left_out++;
+        peers->omitted++;
     }
 }
 
-/* The next of the members that have a status; `seen` counts them. */
+/* Iterates over the members that serf_peer_status included. `seen` counts those returned. */
 static bool next_shown(const struct peers *peers, uint32_t *position, uint32_t *seen,
                        struct member_view *member)
 {
     while (*seen < peers->shown && serf_next_member(peers->serf, position, member))
-        if (can_be_shown(peers, member)) {
+        if (has_series(peers, member)) {
             ++*seen;
             return true;
         }
@@ -220,7 +221,7 @@ static bool next_shown(const struct peers *peers, uint32_t *position, uint32_t *
 static void write_peer(struct peers *peers, const char *name, const char *help, const char *type,
                        struct span member, double value)
 {
-    write_head(&peers->page, name, help, type);
+    write_metadata(&peers->page, name, help, type);
     buffer_printf(peers->page.out, "%s{peer=", name);
     write_label(peers->page.out, member);
     buffer_printf(peers->page.out, "} %.9g\n", value);
@@ -248,14 +249,14 @@ void metric_page_write_peers(struct buffer *out, const struct serf *serf,
     write_statuses(&peers);
     write_distances(&peers);
     for (uint32_t position = 0, seen = 0; next_shown(&peers, &position, &seen, &member);) {
-        const struct member_past *past = member_history_find(history, member.name);
-        /* Begins at 0, because Prometheus counts increases only. */
+        const struct member_history_entry *entry = member_history_find(history, member.name);
+        /* Exported even when 0, because Prometheus needs a previous sample to see an increase. */
         write_peer(&peers, "serf_peer_failures_total", "Failures of each other member.", "counter",
-                   member.name, past ? past->failures : 0);
+                   member.name, entry ? entry->failures : 0);
     }
     write_plain(&peers.page, "serf_peers_left_out",
                 "Members without a series, because they are too many or have too long a name.",
-                "gauge", peers.left_out);
+                "gauge", peers.omitted);
 }
 
 /* --- the process --- */
@@ -269,10 +270,11 @@ static double open_descriptors(void)
     for (const struct dirent *entry; (entry = readdir(directory));)
         count += entry->d_name[0] != '.';
     closedir(directory);
-    return count - 1; /* the directory's own */
+    return count - 1; /* not counting the descriptor of this directory */
 }
 
-/* Field number `field`, from 0, behind the last ')': names of programs may hold anything. */
+/* Parses a field of /proc/self/stat or statm. Fields are counted from 0 after the last ')', because
+ * the program name before it may contain spaces and parentheses. */
 static double field_of(const char *text, int field)
 {
     const char *at = strrchr(text, ')');
@@ -282,7 +284,8 @@ static double field_of(const char *text, int field)
     return strtod(at, NULL);
 }
 
-/* Stays the same to the last digit, since a change means a restart, unless the clock was set. */
+/* Returns the process start time. The value is cached, because monitoring systems treat any change
+ * as a restart. It changes only if the system clock is stepped. */
 static double start_time(void)
 {
     static double known;
@@ -338,6 +341,6 @@ void metric_page_write(const struct metric_sources *sources, struct buffer *out)
         metric_page_write_peers(out, sources->peers, &sources->agent->members);
     write_findings(&page, sources);
     write_process(&page);
-    write_head(&page, "serf_build_info", "The version.", "gauge");
+    write_metadata(&page, "serf_build_info", "The version.", "gauge");
     buffer_append_text(out, "serf_build_info{version=\"" CSERF_VERSION "\"} 1\n");
 }

@@ -1,13 +1,15 @@
-/* Ten times a second, each sink gets the lines that are new to it. For one that can't be reached,
- * the sums stay in the counters: there is no queue to fill.
+/* Connects to statsd and statsite, and flushes to them ten times a second. There is no queue: while
+ * a sink is unreachable, the counters simply keep growing.
  *
- * A datagram that nobody takes comes back as an error of the socket. So a sink remembers what it
- * had been told before the last lines, and returns to that when they were lost. The first datagrams
- * after a failure are followed by silence until such an error would have come. */
+ * A datagram sent to a closed port is reported later, as an error on the socket. Each sink
+ * therefore keeps a copy of its state from before the last flush, and rolls back to it when that
+ * flush turns out to be lost. After connecting to statsd, it sends one batch and then waits long
+ * enough for such an error to arrive. */
+#include "metric_sinks.h"
 
 #include "address_text.h"
+#include "metric_lines.h"
 #include "sockets.h"
-#include "metrics.h"
 #include "tcp.h"
 
 #include <stdlib.h>
@@ -15,22 +17,22 @@
 
 struct metric_sink {
     struct metric_sinks *owner;
-    const char *name;           /* "statsd" */
-    char *address;              /* owned; NULL: not asked for */
-    struct metric_lines *lines; /* owned */
-    struct metric_lines *taken; /* owned; as they were before what may still get lost */
-    char *host;                 /* owned */
+    const char *name;               /* "statsd" */
+    char *address;                  /* owned; NULL if this sink is disabled */
+    struct metric_lines *lines;     /* owned */
+    struct metric_lines *delivered; /* owned; `lines` before the unconfirmed flush */
+    char *host;                     /* owned */
     uint16_t port;
     bool looking_up;
-    bool complained; /* about the present failure */
-    uint64_t again;  /* when it is looked up, or connected, next */
-    size_t failures; /* in a row: each time another of its addresses is tried */
+    bool failure_logged;   /* the current outage has been logged */
+    uint64_t next_attempt; /* time of the next lookup or connection attempt */
+    size_t failures;       /* consecutive failures; selects the next address to try */
 
     struct endpoint endpoint;
-    int descriptor;                /* statsd's; -1: none */
-    bool proven;                   /* statsd's datagrams do not come back */
-    uint64_t proof_due;            /* 0: no datagram was sent yet */
-    struct connection *connection; /* statsite's */
+    int descriptor;                /* UDP socket for statsd, or -1 */
+    bool confirmed;                /* the first datagrams to statsd caused no error */
+    uint64_t confirm_at;           /* when to assume so; 0 until the first datagram is sent */
+    struct connection *connection; /* TCP connection to statsite */
     bool connected;
 };
 
@@ -41,7 +43,7 @@ struct metric_sinks {
     struct metric_sink statsd, statsite;
 };
 
-/* --- reaching a sink --- */
+/* --- connecting --- */
 
 static void sink_close(struct metric_sink *sink)
 {
@@ -56,21 +58,21 @@ static void sink_close(struct metric_sink *sink)
 static void sink_failed(struct metric_sink *sink, const char *reason)
 {
     sink_close(sink);
-    sink->again = loop_now() + METRIC_RETRY_NS;
+    sink->next_attempt = loop_now() + METRIC_RETRY_NS;
     sink->failures++;
-    if (!sink->complained)
+    if (!sink->failure_logged)
         agent_log_printf(sink->owner->config.log, LOG_LEVEL_WARN,
                          "agent: %s at %s can't be reached: %s; trying again every 5s", sink->name,
                          sink->address, reason);
-    sink->complained = true;
+    sink->failure_logged = true;
 }
 
 static void sink_reached(struct metric_sink *sink)
 {
-    if (sink->complained)
+    if (sink->failure_logged)
         agent_log_printf(sink->owner->config.log, LOG_LEVEL_INFO, "agent: %s at %s is reached",
                          sink->name, sink->address);
-    sink->complained = false;
+    sink->failure_logged = false;
     sink->failures = 0;
 }
 
@@ -84,7 +86,7 @@ static void on_connected(void *context)
 static void statsite_lost(struct metric_sink *sink, const char *reason)
 {
     if (sink->connected && connection_undelivered(sink->connection) > 0)
-        *sink->lines = *sink->taken;
+        *sink->lines = *sink->delivered;
     sink_failed(sink, reason);
 }
 
@@ -116,13 +118,14 @@ static void open_statsd(struct metric_sink *sink)
     BUFFER(error, 512);
     sink_close(sink);
     sink->descriptor = datagram_sender_open(&sink->endpoint, &error);
-    sink->proven = false;
-    sink->proof_due = 0;
+    sink->confirmed = false;
+    sink->confirm_at = 0;
     if (sink->descriptor < 0)
         sink_failed(sink, buffer_text(&error));
 }
 
-/* IPv4 comes first, as servers named "localhost" expect; after a failure it is the next one. */
+/* Prefers IPv4, which is what servers on "localhost" usually listen on. Each failure moves on to
+ * the next address. */
 static const struct endpoint *choose(const struct metric_sink *sink,
                                      const struct endpoint *endpoints, size_t count)
 {
@@ -132,7 +135,7 @@ static const struct endpoint *choose(const struct metric_sink *sink,
     return &endpoints[(first + sink->failures) % count];
 }
 
-/* Whether its name still has the address at which the sink is reached, be it the first or not. */
+/* Whether the address in use is still among those that the name resolves to. */
 static bool still_works(const struct metric_sink *sink, const struct endpoint *endpoints,
                         size_t count)
 {
@@ -147,7 +150,7 @@ static void on_resolved(void *context, const struct endpoint *endpoints, size_t 
 {
     struct metric_sink *sink = context;
     sink->looking_up = false;
-    sink->again = loop_now() + METRIC_LOOKUP_NS;
+    sink->next_attempt = loop_now() + METRIC_LOOKUP_NS;
     if (count == 0 && sink->descriptor < 0)
         sink_failed(sink, error);
     if (count == 0 || still_works(sink, endpoints, count))
@@ -169,7 +172,7 @@ static void look_up(struct metric_sink *sink)
     sink_failed(sink, "out of memory");
 }
 
-/* --- telling it --- */
+/* --- flushing --- */
 
 static bool make_lines(struct metric_sink *sink, struct buffer *out)
 {
@@ -181,7 +184,7 @@ static bool make_lines(struct metric_sink *sink, struct buffer *out)
     return out->size > 0;
 }
 
-/* An error number, or 0. */
+/* Returns 0, or the errno of the first failed send. */
 static int send_packets(int descriptor, struct span text)
 {
     struct span packet;
@@ -193,10 +196,10 @@ static int send_packets(int descriptor, struct span text)
     return error;
 }
 
-/* Returns to what statsd had been told before the datagrams that came back. */
+/* Rolls back to the state before the lost datagrams, so that their counts are sent again. */
 static void statsd_lost(struct metric_sink *sink, int error)
 {
-    *sink->lines = *sink->taken;
+    *sink->lines = *sink->delivered;
     sink_failed(sink, system_error_text(error));
 }
 
@@ -206,10 +209,10 @@ static void flush_statsd(struct metric_sink *sink)
     struct buffer text;
     int error = 0;
     if (make_lines(sink, &text)) {
-        *sink->taken = before;
+        *sink->delivered = before;
         error = send_packets(sink->descriptor, buffer_span(&text));
-        if (!sink->proven && sink->proof_due == 0)
-            sink->proof_due = loop_now() + METRIC_PROOF_NS;
+        if (!sink->confirmed && sink->confirm_at == 0)
+            sink->confirm_at = loop_now() + METRIC_CONFIRM_NS;
     }
     buffer_fini(&text);
     if (error)
@@ -223,10 +226,10 @@ static void tick_statsd(struct metric_sink *sink)
         statsd_lost(sink, error);
         return;
     }
-    if (!sink->proven && sink->proof_due > 0) {
-        if (loop_now() < sink->proof_due)
+    if (!sink->confirmed && sink->confirm_at > 0) {
+        if (loop_now() < sink->confirm_at)
             return;
-        sink->proven = true;
+        sink->confirmed = true;
         sink_reached(sink);
     }
     flush_statsd(sink);
@@ -238,7 +241,7 @@ static void flush_statsite(struct metric_sink *sink)
     if (connection_unsent(sink->connection) > STATSITE_UNSENT_SIZE_MAX)
         return;
     if (connection_undelivered(sink->connection) == 0)
-        *sink->taken = *sink->lines;
+        *sink->delivered = *sink->lines;
     if (make_lines(sink, &text))
         connection_write(sink->connection, buffer_span(&text));
     buffer_fini(&text);
@@ -252,7 +255,7 @@ static void tick_sink(struct metric_sink *sink)
         flush_statsite(sink);
     else if (sink->descriptor >= 0)
         tick_statsd(sink);
-    if (!sink->looking_up && !sink->connection && loop_now() >= sink->again)
+    if (!sink->looking_up && !sink->connection && loop_now() >= sink->next_attempt)
         look_up(sink);
 }
 
@@ -264,7 +267,7 @@ static void on_timer(void *context)
     loop_timer_set(&sinks->timer, loop_now() + METRIC_FLUSH_NS);
 }
 
-/* --- life --- */
+/* --- setup and shutdown --- */
 
 static bool read_address(struct metric_sink *sink, const char *address, struct buffer *error)
 {
@@ -285,26 +288,26 @@ static bool sink_init(struct metric_sinks *sinks, struct metric_sink *sink, cons
         return true;
     BUFFER(error, 512);
     sink->lines = malloc(sizeof *sink->lines);
-    sink->taken = malloc(sizeof *sink->taken);
+    sink->delivered = malloc(sizeof *sink->delivered);
     bool good = read_address(sink, address, &error);
     if (!good)
         agent_log_printf(sinks->config.log, LOG_LEVEL_WARN,
                          "agent: No metrics go to %s: %s; write %s_addr as host:port", name,
                          buffer_text(&error), name);
-    if (!sink->lines || !sink->taken || !sink->host)
+    if (!sink->lines || !sink->delivered || !sink->host)
         return false;
     gethostname(host, sizeof host - 1);
     metric_lines_init(sink->lines, host);
-    *sink->taken = *sink->lines;
+    *sink->delivered = *sink->lines;
     sink->address = good ? strdup(address) : NULL;
     return !good || sink->address;
 }
 
-/* Also to a statsd that was away a moment ago: nobody would try again. */
+/* The final flush ignores the retry delay, because there will be no later attempt. */
 static void flush_last_to_statsd(struct metric_sink *sink)
 {
     if (sink->descriptor >= 0 && datagram_sender_error(sink->descriptor) != 0) {
-        *sink->lines = *sink->taken;
+        *sink->lines = *sink->delivered;
         sink_close(sink);
     }
     if (sink->descriptor < 0 && sink->endpoint.address_size > 0)
@@ -324,7 +327,7 @@ static void sink_fini(struct metric_sink *sink)
     }
     sink_close(sink);
     free(sink->lines);
-    free(sink->taken);
+    free(sink->delivered);
     free(sink->host);
     free(sink->address);
 }

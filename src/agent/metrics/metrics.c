@@ -1,5 +1,8 @@
-/* Metrics that HashiCorp Serf has, too, keep its names, so that dashboards work with both. Of the gauges
- * of its runtime, three have a meaning here: threads, bytes allocated, and bytes taken from the system. */
+/* The table of all metrics, and the code that reads their values.
+ *
+ * Metrics that HashiCorp Serf also has keep its statsd names, so that dashboards work with both.
+ * Three of its Go runtime gauges have an equivalent here: threads, bytes allocated, and bytes
+ * obtained from the system. */
 #include "metrics.h"
 
 #include <malloc.h>
@@ -29,7 +32,7 @@ void agent_metrics_script_ran(struct agent_metrics *metrics, struct span script,
 
 /* --- the table --- */
 
-/* The structure that a number is in. */
+/* The struct that holds a metric's value. */
 enum source { FROM_SWIM, FROM_SERF, FROM_NODE, FROM_AGENT, FROM_SOURCES };
 
 struct description {
@@ -199,13 +202,13 @@ uint32_t agent_metrics_time(struct agent_metrics *metrics)
     struct timespec running = {0};
     time_t now = time(NULL);
     clock_gettime(CLOCK_BOOTTIME, &running);
-    member_history_follow(&metrics->members, now, running.tv_sec);
+    member_history_adjust_clock(&metrics->members, now, running.tv_sec);
     return (uint32_t)now;
 }
 
 /* --- visiting --- */
 
-/* Numbers that are made when they are asked for. */
+/* Fills in the values that are computed on demand. */
 static void complete(struct metric_sources *sources)
 {
     const struct serf_stats *stats = &sources->stats;
@@ -218,7 +221,7 @@ static void complete(struct metric_sources *sources)
 #endif
 }
 
-/* A whole number of any size. */
+/* Reads a uint64_t, uint32_t or bool, according to `size`. */
 static uint64_t number_at(const void *value, size_t size)
 {
     return size == sizeof(uint64_t)   ? *(const uint64_t *)value
@@ -257,20 +260,20 @@ static void visit_described(const struct metric_sources *given, metric_visit *vi
     }
 }
 
-/* The family's places in use, in order, and "other" when something was counted there. */
+/* Visits each name of a family whose count is not zero, with "other" last. */
 static void visit_counts(const struct name_counts *counts, uint32_t slots, struct metric metric,
                          metric_visit *visit, void *context)
 {
     metric.kind = METRIC_COUNTER;
-    metric.member_key = "name";
-    for (uint32_t place = 0; place < NAMED_METRIC_SLOTS; place++) {
-        bool other = place + 1 == NAMED_METRIC_SLOTS;
-        if (place >= counts->count && !other)
+    metric.label_key = "name";
+    for (uint32_t index = 0; index < NAMED_METRIC_SLOTS; index++) {
+        bool other = index + 1 == NAMED_METRIC_SLOTS;
+        if (index >= counts->count && !other)
             continue;
-        metric.slot = slots + place;
-        metric.place = place;
-        metric.member = name_counts_name(counts, place);
-        metric.count = name_counts_value(counts, place);
+        metric.slot = slots + index;
+        metric.index = index;
+        metric.member = name_counts_name(counts, index);
+        metric.count = name_counts_value(counts, index);
         if (metric.count > 0)
             visit(context, &metric);
     }
@@ -285,15 +288,15 @@ static void visit_scripts(const struct agent_metrics *agent, uint32_t slots, met
         .name = "agent.invoke",
         .page_name = "serf_agent_invoke_seconds",
         .help = "Duration of event handlers, numbered in the order in which they first ran.",
-        .member_key = "handler",
+        .label_key = "handler",
     };
-    for (uint32_t place = 0; place < NAMED_METRIC_SLOTS; place++) {
-        if (!agent->script_times[place])
+    for (uint32_t index = 0; index < NAMED_METRIC_SLOTS; index++) {
+        if (!agent->script_times[index])
             continue;
-        metric.slot = slots + place;
-        metric.place = place;
-        metric.member = name_counts_name(&agent->scripts, place);
-        metric.measurements = agent->script_times[place];
+        metric.slot = slots + index;
+        metric.index = index;
+        metric.member = name_counts_name(&agent->scripts, index);
+        metric.measurements = agent->script_times[index];
         visit(context, &metric);
     }
 }

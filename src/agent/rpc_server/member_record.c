@@ -1,20 +1,21 @@
-/* Lists have many members, so a record is written straight from its parts, after one check of room:
- * seven times as fast as by the table of rpc_message.h, with the same bytes. */
-#include "rpc_session.h"
+/* A hand-written msgpack encoder for member records. Member lists can be long, so each record is
+ * written directly, after a single capacity check. The bytes are the same as those of the
+ * table-driven encoder in rpc_message.h, which is seven times slower. */
+#include "member_record.h"
 
 #include "serf_message.h"
 
 #include <assert.h>
 
 enum {
-    FIXED_ROOM =
-        224, /* for all but name, address and tags: names of fields, numbers at their longest */
+    FIXED_SIZE_MAX = 224, /* field names and numbers: all but name, address and tags */
     SHORT_STRING_MAX = 31,
 };
 
 /* --- tags --- */
 
-/* The map of tags, if its strings are so short that both dialects of msgpack write them alike. */
+/* Fast path: returns the member's encoded tags unchanged if all strings are short, which both
+ * msgpack dialects encode alike. Otherwise returns an empty span. */
 static struct span short_tags(struct span meta)
 {
     if (meta.size < 2 || meta.data[0] != TAGS_MAGIC || (meta.data[1] & 0xf0) != 0x80)
@@ -28,7 +29,7 @@ static struct span short_tags(struct span meta)
     return end <= meta.size ? span_make(meta.data + 1, end - 1) : SPAN_EMPTY;
 }
 
-/* Any other tags, as far as they can be read. Empty when memory is out. */
+/* Re-encodes the tags, up to the first malformed one. Returns an empty span if memory runs out. */
 static struct span encode_tags(struct buffer *out, struct span meta)
 {
     struct tag_reader reader;
@@ -89,7 +90,7 @@ static inline uint8_t *put_string(uint8_t *at, const void *text, size_t size)
 #define PUT_NAME(at, name)          put_string(at, name, sizeof(name) - 1)
 #define PUT_NUMBER(at, name, value) put_number(PUT_NAME(at, name), value)
 
-/* The fields of rpc_member_structure in their order; returns where the record ends. */
+/* Writes the fields of rpc_member_structure in order, and returns the end of the record. */
 static uint8_t *put_record(uint8_t *at, const struct member_view *member, struct span tags,
                            uint32_t since, uint32_t failures)
 {
@@ -114,7 +115,8 @@ static uint8_t *put_record(uint8_t *at, const struct member_view *member, struct
 }
 
 void member_record_append(struct buffer *out, struct buffer *scratch,
-                          const struct member_view *member, const struct member_past *past)
+                          const struct member_view *member,
+                          const struct member_history_entry *history)
 {
     struct span tags = short_tags(member->meta);
     if (tags.size == 0 && (tags = encode_tags(scratch, member->meta)).size == 0) {
@@ -122,12 +124,12 @@ void member_record_append(struct buffer *out, struct buffer *scratch,
         return;
     }
     size_t start = out->size;
-    size_t room = FIXED_ROOM + member->name.size + member->address.size + tags.size;
-    uint8_t *place = buffer_extend(out, room);
+    size_t capacity = FIXED_SIZE_MAX + member->name.size + member->address.size + tags.size;
+    uint8_t *place = buffer_extend(out, capacity);
     if (!place)
         return;
-    uint8_t *end =
-        put_record(place, member, tags, past ? past->since : 0, past ? past->failures : 0);
-    assert(end <= place + room);
+    uint8_t *end = put_record(place, member, tags, history ? history->since : 0,
+                              history ? history->failures : 0);
+    assert(end <= place + capacity);
     buffer_truncate(out, start + (size_t)(end - place));
 }

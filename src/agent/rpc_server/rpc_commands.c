@@ -1,4 +1,6 @@
-/* What each RPC command does. One that is refused is answered, too, and its body is taken. */
+/* Dispatches RPC requests, and implements the commands for events, membership, tags and keys. A
+ * rejected request still has its body consumed and gets a response, so the connection stays
+ * usable. */
 #include "rpc_session.h"
 
 #include "base64.h"
@@ -9,9 +11,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* --- commands that wait --- */
+/* --- asynchronous commands --- */
 
-/* Later requests of the connection wait for this one. NULL, and an answer, when memory is out. */
+/* Blocks the connection's later requests until this one completes. If memory runs out, responds
+ * with an error and returns NULL. */
 static struct rpc_pending *begin_waiting(struct rpc_session *session,
                                          const struct rpc_request *request)
 {
@@ -34,8 +37,8 @@ void rpc_pending_free(struct rpc_pending *pending)
     free(pending);
 }
 
-/* Answers if the client is still there. The loop continues with later requests, since the session
- * may be in use further up the stack. */
+/* Responds if the client is still connected. Later requests resume from the event loop, because the
+ * session may be in use further up the stack. */
 static void end_waiting(struct rpc_pending *pending, struct span error, struct span body)
 {
     struct rpc_session *session = pending->session;
@@ -48,7 +51,7 @@ static void end_waiting(struct rpc_pending *pending, struct span error, struct s
     loop_defer(&session->resume);
 }
 
-/* A node_done. */
+/* The completion callback for commands whose response has no body. */
 static void command_done(void *context, bool ok, uint32_t count, struct span error)
 {
     (void)count;
@@ -61,9 +64,9 @@ static void command_done(void *context, bool ok, uint32_t count, struct span err
 
 /* --- keys --- */
 
-/* Keys (agent specification, 2 and 4.4). Even an error comes with what each member has said. */
+/* Key commands (agent specification, 2 and 4.4) return each member's message even on failure. */
 
-/* The values of the two maps of a key response. */
+/* Encodes a key response into the server's `body`. */
 static void append_report(struct rpc_server *server, const struct key_report *report, bool list)
 {
     struct rpc_key_response response = {
@@ -158,14 +161,14 @@ void rpc_respond_error(struct rpc_session *session, const struct rpc_request *re
 
 void rpc_log_refusal(struct rpc_session *session, const char *reason)
 {
-    rpc_notice_printf(&session->server->refusals, LOG_LEVEL_ERR,
-                      "agent.ipc: Failed to evaluate request: %s", reason);
+    rpc_log_limited(&session->server->error_log, LOG_LEVEL_ERR,
+                    "agent.ipc: Failed to evaluate request: %s", reason);
 }
 
 void rpc_refuse_body(struct rpc_session *session, const char *part)
 {
-    rpc_notice_printf(&session->server->refusals, LOG_LEVEL_ERR,
-                      "agent.ipc: Failed to evaluate request: decode failed: %s", part);
+    rpc_log_limited(&session->server->error_log, LOG_LEVEL_ERR,
+                    "agent.ipc: Failed to evaluate request: decode failed: %s", part);
     session->closing = true;
 }
 
@@ -280,15 +283,15 @@ static void leave_done(void *context, bool ok, uint32_t count, struct span error
                          SPAN_PRINT(error));
     bool left = ok || serf_state(node_serf(server->config.node)) == SERF_LEFT;
     if (left && session) {
-        server->leaver = session;
-        loop_timer_set(&server->left_timer, loop_now() + RPC_CLOSE_PATIENCE_NS);
+        server->leaving_session = session;
+        loop_timer_set(&server->left_timer, loop_now() + RPC_CLOSE_TIMEOUT_NS);
     } else if (left) {
         rpc_server_left(server);
     }
     end_waiting(pending, ok ? SPAN_EMPTY : error, SPAN_EMPTY);
-    if (server->leaver && server->leaver == session &&
+    if (server->leaving_session && server->leaving_session == session &&
         connection_unsent(session->connection) == 0) {
-        server->leaver = NULL;
+        server->leaving_session = NULL;
         rpc_server_left(server);
     }
 }
@@ -331,7 +334,7 @@ static void run_tags(struct rpc_session *session, const struct rpc_request *requ
                                 command_done, pending);
 }
 
-/* --- the rest --- */
+/* --- statistics, reports and authentication --- */
 
 static void run_stats(struct rpc_session *session, const struct rpc_request *request)
 {
@@ -372,7 +375,7 @@ static void run_handshake(struct rpc_session *session, const struct rpc_request 
     }
 }
 
-/* Takes as long for a token that is wrong in its first byte as for one wrong in its last. */
+/* Compares in constant time, so that timing does not reveal a prefix of the token. */
 static bool token_matches(const struct rpc_server *server, struct span token)
 {
     struct span wanted = span_text(server->auth_key);
@@ -434,7 +437,8 @@ static run_command *const commands[RPC_COMMAND_COUNT + 1] = {
     [RPC_COMMAND_COUNT] = refuse_unknown,
 };
 
-/* An unknown command's body can't be told from the next request, so it ends the connection. */
+/* An unknown command closes the connection, because its body, if it has one, cannot be told apart
+ * from the next request. */
 void rpc_command_run(struct rpc_session *session, const struct rpc_request *request)
 {
     if (!session->handshaken && request->command != RPC_HANDSHAKE) {
@@ -446,8 +450,8 @@ void rpc_command_run(struct rpc_session *session, const struct rpc_request *requ
     bool open =
         session->authenticated || request->command == RPC_HANDSHAKE || request->command == RPC_AUTH;
     if (!open) {
-        rpc_notice_printf(&session->server->refusals, LOG_LEVEL_WARN,
-                          "agent.ipc: Client sending commands before auth");
+        rpc_log_limited(&session->server->error_log, LOG_LEVEL_WARN,
+                        "agent.ipc: Client sending commands before auth");
         rpc_respond_error(session, request, "Authentication required");
         session->closing = session->closing || request->command == RPC_COMMAND_COUNT;
         return;

@@ -1,16 +1,16 @@
 /* Queries over RPC (agent specification, 4.4 and 4.6).
  *
- * A client that asks a query gets a record for each ack and response, and a last one, which is
- * never dropped, as the client waits for it. A client that streams queries responds to them by a
- * number of its connection. Both are limited for each connection, and end with it. */
-#include "expression.h"
+ * A client that starts a query receives a record for each ack and response, and a final "done"
+ * record. A client that streams queries responds to them with an ID that is local to its
+ * connection. Both kinds of state are limited per connection, and freed with it. */
+#include "rpc_session.h"
 
 #include "array.h"
-#include "rpc_session.h"
+#include "expression.h"
 
 #include <stdlib.h>
 
-/* --- queries of a client --- */
+/* --- queries started by a client --- */
 
 static void forget_own_query(struct rpc_own_query *own)
 {
@@ -20,7 +20,7 @@ static void forget_own_query(struct rpc_own_query *own)
     free(own);
 }
 
-/* False when memory is out; the query's answers then have nowhere to go. */
+/* Routes the query's responses to this session. Returns false if memory runs out. */
 static bool remember_own_query(struct rpc_session *session, uint32_t query, uint64_t seq)
 {
     struct rpc_own_query *own = calloc(1, sizeof *own);
@@ -34,7 +34,7 @@ static bool remember_own_query(struct rpc_session *session, uint32_t query, uint
     return true;
 }
 
-/* Names with this prefix are the members' own; two that change nothing may be asked. */
+/* The prefix "_serf_" is reserved for internal queries. Clients may send two read-only ones. */
 static bool is_internal(const struct rpc_query *query)
 {
     bool harmless = span_equal_text(query->name, "_serf_ping") ||
@@ -42,8 +42,8 @@ static bool is_internal(const struct rpc_query *query)
     return span_starts_with(query->name, "_serf_") && (query->payload.size > 0 || !harmless);
 }
 
-/* Members ignore a query whose expression is wrong, so the asker must learn of it here. */
-static bool expressions_are_good(const struct serf_query_parameters *parameters,
+/* Members silently ignore a query with an invalid expression, so reject it before sending. */
+static bool validate_expressions(const struct serf_query_parameters *parameters,
                                  struct buffer *error)
 {
     for (size_t i = 0; i < parameters->tag_count; i++) {
@@ -57,16 +57,16 @@ static bool expressions_are_good(const struct serf_query_parameters *parameters,
     return true;
 }
 
-/* False, perhaps without an `error`, when it was not sent. */
-static bool ask(struct rpc_session *session, const struct rpc_request *request,
-                const struct serf_query_parameters *parameters, struct buffer *error)
+/* Returns false if the query was not sent. `error` stays empty if memory ran out. */
+static bool start_query(struct rpc_session *session, const struct rpc_request *request,
+                        const struct serf_query_parameters *parameters, struct buffer *error)
 {
     struct node *node = session->server->config.node;
     if (session->own_query_count >= RPC_OWN_QUERIES_MAX)
         return buffer_refuse(error,
                              "%d queries of this connection are in progress, which is the limit",
                              RPC_OWN_QUERIES_MAX);
-    if (!expressions_are_good(parameters, error))
+    if (!validate_expressions(parameters, error))
         return false;
     uint32_t query = serf_query(node_core(node), loop_now(), parameters, error);
     if (query == 0 || remember_own_query(session, query, request->header.seq))
@@ -84,7 +84,7 @@ static void run_query(struct rpc_session *session, const struct rpc_request *req
     }
     BUFFER(error, 4 * EXPRESSION_SIZE_MAX);
     rpc_log_sending(session, "query", parameters->name, "", parameters->payload);
-    bool sent = ask(session, request, parameters, &error);
+    bool sent = start_query(session, request, parameters, &error);
     rpc_respond_sent(session, request, sent, "start user query", &error);
 }
 
@@ -101,7 +101,8 @@ void rpc_run_query(struct rpc_session *session, const struct rpc_request *reques
         .acknowledge = query->request_ack,
         .statuses = query->statuses,
         .relay_factor = query->relay_factor,
-        .timeout = query->timeout < 0 ? 1 : (uint64_t)query->timeout, /* it still goes out */
+        /* A negative timeout still sends. */
+        .timeout = query->timeout < 0 ? 1 : (uint64_t)query->timeout,
     };
     struct rpc_walker list, map;
     bool open = rpc_list_open(&list, query->filter_nodes) && rpc_map_open(&map, query->filter_tags);
@@ -121,9 +122,9 @@ void rpc_run_query(struct rpc_session *session, const struct rpc_request *reques
         run_query(session, request, &parameters);
 }
 
-/* --- what comes back --- */
+/* --- acks and responses --- */
 
-/* The payload is there, be it empty: only an ack has none. */
+/* An empty response is encoded as an empty string. Only an ack has a nil payload. */
 static struct span payload_of(struct span output)
 {
     return output.size > 0 ? output : span_make("", 0);
@@ -148,19 +149,19 @@ void rpc_send_answer(struct rpc_server *server, const struct effect *event)
     struct buffer *body = &server->body;
     buffer_reset(body);
     msgpack_write_structure(body, &rpc_query_record_structure, MSGPACK_RPC, &record);
-    /* The end is never dropped, because the client waits for it. */
+    /* The final record is never dropped, because the client waits for it. */
     bool taken = done ? !own->session->closing : rpc_session_takes_record(own->session, type);
     if (taken && !body->failed)
         rpc_session_respond(own->session, own->seq, SPAN_EMPTY, buffer_span(body));
     if (done) {
-        own->session->heard = loop_now();
+        own->session->last_active = loop_now();
         forget_own_query(own);
     }
 }
 
-/* --- queries of others --- */
+/* --- queries received from the cluster --- */
 
-/* The number under which the client may respond; 0 when memory is out. */
+/* Returns the ID with which the client can respond, or 0 if memory runs out. */
 static uint64_t remember_open_query(struct rpc_session *session, uint32_t query, uint64_t deadline)
 {
     if (!session->open_queries)

@@ -1,9 +1,10 @@
-/* Listens, and hands the agent's events to the streams of all sessions. */
+/* Accepts RPC connections, and fans the agent's events out to the streams of all sessions. */
 #include "rpc_server.h"
 
-#include "sockets.h"
+#include "member_record.h"
 #include "rpc_client.h"
 #include "rpc_session.h"
+#include "sockets.h"
 #include "unix_socket.h"
 
 #include <stdio.h>
@@ -26,8 +27,8 @@ static void server_accepted(void *context, struct connection *connection)
         return;
     }
     connection_free(connection);
-    rpc_notice_printf(&server->refusals, LOG_LEVEL_WARN,
-                      "agent.ipc: Refused client: %s: %s, and none is idle", text, reason);
+    rpc_log_limited(&server->error_log, LOG_LEVEL_WARN,
+                    "agent.ipc: Refused client: %s: %s, and none is idle", text, reason);
 }
 
 static void server_accept_failed(void *context, const char *reason)
@@ -38,7 +39,7 @@ static void server_accept_failed(void *context, const char *reason)
     rpc_idle_close_oldest(server, "file descriptors may be out");
 }
 
-/* The other half is for gossip, HTTP clients, event handlers and files. */
+/* RPC may use half of the file descriptors. The rest is for gossip, HTTP, handlers and files. */
 static uint32_t sessions_max(void)
 {
     struct rlimit limit;
@@ -83,20 +84,20 @@ static bool server_listen(struct rpc_server *server, struct buffer *error)
     return good;
 }
 
-/* --- the end of the agent, asked for over RPC --- */
+/* --- shutdown after a leave request --- */
 
-static void tell_left(void *context)
+static void report_left(void *context)
 {
     struct rpc_server *server = context;
     loop_timer_cancel(&server->left_timer);
     server->config.left(server->config.context);
 }
 
-/* The client does not take its answer: the agent won't stay for that. */
+/* The client is not reading the reply to its leave request. Exit anyway. */
 static void left_timer_due(void *context)
 {
     struct rpc_server *server = context;
-    server->leaver = NULL;
+    server->leaving_session = NULL;
     loop_defer(&server->left_task);
 }
 
@@ -105,7 +106,7 @@ void rpc_server_left(struct rpc_server *server)
     loop_defer(&server->left_task);
 }
 
-/* --- life --- */
+/* --- setup and shutdown --- */
 
 struct rpc_server *rpc_server_new(const struct rpc_server_config *config, struct buffer *error)
 {
@@ -118,17 +119,18 @@ struct rpc_server *rpc_server_new(const struct rpc_server_config *config, struct
     server->config = *config;
     server->sessions_max = sessions_max();
     server->auth_key = strdup(config->auth_key);
-    loop_task_init(&server->left_task, config->loop, tell_left, server);
+    loop_task_init(&server->left_task, config->loop, report_left, server);
     buffer_init(&server->tags, RPC_UNREAD_SIZE_MAX);
     buffer_init(&server->items, RPC_RESPONSE_SIZE_MAX);
     buffer_init(&server->body, RPC_RESPONSE_SIZE_MAX);
     buffer_init(&server->output, RPC_RESPONSE_SIZE_MAX);
     buffer_init(&server->record, RPC_UNREAD_SIZE_MAX);
     buffer_init(&server->unpacked, RPC_REQUEST_SIZE_MAX);
-    bool ready =
-        server->auth_key &&
-        rpc_notice_init(&server->refusals, config->loop, config->log, &server->complaining) &&
-        rpc_notice_init(&server->slowness, config->loop, config->log, &server->complaining);
+    bool ready = server->auth_key &&
+                 rpc_log_limiter_init(&server->error_log, config->loop, config->log,
+                                      &server->logging_client_problem) &&
+                 rpc_log_limiter_init(&server->slow_client_log, config->loop, config->log,
+                                      &server->logging_client_problem);
     if (!ready)
         buffer_append_text(error, "out of memory");
     if (!ready || !server_listen(server, error)) {
@@ -143,15 +145,15 @@ void rpc_server_free(struct rpc_server *server)
     if (!server)
         return;
     listener_free(server->listener);
-    server->leaver = NULL;
+    server->leaving_session = NULL;
     while (server->sessions)
         rpc_session_end(server->sessions);
     while (server->pendings)
         rpc_pending_free(server->pendings);
     loop_task_cancel(&server->left_task);
     loop_timer_fini(&server->left_timer);
-    rpc_notice_fini(&server->refusals);
-    rpc_notice_fini(&server->slowness);
+    rpc_log_limiter_fini(&server->error_log);
+    rpc_log_limiter_fini(&server->slow_client_log);
     number_map_fini(&server->own_queries);
     buffer_fini(&server->tags);
     buffer_fini(&server->items);
@@ -177,7 +179,8 @@ static void write_members(struct rpc_server *server, const struct effect *event)
         member_record_append(body, &server->tags, &event->members.members[i], NULL);
 }
 
-/* Leaves the record for this client in the server's `body`; only that of a query is its own. */
+/* Encodes the event into the server's `body`. Only a query differs between clients, so other events
+ * are encoded once. */
 static void write_record(struct rpc_session *session, const struct effect *event)
 {
     struct rpc_server *server = session->server;

@@ -1,19 +1,17 @@
-/* One connection: bytes in become requests, answers and records become bytes out.
+/* One RPC connection: parses requests, and writes responses and stream records.
  *
- * The memory that clients can occupy is limited: unfinished requests each and in sum. While an
- * answer is unread, no further request is taken, so that a client that only writes fills its own
- * socket. Records are dropped when too much is unread. The log says so once a second, and such a
- * line causes no other. A client that takes no byte for a minute is closed. */
+ * Clients cannot make the agent's memory grow without bound. Incomplete requests are limited per
+ * client and in total. While too much output is unread, the session stops reading requests, so a
+ * client that only writes fills its own socket buffer, and stream records are dropped. A client
+ * that reads nothing for a minute is disconnected. */
 #include "rpc_session.h"
 
 #include "foreign_protocol.h"
 #include "array.h"
-#include "readable_text.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
-/* From anywhere, also from inside a walk over all sessions: the timer does it. */
+/* Closes the session from a timer, which is safe even while iterating over all sessions. */
 static void close_soon(struct rpc_session *session)
 {
     session->closing = true;
@@ -23,9 +21,9 @@ static void close_soon(struct rpc_session *session)
 static void session_write(struct rpc_session *session, struct span bytes)
 {
     if (!connection_write(session->connection, bytes)) {
-        rpc_notice_printf(&session->server->slowness, LOG_LEVEL_ERR,
-                          "agent.ipc: Failed to answer %s: more than %d bytes are unread",
-                          session->remote, RPC_RESPONSE_SIZE_MAX);
+        rpc_log_limited(&session->server->slow_client_log, LOG_LEVEL_ERR,
+                        "agent.ipc: Failed to answer %s: more than %d bytes are unread",
+                        session->remote, RPC_RESPONSE_SIZE_MAX);
         close_soon(session);
         return;
     }
@@ -47,9 +45,9 @@ static void write_timer_due(void *context)
         return;
     }
     if (unsent > 0 && sent == session->sent_before) {
-        rpc_notice_printf(&session->server->slowness, LOG_LEVEL_WARN,
-                          "agent.ipc: Closing client %s: it has read nothing for %d s",
-                          session->remote, (int)(RPC_WRITE_TIMEOUT_NS / 1000000000));
+        rpc_log_limited(&session->server->slow_client_log, LOG_LEVEL_WARN,
+                        "agent.ipc: Closing client %s: it has read nothing for %d s",
+                        session->remote, (int)(RPC_WRITE_TIMEOUT_NS / NANOSECONDS_PER_S));
         rpc_session_end(session);
         return;
     }
@@ -75,9 +73,9 @@ void rpc_session_end_response(struct rpc_session *session)
 {
     struct buffer *out = &session->server->output;
     if (out->failed) {
-        rpc_notice_printf(&session->server->slowness, LOG_LEVEL_ERR,
-                          "agent.ipc: Failed to answer %s: out of memory, or more than %d bytes",
-                          session->remote, RPC_RESPONSE_SIZE_MAX);
+        rpc_log_limited(&session->server->slow_client_log, LOG_LEVEL_ERR,
+                        "agent.ipc: Failed to answer %s: out of memory, or more than %d bytes",
+                        session->remote, RPC_RESPONSE_SIZE_MAX);
         close_soon(session);
         return;
     }
@@ -94,12 +92,12 @@ void rpc_session_respond(struct rpc_session *session, uint64_t seq, struct span 
 
 /* --- records --- */
 
-static void notice_drop(struct rpc_session *session, const char *what)
+static void log_drop(struct rpc_session *session, const char *what)
 {
     struct rpc_server *server = session->server;
-    if (!server->complaining)
-        rpc_notice_printf(&server->slowness, LOG_LEVEL_WARN,
-                          "agent.ipc: Dropping %s to ipc.client: %s", what, session->remote);
+    if (!server->logging_client_problem)
+        rpc_log_limited(&server->slow_client_log, LOG_LEVEL_WARN,
+                        "agent.ipc: Dropping %s to ipc.client: %s", what, session->remote);
 }
 
 static bool too_slow(const struct rpc_session *session)
@@ -111,17 +109,17 @@ bool rpc_session_takes_record(struct rpc_session *session, const char *what)
 {
     if (!too_slow(session))
         return true;
-    notice_drop(session, what);
+    log_drop(session, what);
     return false;
 }
 
-/* May come while any other message is being built, hence the buffer of its own. */
+/* A log line can arrive while another message is being built, so it uses a separate buffer. */
 static void monitor_line(void *context, enum log_level level, struct span text)
 {
     struct rpc_session *session = context;
     (void)level;
     if (too_slow(session)) {
-        notice_drop(session, "logs");
+        log_drop(session, "logs");
         return;
     }
     struct buffer *out = &session->server->record;
@@ -237,20 +235,21 @@ void rpc_run_stop(struct rpc_session *session, const struct rpc_request *request
 
 /* --- requests --- */
 
-/* Whether the next request may be taken now. */
-static bool is_free(const struct rpc_session *session)
+/* Whether the session is ready to execute another request. */
+static bool can_take_request(const struct rpc_session *session)
 {
     return !session->closing && !session->pending &&
            connection_unsent(session->connection) <= RPC_UNREAD_SIZE_MAX;
 }
 
-/* A client of another protocol. Those of TLS report the HTTP answer as a wrong version. */
+/* Explains the mistake to a client that speaks another protocol. TLS clients report the HTTP reply
+ * as a wrong version number. */
 static void refuse_protocol(struct rpc_session *session, enum foreign_protocol protocol)
 {
-    rpc_notice_printf(&session->server->refusals, LOG_LEVEL_ERR,
-                      "agent.ipc: failed to decode request header: %s speaks %s, and this port "
-                      "(rpc_addr) takes commands only",
-                      session->remote, foreign_protocol_name(protocol));
+    rpc_log_limited(&session->server->error_log, LOG_LEVEL_ERR,
+                    "agent.ipc: failed to decode request header: %s speaks %s, and this port "
+                    "(rpc_addr) takes commands only",
+                    session->remote, foreign_protocol_name(protocol));
     if (protocol == FOREIGN_HTTP || protocol == FOREIGN_TLS)
         session_write(session, span_text(FOREIGN_HTTP_ANSWER(
                                    "This port (rpc_addr) of a Serf agent takes commands, not HTTP. "
@@ -261,30 +260,29 @@ static void refuse_protocol(struct rpc_session *session, enum foreign_protocol p
 static void refuse_request(struct rpc_session *session, enum rpc_request_status status,
                            const struct rpc_request *request, struct span input)
 {
-    struct rpc_notice *refusals = &session->server->refusals;
+    struct rpc_log_limiter *error_log = &session->server->error_log;
     enum foreign_protocol protocol =
         session->handshaken ? FOREIGN_UNKNOWN : foreign_protocol_of(input);
     if (status == RPC_REQUEST_BAD_HEADER && protocol != FOREIGN_UNKNOWN)
         refuse_protocol(session, protocol);
     else if (status == RPC_REQUEST_BAD_HEADER)
-        rpc_notice_printf(refusals, LOG_LEVEL_ERR,
-                          "agent.ipc: failed to decode request header: %s sent no valid request, "
-                          "or one of more than %zu bytes",
-                          session->remote, session->parser.size_max);
+        rpc_log_limited(error_log, LOG_LEVEL_ERR,
+                        "agent.ipc: failed to decode request header: %s sent no valid request, "
+                        "or one of more than %zu bytes",
+                        session->remote, session->parser.size_max);
     else
-        rpc_notice_printf(
-            refusals, LOG_LEVEL_ERR,
-            "agent.ipc: Failed to evaluate request: decode failed: the body of '%.*s' "
-            "from %s is malformed or too large",
-            SPAN_PRINT(request->header.command), session->remote);
+        rpc_log_limited(error_log, LOG_LEVEL_ERR,
+                        "agent.ipc: Failed to evaluate request: decode failed: the body of '%.*s' "
+                        "from %s is malformed or too large",
+                        SPAN_PRINT(request->header.command), session->remote);
     session->closing = true;
 }
 
-/* Carries out the requests that are complete; returns how many bytes they took. */
+/* Executes the complete requests in the input, and returns the number of bytes consumed. */
 static size_t run_requests(struct rpc_session *session)
 {
     size_t offset = 0;
-    while (offset < session->input.size && is_free(session)) {
+    while (offset < session->input.size && can_take_request(session)) {
         struct rpc_request request;
         struct span input = span_from(buffer_span(&session->input), offset);
         size_t size = 0;
@@ -302,7 +300,7 @@ static size_t run_requests(struct rpc_session *session)
     return offset;
 }
 
-/* An idle client holds no memory for its input. */
+/* Discards consumed input. An empty buffer is freed, so that idle clients cost little memory. */
 static void drop_input(struct rpc_session *session, size_t size)
 {
     session->server->input_bytes -= size;
@@ -314,7 +312,7 @@ static void drop_input(struct rpc_session *session, size_t size)
     buffer_init(&session->input, maximum);
 }
 
-/* Goes on with requests that came while the session was busy. It may be gone afterwards. */
+/* Processes buffered requests for as long as the session is ready. May free the session. */
 static void rpc_session_continue(void *context)
 {
     struct rpc_session *session = context;
@@ -323,12 +321,12 @@ static void rpc_session_continue(void *context)
     session->processing = true;
     drop_input(session, run_requests(session));
     session->processing = false;
-    if (session->closing || (session->ended && is_free(session))) {
+    if (session->closing || (session->ended && can_take_request(session))) {
         rpc_session_end(session);
         return;
     }
-    connection_set_reading(session->connection, is_free(session));
-    session->heard = loop_now();
+    connection_set_reading(session->connection, can_take_request(session));
+    session->last_active = loop_now();
 }
 
 /* --- the connection --- */
@@ -339,10 +337,10 @@ static void session_received(void *context, struct span bytes)
     struct rpc_server *server = session->server;
     if (server->input_bytes + bytes.size > RPC_INPUT_BYTES_MAX ||
         !buffer_append_span(&session->input, bytes)) {
-        rpc_notice_printf(&server->refusals, LOG_LEVEL_ERR,
-                          "agent.ipc: Closing client %s: unfinished requests of all clients exceed "
-                          "%d bytes, or memory is out",
-                          session->remote, RPC_INPUT_BYTES_MAX);
+        rpc_log_limited(&server->error_log, LOG_LEVEL_ERR,
+                        "agent.ipc: Closing client %s: unfinished requests of all clients exceed "
+                        "%d bytes, or memory is out",
+                        session->remote, RPC_INPUT_BYTES_MAX);
         rpc_session_end(session);
         return;
     }
@@ -357,12 +355,12 @@ static void session_peer_ended(void *context)
     rpc_session_continue(session);
 }
 
-/* The client closed before it had read everything, or its host is gone. */
+/* The connection was reset, or the client's machine is unreachable. */
 static void session_failed(void *context, const char *reason)
 {
     struct rpc_session *session = context;
-    rpc_notice_printf(&session->server->refusals, LOG_LEVEL_DEBUG, "agent.ipc: Lost client: %s",
-                      reason);
+    rpc_log_limited(&session->server->error_log, LOG_LEVEL_DEBUG, "agent.ipc: Lost client: %s",
+                    reason);
     connection_free(session->connection);
     session->connection = NULL;
     rpc_session_end(session);
@@ -372,8 +370,8 @@ static void session_drained(void *context)
 {
     struct rpc_session *session = context;
     loop_timer_cancel(&session->write_timer);
-    if (session->server->leaver == session) {
-        session->server->leaver = NULL;
+    if (session->server->leaving_session == session) {
+        session->server->leaving_session = NULL;
         rpc_server_left(session->server);
     }
     rpc_session_continue(session);
@@ -391,7 +389,7 @@ void rpc_session_new(struct rpc_server *server, struct connection *connection)
     loop_task_init(&session->resume, server->config.loop, rpc_session_continue, session);
     session->server = server;
     session->connection = connection;
-    session->heard = loop_now();
+    session->last_active = loop_now();
     connection_remote_text(connection, session->remote);
     session->authenticated = *server->auth_key == '\0';
     buffer_init(&session->input, RPC_REQUEST_SIZE_MAX + CONNECTION_READ_SIZE);
@@ -421,12 +419,12 @@ void rpc_session_end(struct rpc_session *session)
     LIST_REMOVE(session);
     server->session_count--;
     server->input_bytes -= session->input.size;
-    if (server->leaver == session) {
-        server->leaver = NULL;
+    if (server->leaving_session == session) {
+        server->leaving_session = NULL;
         rpc_server_left(server);
     }
     if (session->connection)
-        connection_close(session->connection, RPC_CLOSE_PATIENCE_NS);
+        connection_close(session->connection, RPC_CLOSE_TIMEOUT_NS);
     loop_timer_fini(&session->write_timer);
     buffer_fini(&session->input);
     free(session->streams);
@@ -435,7 +433,7 @@ void rpc_session_end(struct rpc_session *session)
 
 /* --- idle clients --- */
 
-/* Scripts that forget to close their connections must not shut others out. */
+/* Idle clients are evicted so that scripts that leak connections cannot lock out others. */
 
 static bool is_idle(const struct rpc_session *session)
 {
@@ -449,71 +447,15 @@ bool rpc_idle_close_oldest(struct rpc_server *server, const char *reason)
 {
     struct rpc_session *oldest = NULL;
     for (struct rpc_session *session = server->sessions; session; session = session->next)
-        if (is_idle(session) && (!oldest || session->heard <= oldest->heard))
+        if (is_idle(session) && (!oldest || session->last_active <= oldest->last_active))
             oldest = session;
     if (!oldest)
         return false;
-    rpc_notice_printf(&server->refusals, LOG_LEVEL_WARN,
-                      "agent.ipc: Closing client %s, which has been idle longest: %s",
-                      oldest->remote, reason);
+    rpc_log_limited(&server->error_log, LOG_LEVEL_WARN,
+                    "agent.ipc: Closing client %s, which has been idle longest: %s", oldest->remote,
+                    reason);
     connection_free(oldest->connection);
     oldest->connection = NULL;
     rpc_session_end(oldest);
     return true;
-}
-
-/* --- notices ---
- *
- * A timer reports the count, because after the end of a flood there may be no next line. */
-
-static void log_line(struct rpc_notice *notice, enum log_level level, struct span text)
-{
-    bool before = *notice->logging;
-    *notice->logging = true;
-    agent_log_write(notice->log, level, text);
-    *notice->logging = before;
-    loop_timer_set(&notice->timer, loop_now() + RPC_NOTICE_PERIOD_NS);
-}
-
-static void timer_due(void *context)
-{
-    struct rpc_notice *notice = context;
-    if (notice->held_back == 0)
-        return;
-    if (notice->held_back > 1)
-        buffer_printf(&notice->text, " (and %" PRIu64 " more such lines since the last one)",
-                      notice->held_back - 1);
-    notice->held_back = 0;
-    log_line(notice, notice->level, buffer_span(&notice->text));
-}
-
-bool rpc_notice_init(struct rpc_notice *notice, struct loop *loop, struct agent_log *log,
-                     bool *logging)
-{
-    *notice = (struct rpc_notice){.log = log, .logging = logging};
-    buffer_init(&notice->text, RPC_NOTICE_SIZE_MAX + 128);
-    return loop_timer_init(&notice->timer, loop, timer_due, notice);
-}
-
-void rpc_notice_fini(struct rpc_notice *notice)
-{
-    loop_timer_fini(&notice->timer);
-    buffer_fini(&notice->text);
-}
-
-void rpc_notice_printf(struct rpc_notice *notice, enum log_level level, const char *format, ...)
-{
-    char text[RPC_NOTICE_SIZE_MAX];
-    va_list arguments;
-    va_start(arguments, format);
-    struct span line = span_make(text, log_text_format(text, sizeof text, format, arguments));
-    va_end(arguments);
-    if (!timer_armed(&notice->timer.timer)) {
-        log_line(notice, level, line);
-        return;
-    }
-    notice->held_back++;
-    notice->level = level;
-    buffer_reset(&notice->text);
-    buffer_append_span(&notice->text, line);
 }

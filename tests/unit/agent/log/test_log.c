@@ -143,7 +143,7 @@ TEST_F(gathered_lines_go_out_in_order_at_a_flush_a_warning_or_a_notice, set_up, 
 {
     unsigned calls = 0;
     agent_log_stream(agent_log);
-    agent_log_gather(agent_log, count_call, &calls);
+    agent_log_enable_batching(agent_log, count_call, &calls);
     agent_log_printf(agent_log, LOG_LEVEL_INFO, "agent: one");
     agent_log_printf(agent_log, LOG_LEVEL_INFO, "agent: two");
     assert_int_equal(calls, 1);
@@ -158,7 +158,7 @@ TEST_F(gathered_lines_go_out_in_order_at_a_flush_a_warning_or_a_notice, set_up, 
     agent_log_notice(agent_log, "six");
     assert_matches(read_output(), "^[^\n]* agent: five\n==> six\n$");
     agent_log_printf(agent_log, LOG_LEVEL_INFO, "agent: seven");
-    agent_log_gather(agent_log, NULL, NULL);
+    agent_log_enable_batching(agent_log, NULL, NULL);
     agent_log_printf(agent_log, LOG_LEVEL_INFO, "agent: eight");
     assert_matches(read_output(), "^[^\n]* agent: seven\n[^\n]* agent: eight\n$");
 }
@@ -168,8 +168,8 @@ TEST_F(gathered_lines_that_nobody_takes_are_counted_one_by_one, set_up, tear_dow
     unsigned calls = 0;
     agent_log_stream(agent_log);
     fcntl(ends[1], F_SETPIPE_SZ, 2 * 4096);
-    agent_log_gather(agent_log, count_call, &calls);
-    char filler[LOG_GATHER_SIZE - 96];
+    agent_log_enable_batching(agent_log, count_call, &calls);
+    char filler[LOG_BATCH_SIZE - 96];
     memset(filler, 'x', sizeof(filler));
     for (int i = 0; i < 2; i++) {
         agent_log_printf(agent_log, LOG_LEVEL_INFO, "%.*s", (int)sizeof(filler), filler);

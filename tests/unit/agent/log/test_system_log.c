@@ -2,6 +2,7 @@
 #include "support.h"
 
 #include "log.h"
+#include "system_log.h"
 
 #include <fcntl.h>
 #include <regex.h>

@@ -1,4 +1,4 @@
-/* Since when members are as they are, and how often they failed. */
+/* Tests of the member history: time of the last status change, and failure counts. */
 #include "unit_test.h"
 #include <stdio.h>
 
@@ -28,17 +28,17 @@ static void tell(enum member_event_type type, const char *name, uint32_t now)
 
 static void check(const char *name, uint32_t since, uint32_t failures)
 {
-    const struct member_past *past = member_history_find(&history, span_text(name));
-    assert_non_null(past);
-    assert_int_equal(past->since, since);
-    assert_int_equal(past->failures, failures);
+    const struct member_history_entry *entry = member_history_find(&history, span_text(name));
+    assert_non_null(entry);
+    assert_int_equal(entry->since, since);
+    assert_int_equal(entry->failures, failures);
 }
 
-TEST_F(each_status_begins_with_its_event_and_failures_add_up, begin, end)
+TEST_F(status_changes_set_the_time_and_failures_accumulate, begin, end)
 {
     assert_null(member_history_find(&history, span_text("a")));
     tell(MEMBER_EVENT_JOIN, "a", 10);
-    tell(MEMBER_EVENT_UPDATE, "a", 11); /* other tags are no other status */
+    tell(MEMBER_EVENT_UPDATE, "a", 11); /* a tag update is not a status change */
     check("a", 10, 0);
     tell(MEMBER_EVENT_FAILED, "a", 12);
     check("a", 12, 1);
@@ -48,7 +48,7 @@ TEST_F(each_status_begins_with_its_event_and_failures_add_up, begin, end)
     check("a", 15, 2);
 }
 
-TEST_F(a_reaped_member_is_forgotten_and_makes_room, begin, end)
+TEST_F(reaping_a_member_frees_its_entry, begin, end)
 {
     enum { LIVES = 5000, AT_ONCE = 50 };
     char name[16];
@@ -70,16 +70,17 @@ TEST_F(a_reaped_member_is_forgotten_and_makes_room, begin, end)
     tell(MEMBER_EVENT_REAP, "nobody", 1);
 }
 
-TEST_F(times_move_with_a_clock_that_is_set, begin, end)
+TEST_F(times_follow_a_step_of_the_system_clock, begin, end)
 {
-    member_history_follow(&history, 1000, 10);
+    member_history_adjust_clock(&history, 1000, 10);
     tell(MEMBER_EVENT_FAILED, "a", 1000);
     tell(MEMBER_EVENT_JOIN, "b", 1005);
-    member_history_follow(&history, 1051, 60); /* both have moved on, a second apart */
+    /* Both clocks advanced, within a second of each other. */
+    member_history_adjust_clock(&history, 1051, 60);
     check("a", 1000, 1);
-    member_history_follow(&history, 5001060, 70);
+    member_history_adjust_clock(&history, 5001060, 70);
     check("a", 5001000, 1);
     check("b", 5001005, 0);
-    member_history_follow(&history, 1070, 80);
+    member_history_adjust_clock(&history, 1070, 80);
     check("a", 1000, 1);
 }

@@ -3,6 +3,7 @@
 
 #include "coordinate.h"
 #include "metrics.h"
+#include "metric_page.h"
 
 enum { MEMBERS = 2000 };
 

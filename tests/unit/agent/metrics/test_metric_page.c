@@ -3,6 +3,7 @@
 
 #include "keyring.h"
 #include "metrics.h"
+#include "metric_page.h"
 
 static struct swim_metrics swim;
 static struct serf_metrics serf;

@@ -1,4 +1,4 @@
-/* Which of its addresses a statsd is sent metrics at, and what happens when it is away. */
+/* Tests of the statsd sink: address selection, and behavior during an outage. */
 #include "support.h"
 
 #include <arpa/inet.h>
@@ -7,6 +7,7 @@
 #include "later_clock.h"
 #include "metrics.h"
 #include "own_network.h"
+#include "metric_sinks.h"
 
 static struct swim_metrics swim;
 static struct serf_metrics serf;
@@ -18,7 +19,7 @@ static struct log_subscriber subscriber;
 static struct metric_sinks *sinks;
 static int output, statsd;
 static unsigned warnings, recoveries;
-static uint64_t told; /* statsd has been told of so many messages */
+static uint64_t told; /* total of the counter as received by statsd */
 
 static void on_line(void *context, enum log_level level, struct span text)
 {
@@ -27,7 +28,7 @@ static void on_line(void *context, enum log_level level, struct span text)
     recoveries += memmem(text.data, text.size, "is reached", 10) != NULL;
 }
 
-/* Something is new each time. */
+/* Changes a counter on every call, so that each flush sends something. */
 static void on_sources(void *context, struct metric_sources *sources)
 {
     (void)context;
@@ -81,7 +82,7 @@ static bool listen_on_ipv4(void)
     return statsd >= 0 && bind(statsd, (struct sockaddr *)&address, sizeof address) == 0;
 }
 
-/* One second later; whether statsd has received anything. */
+/* Advances the clock by a second, and returns whether statsd received anything. */
 static bool receives_in_the_next_second(void)
 {
     static const char counter[] = "msg.alive:";
@@ -116,7 +117,7 @@ TEST_F(a_statsd_that_works_is_kept_when_its_name_is_looked_up_again, begin, end)
     assert_int_equal(warnings, 1);
 }
 
-TEST_F(each_outage_is_told_once_and_loses_no_count, begin, end)
+TEST_F(each_outage_is_logged_once_and_loses_no_count, begin, end)
 {
     struct metric_sinks_config config = {
         .loop = loop, .log = agent_log, .statsd_address = "127.0.0.1", .sources = on_sources};

@@ -2,6 +2,7 @@
 #include "support.h"
 
 #include "metrics.h"
+#include "metric_lines.h"
 
 #define S UINT64_C(1000000000)
 
@@ -156,7 +157,7 @@ static void note_page_name(void *context, const struct metric *metric)
     const char **last = context;
     assert_true(metric->slot < METRIC_SLOTS);
     if (metric->page_name && *last && strcmp(metric->page_name, *last) == 0)
-        assert_non_null(metric->page_label ? metric->page_label : metric->member_key);
+        assert_non_null(metric->page_label ? metric->page_label : metric->label_key);
     else if (metric->page_name)
         assert_non_null(metric->help);
     *last = metric->page_name ? metric->page_name : *last;

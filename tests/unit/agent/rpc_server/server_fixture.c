@@ -14,7 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* --- the made-up member --- */
+/* --- the fake node --- */
 
 struct fake_member fake;
 

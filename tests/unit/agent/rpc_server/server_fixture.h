@@ -1,5 +1,5 @@
-/* The RPC server on a real loop and real loopback connections, with a member that is made up: its
- * commands end when the test says so. Waiting is for a condition, with an end. */
+/* A fixture that runs the RPC server on a real event loop and loopback connections, in front of a
+ * fake node whose commands complete when the test says so. */
 #ifndef TESTS_SERVER_FIXTURE_H
 #define TESTS_SERVER_FIXTURE_H
 
@@ -8,20 +8,20 @@
 
 #define PATIENCE_NS UINT64_C(20000000000)
 
-/* What the member was asked for. */
+/* The calls that the fake node has received. */
 struct fake_member {
-    node_done *done; /* of the command that runs */
+    node_done *done; /* of the pending command */
     void *context;
     unsigned joins, leaves, lefts;
     size_t join_count; /* addresses of the last join */
     char forced[64];   /* "name prune" of the last force-leave */
     char tags[64];
-    enum serf_state state; /* that it has after a leave */
-    size_t stats_size;     /* of the statistics; 0: they are empty */
+    enum serf_state state; /* the state after a leave */
+    size_t stats_size;     /* size of the stats response; 0 for an empty one */
 
     unsigned events, queries, cancels, responses;
     uint64_t patience;   /* of the last event that was awaited */
-    uint32_t last_query; /* asked; 0: the next one is refused */
+    uint32_t last_query; /* ID of the last query; 0 rejects the next one */
     char question[128];  /* "name payload: nodes | tags, acks, relay, timeout" */
     uint32_t responded;  /* the query that was answered */
     char response[64];
@@ -29,12 +29,12 @@ struct fake_member {
     void *keys_context;
     enum key_operation key_operation;
     size_t key_size;
-    bool inside; /* of a callback, where commands that return at once are not allowed */
+    bool inside; /* inside a callback, where synchronous commands are not allowed */
 };
 extern struct fake_member fake;
 
 struct member_view fake_member(void);
-/* The command that runs ends so. */
+/* Completes the pending command with this result. */
 void finish(bool ok, uint32_t count, const char *error);
 
 /* --- the server --- */
@@ -49,14 +49,14 @@ struct world {
     struct agent_metrics metrics;
 };
 
-/* At a free port of loopback; `auth_key` "": none is needed. */
+/* Starts the server on a free loopback port. An empty `auth_key` disables authentication. */
 void world_open(struct world *world, const char *auth_key);
 void world_open_at(struct world *world, const char *at, const char *auth_key);
 void world_close(struct world *world);
 void turn(struct world *world);
 unsigned count_logged(struct world *world, const char *text);
 void wait_logged(struct world *world, const char *text);
-/* Until the count is 1. */
+/* Runs the loop until the count is 1. */
 void wait_until(struct world *world, const unsigned *count);
 
 /* --- a client --- */
@@ -71,7 +71,7 @@ struct peer {
 };
 
 void peer_connect(struct peer *peer, struct world *world);
-/* Connected, and its handshake answered. */
+/* Connects a client and completes the handshake. */
 void peer_introduce(struct peer *peer, struct world *world);
 void peer_close(struct peer *peer);
 void peer_send(struct peer *peer, struct span bytes);
@@ -81,9 +81,9 @@ void peer_receive(struct peer *peer);
 bool peer_next(struct peer *peer, struct span *object);
 void expect_header(struct peer *peer, uint64_t seq, const char *error);
 void expect_closed(struct peer *peer);
-/* Nothing more has been answered, after the server has had its turns. */
+/* Lets the server run, then asserts that it has sent nothing more. */
 void expect_silence(struct peer *peer);
-/* Of one address. */
+/* Sends a join request with one address. */
 struct rpc_join join_body(void);
 
 #endif

@@ -1,5 +1,6 @@
-/* Every member is encoded as the table of rpc_message.h says, whichever way it is written. */
-#include "rpc_session.h"
+/* Tests that the hand-written member encoder agrees with the table-driven one in rpc_message.h. */
+#include "member_record.h"
+#include "rpc_message.h"
 
 #include "rpc_message.h"
 
@@ -31,7 +32,7 @@ static struct member_view usual_member(void)
 
 /* `tags` is the map that the record should have. */
 static void expect_with_past(const struct member_view *member, struct span tags,
-                             const struct member_past *past)
+                             const struct member_history_entry *past)
 {
     struct buffer record, scratch, wanted;
     buffer_init(&record, ROOM);
@@ -160,7 +161,7 @@ TEST(tags_are_a_map_of_the_strings_that_can_be_read)
     }
 }
 
-TEST(a_record_without_room_fails_the_buffer_and_adds_nothing)
+TEST(a_record_that_does_not_fit_fails_the_buffer_and_adds_nothing)
 {
     const struct member_view member = usual_member();
     BUFFER(record, 400);
@@ -174,9 +175,9 @@ TEST(a_record_without_room_fails_the_buffer_and_adds_nothing)
     assert_int_equal(record.size % size, 0);
 }
 
-TEST(what_the_agent_saw_of_a_member_is_in_its_record)
+TEST(a_record_includes_the_member_history)
 {
-    static const struct member_past pasts[] = {
+    static const struct member_history_entry pasts[] = {
         {0},
         {.since = 1766468652},
         {.since = UINT32_MAX},

@@ -1,4 +1,4 @@
-#include "rpc_session.h"
+#include "members_filter.h"
 
 #include "unit_test.h"
 

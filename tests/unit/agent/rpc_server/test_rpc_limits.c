@@ -1,11 +1,11 @@
-/* Who may give commands over RPC, and how much one client may ask for. */
+/* Tests of the RPC server's authentication and its per-client limits. */
 #include "unit_test.h"
 
 #include "server_fixture.h"
 
 #include <stdio.h>
 
-static const uint64_t empty_body[64]; /* fits each command */
+static const uint64_t empty_body[64]; /* a body that is valid for every command */
 
 static void assert_nothing_was_done(void)
 {
@@ -14,7 +14,7 @@ static void assert_nothing_was_done(void)
     assert_null(fake.keys_done);
 }
 
-TEST(without_a_handshake_no_command_is_carried_out)
+TEST(commands_require_a_handshake)
 {
     struct world world;
     world_open(&world, "");
@@ -30,7 +30,7 @@ TEST(without_a_handshake_no_command_is_carried_out)
     world_close(&world);
 }
 
-TEST(without_the_token_no_command_is_carried_out)
+TEST(commands_require_authentication)
 {
     struct world world;
     struct peer peer;
@@ -65,7 +65,7 @@ TEST(a_token_must_match_as_a_whole)
     world_close(&world);
 }
 
-/* --- how much --- */
+/* --- limits --- */
 
 static void write_list(struct buffer *out, uint32_t count, const char *item)
 {
@@ -87,7 +87,7 @@ static void write_pairs(struct buffer *out, uint32_t count)
     }
 }
 
-TEST(requests_are_small_until_the_token_was_shown)
+TEST(requests_have_a_lower_size_limit_before_authentication)
 {
     struct world world;
     struct buffer list;
@@ -199,7 +199,7 @@ TEST(a_client_whose_answer_is_too_large_is_disconnected)
     world_close(&world);
 }
 
-/* A join whose list of addresses goes on and on. */
+/* Sends the start of a join request whose address list never ends. */
 static void send_unfinished_request(struct peer *peer, size_t size)
 {
     static const char begin[] = "\x82\xa7"
@@ -259,9 +259,9 @@ TEST(a_connection_has_64_streams_at_most)
     world_close(&world);
 }
 
-/* --- what a command makes of the member's word --- */
+/* --- results of commands --- */
 
-TEST(a_join_that_reached_anybody_is_no_failure)
+TEST(a_join_succeeds_if_any_address_answers)
 {
     static const struct {
         const char *error;
@@ -287,7 +287,7 @@ TEST(a_join_that_reached_anybody_is_no_failure)
     world_close(&world);
 }
 
-TEST(a_force_leave_is_handed_over_as_it_came)
+TEST(force_leave_passes_its_arguments_to_the_node)
 {
     struct world world;
     struct peer peer;

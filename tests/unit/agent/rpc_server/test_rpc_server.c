@@ -372,7 +372,7 @@ TEST(a_slow_monitor_costs_one_notice_not_a_storm)
     uint64_t start = loop_now();
     for (int i = 0; i < 6000; i++)
         agent_log_printf(world.log, LOG_LEVEL_INFO, "test: %s", line);
-    uint64_t seconds = (loop_now() - start) / RPC_NOTICE_PERIOD_NS;
+    uint64_t seconds = (loop_now() - start) / RPC_LIMITED_LOG_PERIOD_NS;
     /* the notice reaches the ring, where a second monitor finds it */
     struct peer other;
     struct span body;
@@ -825,7 +825,7 @@ TEST(refusals_cost_one_line_a_second_and_are_counted)
     expect_header(&peer, 2, "Authentication required");
     wait_logged(&world, "Client sending commands before auth");
     unsigned lines = count_logged(&world, "failed to decode request header");
-    assert_true(lines >= 1 && lines <= (loop_now() - start) / RPC_NOTICE_PERIOD_NS + 1);
+    assert_true(lines >= 1 && lines <= (loop_now() - start) / RPC_LIMITED_LOG_PERIOD_NS + 1);
     assert_true(count_logged(&world, "more such lines since the last one)") >= 1);
     peer_close(&peer);
     world_close(&world);
@@ -854,9 +854,9 @@ TEST(slow_clients_cost_one_line_a_second_together)
     }
     wait_logged(&world, "more such lines since the last one)");
     unsigned told = count_logged(&world, "Dropping logs to ipc.client");
-    assert_true(told <= (loop_now() - start) / RPC_NOTICE_PERIOD_NS + 1);
+    assert_true(told <= (loop_now() - start) / RPC_LIMITED_LOG_PERIOD_NS + 1);
     /* A line about them is dropped for them too, which is no reason for the next one. */
-    uint64_t end = loop_now() + 3 * RPC_NOTICE_PERIOD_NS;
+    uint64_t end = loop_now() + 3 * RPC_LIMITED_LOG_PERIOD_NS;
     while (loop_now() < end)
         turn(&world);
     unsigned later = count_logged(&world, "Dropping logs to ipc.client");

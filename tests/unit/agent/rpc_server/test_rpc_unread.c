@@ -1,11 +1,11 @@
-/* Clients that do not read what they asked for. The time is the test's: a minute passes when it says
- * so. */
+/* Tests of clients that stop reading. The test controls the clock, so no real minute passes. */
 #include "unit_test.h"
 
 #include "server_fixture.h"
 #include "later_clock.h"
 
-enum { MEGABYTE = 1024 * 1024, RESPONSE_SIZE = 32 * MEGABYTE }; /* more than the kernel takes */
+/* More than the socket buffers hold. */
+enum { MEGABYTE = 1024 * 1024, RESPONSE_SIZE = 32 * MEGABYTE };
 
 static void a_minute_passes(struct world *world)
 {
@@ -16,7 +16,7 @@ static void a_minute_passes(struct world *world)
 
 static void asks_for_much(struct peer *peer, struct world *world)
 {
-    clock_offset_s = 0; /* the kernel's timers, which wake the loop, do not know of it */
+    clock_offset_s = 0; /* the loop's timerfd does not see the fake clock */
     world_open(world, "");
     peer_introduce(peer, world);
     fake.stats_size = RESPONSE_SIZE;
@@ -25,7 +25,7 @@ static void asks_for_much(struct peer *peer, struct world *world)
         turn(world);
 }
 
-/* Until it has `size` bytes, or the server has closed. */
+/* Reads until `size` bytes have arrived or the server closes the connection. */
 static void reads(struct peer *peer, size_t size)
 {
     uint64_t end = loop_now() + PATIENCE_NS;
@@ -41,7 +41,7 @@ TEST(a_client_that_reads_nothing_for_a_minute_is_disconnected)
     struct world world;
     struct peer peer;
     asks_for_much(&peer, &world);
-    a_minute_passes(&world); /* in which the kernel has taken some */
+    a_minute_passes(&world); /* the socket buffers still accept some data */
     assert_int_equal(count_logged(&world, line), 0);
     a_minute_passes(&world);
     assert_int_equal(count_logged(&world, line), 1);
