@@ -1,187 +1,106 @@
-/* A pattern can be made slow, so that every match has limits.
- *
- * The filters of queries come from peers, again and again the same, so the last stay compiled. */
-#define PCRE2_CODE_UNIT_WIDTH 8
+/* Compiles and matches regular expressions, and caches those of peers: the same few query filters
+ * tend to arrive over and over. */
 #include "expression.h"
 
-#include <pcre2.h>
+#include "re2.h"
+
+#include <assert.h>
 #include <stdlib.h>
 
-#include "json_reader.h"
-
-enum { EXPRESSION_TEXT_MAX = RE2_GROWTH_MAX * (EXPRESSION_SIZE_MAX + 2) };
-
 struct expression {
-    pcre2_code *code;
-    pcre2_match_context *match_context;
-    pcre2_match_data *match_data;
+    struct nfa *nfa; /* points to `storage`, so that a const expression can use its scratch space */
+    struct nfa storage;
 };
 
-/* --- compiling --- */
-
-static void refuse(struct buffer *error, struct span pattern, enum expression_anchoring place,
-                   const char *reason)
-{
-    const char *before = place == EXPRESSION_WHOLE ? "^" : "";
-    const char *behind = place == EXPRESSION_WHOLE ? "$" : "";
-    buffer_printf(error, "error parsing regexp: %s: `%s%.*s%s`", reason, before,
-                  SPAN_PRINT(pattern), behind);
-}
-
-static bool prepare(struct expression *expression, struct buffer *error)
-{
-    expression->match_context = pcre2_match_context_create(NULL);
-    expression->match_data = pcre2_match_data_create(1, NULL);
-    if (!expression->match_context || !expression->match_data)
-        return buffer_refuse(error, "out of memory");
-    pcre2_set_match_limit(expression->match_context, EXPRESSION_MATCH_LIMIT);
-    pcre2_set_depth_limit(expression->match_context, EXPRESSION_DEPTH_LIMIT);
-    pcre2_set_heap_limit(expression->match_context, EXPRESSION_HEAP_LIMIT_KIB);
-    return true;
-}
-
-/* The pattern with what anchors it, as PCRE2 has it. */
-static bool build_text(struct span pattern, enum expression_anchoring place, struct buffer *text,
-                       struct buffer *error)
-{
-    uint8_t whole[EXPRESSION_SIZE_MAX + 2];
-    size_t size = 0;
-    if (place == EXPRESSION_WHOLE)
-        whole[size++] = '^';
-    if (pattern.size > 0)
-        memcpy(whole + size, pattern.data, pattern.size);
-    size += pattern.size;
-    if (place == EXPRESSION_WHOLE)
-        whole[size++] = '$';
-    const char *reason = re2_translate(span_make(whole, size), text);
-    if (reason)
-        refuse(error, pattern, place, reason);
-    return !reason;
-}
-
-static bool compile(struct expression *expression, struct span pattern,
-                    enum expression_anchoring place, struct span text, struct buffer *error)
-{
-    pcre2_compile_context *context = pcre2_compile_context_create(NULL);
-    if (!context)
-        return buffer_refuse(error, "out of memory");
-    pcre2_set_newline(context, PCRE2_NEWLINE_LF);
-    int number;
-    PCRE2_SIZE offset;
-    expression->code = pcre2_compile(text.size > 0 ? text.data : (const uint8_t *)"", text.size,
-                                     PCRE2_UTF | PCRE2_MULTILINE | PCRE2_ALT_CIRCUMFLEX, &number,
-                                     &offset, context);
-    pcre2_compile_context_free(context);
-    if (expression->code)
-        return true;
-    PCRE2_UCHAR message[128];
-    pcre2_get_error_message(number, message, sizeof message);
-    refuse(error, pattern, place, (const char *)message);
-    return false;
-}
-
-struct expression *expression_new(struct span pattern, enum expression_anchoring place,
+struct expression *expression_new(struct span pattern, enum expression_anchoring anchoring,
                                   struct buffer *error)
 {
     if (pattern.size > EXPRESSION_SIZE_MAX) {
         buffer_printf(error, "longer than %d bytes", EXPRESSION_SIZE_MAX);
         return NULL;
     }
-    BUFFER(text, EXPRESSION_TEXT_MAX);
-    struct expression *expression = NULL;
-    if (build_text(pattern, place, &text, error))
-        expression = allocate_or_refuse(sizeof *expression, error);
-    if (expression && !(prepare(expression, error) &&
-                        compile(expression, pattern, place, buffer_span(&text), error))) {
-        expression_free(expression);
-        expression = NULL;
+    uint8_t anchored[EXPRESSION_SIZE_MAX + 2];
+    if (anchoring == EXPRESSION_WHOLE) {
+        anchored[0] = '^';
+        if (pattern.size > 0)
+            memcpy(anchored + 1, pattern.data, pattern.size);
+        anchored[pattern.size + 1] = '$';
+        pattern = span_make(anchored, pattern.size + 2);
     }
-    return expression;
+    struct expression *expression = allocate_or_refuse(sizeof *expression, error);
+    if (!expression)
+        return NULL;
+    expression->nfa = &expression->storage;
+    const char *reason = re2_compile(pattern, expression->nfa);
+    if (!reason)
+        return expression;
+    buffer_printf(error, "error parsing regexp: %s: `%.*s`", reason, SPAN_PRINT(pattern));
+    expression_free(expression);
+    return NULL;
 }
 
 void expression_free(struct expression *expression)
 {
     if (!expression)
         return;
-    pcre2_code_free(expression->code);
-    pcre2_match_data_free(expression->match_data);
-    pcre2_match_context_free(expression->match_context);
+    nfa_fini(expression->nfa);
     free(expression);
-}
-
-/* --- matching --- */
-
-static enum expression_result match(const struct expression *expression, struct span text)
-{
-    const uint8_t *data = text.size > 0 ? text.data : (const uint8_t *)"";
-    int result = pcre2_match(expression->code, data, text.size, 0, PCRE2_NO_UTF_CHECK,
-                             expression->match_data, expression->match_context);
-    if (result >= 0)
-        return EXPRESSION_YES;
-    return result == PCRE2_ERROR_NOMATCH ? EXPRESSION_NO : EXPRESSION_TOO_COSTLY;
 }
 
 enum expression_result expression_match(const struct expression *expression, struct span text)
 {
-    size_t valid = 0, size = 1;
-    while (valid < text.size && (size = utf8_size(text.data + valid, text.size - valid)) > 0)
-        valid += size;
-    if (size > 0)
-        return match(expression, text);
-    /* To RE2, a byte that belongs to no character is U+FFFD. */
-    BUFFER(copy, 3 * text.size);
-    buffer_append(&copy, text.data, valid);
-    for (struct span rest = span_from(text, valid); rest.size > 0;) {
-        size = utf8_size(rest.data, rest.size);
-        buffer_append(&copy, size > 0 ? rest.data : (const uint8_t *)"\xef\xbf\xbd",
-                      size > 0 ? size : 3);
-        rest = span_from(rest, size > 0 ? size : 1);
-    }
-    return copy.failed ? EXPRESSION_TOO_COSTLY : match(expression, buffer_span(&copy));
+    assert(expression);
+    int64_t budget = EXPRESSION_STEPS_MAX;
+    enum nfa_result result = nfa_search(expression->nfa, text, &budget);
+    if (result == NFA_GAVE_UP)
+        return EXPRESSION_TOO_COSTLY;
+    return result == NFA_MATCH ? EXPRESSION_YES : EXPRESSION_NO;
 }
 
-/* --- those of peers --- */
+/* --- the cache --- */
 
-struct known_expression {
-    struct expression *expression; /* owned; NULL: the place is free */
+struct cache_entry {
+    struct expression *expression; /* owned; NULL if the entry is free */
     size_t size;
     uint8_t pattern[EXPRESSION_SIZE_MAX];
 };
 
-static struct known_expression *known; /* EXPRESSION_CACHE_SIZE places, or NULL before the first */
-static unsigned next_known;            /* the place that the next new one takes */
+static struct cache_entry *cache; /* EXPRESSION_CACHE_SIZE entries, allocated on first use */
+static unsigned cache_oldest;     /* the entry that is replaced next */
 
-static const struct expression *find_known(struct span pattern)
+static const struct expression *cache_find(struct span pattern)
 {
-    for (unsigned i = 0; known && i < EXPRESSION_CACHE_SIZE; i++)
-        if (known[i].expression && span_equal(pattern, span_make(known[i].pattern, known[i].size)))
-            return known[i].expression;
+    for (unsigned i = 0; cache && i < EXPRESSION_CACHE_SIZE; i++)
+        if (cache[i].expression && span_equal(pattern, span_make(cache[i].pattern, cache[i].size)))
+            return cache[i].expression;
     return NULL;
 }
 
-/* Compiles it, in the place of the one that came first. */
-static const struct expression *learn(struct span pattern, struct buffer *error)
+/* Compiles the pattern and stores it in place of the oldest entry. */
+static const struct expression *cache_add(struct span pattern, struct buffer *error)
 {
-    if (!known && !(known = allocate_or_refuse(EXPRESSION_CACHE_SIZE * sizeof *known, error)))
+    if (!cache)
+        cache = allocate_or_refuse(EXPRESSION_CACHE_SIZE * sizeof *cache, error);
+    if (!cache)
         return NULL;
     struct expression *expression = expression_new(pattern, EXPRESSION_ANYWHERE, error);
     if (!expression)
         return NULL;
-    struct known_expression *place = &known[next_known];
-    next_known = (next_known + 1) % EXPRESSION_CACHE_SIZE;
-    expression_free(place->expression);
-    place->expression = expression;
-    place->size = pattern.size;
+    struct cache_entry *entry = &cache[cache_oldest];
+    cache_oldest = (cache_oldest + 1) % EXPRESSION_CACHE_SIZE;
+    expression_free(entry->expression);
+    entry->expression = expression;
+    entry->size = pattern.size;
     if (pattern.size > 0)
-        memcpy(place->pattern, pattern.data, pattern.size);
+        memcpy(entry->pattern, pattern.data, pattern.size);
     return expression;
 }
 
 bool expression_matches(struct span pattern, struct span text, struct buffer *error)
 {
-    const struct expression *expression = find_known(pattern);
+    const struct expression *expression = cache_find(pattern);
     if (!expression)
-        expression = learn(pattern, error);
+        expression = cache_add(pattern, error);
     if (!expression)
         return false;
     enum expression_result result = expression_match(expression, text);
@@ -192,9 +111,9 @@ bool expression_matches(struct span pattern, struct span text, struct buffer *er
 
 void expression_cache_clear(void)
 {
-    for (unsigned i = 0; known && i < EXPRESSION_CACHE_SIZE; i++)
-        expression_free(known[i].expression);
-    free(known);
-    known = NULL;
-    next_known = 0;
+    for (unsigned i = 0; cache && i < EXPRESSION_CACHE_SIZE; i++)
+        expression_free(cache[i].expression);
+    free(cache);
+    cache = NULL;
+    cache_oldest = 0;
 }

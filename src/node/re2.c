@@ -1,12 +1,21 @@
-/* Translates a pattern of Go's package regexp/syntax, which Serf uses, for PCRE2. To have one
- * meaning only, most characters become numbers, and sets become ranges. */
-#include "expression.h"
+/* A single-pass parser for the syntax of Go's regexp/syntax package. It builds the automaton as it
+ * reads, with an explicit stack of open groups.
+ *
+ * Character classes go to PCRE2 (character_class.h), but never as the user wrote them, because the
+ * two syntaxes differ and PCRE2's own changes between versions. Characters are rewritten as code
+ * points and named sets as ranges, which every version reads in the same way. */
+#include "re2.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-#include "json_reader.h"
+#include "buffer.h"
+#include "utf8.h"
 #include "words.h"
+
+#include <assert.h>
+
+enum { CLASS_GROWTH_MAX = 64 }; /* bytes of a rewritten class per byte of the pattern */
 
 struct options {
     bool fold;    /* (?i) */
@@ -14,19 +23,22 @@ struct options {
     bool lines;   /* (?m) */
 };
 
-/* An open group, or the whole pattern. */
+/* An open group, or the whole pattern. An element is a character, class, assertion or group. */
 struct group {
     struct options options;
-    struct options written; /* those that PCRE2 has read */
+    struct nfa_alternation alternation;
+    uint32_t start;         /* the group's first state */
+    uint32_t element_start; /* the first state of its latest element, which a quantifier repeats */
     bool has_element;       /* a quantifier may follow */
-    bool quantified;        /* a quantifier was the last */
-    unsigned last;          /* the last element's repeat counts, multiplied where they are nested */
-    unsigned largest;       /* the largest such product before it */
+    bool quantified;        /* the last token was a quantifier */
+    unsigned last;          /* the product of the nested repeat counts in the latest element */
+    unsigned largest;       /* the largest such product among the earlier elements */
 };
 
-struct translation {
-    struct span rest; /* of the pattern */
-    struct buffer *text;
+struct parser {
+    struct span rest; /* the unread part of the pattern */
+    struct nfa *nfa;
+    struct buffer *text; /* the class being written for PCRE2 */
     unsigned depth;
     struct group groups[RE2_DEPTH_MAX + 1];
 };
@@ -36,14 +48,15 @@ static const char escape_error[] = "invalid escape sequence";
 static const char repeat_error[] = "invalid repeat count";
 static const char syntax_error[] = "invalid or unsupported Perl syntax";
 
-static int peek(const struct translation *t, size_t ahead)
+/* Returns the byte `ahead` bytes into the unread pattern, or -1 beyond its end. */
+static int peek(const struct parser *parser, size_t ahead)
 {
-    return ahead < t->rest.size ? t->rest.data[ahead] : -1;
+    return ahead < parser->rest.size ? parser->rest.data[ahead] : -1;
 }
 
-static void skip(struct translation *t, size_t size)
+static void skip(struct parser *parser, size_t size)
 {
-    t->rest = span_from(t->rest, size);
+    parser->rest = span_from(parser->rest, size);
 }
 
 static bool is_one_of(int c, const char *set)
@@ -62,112 +75,141 @@ static bool is_word(int c)
            c == '_';
 }
 
-static void note_element(struct group *group, unsigned repeats)
+static void note_element(struct group *group, uint32_t start, unsigned repeats)
 {
+    group->element_start = start;
     group->largest = group->last > group->largest ? group->last : group->largest;
     group->last = repeats;
     group->has_element = true;
     group->quantified = false;
 }
 
-/* Options are written before the first element that they are for, since RE2 applies a quantifier
- * after an option to the element before it. (If that has one, it is refused here.) */
-static void begin_element(struct translation *t)
+/* Call this before adding the state of a single-state element. */
+static void begin_element(struct parser *parser)
 {
-    struct group *group = &t->groups[t->depth];
-    if (group->options.fold != group->written.fold)
-        buffer_append_text(t->text, group->options.fold ? "(?i)" : "(?-i)");
-    if (group->options.dot_all != group->written.dot_all)
-        buffer_append_text(t->text, group->options.dot_all ? "(?s)" : "(?-s)");
-    group->written = group->options;
-    note_element(group, 1);
+    note_element(&parser->groups[parser->depth], parser->nfa->count, 1);
 }
 
-static void write_character(struct translation *t, uint32_t code)
+static void write_character(struct parser *parser, uint32_t code)
 {
     if (code < 0x80 && code != '_' && is_word((int)code))
-        buffer_append_u8(t->text, (uint8_t)code);
+        buffer_append_u8(parser->text, (uint8_t)code);
     else
-        buffer_printf(t->text, "\\x{%x}", code);
+        buffer_printf(parser->text, "\\x{%x}", code);
 }
 
-/* RE2 repeats places such as "^", too; PCRE2 does so in a group only. */
-static void write_place(struct translation *t, const char *place)
+static void begin_class(struct parser *parser, bool negated)
 {
-    begin_element(t);
-    buffer_printf(t->text, "(?:%s)", place);
+    begin_element(parser);
+    buffer_append_text(parser->text, negated ? "[^" : "[");
+}
+
+/* Adds the class that has been written, unless reading it failed. Returns why, or NULL. */
+static const char *end_class(struct parser *parser, const char *reason)
+{
+    buffer_append_u8(parser->text, ']');
+    if (!reason && parser->text->failed)
+        reason = "out of memory";
+    if (!reason)
+        nfa_add_class(parser->nfa, buffer_span(parser->text),
+                      parser->groups[parser->depth].options.fold);
+    buffer_reset(parser->text);
+    return reason;
+}
+
+/* A case-insensitive character is a class of one, so that PCRE2's tables find its other cases. */
+static const char *add_character(struct parser *parser, uint32_t code)
+{
+    if (parser->groups[parser->depth].options.fold) {
+        begin_class(parser, false);
+        write_character(parser, code);
+        return end_class(parser, NULL);
+    }
+    begin_element(parser);
+    nfa_add_character(parser->nfa, code);
+    return NULL;
+}
+
+/* Assertions are elements too: RE2 accepts "^*". */
+static void add_assertion(struct parser *parser, enum nfa_assertion assertion)
+{
+    begin_element(parser);
+    nfa_add_assertion(parser->nfa, assertion);
 }
 
 /* --- characters --- */
 
-/* Reads up to `most` digits of a base. False if there are none, or the number is no character. */
-static bool read_number(struct translation *t, unsigned base, size_t most, uint32_t *code)
+/* Reads up to `most` digits in the given base. Returns false if there are none, or if the number is
+ * not a Unicode scalar value. */
+static bool read_number(struct parser *parser, unsigned base, size_t most, uint32_t *code)
 {
     size_t count = 0;
-    for (*code = 0; count < most && digit_value(peek(t, 0)) < base; count++, skip(t, 1)) {
-        *code = *code * base + digit_value(peek(t, 0));
+    for (*code = 0; count < most && digit_value(peek(parser, 0)) < base; count++, skip(parser, 1)) {
+        *code = *code * base + digit_value(peek(parser, 0));
         if (*code > 0x10ffff)
             return false;
     }
     return count > 0 && (*code < 0xd800 || *code > 0xdfff);
 }
 
-/* A backslash and what stands for one character. */
-static const char *read_escape(struct translation *t, uint32_t *code)
+/* Reads an escape sequence that stands for one character. Like the other read_ functions that
+ * return a string, it returns NULL or the reason why the pattern is invalid. */
+static const char *read_escape(struct parser *parser, uint32_t *code)
 {
     static const char letters[] = "afnrtv", values[] = "\a\f\n\r\t\v";
-    int c = peek(t, 1);
+    int c = peek(parser, 1);
     if (c < 0)
         return "trailing backslash";
     if (c < 0x80 && (c == '_' || !is_word(c))) {
         *code = (uint32_t)c;
-        skip(t, 2);
+        skip(parser, 2);
         return NULL;
     }
     if (is_one_of(c, letters)) {
         *code = (uint32_t)values[strchr(letters, c) - letters];
-        skip(t, 2);
+        skip(parser, 2);
         return NULL;
     }
     if (is_between(c, '0', '9')) {
-        if (c != '0' && (c > '7' || !is_between(peek(t, 2), '0', '7')))
+        if (c != '0' && (c > '7' || !is_between(peek(parser, 2), '0', '7')))
             return "references back are not supported";
-        skip(t, 1);
-        return read_number(t, 8, 3, code) ? NULL : escape_error;
+        skip(parser, 1);
+        return read_number(parser, 8, 3, code) ? NULL : escape_error;
     }
     if (c != 'x')
         return escape_error;
-    skip(t, 2);
-    if (peek(t, 0) != '{')
-        return digit_value(peek(t, 1)) < 16 && read_number(t, 16, 2, code) ? NULL : escape_error;
-    skip(t, 1);
-    if (!read_number(t, 16, SIZE_MAX, code) || peek(t, 0) != '}')
+    skip(parser, 2);
+    if (peek(parser, 0) != '{')
+        return digit_value(peek(parser, 1)) < 16 && read_number(parser, 16, 2, code) ? NULL
+                                                                                     : escape_error;
+    skip(parser, 1);
+    if (!read_number(parser, 16, SIZE_MAX, code) || peek(parser, 0) != '}')
         return escape_error;
-    skip(t, 1);
+    skip(parser, 1);
     return NULL;
 }
 
-static const char *read_literal(struct translation *t, uint32_t *code)
+static const char *read_literal(struct parser *parser, uint32_t *code)
 {
-    const uint8_t *p = t->rest.data;
-    size_t size = utf8_size(p, t->rest.size);
+    const uint8_t *p = parser->rest.data;
+    size_t size = utf8_size(p, parser->rest.size);
     if (size == 0)
         return "invalid UTF-8";
     *code = utf8_code(p, size);
-    skip(t, size);
+    skip(parser, size);
     return NULL;
 }
 
-static const char *read_character(struct translation *t, uint32_t *code)
+static const char *read_character(struct parser *parser, uint32_t *code)
 {
-    return peek(t, 0) == '\\' ? read_escape(t, code) : read_literal(t, code);
+    return peek(parser, 0) == '\\' ? read_escape(parser, code) : read_literal(parser, code);
 }
 
-/* --- sets of characters --- */
+/* --- character classes --- */
 
 struct set {
     const char *name;
-    const char *ranges; /* pairs of the first and the last character */
+    const char *ranges; /* pairs of characters: the first and last of each range */
 };
 
 static const struct set sets[] = {
@@ -188,7 +230,7 @@ static const struct set *find_set(struct span name)
 
 static bool has(const struct set *set, int c)
 {
-    if (c == 0) /* stands where 1 does: a text can't hold it */
+    if (c == 0) /* a C string cannot hold NUL, so the ranges start at 1 instead */
         c = 1;
     for (const char *range = set->ranges; *range; range += 2)
         if (is_between(c, range[0], range[1]))
@@ -196,28 +238,30 @@ static bool has(const struct set *set, int c)
     return false;
 }
 
-/* Writes the set's characters, or all others, for the inside of a class. */
-static void write_set(struct translation *t, const struct set *set, bool others)
+/* Writes the set, or its complement, as ranges inside a bracket expression. */
+static void write_set(struct parser *parser, const struct set *set, bool negated)
 {
-    bool fold = t->groups[t->depth].options.fold;
+    bool fold = parser->groups[parser->depth].options.fold;
     bool open = false;
     for (int c = 0; c <= 0x80; c++) {
         bool letter = is_word(c) && c >= 'A' && c != '_';
         bool member = has(set, c) || (fold && letter && has(set, c ^ 0x20));
-        bool inside = c < 0x80 && member != others;
+        bool inside = c < 0x80 && member != negated;
         if (inside && !open)
-            buffer_printf(t->text, "\\x{%x}-", (unsigned)c);
+            buffer_printf(parser->text, "\\x{%x}-", (unsigned)c);
         if (!inside && open)
-            buffer_printf(t->text, "\\x{%x}", (unsigned)c - 1);
+            buffer_printf(parser->text, "\\x{%x}", (unsigned)c - 1);
         open = inside;
     }
-    if (others && fold && (has(set, 's') || has(set, 'S'))) /* U+017F is an "s", and U+212A a "k" */
-        buffer_append_text(t->text, "\\x{80}-\\x{17e}\\x{180}-\\x{2129}\\x{212b}-\\x{10ffff}");
-    else if (others)
-        buffer_append_text(t->text, "\\x{80}-\\x{10ffff}");
+    /* U+017F folds to "s", and U+212A to "k" */
+    if (negated && fold && (has(set, 's') || has(set, 'S')))
+        buffer_append_text(parser->text, "\\x{80}-\\x{17e}\\x{180}-\\x{2129}\\x{212b}-\\x{10ffff}");
+    else if (negated)
+        buffer_append_text(parser->text, "\\x{80}-\\x{10ffff}");
 }
 
-/* Names in Unicode 13. PCRE2 knows more: other spellings, abbreviations and properties. */
+/* The names that Go accepts, as of Unicode 13. PCRE2 would accept more: other spellings,
+ * abbreviations and further properties. */
 static const char categories[] =
     "Any C Cc Cf Co Cs L Ll Lm Lo Lt Lu M Mc Me Mn N Nd Nl No P Pc Pd Pe "
     "Pf Pi Po Ps S Sc Sk Sm So Z Zl Zp Zs ";
@@ -251,159 +295,161 @@ static bool lists(const char *names, struct span name)
     return false;
 }
 
-/* \pL, \p{Greek}, \P{^Greek}: written for the inside of a class. */
-static const char *read_property(struct translation *t)
+/* Reads a Unicode property (\pL, \p{Greek}, \P{^Greek}) and writes it inside a bracket
+ * expression. */
+static const char *read_property(struct parser *parser)
 {
-    bool others = peek(t, 1) == 'P';
-    skip(t, 2);
-    const uint8_t *end = peek(t, 0) == '{' ? memchr(t->rest.data, '}', t->rest.size) : NULL;
-    struct span name = end ? span_make(t->rest.data + 1, (size_t)(end - t->rest.data) - 1)
-                           : span_make(t->rest.data, t->rest.size > 0);
-    skip(t, name.size + (end ? 2 : 0));
+    bool negated = peek(parser, 1) == 'P';
+    skip(parser, 2);
+    const uint8_t *end =
+        peek(parser, 0) == '{' ? memchr(parser->rest.data, '}', parser->rest.size) : NULL;
+    struct span name = end ? span_make(parser->rest.data + 1, (size_t)(end - parser->rest.data) - 1)
+                           : span_make(parser->rest.data, parser->rest.size > 0);
+    skip(parser, name.size + (end ? 2 : 0));
     if (name.size > 0 && name.data[0] == '^') {
-        others = !others;
+        negated = !negated;
         name = span_from(name, 1);
     }
     bool script = lists(scripts, name);
     if (!script && !lists(categories, name))
         return class_error;
-    if (span_equal_text(name, "C")) { /* to PCRE2 also what Unicode has not assigned */
-        buffer_append_text(t->text, others ? "\\P{C}\\p{Cn}" : "\\p{Cc}\\p{Cf}\\p{Co}\\p{Cs}");
+    if (span_equal_text(name, "C")) { /* PCRE2's \p{C} includes unassigned code points */
+        buffer_append_text(parser->text,
+                           negated ? "\\P{C}\\p{Cn}" : "\\p{Cc}\\p{Cf}\\p{Co}\\p{Cs}");
         return NULL;
     }
     bool cased =
         span_equal_text(name, "Lu") || span_equal_text(name, "Ll") || span_equal_text(name, "Lt");
-    if (cased && t->groups[t->depth].options.fold)
+    if (cased && parser->groups[parser->depth].options.fold)
         name = span_text("L&");
-    /* Without "sc:", a script has the characters that it shares with others, since PCRE2 10.40. */
+    /* Since PCRE2 10.40, a script without "sc:" includes characters that it shares with other
+     * scripts. */
     const char *kind = script && (PCRE2_MAJOR > 10 || PCRE2_MINOR >= 40) ? "sc:" : "";
-    buffer_printf(t->text, "\\%c{%s%.*s}", others ? 'P' : 'p', kind, SPAN_PRINT(name));
+    buffer_printf(parser->text, "\\%c{%s%.*s}", negated ? 'P' : 'p', kind, SPAN_PRINT(name));
     return NULL;
 }
 
-/* At \d, \pL and the like: writes them for the inside of a class. */
-static bool read_set(struct translation *t, const char **reason)
+/* If the pattern continues with \d, \pL or the like, writes that inside a bracket expression and
+ * returns true. `*reason` is set if it is invalid. */
+static bool read_set(struct parser *parser, const char **reason)
 {
-    int c = peek(t, 0) == '\\' ? peek(t, 1) : -1;
+    int c = peek(parser, 0) == '\\' ? peek(parser, 1) : -1;
     if (is_one_of(c, "pP")) {
-        *reason = read_property(t);
+        *reason = read_property(parser);
         return true;
     }
     if (!is_one_of(c, "dswDSW"))
         return false;
     uint8_t name = (uint8_t)(c | 0x20);
-    write_set(t, find_set(span_make(&name, 1)), c != name);
-    skip(t, 2);
+    write_set(parser, find_set(span_make(&name, 1)), c != name);
+    skip(parser, 2);
     return true;
 }
 
-/* At [:alpha:] or [:^alpha:], in a class. */
-static bool read_named_set(struct translation *t, const char **reason)
+/* The same for a POSIX class such as [:alpha:] or [:^alpha:]. */
+static bool read_named_set(struct parser *parser, const char **reason)
 {
     size_t end = 2;
-    if (peek(t, 0) != '[' || peek(t, 1) != ':')
+    if (peek(parser, 0) != '[' || peek(parser, 1) != ':')
         return false;
-    while (peek(t, end) >= 0 && !(peek(t, end) == ':' && peek(t, end + 1) == ']'))
+    while (peek(parser, end) >= 0 && !(peek(parser, end) == ':' && peek(parser, end + 1) == ']'))
         end++;
-    if (peek(t, end) < 0)
+    if (peek(parser, end) < 0)
         return false;
-    bool others = peek(t, 2) == '^';
-    size_t start = others ? 3 : 2;
-    struct span name = span_make(t->rest.data + start, end - start);
+    bool negated = peek(parser, 2) == '^';
+    size_t start = negated ? 3 : 2;
+    struct span name = span_make(parser->rest.data + start, end - start);
     const struct set *set = name.size > 1 ? find_set(name) : NULL;
     if (set)
-        write_set(t, set, others);
+        write_set(parser, set, negated);
     *reason = set ? NULL : class_error;
-    skip(t, end + 2);
+    skip(parser, end + 2);
     return true;
 }
 
-static const char *read_range(struct translation *t)
+static const char *read_range(struct parser *parser)
 {
     uint32_t first, last;
-    const char *reason = read_character(t, &first);
+    const char *reason = read_character(parser, &first);
     if (reason)
         return reason;
-    write_character(t, first);
-    if (peek(t, 0) != '-' || peek(t, 1) < 0 || peek(t, 1) == ']')
+    write_character(parser, first);
+    if (peek(parser, 0) != '-' || peek(parser, 1) < 0 || peek(parser, 1) == ']')
         return NULL;
-    skip(t, 1);
-    reason = read_character(t, &last);
+    skip(parser, 1);
+    reason = read_character(parser, &last);
     if (reason || last < first)
         return reason ? reason : class_error;
-    buffer_append_u8(t->text, '-');
-    write_character(t, last);
+    buffer_append_u8(parser->text, '-');
+    write_character(parser, last);
     return NULL;
 }
 
-static const char *read_class(struct translation *t)
+static const char *read_class(struct parser *parser)
 {
-    begin_element(t);
-    bool others = peek(t, 1) == '^';
-    buffer_append_text(t->text, others ? "[^" : "[");
-    skip(t, others ? 2 : 1);
+    bool negated = peek(parser, 1) == '^';
+    begin_class(parser, negated);
+    skip(parser, negated ? 2 : 1);
     const char *reason = NULL;
-    for (bool first = true; !reason && (first || peek(t, 0) != ']'); first = false) {
-        if (t->rest.size == 0)
+    for (bool first = true; !reason && (first || peek(parser, 0) != ']'); first = false) {
+        if (parser->rest.size == 0)
             return "missing closing ]";
-        if (!read_named_set(t, &reason) && !read_set(t, &reason))
-            reason = read_range(t);
+        if (!read_named_set(parser, &reason) && !read_set(parser, &reason))
+            reason = read_range(parser);
     }
-    buffer_append_u8(t->text, ']');
-    skip(t, 1);
-    return reason;
+    skip(parser, 1);
+    return end_class(parser, reason);
 }
 
 /* --- groups and quantifiers --- */
 
-static const char *open_group(struct translation *t, struct options options)
+static const char *open_group(struct parser *parser, struct options options)
 {
-    if (t->depth == RE2_DEPTH_MAX)
+    if (parser->depth == RE2_DEPTH_MAX)
         return "expression nests too deeply";
-    struct options written = t->groups[t->depth].written;
-    t->groups[++t->depth] = (struct group){.options = options, .written = written};
+    uint32_t start = parser->nfa->count;
+    parser->groups[++parser->depth] =
+        (struct group){.options = options, .alternation = {.branch = start}, .start = start};
     return NULL;
 }
 
-static const char *close_group(struct translation *t)
+static const char *close_group(struct parser *parser)
 {
-    if (t->depth == 0)
+    if (parser->depth == 0)
         return "unmatched closing parenthesis";
-    struct group *inner = &t->groups[t->depth--];
+    struct group *inner = &parser->groups[parser->depth--];
     unsigned repeats = inner->last > inner->largest ? inner->last : inner->largest;
-    note_element(&t->groups[t->depth], repeats > 0 ? repeats : 1);
-    buffer_append_u8(t->text, ')');
-    skip(t, 1);
+    nfa_end_alternation(parser->nfa, &inner->alternation);
+    note_element(&parser->groups[parser->depth], inner->start, repeats > 0 ? repeats : 1);
+    skip(parser, 1);
     return NULL;
 }
 
-/* At "P<name>" or "<name>". Nobody asks for a group by its name here, so it isn't written. */
-static const char *read_name(struct translation *t)
+/* Reads "P<name>" or "<name>" and opens the group. Nothing is captured, so the name is ignored. */
+static const char *read_name(struct parser *parser)
 {
-    size_t start = peek(t, 0) == 'P' ? 2 : 1, size = 0;
-    while (is_word(peek(t, start + size)))
+    size_t start = peek(parser, 0) == 'P' ? 2 : 1, size = 0;
+    while (is_word(peek(parser, start + size)))
         size++;
-    if (size == 0 || peek(t, start + size) != '>')
+    if (size == 0 || peek(parser, start + size) != '>')
         return "invalid named capture";
-    buffer_append_text(t->text, "(?:");
-    skip(t, start + size + 1);
-    return open_group(t, t->groups[t->depth].options);
+    skip(parser, start + size + 1);
+    return open_group(parser, parser->groups[parser->depth].options);
 }
 
-/* Options up to ":", which opens a group, or ")", which leaves them on. (?U) changes no match. */
-static const char *read_options(struct translation *t)
+/* Reads flags up to ":", which opens a group with them, or up to ")", which applies them to the
+ * rest of the current group. (?U) only swaps greedy and lazy repeats, so it is ignored. */
+static const char *read_options(struct parser *parser)
 {
-    struct options options = t->groups[t->depth].options;
+    struct options options = parser->groups[parser->depth].options;
     bool on = true, any = true;
-    for (;; skip(t, 1)) {
-        int c = peek(t, 0);
+    for (;; skip(parser, 1)) {
+        int c = peek(parser, 0);
         if (is_one_of(c, ":)") && any) {
-            skip(t, 1);
-            if (c == ':') {
-                buffer_append_text(t->text, "(?:");
-                return open_group(t, options);
-            }
-            t->groups[t->depth].options = options;
+            skip(parser, 1);
+            if (c == ':')
+                return open_group(parser, options);
+            parser->groups[parser->depth].options = options;
             return NULL;
         }
         if (c == '-' && on) {
@@ -419,162 +465,168 @@ static const char *read_options(struct translation *t)
     }
 }
 
-static const char *read_group(struct translation *t)
+static const char *read_group(struct parser *parser)
 {
-    skip(t, 1);
-    if (peek(t, 0) != '?') {
-        buffer_append_text(t->text, "(?:");
-        return open_group(t, t->groups[t->depth].options);
-    }
-    skip(t, 1);
-    bool named = peek(t, peek(t, 0) == 'P') == '<' && !is_one_of(peek(t, 1), "=!");
-    return named ? read_name(t) : read_options(t);
+    skip(parser, 1);
+    if (peek(parser, 0) != '?')
+        return open_group(parser, parser->groups[parser->depth].options);
+    skip(parser, 1);
+    bool named = peek(parser, peek(parser, 0) == 'P') == '<' && !is_one_of(peek(parser, 1), "=!");
+    return named ? read_name(parser) : read_options(parser);
 }
 
-/* Reads a count without leading zeros; what is above the limit is RE2_REPEAT_MAX + 1. */
-static bool read_count(const struct translation *t, size_t *at, unsigned *count)
+/* Reads a repeat count without leading zeros. It stops growing once it exceeds RE2_REPEAT_MAX. */
+static bool read_count(const struct parser *parser, size_t *at, unsigned *count)
 {
     size_t start = *at;
-    for (*count = 0; is_between(peek(t, *at), '0', '9'); ++*at)
+    for (*count = 0; is_between(peek(parser, *at), '0', '9'); ++*at)
         if (*count <= RE2_REPEAT_MAX)
-            *count = *count * 10 + (unsigned)(peek(t, *at) - '0');
-    return *at > start && (*at == start + 1 || peek(t, start) != '0');
+            *count = *count * 10 + (unsigned)(peek(parser, *at) - '0');
+    return *at > start && (*at == start + 1 || peek(parser, start) != '0');
 }
 
-/* The size of "{2}", "{2,}" or "{2,5}"; 0 if it is none of these, and so a text. */
-static size_t repeat_size(const struct translation *t, unsigned *least, unsigned *most)
+/* Returns the length of the "{2}", "{2,}" or "{2,5}" that comes next, or 0 if the brace starts none
+ * of these and is therefore a literal. */
+static size_t repeat_size(const struct parser *parser, unsigned *least, unsigned *most)
 {
     size_t at = 1;
-    if (!read_count(t, &at, least))
+    if (!read_count(parser, &at, least))
         return 0;
     *most = *least;
-    if (peek(t, at) == ',' && peek(t, ++at) != '}' && !read_count(t, &at, most))
-        return 0;
-    return peek(t, at) == '}' ? at + 1 : 0;
+    if (peek(parser, at) == ',') {
+        *most = NFA_UNBOUNDED;
+        if (peek(parser, ++at) != '}' && !read_count(parser, &at, most))
+            return 0;
+    }
+    return peek(parser, at) == '}' ? at + 1 : 0;
 }
 
-static const char *read_quantifier(struct translation *t, size_t size, unsigned least,
+static const char *read_quantifier(struct parser *parser, size_t size, unsigned least,
                                    unsigned most)
 {
-    struct group *group = &t->groups[t->depth];
-    if (least > most || most > RE2_REPEAT_MAX)
+    struct group *group = &parser->groups[parser->depth];
+    unsigned copies = most != NFA_UNBOUNDED ? most : least > 0 ? least : 1;
+    if (least > most || copies > RE2_REPEAT_MAX)
         return repeat_error;
     if (group->quantified)
         return "invalid nested repetition operator";
     if (!group->has_element)
         return "missing argument to repetition operator";
-    group->last *= most;
-    if (most > 1 && group->last > RE2_REPEAT_MAX)
+    group->last *= copies;
+    if (copies > 1 && group->last > RE2_REPEAT_MAX)
         return repeat_error;
-    buffer_append(t->text, t->rest.data, size);
-    skip(t, size);
-    if (peek(t, 0) == '?') { /* not greedy */
-        buffer_append_u8(t->text, '?');
-        skip(t, 1);
-    }
+    nfa_repeat(parser->nfa, group->element_start, least, most);
+    skip(parser, size);
+    if (peek(parser, 0) == '?') /* a lazy repeat matches the same texts */
+        skip(parser, 1);
     group->quantified = true;
     return NULL;
 }
 
 /* --- the pattern --- */
 
-static const char *read_text(struct translation *t)
+static const char *read_text(struct parser *parser)
 {
     uint32_t code;
-    begin_element(t);
-    const char *reason = read_character(t, &code);
-    if (!reason)
-        write_character(t, code);
-    return reason;
+    const char *reason = read_character(parser, &code);
+    return reason ? reason : add_character(parser, code);
 }
 
-/* \Q...\E */
-static const char *read_quoted(struct translation *t)
+/* Reads \Q...\E, in which every character is a literal. */
+static const char *read_quoted(struct parser *parser)
 {
     const char *reason = NULL;
     uint32_t code;
-    for (skip(t, 2); !reason && t->rest.size > 0;) {
-        if (peek(t, 0) == '\\' && peek(t, 1) == 'E') {
-            skip(t, 2);
+    for (skip(parser, 2); !reason && parser->rest.size > 0;) {
+        if (peek(parser, 0) == '\\' && peek(parser, 1) == 'E') {
+            skip(parser, 2);
             break;
         }
-        begin_element(t);
-        reason = read_literal(t, &code);
+        reason = read_literal(parser, &code);
         if (!reason)
-            write_character(t, code);
+            reason = add_character(parser, code);
     }
     return reason;
 }
 
-static const char *read_backslash(struct translation *t)
+static const char *read_backslash(struct parser *parser)
 {
-    int c = peek(t, 1);
+    int c = peek(parser, 1);
     if (c == 'Q')
-        return read_quoted(t);
+        return read_quoted(parser);
     if (is_one_of(c, "AbBz")) {
-        write_place(t, (char[]){'\\', (char)c, '\0'});
-        skip(t, 2);
+        add_assertion(parser, c == 'A'   ? NFA_TEXT_START
+                              : c == 'z' ? NFA_TEXT_END
+                              : c == 'b' ? NFA_WORD_BOUNDARY
+                                         : NFA_NOT_WORD_BOUNDARY);
+        skip(parser, 2);
         return NULL;
     }
     if (!is_one_of(c, "pPdswDSW"))
-        return read_text(t);
+        return read_text(parser);
     const char *reason = NULL;
-    begin_element(t);
-    buffer_append_u8(t->text, '[');
-    read_set(t, &reason);
-    buffer_append_u8(t->text, ']');
-    return reason;
+    begin_class(parser, false);
+    read_set(parser, &reason);
+    return end_class(parser, reason);
 }
 
-static const char *read_element(struct translation *t)
+static const char *read_element(struct parser *parser)
 {
-    struct group *group = &t->groups[t->depth];
+    struct group *group = &parser->groups[parser->depth];
     unsigned least = 1, most = 1;
     size_t size = 1;
-    switch (peek(t, 0)) {
+    switch (peek(parser, 0)) {
     case '\\':
-        return read_backslash(t);
+        return read_backslash(parser);
     case '[':
-        return read_class(t);
+        return read_class(parser);
     case '(':
-        return read_group(t);
+        return read_group(parser);
     case ')':
-        return close_group(t);
+        return close_group(parser);
     case '{':
-        size = repeat_size(t, &least, &most);
-        return size > 0 ? read_quantifier(t, size, least, most) : read_text(t);
+        size = repeat_size(parser, &least, &most);
+        return size > 0 ? read_quantifier(parser, size, least, most) : read_text(parser);
     case '*':
+        return read_quantifier(parser, size, 0, NFA_UNBOUNDED);
     case '+':
+        return read_quantifier(parser, size, 1, NFA_UNBOUNDED);
     case '?':
-        return read_quantifier(t, size, least, most);
+        return read_quantifier(parser, size, 0, 1);
     case '|':
-        buffer_append_u8(t->text, '|');
+        nfa_next_alternative(parser->nfa, &group->alternation);
         group->has_element = group->quantified = false;
         break;
     case '.':
-        begin_element(t);
-        buffer_append_u8(t->text, '.');
+        begin_element(parser);
+        nfa_add_any(parser->nfa, group->options.dot_all);
         break;
     case '^':
-        write_place(t, group->options.lines ? "^" : "\\A");
+        add_assertion(parser, group->options.lines ? NFA_LINE_START : NFA_TEXT_START);
         break;
     case '$':
-        write_place(t, group->options.lines ? "$" : "\\z");
+        add_assertion(parser, group->options.lines ? NFA_LINE_END : NFA_TEXT_END);
         break;
     default:
-        return read_text(t);
+        return read_text(parser);
     }
-    skip(t, 1);
+    skip(parser, 1);
     return NULL;
 }
 
-const char *re2_translate(struct span pattern, struct buffer *text)
+const char *re2_compile(struct span pattern, struct nfa *nfa)
 {
-    struct translation t = {.rest = pattern, .text = text};
-    const char *reason = NULL;
-    while (!reason && t.rest.size > 0)
-        reason = read_element(&t);
-    if (!reason && t.depth > 0)
-        reason = "missing closing parenthesis";
-    return reason ? reason : text->failed ? "out of memory" : NULL;
+    assert(nfa->count == 0 && !nfa->error);
+    BUFFER(text, CLASS_GROWTH_MAX * (pattern.size + 1));
+    struct parser parser = {.rest = pattern, .nfa = nfa, .text = &text};
+    while (parser.rest.size > 0) {
+        const char *reason = read_element(&parser);
+        if (reason)
+            return reason;
+    }
+    if (parser.depth > 0)
+        return "missing closing parenthesis";
+    nfa_end_alternation(nfa, &parser.groups[0].alternation);
+    nfa_finish(nfa);
+    return nfa->error;
 }

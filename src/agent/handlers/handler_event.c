@@ -3,7 +3,7 @@
 #include "handler_event.h"
 
 #include "endpoint.h"
-#include "json_reader.h"
+#include "utf8.h"
 #include "serf_message.h"
 #include "snapshot.h"
 

@@ -75,14 +75,27 @@ TEST(what_is_no_expression_is_refused_each_time_it_comes)
     expression_cache_clear();
 }
 
-TEST(one_that_takes_too_many_steps_matches_nobody_and_says_so)
+TEST(ordinary_patterns_are_answered_on_the_longest_tag_value)
 {
-    struct buffer error;
-    buffer_init(&error, 4096);
-    const char *text = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa!";
-    assert_false(expression_matches(span_text("^(a|aa|a?)*$"), span_text(text), &error));
+    char value[512 + 1] = "";
+    memset(value, 'a', sizeof value - 1);
+    matches(".*web.*", value, false);
+    matches("^(?s:.*)(?:.*web.*)(?s:.*)$", value, false);
+    matches("^(a|aa|a?)*b$", value, false);
+    matches(".{0,1000}a.{0,1000}b", value, false);
+    memcpy(value + 400, "web", 3);
+    matches("^(?s:.*)(?:.*web.*)(?s:.*)$", value, true);
+    expression_cache_clear();
+}
+
+TEST(a_match_beyond_the_step_limit_fails_with_an_error)
+{
+    BUFFER(error, 4096);
+    char value[512 + 1] = "";
+    memset(value, 'a', sizeof value - 1);
+    assert_false(
+        expression_matches(span_text("(a?a?a?a?a?a?a?a?a?a?){1000}b"), span_text(value), &error));
     assert_string_equal(buffer_text(&error), "it takes too many steps to match");
-    buffer_fini(&error);
     expression_cache_clear();
 }
 

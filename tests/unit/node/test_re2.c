@@ -1,5 +1,5 @@
-/* Patterns mean to every version of PCRE2 what they mean to RE2. The table was written by Go's package
- * regexp (1.19), and has each construct of RE2, and what only PCRE2 has. */
+/* Patterns mean what they mean in Go. The table of expected results was generated with Go's regexp
+ * package (1.19). It covers each RE2 construct, and the PCRE2 constructs that must be rejected. */
 #include "support.h"
 
 #include "expression.h"
@@ -302,13 +302,16 @@ TEST(a_pattern_means_the_same_in_a_group_and_beside_another)
     }
 }
 
-TEST(the_longest_pattern_has_room_for_its_translation)
+TEST(the_class_that_expands_most_fits_the_rewrite_buffer)
 {
-    char pattern[EXPRESSION_SIZE_MAX + 1] = "(?i)";
-    for (size_t size = 4; size < EXPRESSION_SIZE_MAX; size += 2)
-        memcpy(pattern + size, "\\W", 3);
-    struct buffer text;
-    buffer_init(&text, RE2_GROWTH_MAX * EXPRESSION_SIZE_MAX);
-    assert_null(re2_translate(span_text(pattern), &text));
-    buffer_fini(&text);
+    BUFFER(pattern, EXPRESSION_SIZE_MAX);
+    buffer_append_text(&pattern, "(?i)[");
+    for (int i = 0; i < 40; i++)
+        buffer_append_text(&pattern, "\\W");
+    buffer_append_text(&pattern, "]");
+    struct expression *expression =
+        expression_new(buffer_span(&pattern), EXPRESSION_ANYWHERE, IGNORED_ERROR);
+    assert_non_null(expression);
+    assert_int_equal(expression_match(expression, span_text("a-b")), EXPRESSION_YES);
+    expression_free(expression);
 }

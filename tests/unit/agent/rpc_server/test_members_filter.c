@@ -142,10 +142,10 @@ TEST(what_is_put_around_an_expression_belongs_to_it)
     assert_int_equal(match_name("na\\", "na"), EXPRESSION_NO);
 }
 
-TEST(a_match_that_explodes_is_given_up)
+TEST(a_pattern_that_would_backtrack_exponentially_is_answered)
 {
     assert_int_equal(match_name("(a|aa)+[bc]", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaad"),
-                     EXPRESSION_TOO_COSTLY);
+                     EXPRESSION_NO);
 }
 
 TEST(names_that_are_no_utf8_do_no_harm)
