@@ -156,8 +156,6 @@ static bool read_code(struct reader *reader, char **out)
         return refuse(reader, *at,
                       "\\u is followed by four hexadecimal digits; write a backslash "
                       "as \\\\");
-    if (code == 0)
-        return refuse(reader, *at, "no value holds a NUL; remove \\u0000");
     *at += 6;
     if (code >= 0xd800 && code < 0xdc00 && (*at)[0] == '\\' && (*at)[1] == 'u' &&
         read_hexadecimal(*at + 2, &low) && low >= 0xdc00 && low < 0xe000) {
@@ -379,17 +377,33 @@ static bool read_values(struct reader *reader, struct json_value *parent)
     return !bad;
 }
 
+/* Skips to the end of an array or object that is nested too deeply to be stored. It counts brackets
+ * instead of recursing, so the input cannot exhaust the stack. Only strings are validated. */
+static bool skip_values(struct reader *reader)
+{
+    for (size_t open = 1; open > 0;) {
+        struct span ignored;
+        skip_space(reader);
+        if (at_end(reader))
+            return refuse_end(reader);
+        char c = *reader->place.at;
+        if (c == '"' && !read_string(reader, &ignored))
+            return false;
+        reader->place.at += c != '"';
+        open += c == '[' || c == '{';
+        open -= c == ']' || c == '}';
+    }
+    return true;
+}
+
 static bool read_parent(struct reader *reader, struct json_value *parent)
 {
     struct bracket outer = reader->open;
     struct span name = reader->name;
-    if (reader->depth == JSON_NESTING_MAX)
-        return refuse(reader, reader->place.at, "more than %d lists and objects within each other",
-                      JSON_NESTING_MAX);
     reader->depth++;
     reader->open = (struct bracket){*reader->place.at++, reader->place.line};
     parent->kind = reader->open.opening == '{' ? JSON_IS_OBJECT : JSON_IS_LIST;
-    if (!read_values(reader, parent))
+    if (!(reader->depth > JSON_NESTING_MAX ? skip_values(reader) : read_values(reader, parent)))
         return false;
     reader->depth--;
     reader->open = outer;
@@ -463,6 +477,23 @@ void json_document_fini(struct json_document *document)
     free(document->text);
     free(document->values);
     *document = (struct json_document){0};
+}
+
+static bool has_nul(struct span text)
+{
+    return text.size > 0 && memchr(text.data, '\0', text.size);
+}
+
+const struct json_value *json_find_nul(const struct json_value *value)
+{
+    if (has_nul(value->name) || has_nul(value->text))
+        return value;
+    for (const struct json_value *child = value->first; child; child = child->next) {
+        const struct json_value *found = json_find_nul(child);
+        if (found)
+            return found;
+    }
+    return NULL;
 }
 
 bool json_whole_number(const struct json_value *value, int64_t *number)

@@ -49,6 +49,11 @@ bool json_read(struct json_document *document, struct span text, json_is_secret 
 /* Wipes the text, which may hold secrets. */
 void json_document_fini(struct json_document *document);
 
+/* Returns the first value, starting with `value` itself and going on to its descendants, whose name
+ * or text contains a NUL byte (written as \u0000), or NULL if there is none. Check this before
+ * using a value as a C string, which would silently cut it short. */
+const struct json_value *json_find_nul(const struct json_value *value);
+
 /* The number, without its fraction; false when it doesn't fit. */
 bool json_whole_number(const struct json_value *value, int64_t *number);
 

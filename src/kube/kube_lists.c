@@ -8,6 +8,7 @@
 
 #include "array.h"
 #include "address_text.h"
+#include "json_tree.h"
 
 #define PORT_ANNOTATION "consul.hashicorp.com/auto-join-port"
 
@@ -148,7 +149,7 @@ bool kube_read_list(enum kube_list list, struct span page, struct kube_addresses
                     struct buffer *more, struct buffer *error)
 {
     json_error_t problem;
-    json_t *document = json_loadb((const char *)page.data, page.size, 0, &problem);
+    json_t *document = json_tree_parse(page, &problem);
     const json_t *items = open_page(document, &problem, more, error);
     bool good = true;
     for (size_t i = 0; good && i < json_array_size(items); i++) {

@@ -110,6 +110,10 @@ static bool decode_value(struct agent_config *config, const struct config_key *k
     if (value->kind != kinds[key->type] ||
         (key->type == CONFIG_INTEGER && !json_whole_number(value, &number)))
         return refuse(error, key, value);
+    const struct json_value *nul = key->type == CONFIG_SECTION ? NULL : json_find_nul(value);
+    if (nul)
+        return buffer_refuse(error, "line %zu: '%s' cannot contain a NUL byte; remove \\u0000",
+                             nul->line, key->name);
     config->line = value->line;
     switch (key->type) {
     case CONFIG_STRING:
@@ -364,7 +368,7 @@ void agent_config_leave_out_named(struct span json, struct config_texts *texts)
         return;
     for (const struct json_value *v = document.root->first; v; v = v->next) {
         const struct config_key *key = find_key(NULL, v->name);
-        if (key && key->names_file && v->kind == JSON_IS_STRING)
+        if (key && key->names_file && v->kind == JSON_IS_STRING && !json_find_nul(v))
             config_texts_leave_out(texts, (const char *)v->text.data);
     }
     json_document_fini(&document);

@@ -75,6 +75,7 @@ static bool read_strings(struct json_document *document, struct span text, enum 
                 json_read(document, text, NULL, IGNORED_ERROR);
     if (!good)
         return false;
+    good = !json_find_nul(document->root);
     for (const struct json_value *value = document->root->first; value; value = value->next)
         good = good && is_text(value, kind);
     if (!good)

@@ -1,5 +1,6 @@
 #include "client_options.h"
 
+#include "json_tree.h"
 #include "readable_text.h"
 
 #include <jansson.h>
@@ -54,7 +55,7 @@ static void append_entry(struct buffer *out, const char *time, const char *event
 
 static bool append_text(struct buffer *out, struct span report, time_t from)
 {
-    json_t *root = json_loadb((const char *)report.data, report.size, 0, NULL), *entry;
+    json_t *root = json_tree_parse(report, NULL), *entry;
     const char *time, *event, *name;
     size_t i;
     if (json_unpack(root, "{s:s}", "since", &time) == 0 && append_local_time(out, time) > from)

@@ -2,6 +2,7 @@
 #include "keyring_secret.h"
 
 #include "base64.h"
+#include "json_tree.h"
 #include "members_output.h"
 #include "readable_text.h"
 
@@ -32,7 +33,7 @@ static bool add_key(struct keyring *keys, const json_t *text, struct buffer *err
 
 static bool read_list(struct keyring *keys, struct span text, struct buffer *error)
 {
-    json_t *list = json_loadb((const char *)text.data, text.size, 0, NULL);
+    json_t *list = json_tree_parse(text, NULL);
     bool good = json_array_size(list) > 0;
     if (!good)
         buffer_append_text(error, "expected a list of keys, such as [\"KEY\"]");
@@ -104,7 +105,7 @@ bool keyring_secret_read(struct keyring_secret *secret, struct span object, cons
                          struct buffer *error)
 {
     *secret = (struct keyring_secret){.keys = keyring_new()};
-    json_t *root = json_loadb((const char *)object.data, object.size, 0, NULL);
+    json_t *root = json_tree_parse(object, NULL);
     bool good = false;
     if (!secret->keys)
         buffer_append_text(error, "out of memory");

@@ -2,6 +2,7 @@
  * between them. Members of Serf do no more than acknowledge the question. */
 #include "status_all.h"
 
+#include "json_tree.h"
 #include "query_run.h"
 #include "responders.h"
 #include "status_findings.h"
@@ -31,7 +32,7 @@ static void take_ack(void *context, struct span from)
 static void take_response(void *context, struct span from, struct span payload)
 {
     struct all *all = context;
-    json_t *told = json_loadb((const char *)payload.data, payload.size, 0, NULL);
+    json_t *told = json_tree_parse(payload, NULL);
     if (told) {
         json_t *time_of = json_object_get(told, "time");
         json_object_set_new(told, "clock_ahead",

@@ -1,6 +1,7 @@
 #include "status_report.h"
 
 #include "cluster_keys.h"
+#include "json_tree.h"
 
 const struct status_file status_files[STATUS_FILES] = {
     {"unsaved_keyring", "keyring", "keyring file"},
@@ -54,7 +55,7 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
     if (!client_call(client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
                      &rpc_report_response_structure, &response, error))
         return false;
-    json_t *root = json_loadb((const char *)response.report.data, response.report.size, 0, NULL);
+    json_t *root = json_tree_parse(response.report, NULL);
     report->findings = json_incref(json_object_get(root, "findings"));
     json_decref(root);
     return report->findings || buffer_refuse(error, "malformed answer");

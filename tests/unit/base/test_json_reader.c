@@ -120,7 +120,6 @@ TEST(a_mistake_is_told_by_its_place_and_its_remedy)
     assert_mistake("{\"a\": True}", "expected true or false in lower case, got True");
     assert_mistake("{\"a\": \"x\n\"}", "the string that begins here does not end in this line");
     assert_mistake("{\"a\": \"C:\\serf\"}", "write a backslash as \\\\");
-    assert_mistake("{\"a\": \"\\u0000\"}", "remove \\u0000");
     assert_mistake("{\"a\": \"\xe9\"}", "line 1, column 8: a character that is not UTF-8");
     assert_mistake("{\"a\": [1}", "the [ of line 1 is closed by }; write ]");
     assert_mistake("{\n\"a\": 1",
@@ -143,16 +142,36 @@ TEST(secrets_stay_out_of_errors)
     assert_null(strstr(buffer_text(&error), "hush"));
 }
 
-TEST(depth_has_a_limit)
+TEST(nul_is_accepted_and_can_be_located)
 {
-    char text[JSON_NESTING_MAX * 2 + 3];
-    memset(text, '[', JSON_NESTING_MAX);
-    memset(text + JSON_NESTING_MAX, ']', JSON_NESTING_MAX);
-    text[JSON_NESTING_MAX * 2] = '\0';
-    read_text(text);
+    struct json_value *root =
+        read_text("{\"a\": \"\\\\u0000\",\n\"b\": [\"x\\u0000y\"],\n\"\\u0000\": 1}");
+    assert_null(json_find_nul(root->first));
+    const struct json_value *found = json_find_nul(root);
+    assert_int_equal(found->line, 2);
+    assert_true(span_equal(found->text, span_make("x\0y", 3)));
+    assert_int_equal(json_find_nul(root->first->next->next)->line, 3);
     json_document_fini(&document);
-    memset(text, '[', JSON_NESTING_MAX + 1);
-    assert_mistake(text, "more than 64 lists and objects within each other");
+}
+
+TEST(values_beyond_the_nesting_limit_are_skipped)
+{
+    BUFFER(text, 1 << 20);
+    for (int i = 0; i < 100000; i++)
+        buffer_append_text(&text, "[");
+    buffer_append_text(&text, "\"]\"\n");
+    assert_mistake(buffer_text(&text), "unexpected EOF at line 2");
+    for (int i = 1; i < 100000; i++)
+        buffer_append_text(&text, "]");
+    buffer_append_text(&text, ", 7]");
+    struct json_value *root = read_text(buffer_text(&text));
+    assert_true(span_equal_text(root->first->next->text, "7"));
+    assert_int_equal(root->first->next->line, 2);
+    unsigned depth = 0;
+    for (const struct json_value *value = root; value->first; value = value->first)
+        depth++;
+    assert_int_equal(depth, JSON_NESTING_MAX);
+    json_document_fini(&document);
 }
 
 static int forget(void **state)

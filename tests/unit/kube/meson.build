@@ -2,7 +2,7 @@ wrapped = {
   'kube_api': [later_clock, '-Wl,--wrap=resolver_lookup'],
   'kube_discovery': later_clock,
 }
-foreach name : ['kube_api', 'kube_discovery', 'kube_lists', 'kube_provider']
+foreach name : ['json_tree', 'kube_api', 'kube_discovery', 'kube_lists', 'kube_provider']
   test(name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [kube, threads, cmocka],
       link_args: wrapped.get(name, [])),

@@ -146,6 +146,18 @@ static void assert_no_list(const char *page, const char *reason)
     assert_non_null(strstr(buffer_text(&error), reason));
 }
 
+TEST_F(an_unusual_value_in_one_pod_does_not_hide_the_others, set_up, tear_down)
+{
+    read_pods("{\"items\": ["
+              "{\"status\": {\"podIP\": \"10.0.0.1\", \"message\": \"bad frame \\u0000\"}},"
+              "{\"status\": {\"podIP\": \"10.0.0.2\\u0000x\"}},"
+              "{\"\\u0000\": [1e999, \"\\ud800\"], \"status\": {\"podIP\": \"10.0.0.3\"}}]}",
+              false);
+    assert_int_equal(addresses.count, 2);
+    assert_address(0, "10.0.0.1:0");
+    assert_address(1, "10.0.0.3:0");
+}
+
 TEST_F(what_is_no_list_is_refused, set_up, tear_down)
 {
     assert_no_list("", "no JSON");

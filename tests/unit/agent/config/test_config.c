@@ -67,6 +67,19 @@ TEST_F(defaults_are_those_of_the_reference, set_up, tear_down)
     agent_config_fini(&config);
 }
 
+TEST_F(nul_is_an_error_only_in_a_value_that_is_used, set_up, tear_down)
+{
+    assert_non_null(strstr(refusal("{\"node_name\": \"a\\u0000b\"}"),
+                           "line 1: 'node_name' cannot contain a NUL byte"));
+    assert_non_null(strstr(refusal("{\"tags\": {\n\"a\\u0000\": \"b\"}}"),
+                           "line 2: 'tags' cannot contain a NUL byte"));
+    assert_non_null(
+        strstr(refusal("{\"start_join\": [\"a\\u0000\"]}"), "cannot contain a NUL byte"));
+    assert_non_null(strstr(refusal("{\"node_name\\u0000\": \"a\"}"), "has invalid keys"));
+    load_text("{\"node_name\": \"\\u0000\", \"node_name\": \"last\"}");
+    assert_string_equal(config.node_name, "last");
+}
+
 TEST_F(every_type_of_key_is_read_from_a_file, set_up, tear_down)
 {
     load_text("{\"node_name\": \"n1\", \"protocol\": 4.7, \"leave_on_terminate\": true,\n"

@@ -1,0 +1,25 @@
+/* Parses JSON from other programs (the Kubernetes API server, other agents) into a Jansson tree.
+ *
+ * Jansson rejects some valid JSON, and it rejects the whole document. One odd character in a field
+ * that we never read, such as a container's termination message, would then stop discovery for
+ * every pod. Use json_tree_parse instead of json_loadb. */
+#ifndef KUBE_JSON_TREE_H
+#define KUBE_JSON_TREE_H
+
+#include "span.h"
+
+#include <jansson.h>
+
+/* Returns a new reference to the value in `text`, which may be any valid JSON. A value that Jansson
+ * cannot represent is approximated, so only code that uses that value is affected:
+ *
+ * - \u0000 and unpaired surrogates become U+FFFD, in keys too. Every string in the tree is thus a
+ *   complete C string, and "10.0.0.1\u0000x" is not mistaken for an address.
+ * - An integer beyond 64 bits becomes a real, and a real too large for a double becomes 1e308.
+ * - In a document that is nested too deeply, the deepest arrays and objects are left empty.
+ *
+ * Returns NULL if the text is not JSON or memory runs out, with details in `problem` unless that is
+ * NULL. */
+json_t *json_tree_parse(struct span text, json_error_t *problem);
+
+#endif
