@@ -284,7 +284,7 @@ void position_learn(void *context, uint32_t member, uint64_t round_trip, struct 
     struct coordinate before = serf->positions.own.own;
     enum coordinate_verdict verdict =
         peer ? coordinate_update(&serf->positions.own, peer, &coordinate, round_trip,
-                                 &serf->swim.random)
+                                 &serf->core.random)
              : COORDINATE_INVALID;
     if (peer && peer->latency_count == 0)
         position_forget(serf, member); /* nothing was learned of it */
@@ -296,7 +296,7 @@ void position_learn(void *context, uint32_t member, uint64_t round_trip, struct 
         serf->metrics.coordinates_rejected++;
     if (verdict != COORDINATE_TAKEN)
         serf_log(serf, LOG_LEVEL_TRACE, "serf: Rejected coordinate from %.*s: %s",
-                 SPAN_PRINT(member_name(&serf->swim.table, member)),
+                 SPAN_PRINT(member_name(&serf->core.table, member)),
                  verdict == COORDINATE_INVALID ? "coordinate is invalid"
                                                : "round trip time not in valid range");
 }

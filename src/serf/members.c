@@ -37,7 +37,7 @@ static bool enabled(const struct serf *serf)
 
 static struct outbox_member member_now(const struct serf *serf, uint32_t member)
 {
-    const struct member_record *record = member_at(&serf->swim.table, member);
+    const struct member_record *record = member_at(&serf->core.table, member);
     return (struct outbox_member){.identity = intern_retain(record->identity),
                                   .status = (enum member_status)record->status};
 }
@@ -64,20 +64,20 @@ static struct pending_event *pending_for(struct serf *serf, uint32_t member)
 static void remember_delivered(struct serf *serf, uint32_t member, enum member_event_type type)
 {
     if (type != MEMBER_EVENT_UPDATE && type != MEMBER_EVENT_REAP)
-        member_at(&serf->swim.table, member)->last_event = (uint8_t)(1 + type);
+        member_at(&serf->core.table, member)->last_event = (uint8_t)(1 + type);
 }
 
 static void deliver(struct serf *serf, uint32_t member, enum member_event_type type)
 {
     struct outbox_member now = member_now(serf, member);
     remember_delivered(serf, member, type);
-    outbox_member_event(&serf->swim.outbox, type, &now, 1);
+    outbox_member_event(&serf->core.outbox, type, &now, 1);
 }
 
 /* Whether this is what was delivered of the member last. */
 static bool is_repetition(const struct serf *serf, const struct pending_event *pending)
 {
-    const struct member_record *record = member_at(&serf->swim.table, pending->member);
+    const struct member_record *record = member_at(&serf->core.table, pending->member);
     return pending->type != MEMBER_EVENT_UPDATE && pending->type != MEMBER_EVENT_REAP &&
            record->last_event == 1 + pending->type;
 }
@@ -99,7 +99,7 @@ static void replace_pending(struct serf *serf, struct pending_event *pending,
     if (type == MEMBER_EVENT_UPDATE ||
         (pending->identity && differ(pending->identity, now.identity)))
         pending->changed = true;
-    intern_release(serf->swim.pool, pending->identity);
+    intern_release(serf->core.pool, pending->identity);
     pending->identity = now.identity;
     pending->status = now.status;
     pending->updated = joins && type == MEMBER_EVENT_UPDATE;
@@ -119,10 +119,10 @@ static void coalesce_event(struct serf *serf, uint32_t member, enum member_event
     if (type == MEMBER_EVENT_REAP) /* the slot may soon be another member's */
         number_map_remove(&serf->changes.places, member);
     if (!timer_armed(&serf->changes.quantum))
-        timer_set(&serf->swim.timers, &serf->changes.quantum,
-                  serf->swim.now + serf->config.coalesce_period);
-    timer_set(&serf->swim.timers, &serf->changes.quiescent,
-              serf->swim.now + serf->config.quiescent_period);
+        timer_set(&serf->core.timers, &serf->changes.quantum,
+                  serf->core.now + serf->config.coalesce_period);
+    timer_set(&serf->core.timers, &serf->changes.quiescent,
+              serf->core.now + serf->config.quiescent_period);
 }
 
 /* Members that came back changed before anybody heard that they were gone. */
@@ -146,7 +146,7 @@ static void flush_type(struct serf *serf, enum member_event_type type,
         struct atom *identity = pending->identity;
         pending->identity = NULL;
         if (is_repetition(serf, pending)) {
-            intern_release(serf->swim.pool, identity);
+            intern_release(serf->core.pool, identity);
             continue;
         }
         members[count++] = (struct outbox_member){identity, pending->status};
@@ -157,17 +157,17 @@ static void flush_type(struct serf *serf, enum member_event_type type,
         }
     }
     if (count > 0)
-        outbox_member_event(&serf->swim.outbox, type, members, count);
+        outbox_member_event(&serf->core.outbox, type, members, count);
 }
 
 void coalesce_flush(struct serf *serf)
 {
-    timer_cancel(&serf->swim.timers, &serf->changes.quantum);
-    timer_cancel(&serf->swim.timers, &serf->changes.quiescent);
+    timer_cancel(&serf->core.timers, &serf->changes.quantum);
+    timer_cancel(&serf->core.timers, &serf->changes.quiescent);
     struct outbox_member *members = malloc((serf->changes.count + 1) * sizeof *members);
     if (!members) { /* later, then */
-        timer_set(&serf->swim.timers, &serf->changes.quiescent,
-                  serf->swim.now + serf->config.quiescent_period);
+        timer_set(&serf->core.timers, &serf->changes.quiescent,
+                  serf->core.now + serf->config.quiescent_period);
         return;
     }
     turn_returns_into_updates(serf);
@@ -196,11 +196,11 @@ void write_departures_held(const struct serf *serf, struct buffer *out)
 bool serf_write_departure(const struct serf *serf, enum member_event_type type, struct span name,
                           struct buffer *out)
 {
-    uint32_t member = member_table_find(&serf->swim.table, name);
+    uint32_t member = member_table_find(&serf->core.table, name);
     if (!is_departure(type) || member == MEMBER_NONE ||
-        member_at(&serf->swim.table, member)->last_event != 1 + type)
+        member_at(&serf->core.table, member)->last_event != 1 + type)
         return false;
-    snapshot_write_departure(out, type, member_at(&serf->swim.table, member)->identity);
+    snapshot_write_departure(out, type, member_at(&serf->core.table, member)->identity);
     return true;
 }
 
@@ -211,7 +211,7 @@ void departures_hand_out(struct serf *serf, const struct snapshot *restored)
         bool left = departure->type == MEMBER_EVENT_LEAVE;
         struct outbox_member member = {.identity = intern_retain(departure->identity),
                                        .status = left ? STATUS_LEFT : STATUS_FAILED};
-        outbox_member_event(&serf->swim.outbox, departure->type, &member, 1);
+        outbox_member_event(&serf->core.outbox, departure->type, &member, 1);
     }
     serf->recording.departures_held = restored->departure_count > 0;
     record_members_delivered(serf);
@@ -238,7 +238,7 @@ uint32_t serf_flush_events(struct serf *serf, uint64_t now)
 void coalesce_fini(struct serf *serf)
 {
     for (uint32_t i = 0; i < serf->changes.count; i++)
-        intern_release(serf->swim.pool, serf->changes.pending[i].identity);
+        intern_release(serf->core.pool, serf->changes.pending[i].identity);
     free(serf->changes.pending);
     number_map_fini(&serf->changes.places);
 }
@@ -254,37 +254,37 @@ struct prune {
 
 static const char *address_of(const struct serf *serf, uint32_t member, char *text)
 {
-    struct endpoint endpoint = member_endpoint(&serf->swim.table, member);
+    struct endpoint endpoint = member_endpoint(&serf->core.table, member);
     return endpoint_address_text(&endpoint, text);
 }
 
 void serf_member_joined(struct serf *serf, uint32_t member)
 {
     char address[ADDRESS_TEXT_SIZE];
-    bool known = member_at(&serf->swim.table, member)->in_serf;
-    member_set_status(&serf->swim.table, member, STATUS_ALIVE);
+    bool known = member_at(&serf->core.table, member)->in_serf;
+    member_set_status(&serf->core.table, member, STATUS_ALIVE);
     if (!known)
         intents_apply(serf, member);
     serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberJoin: %.*s %s",
-             SPAN_PRINT(member_name(&serf->swim.table, member)), address_of(serf, member, address));
+             SPAN_PRINT(member_name(&serf->core.table, member)), address_of(serf, member, address));
     serf->metrics.joined++;
     record_member(serf, member, true);
-    if (rejoin_forget(serf, member_name(&serf->swim.table, member)))
+    if (rejoin_forget(serf, member_name(&serf->core.table, member)))
         serf->rejoin.comes_back = serf->recording.had_others;
-    if (serf->swim.metrics.remote_states.count > 0) /* else we lack what was missed */
-        inquiry_found(serf, member_name(&serf->swim.table, member));
+    if (swim_has_remote_state(serf->swim)) /* else we lack what was missed */
+        inquiry_found(serf, member_name(&serf->core.table, member));
     coalesce_event(serf, member, MEMBER_EVENT_JOIN);
 }
 
 void serf_member_departed(struct serf *serf, uint32_t member)
 {
     char address[ADDRESS_TEXT_SIZE];
-    const struct member_record *record = member_at(&serf->swim.table, member);
+    const struct member_record *record = member_at(&serf->core.table, member);
     if (!record->in_serf)
         return;
     record_member(serf, member, false);
     policy_member_departed(serf);
-    struct span name = member_name(&serf->swim.table, member);
+    struct span name = member_name(&serf->core.table, member);
     enum member_status status = (enum member_status)record->status;
     /* It said goodbye itself, and only its intent got lost: Serf would call it failed. Or it has moved to another
      * address, and had no intent. Then nobody may hear from us that it leaves. */
@@ -294,15 +294,15 @@ void serf_member_departed(struct serf *serf, uint32_t member)
     switch (status) {
     case STATUS_LEAVING:
         serf->metrics.left++;
-        member_set_status(&serf->swim.table, member, STATUS_LEFT);
-        member_at(&serf->swim.table, member)->returning = without_intent;
+        member_set_status(&serf->core.table, member, STATUS_LEFT);
+        member_at(&serf->core.table, member)->returning = without_intent;
         serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberLeave: %.*s %s", SPAN_PRINT(name),
                  address_of(serf, member, address));
         coalesce_event(serf, member, MEMBER_EVENT_LEAVE);
         break;
     case STATUS_ALIVE:
         serf->metrics.failed++;
-        member_set_status(&serf->swim.table, member, STATUS_FAILED);
+        member_set_status(&serf->core.table, member, STATUS_FAILED);
         record_failed(serf, member);
         serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberFailed: %.*s %s", SPAN_PRINT(name),
                  address_of(serf, member, address));
@@ -315,20 +315,20 @@ void serf_member_departed(struct serf *serf, uint32_t member)
 
 void serf_member_updated(struct serf *serf, uint32_t member)
 {
-    if (!member_at(&serf->swim.table, member)->in_serf)
+    if (!member_at(&serf->core.table, member)->in_serf)
         return;
     serf->metrics.updated++;
     serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberUpdate: %.*s",
-             SPAN_PRINT(member_name(&serf->swim.table, member)));
+             SPAN_PRINT(member_name(&serf->core.table, member)));
     coalesce_event(serf, member, MEMBER_EVENT_UPDATE);
 }
 
 void serf_member_conflict(struct serf *serf, uint32_t member, const struct endpoint *other)
 {
     char mine[ENDPOINT_TEXT_SIZE], theirs[ENDPOINT_TEXT_SIZE];
-    struct endpoint known = member_endpoint(&serf->swim.table, member);
+    struct endpoint known = member_endpoint(&serf->core.table, member);
     endpoint_text(other, theirs);
-    if (member == serf->swim.self) {
+    if (member == serf->core.self) {
         serf_log_limited(serf, LIMITED_CONFLICT, LOG_LEVEL_ERR,
                          "serf: Node name conflicts with another node at %s. Names must be "
                          "unique! (Resolution enabled: %s)",
@@ -336,7 +336,7 @@ void serf_member_conflict(struct serf *serf, uint32_t member, const struct endpo
     } else
         serf_log_limited(serf, LIMITED_CONFLICT, LOG_LEVEL_WARN,
                          "serf: Name conflict for '%.*s' both %s and %s are claiming",
-                         SPAN_PRINT(member_name(&serf->swim.table, member)),
+                         SPAN_PRINT(member_name(&serf->core.table, member)),
                          endpoint_text(&known, mine), theirs);
 }
 
@@ -344,10 +344,10 @@ void serf_member_conflict(struct serf *serf, uint32_t member, const struct endpo
 void serf_member_forced_left(struct serf *serf, uint32_t member)
 {
     char address[ADDRESS_TEXT_SIZE];
-    member_set_status(&serf->swim.table, member, STATUS_LEFT);
+    member_set_status(&serf->core.table, member, STATUS_LEFT);
     record_member(serf, member, false);
     serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberLeave (forced): %.*s %s",
-             SPAN_PRINT(member_name(&serf->swim.table, member)), address_of(serf, member, address));
+             SPAN_PRINT(member_name(&serf->core.table, member)), address_of(serf, member, address));
     coalesce_event(serf, member, MEMBER_EVENT_LEAVE);
 }
 
@@ -358,7 +358,7 @@ static void cancel_prune(struct serf *serf, uint32_t member)
     struct prune *prune = number_map_remove(&serf->prunes, member);
     if (!prune)
         return;
-    timer_cancel(&serf->swim.timers, &prune->timer);
+    timer_cancel(&serf->core.timers, &prune->timer);
     free(prune);
 }
 
@@ -367,15 +367,15 @@ static void erase(struct serf *serf, uint32_t member)
     cancel_prune(serf, member);
     position_forget(serf, member);
     coalesce_event(serf, member, MEMBER_EVENT_REAP);
-    member_leave_serf(&serf->swim.table, member);
-    member_free_if_unknown(&serf->swim.table, member);
+    member_leave_serf(&serf->core.table, member);
+    member_free_if_unknown(&serf->core.table, member);
 }
 
 static void prune_now(struct serf *serf, uint32_t member)
 {
     char address[ADDRESS_TEXT_SIZE];
     serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberReap (forced): %.*s %s",
-             SPAN_PRINT(member_name(&serf->swim.table, member)), address_of(serf, member, address));
+             SPAN_PRINT(member_name(&serf->core.table, member)), address_of(serf, member, address));
     record_member(serf, member, false); /* after its departure, which may be held back */
     erase(serf, member);
 }
@@ -384,7 +384,7 @@ static void prune_now(struct serf *serf, uint32_t member)
  * all members meanwhile, and then hides one that is alive. */
 void serf_prune(struct serf *serf, uint32_t member)
 {
-    if (member_at(&serf->swim.table, member)->status != STATUS_LEAVING) {
+    if (member_at(&serf->core.table, member)->status != STATUS_LEAVING) {
         prune_now(serf, member);
         return;
     }
@@ -393,9 +393,9 @@ void serf_prune(struct serf *serf, uint32_t member)
     if (serf->prunes.count >= PRUNES_MAX)
         serf_log_limited(serf, LIMITED_LIMIT, LOG_LEVEL_WARN,
                          "serf: Not pruning '%.*s': %u members wait to be pruned, the limit",
-                         SPAN_PRINT(member_name(&serf->swim.table, member)), serf->prunes.count);
+                         SPAN_PRINT(member_name(&serf->core.table, member)), serf->prunes.count);
     struct prune *prune = serf->prunes.count < PRUNES_MAX ? calloc(1, sizeof *prune) : NULL;
-    if (!prune || !timer_heap_reserve(&serf->swim.timers, 1) ||
+    if (!prune || !timer_heap_reserve(&serf->core.timers, 1) ||
         !number_map_insert(&serf->prunes, member, prune)) {
         free(prune);
         return;
@@ -403,15 +403,15 @@ void serf_prune(struct serf *serf, uint32_t member)
     prune->timer.kind = TIMER_PRUNE;
     prune->member = member;
     /* Serf sends for 5 s and waits for another one. */
-    timer_set(&serf->swim.timers, &prune->timer,
-              serf->swim.now + serf->config.broadcast_timeout + NANOSECONDS_PER_S);
+    timer_set(&serf->core.timers, &prune->timer,
+              serf->core.now + serf->config.broadcast_timeout + NANOSECONDS_PER_S);
 }
 
 void serf_prune_timer(struct serf *serf, struct timer *timer)
 {
     uint32_t member = ((struct prune *)(void *)timer)->member;
     cancel_prune(serf, member);
-    const struct member_record *record = member_at(&serf->swim.table, member);
+    const struct member_record *record = member_at(&serf->core.table, member);
     if (record->status == STATUS_LEFT || record->status == STATUS_FAILED)
         prune_now(serf, member);
     else if (record->status == STATUS_LEAVING)
@@ -427,7 +427,7 @@ static uint64_t timeout_of(struct serf *serf, uint32_t member, uint64_t timeout)
     struct span key, value;
     char text[64];
     int64_t own;
-    if (!tag_reader_open(&reader, identity_meta(member_identity(&serf->swim.table, member))))
+    if (!tag_reader_open(&reader, identity_meta(member_identity(&serf->core.table, member))))
         return timeout;
     while (tag_reader_next(&reader, &key, &value)) {
         if (!span_equal(key, atom_span(serf->timeout_tag)))
@@ -441,7 +441,7 @@ static uint64_t timeout_of(struct serf *serf, uint32_t member, uint64_t timeout)
         serf_log_limited(serf, LIMITED_MEMBER, LOG_LEVEL_WARN,
                          "serf: The tag '%.*s' of '%.*s' is no duration such as 10m: the member is "
                          "remembered as long as others",
-                         SPAN_PRINT(key), SPAN_PRINT(member_name(&serf->swim.table, member)));
+                         SPAN_PRINT(key), SPAN_PRINT(member_name(&serf->core.table, member)));
         break;
     }
     return timeout;
@@ -449,21 +449,21 @@ static uint64_t timeout_of(struct serf *serf, uint32_t member, uint64_t timeout)
 
 static bool is_overdue(struct serf *serf, uint32_t member)
 {
-    const struct member_record *record = member_at(&serf->swim.table, member);
-    if (!record->identity || !record->in_serf || member == serf->swim.self)
+    const struct member_record *record = member_at(&serf->core.table, member);
+    if (!record->identity || !record->in_serf || member == serf->core.self)
         return false;
     if (record->status == STATUS_FAILED)
-        return swim_age(&serf->swim, member) >
+        return core_member_age(&serf->core, member) >
                timeout_of(serf, member, serf->config.reconnect_timeout);
     if (record->status == STATUS_LEFT)
-        return swim_age(&serf->swim, member) >
+        return core_member_age(&serf->core, member) >
                timeout_of(serf, member, serf->config.tombstone_timeout);
     return false;
 }
 
 void serf_reap(struct serf *serf)
 {
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     if (table->status_count[STATUS_FAILED] + table->status_count[STATUS_LEFT] == 0)
         return;
     for (uint32_t member = 0; member < table->slot_count; member++) {
@@ -482,7 +482,7 @@ void serf_reap(struct serf *serf)
 static bool is_failed(const void *context, uint32_t member)
 {
     const struct serf *serf = context;
-    const struct member_record *record = member_at(&serf->swim.table, member);
+    const struct member_record *record = member_at(&serf->core.table, member);
     return record->in_serf && record->status == STATUS_FAILED;
 }
 
@@ -498,23 +498,23 @@ static void reconnect_to(struct serf *serf, struct span name, const struct endpo
  * they are. Those that are remembered from before a restart, and have not been heard of, count as failed. */
 void serf_reconnect(struct serf *serf)
 {
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     uint32_t failed = table->status_count[STATUS_FAILED];
     uint32_t wanted = failed + rejoin_lost_count(serf);
     if (wanted == 0 || serf->state != SERF_ALIVE)
         return;
     uint32_t others = table->serf_count - failed - table->status_count[STATUS_LEFT];
     double probability = (double)wanted / (double)(others > 1 ? others : 1);
-    if (random_unit(&serf->swim.random) > probability) {
+    if (random_unit(&serf->core.random) > probability) {
         serf_log(serf, LOG_LEVEL_DEBUG, "serf: forgoing reconnect for random throttling");
         return;
     }
-    uint32_t drawn = wanted > failed ? (uint32_t)random_below(&serf->swim.random, wanted) : 0;
+    uint32_t drawn = wanted > failed ? (uint32_t)random_below(&serf->core.random, wanted) : 0;
     uint32_t member;
     if (failed == 0 || drawn >= failed) {
         const struct snapshot_peer *peer = rejoin_pick(serf, drawn - failed);
         reconnect_to(serf, atom_span(peer->name), &peer->endpoint);
-    } else if (member_table_pick(table, &serf->swim.random, 1, &member, is_failed, serf) > 0) {
+    } else if (member_table_pick(table, &serf->core.random, 1, &member, is_failed, serf) > 0) {
         struct endpoint to = member_endpoint(table, member);
         reconnect_to(serf, member_name(table, member), &to);
     }

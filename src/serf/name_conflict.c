@@ -19,14 +19,14 @@ static void stop(struct serf *serf)
              "serf: minority in name conflict resolution, quiting [%u / %u]: another agent has "
              "the name %.*s; start one of the two with another node_name (-node)",
              serf->vote.matching, serf->vote.responses,
-             SPAN_PRINT(member_name(&serf->swim.table, serf->swim.self)));
-    outbox_add(&serf->swim.outbox,
+             SPAN_PRINT(member_name(&serf->core.table, serf->core.self)));
+    outbox_add(&serf->core.outbox,
                (struct effect){.kind = EFFECT_STOP, .stop.reason = STOP_NAME_CONFLICT});
 }
 
 void name_vote_begin(struct serf *serf)
 {
-    if (serf->swim.now < serf->vote.lost_until) {
+    if (serf->core.now < serf->vote.lost_until) {
         serf->vote.lost_until = 0;
         stop(serf);
         return;
@@ -36,7 +36,7 @@ void name_vote_begin(struct serf *serf)
     BUFFER(error, 256);
     struct serf_query_parameters parameters = {
         .name = span_text("_serf_conflict"),
-        .payload = member_name(&serf->swim.table, serf->swim.self),
+        .payload = member_name(&serf->core.table, serf->core.self),
     };
     serf->vote.running = query_ask(serf, QUERY_OF_CONFLICT, &parameters, &error) != NULL;
     serf->vote.responses = serf->vote.matching = 0;
@@ -63,7 +63,7 @@ static enum place read_place(struct serf *serf, struct span payload)
                          "serf: Failed to decode conflict query response: malformed response");
         return PLACE_MALFORMED;
     }
-    struct endpoint seen, own = member_endpoint(&serf->swim.table, serf->swim.self);
+    struct endpoint seen, own = member_endpoint(&serf->core.table, serf->core.self);
     if (!endpoint_from_bytes(&seen, response.address, response.port))
         return PLACE_UNKNOWN; /* its response is nil */
     return endpoint_equal(&seen, &own) ? PLACE_HERE : PLACE_ELSEWHERE;
@@ -80,11 +80,10 @@ void name_vote_take(struct serf *serf, struct span payload)
  * go. */
 static bool wins_ties(const struct serf *serf)
 {
-    const struct atom *asked = serf->swim.move.inquiry.identity;
-    if (!asked)
+    struct endpoint other;
+    if (!swim_conflicting_address(serf->swim, &other))
         return false;
-    struct endpoint own = member_endpoint(&serf->swim.table, serf->swim.self);
-    struct endpoint other = identity_endpoint(identity_of(asked));
+    struct endpoint own = member_endpoint(&serf->core.table, serf->core.self);
     int order = memcmp(own.address, other.address, sizeof own.address);
     return order < 0 || (order == 0 && own.port < other.port);
 }
@@ -100,8 +99,9 @@ void name_vote_ended(struct serf *serf)
         serf_log(serf, LOG_LEVEL_INFO, "serf: majority in name conflict resolution [%u / %u]",
                  matching, responses);
     } else {
-        serf->vote.lost_until = serf->swim.now + last_question_time;
-        swim_ask_namesake(&serf->swim, random_below(&serf->swim.random, last_question_delay));
+        serf->vote.lost_until = serf->core.now + last_question_time;
+        swim_recheck_duplicate_name(serf->swim,
+                                    random_below(&serf->core.random, last_question_delay));
     }
 }
 
@@ -111,7 +111,7 @@ void name_vote_ended(struct serf *serf)
 static void write_member(const struct serf *serf, uint32_t member, const struct endpoint *elsewhere,
                          struct buffer *out)
 {
-    const struct member_record *record = member_at(&serf->swim.table, member);
+    const struct member_record *record = member_at(&serf->core.table, member);
     const struct identity *identity = identity_of(record->identity);
     struct tag_reader reader;
     struct span key, value;
@@ -135,7 +135,7 @@ static void write_member(const struct serf *serf, uint32_t member, const struct 
         .tags = buffer_span(&tags),
         .status = record->status,
         .protocol_min = versions[0],
-        .protocol_max = (uint8_t)(versions[1] & ~VERSION_CIRCLE),
+        .protocol_max = (uint8_t)(versions[1] & ~VSN_FLAG_OVERLAY),
         .protocol_current = versions[2],
         .delegate_min = versions[3],
         .delegate_max = versions[4],
@@ -147,14 +147,14 @@ static void write_member(const struct serf *serf, uint32_t member, const struct 
 
 static bool is_known(const struct serf *serf, uint32_t member)
 {
-    return member != MEMBER_NONE && member_at(&serf->swim.table, member)->in_serf;
+    return member != MEMBER_NONE && member_at(&serf->core.table, member)->in_serf;
 }
 
 static void tell_where(struct serf *serf, struct open_query *query, struct span name,
                        const struct endpoint *elsewhere)
 {
     BUFFER(payload, 16384);
-    uint32_t member = member_table_find(&serf->swim.table, name);
+    uint32_t member = member_table_find(&serf->core.table, name);
     if (is_known(serf, member)) {
         write_member(serf, member, elsewhere, &payload);
     } else {
@@ -172,13 +172,13 @@ static void tell_where(struct serf *serf, struct open_query *query, struct span 
  * itself, we see first whether anybody answers to it where we hold it. */
 void name_vote_answer(struct serf *serf, struct open_query *query, struct span name)
 {
-    if (span_equal(name, member_name(&serf->swim.table, serf->swim.self)))
+    if (span_equal(name, member_name(&serf->core.table, serf->core.self)))
         return; /* who is asked about itself abstains */
     serf_log(serf, LOG_LEVEL_DEBUG, "serf: Got conflict resolution query for '%.*s'",
              SPAN_PRINT(name));
-    uint32_t member = member_table_find(&serf->swim.table, name);
+    uint32_t member = member_table_find(&serf->core.table, name);
     if (is_known(serf, member) && span_equal(atom_span(query->origin_name), name)) {
-        struct endpoint held = member_endpoint(&serf->swim.table, member);
+        struct endpoint held = member_endpoint(&serf->core.table, member);
         if (!endpoint_equal(&held, &query->origin) &&
             inquire(serf, INQUIRY_CONFLICT, name, &held, query->id))
             return;

@@ -27,7 +27,7 @@ struct company { /* the others that a state lists */
 
 static struct company look_at_company(const struct serf *serf, struct span status_ltimes)
 {
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     struct msgpack_reader reader = msgpack_reader_of(status_ltimes);
     struct company company = {false, false};
     struct span name;
@@ -38,7 +38,7 @@ static struct company look_at_company(const struct serf *serf, struct span statu
            msgpack_read_unsigned(&reader, UINT64_MAX, &ltime) == MSGPACK_OK;
          count--) {
         uint32_t member = member_table_find(table, name);
-        if (member == MEMBER_NONE || member == serf->swim.self)
+        if (member == MEMBER_NONE || member == serf->core.self)
             continue;
         bool met = member_at(table, member)->status_ltime > 0;
         company.some_met |= met;
@@ -49,7 +49,7 @@ static struct company look_at_company(const struct serf *serf, struct span statu
 
 static bool is_arriving(const struct serf *serf)
 {
-    return serf->swim.now < serf->settled_at;
+    return serf->core.now < serf->settled_at;
 }
 
 /* Whether all that a state lists is for this member, whomever else it lists. */
@@ -85,8 +85,8 @@ static void leave_out_old_events(struct serf *serf, uint32_t sync,
 /* A state has been merged. */
 static void old_events_settle(struct serf *serf)
 {
-    if (serf->settled_at == UINT64_MAX && swim_other_live_count(&serf->swim) > 0)
-        serf->settled_at = serf->swim.now + serf->swim.config.push_pull_interval;
+    if (serf->settled_at == UINT64_MAX && core_other_live_count(&serf->core) > 0)
+        serf->settled_at = serf->core.now + serf->config.swim.push_pull_interval;
 }
 
 /* --- members that had failed before ---
@@ -119,7 +119,7 @@ static const struct msgpack_structure structure = {fields, sizeof fields / sizeo
 
 static void write_failed_members(const struct serf *serf, struct buffer *out)
 {
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     uint32_t left = table->status_count[STATUS_FAILED];
     left = left < FAILED_TOLD_MAX ? left : FAILED_TOLD_MAX;
     msgpack_write_array(out, left);
@@ -133,7 +133,7 @@ static void write_failed_members(const struct serf *serf, struct buffer *out)
             .meta = identity_meta(identity),
             .name = identity_name(identity),
             .versions = span_make(identity->versions, VERSIONS_SIZE),
-            .age = swim_age(&serf->swim, member) / NANOSECONDS_PER_S,
+            .age = core_member_age(&serf->core, member) / NANOSECONDS_PER_S,
             .port = identity->port,
         };
         msgpack_write_structure(out, &structure, MSGPACK_GOSSIP, &failed);
@@ -152,17 +152,17 @@ static bool is_well_formed(const struct serf *serf, const struct failed_member *
 
 static uint32_t add(struct serf *serf, const struct failed_member *failed)
 {
-    struct atom *identity = identity_intern(serf->swim.pool, failed->name, failed->address,
+    struct atom *identity = identity_intern(serf->core.pool, failed->name, failed->address,
                                             failed->port, failed->meta, failed->versions.data);
-    uint32_t member = identity ? member_table_add(&serf->swim.table, identity) : MEMBER_NONE;
+    uint32_t member = identity ? member_table_add(&serf->core.table, identity) : MEMBER_NONE;
     if (member == MEMBER_NONE)
-        intern_release(serf->swim.pool, identity);
+        intern_release(serf->core.pool, identity);
     return member;
 }
 
 static void learn(struct serf *serf, const struct failed_member *failed)
 {
-    struct member_table *table = &serf->swim.table;
+    struct member_table *table = &serf->core.table;
     uint32_t member = member_table_find(table, failed->name);
     /* The membership core already has one that failed lately, as dead. */
     if (member != MEMBER_NONE &&
@@ -171,7 +171,7 @@ static void learn(struct serf *serf, const struct failed_member *failed)
     if (member == MEMBER_NONE && (member = add(serf, failed)) == MEMBER_NONE)
         return;
     member_set_status(table, member, STATUS_FAILED);
-    swim_set_age(&serf->swim, member, failed->age * NANOSECONDS_PER_S);
+    core_set_member_age(&serf->core, member, failed->age * NANOSECONDS_PER_S);
     serf_log(serf, LOG_LEVEL_INFO, "serf: Member had failed before: %.*s",
              SPAN_PRINT(failed->name));
 }
@@ -208,7 +208,7 @@ static bool has_joined_last(const struct member_record *record)
 void write_local_state(void *context, bool join, struct buffer *out)
 {
     const struct serf *serf = context;
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     bool some_failed = join && table->status_count[STATUS_FAILED] > 0;
     buffer_append_u8(out, SERF_PUSH_PULL);
     bool knows_time = serf->config.time_of_day > 0;
@@ -408,10 +408,10 @@ static bool merge_events(struct serf *serf, struct span encoded)
  * the member itself, who would refute it, and we would hold it leaving for good. */
 static void tell_the_living(struct serf *serf, const struct leave_intent *leave)
 {
-    uint32_t member = member_table_find(&serf->swim.table, leave->node);
-    if (member == MEMBER_NONE || member == serf->swim.self ||
-        !member_at(&serf->swim.table, member)->in_swim ||
-        member_at(&serf->swim.table, member)->state != NODE_ALIVE)
+    uint32_t member = member_table_find(&serf->core.table, leave->node);
+    if (member == MEMBER_NONE || member == serf->core.self ||
+        !member_at(&serf->core.table, member)->in_swim ||
+        member_at(&serf->core.table, member)->state != NODE_ALIVE)
         return;
     BUFFER(message, 1024);
     serf_message_write(&message, SERF_LEAVE, &leave_intent_structure, leave);
@@ -420,7 +420,7 @@ static void tell_the_living(struct serf *serf, const struct leave_intent *leave)
 
 static bool merge_members(struct serf *serf, const struct serf_push_pull *state)
 {
-    struct departed departed = {.key = serf->swim.pool->key};
+    struct departed departed = {.key = serf->core.pool->key};
     hash_index_init(&departed.index, &departed, departed_hash, departed_has_name);
     bool complete =
         read_departed(&departed, state->left_members) &&
@@ -473,7 +473,7 @@ static void note_clock(struct serf *serf, const struct endpoint *from, uint64_t 
         if (clocks[i].at < place->at)
             place = &clocks[i];
     }
-    *place = (struct peer_clock){.peer = *from, .time = time, .at = serf->swim.now};
+    *place = (struct peer_clock){.peer = *from, .time = time, .at = serf->core.now};
     place->peer.port = 0;
 }
 

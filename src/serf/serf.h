@@ -129,9 +129,9 @@ void serf_resolved_in_part(struct serf *serf, uint64_t now, uint32_t request,
 /* Lets every timer that is due fire. */
 void serf_advance(struct serf *serf, uint64_t now);
 
-/* The membership core below, whose timers a simulation may put off. */
-struct swim;
-struct swim *serf_membership(struct serf *serf);
+/* Returns the shared context (core.h), so that a simulation can postpone timers. */
+struct core;
+struct core *serf_core(struct serf *serf);
 uint64_t serf_next_deadline(const struct serf *serf);
 
 /* The next thing to do; false when there is none. */

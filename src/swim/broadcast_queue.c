@@ -97,7 +97,7 @@ static bool reserve_item(struct broadcast_queue *queue)
            grow_items(queue, array_grown_for(queue->item_capacity, queue->item_count + 1));
 }
 
-void broadcast_queue_expect(struct broadcast_queue *queue, uint32_t count)
+void broadcast_queue_reserve(struct broadcast_queue *queue, uint32_t count)
 {
     if (count > queue->item_capacity)
         grow_items(queue, count);
@@ -303,7 +303,7 @@ static void settle(struct broadcast_queue *queue, uint32_t sent, uint32_t transm
     }
 }
 
-size_t broadcast_queue_draw(struct broadcast_queue *queue, size_t overhead, size_t limit,
+size_t broadcast_queue_fill(struct broadcast_queue *queue, size_t overhead, size_t limit,
                             uint32_t transmit_limit,
                             bool (*write)(void *context, const struct broadcast *item),
                             void *write_context)

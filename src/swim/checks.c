@@ -25,7 +25,7 @@ static void narrow(struct version_range *range, struct span versions)
     if (versions.size < 5)
         return;
     const uint8_t *v = versions.data;
-    uint8_t protocol_max = v[1] & (uint8_t)~VERSION_CIRCLE;
+    uint8_t protocol_max = v[1] & (uint8_t)~VSN_FLAG_OVERLAY;
     if (v[0] > range->protocol_min)
         range->protocol_min = v[0];
     if (protocol_max < range->protocol_max)
@@ -71,8 +71,8 @@ void version_survey_add(struct version_survey *survey, int64_t state, struct spa
 
 void version_survey_add_members(struct version_survey *survey, const struct swim *swim)
 {
-    for (uint32_t member = 0; member < swim->table.slot_count; member++) {
-        const struct member_record *record = member_at(&swim->table, member);
+    for (uint32_t member = 0; member < swim->core->table.slot_count; member++) {
+        const struct member_record *record = member_at(&swim->core->table, member);
         if (record->identity && record->in_swim)
             version_survey_add(survey, record->state,
                                span_make(identity_of(record->identity)->versions, VERSIONS_SIZE));
@@ -96,7 +96,8 @@ bool version_survey_holds_with(struct version_survey survey, struct span version
 
 bool swim_speaks_with(const struct swim *swim, struct span versions)
 {
-    struct span own = span_make(member_identity(&swim->table, swim->self)->versions, VERSIONS_SIZE);
+    struct span own =
+        span_make(member_identity(&swim->core->table, swim->core->self)->versions, VERSIONS_SIZE);
     if (span_equal(versions, own))
         return true;
     struct version_survey survey = version_survey_begin();
@@ -111,9 +112,9 @@ static bool admits_versions(struct swim *swim, struct span versions)
         return false;
     if (version_survey_holds_with(swim->versions, versions))
         return true;
-    if (swim->now - swim->versions_surveyed < survey_interval)
+    if (swim->core->now - swim->versions_surveyed < survey_interval)
         return false;
-    swim->versions_surveyed = swim->now;
+    swim->versions_surveyed = swim->core->now;
     swim->versions = version_survey_begin();
     version_survey_add_members(&swim->versions, swim);
     return version_survey_holds_with(swim->versions, versions);
@@ -141,11 +142,11 @@ bool swim_believes(struct swim *swim, struct span name, uint32_t incarnation, bo
     if (incarnation <= limit)
         return true;
     uint32_t member = swim_find(swim, name);
-    uint32_t known = member == MEMBER_NONE ? 0 : member_at(&swim->table, member)->incarnation;
-    if (member == swim->self ? incarnation <= UINT32_MAX - INCARNATION_JUMP_MAX
-                             : incarnation <= (uint64_t)known + INCARNATION_JUMP_MAX)
+    uint32_t known = member == MEMBER_NONE ? 0 : member_at(&swim->core->table, member)->incarnation;
+    if (member == swim->core->self ? incarnation <= UINT32_MAX - INCARNATION_JUMP_MAX
+                                   : incarnation <= (uint64_t)known + INCARNATION_JUMP_MAX)
         return true;
-    swim_log_limited(swim, LIMITED_MEMBER, LOG_LEVEL_WARN,
+    core_log_limited(swim->core, LIMITED_MEMBER, LOG_LEVEL_WARN,
                      "memberlist: Ignoring a message about '%.*s': its incarnation %u is far above "
                      "the %u that is known, and could not be refuted",
                      SPAN_PRINT(name), incarnation, known);
@@ -167,7 +168,7 @@ static bool fields_are_valid(struct swim *swim, const struct alive_message *aliv
     if (!wrong)
         return swim_believes(swim, alive->node, alive->incarnation, false);
     struct span shown = alive->node.size > 64 ? span_make(alive->node.data, 64) : alive->node;
-    swim_log_limited(swim, LIMITED_MEMBER, LOG_LEVEL_WARN,
+    core_log_limited(swim->core, LIMITED_MEMBER, LOG_LEVEL_WARN,
                      "memberlist: Ignoring an alive message about '%.*s': %s", SPAN_PRINT(shown),
                      wrong);
     return false;
@@ -182,7 +183,7 @@ static bool versions_are_sane(struct swim *swim, const struct alive_message *ali
     if (v[0] != 0 && v[0] <= v[1])
         return true;
     char text[ENDPOINT_TEXT_SIZE];
-    swim_log_limited(swim, LIMITED_MEMBER, LOG_LEVEL_WARN,
+    core_log_limited(swim->core, LIMITED_MEMBER, LOG_LEVEL_WARN,
                      "memberlist: Ignoring an alive message for '%.*s' (%s) because protocol "
                      "version(s) are wrong: %u <= %u <= %u should be >0",
                      SPAN_PRINT(alive->node), endpoint_text(endpoint, text), v[0], v[2], v[1]);
@@ -195,7 +196,7 @@ static bool versions_are_admitted(struct swim *swim, const struct endpoint *from
     if (alive->versions.size < VERSIONS_SIZE || admits_versions(swim, alive->versions))
         return true;
     char text[FROM_TEXT_SIZE], versions[32];
-    swim_log_limited(swim, LIMITED_MEMBER, LOG_LEVEL_WARN,
+    core_log_limited(swim->core, LIMITED_MEMBER, LOG_LEVEL_WARN,
                      "memberlist: Ignoring an alive message for '%.*s': its protocol versions %s "
                      "are incompatible with members of this cluster %s",
                      SPAN_PRINT(alive->node),
@@ -218,7 +219,8 @@ bool swim_alive_is_valid(struct swim *swim, const struct endpoint *from,
 void swim_next_incarnation(struct swim *swim, uint32_t than)
 {
     uint32_t own = swim_incarnation(swim), last = than > own ? than : own;
-    member_at(&swim->table, swim->self)->incarnation = last < UINT32_MAX ? last + 1 : last;
+    member_at(&swim->core->table, swim->core->self)->incarnation =
+        last < UINT32_MAX ? last + 1 : last;
 }
 
 void swim_refute(struct swim *swim, uint32_t accused)
@@ -226,26 +228,27 @@ void swim_refute(struct swim *swim, uint32_t accused)
     swim->metrics.refutations++;
     swim_next_incarnation(swim, accused);
     swim_change_health(swim, 1);
-    swim_queue_broadcast(swim, swim->self, BROADCAST_ALIVE, SPAN_EMPTY, false);
+    swim_queue_broadcast(swim, swim->core->self, BROADCAST_ALIVE, SPAN_EMPTY, false);
 }
 
 struct alive_message swim_own_alive(const struct swim *swim)
 {
-    return identity_alive(member_identity(&swim->table, swim->self), swim_incarnation(swim));
+    return identity_alive(member_identity(&swim->core->table, swim->core->self),
+                          swim_incarnation(swim));
 }
 
 void swim_answer_accuser(struct swim *swim, const struct endpoint *at,
                          const struct suspect_message *accusation)
 {
     uint32_t accuser = swim_find(swim, accusation->from);
-    if (accuser == MEMBER_NONE || accuser == swim->self || swim->leaving ||
+    if (accuser == MEMBER_NONE || accuser == swim->core->self || swim->leaving ||
         !swim_is_self(swim, accusation->node) || accusation->incarnation >= swim_incarnation(swim))
         return;
-    struct endpoint held = member_endpoint(&swim->table, accuser);
+    struct endpoint held = member_endpoint(&swim->core->table, accuser);
     if (!endpoint_equal(at, &held))
         return;
-    if (!swim_may_answer_elsewhere(swim, source_of(&swim->pool->key, at))) {
-        swim_log_limited(swim, LIMITED_LIMIT, LOG_LEVEL_WARN,
+    if (!swim_may_answer_elsewhere(swim, source_of(&swim->core->pool->key, at))) {
+        core_log_limited(swim->core, LIMITED_LIMIT, LOG_LEVEL_WARN,
                          "memberlist: Not answering %.*s, which accuses us: %u such answers in a "
                          "second are the limit",
                          SPAN_PRINT(accusation->from), (unsigned)ANSWERS_ELSEWHERE_MAX);
@@ -259,7 +262,7 @@ void swim_answer_accuser(struct swim *swim, const struct endpoint *at,
 void swim_hear_of_self(struct swim *swim, const struct alive_message *alive,
                        const struct endpoint *endpoint)
 {
-    const struct identity *own = member_identity(&swim->table, swim->self);
+    const struct identity *own = member_identity(&swim->core->table, swim->core->self);
     if (alive->incarnation < swim_incarnation(swim))
         return;
     if (alive->incarnation == swim_incarnation(swim) &&
@@ -267,7 +270,7 @@ void swim_hear_of_self(struct swim *swim, const struct alive_message *alive,
         span_equal(alive->versions, span_make(own->versions, VERSIONS_SIZE)))
         return;
     char where[ENDPOINT_TEXT_SIZE], meta[128], own_meta[128], versions[32], own_versions[32];
-    swim_log_limited(swim, LIMITED_MEMBER, LOG_LEVEL_WARN,
+    core_log_limited(swim->core, LIMITED_MEMBER, LOG_LEVEL_WARN,
                      "memberlist: Refuting an alive message for '%.*s' (%s) meta:(%s VS %s), "
                      "vsn:(%s VS %s)",
                      SPAN_PRINT(alive->node), endpoint_text(endpoint, where),

@@ -51,14 +51,14 @@ void swim_cancel_suspicion(struct swim *swim, uint32_t member)
     struct suspicion *suspicion = number_map_remove(&swim->suspicions, member);
     if (!suspicion)
         return;
-    timer_cancel(&swim->timers, &suspicion->timer);
-    suspicion_free(suspicion, swim->pool);
+    timer_cancel(&swim->core->timers, &suspicion->timer);
+    suspicion_free(suspicion, swim->core->pool);
 }
 
 void swim_free_suspicions(struct swim *swim)
 {
     EACH_NUMBERED (struct suspicion, suspicion, &swim->suspicions)
-        suspicion_free(suspicion, swim->pool);
+        suspicion_free(suspicion, swim->core->pool);
     number_map_fini(&swim->suspicions);
 }
 
@@ -71,17 +71,17 @@ static void set_end(struct swim *swim, struct suspicion *suspicion, uint64_t end
     if (ends < suspicion->may_answer)
         ends = suspicion->may_answer;
     suspicion->ends = ends;
-    ends = ends > swim->now + ahead ? ends - ahead : swim->now;
-    timer_set(&swim->timers, &suspicion->timer, ends);
+    ends = ends > swim->core->now + ahead ? ends - ahead : swim->core->now;
+    timer_set(&swim->core->timers, &suspicion->timer, ends);
 }
 
 bool swim_start_suspicion(struct swim *swim, uint32_t member, struct span from)
 {
     struct suspicion *suspicion = calloc(1, sizeof *suspicion);
-    struct atom *accuser = intern(swim->pool, from);
-    if (!suspicion || !accuser || !timer_heap_reserve(&swim->timers, 1) ||
+    struct atom *accuser = intern(swim->core->pool, from);
+    if (!suspicion || !accuser || !timer_heap_reserve(&swim->core->timers, 1) ||
         !number_map_insert(&swim->suspicions, member, suspicion)) {
-        intern_release(swim->pool, accuser);
+        intern_release(swim->core->pool, accuser);
         free(suspicion);
         return false;
     }
@@ -89,15 +89,15 @@ bool swim_start_suspicion(struct swim *swim, uint32_t member, struct span from)
     suspicion->timer.kind = TIMER_SUSPICION;
     suspicion->member = member;
     suspicion->accusers[0] = accuser;
-    suspicion->started = swim->now;
+    suspicion->started = swim->core->now;
     if (swim_follows(swim, SWIM_RULE_CONFIRMATIONS))
         suspicion->wanted =
-            suspicion_wanted(config->suspicion_confirmations, swim->table.swim_count);
+            suspicion_wanted(config->suspicion_confirmations, swim->core->table.swim_count);
     suspicion->asked = !swim_follows(swim, SWIM_RULE_LAST_PING);
     suspicion->minimum = config->suspicion_time;
     suspicion->maximum = suspicion->minimum * config->suspicion_max_timeout_mult;
     set_end(swim, suspicion,
-            swim->now + (suspicion->wanted ? suspicion->maximum : suspicion->minimum));
+            swim->core->now + (suspicion->wanted ? suspicion->maximum : suspicion->minimum));
     return true;
 }
 
@@ -105,7 +105,7 @@ void swim_confirm_suspicion(struct swim *swim, uint32_t member,
                             const struct suspect_message *suspect)
 {
     struct suspicion *suspicion = number_map_find(&swim->suspicions, member);
-    struct atom *from = intern(swim->pool, suspect->from);
+    struct atom *from = intern(swim->core->pool, suspect->from);
     if (!from)
         return;
     if (suspicion_confirm(suspicion, from)) {
@@ -113,17 +113,17 @@ void swim_confirm_suspicion(struct swim *swim, uint32_t member,
                                              suspicion->minimum, suspicion->maximum);
         set_end(swim, suspicion, suspicion->started + timeout);
         /* It is passed on as it came; who knows a later life would ignore an earlier one. */
-        member_at(&swim->table, suspicion->member)->incarnation = suspect->incarnation;
+        member_at(&swim->core->table, suspicion->member)->incarnation = suspect->incarnation;
         swim_queue_broadcast(swim, suspicion->member, BROADCAST_SUSPECT, suspect->from, false);
     }
-    intern_release(swim->pool, from);
+    intern_release(swim->core->pool, from);
 }
 
 static void ask_suspect(struct swim *swim, struct suspicion *suspicion)
 {
     suspicion->asked = true;
     suspicion->sequence = ++swim->sequence;
-    suspicion->may_answer = swim->now + swim->config.probe_timeout;
+    suspicion->may_answer = swim->core->now + swim->config.probe_timeout;
     swim_ping_suspect(swim, suspicion->member, suspicion->sequence);
     set_end(swim, suspicion, suspicion->ends);
 }
@@ -133,8 +133,8 @@ static void begin_anew(struct swim *swim, struct suspicion *suspicion)
 {
     suspicion->asked = false;
     suspicion->may_answer = 0;
-    suspicion->started = swim->now;
-    set_end(swim, suspicion, swim->now + suspicion->minimum);
+    suspicion->started = swim->core->now;
+    set_end(swim, suspicion, swim->core->now + suspicion->minimum);
 }
 
 void swim_suspect_answered(struct swim *swim, uint32_t sequence)
@@ -147,9 +147,9 @@ void swim_suspect_answered(struct swim *swim, uint32_t sequence)
 void swim_suspicion_expired(struct swim *swim, struct suspicion *suspicion)
 {
     uint32_t member = suspicion->member;
-    struct span name = member_name(&swim->table, member);
+    struct span name = member_name(&swim->core->table, member);
     if (!swim_may_report(swim)) {
-        timer_set(&swim->timers, &suspicion->timer, swim->now + NANOSECONDS_PER_S);
+        timer_set(&swim->core->timers, &suspicion->timer, swim->core->now + NANOSECONDS_PER_S);
         return;
     }
     if (!suspicion->asked) {
@@ -157,7 +157,7 @@ void swim_suspicion_expired(struct swim *swim, struct suspicion *suspicion)
         return;
     }
     swim->metrics.degraded_timeouts += suspicion->confirmations < suspicion->wanted;
-    swim_log(swim, LOG_LEVEL_INFO,
+    core_log(swim->core, LOG_LEVEL_INFO,
              "memberlist: Marking %.*s as failed, suspect timeout reached (%u peer confirmations)",
              SPAN_PRINT(name), suspicion->confirmations);
     struct suspect_message dead = swim_own_accusation(swim, member);

@@ -149,7 +149,7 @@ TEST(only_exchanges_that_the_member_began_are_measured)
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_receive_state(node, 2, 1, NODE_ALIVE);
     swim_node_receive_state(node, 2, 1, NODE_ALIVE);
-    assert_int_equal(node->swim.metrics.push_pulls.count, 0);
+    assert_int_equal(node->swim->metrics.push_pulls.count, 0);
     swim_node_free(node);
 }
 
@@ -162,7 +162,7 @@ TEST(coordinates_that_are_refused_are_counted)
     coordinate_write(&payload, &coordinate);
     serf_node_add_peers(node, 2);
     const struct serf_metrics *metrics = serf_metrics(node->serf);
-    uint32_t member = member_table_find(&node->serf->swim.table, span_text("m2"));
+    uint32_t member = member_table_find(&node->serf->core.table, span_text("m2"));
     position_learn(node->serf, member, SECONDS(11), buffer_span(&payload)); /* too far */
     assert_int_equal(metrics->coordinates_rejected, 1);
     assert_int_equal(metrics->coordinates_without_distance, 0);
@@ -179,7 +179,7 @@ TEST(coordinates_that_are_refused_are_counted)
 TEST(refutations_slow_probes_and_deaths_that_nobody_confirmed_are_counted)
 {
     struct swim_node *node = swim_node_new(1, NULL);
-    const struct swim_metrics *metrics = &node->swim.metrics;
+    const struct swim_metrics *metrics = &node->swim->metrics;
     swim_node_add_peers(node, 10);
     node->auto_ack = true;
     swim_node_receive_suspect(node, 1, 1, 3);
@@ -188,7 +188,7 @@ TEST(refutations_slow_probes_and_deaths_that_nobody_confirmed_are_counted)
         swim_node_next_sent(node, MESSAGE_PING);
     assert_int_equal(metrics->degraded_probes, 1);
     node->auto_ack = false;
-    timer_cancel(&node->swim.timers, &node->swim.probe_tick);
+    timer_cancel(&node->core.timers, &node->swim->probe_tick);
     swim_node_receive_suspect(node, 2, 1, 3);
     swim_node_run(node, SECONDS(25));
     assert_int_equal(metrics->degraded_timeouts, 1);
@@ -203,10 +203,10 @@ TEST(refutations_slow_probes_and_deaths_that_nobody_confirmed_are_counted)
 TEST(the_bytes_of_streams_are_counted)
 {
     struct swim_node *node = swim_node_new(1, NULL);
-    const struct swim_metrics *metrics = &node->swim.metrics;
+    const struct swim_metrics *metrics = &node->swim->metrics;
     struct endpoint from;
     endpoint_from_text(&from, "10.0.0.9", 40000);
-    swim_stream_data(&node->swim, swim_stream_accepted(&node->swim, &from), span_text("\x06"));
+    swim_stream_data(node->swim, swim_stream_accepted(node->swim, &from), span_text("\x06"));
     assert_int_equal(metrics->streams_accepted, 1);
     assert_int_equal(metrics->stream_bytes_received, 1);
     swim_node_receive_state(node, 2, 1, NODE_ALIVE);
@@ -223,10 +223,10 @@ TEST(each_packet_and_stream_without_the_label_is_counted_as_refused)
     config.label = span_text("blue");
     struct swim_node *node = swim_node_new(1, &config);
     swim_node_receive_alive(node, 2, 1);
-    assert_int_equal(node->swim.metrics.labels_refused, 1);
+    assert_int_equal(node->swim->metrics.labels_refused, 1);
     swim_node_receive_state(node, 2, 1, NODE_ALIVE);
-    assert_int_equal(node->swim.metrics.labels_refused, 2);
-    assert_int_equal(node->swim.metrics.unlabelled_accepted, 0);
+    assert_int_equal(node->swim->metrics.labels_refused, 2);
+    assert_int_equal(node->swim->metrics.unlabelled_accepted, 0);
     swim_node_free(node);
 }
 
@@ -241,7 +241,7 @@ TEST(each_unprotected_packet_and_stream_is_counted)
     config.label = span_text("blue");
     config.label_mode = LABEL_ACCEPT;
     struct swim_node *node = swim_node_new(1, &config);
-    const struct swim_metrics *metrics = &node->swim.metrics;
+    const struct swim_metrics *metrics = &node->swim->metrics;
     swim_node_receive_alive(node, 2, 1);
     assert_int_equal(metrics->plaintext_accepted, 1);
     assert_int_equal(metrics->unlabelled_accepted, 1);

@@ -2,7 +2,7 @@
  * goes first, and what is not told on. */
 #include "unit_test.h"
 
-#include "swim.h"
+#include "swim_internal.h"
 #include "virtual_network.h"
 
 #include <stdio.h>

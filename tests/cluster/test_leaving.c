@@ -3,7 +3,7 @@
 
 #include "packet.h"
 #include "serf_message.h"
-#include "swim.h"
+#include "swim_internal.h"
 #include "virtual_network.h"
 
 #include <stdio.h>

@@ -3,6 +3,7 @@
  * Effects may wait for several steps, and every byte that they point to is read: AddressSanitizer
  * then finds what was freed too early. Some hosts have a clock that jumps back. */
 #include "serf_internal.h"
+#include "swim_internal.h"
 
 #include "keyring.h"
 
@@ -57,7 +58,7 @@ struct world {
 static void check_record(struct world *world, struct span lines)
 {
     struct snapshot snapshot;
-    snapshot_init(&snapshot, world->serf->swim.pool);
+    snapshot_init(&snapshot, world->serf->core.pool);
     assert(snapshot_read(&snapshot, lines, false));
     assert(snapshot.complete_bytes == lines.size && lines.size > 0 && snapshot.bad_lines == 0);
     snapshot_fini(&snapshot);
@@ -159,8 +160,8 @@ static void drain(struct world *world)
 
 static void check(struct world *world)
 {
-    const struct swim *swim = &world->serf->swim;
-    const struct member_table *table = &swim->table;
+    const struct swim *swim = world->serf->swim;
+    const struct member_table *table = &swim->core->table;
     uint32_t in_swim = 0, in_serf = 0;
     for (uint32_t m = 0; m < table->slot_count; m++) {
         in_swim += table->records[m].identity && table->records[m].in_swim;
@@ -175,10 +176,10 @@ static void check(struct world *world)
     assert(world->serf->circle.queries <= world->serf->circle.count);
     assert(world->serf->open_queries.count <= OPEN_QUERIES_MAX);
     assert(world->serf->collectors.count <= COLLECTORS_MAX);
-    assert(swim_incarnation(swim) >= world->incarnation && swim->outbox.lost == 0);
-    assert(swim->now >= world->core_now);
+    assert(swim_incarnation(swim) >= world->incarnation && swim->core->outbox.lost == 0);
+    assert(swim->core->now >= world->core_now);
     world->incarnation = swim_incarnation(swim);
-    world->core_now = swim->now;
+    world->core_now = swim->core->now;
     const uint64_t clocks[3] = {world->serf->clock, world->serf->event_clock,
                                 world->serf->query_clock};
     for (int i = 0; i < 3; i++) {
@@ -186,7 +187,7 @@ static void check(struct world *world)
         world->clocks[i] = clocks[i];
     }
     if (world->serf->state == SERF_ALIVE)
-        assert(table->records[swim->self].state == NODE_ALIVE);
+        assert(table->records[swim->core->self].state == NODE_ALIVE);
     assert(world->commands_done <= world->commands_asked);
 }
 

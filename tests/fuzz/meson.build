@@ -1,7 +1,7 @@
 # Built with clang alone: `make fuzz`.
 fuzz_rooms = {
   'config': agent,
-  'core': serf,
+  'core': [serf, swim_private],
   'dns': wire,
   'http': os,
   'keyring': agent,

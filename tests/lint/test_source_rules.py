@@ -112,6 +112,17 @@ def test_includes_point_only_to_lower_modules():
     assert not wrong
 
 
+def test_only_swim_includes_its_private_headers():
+    """Other modules use src/swim/include, where struct swim is opaque."""
+    private = {os.path.basename(path) for path in source_files("src/swim/*.h")}
+    assert "swim_internal.h" in private
+    outside = set(source_files("src/**/*.[ch]")) - set(source_files("src/swim/*.[ch]"))
+    assert not [f"{os.path.relpath(path, ROOT)} includes {name}" for path in sorted(outside)
+                for name in re.findall(r'#\s*include\s+"([^"]+)"', read(path)) if os.path.basename(name) in private]
+    assert [os.path.relpath(path, ROOT) for path in source_files("src/**/meson.build")
+            if "swim_private" in read(path)] == ["src/swim/meson.build"]
+
+
 def test_the_build_gives_each_module_only_lower_modules():
     wrong = []
     for directory, module in modules().items():
@@ -166,7 +177,7 @@ def test_every_call_that_brings_the_time_enters_the_core_by_one_door():
     bodies = dict(re.findall(r"^\w[^;{}]*?\b(serf_\w+)\([^;{}]*\)\n\{\n(.*?)^\}", core, re.M | re.S))
     assert len(calls) > 20
     assert not [call for call in calls if "serf_enter(serf, now);" not in bodies[call]]
-    assert len(re.findall(r"\bswim(?:\.|->)now = ", core)) == 1
+    assert len(re.findall(r"\bcore(?:\.|->)now = ", core)) == 1
 
 
 def test_every_section_of_the_protocol_that_is_cited_exists():

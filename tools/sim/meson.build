@@ -15,6 +15,6 @@ sim_sources = files(
 )
 sim_includes = include_directories('.')
 sim_library = static_library('sim', sim_sources, build_by_default: get_option('tests'),
-  include_directories: sim_includes, dependencies: [serf, jansson])
+  include_directories: sim_includes, dependencies: [serf, swim_private, jansson])
 sim = declare_dependency(link_with: sim_library, include_directories: sim_includes,
   dependencies: [serf, jansson])

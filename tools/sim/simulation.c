@@ -6,7 +6,7 @@
 #include "simulation_internal.h"
 
 #include "snapshot.h"
-#include "swim.h"
+#include "swim_internal.h"
 
 #include <assert.h>
 #include <stdlib.h>

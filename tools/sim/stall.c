@@ -7,8 +7,7 @@
  * meanwhile. That model puts off all other timers until the calls return. */
 #include "simulation_internal.h"
 
-#include "suspicion.h"
-#include "swim.h"
+#include "swim_internal.h"
 
 #include <stdlib.h>
 
@@ -51,7 +50,7 @@ static bool thread_runs(struct machine *machine, const struct timer *timer)
 /* The timers that run are set a nanosecond ahead, behind all that are put off. */
 static void advance_threads(struct simulation *simulation, struct machine *machine)
 {
-    struct timer_heap *timers = &serf_membership(machine->serf)->timers;
+    struct timer_heap *timers = &serf_core(machine->serf)->timers;
     uint64_t now = machine_now(simulation, machine);
     uint64_t until = machine->stall_until + machine->clock_offset;
     struct timer *timer;

@@ -9,7 +9,7 @@
  * gather for a moment first, and the bandwidth for events can demand more time.
  *
  * Members of Serf do not take part. A bit in the highest protocol version that a member understands tells them
- * apart (VERSION_CIRCLE). They get their copies from members of cserf, or by gossip if they are many (queues.c). */
+ * apart (VSN_FLAG_OVERLAY). They get their copies from members of cserf, or by gossip if they are many (queues.c). */
 #include "serf_internal.h"
 
 #include <assert.h>
@@ -54,23 +54,23 @@ struct view {
 static uint64_t place_in(const struct serf *serf, uint64_t circle, uint32_t member)
 {
     const struct siphash_key key = {circle, 0};
-    return siphash(&key, member_name(&serf->swim.table, member));
+    return siphash(&key, member_name(&serf->core.table, member));
 }
 
 static bool is_other_live(const struct serf *serf, uint32_t member)
 {
-    return member != serf->swim.self && member_is_live(member_at(&serf->swim.table, member));
+    return member != serf->core.self && member_is_live(member_at(&serf->core.table, member));
 }
 
 static bool is_seated(const struct serf *serf, uint32_t member)
 {
-    const struct member_record *record = member_at(&serf->swim.table, member);
-    return (identity_of(record->identity)->versions[1] & VERSION_CIRCLE) != 0;
+    const struct member_record *record = member_at(&serf->core.table, member);
+    return (identity_of(record->identity)->versions[1] & VSN_FLAG_OVERLAY) != 0;
 }
 
 static bool is_in_doubt(const struct serf *serf, uint32_t member)
 {
-    const struct member_record *record = member_at(&serf->swim.table, member);
+    const struct member_record *record = member_at(&serf->core.table, member);
     return record->state == NODE_SUSPECT || record->by_tcp;
 }
 
@@ -107,8 +107,8 @@ static void measure_circles(struct serf *serf, struct view *view)
     memset(view->next, 0xff, sizeof view->next);
     memset(view->previous, 0xff, sizeof view->previous);
     for (uint64_t k = 0; k < CIRCLES; k++)
-        view->own[k] = place_in(serf, k, serf->swim.self);
-    for (uint32_t member = 0; member < serf->swim.table.slot_count; member++) {
+        view->own[k] = place_in(serf, k, serf->core.self);
+    for (uint32_t member = 0; member < serf->core.table.slot_count; member++) {
         if (!is_other_live(serf, member))
             continue;
         if (!is_seated(serf, member)) {
@@ -149,7 +149,7 @@ static void add_doubtful(struct serf *serf, const struct view *view, uint32_t me
 
 static void add_passed_over(struct serf *serf, const struct view *view)
 {
-    for (uint32_t member = 0; member < serf->swim.table.slot_count; member++) {
+    for (uint32_t member = 0; member < serf->core.table.slot_count; member++) {
         if (!is_other_live(serf, member))
             continue;
         if (!is_seated(serf, member) && serf->circle.guests > 0)
@@ -162,9 +162,9 @@ static void add_passed_over(struct serf *serf, const struct view *view)
 /* Chooses the neighbours anew when members have changed. */
 static void circle_look(struct serf *serf)
 {
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     struct circle *circle = &serf->circle;
-    if (circle->revision == table->revision || serf->swim.now < circle->next_look)
+    if (circle->revision == table->revision || serf->core.now < circle->next_look)
         return;
     struct view view = {.guests = 0};
     measure_circles(serf, &view);
@@ -182,7 +182,7 @@ static void circle_look(struct serf *serf)
     circle->guests = served ? view.guests : 0;
     add_passed_over(serf, &view);
     circle->revision = table->revision;
-    circle->next_look = serf->swim.now + (circle->others + view.guests) * pause_for_each_member;
+    circle->next_look = serf->core.now + (circle->others + view.guests) * pause_for_each_member;
 }
 
 /* Those that are still live. Returns their number. */
@@ -202,11 +202,11 @@ static uint32_t neighbours_gather(const struct serf *serf, const struct neighbou
  * empty one takes any message. */
 static bool circle_append(struct serf *serf, struct span message, uint32_t copies)
 {
-    struct compound *compound = &serf->swim.compound;
+    struct compound *compound = &serf->datagram;
     size_t used = compound->parts.size + compound->count * COMPOUND_PART_OVERHEAD;
     if (compound->count > 0 &&
         (compound->count == COMPOUND_PARTS_MAX ||
-         used + message.size + USER_MESSAGE_OVERHEAD > swim_gossip_limit(&serf->swim)))
+         used + message.size + USER_MESSAGE_OVERHEAD > swim_gossip_limit(serf->swim)))
         return false;
     size_t begin = compound_begin(compound);
     buffer_append_u8(&compound->parts, MESSAGE_USER);
@@ -221,8 +221,8 @@ static bool circle_append(struct serf *serf, struct span message, uint32_t copie
 static void circle_spend(struct serf *serf, uint64_t bytes)
 {
     struct circle *circle = &serf->circle;
-    if (circle->next_round < serf->swim.now)
-        circle->next_round = serf->swim.now;
+    if (circle->next_round < serf->core.now)
+        circle->next_round = serf->core.now;
     circle->next_round += bytes * NANOSECONDS_PER_S / serf->config.event_bandwidth;
 }
 
@@ -265,7 +265,7 @@ static uint64_t *mark_of(struct serf *serf, struct span message, bool is_new)
     struct circle *circle = &serf->circle;
     if (!circle->known && !(circle->known = calloc(KNOWN_MESSAGES, sizeof *circle->known)))
         return NULL;
-    uint64_t hash = siphash(&serf->swim.pool->key, message) & ~(uint64_t)COPIES_MASK;
+    uint64_t hash = siphash(&serf->core.pool->key, message) & ~(uint64_t)COPIES_MASK;
     uint64_t *bucket = &circle->known[hash / (COPIES_MASK + 1) * BUCKET % KNOWN_MESSAGES];
     for (int i = 0; i < BUCKET; i++)
         if ((bucket[i] & ~(uint64_t)COPIES_MASK) == hash)
@@ -285,7 +285,7 @@ static uint64_t bit_of_sender(const struct serf *serf, const struct endpoint *fr
     for (uint32_t i = 0; i < previous->count; i++) {
         if (!is_other_live(serf, previous->members[i]))
             continue;
-        struct endpoint known = member_endpoint(&serf->swim.table, previous->members[i]);
+        struct endpoint known = member_endpoint(&serf->core.table, previous->members[i]);
         if (endpoint_equal(&known, from))
             return UINT64_C(1) << i;
     }
@@ -320,7 +320,7 @@ static void forget_oldest(struct serf *serf)
     struct atom *message = passed_at(circle, 0)->message;
     assert(message);
     circle->passed_bytes -= message->size;
-    intern_release(serf->swim.pool, message);
+    intern_release(serf->core.pool, message);
     circle->passed_first = (circle->passed_first + 1) % PASSED_MAX;
     circle->passed_count--;
     circle->passed_checked -= circle->passed_checked > 0;
@@ -330,7 +330,7 @@ static void forget_oldest(struct serf *serf)
 static uint64_t time_to_copies(const struct serf *serf)
 {
     uint64_t waiting = (uint64_t)serf->circle.bytes * serf->circle.previous.count;
-    return serf->swim.config.gossip_interval +
+    return serf->config.swim.gossip_interval +
            waiting * NANOSECONDS_PER_S / serf->config.event_bandwidth;
 }
 
@@ -341,7 +341,7 @@ static void circle_await_copies(struct serf *serf, struct atom *message)
     if (!circle->passed)
         circle->passed = calloc(PASSED_MAX, sizeof *circle->passed);
     if (!circle->passed) {
-        intern_release(serf->swim.pool, message);
+        intern_release(serf->core.pool, message);
         return;
     }
     while (circle->passed_count == PASSED_MAX ||
@@ -349,12 +349,12 @@ static void circle_await_copies(struct serf *serf, struct atom *message)
         forget_oldest(serf);
     if (circle->passed_count == 0)
         circle->told = circle->next;
-    uint64_t due = serf->swim.now + time_to_copies(serf);
+    uint64_t due = serf->core.now + time_to_copies(serf);
     *passed_at(circle, circle->passed_count++) =
-        (struct passed_message){message, serf->swim.now, due};
+        (struct passed_message){message, serf->core.now, due};
     circle->passed_bytes += message->size;
     if (!timer_armed(&circle->copies_timer) || circle->copies_timer.deadline > due)
-        timer_set(&serf->swim.timers, &circle->copies_timer, due);
+        timer_set(&serf->core.timers, &circle->copies_timer, due);
 }
 
 /* Adds to the datagram for this member, and sends it when it is full. Returns the bytes sent. */
@@ -362,15 +362,16 @@ static uint64_t send_again(struct serf *serf, struct span message, uint32_t memb
 {
     if (circle_append(serf, message, 1))
         return 0;
-    uint64_t bytes = swim_send_to_each(&serf->swim, &member, 1);
-    compound_reset(&serf->swim.compound);
+    uint64_t bytes = swim_send_compound(serf->swim, &serf->datagram, &member, 1);
+    compound_reset(&serf->datagram);
     circle_append(serf, message, 1);
     return bytes;
 }
 
 static uint64_t send_rest(struct serf *serf, uint32_t member)
 {
-    return serf->swim.compound.count > 0 ? swim_send_to_each(&serf->swim, &member, 1) : 0;
+    return serf->datagram.count > 0 ? swim_send_compound(serf->swim, &serf->datagram, &member, 1)
+                                    : 0;
 }
 
 /* Sends each message from `begin` to `end` to the neighbours whose copies of it did not come. `is_due` may be NULL. */
@@ -383,7 +384,7 @@ static uint64_t send_to_silent(struct serf *serf, uint32_t begin, uint32_t end,
         uint32_t member = circle->previous.members[i];
         if (!is_other_live(serf, member))
             continue;
-        compound_reset(&serf->swim.compound);
+        compound_reset(&serf->datagram);
         for (uint32_t number = begin; number < end; number++) {
             const struct passed_message *passed = passed_at(circle, number);
             if (!(copies_of(serf, atom_span(passed->message)) >> i & 1) &&
@@ -400,7 +401,7 @@ static uint64_t replace_lost_copies(struct serf *serf)
     struct circle *circle = &serf->circle;
     uint32_t begin = circle->passed_checked;
     while (circle->passed_checked < circle->passed_count &&
-           passed_at(circle, circle->passed_checked)->due <= serf->swim.now)
+           passed_at(circle, circle->passed_checked)->due <= serf->core.now)
         circle->passed_checked++;
     return send_to_silent(serf, begin, circle->passed_checked, NULL);
 }
@@ -409,7 +410,7 @@ static uint64_t replace_lost_copies(struct serf *serf)
  * event of which less than half of the copies came goes out again, a few times. A query is soon over. */
 static bool is_unheard(struct serf *serf, const struct passed_message *passed)
 {
-    uint64_t since = serf->swim.now - passed->due;
+    uint64_t since = serf->core.now - passed->due;
     int copies = __builtin_popcountll(copies_of(serf, atom_span(passed->message)));
     return passed->message->bytes[0] == SERF_USER_EVENT && since >= look_interval &&
            since < (1 + REPEATS) * look_interval &&
@@ -425,11 +426,11 @@ static uint64_t repeat_unheard(struct serf *serf)
 static uint64_t tell_neighbour(struct serf *serf, uint32_t member)
 {
     struct circle *circle = &serf->circle;
-    uint64_t bytes = 0, age = swim_age(&serf->swim, member);
-    compound_reset(&serf->swim.compound);
+    uint64_t bytes = 0, age = core_member_age(&serf->core, member);
+    compound_reset(&serf->datagram);
     for (uint32_t i = 0; i < circle->passed_count; i++) {
         const struct passed_message *passed = passed_at(circle, i);
-        if (serf->swim.now - passed->passed < age + until_known &&
+        if (serf->core.now - passed->passed < age + until_known &&
             passed->message->bytes[0] == SERF_USER_EVENT)
             bytes += send_again(serf, atom_span(passed->message), member);
     }
@@ -445,7 +446,7 @@ static uint64_t tell_new_neighbours(struct serf *serf)
     for (uint32_t i = 0; i < circle->next.count; i++) {
         uint32_t member = circle->next.members[i];
         bool is_new = !neighbours_include(&circle->told, member);
-        if (is_new && swim_age(&serf->swim, member) < look_interval)
+        if (is_new && core_member_age(&serf->core, member) < look_interval)
             continue;
         if (is_new)
             bytes += tell_neighbour(serf, member);
@@ -458,21 +459,21 @@ static uint64_t tell_new_neighbours(struct serf *serf)
 void circle_copies_due(struct serf *serf)
 {
     struct circle *circle = &serf->circle;
-    uint64_t kept = PROBES_UNTIL_SUSPECT * serf->swim.config.probe_interval;
-    uint64_t next = serf->swim.now + look_interval;
+    uint64_t kept = PROBES_UNTIL_SUSPECT * serf->config.swim.probe_interval;
+    uint64_t next = serf->core.now + look_interval;
     uint64_t bytes = replace_lost_copies(serf);
-    if (serf->swim.now >= circle->next_told) {
+    if (serf->core.now >= circle->next_told) {
         circle->next_told = next;
         bytes += repeat_unheard(serf) + tell_new_neighbours(serf);
     }
     circle_spend(serf, bytes);
-    while (circle->passed_checked > 0 && serf->swim.now - passed_at(circle, 0)->passed >= kept)
+    while (circle->passed_checked > 0 && serf->core.now - passed_at(circle, 0)->passed >= kept)
         forget_oldest(serf);
     if (circle->passed_count == 0)
         return;
     if (circle->passed_checked < circle->passed_count)
         next = passed_at(circle, circle->passed_checked)->due;
-    timer_set(&serf->swim.timers, &circle->copies_timer,
+    timer_set(&serf->core.timers, &circle->copies_timer,
               next < circle->next_told ? next : circle->next_told);
 }
 
@@ -570,10 +571,10 @@ static uint64_t time_of_round(const struct serf *serf)
 {
     const struct circle *circle = &serf->circle;
     bool may_wait = circle->queries == 0 && serf->commands.count == 0 &&
-                    circle->bytes < swim_gossip_limit(&serf->swim);
+                    circle->bytes < swim_gossip_limit(serf->swim);
     uint64_t due =
         may_wait && circle->next_rest > circle->next_round ? circle->next_rest : circle->next_round;
-    return due > serf->swim.now ? due : serf->swim.now;
+    return due > serf->core.now ? due : serf->core.now;
 }
 
 static void add(struct serf *serf, struct span message)
@@ -591,14 +592,14 @@ static void add(struct serf *serf, struct span message)
     }
     if (circle->count == circle->capacity && !grow(circle))
         return;
-    struct atom *atom = intern(serf->swim.pool, message);
+    struct atom *atom = intern(serf->core.pool, message);
     if (!atom)
         return;
     mark_of(serf, message, true); /* copies of our own messages come back */
     insert(circle, atom);
     uint64_t due = time_of_round(serf);
     if (!timer_armed(&circle->timer) || due < circle->timer.deadline)
-        timer_set(&serf->swim.timers, &circle->timer, due);
+        timer_set(&serf->core.timers, &circle->timer, due);
 }
 
 /* --- rounds --- */
@@ -606,7 +607,7 @@ static void add(struct serf *serf, struct span message)
 /* Moves the next messages into a datagram; one that is longer than usual gets its own. */
 static void fill_datagram(struct serf *serf, uint32_t copies)
 {
-    compound_reset(&serf->swim.compound);
+    compound_reset(&serf->datagram);
     while (serf->circle.count > 0 &&
            circle_append(serf, atom_span(next_message(&serf->circle)), copies))
         circle_await_copies(serf, take_next(serf));
@@ -645,13 +646,13 @@ void circle_round(struct serf *serf, uint64_t late)
     uint64_t bytes = 0;
     for (int i = 0; i < ROUND_DATAGRAMS && circle->count > 0; i++) {
         fill_datagram(serf, target_count);
-        if (serf->swim.compound.count > 0)
-            bytes += swim_send_to_each(&serf->swim, targets, target_count);
+        if (serf->datagram.count > 0)
+            bytes += swim_send_compound(serf->swim, &serf->datagram, targets, target_count);
     }
-    circle->next_round = serf->swim.now + spacing_for(serf, late, bytes);
-    circle->next_rest = serf->swim.now + serf->swim.config.gossip_interval / 2;
+    circle->next_round = serf->core.now + spacing_for(serf, late, bytes);
+    circle->next_rest = serf->core.now + serf->config.swim.gossip_interval / 2;
     if (circle->count > 0)
-        timer_set(&serf->swim.timers, &circle->timer, time_of_round(serf));
+        timer_set(&serf->core.timers, &circle->timer, time_of_round(serf));
     awaited_events_check(serf);
 }
 
@@ -681,13 +682,13 @@ static bool reaches_all(const struct serf *serf)
 {
     const struct circle *circle = &serf->circle;
     return circle->others > 0 &&
-           circle->others + circle->guests >= swim_other_live_count(&serf->swim);
+           circle->others + circle->guests >= core_other_live_count(&serf->core);
 }
 
 bool circle_carries(struct serf *serf, const char *what, size_t size, struct buffer *error)
 {
     size_t most = queue_message_max(serf);
-    if (size <= most || swim_other_live_count(&serf->swim) == 0)
+    if (size <= most || core_other_live_count(&serf->core) == 0)
         return true;
     if (serf->config.circle && !reaches_all(serf)) {
         serf->circle.next_look = 0; /* an old view is no reason to refuse */
@@ -704,7 +705,7 @@ bool circle_carries(struct serf *serf, const char *what, size_t size, struct buf
 
 bool circle_is_whole(const struct serf *serf)
 {
-    return serf->circle.others > 0 && serf->circle.others >= swim_other_live_count(&serf->swim);
+    return serf->circle.others > 0 && serf->circle.others >= core_other_live_count(&serf->core);
 }
 
 uint64_t circle_events_sent(const struct serf *serf)
@@ -732,7 +733,7 @@ struct atom *circle_spread(struct serf *serf, struct broadcast_queue *queue, str
 void circle_fini(struct serf *serf)
 {
     while (serf->circle.count > 0)
-        intern_release(serf->swim.pool, take_next(serf));
+        intern_release(serf->core.pool, take_next(serf));
     free(serf->circle.waiting);
     circle_copies_fini(serf);
 }

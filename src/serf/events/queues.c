@@ -15,19 +15,19 @@ static void queue_finished(void *context, const struct broadcast *item)
     struct serf *serf = context;
     if (item->notify && item->transmits > 0) /* what a full queue drops was not heard */
         command_broadcast_finished(serf, item->message);
-    intern_release(serf->swim.pool, item->message);
+    intern_release(serf->core.pool, item->message);
 }
 
 static void queue_dropped(void *context, const struct broadcast *item)
 {
     struct serf *serf = context;
-    intern_release(serf->swim.pool, item->message);
+    intern_release(serf->core.pool, item->message);
 }
 
 uint32_t queue_depth_limit(const struct serf *serf)
 {
     uint32_t smallest = serf->config.min_queue_depth;
-    uint32_t for_members = 2 * serf->swim.table.serf_count;
+    uint32_t for_members = 2 * serf->core.table.serf_count;
     if (smallest == 0)
         return serf->config.max_queue_depth;
     return for_members > smallest ? for_members : smallest;
@@ -40,7 +40,7 @@ void queues_init(struct serf *serf)
     broadcast_queue_init(&serf->events, queue_finished, serf);
     uint32_t expected = serf->config.swim.members_expected; /* each comes with an intent */
     uint32_t most = queue_depth_limit(serf) + QUEUE_SLACK;
-    broadcast_queue_expect(&serf->intents, expected < most ? expected : most);
+    broadcast_queue_reserve(&serf->intents, expected < most ? expected : most);
 }
 
 void queues_fini(struct serf *serf)
@@ -71,7 +71,7 @@ static const char *queue_name(const struct serf *serf, const struct broadcast_qu
 
 size_t queue_message_max(const struct serf *serf)
 {
-    size_t room = swim_gossip_limit(&serf->swim) - USER_MESSAGE_OVERHEAD;
+    size_t room = swim_gossip_limit(serf->swim) - USER_MESSAGE_OVERHEAD;
     return room < BROADCAST_SIZE_MAX ? room : BROADCAST_SIZE_MAX;
 }
 
@@ -89,17 +89,17 @@ struct atom *queue_message(struct serf *serf, struct broadcast_queue *queue, str
                          queue_name(serf, queue), queue->count, depth_max);
         broadcast_queue_prune(queue, depth_max);
     }
-    struct broadcast item = {.message = intern(serf->swim.pool, message),
+    struct broadcast item = {.message = intern(serf->core.pool, message),
                              .size = message.size & 0x7ff,
                              .kind = KIND_MESSAGE,
                              .notify = notify};
     if (!item.message)
         return NULL;
     if (broadcast_queue_add(queue, &item) == BROADCAST_NONE) {
-        intern_release(serf->swim.pool, item.message);
+        intern_release(serf->core.pool, item.message);
         return NULL;
     }
-    swim_gossip_wanted(&serf->swim);
+    swim_schedule_gossip(serf->swim);
     return item.message;
 }
 
@@ -127,20 +127,20 @@ void queues_draw(void *context, size_t limit, struct compound *compound)
 {
     struct serf *serf = context;
     struct broadcast_queue *queues[] = {&serf->intents, &serf->queries, &serf->events};
-    uint32_t transmits = swim_transmit_limit(&serf->swim, serf->swim.table.serf_count);
+    uint32_t transmits = swim_transmit_limit(serf->swim, serf->core.table.serf_count);
     struct filling filling = {compound, &serf->metrics.messages_sent};
     for (int i = 0; i < 3; i++)
-        limit -= broadcast_queue_draw(queues[i], USER_MESSAGE_OVERHEAD, limit, transmits,
+        limit -= broadcast_queue_fill(queues[i], USER_MESSAGE_OVERHEAD, limit, transmits,
                                       add_message, &filling);
 }
 
 void queues_send_last(struct serf *serf)
 {
     circle_send_last(serf);
-    for (int tick = 0; tick < LAST_TICKS_MAX && swim_other_live_count(&serf->swim) > 0 &&
+    for (int tick = 0; tick < LAST_TICKS_MAX && core_other_live_count(&serf->core) > 0 &&
                        serf->queries.count + serf->events.count > 0;
          tick++)
-        swim_gossip_tick(&serf->swim);
+        swim_gossip_now(serf->swim);
 }
 
 void queue_withdraw(struct broadcast_queue *queue, const struct atom *message)
@@ -173,7 +173,7 @@ void queues_check(struct serf *serf)
     measure(&serf->metrics.intent_queue, serf->intents.count);
     measure(&serf->metrics.query_queue, waiting_queries(serf));
     measure(&serf->metrics.event_queue, waiting_events(serf));
-    measure(&serf->swim.metrics.broadcasts, swim_queue_depth(&serf->swim));
+    swim_sample_queue_depth(serf->swim);
     check_queue(serf, &serf->intents);
     check_queue(serf, &serf->queries);
     check_queue(serf, &serf->events);

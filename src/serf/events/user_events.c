@@ -38,7 +38,7 @@ static void empty_event_slot(struct serf *serf, struct ring_slot *slot)
 {
     for (uint32_t i = 0; i < slot->count; i++) {
         serf->event_ring.bytes -= events_in(slot)[i]->size;
-        intern_release(serf->swim.pool, events_in(slot)[i]);
+        intern_release(serf->core.pool, events_in(slot)[i]);
     }
     if (slot->count > 1)
         free(slot->events);
@@ -83,14 +83,14 @@ static bool remember_event(struct serf *serf, const struct user_event_message *e
     msgpack_write_structure(&serf->scratch, &event_slot_entry_structure, MSGPACK_GOSSIP, &entry);
     if (serf->scratch.failed)
         return false;
-    struct atom *atom = intern(serf->swim.pool, buffer_span(&serf->scratch));
+    struct atom *atom = intern(serf->core.pool, buffer_span(&serf->scratch));
     if (!atom)
         return false;
     if (fresh)
         empty_event_slot(serf, slot);
     for (uint32_t i = 0; i < slot->count; i++)
         if (events_in(slot)[i] == atom) {
-            intern_release(serf->swim.pool, atom);
+            intern_release(serf->core.pool, atom);
             return false;
         }
     make_event_room(serf, atom->size);
@@ -106,7 +106,7 @@ static bool remember_event(struct serf *serf, const struct user_event_message *e
                          SPAN_PRINT(event->name), slot->count, serf->event_ring.bytes,
                          (unsigned)RING_IDS_MAX, (unsigned)EVENT_RING_BYTES_MAX);
     if (old || !room || !append_event(slot, atom)) {
-        intern_release(serf->swim.pool, atom);
+        intern_release(serf->core.pool, atom);
         return false;
     }
     slot->ltime = event->ltime;
@@ -165,26 +165,26 @@ static void gap_notice(struct serf *serf, uint64_t ltime)
     gap->from = serf->event_clock;
     gap->exchanges = 0;
     /* A query's usual time is four times what gossip takes. */
-    timer_set(&serf->swim.timers, &gap->timer,
-              serf->swim.now + serf_query_timeout(serf) / PATIENCE_SHARE);
+    timer_set(&serf->core.timers, &gap->timer,
+              serf->core.now + serf_query_timeout(serf) / PATIENCE_SHARE);
 }
 
 void gap_timer(struct serf *serf)
 {
     struct event_gap *gap = &serf->gap;
-    struct timer *exchange = &serf->swim.push_pull_tick;
-    if (!timer_armed(exchange) || gap->exchanges == EXCHANGES_MAX || !lasts(serf))
+    if (serf->config.swim.push_pull_interval == 0 || gap->exchanges == EXCHANGES_MAX ||
+        !lasts(serf))
         return;
     uint64_t earliest = gap->exchanged > 0 ? gap->exchanged + spacing : 0;
-    if (serf->swim.now < earliest) {
-        timer_set(&serf->swim.timers, &gap->timer, earliest);
+    if (serf->core.now < earliest) {
+        timer_set(&serf->core.timers, &gap->timer, earliest);
         return;
     }
     serf_log(serf, LOG_LEVEL_DEBUG, "serf: user events are missing, exchanging states early");
     gap->exchanges++;
-    gap->exchanged = serf->swim.now;
-    timer_set(&serf->swim.timers, exchange, serf->swim.now);
-    timer_set(&serf->swim.timers, &gap->timer, serf->swim.now + spacing);
+    gap->exchanged = serf->core.now;
+    swim_request_push_pull(serf->swim, PUSH_PULL_MISSING_EVENTS);
+    timer_set(&serf->core.timers, &gap->timer, serf->core.now + spacing);
 }
 
 /* --- event coalesce --- */
@@ -207,7 +207,7 @@ static bool event_is_held(const struct serf *serf, const struct user_event_messa
 
 static void tell(struct serf *serf, const struct user_event_message *event)
 {
-    outbox_add(&serf->swim.outbox, (struct effect){.kind = EFFECT_USER_EVENT,
+    outbox_add(&serf->core.outbox, (struct effect){.kind = EFFECT_USER_EVENT,
                                                    .user = {event->ltime, event->name,
                                                             event->payload, event->coalesce}});
 }
@@ -231,8 +231,8 @@ static void event_deliver(struct serf *serf, const struct user_event_message *ev
 
 static void release(struct serf *serf, const struct held_event *event)
 {
-    intern_release(serf->swim.pool, event->name);
-    intern_release(serf->swim.pool, event->payload);
+    intern_release(serf->core.pool, event->name);
+    intern_release(serf->core.pool, event->payload);
 }
 
 /* Drops what is held under this name with an earlier time. False when something later is held. */
@@ -267,9 +267,9 @@ static void event_hold(struct serf *serf, const struct user_event_message *event
 {
     if (serf->held.count >= HELD_EVENTS_MAX)
         events_flush(serf);
-    struct timer_heap *timers = &serf->swim.timers;
-    struct held_event held = {.name = intern(serf->swim.pool, event->name),
-                              .payload = intern(serf->swim.pool, event->payload),
+    struct timer_heap *timers = &serf->core.timers;
+    struct held_event held = {.name = intern(serf->core.pool, event->name),
+                              .payload = intern(serf->core.pool, event->payload),
                               .ltime = event->ltime};
     if (!held.name || !held.payload || !reserve(serf)) {
         release(serf, &held);
@@ -277,8 +277,8 @@ static void event_hold(struct serf *serf, const struct user_event_message *event
         return;
     }
     if (!timer_armed(&serf->held.quantum))
-        timer_set(timers, &serf->held.quantum, serf->swim.now + serf->config.user_coalesce_period);
-    timer_set(timers, &serf->held.quiescent, serf->swim.now + serf->config.user_quiescent_period);
+        timer_set(timers, &serf->held.quantum, serf->core.now + serf->config.user_coalesce_period);
+    timer_set(timers, &serf->held.quiescent, serf->core.now + serf->config.user_quiescent_period);
     struct snapshot_event recorded = recorded_event(&held);
     record_event_held(serf, &recorded);
     if (make_way(serf, held.name, held.ltime))
@@ -289,8 +289,8 @@ static void event_hold(struct serf *serf, const struct user_event_message *event
 
 void events_flush(struct serf *serf)
 {
-    timer_cancel(&serf->swim.timers, &serf->held.quantum);
-    timer_cancel(&serf->swim.timers, &serf->held.quiescent);
+    timer_cancel(&serf->core.timers, &serf->held.quantum);
+    timer_cancel(&serf->core.timers, &serf->held.quiescent);
     if (serf->held.count == 0)
         return;
     for (uint32_t i = 0; i < serf->held.count; i++) {
@@ -501,9 +501,9 @@ uint32_t serf_user_event_awaited(struct serf *serf, uint64_t now, struct span na
     if (user_event_send(serf, name, payload, coalesce, command, &error)) {
         command->event = serf->circle.events;
         command->timeout = timeout;
-        command->deadline = serf->swim.now + timeout;
-        if (swim_other_live_count(&serf->swim) > 0 && !has_left(serf, command))
-            timer_set(&serf->swim.timers, &command->timer, command->deadline);
+        command->deadline = serf->core.now + timeout;
+        if (core_other_live_count(&serf->core) > 0 && !has_left(serf, command))
+            timer_set(&serf->core.timers, &command->timer, command->deadline);
         else
             command_end(serf, command, true, NULL);
     } else {
@@ -519,7 +519,7 @@ void awaited_events_check(struct serf *serf)
         return;
     EACH_NUMBERED (struct command, command, &serf->commands)
         if (command->kind == COMMAND_USER_EVENT && has_left(serf, command))
-            timer_set(&serf->swim.timers, &command->timer, serf->swim.now);
+            timer_set(&serf->core.timers, &command->timer, serf->core.now);
 }
 
 static void fail(struct serf *serf, struct command *command)
@@ -540,8 +540,8 @@ void awaited_event_timer(struct serf *serf, struct command *command)
 {
     if (has_left(serf, command))
         command_end(serf, command, true, NULL);
-    else if (serf->swim.now < command->deadline)
-        timer_set(&serf->swim.timers, &command->timer, command->deadline);
+    else if (serf->core.now < command->deadline)
+        timer_set(&serf->core.timers, &command->timer, command->deadline);
     else
         fail(serf, command);
 }

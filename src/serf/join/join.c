@@ -64,16 +64,16 @@ static bool has_choice(const struct join *join)
 static uint64_t patience_of(const struct serf *serf, const struct join *join)
 {
     bool is_patient = join->purpose == JOIN_COMMANDED && !has_choice(join);
-    return (is_patient ? 6 : 1) * serf->swim.config.tcp_timeout;
+    return (is_patient ? 6 : 1) * serf->config.swim.tcp_timeout;
 }
 
 static void start_contact(struct serf *serf, struct join *join, uint32_t number)
 {
     struct contact *contact = &join->contacts[number];
     uint32_t sync =
-        swim_join(&serf->swim, &contact->endpoint, join->dial_timeout, patience_of(serf, join));
+        swim_join(serf->swim, &contact->endpoint, join->dial_timeout, patience_of(serf, join));
     if (sync != 0 && !number_map_insert(&serf->joins.syncs, sync, join)) {
-        swim_cancel_join(&serf->swim, sync);
+        swim_cancel_join(serf->swim, sync);
         sync = 0;
     }
     if (sync == 0) {
@@ -129,8 +129,8 @@ static void leave_out(struct contact *waiting, uint32_t count, struct endpoint a
  * our former address, or a copy of this machine has it. */
 static void leave_out_known(struct serf *serf, struct join *join)
 {
-    const struct member_table *table = &serf->swim.table;
-    const struct atom *namesake = serf->swim.move.inquiry.identity;
+    const struct member_table *table = &serf->core.table;
+    struct endpoint conflicting;
     struct contact *waiting = join->contacts + join->contacts_started;
     uint32_t count = join->contact_count - join->contacts_started, left = 0;
     if (count == 0)
@@ -142,8 +142,8 @@ static void leave_out_known(struct serf *serf, struct join *join)
         if (record->identity && (lives || !serf->policy.watch))
             leave_out(waiting, count, member_endpoint(table, member));
     }
-    if (namesake && !serf->policy.watch)
-        leave_out(waiting, count, identity_endpoint(identity_of(namesake)));
+    if (!serf->policy.watch && swim_conflicting_address(serf->swim, &conflicting))
+        leave_out(waiting, count, conflicting);
     for (uint32_t i = 0; i < count; i++)
         if (waiting[i].state == CONTACT_WAITING)
             waiting[left++] = waiting[i];
@@ -156,7 +156,7 @@ static void draw_contact(struct serf *serf, struct join *join)
 {
     uint32_t first = join->contacts_started;
     uint32_t drawn =
-        first + (uint32_t)random_below(&serf->swim.random, join->contact_count - first);
+        first + (uint32_t)random_below(&serf->core.random, join->contact_count - first);
     struct contact contact = join->contacts[first];
     join->contacts[first] = join->contacts[drawn];
     join->contacts[drawn] = contact;
@@ -235,7 +235,7 @@ static void ask_for_name(struct serf *serf, struct join *join, uint32_t entry,
            number_map_find(&serf->joins.resolutions, serf->joins.last_resolution));
     uint32_t request = serf->joins.last_resolution;
     bool noted = number_map_insert(&serf->joins.resolutions, request, &join->entries[entry]);
-    if (noted && outbox_add(&serf->swim.outbox,
+    if (noted && outbox_add(&serf->core.outbox,
                             (struct effect){.kind = EFFECT_RESOLVE,
                                             .resolve = {request, address->kind, address->name,
                                                         address->port}})) {
@@ -253,7 +253,7 @@ static void start_entry(struct serf *serf, struct join *join, uint32_t entry, st
     struct endpoint endpoint;
     char host[256];
     BUFFER(reason, 768);
-    bool good = join_address_read(text, serf->swim.config.bind_port, &address, &reason);
+    bool good = join_address_read(text, serf->config.swim.bind_port, &address, &reason);
     join->entries[entry].join = join;
     join->entries[entry].text = span_copy_text(text);
     if (!good)
@@ -330,18 +330,18 @@ static struct contact *end_contact(struct serf *serf, struct join *join, uint32_
 
 void join_synced(struct serf *serf, const struct effect *effect)
 {
-    struct join *join = number_map_find(&serf->joins.syncs, effect->sync.sync);
-    struct contact *contact = join ? end_contact(serf, join, effect->sync.sync) : NULL;
+    struct join *join = number_map_find(&serf->joins.syncs, effect->join.stream);
+    struct contact *contact = join ? end_contact(serf, join, effect->join.stream) : NULL;
     if (!contact)
         return; /* a reconnect: nobody waits for it */
-    if (effect->sync.ok) {
+    if (effect->join.ok) {
         contact->state = CONTACT_DONE;
         join->reached++;
-        join->peers += !effect->sync.self;
-        join->new_members += effect->sync.new_members;
+        join->peers += !effect->join.self;
+        join->new_members += effect->join.new_members;
     } else {
-        fail_contact(serf, contact, effect->sync.error);
-        join->refused |= effect->sync.refused;
+        fail_contact(serf, contact, effect->join.error);
+        join->refused |= effect->join.refused;
     }
     start_contacts(serf, join);
     join_end_if_done(serf, join);
@@ -356,7 +356,7 @@ static void stop_join(struct serf *serf, struct join *join)
     forget_resolutions(serf, join, reason);
     for (uint32_t i = join->running_count; i-- > 0;) {
         uint32_t sync = join->running[i].sync;
-        if (swim_cancel_join(&serf->swim, sync))
+        if (swim_cancel_join(serf->swim, sync))
             fail_contact(serf, end_contact(serf, join, sync), error);
     }
     for (uint32_t i = join->contacts_started; i < join->contact_count; i++)
@@ -423,7 +423,7 @@ uint32_t serf_join(struct serf *serf, uint64_t now, const struct span *addresses
     else if (serf->joins.count >= JOINS_MAX)
         command_done(serf, command, false, 0, "1024 joins are in progress, which is the limit");
     else if (!(join = join_start(serf, JOIN_COMMANDED, addresses, count, replay,
-                                 serf->swim.config.tcp_timeout)))
+                                 serf->config.swim.tcp_timeout)))
         command_done(serf, command, false, 0, "out of memory");
     if (join) {
         join->command = command;

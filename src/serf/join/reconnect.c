@@ -49,7 +49,7 @@ static void exchange_places(struct rejoin *rejoin, uint32_t a, uint32_t b)
 static void shuffle(struct serf *serf, uint32_t begin, uint32_t end)
 {
     for (uint32_t i = begin; i + 1 < end; i++)
-        swap(&serf->rejoin, i, i + (uint32_t)random_below(&serf->swim.random, end - i));
+        swap(&serf->rejoin, i, i + (uint32_t)random_below(&serf->core.random, end - i));
 }
 
 static bool index_peers(struct rejoin *rejoin)
@@ -75,7 +75,7 @@ static bool is_overdue(const struct serf *serf, uint64_t gone_since)
 static void take_peers(struct serf *serf, const struct snapshot *snapshot, bool failed)
 {
     struct rejoin *rejoin = &serf->rejoin;
-    struct span own = member_name(&serf->swim.table, serf->swim.self);
+    struct span own = member_name(&serf->core.table, serf->core.self);
     uint32_t begin = rejoin->count;
     for (uint32_t i = 0; i < snapshot->peer_count; i++) {
         const struct snapshot_peer *peer = &snapshot->peers[i];
@@ -85,7 +85,7 @@ static void take_peers(struct serf *serf, const struct snapshot *snapshot, bool 
         struct snapshot_peer *taken = &rejoin->peers[rejoin->count++];
         *taken = *peer;
         if (taken->endpoint.port == 0)
-            taken->endpoint.port = serf->swim.config.bind_port;
+            taken->endpoint.port = serf->config.swim.bind_port;
         intern_retain(peer->name);
     }
     shuffle(serf, begin, rejoin->count);
@@ -95,7 +95,7 @@ static void take_peers(struct serf *serf, const struct snapshot *snapshot, bool 
 static void settle(struct serf *serf)
 {
     serf->rejoin.settled = true;
-    timer_cancel(&serf->swim.timers, &serf->rejoin.timer);
+    timer_cancel(&serf->core.timers, &serf->rejoin.timer);
 }
 
 bool rejoin_begin(struct serf *serf, const struct snapshot *snapshot)
@@ -119,13 +119,13 @@ bool rejoin_begin(struct serf *serf, const struct snapshot *snapshot)
                  "serf: Away for longer than reconnect_timeout: missed user events will not run");
     rejoin->comes_back = serf->recording.had_others;
     if (rejoin->count > 0)
-        timer_set(&serf->swim.timers, &rejoin->timer, serf->swim.now);
+        timer_set(&serf->core.timers, &rejoin->timer, serf->core.now);
     return true;
 }
 
 void rejoin_stop(struct serf *serf)
 {
-    intern_release(serf->swim.pool, serf->rejoin.candidate);
+    intern_release(serf->core.pool, serf->rejoin.candidate);
     serf->rejoin.candidate = NULL;
     settle(serf);
 }
@@ -133,10 +133,10 @@ void rejoin_stop(struct serf *serf)
 void rejoin_fini(struct serf *serf)
 {
     struct rejoin *rejoin = &serf->rejoin;
-    timer_cancel(&serf->swim.timers, &rejoin->timer);
+    timer_cancel(&serf->core.timers, &rejoin->timer);
     for (uint32_t i = 0; i < rejoin->count; i++)
-        intern_release(serf->swim.pool, rejoin->peers[i].name);
-    intern_release(serf->swim.pool, rejoin->candidate);
+        intern_release(serf->core.pool, rejoin->peers[i].name);
+    intern_release(serf->core.pool, rejoin->candidate);
     free(rejoin->peers);
     hash_index_fini(&rejoin->index);
     rejoin->peers = NULL;
@@ -150,10 +150,10 @@ void rejoin_fini(struct serf *serf)
 static void give_up_for_now(struct serf *serf)
 {
     struct rejoin *rejoin = &serf->rejoin;
-    if (swim_other_live_count(&serf->swim) > 0 || rejoin->count == 0) {
+    if (core_other_live_count(&serf->core) > 0 || rejoin->count == 0) {
         settle(serf); /* others have found us, or we them; only a state brings what was missed */
-        if (serf->swim.metrics.remote_states.count == 0 && timer_armed(&serf->swim.push_pull_tick))
-            timer_set(&serf->swim.timers, &serf->swim.push_pull_tick, serf->swim.now);
+        if (!swim_has_remote_state(serf->swim))
+            swim_request_push_pull(serf->swim, PUSH_PULL_AFTER_REJOIN);
         return;
     }
     serf_log(serf, LOG_LEVEL_WARN, "serf: Failed to re-join any previously known node");
@@ -165,9 +165,9 @@ static void give_up_for_now(struct serf *serf)
         return;
     }
     uint64_t wait = serf->config.reconnect_interval ? serf->config.reconnect_interval
-                                                    : serf->swim.config.tcp_timeout;
-    timer_set(&serf->swim.timers, &rejoin->timer,
-              serf->swim.now + wait / 2 + random_below(&serf->swim.random, wait / 2 + 1));
+                                                    : serf->config.swim.tcp_timeout;
+    timer_set(&serf->core.timers, &rejoin->timer,
+              serf->core.now + wait / 2 + random_below(&serf->core.random, wait / 2 + 1));
 }
 
 void rejoin_timer(struct serf *serf)
@@ -179,7 +179,7 @@ void rejoin_timer(struct serf *serf)
         return; /* or when the last one has had its time */
     }
     const struct snapshot_peer *peer = &rejoin->peers[rejoin->next];
-    timer_set(&serf->swim.timers, &rejoin->timer, serf->swim.now + next_after);
+    timer_set(&serf->core.timers, &rejoin->timer, serf->core.now + next_after);
     if (!inquire(serf, INQUIRY_REJOIN, atom_span(peer->name), &peer->endpoint, 0))
         return; /* too many at once, or no memory: later */
     char address[ENDPOINT_TEXT_SIZE];
@@ -193,7 +193,7 @@ static void go_on(struct serf *serf)
 {
     struct rejoin *rejoin = &serf->rejoin;
     if (!rejoin->settled && !rejoin->candidate && !timer_armed(&rejoin->timer))
-        timer_set(&serf->swim.timers, &rejoin->timer, serf->swim.now);
+        timer_set(&serf->core.timers, &rejoin->timer, serf->core.now);
 }
 
 void rejoin_unanswered(struct serf *serf)
@@ -226,14 +226,14 @@ void rejoin_answered(struct serf *serf, struct atom *identity)
     }
     char address[ENDPOINT_TEXT_SIZE];
     struct span list = span_text(endpoint_text(&endpoint, address));
-    uint64_t timeout = serf->swim.config.tcp_timeout;
+    uint64_t timeout = serf->config.swim.tcp_timeout;
     struct join *join = join_start(serf, JOIN_REJOIN, &list, 1, serf->recording.had_others,
                                    timeout < dial_timeout ? timeout : dial_timeout);
     if (!join) { /* too many at once, or no memory: another one */
         go_on(serf);
         return;
     }
-    timer_cancel(&serf->swim.timers, &rejoin->timer);
+    timer_cancel(&serf->core.timers, &rejoin->timer);
     rejoin->candidate = intern_retain(identity);
     join_end_if_done(serf, join);
 }
@@ -252,7 +252,7 @@ void rejoin_ended(struct serf *serf, const struct join *join)
                  SPAN_PRINT(identity_name(identity_of(identity))), join->entries[0].text);
         settle(serf);
     }
-    intern_release(serf->swim.pool, identity);
+    intern_release(serf->core.pool, identity);
 }
 
 /* --- those of whom nothing has been heard --- */
@@ -269,19 +269,19 @@ static void remove_peer(struct serf *serf, uint32_t place)
     }
     exchange_places(rejoin, place, --rejoin->count);
     hash_index_remove(&rejoin->index, name->hash, rejoin->count);
-    intern_release(serf->swim.pool, name);
+    intern_release(serf->core.pool, name);
 }
 
 bool rejoin_forget(struct serf *serf, struct span name)
 {
     struct rejoin *rejoin = &serf->rejoin;
-    struct atom *atom = rejoin->count > 0 ? intern(serf->swim.pool, name) : NULL;
+    struct atom *atom = rejoin->count > 0 ? intern(serf->core.pool, name) : NULL;
     if (!atom)
         return false;
     uint32_t place = hash_index_find(&rejoin->index, atom->hash, atom);
     if (place != HASH_INDEX_NONE)
         remove_peer(serf, place);
-    intern_release(serf->swim.pool, atom);
+    intern_release(serf->core.pool, atom);
     return place != HASH_INDEX_NONE;
 }
 

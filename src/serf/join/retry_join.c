@@ -53,7 +53,7 @@ static void copy_addresses(struct serf *serf, struct address_list *list,
 
 static void stop(struct serf *serf)
 {
-    timer_cancel(&serf->swim.timers, &serf->policy.timer);
+    timer_cancel(&serf->core.timers, &serf->policy.timer);
     free_addresses(&serf->policy.asked);
     serf->policy.phase = POLICY_OFF;
 }
@@ -67,12 +67,12 @@ void policy_fini(struct serf *serf)
 /* Between half of `wait` and all of it. */
 static uint64_t half_jittered(struct serf *serf, uint64_t wait)
 {
-    return wait / 2 + random_below(&serf->swim.random, wait / 2 + 1);
+    return wait / 2 + random_below(&serf->core.random, wait / 2 + 1);
 }
 
 static bool is_alone(const struct serf *serf)
 {
-    return swim_other_live_count(&serf->swim) == 0;
+    return core_other_live_count(&serf->core) == 0;
 }
 
 /* The wait before the next try: a quarter longer than the last, up to the interval. A service address often leads
@@ -81,7 +81,7 @@ static uint64_t try_wait(struct serf *serf)
 {
     struct join_policy *policy = &serf->policy;
     uint64_t limit = policy->interval;
-    if (serf->swim.now < policy->young_until && limit > young_wait_max)
+    if (serf->core.now < policy->young_until && limit > young_wait_max)
         limit = young_wait_max;
     uint64_t wait = first_wait;
     for (uint32_t i = 0; i < policy->waits && wait < limit; i++)
@@ -93,7 +93,7 @@ static uint64_t try_wait(struct serf *serf)
 /* A member may be the only one for years. Its tries are told of when that begins, and then rarely. */
 static enum log_level try_level(const struct serf *serf)
 {
-    return serf->swim.now < serf->policy.told_until ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO;
+    return serf->core.now < serf->policy.told_until ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO;
 }
 
 static void log_addresses(struct serf *serf)
@@ -130,8 +130,8 @@ static void start_try(struct serf *serf, enum join_purpose purpose)
         policy->departed = false;
     /* A service address that does not lead back to its own caller lets such a try hang: early
      * ones get little time. */
-    bool patient = serf->swim.now >= policy->young_until;
-    uint64_t dial_timeout = serf->swim.config.tcp_timeout;
+    bool patient = serf->core.now >= policy->young_until;
+    uint64_t dial_timeout = serf->config.swim.tcp_timeout;
     if (!patient && dial_timeout > first_dial_timeout)
         dial_timeout = first_dial_timeout;
     /* A member that resumes its life has missed something; what it has seen it knows. */
@@ -146,14 +146,14 @@ static void start_try(struct serf *serf, enum join_purpose purpose)
 
 static void wait_for(struct serf *serf, uint64_t wait)
 {
-    timer_set(&serf->swim.timers, &serf->policy.timer, serf->swim.now + wait);
+    timer_set(&serf->core.timers, &serf->policy.timer, serf->core.now + wait);
 }
 
 static void begin_trying(struct serf *serf)
 {
     serf->policy.phase = POLICY_TRYING;
     serf->policy.waits = 0;
-    serf->policy.young_until = serf->swim.now + young_time;
+    serf->policy.young_until = serf->core.now + young_time;
     wait_for(serf, 0);
 }
 
@@ -169,26 +169,26 @@ static void begin_checking(struct serf *serf)
 /* How long a member that has others waits before it checks the addresses again. */
 static uint64_t look_wait(struct serf *serf)
 {
-    uint64_t members = swim_other_live_count(&serf->swim) + 1;
+    uint64_t members = core_other_live_count(&serf->core) + 1;
     /* From the first moment on somebody's turn comes, however many they are. */
     if (serf->policy.vacant)
-        return vacant_wait_min + random_below(&serf->swim.random, 2 * vacant_interval * members);
+        return vacant_wait_min + random_below(&serf->core.random, 2 * vacant_interval * members);
     uint64_t wait = look_interval * members;
     if (wait < look_wait_min)
         wait = look_wait_min;
-    return wait / 2 + random_below(&serf->swim.random, wait + 1);
+    return wait / 2 + random_below(&serf->core.random, wait + 1);
 }
 
 static void plan_look(struct serf *serf)
 {
     struct join_policy *policy = &serf->policy;
     bool looks = policy->watch && (policy->vacant || policy->asked.count > 0);
-    policy->next_look = looks ? serf->swim.now + (look_wait(serf) << policy->refusals) : UINT64_MAX;
+    policy->next_look = looks ? serf->core.now + (look_wait(serf) << policy->refusals) : UINT64_MAX;
 }
 
 static void wait_for_look(struct serf *serf)
 {
-    uint64_t now = serf->swim.now, wait = half_jittered(serf, serf->policy.interval);
+    uint64_t now = serf->core.now, wait = half_jittered(serf, serf->policy.interval);
     if (serf->policy.next_look < now + wait)
         wait = serf->policy.next_look > now ? serf->policy.next_look - now : 0;
     wait_for(serf, wait);
@@ -212,7 +212,7 @@ static void watch(struct serf *serf)
         begin_trying(serf);
         return;
     }
-    if (serf->swim.now >= policy->next_look) {
+    if (serf->core.now >= policy->next_look) {
         plan_look(serf);
         if (may_try(serf))
             start_try(serf, JOIN_CHECK);
@@ -224,7 +224,7 @@ static void watch(struct serf *serf)
 void policy_member_departed(struct serf *serf)
 {
     struct join_policy *policy = &serf->policy;
-    serf->recording.had_others |= is_alone(serf) && serf->swim.now >= serf->settled_at;
+    serf->recording.had_others |= is_alone(serf) && serf->core.now >= serf->settled_at;
     policy->departed = true;
     policy->answered_checks = policy->refusals = 0;
     if (policy->vacant)
@@ -272,7 +272,7 @@ void policy_timer(struct serf *serf)
 static const char *wait_text(const struct serf *serf, char *text)
 {
     uint64_t wait =
-        timer_armed(&serf->policy.timer) ? serf->policy.timer.deadline - serf->swim.now : 0;
+        timer_armed(&serf->policy.timer) ? serf->policy.timer.deadline - serf->core.now : 0;
     return duration_text((int64_t)(wait - wait % NANOSECONDS_PER_MS), text);
 }
 
@@ -282,7 +282,7 @@ static const char *wait_text(const struct serf *serf, char *text)
 static bool attempts_exhausted(const struct serf *serf)
 {
     const struct join_policy *policy = &serf->policy;
-    uint64_t passed = serf->swim.now - policy->started;
+    uint64_t passed = serf->core.now - policy->started;
     return policy->max_attempts > 0 && !policy->satisfied && is_alone(serf) &&
            policy->failures > policy->max_attempts &&
            passed / policy->interval >= policy->max_attempts;
@@ -319,15 +319,15 @@ static void try_ended(struct serf *serf, const struct join *join)
         serf_log(serf, try_level(serf),
                  "agent: all join addresses lead to this node; retrying in %s",
                  wait_text(serf, wait));
-        if (serf->swim.now >= policy->told_until)
-            policy->told_until = serf->swim.now + told_again;
+        if (serf->core.now >= policy->told_until)
+            policy->told_until = serf->core.now + told_again;
     } else {
         policy->failures++;
         if (attempts_exhausted(serf)) {
             serf_log(serf, LOG_LEVEL_ERR, "agent: maximum retry join attempts made, exiting");
             policy_fini(serf);
             outbox_add(
-                &serf->swim.outbox,
+                &serf->core.outbox,
                 (struct effect){.kind = EFFECT_STOP, .stop.reason = STOP_RETRY_JOIN_EXHAUSTED});
             return;
         }
@@ -412,8 +412,8 @@ void policy_try_ended(struct serf *serf, const struct join *join)
 /* Whether members of other clusters are kept out, or the operator vouches for the addresses. */
 static bool may_watch(const struct serf *serf, const struct retry_join *options)
 {
-    return options->watch || serf->swim.config.label.size > 0 ||
-           keyring_count(serf->swim.config.keyring) > 0;
+    return options->watch || serf->config.swim.label.size > 0 ||
+           keyring_count(serf->config.swim.keyring) > 0;
 }
 
 /* What was joined by command needs no try. */

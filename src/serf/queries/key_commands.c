@@ -104,10 +104,10 @@ void key_commands_fini(struct serf *serf)
 static bool report_end(struct serf *serf, uint32_t command, const struct key_report *report,
                        const char *error)
 {
-    uint32_t queued = serf->swim.outbox.queued.count;
-    outbox_add(&serf->swim.outbox, (struct effect){.kind = EFFECT_KEYS_DONE,
+    uint32_t queued = serf->core.outbox.queued.count;
+    outbox_add(&serf->core.outbox, (struct effect){.kind = EFFECT_KEYS_DONE,
                                                    .keys = {command, report, span_text(error)}});
-    return serf->swim.outbox.queued.count > queued;
+    return serf->core.outbox.queued.count > queued;
 }
 
 /* Reports how the command went; with its report it becomes part of the effect. */
@@ -118,7 +118,7 @@ static void end_command(struct serf *serf, struct key_command *command, const ch
         link = &(*link)->next;
     *link = command->next;
     if (report_end(serf, command->id, &command->report, error))
-        outbox_attach(&serf->swim.outbox, command, free_command);
+        outbox_attach(&serf->core.outbox, command, free_command);
     else
         free_command(command);
 }
@@ -259,7 +259,7 @@ void key_command_ended(struct serf *serf, const struct collector *collector)
     uint32_t position = 0, member;
     while (turnout_next_missing(serf, collector, &position, &member))
         if (report->nodes++ < report->responses + MISSING_NAMED_MAX)
-            add_message(report, member_name(&serf->swim.table, member), span_text("no answer"));
+            add_message(report, member_name(&serf->core.table, member), span_text("no answer"));
     char error[96];
     if (report->errors != 0)
         snprintf(error, sizeof error, "%u/%u nodes reported failure", report->errors,
@@ -295,7 +295,7 @@ static void answer_key(struct serf *serf, struct open_query *query, bool result,
 static const char *apply_key(struct serf *serf, enum key_operation operation, struct span key)
 {
     static const char *const words[] = {"install key", "change primary key", "remove key"};
-    struct keyring *keyring = serf->swim.config.keyring;
+    struct keyring *keyring = serf->config.swim.keyring;
     enum keyring_status status;
     if (operation == KEY_INSTALL)
         status = keyring_add(keyring, key);
@@ -313,7 +313,7 @@ static const char *apply_key(struct serf *serf, enum key_operation operation, st
 /* The keyring has changed: its file, if there is one, must follow before the answer says so. */
 static void save_then_answer(struct serf *serf, struct open_query *query)
 {
-    if (!outbox_add(&serf->swim.outbox,
+    if (!outbox_add(&serf->core.outbox,
                     (struct effect){.kind = EFFECT_KEYRING_CHANGED, .keyring.query = query->id}))
         answer_key(serf, query, false, "out of memory");
 }
@@ -340,7 +340,7 @@ void key_query_change(struct serf *serf, struct open_query *query, enum key_oper
         !message_read(span_from(payload, 1), &key_request_structure, &request)) {
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR,
                          "serf: Failed to decode key request: malformed request");
-    } else if (!serf->swim.config.keyring) {
+    } else if (!serf->config.swim.keyring) {
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR, "serf: %s", disabled);
         problem = disabled;
     } else {
@@ -356,7 +356,7 @@ void key_query_change(struct serf *serf, struct open_query *query, enum key_oper
 /* The first `count` keys, and a message if these are not all. */
 static void write_keys(const struct serf *serf, size_t count, struct buffer *payload)
 {
-    const struct keyring *keyring = serf->swim.config.keyring;
+    const struct keyring *keyring = serf->config.swim.keyring;
     size_t total = keyring_count(keyring);
     BUFFER(keys, 65536);
     BUFFER(one, 256);
@@ -383,7 +383,7 @@ static void write_keys(const struct serf *serf, size_t count, struct buffer *pay
 void key_query_list(struct serf *serf, struct open_query *query)
 {
     static const char disabled[] = "Keyring is empty (encryption not enabled)";
-    if (!serf->swim.config.keyring) {
+    if (!serf->config.swim.keyring) {
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR, "serf: %s", disabled);
         answer_key(serf, query, false, disabled);
         return;
@@ -391,7 +391,7 @@ void key_query_list(struct serf *serf, struct open_query *query)
     serf_log(serf, LOG_LEVEL_INFO, "serf: Received list-keys query");
     BUFFER(payload, 65536);
     BUFFER(message, 65536);
-    size_t count = keyring_count(serf->swim.config.keyring);
+    size_t count = keyring_count(serf->config.swim.keyring);
     for (;; count--) { /* as many as fit an answer */
         write_keys(serf, count, &payload);
         bool fits = query_answer_encode(serf, query, 0, buffer_span(&payload), &message) &&
@@ -399,10 +399,10 @@ void key_query_list(struct serf *serf, struct open_query *query)
         if (fits || count == 0)
             break;
     }
-    if (count < keyring_count(serf->swim.config.keyring))
+    if (count < keyring_count(serf->config.swim.keyring))
         serf_log(serf, LOG_LEVEL_WARN,
                  "serf: truncated key list response, showing first %zu of "
                  "%zu keys",
-                 count, keyring_count(serf->swim.config.keyring));
+                 count, keyring_count(serf->config.swim.keyring));
     answer_internal_query(serf, query, "key query", buffer_span(&payload));
 }

@@ -13,8 +13,8 @@ enum { REMINDED_MAX = 64 }; /* members that one reminder goes to */
 static bool has_answered(const struct serf *serf, const struct collector *collector,
                          uint32_t member)
 {
-    return sender_set_has(serf->swim.pool, &collector->answered,
-                          member_name(&serf->swim.table, member));
+    return sender_set_has(serf->core.pool, &collector->answered,
+                          member_name(&serf->core.table, member));
 }
 
 /* A member without a handler for the query never answers. But where most that have acknowledged it
@@ -27,23 +27,23 @@ static bool answers_are_usual(const struct collector *collector)
 
 static bool has_replied(const struct serf *serf, const struct collector *collector, uint32_t member)
 {
-    struct span name = member_name(&serf->swim.table, member);
+    struct span name = member_name(&serf->core.table, member);
     bool acked = collector->purpose == QUERY_OF_KEYS ||
-                 sender_set_has(serf->swim.pool, &collector->acked, name);
+                 sender_set_has(serf->core.pool, &collector->acked, name);
     return acked && (!answers_are_usual(collector) || has_answered(serf, collector, member) ||
-                     sender_set_has(serf->swim.pool, &collector->reported, name));
+                     sender_set_has(serf->core.pool, &collector->reported, name));
 }
 
 void turnout_remind(struct serf *serf, const struct collector *collector)
 {
-    const struct member_table *table = &serf->swim.table;
-    uint32_t begin = (uint32_t)random_below(&serf->swim.random, table->slot_count), reminded = 0;
+    const struct member_table *table = &serf->core.table;
+    uint32_t begin = (uint32_t)random_below(&serf->core.random, table->slot_count), reminded = 0;
     for (uint32_t i = 0; i < table->slot_count && reminded < REMINDED_MAX; i++) {
         uint32_t member = (begin + i) % table->slot_count;
         if (!member_is_live(&table->records[member]) || has_replied(serf, collector, member))
             continue;
         struct endpoint endpoint = member_endpoint(table, member);
-        swim_send_user_message(&serf->swim, &endpoint, atom_span(collector->message));
+        swim_send_user_message(serf->swim, &endpoint, atom_span(collector->message));
         reminded++;
     }
 }
@@ -51,7 +51,7 @@ void turnout_remind(struct serf *serf, const struct collector *collector)
 /* Whether everybody who is there has answered. The counts tell most of the time that not. */
 static bool is_complete(const struct serf *serf, const struct collector *collector)
 {
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     if (collector->answered.count < live_count(serf))
         return false;
     for (uint32_t i = 0; i < table->slot_count; i++)
@@ -63,22 +63,22 @@ static bool is_complete(const struct serf *serf, const struct collector *collect
 static bool failed_meanwhile(const struct serf *serf, const struct collector *collector,
                              uint32_t member)
 {
-    const struct member_record *record = member_at(&serf->swim.table, member);
+    const struct member_record *record = member_at(&serf->core.table, member);
     return record->in_swim && record->state == NODE_DEAD && record->status == STATUS_FAILED &&
-           swim_age(&serf->swim, member) < serf->swim.now - collector->began;
+           core_member_age(&serf->core, member) < serf->core.now - collector->began;
 }
 
 bool turnout_next_missing(const struct serf *serf, const struct collector *collector,
                           uint32_t *position, uint32_t *member)
 {
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     while (*position < table->slot_count) {
         uint32_t i = (*position)++;
         const struct member_record *record = &table->records[i];
         if (!record->identity || has_answered(serf, collector, i))
             continue;
         bool stays = member_is_live(record) && record->status != STATUS_LEAVING;
-        bool came = sender_set_has(serf->swim.pool, &collector->newcomers, member_name(table, i));
+        bool came = sender_set_has(serf->core.pool, &collector->newcomers, member_name(table, i));
         if ((!stays || came) && !failed_meanwhile(serf, collector, i))
             continue;
         *member = i;
@@ -96,14 +96,14 @@ void turnout_check(struct serf *serf)
 
 void turnout_member_joined(struct serf *serf, uint32_t member)
 {
-    struct endpoint endpoint = member_endpoint(&serf->swim.table, member);
+    struct endpoint endpoint = member_endpoint(&serf->core.table, member);
     EACH_NUMBERED (struct collector, collector, &serf->collectors) {
         if (collector->senders_max < UINT32_MAX)
             collector->senders_max++;
         if (collector->purpose != QUERY_OF_KEYS || !collector->message)
             continue;
-        sender_set_add(serf->swim.pool, &collector->newcomers,
-                       member_name(&serf->swim.table, member), collector->senders_max);
-        swim_send_user_message(&serf->swim, &endpoint, atom_span(collector->message));
+        sender_set_add(serf->core.pool, &collector->newcomers,
+                       member_name(&serf->core.table, member), collector->senders_max);
+        swim_send_user_message(serf->swim, &endpoint, atom_span(collector->message));
     }
 }

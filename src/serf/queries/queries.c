@@ -19,7 +19,7 @@ static const char internal_prefix[] = "_serf_";
 static bool node_filter_selects(struct serf *serf, struct span body)
 {
     struct msgpack_reader reader = msgpack_reader_of(body);
-    struct span own = member_name(&serf->swim.table, serf->swim.self), name;
+    struct span own = member_name(&serf->core.table, serf->core.self), name;
     uint32_t count = 0;
     bool found = false;
     enum msgpack_status status = msgpack_read_array(&reader, &count);
@@ -37,7 +37,7 @@ static bool node_filter_selects(struct serf *serf, struct span body)
 /* The value of one of our own tags; empty when there is none of that name. */
 static struct span own_tag(const struct serf *serf, struct span name)
 {
-    return tag_find(identity_meta(member_identity(&serf->swim.table, serf->swim.self)), name);
+    return tag_find(identity_meta(member_identity(&serf->core.table, serf->core.self)), name);
 }
 
 static bool tag_filter_selects(struct serf *serf, struct span body)
@@ -102,8 +102,8 @@ static bool filters_select(struct serf *serf, struct span filters)
 static bool may_relay(const void *context, uint32_t member)
 {
     const struct serf *serf = context;
-    const struct member_record *record = member_at(&serf->swim.table, member);
-    return record->in_serf && record->status == STATUS_ALIVE && member != serf->swim.self &&
+    const struct member_record *record = member_at(&serf->core.table, member);
+    return record->in_serf && record->status == STATUS_ALIVE && member != serf->core.self &&
            identity_of(record->identity)->versions[1] >= 5;
 }
 
@@ -112,7 +112,7 @@ static bool may_relay(const void *context, uint32_t member)
 static bool relay_answer(struct serf *serf, const struct open_query *query, struct span answer,
                          struct buffer *error)
 {
-    if (query->relay_factor == 0 || serf->swim.table.serf_count < query->relay_factor + 1u)
+    if (query->relay_factor == 0 || serf->core.table.serf_count < query->relay_factor + 1u)
         return true;
     const struct endpoint *origin = &query->origin;
     struct relay_address destination = {.address = span_make(origin->address, origin->address_size),
@@ -130,11 +130,11 @@ static bool relay_answer(struct serf *serf, const struct open_query *query, stru
         return buffer_refuse(error, "relayed response exceeds limit of %u bytes",
                              serf->config.query_response_size_limit);
     uint32_t helpers[RELAY_FACTOR_MAX];
-    uint32_t count = member_table_pick(&serf->swim.table, &serf->swim.random, query->relay_factor,
+    uint32_t count = member_table_pick(&serf->core.table, &serf->core.random, query->relay_factor,
                                        helpers, may_relay, serf);
     for (uint32_t i = 0; i < count; i++) {
-        struct endpoint to = member_endpoint(&serf->swim.table, helpers[i]);
-        swim_send_user_message(&serf->swim, &to, buffer_span(&message));
+        struct endpoint to = member_endpoint(&serf->core.table, helpers[i]);
+        swim_send_user_message(serf->swim, &to, buffer_span(&message));
     }
     return true;
 }
@@ -145,7 +145,7 @@ bool query_answer_encode(const struct serf *serf, const struct open_query *query
     struct query_response_message response = {
         .ltime = query->ltime,
         .id = query->query_id,
-        .from = member_name(&serf->swim.table, serf->swim.self),
+        .from = member_name(&serf->core.table, serf->core.self),
         .flags = flags,
         .payload = payload,
     };
@@ -162,7 +162,7 @@ static void send_ack(struct serf *serf, const struct open_query *query)
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR,
                          "serf: failed to send ack: out of memory");
     } else {
-        swim_send_user_message(&serf->swim, &query->origin, buffer_span(&message));
+        swim_send_user_message(serf->swim, &query->origin, buffer_span(&message));
         if (!relay_answer(serf, query, buffer_span(&message), &error))
             serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR,
                              "serf: failed to relay ack: %s", buffer_text(&error));
@@ -171,8 +171,8 @@ static void send_ack(struct serf *serf, const struct open_query *query)
 
 static void remember_answer(struct serf *serf, struct open_query *query, struct span message)
 {
-    intern_release(serf->swim.pool, query->answer);
-    query->answer = intern(serf->swim.pool, message);
+    intern_release(serf->core.pool, query->answer);
+    query->answer = intern(serf->core.pool, message);
 }
 
 static bool query_answer(struct serf *serf, struct open_query *query, struct span payload,
@@ -185,10 +185,10 @@ static bool query_answer(struct serf *serf, struct open_query *query, struct spa
         buffer_printf(error, "response exceeds limit of %u bytes", limit);
     } else if (query->answered) {
         buffer_append_text(error, "response already sent");
-    } else if (serf->swim.now > query->timer.deadline) {
+    } else if (serf->core.now > query->timer.deadline) {
         buffer_append_text(error, "response is past the deadline");
     } else {
-        swim_send_user_message(&serf->swim, &query->origin, buffer_span(&message));
+        swim_send_user_message(serf->swim, &query->origin, buffer_span(&message));
         good = relay_answer(serf, query, buffer_span(&message), error);
         query->answered = good;
         if (good)
@@ -215,7 +215,7 @@ bool serf_respond(struct serf *serf, uint64_t now, uint32_t query, struct span p
 /* How much output fits into a status, and into its relayed copies. */
 static size_t room_for_output(const struct serf *serf, const struct open_query *query)
 {
-    struct span own = member_name(&serf->swim.table, serf->swim.self);
+    struct span own = member_name(&serf->core.table, serf->core.self);
     size_t taken = STATUS_OVERHEAD_MAX + own.size, limit = serf->config.query_response_size_limit;
     if (query->relay_factor > 0)
         taken += RELAY_OVERHEAD_MAX + atom_span(query->origin_name).size;
@@ -240,7 +240,7 @@ static void send_status(struct serf *serf, struct open_query *query, uint8_t sta
     output = last_lines(output, room_for_output(serf, query));
     if (query_answer_encode(serf, query, QUERY_FLAG_STATUS | (uint32_t)status << QUERY_STATUS_SHIFT,
                             output, &message)) {
-        swim_send_user_message(&serf->swim, &query->origin, buffer_span(&message));
+        swim_send_user_message(serf->swim, &query->origin, buffer_span(&message));
         relay_answer(serf, query, buffer_span(&message), &error);
         remember_answer(serf, query, buffer_span(&message));
     }
@@ -301,10 +301,10 @@ uint64_t serf_query_deadline(const struct serf *serf, uint32_t query)
 
 static void free_query(struct serf *serf, struct open_query *query)
 {
-    timer_cancel(&serf->swim.timers, &query->timer);
+    timer_cancel(&serf->core.timers, &query->timer);
     number_map_remove(&serf->open_queries, query->id);
-    intern_release(serf->swim.pool, query->origin_name);
-    intern_release(serf->swim.pool, query->answer);
+    intern_release(serf->core.pool, query->origin_name);
+    intern_release(serf->core.pool, query->answer);
     free(query);
 }
 
@@ -316,8 +316,8 @@ void query_timer(struct serf *serf, struct timer *timer)
 void queries_fini(struct serf *serf)
 {
     EACH_NUMBERED (struct open_query, query, &serf->open_queries) {
-        intern_release(serf->swim.pool, query->origin_name);
-        intern_release(serf->swim.pool, query->answer);
+        intern_release(serf->core.pool, query->origin_name);
+        intern_release(serf->core.pool, query->answer);
         free(query);
     }
     number_map_fini(&serf->open_queries);
@@ -329,7 +329,7 @@ void queries_fini(struct serf *serf)
 static uint64_t deadline_of(const struct serf *serf, const struct query_message *message)
 {
     uint64_t timeout = message->timeout_ns > 0 ? (uint64_t)message->timeout_ns : 0;
-    return serf->swim.now + (timeout < QUERY_TIMEOUT_MAX ? timeout : QUERY_TIMEOUT_MAX);
+    return serf->core.now + (timeout < QUERY_TIMEOUT_MAX ? timeout : QUERY_TIMEOUT_MAX);
 }
 
 /* The query that would hold its place longest gives way: a peer that asks for long answers to much
@@ -360,13 +360,13 @@ static struct open_query *open_query(struct serf *serf, const struct query_messa
         return NULL;
     }
     struct open_query *query = calloc(1, sizeof *query);
-    struct atom *name = intern(serf->swim.pool, message->source_node);
+    struct atom *name = intern(serf->core.pool, message->source_node);
     do
         serf->last_query++;
     while (serf->last_query == 0 || number_map_find(&serf->open_queries, serf->last_query));
-    if (!query || !name || !timer_heap_reserve(&serf->swim.timers, 1) ||
+    if (!query || !name || !timer_heap_reserve(&serf->core.timers, 1) ||
         !number_map_insert(&serf->open_queries, serf->last_query, query)) {
-        intern_release(serf->swim.pool, name);
+        intern_release(serf->core.pool, name);
         free(query);
         return NULL;
     }
@@ -378,14 +378,14 @@ static struct open_query *open_query(struct serf *serf, const struct query_messa
     query->origin_name = name;
     query->relay_factor = message->relay_factor;
     query->wants_status = message->flags & QUERY_FLAG_STATUS;
-    timer_set(&serf->swim.timers, &query->timer, deadline);
+    timer_set(&serf->core.timers, &query->timer, deadline);
     return query;
 }
 
 static void deliver(struct serf *serf, const struct query_message *message,
                     const struct open_query *query)
 {
-    outbox_add(&serf->swim.outbox, (struct effect){.kind = EFFECT_QUERY,
+    outbox_add(&serf->core.outbox, (struct effect){.kind = EFFECT_QUERY,
                                                    .query = {.query = query->id,
                                                              .ltime = message->ltime,
                                                              .deadline = query->timer.deadline,
@@ -462,7 +462,7 @@ static void answer_again(struct serf *serf, const struct query_message *message)
         if (message->flags & QUERY_FLAG_ACK)
             send_ack(serf, query);
         if (query->answer)
-            swim_send_user_message(&serf->swim, &query->origin, atom_span(query->answer));
+            swim_send_user_message(serf->swim, &query->origin, atom_span(query->answer));
         return;
     }
 }

@@ -82,13 +82,13 @@ bool sender_set_has(struct intern_pool *pool, const struct sender_set *set, stru
 
 uint32_t live_count(const struct serf *serf)
 {
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     return table->state_count[NODE_ALIVE] + table->state_count[NODE_SUSPECT];
 }
 
 uint64_t serf_query_timeout(const struct serf *serf)
 {
-    return serf->swim.config.gossip_interval * TIMEOUT_MULT *
+    return serf->config.swim.gossip_interval * TIMEOUT_MULT *
            log10_ceiling((uint64_t)live_count(serf) + 1);
 }
 
@@ -137,7 +137,7 @@ static struct collector *new_collector(struct serf *serf, enum query_purpose pur
     do
         serf->last_collector++;
     while (serf->last_collector == 0 || number_map_find(&serf->collectors, serf->last_collector));
-    if (!timer_heap_reserve(&serf->swim.timers, 1) ||
+    if (!timer_heap_reserve(&serf->core.timers, 1) ||
         !number_map_insert(&serf->collectors, serf->last_collector, collector)) {
         free(collector);
         return NULL;
@@ -146,7 +146,7 @@ static struct collector *new_collector(struct serf *serf, enum query_purpose pur
     collector->id = serf->last_collector;
     collector->purpose = purpose;
     collector->senders_max = live_count(serf) + SENDERS_SLACK;
-    collector->began = serf->swim.now;
+    collector->began = serf->core.now;
     sender_set_init(&collector->acked);
     sender_set_init(&collector->answered);
     sender_set_init(&collector->reported);
@@ -156,11 +156,11 @@ static struct collector *new_collector(struct serf *serf, enum query_purpose pur
 
 static void free_memory(struct serf *serf, struct collector *collector)
 {
-    sender_set_fini(serf->swim.pool, &collector->acked);
-    sender_set_fini(serf->swim.pool, &collector->answered);
-    sender_set_fini(serf->swim.pool, &collector->reported);
-    sender_set_fini(serf->swim.pool, &collector->newcomers);
-    intern_release(serf->swim.pool, collector->message);
+    sender_set_fini(serf->core.pool, &collector->acked);
+    sender_set_fini(serf->core.pool, &collector->answered);
+    sender_set_fini(serf->core.pool, &collector->reported);
+    sender_set_fini(serf->core.pool, &collector->newcomers);
+    intern_release(serf->core.pool, collector->message);
     free(collector);
 }
 
@@ -176,7 +176,7 @@ static void remember_ended(struct serf *serf, const struct collector *collector)
 static void free_collector(struct serf *serf, struct collector *collector)
 {
     remember_ended(serf, collector);
-    timer_cancel(&serf->swim.timers, &collector->timer);
+    timer_cancel(&serf->core.timers, &collector->timer);
     number_map_remove(&serf->collectors, collector->id);
     free_memory(serf, collector);
 }
@@ -191,9 +191,9 @@ void collectors_fini(struct serf *serf)
 
 static void set_timer(struct serf *serf, struct collector *collector)
 {
-    uint64_t next = serf->swim.now + collector->patience;
+    uint64_t next = serf->core.now + collector->patience;
     bool reminds = collector->message && collector->reminders < REMINDERS_MAX;
-    timer_set(&serf->swim.timers, &collector->timer,
+    timer_set(&serf->core.timers, &collector->timer,
               reminds && next < collector->deadline ? next : collector->deadline);
 }
 
@@ -204,7 +204,7 @@ static void prepare_reminders(struct serf *serf, struct collector *collector,
                               struct query_message query, bool filtered)
 {
     uint64_t usual = serf_query_timeout(serf), timeout = (uint64_t)query.timeout_ns;
-    collector->deadline = serf->swim.now + timeout;
+    collector->deadline = serf->core.now + timeout;
     collector->patience = (timeout < usual ? timeout : usual) / (REMINDERS_MAX + 1);
     if (collector->purpose != QUERY_OF_KEYS && (filtered || !collector->acks_wanted))
         return;
@@ -212,7 +212,7 @@ static void prepare_reminders(struct serf *serf, struct collector *collector,
     BUFFER(message, USER_MESSAGE_MAX);
     serf_message_write(&message, SERF_QUERY, &query_structure, &query);
     if (!message.failed)
-        collector->message = intern(serf->swim.pool, buffer_span(&message));
+        collector->message = intern(serf->core.pool, buffer_span(&message));
 }
 
 /* Reminders bring a query also to members that gossip can't reach. */
@@ -227,7 +227,7 @@ static bool can_be_sent(struct serf *serf, const struct serf_query_parameters *p
 struct collector *query_ask(struct serf *serf, enum query_purpose purpose,
                             const struct serf_query_parameters *parameters, struct buffer *error)
 {
-    struct endpoint own = member_endpoint(&serf->swim.table, serf->swim.self);
+    struct endpoint own = member_endpoint(&serf->core.table, serf->core.self);
     struct collector *collector = NULL;
     BUFFER(filters, USER_MESSAGE_MAX);
     BUFFER(message, USER_MESSAGE_MAX);
@@ -235,10 +235,10 @@ struct collector *query_ask(struct serf *serf, enum query_purpose purpose,
     uint64_t timeout = parameters->timeout ? parameters->timeout : serf_query_timeout(serf);
     struct query_message query = {
         .ltime = serf->query_clock,
-        .id = random_u32(&serf->swim.random) >> 1,
+        .id = random_u32(&serf->core.random) >> 1,
         .address = span_make(own.address, own.address_size),
         .port = own.port,
-        .source_node = member_name(&serf->swim.table, serf->swim.self),
+        .source_node = member_name(&serf->core.table, serf->core.self),
         .filters = buffer_span(&filters),
         .flags = (parameters->acknowledge ? QUERY_FLAG_ACK : 0) |
                  (parameters->statuses ? QUERY_FLAG_STATUS : 0),
@@ -293,7 +293,7 @@ static void end_collector(struct serf *serf, struct collector *collector)
 {
     switch (collector->purpose) {
     case QUERY_OF_APPLICATION:
-        outbox_add(&serf->swim.outbox,
+        outbox_add(&serf->core.outbox,
                    (struct effect){.kind = EFFECT_QUERY_DONE, .answer.query = collector->id});
         break;
     case QUERY_OF_CONFLICT:
@@ -309,7 +309,7 @@ static void end_collector(struct serf *serf, struct collector *collector)
 void collector_timer(struct serf *serf, struct timer *timer)
 {
     struct collector *collector = (struct collector *)(void *)timer;
-    if (serf->swim.now >= collector->deadline) {
+    if (serf->core.now >= collector->deadline) {
         end_collector(serf, collector);
         return;
     }
@@ -323,7 +323,7 @@ void query_end_now(struct serf *serf, uint32_t query)
     struct collector *collector = number_map_find(&serf->collectors, query);
     if (!collector)
         return;
-    collector->deadline = serf->swim.now;
+    collector->deadline = serf->core.now;
     set_timer(serf, collector);
 }
 
@@ -341,7 +341,7 @@ static void tell_answer(struct serf *serf, enum effect_kind kind, const struct c
                         const struct query_response_message *response)
 {
     outbox_add(
-        &serf->swim.outbox,
+        &serf->core.outbox,
         (struct effect){.kind = kind,
                         .answer = {.query = collector->id,
                                    .status = (uint8_t)(response->flags >> QUERY_STATUS_SHIFT),
@@ -354,7 +354,7 @@ static void take_ack(struct serf *serf, struct collector *collector,
 {
     enum sender_verdict verdict = SENDER_REFUSED;
     if (collector->acks_wanted)
-        verdict = sender_set_add(serf->swim.pool, &collector->acked, response->from,
+        verdict = sender_set_add(serf->core.pool, &collector->acked, response->from,
                                  collector->senders_max);
     serf->metrics.query_acks += verdict == SENDER_NEW;
     serf->metrics.query_duplicate_acks += verdict == SENDER_KNOWN;
@@ -368,7 +368,7 @@ static void take_ack(struct serf *serf, struct collector *collector,
 static void take_answer(struct serf *serf, struct collector *collector,
                         const struct query_response_message *response)
 {
-    switch (sender_set_add(serf->swim.pool, &collector->answered, response->from,
+    switch (sender_set_add(serf->core.pool, &collector->answered, response->from,
                            collector->senders_max)) {
     case SENDER_KNOWN:
         serf->metrics.query_duplicate_responses++;
@@ -399,8 +399,8 @@ static void take_status(struct serf *serf, struct collector *collector,
                         const struct query_response_message *response)
 {
     if (collector->statuses_wanted &&
-        !sender_set_has(serf->swim.pool, &collector->answered, response->from) &&
-        sender_set_add(serf->swim.pool, &collector->reported, response->from,
+        !sender_set_has(serf->core.pool, &collector->answered, response->from) &&
+        sender_set_add(serf->core.pool, &collector->reported, response->from,
                        collector->senders_max) == SENDER_NEW)
         tell_answer(serf, EFFECT_QUERY_STATUS, collector, response);
 }

@@ -14,14 +14,14 @@ static const uint64_t clock_delay = 500 * NANOSECONDS_PER_MS;
 
 static struct buffer *begin_record(struct serf *serf, bool urgent)
 {
-    return outbox_begin(&serf->swim.outbox,
+    return outbox_begin(&serf->core.outbox,
                         (struct effect){.kind = EFFECT_RECORD, .record.urgent = urgent});
 }
 
 /* False when memory is out. */
 static bool end_record(struct serf *serf)
 {
-    return outbox_end(&serf->swim.outbox, SPAN_EMPTY).size > 0;
+    return outbox_end(&serf->core.outbox, SPAN_EMPTY).size > 0;
 }
 
 /* Moves a clock of the snapshot on. */
@@ -37,7 +37,7 @@ static void record_time_of(struct serf *serf, const char *name, uint64_t *record
 
 void record_clock(struct serf *serf)
 {
-    timer_cancel(&serf->swim.timers, &serf->recording.timer);
+    timer_cancel(&serf->core.timers, &serf->recording.timer);
     if (serf->config.record)
         record_time_of(serf, "clock", &serf->recording.clock, serf->clock - 1, false);
 }
@@ -46,7 +46,7 @@ void record_clock_soon(struct serf *serf)
 {
     if (serf->config.record && serf->clock - 1 > serf->recording.clock &&
         !timer_armed(&serf->recording.timer))
-        timer_set(&serf->swim.timers, &serf->recording.timer, serf->swim.now + clock_delay);
+        timer_set(&serf->core.timers, &serf->recording.timer, serf->core.now + clock_delay);
 }
 
 bool recording_resume(struct serf *serf, uint64_t now)
@@ -102,11 +102,11 @@ void record_gone(struct serf *serf, struct span name)
 
 void record_member(struct serf *serf, uint32_t member, bool alive)
 {
-    struct endpoint endpoint = member_endpoint(&serf->swim.table, member);
+    struct endpoint endpoint = member_endpoint(&serf->core.table, member);
     if (alive)
-        record_peer(serf, member_name(&serf->swim.table, member), &endpoint, 0);
+        record_peer(serf, member_name(&serf->core.table, member), &endpoint, 0);
     else
-        record_gone(serf, member_name(&serf->swim.table, member));
+        record_gone(serf, member_name(&serf->core.table, member));
     if (is_recording(serf))
         record_clock(serf);
 }
@@ -115,23 +115,26 @@ void serf_set_time_of_day(struct serf *serf, uint64_t now, uint64_t seconds)
 {
     serf_enter(serf, now);
     /* The clock of a suspended machine stands still, and only the time of day goes on. */
-    if (seconds > record_time(serf) + serf->swim.config.gossip_to_the_dead_time / NANOSECONDS_PER_S)
-        swim_doubt_members(&serf->swim);
+    if (seconds > record_time(serf)) {
+        uint64_t skipped = seconds - record_time(serf);
+        swim_report_pause(serf->swim,
+                          (skipped < UINT32_MAX ? skipped : UINT32_MAX) * NANOSECONDS_PER_S);
+    }
     serf->config.time_of_day = seconds;
-    serf->recording.clock_read = serf->swim.now;
+    serf->recording.clock_read = serf->core.now;
 }
 
 uint64_t record_time(const struct serf *serf)
 {
     uint64_t begin = serf->config.time_of_day * NANOSECONDS_PER_S;
-    uint64_t time = (begin + serf->swim.now - serf->recording.clock_read) / NANOSECONDS_PER_S;
+    uint64_t time = (begin + serf->core.now - serf->recording.clock_read) / NANOSECONDS_PER_S;
     return time > 0 ? time : 1;
 }
 
 void record_failed(struct serf *serf, uint32_t member)
 {
-    struct endpoint endpoint = member_endpoint(&serf->swim.table, member);
-    record_peer(serf, member_name(&serf->swim.table, member), &endpoint, record_time(serf));
+    struct endpoint endpoint = member_endpoint(&serf->core.table, member);
+    record_peer(serf, member_name(&serf->core.table, member), &endpoint, record_time(serf));
 }
 
 void record_absent(struct serf *serf, const struct snapshot_peer *peer)
@@ -208,13 +211,13 @@ void serf_record_clock(struct serf *serf, uint64_t now)
 static uint64_t failure_time(const struct serf *serf, uint32_t member)
 {
     uint64_t now = record_time(serf);
-    uint64_t age = swim_age(&serf->swim, member) / NANOSECONDS_PER_S;
+    uint64_t age = core_member_age(&serf->core, member) / NANOSECONDS_PER_S;
     return now > age ? now - age : 1;
 }
 
 static void write_member(const struct serf *serf, uint32_t member, struct buffer *out)
 {
-    const struct member_table *table = &serf->swim.table;
+    const struct member_table *table = &serf->core.table;
     const struct member_record *record = member_at(table, member);
     if (!record->identity || !record->in_serf || !is_one_line(member_name(table, member)))
         return;
@@ -228,7 +231,7 @@ static void write_member(const struct serf *serf, uint32_t member, struct buffer
 
 bool serf_write_snapshot(const struct serf *serf, struct buffer *out)
 {
-    for (uint32_t i = 0; i < serf->swim.table.slot_count; i++)
+    for (uint32_t i = 0; i < serf->core.table.slot_count; i++)
         write_member(serf, i, out);
     for (uint32_t i = 0; i < serf->rejoin.count; i++) {
         const struct snapshot_peer *peer = &serf->rejoin.peers[i];

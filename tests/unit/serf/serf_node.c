@@ -136,7 +136,7 @@ void serf_node_receive_alive(struct serf_node *node, uint32_t member, uint32_t i
 void serf_node_receive_alive_with(struct serf_node *node, uint32_t member, uint32_t incarnation,
                                   const char *meta)
 {
-    uint8_t protocol_max = node->peers_in_overlay ? 5 | VERSION_CIRCLE : 5;
+    uint8_t protocol_max = node->peers_in_overlay ? 5 | VSN_FLAG_OVERLAY : 5;
     uint8_t versions[VERSIONS_SIZE] = {1, protocol_max, 2, 2, 5, 5};
     uint8_t address[4] = {10, 0, 0, (uint8_t)member};
     char name[16];

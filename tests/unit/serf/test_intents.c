@@ -116,7 +116,7 @@ TEST(the_latest_intent_about_a_stranger_counts_when_it_comes)
         assert_int_equal(sees(node, "m2"), STATUS_NONE);
         serf_node_receive_alive(node, 2, 1);
         assert_int_equal(sees(node, "m2"), rows[i].then);
-        const struct member_table *table = &node->serf->swim.table;
+        const struct member_table *table = &node->serf->core.table;
         uint32_t member = member_table_find(table, span_text("m2"));
         uint64_t latest = rows[i].ltimes[rows[i].ltimes[1] > rows[i].ltimes[0]];
         assert_int_equal(member_at(table, member)->status_ltime, latest);

@@ -259,7 +259,7 @@ TEST(the_place_of_a_forgotten_member_is_used_again)
         serf_node_run(node, SECONDS(100));
     }
     assert_int_equal(host_count(node->host, STATUS_FAILED), 0);
-    assert_in_range(node->serf->swim.table.slot_count, 1, 3);
+    assert_in_range(node->serf->core.table.slot_count, 1, 3);
     serf_node_free(node);
 }
 

@@ -3,6 +3,7 @@
 #include "unit_test.h"
 
 #include "serf_node.h"
+#include "swim_internal.h"
 
 #include <stdio.h>
 
@@ -35,7 +36,7 @@ static void is_held_elsewhere(struct serf_node *node)
 static void meets_its_namesake(struct serf_node *node)
 {
     is_held_elsewhere(node);
-    struct ack_message ack = {.sequence = node->serf->swim.move.inquiry.sequence};
+    struct ack_message ack = {.sequence = node->serf->swim->move.inquiry.sequence};
     deliver(node, MESSAGE_ACK, &ack_structure, &ack);
     serf_node_run(node, SECONDS(1) / 10);
 }
@@ -44,7 +45,7 @@ static void meets_its_namesake(struct serf_node *node)
 static void namesake_still_answers(struct serf_node *node)
 {
     serf_node_run(node, SECONDS(4));
-    struct ack_message ack = {.sequence = node->serf->swim.move.inquiry.sequence};
+    struct ack_message ack = {.sequence = node->serf->swim->move.inquiry.sequence};
     deliver(node, MESSAGE_ACK, &ack_structure, &ack);
     serf_node_run(node, SECONDS(1) / 10);
 }
@@ -152,7 +153,7 @@ TEST(who_won_asks_the_other_one_no_more)
     votes(node, 2, 1);
     serf_node_run(node, SECONDS(4));
     assert_true(host_logged(node->host, "majority in name conflict resolution [1 / 1]"));
-    assert_false(timer_armed(&node->serf->swim.move.inquiry.timer));
+    assert_false(timer_armed(&node->serf->swim->move.inquiry.timer));
     serf_node_free(node);
 }
 
@@ -272,7 +273,7 @@ TEST(an_asker_that_has_come_back_elsewhere_gets_the_vote_of_its_former_place)
         uint64_t begin = node->network->now;
         serf_node_run(node, SECONDS(1) / 10);
         const struct inquiry *inquiry = number_map_next(&node->serf->inquiries, &position);
-        struct ack_message ack = {.sequence = inquiry->asked.sequence};
+        struct ack_message ack = {.sequence = inquiry->id};
         if (answers)
             deliver(node, MESSAGE_ACK, &ack_structure, &ack);
         serf_node_run(node, SECONDS(2));

@@ -296,13 +296,14 @@ TEST(a_death_that_cannot_be_reported_waits_for_a_second)
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
     struct swim_node *node = swim_node_new(1, &config);
-    struct swim *swim = &node->swim;
+    struct swim *swim = node->swim;
     swim_node_add_peers(node, 3);
     swim->config.probe_interval = NANOSECONDS_PER_S; /* a suspicion lasts for 4 s */
     swim_node_receive_suspect(node, 2, 1, 3);
     swim_node_run(node, 4 * NANOSECONDS_PER_S - 1);
-    while (swim->outbox.queued.count < swim->outbox.queued.capacity)
-        assert_true(outbox_add(&swim->outbox, (struct effect){.kind = EFFECT_SWIM_NAMESAKE}));
+    while (swim->core->outbox.queued.count < swim->core->outbox.queued.capacity)
+        assert_true(
+            outbox_add(&swim->core->outbox, (struct effect){.kind = EFFECT_SWIM_DUPLICATE_NAME}));
     allocations_left = 0;
     swim_node_stall(node, 1);
     assert_int_equal(allocations_left, -1);

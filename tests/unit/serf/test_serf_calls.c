@@ -7,7 +7,7 @@
     do {                                                                                           \
         now++;                                                                                     \
         call;                                                                                      \
-        assert_int_equal(serf->swim.now, now);                                                     \
+        assert_int_equal(serf->core.now, now);                                                     \
     } while (0)
 
 TEST(each_call_about_the_network_brings_the_time)
@@ -62,6 +62,6 @@ TEST(time_never_goes_back)
     struct serf_node *node = serf_node_new(NULL);
     uint64_t now = node->network->now;
     serf_advance(node->serf, now - SECONDS(1));
-    assert_int_equal(node->serf->swim.now, now);
+    assert_int_equal(node->serf->core.now, now);
     serf_node_free(node);
 }

@@ -178,12 +178,12 @@ TEST(no_call_turns_the_time_back)
     buffer_init(&ignored, 4096);
     struct host *host = start(network, 5);
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
-        uint64_t before = host->serf->swim.now;
+        uint64_t before = host->serf->core.now;
         calls[i](host->serf, before - SECONDS(900));
-        assert_true(host->serf->swim.now == before);
+        assert_true(host->serf->core.now == before);
         host_drain(network, host);
         network_run(network, SECONDS(1));
-        assert_true(host->serf->swim.now > before);
+        assert_true(host->serf->core.now > before);
     }
     network_run(network, SECONDS(60));
     assert_int_equal(serf_state(host->serf), SERF_LEFT);

@@ -54,14 +54,17 @@ struct swim_node *swim_node_new(uint64_t seed, const struct swim_config *config)
     buffer_init(&node->log, 16 * 1024 * 1024);
     buffer_init(&node->written, 16 * 1024 * 1024);
     buffer_init(&node->join_error, 4096);
-    assert_true(swim_init(&node->swim, &own, &hooks, &node->pool, bytes, 1000 * NANOSECONDS_PER_S));
+    assert_true(core_init(&node->core, &own, &node->pool, bytes, 1000 * NANOSECONDS_PER_S));
+    node->swim = swim_new(&node->core, &own, &hooks);
+    assert_non_null(node->swim);
     swim_node_drain(node);
     return node;
 }
 
 void swim_node_free(struct swim_node *node)
 {
-    swim_fini(&node->swim);
+    swim_free(node->swim);
+    core_fini(&node->core);
     wire_codec_fini(&node->codec);
     intern_fini(&node->pool);
     buffer_fini(&node->log);
@@ -127,7 +130,7 @@ static void take_datagram(struct swim_node *node, const struct effect *effect)
     struct packet_problem problem = packet_open(&reader, &node->codec, effect->packet.datagram);
     struct span message;
     assert_int_equal(problem.error, PACKET_OK);
-    assert_true(effect->packet.datagram.size <= node->swim.config.udp_buffer_size);
+    assert_true(effect->packet.datagram.size <= node->swim->config.udp_buffer_size);
     node->datagrams++;
     while (packet_next(&reader, &message, &problem)) {
         assert_int_equal(problem.error, PACKET_OK);
@@ -135,7 +138,7 @@ static void take_datagram(struct swim_node *node, const struct effect *effect)
         struct sent_message *sent = &node->sent[node->sent_count++];
         *sent =
             (struct sent_message){.type = message.data[0],
-                                  .at = node->swim.now,
+                                  .at = node->core.now,
                                   .datagram = node->datagrams,
                                   .datagram_size = (uint32_t)effect->packet.datagram.size,
                                   .to = effect->packet.to.address[3],
@@ -146,21 +149,21 @@ static void take_datagram(struct swim_node *node, const struct effect *effect)
 
 static void keep_error(struct swim_node *node, struct effect done)
 {
-    outbox_resolve(&node->swim.outbox.queued, &done);
+    outbox_resolve(&node->core.outbox.queued, &done);
     buffer_reset(&node->join_error);
-    buffer_append_span(&node->join_error, done.sync.error);
+    buffer_append_span(&node->join_error, done.join.error);
 }
 
 static void take_reports(struct swim_node *node)
 {
-    const struct outbox_half *queued = &node->swim.outbox.queued;
+    const struct outbox_half *queued = &node->core.outbox.queued;
     for (uint32_t i = 0; i < queued->count; i++) {
         const struct effect *effect = &queued->entries[i].effect;
         if (effect->kind < EFFECT_SWIM_JOIN)
             continue;
         node->reports[effect->kind].count++;
         node->reports[effect->kind].last = *effect;
-        if (effect->kind == EFFECT_SWIM_SYNC_DONE)
+        if (effect->kind == EFFECT_SWIM_JOIN_DONE)
             keep_error(node, *effect);
     }
 }
@@ -176,7 +179,7 @@ void swim_node_drain(struct swim_node *node)
     struct effect effect;
     uint32_t heard = node->sent_count;
     take_reports(node);
-    while (outbox_next(&node->swim.outbox, &effect)) {
+    while (outbox_next(&node->core.outbox, &effect)) {
         if (effect.kind == EFFECT_PACKET)
             take_datagram(node, &effect);
         else if (effect.kind == EFFECT_LOG)
@@ -187,7 +190,7 @@ void swim_node_drain(struct swim_node *node)
             keep_written(node, effect.write.bytes);
         else if (effect.kind == EFFECT_STREAM_OPEN && node->opened_count < SWIM_NODE_SENT_MAX)
             node->opened[node->opened_count++] =
-                (struct opened){effect.open.stream, node->swim.now, effect.open.to.address[3]};
+                (struct opened){effect.open.stream, node->core.now, effect.open.to.address[3]};
     }
     for (; node->auto_ack && heard < node->sent_count; heard++)
         if (node->sent[heard].type == MESSAGE_PING)
@@ -235,37 +238,37 @@ void swim_node_clear(struct swim_node *node)
 static void fire_due(struct swim_node *node)
 {
     struct timer *timer;
-    while ((timer = timer_heap_expire(&node->swim.timers, node->swim.now))) {
-        swim_fire(&node->swim, timer);
+    while ((timer = timer_heap_expire(&node->core.timers, node->core.now))) {
+        swim_fire(node->swim, timer);
         swim_node_drain(node);
     }
 }
 
 void swim_node_run(struct swim_node *node, uint64_t duration)
 {
-    uint64_t end = node->swim.now + duration;
+    uint64_t end = node->core.now + duration;
     uint64_t next;
-    while ((next = timer_heap_next(&node->swim.timers)) <= end) {
-        node->swim.now = next > node->swim.now ? next : node->swim.now;
+    while ((next = timer_heap_next(&node->core.timers)) <= end) {
+        node->core.now = next > node->core.now ? next : node->core.now;
         fire_due(node);
     }
-    node->swim.now = end;
+    node->core.now = end;
 }
 
 void swim_node_stall(struct swim_node *node, uint64_t duration)
 {
-    node->swim.now += duration;
+    node->core.now += duration;
     fire_due(node);
 }
 
 const struct sent_message *swim_node_next_sent(struct swim_node *node, enum message_type type)
 {
     uint32_t before = swim_node_count_sent(node, type, 0);
-    uint64_t end = node->swim.now + 60 * NANOSECONDS_PER_S;
+    uint64_t end = node->core.now + 60 * NANOSECONDS_PER_S;
     while (swim_node_count_sent(node, type, 0) == before) {
-        uint64_t next = timer_heap_next(&node->swim.timers);
+        uint64_t next = timer_heap_next(&node->core.timers);
         assert_true(next <= end);
-        swim_node_run(node, next > node->swim.now ? next - node->swim.now : 0);
+        swim_node_run(node, next > node->core.now ? next - node->core.now : 0);
     }
     return swim_node_last_sent(node, type, 0);
 }
@@ -287,7 +290,7 @@ void swim_node_receive(struct swim_node *node, uint32_t by, enum message_type ty
     struct endpoint from = endpoint_of(by);
     buffer_init(&bytes, 4096);
     message_write(&bytes, type, structure, message);
-    swim_packet(&node->swim, &from, buffer_span(&bytes));
+    swim_packet(node->swim, &from, buffer_span(&bytes));
     buffer_fini(&bytes);
     swim_node_drain(node);
 }
@@ -354,7 +357,7 @@ void swim_node_receive_state(struct swim_node *node, uint32_t member, uint32_t i
                              enum node_state state)
 {
     struct endpoint from = endpoint_of(200);
-    swim_node_receive_state_on(node, swim_stream_accepted(&node->swim, &from), member, incarnation,
+    swim_node_receive_state_on(node, swim_stream_accepted(node->swim, &from), member, incarnation,
                                state);
 }
 
@@ -375,7 +378,7 @@ void swim_node_receive_state_on(struct swim_node *node, uint32_t stream, uint32_
     buffer_init(&bytes, 4096);
     message_write(&bytes, MESSAGE_PUSH_PULL, &push_pull_header_structure, &header);
     msgpack_write_structure(&bytes, &push_node_state_structure, MSGPACK_GOSSIP, &entry);
-    swim_stream_data(&node->swim, stream, buffer_span(&bytes));
+    swim_stream_data(node->swim, stream, buffer_span(&bytes));
     buffer_fini(&bytes);
     swim_node_drain(node);
 }
@@ -388,7 +391,7 @@ void swim_node_add_peers(struct swim_node *node, uint32_t last)
     node->auto_ack = true;
     swim_node_run(node, 20 * NANOSECONDS_PER_S);
     node->auto_ack = answers;
-    assert_int_equal(swim_queue_depth(&node->swim), 0);
+    assert_int_equal(swim_queue_depth(node->swim), 0);
     swim_node_clear(node);
 }
 
@@ -396,9 +399,9 @@ const struct member_record *swim_node_record(const struct swim_node *node, uint3
 {
     char name[16];
     snprintf(name, sizeof name, "m%u", member);
-    uint32_t slot = member_table_find(&node->swim.table, span_text(name));
+    uint32_t slot = member_table_find(&node->core.table, span_text(name));
     assert_int_not_equal(slot, MEMBER_NONE);
-    return member_at(&node->swim.table, slot);
+    return member_at(&node->core.table, slot);
 }
 
 enum node_state swim_node_state_of(const struct swim_node *node, uint32_t member)

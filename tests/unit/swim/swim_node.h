@@ -4,7 +4,7 @@
 #ifndef TESTS_SWIM_NODE_H
 #define TESTS_SWIM_NODE_H
 
-#include "swim.h"
+#include "swim_internal.h"
 
 #include "message.h"
 
@@ -33,7 +33,8 @@ struct opened { /* a stream */
 
 /* The member is "m1" at 10.0.0.1, the others "mN" at 10.0.0.N, all on port 7946. */
 struct swim_node {
-    struct swim swim;
+    struct core core;
+    struct swim *swim;
     struct intern_pool pool;
     struct wire_codec codec;
     struct random random;
@@ -48,7 +49,7 @@ struct swim_node {
     struct {
         uint32_t count;
         struct effect last; /* without what its spans point to */
-    } reports[EFFECT_SWIM_NAMESAKE + 1];
+    } reports[EFFECT_SWIM_DUPLICATE_NAME + 1];
     struct buffer join_error; /* of the last join that was reported */
     struct buffer log;
     bool auto_ack; /* each ping is answered as it comes in */

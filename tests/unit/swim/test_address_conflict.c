@@ -18,7 +18,7 @@ static struct swim_node *among_four(void)
     config.probe_interval = config.push_pull_interval = 0;
     struct swim_node *node = swim_node_new(1, &config);
     swim_node_add_peers(node, 5);
-    node->swim.config.probe_interval = S(1); /* from which suspicions have their times */
+    node->swim->config.probe_interval = S(1); /* from which suspicions have their times */
     return node;
 }
 
@@ -164,7 +164,7 @@ TEST(a_holder_that_only_tcp_reaches_keeps_its_name)
     swim_node_run(node, MS(400));
     assert_int_equal(node->opened_count, 1);
     uint32_t stream = node->opened[0].stream;
-    swim_name_inquiry_stream_done(&node->swim, stream, true);
+    swim_name_inquiry_stream_done(node->swim, stream, true);
     swim_node_run(node, MS(1100));
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_free(node);
@@ -244,7 +244,7 @@ TEST(newcomers_share_the_limit_of_answers_to_others)
     swim_node_run(node, MS(1900));
     swim_node_clear(node);
     for (uint32_t source = 0; source < SOURCES; source++)
-        while (swim_may_answer_elsewhere(&node->swim, source))
+        while (swim_may_answer_elsewhere(node->swim, source))
             ;
     swim_node_run(node, MS(200));
     for (uint32_t i = 0; i < node->sent_count; i++)

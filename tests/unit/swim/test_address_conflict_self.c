@@ -39,7 +39,7 @@ static struct swim_node *among_four(void)
 
 static bool asks(const struct swim_node *node)
 {
-    return timer_armed(&node->swim.move.inquiry.timer);
+    return timer_armed(&node->swim->move.inquiry.timer);
 }
 
 static uint32_t says_it_is_at(const struct swim_node *node, uint8_t place, uint64_t from,
@@ -60,11 +60,11 @@ static void makes_serf_of_all(struct swim_node *node, bool ours)
         const struct identity *known = identity_of(record->identity);
         uint8_t versions[VERSIONS_SIZE];
         memcpy(versions, known->versions, sizeof versions);
-        versions[1] = ours ? (uint8_t)(versions[1] | VERSION_CIRCLE)
-                           : (uint8_t)(versions[1] & ~VERSION_CIRCLE);
+        versions[1] = ours ? (uint8_t)(versions[1] | VSN_FLAG_OVERLAY)
+                           : (uint8_t)(versions[1] & ~VSN_FLAG_OVERLAY);
         member_table_set_identity(
-            &node->swim.table, member_table_find(&node->swim.table, identity_name(known)),
-            identity_intern(node->swim.pool, identity_name(known), identity_address(known),
+            &node->core.table, member_table_find(&node->core.table, identity_name(known)),
+            identity_intern(node->core.pool, identity_name(known), identity_address(known),
                             known->port, identity_meta(known), versions));
     }
 }
@@ -73,7 +73,7 @@ TEST(only_members_of_serf_hear_a_farewell)
 {
     for (int ours = 0; ours < 2; ours++) {
         struct swim_node *node = among_four();
-        node->swim.config.gossip_interval = 0;
+        node->swim->config.gossip_interval = 0;
         makes_serf_of_all(node, ours);
         is_held_at(node, 101, 5);
         is_held_at(node, 101, 7);
@@ -82,10 +82,10 @@ TEST(only_members_of_serf_hear_a_farewell)
         assert_int_equal(swim_node_count_sent(node, MESSAGE_DEAD, 1), 0);
         swim_node_run(node, MS(15000));
         assert_int_equal(swim_node_count_sent(node, MESSAGE_DEAD, 1), ours ? 0 : 8 * 4);
-        assert_int_equal(says_it_is_at(node, 101, 0, node->swim.now), ours ? 0 : 8 * 4);
+        assert_int_equal(says_it_is_at(node, 101, 0, node->core.now), ours ? 0 : 8 * 4);
         if (!ours)
             assert_int_equal(swim_node_last_sent(node, MESSAGE_DEAD, 1)->incarnation, 8);
-        assert_true(swim_incarnation(&node->swim) > 8);
+        assert_true(swim_incarnation(node->swim) > 8);
         assert_false(asks(node));
         swim_node_free(node);
     }
@@ -103,7 +103,7 @@ TEST(who_leaves_does_not_move)
 {
     struct swim_node *node = among_four();
     is_held_at(node, 101, 5);
-    swim_prepare_leave(&node->swim);
+    swim_prepare_leave(node->swim);
     assert_false(asks(node));
     is_held_at(node, 102, 5);
     assert_false(asks(node));
@@ -130,12 +130,12 @@ TEST(a_question_that_comes_back_to_the_member_is_no_answer)
     is_held_at(node, 101, 5);
     swim_node_run(node, MS(10));
     hears_question(node, 101); /* a namesake that asks with the same number */
-    assert_false(node->swim.move.old_is_ours);
+    assert_false(node->swim->move.old_is_ours);
     hears_question(node, 1);
     swim_node_receive_ack(node, 2,
                           swim_node_last_sent(node, MESSAGE_PING, 1)->sequence); /* a helper's */
     swim_node_run(node, MS(1500));
-    assert_int_equal(node->reports[EFFECT_SWIM_NAMESAKE].count, 0);
+    assert_int_equal(node->reports[EFFECT_SWIM_DUPLICATE_NAME].count, 0);
     assert_true(swim_node_count_sent(node, MESSAGE_DEAD, 1) >= 4);
     swim_node_free(node);
 }

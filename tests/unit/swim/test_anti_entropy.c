@@ -7,12 +7,12 @@
 /* How long after these members came to life the next state exchange begins. */
 static uint64_t time_to_catch_up(struct swim_node *node, uint32_t first, uint32_t last)
 {
-    uint64_t start = node->swim.now;
+    uint64_t start = node->core.now;
     for (uint32_t member = first; member <= last; member++)
         swim_node_receive_alive(node, member, 1);
     swim_node_clear(node);
     while (node->opened_count == 0) {
-        assert_true(node->swim.now < start + 10 * NANOSECONDS_PER_S);
+        assert_true(node->core.now < start + 10 * NANOSECONDS_PER_S);
         swim_node_run(node, NANOSECONDS_PER_MS);
     }
     return node->opened[0].at - start;
@@ -37,14 +37,14 @@ TEST(gossip_tells_more_often_of_an_arrival_than_of_a_change)
         swim_node_run(node, 10 * NANOSECONDS_PER_S);
         told[incarnation - 1] = swim_node_count_sent(node, MESSAGE_ALIVE, 11);
     }
-    assert_int_equal(told[0], told[1] + node->swim.config.retransmit_mult);
+    assert_int_equal(told[0], told[1] + node->swim->config.retransmit_mult);
     swim_node_free(node);
 }
 
 TEST(a_cluster_that_starts_catches_up_after_one_gossip_interval)
 {
     struct swim_node *node = member_without_others();
-    uint64_t interval = node->swim.config.gossip_interval;
+    uint64_t interval = node->swim->config.gossip_interval;
     assert_in_range(time_to_catch_up(node, 2, 20), interval, interval + interval / 2);
     swim_node_free(node);
 }
@@ -55,7 +55,7 @@ TEST(members_that_come_to_a_larger_cluster_are_left_to_gossip)
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 100);
     node->auto_ack = true;
-    timer_cancel(&node->swim.timers, &node->swim.push_pull_tick);
+    timer_cancel(&node->core.timers, &node->swim->push_pull_tick);
     swim_node_run(node, 20 * NANOSECONDS_PER_S);
     swim_node_clear(node);
     for (uint32_t member = 101; member <= 140; member++) {
@@ -76,7 +76,7 @@ TEST(after_a_start_single_members_are_left_to_gossip)
         struct swim_node *node = member_without_others();
         uint32_t member = size;
         time_to_catch_up(node, 2, size);
-        timer_cancel(&node->swim.timers, &node->swim.push_pull_tick);
+        timer_cancel(&node->core.timers, &node->swim->push_pull_tick);
         for (uint32_t second = 0; second < 100; second++) {
             if (second < 90)
                 swim_node_clear(node);
@@ -127,7 +127,7 @@ TEST(when_a_large_cluster_stops_growing_the_next_exchange_comes_soon)
     struct swim_node *node = member_without_others();
     grows_until_it_has_made(node, 2);
     swim_node_receive_alive(node, 10000, 1);
-    uint64_t stopped = node->swim.now;
+    uint64_t stopped = node->core.now;
     swim_node_run(node, 2 * NANOSECONDS_PER_S);
     assert_in_range((node->opened[2].at - stopped) / NANOSECONDS_PER_MS, 600, 1200);
     swim_node_free(node);
@@ -137,11 +137,11 @@ TEST(when_a_large_cluster_stops_growing_the_next_exchange_comes_soon)
 TEST(a_cluster_that_starts_does_not_wait_for_the_last_name)
 {
     struct swim_node *node = member_without_others();
-    uint64_t interval = node->swim.config.gossip_interval;
-    uint64_t start = node->swim.now;
+    uint64_t interval = node->swim->config.gossip_interval;
+    uint64_t start = node->core.now;
     uint32_t member = 2;
     node->auto_ack = true;
-    for (; node->swim.now < start + 3 * NANOSECONDS_PER_S; member++) {
+    for (; node->core.now < start + 3 * NANOSECONDS_PER_S; member++) {
         swim_node_receive_alive(node, member, 1);
         swim_node_run(node, interval / 2);
     }

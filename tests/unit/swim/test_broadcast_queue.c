@@ -58,7 +58,7 @@ static void take_back(struct trial *trial, uint32_t member)
 static void draw(struct trial *trial, uint32_t room)
 {
     trial->used = 0;
-    size_t used = broadcast_queue_draw(&trial->queue, OVERHEAD, room, TRANSMITS, write_item, trial);
+    size_t used = broadcast_queue_fill(&trial->queue, OVERHEAD, room, TRANSMITS, write_item, trial);
     assert_int_equal(used, trial->used);
     assert_true(used <= room);
 }

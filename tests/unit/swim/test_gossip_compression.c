@@ -18,7 +18,7 @@ static void large_state(void *context, bool join, struct buffer *out)
 static struct swim_node *member_that_compresses(void)
 {
     struct swim_node *node = swim_node_new(1, NULL);
-    node->swim.config.compress = true;
+    node->swim->config.compress = true;
     return node;
 }
 
@@ -34,10 +34,10 @@ static uint8_t type_of_state(struct swim_node *node, const char *address)
 {
     struct endpoint to = endpoint_at(address);
     struct effect effect;
-    uint32_t stream = swim_join(&node->swim, &to, NANOSECONDS_PER_S, node->swim.config.tcp_timeout);
-    swim_stream_opened(&node->swim, stream);
+    uint32_t stream = swim_join(node->swim, &to, NANOSECONDS_PER_S, node->swim->config.tcp_timeout);
+    swim_stream_opened(node->swim, stream);
     uint8_t type = 0xff;
-    while (outbox_next(&node->swim.outbox, &effect))
+    while (outbox_next(&node->core.outbox, &effect))
         if (effect.kind == EFFECT_STREAM_WRITE)
             type = effect.write.bytes.data[0];
     return type;
@@ -51,10 +51,10 @@ static uint8_t type_of_datagram(struct swim_node *node, const char *address)
     struct suspect_message suspect = {
         .incarnation = 1, .node = span_make(text, sizeof text), .from = span_text("m2")};
     struct effect effect = {.kind = EFFECT_LOG};
-    assert_true(swim_begin_datagram(&node->swim, MESSAGE_SUSPECT, &suspect_structure, &suspect));
-    swim_send(&node->swim, &to, false);
+    assert_true(swim_begin_datagram(node->swim, MESSAGE_SUSPECT, &suspect_structure, &suspect));
+    swim_send(node->swim, &to, false);
     while (effect.kind != EFFECT_PACKET)
-        assert_true(outbox_next(&node->swim.outbox, &effect));
+        assert_true(outbox_next(&node->core.outbox, &effect));
     return effect.packet.datagram.data[0];
 }
 
@@ -79,7 +79,7 @@ TEST(only_other_machines_get_compressed_datagrams)
 TEST(a_large_member_list_is_always_compressed)
 {
     struct swim_node *node = member_that_compresses();
-    node->swim.hooks.local_state = large_state;
+    node->swim->hooks.local_state = large_state;
     assert_int_equal(type_of_state(node, "127.0.0.2"), MESSAGE_COMPRESS);
     swim_node_free(node);
 }

@@ -66,9 +66,9 @@ TEST(the_same_datagram_goes_to_each_of_some_members)
     uint32_t members[3];
     swim_node_add_peers(node, 4);
     for (uint32_t i = 0; i < 3; i++)
-        members[i] = (uint32_t)(swim_node_record(node, 2 + i) - node->swim.table.records);
-    assert_true(swim_begin_datagram(&node->swim, MESSAGE_PING, &ping_structure, &ping));
-    size_t bytes = swim_send_to_each(&node->swim, members, 3);
+        members[i] = (uint32_t)(swim_node_record(node, 2 + i) - node->core.table.records);
+    assert_true(swim_begin_datagram(node->swim, MESSAGE_PING, &ping_structure, &ping));
+    size_t bytes = swim_send_compound(node->swim, &node->swim->compound, members, 3);
     swim_node_drain(node);
     assert_int_equal(node->sent_count, 3);
     for (uint32_t i = 0; i < 3; i++) {
@@ -90,7 +90,7 @@ TEST(of_lines_that_peers_provoke_ten_are_logged_in_ten_seconds)
     for (int i = 0; i < 26; i++) {
         if (i == 25)
             swim_node_run(node, S(10));
-        swim_packet(&node->swim, &from, span_make(wrong, 1));
+        swim_packet(node->swim, &from, span_make(wrong, 1));
         swim_node_drain(node);
     }
     uint32_t lines = 0;
@@ -122,7 +122,7 @@ static size_t complaints_about_twenty_messages(bool is_cut)
         buffer_append_span(&datagram, buffer_span(&message));
     endpoint_from_text(&from, "10.0.0.9", 7946);
     buffer_reset(&node->log);
-    swim_packet(&node->swim, &from, span_make(datagram.data, datagram.size - is_cut));
+    swim_packet(node->swim, &from, span_make(datagram.data, datagram.size - is_cut));
     swim_node_drain(node);
     size_t size = node->log.size;
     buffer_fini(&message);

@@ -15,8 +15,8 @@ static struct swim_node *quiet_member(void)
     config.probe_interval = config.push_pull_interval = 0;
     struct swim_node *node = swim_node_new(1, &config);
     swim_node_add_peers(node, 5);
-    node->swim.config.gossip_interval = 0;
-    node->swim.config.probe_interval = NANOSECONDS_PER_S; /* of the profile */
+    node->swim->config.gossip_interval = 0;
+    node->swim->config.probe_interval = NANOSECONDS_PER_S; /* of the profile */
     return node;
 }
 
@@ -112,7 +112,7 @@ TEST(a_thousand_and_twenty_four_pings_for_others_are_under_way_at_once)
         hear_request(node, "m4", true);
     assert_int_equal(swim_node_count_sent(node, MESSAGE_PING, 4), 1024);
     swim_node_run(node, MS(1000));
-    assert_int_equal(node->swim.relays.count, 0);
+    assert_int_equal(node->swim->relays.count, 0);
     hear_request(node, "m4", true);
     assert_int_equal(swim_node_count_sent(node, MESSAGE_PING, 4), 1025);
     swim_node_free(node);
@@ -168,8 +168,8 @@ TEST(a_nack_comes_in_time_with_each_profile)
         struct swim_node *node = quiet_member();
         struct swim_config config;
         rows[i].profile(&config);
-        node->swim.config.probe_interval = config.probe_interval;
-        node->swim.config.probe_timeout = config.probe_timeout;
+        node->swim->config.probe_interval = config.probe_interval;
+        node->swim->config.probe_timeout = config.probe_timeout;
         swim_node_receive_dead(node, 2, 1, 5);
         uint64_t asked = hear_request(node, "", true)->at;
         const struct sent_message *nack = swim_node_next_sent(node, MESSAGE_NACK);
@@ -190,7 +190,7 @@ TEST(an_ack_is_passed_on_within_the_probe_timeout)
             swim_node_run(node, late ? MS(501) : MS(499));
             swim_node_receive_ack(node, TARGET, sequence);
             assert_int_equal(swim_node_count_sent(node, MESSAGE_ACK, 0), !late);
-            assert_int_equal(node->swim.relays.count, 0);
+            assert_int_equal(node->swim->relays.count, 0);
             swim_node_free(node);
         }
     }

@@ -38,9 +38,9 @@ TEST(a_failed_probe_without_helpers_worsens_health_by_one)
     struct swim_node *node = among(2);
     swim_node_next_sent(node, MESSAGE_PING);
     swim_node_run(node, MS(990));
-    assert_int_equal(node->swim.health, 0);
+    assert_int_equal(node->swim->health, 0);
     swim_node_run(node, MS(20));
-    assert_int_equal(node->swim.health, 1);
+    assert_int_equal(node->swim->health, 1);
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
     swim_node_free(node);
 }
@@ -55,7 +55,7 @@ TEST(each_nack_that_is_missing_worsens_health_by_one)
             swim_node_receive_nack(node, 3, sequence);
         swim_node_receive_nack(node, 3, sequence + 1); /* of another probe */
         swim_node_run(node, MS(560));
-        assert_int_equal(node->swim.health, 3 - nacks);
+        assert_int_equal(node->swim->health, 3 - nacks);
         swim_node_free(node);
     }
 }
@@ -63,14 +63,14 @@ TEST(each_nack_that_is_missing_worsens_health_by_one)
 TEST(nacks_never_better_health)
 {
     struct swim_node *node = among(6);
-    node->swim.health = 2;
+    node->swim->health = 2;
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_next_sent(node, MESSAGE_INDIRECT_PING);
     for (uint32_t i = 0; i < 5; i++) /* from three helpers: somebody repeats or invents them */
         swim_node_receive_nack(node, 3, sequence);
     swim_node_run(node, S(3));
     assert_int_equal(swim_node_count_sent(node, MESSAGE_SUSPECT, 0) > 0, true);
-    assert_int_equal(node->swim.health, 2);
+    assert_int_equal(node->swim->health, 2);
     swim_node_free(node);
 }
 
@@ -82,20 +82,20 @@ TEST(the_nack_of_an_only_helper_keeps_health_as_it_is)
     swim_node_receive_nack(node, 3, sequence);
     swim_node_run(node, MS(510));
     assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, 0), 1);
-    assert_int_equal(node->swim.health, 0);
+    assert_int_equal(node->swim->health, 0);
     swim_node_free(node);
 }
 
 TEST(an_ack_betters_health_by_one)
 {
     struct swim_node *node = among(3);
-    node->swim.health = 2;
+    node->swim->health = 2;
     node->auto_ack = true;
     swim_node_next_sent(node, MESSAGE_PING);
-    assert_int_equal(node->swim.health, 1);
+    assert_int_equal(node->swim->health, 1);
     swim_node_next_sent(node, MESSAGE_PING);
     swim_node_next_sent(node, MESSAGE_PING);
-    assert_int_equal(node->swim.health, 0);
+    assert_int_equal(node->swim->health, 0);
     swim_node_free(node);
 }
 
@@ -103,8 +103,8 @@ TEST(health_is_at_most_one_below_its_multiplier)
 {
     struct swim_node *node = among(9);
     for (uint32_t i = 1; i <= 20; i++) {
-        swim_node_receive_suspect(node, 1, swim_incarnation(&node->swim), 3);
-        assert_int_equal(node->swim.health, i < 7 ? i : 7);
+        swim_node_receive_suspect(node, 1, swim_incarnation(node->swim), 3);
+        assert_int_equal(node->swim->health, i < 7 ? i : 7);
     }
     swim_node_free(node);
 }
@@ -113,12 +113,12 @@ TEST(health_stretches_the_probe_interval)
 {
     for (uint32_t health = 0; health < 8; health++) {
         struct swim_node *node = among(3);
-        node->swim.health = health;
+        node->swim->health = health;
         uint64_t began = swim_node_next_sent(node, MESSAGE_PING)->at;
-        uint32_t failed = node->swim.probe.member;
-        const struct member_record *record = member_at(&node->swim.table, failed);
+        uint32_t failed = node->swim->probe.member;
+        const struct member_record *record = member_at(&node->core.table, failed);
         assert_int_equal(record->state, NODE_ALIVE);
-        swim_node_run(node, began + S(1) * (health + 1) - MS(10) - node->swim.now);
+        swim_node_run(node, began + S(1) * (health + 1) - MS(10) - node->core.now);
         assert_int_equal(record->state, NODE_ALIVE);
         swim_node_run(node, MS(70)); /* and what late nacks are waited for */
         assert_int_equal(record->state, NODE_SUSPECT);
@@ -132,11 +132,11 @@ TEST(every_member_is_probed_once_a_round_and_one_in_an_interval)
 {
     struct swim_node *node = among(21);
     node->auto_ack = true;
-    uint32_t key = node->swim.order.keys[0];
+    uint32_t key = node->swim->order.keys[0];
     const struct sent_message *ping;
     do
         ping = swim_node_next_sent(node, MESSAGE_PING);
-    while (node->swim.order.keys[0] == key); /* the first one of a round */
+    while (node->swim->order.keys[0] == key); /* the first one of a round */
     for (int round = 0; round < 3; round++) {
         uint32_t times[22] = {0};
         for (int i = 0; i < 20; i++) {
@@ -168,10 +168,10 @@ TEST(members_that_start_together_begin_at_times_of_their_own)
     struct range probes = {UINT64_MAX, 0}, exchanges = probes;
     for (uint64_t seed = 0; seed < 50; seed++) {
         struct swim_node *node = swim_node_new(seed, NULL);
-        uint64_t started = node->swim.now;
+        uint64_t started = node->core.now;
         node->auto_ack = true;
         swim_node_receive_alive(node, 2, 1);
-        timer_cancel(&node->swim.timers, &node->swim.catch_up.timer);
+        timer_cancel(&node->core.timers, &node->swim->catch_up.timer);
         widen(&probes, swim_node_next_sent(node, MESSAGE_PING)->at - started);
         swim_node_run(node, S(61));
         widen(&exchanges, node->opened[0].at - started);
@@ -221,9 +221,9 @@ TEST(a_ping_tells_a_suspect_that_it_is_suspected)
 TEST(a_tick_that_comes_during_a_probe_counts_when_that_ends)
 {
     struct swim_node *node = among(5);
-    node->swim.health = 3;
+    node->swim->health = 3;
     swim_node_next_sent(node, MESSAGE_PING);
-    uint32_t sequence = node->swim.probe.sequence;
+    uint32_t sequence = node->swim->probe.sequence;
     swim_node_run(node, MS(2500));
     swim_node_receive_ack(node, 2, sequence);
     swim_node_clear(node);
@@ -305,15 +305,15 @@ TEST(an_ack_through_a_helper_ends_the_probe_and_says_nothing_of_the_distance)
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_run(node, MS(700));
     swim_node_receive_ack(node, 3, sequence + 1);
-    assert_int_equal(node->swim.probe.phase, PROBE_INDIRECT);
+    assert_int_equal(node->swim->probe.phase, PROBE_INDIRECT);
     swim_node_receive_ack(node, 3, sequence);
-    assert_int_equal(node->swim.probe.phase, PROBE_IDLE);
+    assert_int_equal(node->swim->probe.phase, PROBE_IDLE);
     assert_int_equal(node->round_trips, before);
     sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
-    uint64_t probed = node->swim.metrics.probes.sum;
+    uint64_t probed = node->swim->metrics.probes.sum;
     swim_node_run(node, MS(30));
     swim_node_receive_ack(node, 3, sequence);
-    assert_int_equal(node->swim.metrics.probes.sum - probed, MS(30));
+    assert_int_equal(node->swim->metrics.probes.sum - probed, MS(30));
     assert_int_equal(node->round_trips, before + 1);
     assert_int_equal(node->round_trip, MS(30));
     assert_int_equal(swim_node_count_sent(node, MESSAGE_SUSPECT, 0), 0);
@@ -327,10 +327,10 @@ TEST(a_ping_that_cannot_be_sent_has_helpers_asked_immediately)
     struct endpoint other, to;
     endpoint_from_text(&other, target == 2 ? "10.0.0.3" : "10.0.0.2", 7946);
     endpoint_from_text(&to, target == 2 ? "10.0.0.2" : "10.0.0.3", 7946);
-    swim_packet_failed(&node->swim, &other);
+    swim_packet_failed(node->swim, &other);
     swim_node_drain(node);
     assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, 0), 0);
-    swim_packet_failed(&node->swim, &to);
+    swim_packet_failed(node->swim, &to);
     swim_node_drain(node);
     assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, target), 1);
     swim_node_free(node);
@@ -343,7 +343,7 @@ TEST(who_refuted_during_a_probe_is_not_suspected_for_it)
     swim_node_run(node, MS(800));
     swim_node_receive_alive(node, 2, 2);
     swim_node_run(node, MS(300));
-    assert_true(node->swim.health > 0); /* the probe has failed */
+    assert_true(node->swim->health > 0); /* the probe has failed */
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_free(node);
 }
@@ -366,8 +366,8 @@ static uint64_t time_to_death(uint32_t last, uint32_t accusers, bool same)
     swim_config_lan(&config);
     config.probe_interval = 0; /* no accusation of its own; the time is that of the profile */
     struct swim_node *node = among_with(last, &config);
-    node->swim.config.probe_interval = S(1);
-    uint64_t began = node->swim.now;
+    node->swim->config.probe_interval = S(1);
+    uint64_t began = node->core.now;
     for (uint32_t i = 0; i < accusers; i++)
         swim_node_receive_suspect(node, 2, 1, same ? 3 : 3 + i);
     while (swim_node_state_of(node, 2) == NODE_SUSPECT)
@@ -376,7 +376,7 @@ static uint64_t time_to_death(uint32_t last, uint32_t accusers, bool same)
     const struct sent_message *dead = swim_node_last_sent(node, MESSAGE_DEAD, 2);
     assert_string_equal(dead->from, "m1");
     assert_int_equal(dead->incarnation, 1);
-    uint64_t took = node->swim.now - began;
+    uint64_t took = node->core.now - began;
     swim_node_free(node);
     return took;
 }
@@ -495,9 +495,9 @@ TEST(no_incarnation_is_believed_that_leaves_none_to_refute_with)
                      INCARNATION_ALIVE_MAX + INCARNATION_JUMP_MAX);
     /* Of oneself all is believed that can still be answered. */
     swim_node_receive_suspect(node, 1, UINT32_MAX - INCARNATION_JUMP_MAX + 1, 3);
-    assert_int_equal(swim_incarnation(&node->swim), 1);
+    assert_int_equal(swim_incarnation(node->swim), 1);
     swim_node_receive_suspect(node, 1, UINT32_MAX - INCARNATION_JUMP_MAX, 3);
-    assert_int_equal(swim_incarnation(&node->swim), UINT32_MAX - INCARNATION_JUMP_MAX + 1);
+    assert_int_equal(swim_incarnation(node->swim), UINT32_MAX - INCARNATION_JUMP_MAX + 1);
     swim_node_free(node);
 }
 
@@ -554,14 +554,14 @@ TEST(a_name_that_has_left_may_return_elsewhere_immediately)
 static struct swim_node *held_elsewhere(void)
 {
     struct swim_node *node = among(5);
-    timer_cancel(&node->swim.timers, &node->swim.probe_tick);
+    timer_cancel(&node->core.timers, &node->swim->probe_tick);
     hear_elsewhere(node, "m1", 101);
     return node;
 }
 
 static bool asks(const struct swim_node *node)
 {
-    return timer_armed(&node->swim.move.inquiry.timer);
+    return timer_armed(&node->swim->move.inquiry.timer);
 }
 
 TEST(who_is_held_elsewhere_asks_there_for_its_name)
@@ -595,7 +595,7 @@ TEST(an_ipv4_address_is_told_in_sixteen_bytes_when_that_is_wanted)
         swim_config_lan(&config);
         config.advertise_mapped = mapped;
         struct swim_node *node = swim_node_new(1, &config);
-        struct span address = swim_own_alive(&node->swim).address;
+        struct span address = swim_own_alive(node->swim).address;
         assert_int_equal(address.size, mapped ? 16 : 4);
         assert_memory_equal(address.data, long_form + 16 - address.size, address.size);
         swim_node_free(node);
@@ -611,14 +611,14 @@ TEST(who_is_accused_says_that_it_lives_above_the_accusation)
     for (int i = 0; i < 2; i++) {
         struct swim_node *node = among(10);
         accuse[i](node, 1, 7, 3);
-        assert_int_equal(node->swim.health, 1);
+        assert_int_equal(node->swim->health, 1);
         swim_node_run(node, MS(400));
         assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 1)->incarnation, 8);
         assert_int_equal(swim_node_state_of(node, 1), NODE_ALIVE);
         swim_node_clear(node);
         accuse[i](node, 1, 7, 5); /* refuted already */
-        assert_int_equal(swim_incarnation(&node->swim), 8);
-        assert_int_equal(node->swim.health, 1);
+        assert_int_equal(swim_incarnation(node->swim), 8);
+        assert_int_equal(node->swim->health, 1);
         swim_node_free(node);
     }
 }
@@ -628,16 +628,16 @@ TEST(wrong_tags_are_put_right_unless_they_are_old)
 {
     struct swim_node *node = among(10);
     swim_node_receive_suspect(node, 1, 4, 3);
-    assert_int_equal(swim_incarnation(&node->swim), 5);
+    assert_int_equal(swim_incarnation(node->swim), 5);
     swim_node_receive_alive_with(node, 1, 4, 5, "other");
     swim_node_receive_alive_with(node, 1, 5, 5, "");
-    assert_int_equal(swim_incarnation(&node->swim), 5);
+    assert_int_equal(swim_incarnation(node->swim), 5);
     swim_node_receive_alive_with(node, 1, 5, 5, "other");
-    assert_int_equal(swim_incarnation(&node->swim), 6);
+    assert_int_equal(swim_incarnation(node->swim), 6);
     swim_node_receive_alive_with(node, 1, 6, 4, "");
-    assert_int_equal(swim_incarnation(&node->swim), 7);
+    assert_int_equal(swim_incarnation(node->swim), 7);
     swim_node_receive_alive_with(node, 1, 8, 5, "");
-    assert_int_equal(swim_incarnation(&node->swim), 9);
+    assert_int_equal(swim_incarnation(node->swim), 9);
     swim_node_free(node);
 }
 
@@ -645,8 +645,8 @@ TEST(the_own_incarnation_never_wraps)
 {
     struct swim_node *node = among(3);
     for (int i = 0; i < 2; i++)
-        swim_next_incarnation(&node->swim, UINT32_MAX - 1);
-    assert_int_equal(swim_incarnation(&node->swim), UINT32_MAX);
+        swim_next_incarnation(node->swim, UINT32_MAX - 1);
+    assert_int_equal(swim_incarnation(node->swim), UINT32_MAX);
     swim_node_free(node);
 }
 
@@ -654,16 +654,16 @@ TEST(who_leaves_refutes_nothing)
 {
     struct swim_node *node = among(10);
     node->auto_ack = true;
-    swim_leave(&node->swim, S(5));
+    swim_leave(node->swim, S(5));
     swim_node_drain(node);
-    uint32_t incarnation = swim_incarnation(&node->swim);
+    uint32_t incarnation = swim_incarnation(node->swim);
     assert_int_equal(swim_node_last_sent(node, MESSAGE_DEAD, 1)->incarnation, incarnation);
     assert_string_equal(swim_node_last_sent(node, MESSAGE_DEAD, 1)->from, "m1");
     swim_node_receive_suspect(node, 1, incarnation, 3);
     swim_node_receive_dead(node, 1, incarnation, 3);
     swim_node_receive_alive(node, 1, incarnation + 1);
     swim_node_run(node, S(5));
-    assert_int_equal(swim_incarnation(&node->swim), incarnation);
+    assert_int_equal(swim_incarnation(node->swim), incarnation);
     assert_int_equal(swim_node_state_of(node, 1), NODE_LEFT);
     assert_int_equal(swim_node_count_sent(node, MESSAGE_ALIVE, 1), 0);
     swim_node_free(node);
@@ -691,7 +691,7 @@ TEST(a_state_exchange_accuses_nobody_of_being_dead_at_once)
         swim_node_receive_state(node, 2, 1, told[i]);
         assert_int_equal(swim_node_state_of(node, 2), seen[i]);
         swim_node_receive_state(node, 1, 3, told[i]); /* and of ourselves */
-        assert_int_equal(swim_incarnation(&node->swim), 4);
+        assert_int_equal(swim_incarnation(node->swim), 4);
         assert_int_equal(swim_node_state_of(node, 1), NODE_ALIVE);
         swim_node_free(node);
     }
@@ -850,9 +850,9 @@ TEST(a_damaged_datagram_is_a_warning)
     endpoint_from_text(&from, "10.0.0.2", 7946);
     for (enum log_level level = LOG_LEVEL_INFO; level <= LOG_LEVEL_ERR; level++) {
         struct swim_node *node = among(3);
-        node->swim.config.log_level = level;
+        node->core.log_level = level;
         buffer_reset(&node->log);
-        swim_packet(&node->swim, &from, span_make(damaged, sizeof damaged));
+        swim_packet(node->swim, &from, span_make(damaged, sizeof damaged));
         swim_node_drain(node);
         assert_int_equal(node->log.size > 0, level <= LOG_LEVEL_WARN);
         swim_node_free(node);
@@ -870,7 +870,7 @@ TEST(old_helpers_are_asked_for_no_nack_and_old_members_are_not_pinged_by_tcp)
         assert_int_equal(swim_node_next_sent(node, MESSAGE_INDIRECT_PING)->nack, version >= 4);
         assert_int_equal(node->opened_count, version >= 3);
         swim_node_run(node, MS(600));
-        assert_int_equal(node->swim.health, 1); /* no nack came, or none was to come */
+        assert_int_equal(node->swim->health, 1); /* no nack came, or none was to come */
         swim_node_free(node);
     }
 }
@@ -892,7 +892,7 @@ TEST(news_of_a_known_member_needs_no_versions)
 
 static bool is_known(const struct swim_node *node, const char *name)
 {
-    return member_table_find(&node->swim.table, span_text(name)) != MEMBER_NONE;
+    return member_table_find(&node->core.table, span_text(name)) != MEMBER_NONE;
 }
 
 TEST(who_is_gone_is_forgotten_when_no_gossip_goes_to_it_any_more)
@@ -915,7 +915,7 @@ TEST(who_is_gone_is_forgotten_when_no_gossip_goes_to_it_any_more)
 TEST(news_rides_on_the_members_own_pings)
 {
     struct swim_node *node = among(5);
-    node->swim.config.gossip_interval = 0;
+    node->swim->config.gossip_interval = 0;
     swim_node_receive_alive(node, 2, 2);
     const struct sent_message *ping = swim_node_next_sent(node, MESSAGE_PING);
     assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 2)->datagram, ping->datagram);
@@ -938,7 +938,7 @@ TEST(a_member_that_is_left_alone_forgets_the_others_too)
     swim_node_receive_dead(node, 3, 1, 2);
     swim_node_run(node, S(40));
     assert_false(is_known(node, "m2") || is_known(node, "m3"));
-    assert_int_equal(swim_queue_depth(&node->swim), 1); /* itself */
+    assert_int_equal(swim_queue_depth(node->swim), 1); /* itself */
     swim_node_free(node);
 }
 

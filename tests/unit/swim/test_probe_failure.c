@@ -216,17 +216,17 @@ TEST(a_probe_closes_no_stream_but_its_own)
     endpoint_from_text(&from, "10.0.0.9", 7946);
     for (int called = 0; called < 2; called++) {
         struct swim_node *node = swim_node_new(1, NULL);
-        uint32_t foreign = swim_stream_accepted(&node->swim, &from);
+        uint32_t foreign = swim_stream_accepted(node->swim, &from);
         assert_int_equal(foreign, 1);
         swim_node_receive_alive(node, 2, 1);
         uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
         if (called)
             swim_node_run(node, NANOSECONDS_PER_S / 2);
-        uint32_t own = node->swim.probe.stream;
+        uint32_t own = node->swim->probe.stream;
         assert_int_equal(own > 0, called);
         swim_node_receive_ack(node, 2, sequence);
-        assert_non_null(number_map_find(&node->swim.streams, foreign));
-        assert_null(number_map_find(&node->swim.streams, own));
+        assert_non_null(number_map_find(&node->swim->streams, foreign));
+        assert_null(number_map_find(&node->swim->streams, own));
         swim_node_free(node);
     }
 }
@@ -242,7 +242,7 @@ TEST(who_stood_still_for_half_a_probe_timeout_begins_the_probe_again)
         swim_node_stall(node, (500 + late_ms[i]) * NANOSECONDS_PER_MS);
         assert_int_equal(swim_node_count_sent(node, MESSAGE_PING, 0), i);
         assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, 0), i ? 0 : 3);
-        assert_int_equal(node->swim.health, i);
+        assert_int_equal(node->swim->health, i);
         swim_node_free(node);
     }
 }
@@ -255,7 +255,7 @@ TEST(who_wakes_up_to_the_news_of_a_death_probes_the_dead_no_more)
         swim_node_add_peers(node, 2);
         swim_node_next_sent(node, MESSAGE_PING);
         swim_node_clear(node);
-        node->swim.now += 800 * NANOSECONDS_PER_MS;
+        node->core.now += 800 * NANOSECONDS_PER_MS;
         if (died)
             swim_node_receive_dead(node, 2, 1, 3);
         swim_node_stall(node, 0);
@@ -284,7 +284,7 @@ TEST(who_leaves_during_a_probe_is_blamed_for_no_silence)
     swim_node_receive_dead(node, 2, 1, 2);
     swim_node_run(node, 2 * NANOSECONDS_PER_S);
     assert_int_equal(node->opened_count, 0);
-    assert_int_equal(node->swim.health, 0);
+    assert_int_equal(node->swim->health, 0);
     assert_null(strstr(buffer_text(&node->log), "Suspect"));
     assert_null(strstr(buffer_text(&node->log), "Failed UDP ping"));
     swim_node_free(node);
@@ -323,10 +323,10 @@ TEST(an_ack_on_a_stream_counts_for_its_own_ping_only)
                                       swim_node_next_sent(node, MESSAGE_PING)->sequence + wrong};
         swim_node_run(node, NANOSECONDS_PER_S / 2);
         assert_int_equal(node->opened_count, 1);
-        swim_stream_opened(&node->swim, node->opened[0].stream);
+        swim_stream_opened(node->swim, node->opened[0].stream);
         buffer_init(&bytes, 256);
         message_write(&bytes, MESSAGE_ACK, &ack_structure, &ack);
-        swim_stream_data(&node->swim, node->opened[0].stream, buffer_span(&bytes));
+        swim_stream_data(node->swim, node->opened[0].stream, buffer_span(&bytes));
         buffer_fini(&bytes);
         swim_node_drain(node);
         swim_node_run(node, NANOSECONDS_PER_S * 6 / 10);
@@ -340,11 +340,11 @@ static void answers_by_tcp(struct swim_node *node, uint32_t sequence)
 {
     struct ack_message ack = {.sequence = sequence};
     struct buffer bytes;
-    uint32_t stream = node->swim.probe.stream;
+    uint32_t stream = node->swim->probe.stream;
     buffer_init(&bytes, 256);
     message_write(&bytes, MESSAGE_ACK, &ack_structure, &ack);
-    swim_stream_opened(&node->swim, stream);
-    swim_stream_data(&node->swim, stream, buffer_span(&bytes));
+    swim_stream_opened(node->swim, stream);
+    swim_stream_data(node->swim, stream, buffer_span(&bytes));
     buffer_fini(&bytes);
     swim_node_drain(node);
 }
@@ -370,7 +370,7 @@ TEST(a_ping_by_tcp_names_the_member_that_is_meant)
     swim_node_add_peers(node, 2);
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_run(node, NANOSECONDS_PER_S / 2);
-    swim_stream_opened(&node->swim, node->opened[0].stream);
+    swim_stream_opened(node->swim, node->opened[0].stream);
     swim_node_drain(node);
     struct span written = buffer_span(&node->written);
     assert_int_equal(written.data[0], MESSAGE_PING);

@@ -46,7 +46,7 @@ static void add_member(struct buffer *list, uint32_t member, enum node_state sta
 static void end_list(struct swim_node *node, struct buffer *list, uint32_t stream)
 {
     buffer_append_u8(list, 's');
-    swim_stream_data(&node->swim, stream, buffer_span(list));
+    swim_stream_data(node->swim, stream, buffer_span(list));
     buffer_fini(list);
     swim_node_drain(node);
 }
@@ -65,8 +65,8 @@ static uint32_t calls(struct swim_node *node)
 {
     struct endpoint to;
     endpoint_from_text(&to, "10.0.0.2", 7946);
-    uint32_t stream = swim_join(&node->swim, &to, S(1), node->swim.config.tcp_timeout);
-    swim_stream_opened(&node->swim, stream);
+    uint32_t stream = swim_join(node->swim, &to, S(1), node->swim->config.tcp_timeout);
+    swim_stream_opened(node->swim, stream);
     swim_node_drain(node);
     return stream;
 }
@@ -75,7 +75,7 @@ static uint32_t is_called(struct swim_node *node)
 {
     struct endpoint from;
     endpoint_from_text(&from, "10.0.0.2", 7946);
-    return swim_stream_accepted(&node->swim, &from);
+    return swim_stream_accepted(node->swim, &from);
 }
 
 /* --- joins --- */
@@ -91,10 +91,10 @@ TEST(a_join_reports_the_living_members_that_it_brought)
         add_member(&list, member, NODE_ALIVE, 1);
     add_member(&list, 5, NODE_DEAD, 1);
     end_list(node, &list, stream);
-    const struct effect *done = swim_node_report(node, EFFECT_SWIM_SYNC_DONE);
-    assert_int_equal(done->sync.sync, stream);
-    assert_true(done->sync.ok && !done->sync.self);
-    assert_int_equal(done->sync.new_members, 2);
+    const struct effect *done = swim_node_report(node, EFFECT_SWIM_JOIN_DONE);
+    assert_int_equal(done->join.stream, stream);
+    assert_true(done->join.ok && !done->join.self);
+    assert_int_equal(done->join.new_members, 2);
     swim_node_free(node);
 }
 
@@ -107,7 +107,7 @@ TEST(a_join_to_members_that_cannot_speak_with_this_one_fails)
         begin_list(&list, 1, false);
         add_member(&list, 2, NODE_ALIVE, protocol_min);
         end_list(node, &list, stream);
-        assert_int_equal(swim_node_report(node, EFFECT_SWIM_SYNC_DONE)->sync.ok, protocol_min == 2);
+        assert_int_equal(swim_node_report(node, EFFECT_SWIM_JOIN_DONE)->join.ok, protocol_min == 2);
         swim_node_free(node);
     }
 }
@@ -122,14 +122,14 @@ TEST(a_join_that_leads_back_to_the_member_itself_says_so)
         buffer_init(&sent, 4096);
         buffer_append_span(&sent, buffer_span(&node->written));
         if (led_back) {
-            swim_stream_data(&node->swim, is_called(node), buffer_span(&sent));
+            swim_stream_data(node->swim, is_called(node), buffer_span(&sent));
             swim_node_drain(node);
             buffer_reset(&sent);
             buffer_append_span(&sent, buffer_span(&node->written));
         }
-        swim_stream_data(&node->swim, stream, buffer_span(&sent));
+        swim_stream_data(node->swim, stream, buffer_span(&sent));
         swim_node_drain(node);
-        assert_int_equal(swim_node_report(node, EFFECT_SWIM_SYNC_DONE)->sync.self, led_back);
+        assert_int_equal(swim_node_report(node, EFFECT_SWIM_JOIN_DONE)->join.self, led_back);
         buffer_fini(&sent);
         swim_node_free(node);
     }
@@ -193,8 +193,8 @@ TEST(a_member_that_is_listed_as_dead_elsewhere_refutes_and_asks_there)
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 3);
     hears_of(node, 1, 101, NODE_DEAD);
-    assert_int_equal(swim_incarnation(&node->swim), 2);
-    assert_true(timer_armed(&node->swim.move.inquiry.timer));
+    assert_int_equal(swim_incarnation(node->swim), 2);
+    assert_true(timer_armed(&node->swim->move.inquiry.timer));
     swim_node_free(node);
 }
 
@@ -205,7 +205,7 @@ TEST(an_unknown_suspect_is_taken_in_by_a_newcomer_only)
     swim_node_receive_state(node, 5, 1, NODE_SUSPECT);
     assert_int_equal(swim_node_state_of(node, 5), NODE_SUSPECT);
     swim_node_receive_state(node, 6, 1, NODE_SUSPECT);
-    assert_int_equal(member_table_find(&node->swim.table, span_text("m6")), MEMBER_NONE);
+    assert_int_equal(member_table_find(&node->core.table, span_text("m6")), MEMBER_NONE);
     swim_node_free(node);
 }
 
@@ -213,18 +213,18 @@ TEST(a_long_list_leaves_time_for_other_work)
 {
     enum { MEMBERS = 3000 };
     struct swim_node *node = swim_node_new(1, NULL);
-    uint32_t stream = calls(node), known = node->swim.table.swim_count;
+    uint32_t stream = calls(node), known = node->core.table.swim_count;
     hears_list(node, stream, 2, MEMBERS + 1, false);
-    swim_stream_failed(&node->swim, stream, "connection reset by peer"); /* it has all */
-    while (node->reports[EFFECT_SWIM_SYNC_DONE].count == 0) {
-        assert_true(node->swim.table.swim_count - known <= MERGE_SLICE);
-        known = node->swim.table.swim_count;
-        assert_true(timer_heap_next(&node->swim.timers) <= node->swim.now);
-        swim_fire(&node->swim, timer_heap_expire(&node->swim.timers, node->swim.now));
+    swim_stream_failed(node->swim, stream, "connection reset by peer"); /* it has all */
+    while (node->reports[EFFECT_SWIM_JOIN_DONE].count == 0) {
+        assert_true(node->core.table.swim_count - known <= MERGE_SLICE);
+        known = node->core.table.swim_count;
+        assert_true(timer_heap_next(&node->core.timers) <= node->core.now);
+        swim_fire(node->swim, timer_heap_expire(&node->core.timers, node->core.now));
         swim_node_drain(node);
     }
-    assert_int_equal(node->swim.table.swim_count, 1 + MEMBERS);
-    assert_int_equal(swim_node_report(node, EFFECT_SWIM_SYNC_DONE)->sync.new_members, MEMBERS);
+    assert_int_equal(node->core.table.swim_count, 1 + MEMBERS);
+    assert_int_equal(swim_node_report(node, EFFECT_SWIM_JOIN_DONE)->join.new_members, MEMBERS);
     swim_node_free(node);
 }
 
@@ -253,7 +253,7 @@ TEST(who_leaves_exchanges_no_states)
         swim_node_add_peers(node, 3);
         node->auto_ack = true;
         if (leaves)
-            swim_leave(&node->swim, S(5));
+            swim_leave(node->swim, S(5));
         swim_node_run(node, S(60));
         assert_int_equal(node->opened_count > 0, !leaves);
         swim_node_free(node);

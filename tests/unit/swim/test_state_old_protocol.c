@@ -47,7 +47,7 @@ TEST(a_state_without_a_port_means_the_usual_one)
     message_write(&bytes, MESSAGE_PUSH_PULL, &push_pull_header_structure, &header);
     msgpack_write_structure(&bytes, &push_node_state_structure, MSGPACK_GOSSIP, &entry);
     endpoint_from_text(&from, "10.0.0.2", 7950);
-    swim_stream_data(&node->swim, swim_stream_accepted(&node->swim, &from), buffer_span(&bytes));
+    swim_stream_data(node->swim, swim_stream_accepted(node->swim, &from), buffer_span(&bytes));
     swim_node_drain(node);
     buffer_fini(&bytes);
     assert_port(node);

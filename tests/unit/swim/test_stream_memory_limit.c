@@ -3,7 +3,7 @@
 #include "unit_test.h"
 
 #include "swim_node.h"
-#include "swim.h"
+#include "swim_internal.h"
 
 enum { LIMIT = 10000, HOG = 8, OTHER = 9 };
 
@@ -28,7 +28,7 @@ static struct swim_node *with_limit(void)
 
 static void feed(struct swim_node *node, uint32_t stream, struct span bytes)
 {
-    swim_stream_data(&node->swim, stream, bytes);
+    swim_stream_data(node->swim, stream, bytes);
     swim_node_drain(node);
 }
 
@@ -45,7 +45,7 @@ static uint32_t stream_of(struct swim_node *node, uint8_t source, size_t size)
     msgpack_write_raw_text(&bytes, "Name");
     buffer_append_span(&bytes, span_make((const uint8_t[]){0xdb, 0, 0, 0x7f, 0xff}, 5));
     buffer_append_span(&bytes, span_make(filling, size - bytes.size));
-    uint32_t stream = swim_stream_accepted(&node->swim, &from);
+    uint32_t stream = swim_stream_accepted(node->swim, &from);
     assert_int_not_equal(stream, 0);
     feed(node, stream, buffer_span(&bytes));
     buffer_fini(&bytes);
@@ -54,7 +54,7 @@ static uint32_t stream_of(struct swim_node *node, uint8_t source, size_t size)
 
 static bool is_open(const struct swim_node *node, uint32_t stream)
 {
-    return number_map_find(&node->swim.streams, stream) != NULL;
+    return number_map_find(&node->swim->streams, stream) != NULL;
 }
 
 TEST(streams_may_hold_as_much_as_the_limit)
@@ -74,10 +74,10 @@ TEST(what_streams_held_that_are_over_counts_no_more)
     for (int i = 0; i < 5; i++) {
         uint32_t stream = stream_of(node, HOG, 6000);
         assert_true(is_open(node, stream));
-        swim_stream_failed(&node->swim, stream, "connection reset by peer");
+        swim_stream_failed(node->swim, stream, "connection reset by peer");
         swim_node_drain(node);
     }
-    assert_int_equal(node->swim.stream_bytes, 0);
+    assert_int_equal(node->swim->stream_bytes, 0);
     swim_node_free(node);
 }
 
@@ -102,7 +102,7 @@ TEST(as_many_streams_end_as_are_needed)
     assert_true(is_open(node, other));
     assert_int_equal(
         is_open(node, streams[0]) + is_open(node, streams[1]) + is_open(node, streams[2]), 1);
-    assert_int_equal(node->swim.stream_bytes, 8000);
+    assert_int_equal(node->swim->stream_bytes, 8000);
     swim_node_free(node);
 }
 
@@ -112,6 +112,6 @@ TEST(a_stream_that_holds_most_itself_ends)
     uint32_t small = stream_of(node, OTHER, 4000), large = stream_of(node, HOG, 6001);
     assert_true(is_open(node, small));
     assert_false(is_open(node, large));
-    assert_int_equal(node->swim.stream_bytes, 4000);
+    assert_int_equal(node->swim->stream_bytes, 4000);
     swim_node_free(node);
 }

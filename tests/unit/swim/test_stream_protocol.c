@@ -23,7 +23,7 @@ static uint32_t is_called(struct swim_node *node)
 {
     struct endpoint from;
     endpoint_from_text(&from, "10.0.0.9", 40000);
-    uint32_t stream = swim_stream_accepted(&node->swim, &from);
+    uint32_t stream = swim_stream_accepted(node->swim, &from);
     swim_node_drain(node);
     return stream;
 }
@@ -32,14 +32,14 @@ static uint32_t calls(struct swim_node *node)
 {
     struct endpoint to;
     endpoint_from_text(&to, "10.0.0.2", 7946);
-    uint32_t stream = swim_join(&node->swim, &to, S(3), node->swim.config.tcp_timeout);
+    uint32_t stream = swim_join(node->swim, &to, S(3), node->swim->config.tcp_timeout);
     swim_node_drain(node);
     return stream;
 }
 
 static void hears(struct swim_node *node, uint32_t stream, struct buffer *bytes)
 {
-    swim_stream_data(&node->swim, stream, buffer_span(bytes));
+    swim_stream_data(node->swim, stream, buffer_span(bytes));
     buffer_fini(bytes);
     swim_node_drain(node);
 }
@@ -75,7 +75,7 @@ TEST(a_ping_on_a_stream_is_answered_under_the_own_name_or_none)
             assert_int_equal(ack.sequence, 77);
         }
         assert_int_equal(node->closed, stream);
-        assert_int_equal(node->swim.streams.count, 0);
+        assert_int_equal(node->swim->streams.count, 0);
     }
     swim_node_free(node);
 }
@@ -108,7 +108,7 @@ TEST(a_browser_is_answered_in_http_and_nobody_else)
     for (size_t i = 0; i < 2; i++) {
         struct swim_node *node = quiet_member(0);
         uint32_t stream = is_called(node);
-        swim_stream_data(&node->swim, stream, span_text(callers[i].sent));
+        swim_stream_data(node->swim, stream, span_text(callers[i].sent));
         swim_node_drain(node);
         size_t size = strlen(callers[i].answer);
         assert_int_equal(node->written.size > 0, size > 0);
@@ -123,12 +123,12 @@ TEST(a_browser_is_answered_in_http_and_nobody_else)
 TEST(who_only_looks_whether_the_port_is_open_causes_no_line)
 {
     struct swim_node *node = quiet_member(0);
-    node->swim.config.log_level = LOG_LEVEL_INFO;
+    node->core.log_level = LOG_LEVEL_INFO;
     buffer_reset(&node->log);
-    swim_stream_ended(&node->swim, is_called(node));
-    swim_stream_failed(&node->swim, is_called(node), "connection reset by peer");
+    swim_stream_ended(node->swim, is_called(node));
+    swim_stream_failed(node->swim, is_called(node), "connection reset by peer");
     swim_node_drain(node);
-    assert_int_equal(node->swim.streams.count, 0);
+    assert_int_equal(node->swim->streams.count, 0);
     assert_int_equal(node->log.size, 0);
     swim_node_free(node);
 }
@@ -139,11 +139,11 @@ TEST(a_join_reports_what_the_other_side_objects_to)
     struct error_message error = {.error = span_text("remote state is encrypted")};
     struct buffer bytes;
     uint32_t stream = calls(node);
-    swim_stream_opened(&node->swim, stream);
+    swim_stream_opened(node->swim, stream);
     buffer_init(&bytes, 256);
     message_write(&bytes, MESSAGE_ERROR, &error_structure, &error);
     hears(node, stream, &bytes);
-    assert_false(swim_node_report(node, EFFECT_SWIM_SYNC_DONE)->sync.ok);
+    assert_false(swim_node_report(node, EFFECT_SWIM_JOIN_DONE)->join.ok);
     assert_string_equal(buffer_text(&node->join_error), "remote error: remote state is encrypted");
     swim_node_free(node);
 }
@@ -168,11 +168,11 @@ TEST(a_join_waits_for_the_connection_and_then_for_the_answer)
         uint32_t stream = calls(node);
         swim_node_run(node, S(2));
         if (opened)
-            swim_stream_opened(&node->swim, stream);
+            swim_stream_opened(node->swim, stream);
         swim_node_run(node, opened ? S(10) - 1 : S(1) - 1);
-        assert_int_equal(node->reports[EFFECT_SWIM_SYNC_DONE].count, 0);
+        assert_int_equal(node->reports[EFFECT_SWIM_JOIN_DONE].count, 0);
         swim_node_run(node, 1);
-        assert_false(swim_node_report(node, EFFECT_SWIM_SYNC_DONE)->sync.ok);
+        assert_false(swim_node_report(node, EFFECT_SWIM_JOIN_DONE)->join.ok);
         assert_int_equal(node->closed, stream);
         swim_node_free(node);
     }
@@ -182,13 +182,13 @@ TEST(a_join_can_be_called_off_until_it_is_connected)
 {
     struct swim_node *node = quiet_member(0);
     uint32_t first = calls(node), second = calls(node);
-    swim_stream_opened(&node->swim, second);
-    assert_true(swim_cancel_join(&node->swim, first));
-    assert_false(swim_cancel_join(&node->swim, second));
+    swim_stream_opened(node->swim, second);
+    assert_true(swim_cancel_join(node->swim, first));
+    assert_false(swim_cancel_join(node->swim, second));
     swim_node_drain(node);
     assert_int_equal(node->closed, first);
-    assert_int_equal(node->swim.streams.count, 1);
-    assert_int_equal(node->reports[EFFECT_SWIM_SYNC_DONE].count, 0);
+    assert_int_equal(node->swim->streams.count, 1);
+    assert_int_equal(node->reports[EFFECT_SWIM_JOIN_DONE].count, 0);
     swim_node_free(node);
 }
 
@@ -197,7 +197,7 @@ TEST(a_quarter_of_the_streams_is_kept_for_the_members_own_calls)
     struct swim_node *node = quiet_member(8);
     for (int i = 0; i < 20; i++)
         is_called(node);
-    assert_int_equal(node->swim.streams.count, 6);
+    assert_int_equal(node->swim->streams.count, 6);
     assert_true(calls(node) != 0 && calls(node) != 0);
     assert_int_equal(calls(node), 0);
     swim_node_free(node);
@@ -221,9 +221,9 @@ TEST(a_large_state_causes_one_warning_however_it_comes)
     config.keyring = keyring;
     struct swim_node *node = swim_node_new(1, &config);
     uint32_t stream = is_called(node);
-    swim_stream_data(&node->swim, stream, span_make(frame, sizeof frame));
+    swim_stream_data(node->swim, stream, span_make(frame, sizeof frame));
     for (int i = 0; i < 5; i++)
-        swim_stream_data(&node->swim, stream, span_text("more"));
+        swim_stream_data(node->swim, stream, span_text("more"));
     swim_node_drain(node);
     assert_int_equal(lines_with(node, "Remote node state size is"), 1);
     swim_node_free(node);

@@ -38,7 +38,7 @@ TEST(a_late_accuser_leaves_the_suspect_the_time_to_answer)
     swim_node_receive_suspect(node, 2, 1, 4);
     swim_node_receive_suspect(node, 2, 1, 5); /* with these it had 4 s, which are over */
     /* A timer in the past would be reported as a standstill of the process. */
-    assert_true(timer_heap_next(&node->swim.timers) >= node->swim.now);
+    assert_true(timer_heap_next(&node->core.timers) >= node->core.now);
     swim_node_run(node, MS(1));
     swim_node_run(node, MS(498));
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
@@ -95,7 +95,7 @@ static struct swim_node *without_gossip(void)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 10);
-    node->swim.config.gossip_interval = 0;
+    node->swim->config.gossip_interval = 0;
     return node;
 }
 
@@ -120,7 +120,7 @@ TEST(an_accuser_that_accuses_itself_is_answered_directly)
     }
     swim_node_receive_dead(node, 1, 1, 3);
     assert_int_equal(node->sent_count, 1);
-    swim_leave(&node->swim, MS(5000));
+    swim_leave(node->swim, MS(5000));
     swim_node_drain(node);
     swim_node_clear(node);
     accuses(node, "m1", "m3", 3);
@@ -150,7 +150,7 @@ TEST(a_suspect_that_answers_has_as_much_time_again)
     for (int rounds = 0; rounds < 3; rounds++) {
         swim_node_run(node, MS(3550));
         const struct sent_message *ping = swim_node_last_sent(node, MESSAGE_PING, 2);
-        assert_true(node->swim.now - ping->at <= MS(50));
+        assert_true(node->core.now - ping->at <= MS(50));
         swim_node_receive_ack(node, 2, ping->sequence);
     }
     swim_node_run(node, MS(3900));
@@ -170,6 +170,6 @@ TEST(an_accuser_after_the_warning_takes_no_time_from_the_suspect)
     swim_node_run(node, MS(9));
     swim_node_receive_alive(node, 2, 2);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
-    assert_int_equal(node->swim.metrics.dead, 0);
+    assert_int_equal(node->swim->metrics.dead, 0);
     swim_node_free(node);
 }

@@ -17,21 +17,21 @@ static struct swim_node *among(uint32_t last, bool gossips)
     struct swim_node *node = swim_node_new(1, &config);
     if (last > 1)
         swim_node_add_peers(node, last);
-    node->swim.config.probe_interval = S(1); /* from which suspicions have their times */
+    node->swim->config.probe_interval = S(1); /* from which suspicions have their times */
     if (!gossips)
-        node->swim.config.gossip_interval = 0;
+        node->swim->config.gossip_interval = 0;
     return node;
 }
 
 static void leaves(struct swim_node *node)
 {
-    swim_leave(&node->swim, S(5));
+    swim_leave(node->swim, S(5));
     swim_node_drain(node);
 }
 
 static void changes_tags(struct swim_node *node, const char *meta)
 {
-    assert_true(swim_update_meta(&node->swim, span_text(meta), S(5)));
+    assert_true(swim_update_meta(node->swim, span_text(meta), S(5)));
     swim_node_drain(node);
 }
 
@@ -98,11 +98,11 @@ TEST(new_tags_have_a_higher_incarnation_and_are_passed_on)
     struct swim_node *node = among(4, true);
     changes_tags(node, "new");
     assert_int_equal(swim_node_report(node, EFFECT_SWIM_UPDATE)->swim_member.member,
-                     node->swim.self);
+                     node->core.self);
     assert_int_equal(node->reports[EFFECT_SWIM_UPDATED].count, 0);
     swim_node_run(node, S(3));
     assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 1)->incarnation, 2);
-    assert_true(span_equal_text(swim_own_alive(&node->swim).meta, "new"));
+    assert_true(span_equal_text(swim_own_alive(node->swim).meta, "new"));
     assert_int_equal(node->reports[EFFECT_SWIM_UPDATED].count, 1);
     assert_false(swim_node_report(node, EFFECT_SWIM_UPDATED)->broadcast.timed_out);
     swim_node_run(node, S(10));

@@ -4,7 +4,7 @@
 #include "broadcast_queue.h"
 #include "member_table.h"
 #include "suspicion.h"
-#include "swim.h"
+#include "swim_internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,7 +45,7 @@ static void draw(struct broadcast_queue *queue, size_t limit, uint32_t transmits
 {
     drawn->count = 0;
     drawn->limit = 600;
-    broadcast_queue_draw(queue, 2, limit, transmits, note, drawn);
+    broadcast_queue_fill(queue, 2, limit, transmits, note, drawn);
 }
 
 TEST(what_was_sent_least_goes_first_then_what_is_longest)
@@ -123,7 +123,7 @@ TEST(a_writer_that_is_full_loses_nothing)
     broadcast_queue_init(&queue, count_finished, NULL);
     add(&queue, 1, 50);
     add(&queue, 2, 50);
-    broadcast_queue_draw(&queue, 2, 1000, 9, note, &drawn);
+    broadcast_queue_fill(&queue, 2, 1000, 9, note, &drawn);
     assert_int_equal(drawn.count, 1);
     assert_int_equal(queue.count, 2);
     draw(&queue, 1000, 9, &drawn);
@@ -516,8 +516,9 @@ TEST(effects_come_in_their_order_with_what_they_point_to)
     for (int round = 0; round < 2; round++) {
         for (int i = 0; i < LINES; i++) {
             outbox_log(&outbox, i % 2 ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "line %d", i);
-            outbox_add(&outbox, (struct effect){
-                                    .kind = EFFECT_SWIM_NAMESAKE}); /* is for the Serf layer only */
+            outbox_add(&outbox,
+                       (struct effect){
+                           .kind = EFFECT_SWIM_DUPLICATE_NAME}); /* is for the Serf layer only */
         }
         for (int i = 0; i < LINES; i++) {
             char text[16];

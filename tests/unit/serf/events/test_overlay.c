@@ -541,7 +541,7 @@ TEST(a_datagram_takes_all_messages_that_have_room)
         assert_int_equal(node->sent_count, 2 * CIRCLE_COUNT);
         assert_int_equal(node->sent[0].datagram == node->sent[1].datagram,
                          bytes.size + 2 * USER_MESSAGE_OVERHEAD <=
-                             swim_gossip_limit(&node->serf->swim));
+                             swim_gossip_limit(node->serf->swim));
         buffer_fini(&bytes);
         serf_node_free(node);
     }

@@ -4,7 +4,7 @@
 #include "base64.h"
 #include "serf_message.h"
 #include "snapshot.h"
-#include "swim.h"
+#include "swim_internal.h"
 #include "virtual_network.h"
 
 #include <stdio.h>

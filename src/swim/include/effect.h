@@ -22,11 +22,6 @@ enum member_status {
 /* "none", "alive", "leaving", "left", "failed". */
 const char *member_status_name(enum member_status status);
 
-/* A bit of the highest protocol version that a member understands: it takes part in the circle that
- * user events and queries travel (the Serf layer's circle.c). Of all members' highest versions only
- * the smallest matters to others, and that of Serf has no such bit. */
-enum { VERSION_CIRCLE = 0x40 };
-
 /* Spans are borrowed from the core, until the next call into it. */
 struct member_view {
     struct span name;
@@ -34,7 +29,7 @@ struct member_view {
     struct span address;             /* the 4 or 16 bytes as they travel */
     struct span meta;                /* encoded tags: see tag_reader */
     uint8_t versions[VERSIONS_SIZE]; /* protocol min, max, current; delegate min, max, current;
-                                        without VERSION_CIRCLE */
+                                        without VSN_FLAG_OVERLAY */
     enum member_status status;
     uint8_t only_tcp; /* its last probe, or last two, that it answered over TCP only */
     uint64_t age;     /* nanoseconds since it joined, left or failed, to about 67 ms */
@@ -78,11 +73,11 @@ enum effect_kind {
     EFFECT_SWIM_CONFLICT,
     EFFECT_SWIM_USER_MESSAGE,
     EFFECT_SWIM_REMOTE_STATE,
-    EFFECT_SWIM_SYNC_DONE,
+    EFFECT_SWIM_JOIN_DONE,
     EFFECT_SWIM_LEFT,
     EFFECT_SWIM_UPDATED,
-    EFFECT_SWIM_ANSWERED, /* an inquiry of the Serf layer has got its answer */
-    EFFECT_SWIM_NAMESAKE, /* somebody answers to our name at another address */
+    EFFECT_SWIM_IDENTITY_PROBED, /* an identity probe of the Serf layer has ended */
+    EFFECT_SWIM_DUPLICATE_NAME,  /* somebody answers to our name at another address */
 };
 
 enum member_event_type {
@@ -196,20 +191,21 @@ struct effect {
         } conflict;
         struct { /* EFFECT_SWIM_USER_MESSAGE, _REMOTE_STATE */
             struct span bytes;
-            uint32_t sync; /* of _REMOTE_STATE: the exchange that brought it */
+            uint32_t stream; /* of _REMOTE_STATE: the exchange that brought it */
             struct endpoint from;
         } payload;
-        struct { /* EFFECT_SWIM_SYNC_DONE: a push/pull that serf asked for ended */
-            uint32_t sync;
+        struct { /* EFFECT_SWIM_JOIN_DONE: a push/pull that serf asked for ended */
+            uint32_t stream;
             bool ok;
             bool self;            /* it led back to this very member */
             bool refused;         /* somebody took the connection, and then it failed */
             uint32_t new_members; /* alive members first heard of through it */
             struct span error;
-        } sync;
-        struct { /* EFFECT_SWIM_ANSWERED */
-            uint32_t sequence;
-        } inquiry;
+        } join;
+        struct { /* EFFECT_SWIM_IDENTITY_PROBED */
+            uint32_t id;
+            bool answered;
+        } identity_probe;
         struct { /* EFFECT_SWIM_LEFT, _UPDATED: the broadcast is out, or its time was up */
             bool timed_out;
         } broadcast;

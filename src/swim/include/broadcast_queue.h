@@ -61,7 +61,7 @@ void broadcast_queue_fini(struct broadcast_queue *queue,
                           void (*drop)(void *context, const struct broadcast *item));
 
 /* Makes room for `count` items at once, if there is memory. */
-void broadcast_queue_expect(struct broadcast_queue *queue, uint32_t count);
+void broadcast_queue_reserve(struct broadcast_queue *queue, uint32_t count);
 
 /* Adds a copy of `item` (transmits 0, kind not 0, size at most BROADCAST_SIZE_MAX). Returns its
  * number, or BROADCAST_NONE when memory is out. */
@@ -78,7 +78,7 @@ void broadcast_queue_prune(struct broadcast_queue *queue, uint32_t maximum);
  * returns false when it has no room or no place for more, which ends the draw; that item stays.
  * Each item costs `overhead` + its size out of `limit`. An item whose transmissions reach
  * `transmit_limit` (at least 1) is finished. Returns the bytes used. */
-size_t broadcast_queue_draw(struct broadcast_queue *queue, size_t overhead, size_t limit,
+size_t broadcast_queue_fill(struct broadcast_queue *queue, size_t overhead, size_t limit,
                             uint32_t transmit_limit,
                             bool (*write)(void *context, const struct broadcast *item),
                             void *write_context);

@@ -35,7 +35,7 @@ struct member_record {
     struct atom *identity; /* NULL: a free slot */
     uint64_t status_ltime; /* Serf: Lamport time of the last intent */
     uint32_t incarnation;  /* core; of a free slot: the next free slot */
-    uint32_t changed;      /* core: coarse time of the last change of state, see swim_age */
+    uint32_t changed;      /* core: coarse time of the last change of state, see core_member_age */
     uint32_t broadcast;    /* core: its item in a broadcast queue, or BROADCAST_NONE */
     uint8_t state;         /* core: enum node_state; while suspect, a suspicion is running */
     uint8_t status;        /* Serf: enum member_status */
@@ -73,9 +73,9 @@ uint32_t member_table_find(const struct member_table *table, struct span name);
  * either. Whoever has several names can have these reads overlap: hash all names and expect their
  * places, then expect their records, then find them. */
 uint32_t member_table_hash(const struct member_table *table, struct span name);
-void member_table_expect_record(const struct member_table *table, uint32_t hash);
+void member_table_prefetch_record(const struct member_table *table, uint32_t hash);
 /* The same for a member that is probably new. */
-void member_table_expect_identity(const struct member_table *table, uint32_t hash);
+void member_table_prefetch_identity(const struct member_table *table, uint32_t hash);
 uint32_t member_table_find_hashed(const struct member_table *table, struct span name,
                                   uint32_t hash);
 
@@ -95,7 +95,7 @@ bool identity_is(const struct identity *identity, struct span address, uint16_t 
 uint32_t member_table_add(struct member_table *table, struct atom *identity);
 
 /* Makes room for `count` members at once, if there is memory. */
-void member_table_expect(struct member_table *table, uint32_t count);
+void member_table_reserve(struct member_table *table, uint32_t count);
 
 /* Gives the member another identity of the same name; takes over the reference. */
 void member_table_set_identity(struct member_table *table, uint32_t member, struct atom *identity);

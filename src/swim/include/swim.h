@@ -1,0 +1,201 @@
+/* The SWIM layer: cluster membership and failure detection, compatible with HashiCorp's memberlist
+ * (memberlist specification, sections 3, 6, 7 and 9). This header is its whole interface to the
+ * Serf layer. swim.c describes the design and lists the modules.
+ *
+ * The layer is a pure state machine. It reads the time from the shared context (core.h) and queues
+ * its output in the context's outbox: datagrams, stream operations and log lines for the driver,
+ * and reports (EFFECT_SWIM_*) for the Serf layer. Reports are queued instead of delivered by
+ * callback, so the Serf layer never runs while a table is half updated.
+ *
+ * Durations are nanoseconds. Spans are borrowed for the duration of the call. */
+#ifndef SWIM_SWIM_H
+#define SWIM_SWIM_H
+
+#include "core.h"
+#include "swim_metrics.h"
+
+struct swim;
+
+/* The bytes that a user message costs in a compound datagram besides its own: the part length and
+ * the type byte. */
+enum { USER_MESSAGE_OVERHEAD = 3 };
+
+/* Synchronous requests from the SWIM layer to the Serf layer (memberlist's Delegate and
+ * PingDelegate). A hook must not call any function that changes the SWIM layer. */
+struct swim_hooks {
+    void *context;
+    /* Adds queued user messages, each starting with MESSAGE_USER, to an outgoing datagram. Each one
+     * costs its size plus USER_MESSAGE_OVERHEAD out of `limit` bytes. Required. */
+    void (*broadcasts)(void *context, size_t limit, struct compound *compound);
+    /* Appends the Serf layer's part of a push/pull. Required. */
+    void (*local_state)(void *context, bool join, struct buffer *out);
+    /* Appends the payload of an outgoing ack. May be NULL. */
+    void (*ack_payload)(void *context, struct buffer *out);
+    /* Reports the round-trip time and ack payload of a successful direct probe. May be NULL. */
+    void (*ping_completed)(void *context, uint32_t member, uint64_t round_trip,
+                           struct span payload);
+};
+
+/* --- lifetime --- */
+
+/* Creates the layer on a fresh context, adds the local member to the table and starts the periodic
+ * timers. The caller has validated `config`. The context must outlive the layer. Returns NULL if
+ * memory runs out. */
+struct swim *swim_new(struct core *core, const struct swim_config *config,
+                      const struct swim_hooks *hooks);
+
+/* Frees the layer without canceling its timers, so core_fini must follow. Accepts NULL. */
+void swim_free(struct swim *swim);
+
+/* Aborts if the internal state is inconsistent. It takes time linear in the number of members, and
+ * is meant for simulators and fuzzers. */
+void swim_check_invariants(const struct swim *swim);
+
+/* --- input from the driver --- */
+
+/* Handles a received datagram. Malformed input is logged and dropped. */
+void swim_packet(struct swim *swim, const struct endpoint *from, struct span datagram);
+
+/* Reports that a datagram could not be sent. A probe of that address goes indirect at once. */
+void swim_packet_failed(struct swim *swim, const struct endpoint *to);
+
+/* Registers an incoming TCP connection. Returns its stream id, or 0 if the driver must close it. */
+uint32_t swim_stream_accepted(struct swim *swim, const struct endpoint *from);
+
+/* Events on a stream: the connection is established, it failed, bytes arrived, or the peer closed
+ * it. Ids of streams that are already closed are ignored. */
+void swim_stream_opened(struct swim *swim, uint32_t stream);
+void swim_stream_failed(struct swim *swim, uint32_t stream, const char *reason);
+void swim_stream_data(struct swim *swim, uint32_t stream, struct span bytes);
+void swim_stream_ended(struct swim *swim, uint32_t stream);
+
+/* Handles an expired timer whose kind is below TIMER_SERF. */
+void swim_fire(struct swim *swim, struct timer *timer);
+
+/* Reports that the process did not run for `duration`, by either the monotonic or the wall clock.
+ * The layer decides whether that was long enough to make the member list untrustworthy. */
+void swim_report_pause(struct swim *swim, uint64_t duration);
+
+/* --- push/pull --- */
+
+/* Starts a joining push/pull with an address. Returns the stream id, which EFFECT_SWIM_JOIN_DONE
+ * repeats, or 0 if no stream is available. `dial_timeout` limits the connection attempt, and
+ * `reply_timeout` the wait for the peer's state. */
+uint32_t swim_join(struct swim *swim, const struct endpoint *to, uint64_t dial_timeout,
+                   uint64_t reply_timeout);
+
+/* Cancels a join that is still connecting, without a report. Returns false if the local state was
+ * already sent; that join runs to its end. */
+bool swim_cancel_join(struct swim *swim, uint32_t stream);
+
+/* Every reason for a push/pull with a random member. */
+enum push_pull_reason {
+    PUSH_PULL_PERIODIC,       /* push_pull_interval has passed */
+    PUSH_PULL_CLUSTER_GREW,   /* many members joined at once, and gossip may have missed some */
+    PUSH_PULL_AFTER_PAUSE,    /* the process was paused, so its member list may be stale */
+    PUSH_PULL_MISSING_EVENTS, /* there is a gap in the Lamport times of the user events */
+    PUSH_PULL_AFTER_REJOIN,   /* a restarted member has met its peers by gossip only */
+};
+
+/* Schedules a push/pull with a random live member. Does nothing if push_pull_interval is 0. The
+ * caller rate limits its own requests. */
+void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason);
+
+/* Returns whether any peer's state has been received through a push/pull yet. */
+bool swim_has_remote_state(const struct swim *swim);
+
+/* --- the local member --- */
+
+/* Advertises new metadata of at most META_SIZE_MAX bytes. EFFECT_SWIM_UPDATED follows when the
+ * broadcast has been sent or `timeout` has passed. Returns false if memory runs out. */
+bool swim_update_meta(struct swim *swim, struct span meta, uint64_t timeout);
+
+/* Advertises a new address, and announces that the instance at the old one has left. Returns false,
+ * with nothing changed, if memory runs out. */
+bool swim_set_address(struct swim *swim, const struct endpoint *address);
+
+/* Prepares for swim_leave: stops any address change in progress, and speeds up gossip. */
+void swim_prepare_leave(struct swim *swim);
+
+/* Announces that the local member leaves, both directly to each member and by gossip.
+ * EFFECT_SWIM_LEFT follows when the broadcast has been sent or `timeout` has passed. */
+void swim_leave(struct swim *swim, uint64_t timeout);
+
+/* --- identity probes and duplicate names --- */
+
+struct identity_probe_schedule {
+    uint32_t pings;    /* at least 1; from the second one on, TCP is tried as well */
+    uint64_t interval; /* the wait after each ping */
+    bool indirect;     /* with the second ping, ask a few members to ping the address too */
+};
+
+/* Starts checking whether a member called `name` (1 to MEMBER_NAME_SIZE_MAX bytes) answers at
+ * `address`, which need not be in the table. `schedule` must outlive the probe. If `tcp_deadline`
+ * is not 0, a pending TCP ping may outlast the schedule until that time.
+ *
+ * Returns the probe's id, or 0 if memory runs out. The probe ends with exactly one
+ * EFFECT_SWIM_IDENTITY_PROBED unless it is canceled. The caller limits how many it starts. */
+uint32_t swim_identity_probe_start(struct swim *swim, struct span name,
+                                   const struct endpoint *address,
+                                   const struct identity_probe_schedule *schedule,
+                                   uint64_t tcp_deadline);
+
+/* Cancels a probe without a report. Does nothing if it has already ended, in which case its report
+ * may still be in the outbox. */
+void swim_identity_probe_cancel(struct swim *swim, uint32_t id);
+
+/* Gets the other address at which peers last listed the local member's name: that of a previous
+ * instance, or of a member with a duplicate name. Returns false if there has never been one. */
+bool swim_conflicting_address(const struct swim *swim, struct endpoint *address);
+
+/* Probes the conflicting address again after `delay`, and re-announces the local member's own.
+ * EFFECT_SWIM_DUPLICATE_NAME follows if the other member still answers. */
+void swim_recheck_duplicate_name(struct swim *swim, uint64_t delay);
+
+/* --- user messages and gossip --- */
+
+/* Sends a user message, which must fit in one datagram, directly to one address. */
+void swim_send_user_message(struct swim *swim, const struct endpoint *to, struct span message);
+
+/* Sends a user message directly to every other live member, up to a limit of 1,024 members. Does
+ * nothing if the message does not fit in one datagram. */
+void swim_send_user_message_to_all(struct swim *swim, struct span message);
+
+/* Sends a non-empty compound to `count` members, all of which must understand checksums. The
+ * datagram is compressed and encrypted only once. Returns the total number of bytes sent. */
+size_t swim_send_compound(struct swim *swim, const struct compound *compound,
+                          const uint32_t *members, uint32_t count);
+
+/* Makes sure that a gossip round is scheduled. Call it after queueing a broadcast. */
+void swim_schedule_gossip(struct swim *swim);
+
+/* Runs a gossip round now, regardless of gossip_interval. */
+void swim_gossip_now(struct swim *swim);
+
+/* Returns how often a broadcast is sent: retransmit_mult * ceil(log10(members + 1)). */
+uint32_t swim_transmit_limit(const struct swim *swim, uint32_t members);
+
+/* Returns the bytes available for messages in an otherwise empty gossip datagram. */
+size_t swim_gossip_limit(const struct swim *swim);
+
+/* --- statistics --- */
+
+struct swim_stats {
+    uint32_t incarnation; /* of the local member */
+    uint32_t health;      /* Lifeguard's local health score; 0 is healthy */
+    uint32_t queued_broadcasts;
+    uint32_t suspicions;
+    uint32_t indirect_probes; /* in progress on behalf of other members */
+    uint32_t streams;
+};
+
+/* Returns the current gauges. */
+struct swim_stats swim_stats(const struct swim *swim);
+
+/* Returns the counters, which stay valid for the life of the layer. */
+const struct swim_metrics *swim_metrics(const struct swim *swim);
+
+/* Adds the current depth of the broadcast queues to swim_metrics.broadcasts. */
+void swim_sample_queue_depth(struct swim *swim);
+
+#endif
