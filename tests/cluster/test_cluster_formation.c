@@ -1,5 +1,5 @@
-/* Members end in one cluster, however they start and whatever breaks meanwhile: many runs of each
- * case. */
+/* Tests that members converge on a single cluster however they start and whatever fails meanwhile.
+ * Each case runs with many seeds. */
 #include "unit_test.h"
 
 #include "virtual_network.h"
@@ -19,8 +19,8 @@ static struct network *start_at_once(uint32_t size, uint64_t seed, const char *a
     return network;
 }
 
-static void members_started_at_once_end_in_one_cluster(uint32_t size, uint64_t first_seed,
-                                                       uint64_t starts, const char *address)
+static void assert_cold_starts_converge(uint32_t size, uint64_t first_seed, uint64_t starts,
+                                        const char *address)
 {
     for (uint64_t seed = first_seed; seed < first_seed + starts; seed++) {
         struct network *network = start_at_once(size, seed, address);
@@ -34,27 +34,27 @@ static void members_started_at_once_end_in_one_cluster(uint32_t size, uint64_t f
     }
 }
 
-TEST(five_started_at_once_end_in_one_cluster)
+TEST(five_members_started_at_once_form_one_cluster)
 {
-    members_started_at_once_end_in_one_cluster(5, 1, 1000, "10.3.0.48");
+    assert_cold_starts_converge(5, 1, 1000, "10.3.0.48");
 }
 
-TEST(five_started_at_once_find_each_other_by_name)
+TEST(five_members_started_at_once_form_one_cluster_through_dns)
 {
-    members_started_at_once_end_in_one_cluster(5, 1, 1000, "headless");
+    assert_cold_starts_converge(5, 1, 1000, "headless");
 }
 
-TEST(twenty_started_at_once_end_in_one_cluster)
+TEST(twenty_members_started_at_once_form_one_cluster)
 {
-    members_started_at_once_end_in_one_cluster(20, 1000, 30, "10.3.0.48");
+    assert_cold_starts_converge(20, 1000, 30, "10.3.0.48");
 }
 
-TEST(hundred_started_at_once_end_in_one_cluster)
+TEST(hundred_members_started_at_once_form_one_cluster)
 {
-    members_started_at_once_end_in_one_cluster(100, 5000, 2, "10.3.0.48");
+    assert_cold_starts_converge(100, 5000, 2, "10.3.0.48");
 }
 
-TEST(an_outage_right_after_the_first_success_leaves_no_split)
+TEST(service_outage_right_after_the_first_join_leaves_no_partition)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = network_new(700 + seed);
@@ -81,7 +81,7 @@ TEST(an_outage_right_after_the_first_success_leaves_no_split)
     }
 }
 
-TEST(clusters_that_began_apart_find_each_other)
+TEST(clusters_formed_during_a_partition_merge)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct network *network = network_new(900 + seed);
@@ -106,7 +106,7 @@ TEST(clusters_that_began_apart_find_each_other)
     }
 }
 
-TEST(a_split_of_two_and_three_behind_one_address_heals)
+TEST(clusters_of_two_and_three_behind_one_address_merge)
 {
     for (uint64_t seed = 0; seed < 50; seed++) {
         struct network *network = network_new(400 + seed);
@@ -121,7 +121,8 @@ TEST(a_split_of_two_and_three_behind_one_address_heals)
                 network_cut(network, &network->hosts[a], &network->hosts[b], true, true);
         for (uint32_t i = 0; i < 5; i++)
             host_retry_join(network, &network->hosts[i], "10.3.0.48", 0);
-        network_run(network, SECONDS(100)); /* both are content: they watch */
+        /* Both sides have joined, and only watch the address. */
+        network_run(network, SECONDS(100));
         assert_int_equal(host_count(&network->hosts[0], STATUS_ALIVE), 2);
         assert_int_equal(host_count(&network->hosts[4], STATUS_ALIVE), 3);
         network_heal(network);
@@ -131,7 +132,7 @@ TEST(a_split_of_two_and_three_behind_one_address_heals)
     }
 }
 
-TEST(stale_answers_that_name_a_foreign_cluster_bring_nobody_in)
+TEST(stale_dns_records_of_a_foreign_cluster_do_not_merge_the_clusters)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = network_new(600 + seed);
@@ -154,7 +155,7 @@ TEST(stale_answers_that_name_a_foreign_cluster_bring_nobody_in)
         for (uint32_t i = 0; i < 7; i++)
             assert_int_equal(host_count(&network->hosts[i], STATUS_ALIVE), i < 3 ? 3 : 1);
         assert_false(serf_found_only_self(network->hosts[3].serf));
-        foreign[3] = network->hosts[5].endpoint; /* one right address among wrong ones */
+        foreign[3] = network->hosts[5].endpoint; /* one correct address among the stale ones */
         network->stale_name_count = 4;
         network_run(network, SECONDS(120));
         for (uint32_t i = 0; i < 7; i++)

@@ -1,5 +1,5 @@
-/* Events that are held back to be coalesced, when the member leaves, stops or restarts meanwhile:
- * the application receives each of them once. */
+/* Tests events that are buffered for coalescing when the member leaves, stops or restarts. The
+ * application must receive each of them exactly once. */
 #include "unit_test.h"
 
 #include "serf_message.h"
@@ -27,7 +27,7 @@ static struct network *cluster(uint32_t size, const struct serf_config *config)
             host_join(network, &network->hosts[i], "10.0.0.1");
     }
     assert_true(network_run_until(network, SECONDS(30), network_agrees));
-    network_run(network, SECONDS(5)); /* nothing is held any more */
+    network_run(network, SECONDS(5)); /* The coalescing buffers are empty after this. */
     return network;
 }
 
@@ -55,12 +55,12 @@ static bool last_command_is_done(struct network *network)
     return host->done_command != 0;
 }
 
-/* --- at the end of a life --- */
+/* --- shutdown --- */
 
-TEST(a_leave_hands_out_what_is_held_before_it_is_done)
+TEST(leave_flushes_buffered_events_before_it_completes)
 {
     struct serf_config config = coalescing();
-    for (uint32_t size = 1; size <= 3; size++) { /* the last one of `size` leaves */
+    for (uint32_t size = 1; size <= 3; size++) { /* The last of `size` members leaves. */
         struct network *network = cluster(size, &config);
         struct host *host = &network->hosts[size - 1];
         send_event(network, host, "deploy", true);
@@ -80,7 +80,7 @@ TEST(a_leave_hands_out_what_is_held_before_it_is_done)
     }
 }
 
-TEST(a_member_that_has_left_holds_nothing_back)
+TEST(events_are_not_buffered_after_a_leave)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
@@ -93,7 +93,7 @@ TEST(a_member_that_has_left_holds_nothing_back)
     network_free(network);
 }
 
-TEST(what_is_held_is_released_for_a_stop_without_a_leave)
+TEST(stop_without_a_leave_flushes_buffered_events)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(1, &config);
@@ -113,11 +113,11 @@ TEST(what_is_held_is_released_for_a_stop_without_a_leave)
     network_free(network);
 }
 
-/* --- over a restart --- */
+/* --- restarts --- */
 
-/* The last of three members restarts a moment after an event. */
+/* Sends the events, and restarts the last of three members `after` nanoseconds later. */
 static struct network *restarted(const char *const *names, const bool *coalesce, size_t count,
-                                 uint64_t after, bool written_anew)
+                                 uint64_t after, bool compacted)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
@@ -127,7 +127,7 @@ static struct network *restarted(const char *const *names, const bool *coalesce,
         network_run(network, SECONDS(1) / 4);
     }
     network_run(network, after);
-    if (written_anew) {
+    if (compacted) {
         buffer_reset(&host->snapshot);
         assert_true(serf_write_snapshot(host->serf, &host->snapshot));
     }
@@ -137,40 +137,41 @@ static struct network *restarted(const char *const *names, const bool *coalesce,
     return network;
 }
 
-TEST(a_restart_loses_no_event_that_was_held_back)
+TEST(restart_loses_no_buffered_event)
 {
     static const char *const names[] = {"deploy", "restart", "deploy"};
     static const bool held[] = {true, true, true}, mixed[] = {true, false, true};
-    for (int written_anew = 0; written_anew < 2; written_anew++) {
-        struct network *network = restarted(names, held, 1, 0, written_anew);
+    for (int compacted = 0; compacted < 2; compacted++) {
+        struct network *network = restarted(names, held, 1, 0, compacted);
         assert_int_equal(seen(&network->hosts[2], "user deploy"), 1);
         network_free(network);
-        /* One that was delivered before it, with a later time, is not delivered again. */
-        network = restarted(names, mixed, 2, 0, written_anew);
+        /* An event with a later Lamport time that was already delivered is not delivered again. */
+        network = restarted(names, mixed, 2, 0, compacted);
         assert_int_equal(seen(&network->hosts[2], "user deploy"), 1);
         assert_int_equal(seen(&network->hosts[2], "user restart"), 1);
         network_free(network);
-        /* Of two with one name the later one counts, as without a restart. */
-        network = restarted(names, held, 3, 0, written_anew);
+        /* Of two events with the same name only the later one is delivered, as without a
+         * restart. */
+        network = restarted(names, held, 3, 0, compacted);
         assert_int_equal(seen(&network->hosts[2], "user deploy"), 1);
         assert_int_equal(seen(&network->hosts[2], "user restart"), 1);
         network_free(network);
     }
 }
 
-TEST(an_event_that_was_held_back_and_delivered_is_not_delivered_again)
+TEST(flushed_event_is_not_delivered_again_after_a_restart)
 {
     static const char *const names[] = {"deploy", "restart"};
     static const bool mixed[] = {true, false};
-    for (int written_anew = 0; written_anew < 2; written_anew++) {
-        struct network *network = restarted(names, mixed, 2, SECONDS(3), written_anew);
+    for (int compacted = 0; compacted < 2; compacted++) {
+        struct network *network = restarted(names, mixed, 2, SECONDS(3), compacted);
         assert_int_equal(seen(&network->hosts[2], "user deploy"), 1);
         assert_int_equal(seen(&network->hosts[2], "user restart"), 1);
         network_free(network);
     }
 }
 
-TEST(events_of_one_time_are_told_apart_over_a_restart)
+TEST(events_with_the_same_lamport_time_are_distinguished_across_a_restart)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
@@ -188,10 +189,10 @@ TEST(events_of_one_time_are_told_apart_over_a_restart)
     network_free(network);
 }
 
-TEST(what_waits_is_remembered_until_a_peer_sends_it_again)
+TEST(buffered_event_stays_in_the_snapshot_until_a_peer_resends_it)
 {
     struct serf_config config = coalescing();
-    for (int written_anew = 0; written_anew < 2; written_anew++) {
+    for (int compacted = 0; compacted < 2; compacted++) {
         struct network *network = cluster(3, &config);
         struct host *host = &network->hosts[2];
         send_event(network, &network->hosts[0], "deploy", true);
@@ -199,12 +200,12 @@ TEST(what_waits_is_remembered_until_a_peer_sends_it_again)
         network_run(network, SECONDS(1) / 2);
         network_kill(network, host);
         host = network_start(network, 2, "n3", &config);
-        send_event(network, host, "own", true); /* delivered before anybody is found */
+        send_event(network, host, "own", true); /* delivered before any peer is found */
         serf_flush_events(host->serf, network->now);
         host_drain(network, host);
         assert_int_equal(seen(host, "user own"), 1);
         assert_int_equal(seen(host, "user deploy"), 0);
-        if (written_anew) {
+        if (compacted) {
             buffer_reset(&host->snapshot);
             assert_true(serf_write_snapshot(host->serf, &host->snapshot));
         }
@@ -218,8 +219,9 @@ TEST(what_waits_is_remembered_until_a_peer_sends_it_again)
     }
 }
 
-/* More wait than a snapshot has room for. Of many events with one name only the last counts. */
-TEST(the_latest_events_that_waited_survive_a_restart)
+/* More events are buffered than a snapshot can hold. Keeping the newest is best, because coalescing
+ * delivers only the last event of each name. */
+TEST(snapshot_keeps_the_newest_buffered_events)
 {
     struct siphash_key key = {1, 2};
     struct intern_pool pool;
@@ -240,13 +242,13 @@ TEST(the_latest_events_that_waited_survive_a_restart)
     intern_fini(&pool);
 }
 
-TEST(an_event_that_nobody_can_send_again_is_forgotten)
+TEST(buffered_event_that_no_peer_can_resend_expires)
 {
     struct serf_config config = coalescing();
     struct network *network = network_new(5);
     struct host *host = network_start(network, 0, "n1", &config);
     send_event(network, host, "lost", true);
-    network_kill(network, host); /* no other member has heard of it */
+    network_kill(network, host); /* No other member has the event. */
     host = network_start(network, 0, "n1", &config);
     for (uint32_t i = 0; i < 2 * config.event_buffer; i++)
         send_event(network, host, "event", false);
@@ -256,7 +258,7 @@ TEST(an_event_that_nobody_can_send_again_is_forgotten)
     network_free(network);
 }
 
-TEST(a_member_that_was_pruned_is_not_reported_as_gone)
+TEST(pruned_member_is_not_reported_as_departed_after_a_restart)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(2, &config);
@@ -273,7 +275,7 @@ TEST(a_member_that_was_pruned_is_not_reported_as_gone)
     network_free(network);
 }
 
-TEST(a_member_that_restarts_right_after_its_own_event_can_send_it_again)
+TEST(event_can_be_repeated_right_after_a_restart)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
@@ -283,7 +285,7 @@ TEST(a_member_that_restarts_right_after_its_own_event_can_send_it_again)
     network_kill(network, host);
     network_run(network, SECONDS(5));
     host = network_start(network, 2, "n3", &config);
-    send_event(network, host, "deploy", true); /* before it has heard of anybody's clock */
+    send_event(network, host, "deploy", true); /* before it has learned any peer's clock */
     network_run(network, SECONDS(10));
     assert_int_equal(seen(&network->hosts[0], "user deploy"), 2);
     network_free(network);
@@ -294,8 +296,9 @@ static uint32_t departures(struct host *host)
     return seen(host, "member-leave n1") + seen(host, "member-failed n1");
 }
 
-/* The first of three members goes, and the last one restarts `after` it has heard of that. */
-static struct network *restarted_after_a_departure(bool leaves, uint64_t after, bool written_anew)
+/* The first of three members departs, and the last one restarts `after` nanoseconds after it learns
+ * of that. */
+static struct network *restarted_after_a_departure(bool leaves, uint64_t after, bool compacted)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
@@ -308,7 +311,7 @@ static struct network *restarted_after_a_departure(bool leaves, uint64_t after, 
         network_run(network, SECONDS(1) / 10);
     network_run(network, after);
     assert_int_equal(departures(host), after > 0);
-    if (written_anew) {
+    if (compacted) {
         buffer_reset(&host->snapshot);
         assert_true(serf_write_snapshot(host->serf, &host->snapshot));
     }
@@ -318,12 +321,12 @@ static struct network *restarted_after_a_departure(bool leaves, uint64_t after, 
     return network;
 }
 
-TEST(a_restart_loses_no_departure_that_was_held_back)
+TEST(restart_loses_no_buffered_departure)
 {
     for (int i = 0; i < 8; i++) {
-        bool leaves = i & 1, written_anew = i & 2;
+        bool leaves = i & 1, compacted = i & 2;
         uint64_t after = i & 4 ? SECONDS(5) : 0;
-        struct network *network = restarted_after_a_departure(leaves, after, written_anew);
+        struct network *network = restarted_after_a_departure(leaves, after, compacted);
         struct host *host = &network->hosts[2];
         assert_int_equal(seen(host, leaves ? "member-leave n1" : "member-failed n1"), 1);
         assert_int_equal(departures(host), 1);
@@ -336,7 +339,7 @@ TEST(a_restart_loses_no_departure_that_was_held_back)
     }
 }
 
-TEST(a_member_that_has_come_back_is_not_reported_as_gone)
+TEST(recovered_member_is_not_reported_as_departed_after_a_restart)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
@@ -355,7 +358,7 @@ TEST(a_member_that_has_come_back_is_not_reported_as_gone)
     network_free(network);
 }
 
-TEST(what_a_leave_has_handed_out_does_not_come_again)
+TEST(events_flushed_by_a_leave_are_not_delivered_again)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(3, &config);
@@ -368,7 +371,7 @@ TEST(what_a_leave_has_handed_out_does_not_come_again)
     network_run(network, SECONDS(1) / 2);
     host_leave(network, host);
     network_run(network, SECONDS(10));
-    for (int life = 0; life < 2; life++) {
+    for (int instance = 0; instance < 2; instance++) {
         assert_int_equal(seen(host, "user deploy"), 1);
         assert_int_equal(departures(host), 1);
         network_kill(network, host);
@@ -378,7 +381,7 @@ TEST(what_a_leave_has_handed_out_does_not_come_again)
     network_free(network);
 }
 
-TEST(a_member_that_has_just_joined_is_not_reported_as_gone)
+TEST(newly_joined_member_is_not_reported_as_departed_after_a_restart)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(2, &config);
@@ -396,7 +399,7 @@ TEST(a_member_that_has_just_joined_is_not_reported_as_gone)
     network_free(network);
 }
 
-TEST(events_of_one_name_keep_their_order_however_many_are_held)
+TEST(events_with_the_same_name_keep_their_order_when_the_buffer_overflows)
 {
     enum { HELD_MAX = 4096 };
     struct serf_config config = coalescing();
@@ -418,7 +421,7 @@ TEST(events_of_one_name_keep_their_order_however_many_are_held)
     network_free(network);
 }
 
-TEST(of_events_with_one_name_and_one_time_all_are_told)
+TEST(all_events_with_the_same_name_and_newest_time_are_delivered)
 {
     struct serf_config config = coalescing();
     struct network *network = cluster(1, &config);

@@ -1,6 +1,7 @@
-/* A host may take effects whenever it likes. One member of a cluster has a twin, which is made
- * alike and called alike, but whose effects are taken at the very end: they must be the same, byte
- * by byte. Under AddressSanitizer this finds what an effect points to and does not own. */
+/* Tests that the driver may take effects at any time. One member of a cluster has a twin that is
+ * created and called identically, but whose effects are only taken at the end. Both must produce
+ * the same bytes. Under AddressSanitizer, this finds effects that reference memory they do not
+ * own. */
 #include "unit_test.h"
 
 #include "keyring.h"
@@ -91,13 +92,13 @@ static void write_effect(const struct effect *effect, struct buffer *out)
     case EFFECT_RECORD:
         write_span("lines", effect->record.lines, out);
         break;
-    default: /* nothing but numbers */
+    default: /* These effects hold only numbers. */
         break;
     }
     buffer_append_text(out, "\n");
 }
 
-/* --- the twin hears every call --- */
+/* --- wrappers that repeat every call on the twin --- */
 
 struct serf *__real_serf_new(const struct serf_config *config, struct intern_pool *pool,
                              const uint8_t *seed, uint64_t now, struct buffer *error);
@@ -200,9 +201,9 @@ TWICE(uint32_t, serf_set_tags,
       (serf, now, tags, count), (twin, now, tags, count))
 TWICE(uint32_t, serf_leave, (struct serf * serf, uint64_t now), (serf, now), (twin, now))
 
-/* --- a busy minute --- */
+/* --- a workload that causes every kind of effect --- */
 
-static void ask_and_tell(struct network *network, struct host *host)
+static void send_events_and_queries(struct network *network, struct host *host)
 {
     struct buffer error;
     buffer_init(&error, 1024);
@@ -223,7 +224,7 @@ static void ask_and_tell(struct network *network, struct host *host)
     buffer_fini(&error);
 }
 
-static void live(struct network *network, const struct serf_config *config)
+static void run_workload(struct network *network, const struct serf_config *config)
 {
     struct host *host = &network->hosts[0], *other = &network->hosts[1];
     host_retry_join(network, host, "nowhere", 1);
@@ -231,9 +232,9 @@ static void live(struct network *network, const struct serf_config *config)
     host_join(network, host, "headless");
     host_join(network, host, "nowhere");
     network_run(network, SECONDS(10));
-    ask_and_tell(network, host);
+    send_events_and_queries(network, host);
     network_run(network, SECONDS(10));
-    ask_and_tell(network, other);
+    send_events_and_queries(network, other);
     struct tag tag = {span_text("role"), span_text("web")};
     serf_set_tags(host->serf, network->now, &tag, 1);
     host_drain(network, host);
@@ -280,7 +281,7 @@ static void assert_the_same(const char *expected, const char *got)
     fail_msg("expected: %.300s\ngot: %.300s", line, got + (line - expected));
 }
 
-TEST(effects_are_the_same_however_late_they_are_taken)
+TEST(effects_are_identical_however_late_they_are_taken)
 {
     struct keyring *keyrings[4];
     struct serf_config config;
@@ -291,7 +292,7 @@ TEST(effects_are_the_same_however_late_they_are_taken)
     watched = NULL;
     twin_keyring = new_keyring();
     struct network *network = cluster(keyrings, &config);
-    live(network, &config);
+    run_workload(network, &config);
     struct buffer late;
     struct effect effect;
     buffer_init(&late, 1 << 28);

@@ -1,5 +1,6 @@
-/* User events and queries travel the circle: they reach everybody once, soon and with few
- * datagrams, also where some members are of Serf; and what would be too much is refused. */
+/* Tests the delivery of user events and queries over the ring overlay: every member receives each
+ * message once, quickly and with few datagrams, also in clusters with HashiCorp Serf agents (legacy
+ * peers). */
 #include "unit_test.h"
 
 #include "packet.h"
@@ -12,8 +13,8 @@
 
 enum { MEMBERS = 40 };
 
-/* Members from number `first_of_serf` on know no circle, as those of Serf. */
-static struct network *cluster_with(uint32_t members, uint64_t seed, uint32_t first_of_serf,
+/* Members from number `first_legacy` on have the overlay disabled, like Serf agents. */
+static struct network *cluster_with(uint32_t members, uint64_t seed, uint32_t first_legacy,
                                     uint64_t bandwidth)
 {
     struct network *network = network_new(seed);
@@ -24,7 +25,7 @@ static struct network *cluster_with(uint32_t members, uint64_t seed, uint32_t fi
     for (uint32_t i = 0; i < members; i++) {
         char name[16];
         snprintf(name, sizeof name, "n%u", i + 1);
-        config.circle = i < first_of_serf;
+        config.circle = i < first_legacy;
         network_start(network, i, name, &config);
         if (i > 0)
             host_join(network, &network->hosts[i], "10.0.0.1");
@@ -34,9 +35,9 @@ static struct network *cluster_with(uint32_t members, uint64_t seed, uint32_t fi
     return network;
 }
 
-static struct network *cluster(uint64_t seed, uint32_t first_of_serf, uint64_t bandwidth)
+static struct network *cluster(uint64_t seed, uint32_t first_legacy, uint64_t bandwidth)
 {
-    return cluster_with(MEMBERS, seed, first_of_serf, bandwidth);
+    return cluster_with(MEMBERS, seed, first_legacy, bandwidth);
 }
 
 static bool send_event(struct network *network, struct host *host, const char *name, size_t size,
@@ -57,7 +58,7 @@ static void must_send(struct network *network, struct host *host, const char *na
     buffer_fini(&error);
 }
 
-static uint32_t times_in(struct buffer *text, const char *line)
+static uint32_t count_in(struct buffer *text, const char *line)
 {
     uint32_t count = 0;
     for (const char *at = buffer_text(text); (at = strstr(at, line)); at++)
@@ -65,15 +66,15 @@ static uint32_t times_in(struct buffer *text, const char *line)
     return count;
 }
 
-static void assert_everybody_got(struct network *network, const char *name)
+static void assert_delivered_to_all(struct network *network, const char *name)
 {
     char line[32];
     snprintf(line, sizeof line, "user %s ", name);
     for (uint32_t i = 0; i < network->host_count; i++)
-        assert_int_equal(times_in(&network->hosts[i].events, line), 1);
+        assert_int_equal(count_in(&network->hosts[i].events, line), 1);
 }
 
-TEST(a_flood_reaches_everybody_once_although_datagrams_get_lost)
+TEST(event_flood_reaches_every_member_once_despite_packet_loss)
 {
     struct network *network = cluster(1, MEMBERS, 1000000);
     network->packet_loss = 0.05;
@@ -87,7 +88,7 @@ TEST(a_flood_reaches_everybody_once_although_datagrams_get_lost)
     for (int i = 0; i < 300; i++) {
         char name[16];
         snprintf(name, sizeof name, "e%d", i);
-        assert_everybody_got(network, name);
+        assert_delivered_to_all(network, name);
     }
     network_free(network);
 }
@@ -112,7 +113,7 @@ static void count_copies(void *context, const struct host *from, const struct ef
         copies->longest = datagram.size;
 }
 
-TEST(each_member_sends_three_copies_and_gets_three)
+TEST(each_member_sends_and_receives_three_copies)
 {
     struct network *network = cluster(2, MEMBERS, 1000000);
     struct copies copies = {.name = "deploy"};
@@ -120,37 +121,37 @@ TEST(each_member_sends_three_copies_and_gets_three)
     network->look_context = &copies;
     must_send(network, &network->hosts[7], "deploy", 10);
     network_run(network, SECONDS(1) / 20);
-    assert_everybody_got(network, "deploy");
+    assert_delivered_to_all(network, "deploy");
     network_run(network, SECONDS(30));
     for (uint32_t i = 0; i < MEMBERS; i++) {
-        assert_in_range(copies.from[i], 2, 3); /* 2: the next one in two circles is the same */
+        assert_in_range(copies.from[i], 2, 3); /* 2 if two rings have the same successor */
         assert_in_range(copies.to[i], 2, 3);
     }
     assert_in_range(copies.datagrams, 3 * MEMBERS - 10, 3 * MEMBERS);
     network_free(network);
 }
 
-/* It can't notice that itself: no later event shows the gap. */
-TEST(a_member_whose_copies_were_all_lost_gets_the_event_from_those_that_miss_it)
+/* The member cannot detect the loss itself, because no later event reveals the gap. */
+TEST(successors_resend_an_event_to_a_member_that_lost_every_copy)
 {
     struct network *network = cluster(16, MEMBERS, 1000000);
-    struct host *deaf = &network->hosts[20];
+    struct host *isolated = &network->hosts[20];
     for (uint32_t i = 0; i < MEMBERS; i++)
-        if (i != deaf->number)
-            network_cut(network, &network->hosts[i], deaf, true, false);
+        if (i != isolated->number)
+            network_cut(network, &network->hosts[i], isolated, true, false);
     must_send(network, &network->hosts[7], "deploy", 10);
     network_run(network, SECONDS(1) / 20);
-    assert_int_equal(times_in(&deaf->events, "user deploy "), 0);
+    assert_int_equal(count_in(&isolated->events, "user deploy "), 0);
     network_heal(network);
     network_run(network, SECONDS(1) / 2);
-    assert_everybody_got(network, "deploy");
+    assert_delivered_to_all(network, "deploy");
     network_free(network);
 }
 
-/* Gossip would bring them less than half of these. */
-/* Probes between the halves succeed by TCP. */
-/* Of 17 members with these names, only n4, n9 and n14 stand beside n15. */
-TEST(a_member_whose_neighbours_all_crashed_gets_the_event_once_they_are_suspects)
+/* Gossip alone would deliver fewer than half of these events. */
+/* Probes between the two halves still succeed over TCP. */
+/* Among 17 members with these names, the only neighbors of n15 are n4, n9 and n14. */
+TEST(member_gets_the_event_once_its_crashed_neighbors_are_suspect)
 {
     uint32_t late = 0;
     for (uint64_t seed = 0; seed < 20; seed++) {
@@ -160,16 +161,16 @@ TEST(a_member_whose_neighbours_all_crashed_gets_the_event_once_they_are_suspects
         network_kill(network, &network->hosts[13]);
         must_send(network, &network->hosts[0], "deploy", 10);
         network_run(network, SECONDS(1) / 2);
-        late += times_in(&network->hosts[14].events, "user deploy ") == 0;
+        late += count_in(&network->hosts[14].events, "user deploy ") == 0;
         network_run(network, SECONDS(8));
-        assert_int_equal(times_in(&network->hosts[14].events, "user deploy "), 1);
+        assert_int_equal(count_in(&network->hosts[14].events, "user deploy "), 1);
         network_free(network);
     }
     assert_true(late > 10);
 }
 
-/* As when a switch restarts: the copies that replace lost ones get lost as well. */
-TEST(an_event_outlasts_a_second_without_a_network)
+/* This models a switch that reboots: the first retransmissions are lost as well. */
+TEST(event_survives_a_one_second_network_outage)
 {
     for (uint32_t members = 2; members <= MEMBERS; members += 6) {
         struct network *network = cluster_with(members, members, members, 1000000);
@@ -180,12 +181,12 @@ TEST(an_event_outlasts_a_second_without_a_network)
         network_run(network, SECONDS(1));
         network_heal(network);
         network_run(network, SECONDS(2));
-        assert_everybody_got(network, "deploy");
+        assert_delivered_to_all(network, "deploy");
         network_free(network);
     }
 }
 
-TEST(an_event_reaches_its_half_while_no_datagram_reaches_the_other)
+TEST(event_reaches_its_own_half_while_udp_between_the_halves_is_blocked)
 {
     enum { HALF = MEMBERS / 2 };
     uint32_t late = 0;
@@ -202,14 +203,14 @@ TEST(an_event_reaches_its_half_while_no_datagram_reaches_the_other)
             must_send(network, &network->hosts[from], name, 50);
             network_run(network, SECONDS(1));
             for (uint32_t i = 0; i < MEMBERS; i++)
-                late += i / HALF == from / HALF && times_in(&network->hosts[i].events, line) == 0;
+                late += i / HALF == from / HALF && count_in(&network->hosts[i].events, line) == 0;
         }
         network_free(network);
     }
     assert_int_equal(late, 0);
 }
 
-TEST(a_flood_reaches_members_of_serf)
+TEST(event_flood_reaches_legacy_peers)
 {
     struct network *network = cluster(17, MEMBERS * 4 / 5, 1000000);
     char name[16];
@@ -221,34 +222,34 @@ TEST(a_flood_reaches_members_of_serf)
     network_run(network, SECONDS(1));
     for (int i = 0; i < 1000; i += 7) {
         snprintf(name, sizeof name, "e%d", i);
-        assert_everybody_got(network, name);
+        assert_delivered_to_all(network, name);
     }
     network_free(network);
 }
 
-TEST(members_of_serf_get_events_and_no_more_copies_than_by_gossip)
+TEST(legacy_peers_get_no_more_copies_than_gossip_would_send)
 {
-    uint32_t copies_to_serf[2];
+    uint32_t copies_to_legacy[2];
     for (uint32_t mixed = 0; mixed < 2; mixed++) {
         struct network *network = cluster(3, mixed ? MEMBERS / 2 : 0, 1000000);
         struct copies copies = {.name = "deploy"};
         network->look = count_copies;
         network->look_context = &copies;
-        copies_to_serf[mixed] = 0;
+        copies_to_legacy[mixed] = 0;
         for (uint32_t i = 0; i < MEMBERS; i++) {
             must_send(network, &network->hosts[i], "deploy", i + 1);
             network_run(network, SECONDS(5));
         }
         for (uint32_t i = 0; i < MEMBERS; i++) {
-            assert_int_equal(times_in(&network->hosts[i].events, "user deploy "), MEMBERS);
-            copies_to_serf[mixed] += i >= MEMBERS / 2 ? copies.to[i] : 0;
+            assert_int_equal(count_in(&network->hosts[i].events, "user deploy "), MEMBERS);
+            copies_to_legacy[mixed] += i >= MEMBERS / 2 ? copies.to[i] : 0;
         }
         network_free(network);
     }
-    assert_true(copies_to_serf[1] <= copies_to_serf[0] * 21 / 20);
+    assert_true(copies_to_legacy[1] <= copies_to_legacy[0] * 21 / 20);
 }
 
-TEST(no_member_shows_the_bit_of_the_circle)
+TEST(overlay_flag_is_hidden_from_the_reported_protocol_version)
 {
     struct network *network = cluster(4, MEMBERS, 1000000);
     struct member_view member;
@@ -258,7 +259,7 @@ TEST(no_member_shows_the_bit_of_the_circle)
     network_free(network);
 }
 
-TEST(an_event_longer_than_a_datagram_of_gossip_travels_alone)
+TEST(event_larger_than_a_gossip_datagram_gets_its_own_datagram)
 {
     struct network *network = cluster(5, MEMBERS, 1000000);
     struct copies copies = {.name = "large"};
@@ -268,9 +269,9 @@ TEST(an_event_longer_than_a_datagram_of_gossip_travels_alone)
     must_send(network, &network->hosts[0], "large", 9000);
     must_send(network, &network->hosts[0], "after", 10);
     network_run(network, SECONDS(1));
-    assert_everybody_got(network, "before");
-    assert_everybody_got(network, "large");
-    assert_everybody_got(network, "after");
+    assert_delivered_to_all(network, "before");
+    assert_delivered_to_all(network, "large");
+    assert_delivered_to_all(network, "after");
     assert_in_range(copies.longest, 9000, 9100);
     network_free(network);
 }
@@ -280,7 +281,7 @@ static uint64_t bytes_sent(const struct host *host)
     return serf_swim_metrics(host->serf)->packet_bytes_sent;
 }
 
-TEST(events_take_no_more_than_their_bandwidth_and_still_arrive)
+TEST(events_stay_within_the_bandwidth_limit_and_all_arrive)
 {
     struct network *network = cluster(6, MEMBERS, 50000);
     uint64_t before = bytes_sent(&network->hosts[0]);
@@ -291,45 +292,46 @@ TEST(events_take_no_more_than_their_bandwidth_and_still_arrive)
     }
     network_run(network, SECONDS(5));
     uint64_t bytes = bytes_sent(&network->hosts[0]) - before;
-    assert_in_range(bytes, 4 * 50000, 5 * 50000 + 20000); /* one round in advance, and probes */
+    /* Allows for probes and one extra round. */
+    assert_in_range(bytes, 4 * 50000, 5 * 50000 + 20000);
     network_run(network, SECONDS(60));
-    assert_everybody_got(network, "e0");
-    assert_everybody_got(network, "e499");
+    assert_delivered_to_all(network, "e0");
+    assert_delivered_to_all(network, "e499");
     network_free(network);
 }
 
-TEST(a_query_overtakes_events_that_wait)
+TEST(query_overtakes_queued_events)
 {
     struct network *network = cluster(11, MEMBERS, 50000);
     struct host *host = &network->hosts[0];
-    struct serf_query_parameters question = {.name = span_text("load"), .timeout = SECONDS(60)};
+    struct serf_query_parameters parameters = {.name = span_text("load"), .timeout = SECONDS(60)};
     struct buffer error;
     buffer_init(&error, 512);
     for (uint32_t i = 0; i < network->host_count; i++)
         network->hosts[i].answer = "low";
     for (int i = 0; i < 500; i++)
         must_send(network, host, "deploy", (size_t)i);
-    assert_int_not_equal(serf_query(host->serf, network->now, &question, &error), 0);
+    assert_int_not_equal(serf_query(host->serf, network->now, &parameters, &error), 0);
     host_drain(network, host);
     network_run(network, SECONDS(5));
-    assert_int_equal(times_in(&host->answers, "answer "), MEMBERS);
+    assert_int_equal(count_in(&host->answers, "answer "), MEMBERS);
     buffer_fini(&error);
     network_free(network);
 }
 
-/* An event handler may send it while the agent ends. */
-TEST(an_event_after_the_last_ones_is_not_late)
+/* An event handler may send an event while the agent shuts down. */
+TEST(event_sent_after_the_shutdown_flush_is_not_delayed)
 {
     struct network *network = cluster(10, MEMBERS, 1000000);
     struct host *host = &network->hosts[0];
-    for (int i = 0; i < 99; i++) /* more than a round sends */
+    for (int i = 0; i < 99; i++) /* more than one round sends */
         must_send(network, host, "many", (size_t)i + 50);
     must_send(network, host, "last", 1);
     serf_flush_events(host->serf, network->now);
     host_drain(network, host);
     must_send(network, host, "more", 1);
     network_run(network, SECONDS(1) / 5);
-    assert_everybody_got(network, "last");
-    assert_everybody_got(network, "more");
+    assert_delivered_to_all(network, "last");
+    assert_delivered_to_all(network, "more");
     network_free(network);
 }

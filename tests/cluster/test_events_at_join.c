@@ -1,5 +1,6 @@
-/* A join leaves out the user events from before it. Where it meets its own cluster there is no
- * before: whatever is on its way is for this member, too. */
+/* Tests which user events a member receives around a join. A join skips events that were sent
+ * before it, but a member that joins its own cluster again must not lose events that are in
+ * flight. */
 #include "unit_test.h"
 
 #include "virtual_network.h"
@@ -27,7 +28,7 @@ static struct network *cluster(uint64_t seed, uint32_t size)
     return network;
 }
 
-static void fire(struct network *network, struct host *host, const char *name)
+static void send_event(struct network *network, struct host *host, const char *name)
 {
     struct buffer error;
     buffer_init(&error, 256);
@@ -37,39 +38,39 @@ static void fire(struct network *network, struct host *host, const char *name)
     host_drain(network, host);
 }
 
-static bool has_heard(struct host *host, const char *name)
+static bool has_received(struct host *host, const char *name)
 {
     char line[32];
     snprintf(line, sizeof line, "user %s ", name);
     return strstr(buffer_text(&host->events), line) != NULL;
 }
 
-typedef void again(struct network *network, struct host *host, uint32_t round);
+typedef void join_function(struct network *network, struct host *host, uint32_t round);
 
 static void by_command(struct network *network, struct host *host, uint32_t round)
 {
     char address[16];
-    snprintf(address, sizeof address, "10.0.0.%u", 1 + round % 5); /* itself now and then */
+    snprintf(address, sizeof address, "10.0.0.%u", 1 + round % 5); /* sometimes its own address */
     host_join(network, host, address);
 }
 
-static void by_a_new_policy(struct network *network, struct host *host, uint32_t round)
+static void by_retry_join(struct network *network, struct host *host, uint32_t round)
 {
     (void)round;
     host_retry_join(network, host, "headless", 0);
 }
 
-static void assert_no_event_is_missed(again *join, bool others_come)
+static void assert_no_event_is_missed(join_function *join, bool with_newcomers)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct network *network = cluster(seed, 5);
         for (uint32_t round = 0; round < 60; round++) {
             char name[8];
             snprintf(name, sizeof name, "e%u", round);
-            fire(network, &network->hosts[1 + round % 4], name);
+            send_event(network, &network->hosts[1 + round % 4], name);
             network_run(network, random_below(&network->random, 60 * NANOSECONDS_PER_MS));
             join(network, &network->hosts[0], round);
-            if (others_come && round % 10 == 0)
+            if (with_newcomers && round % 10 == 0)
                 start_and_join(network, network->host_count, 1 + round % 4);
             network_run(network, random_below(&network->random, 400 * NANOSECONDS_PER_MS));
         }
@@ -77,56 +78,57 @@ static void assert_no_event_is_missed(again *join, bool others_come)
         for (uint32_t round = 0; round < 60; round++) {
             char name[8];
             snprintf(name, sizeof name, "e%u", round);
-            if (!has_heard(&network->hosts[0], name))
+            if (!has_received(&network->hosts[0], name))
                 fail_msg("seed %llu: %s is missed", (unsigned long long)seed, name);
         }
         network_free(network);
     }
 }
 
-TEST(a_member_that_joins_its_own_cluster_misses_no_event)
+TEST(joining_the_own_cluster_again_loses_no_event)
 {
     assert_no_event_is_missed(by_command, false);
 }
 
-TEST(a_new_join_policy_misses_no_event)
+TEST(restarting_retry_join_loses_no_event)
 {
-    assert_no_event_is_missed(by_a_new_policy, false);
+    assert_no_event_is_missed(by_retry_join, false);
 }
 
-TEST(newcomers_make_no_difference_to_a_member_that_joins_again)
+TEST(joining_again_loses_no_event_while_newcomers_arrive)
 {
     assert_no_event_is_missed(by_command, true);
 }
 
-/* The other one still holds it alive, and its gossip is there before the answer to the join. */
-TEST(a_restarted_member_gets_no_old_events_when_gossip_comes_first)
+/* The peer still lists the member as alive, so its gossip arrives before the join response. */
+TEST(restarted_member_skips_old_events_even_if_gossip_arrives_first)
 {
     uint32_t known_before = 0;
     for (uint64_t seed = 0; seed < 30; seed++) {
         struct network *network = cluster(seed, 2);
-        fire(network, &network->hosts[0], "old");
+        send_event(network, &network->hosts[0], "old");
         network_run(network, SECONDS(5));
         network_kill(network, &network->hosts[1]);
         buffer_reset(&network->hosts[1].events);
         network->delay = 80 * NANOSECONDS_PER_MS;
-        serf_set_tags(network->hosts[0].serf, network->now, NULL, 0); /* it has news to tell */
+        /* Gives the peer something to gossip. */
+        serf_set_tags(network->hosts[0].serf, network->now, NULL, 0);
         host_drain(network, &network->hosts[0]);
-        struct host *reborn = start_and_join(network, 1, 0);
+        struct host *restarted = start_and_join(network, 1, 0);
         network_run(network, 250 * NANOSECONDS_PER_MS);
-        known_before += host_sees(reborn, "n1") == STATUS_ALIVE;
+        known_before += host_sees(restarted, "n1") == STATUS_ALIVE;
         network_run(network, SECONDS(40));
-        if (has_heard(reborn, "old"))
+        if (has_received(restarted, "old"))
             fail_msg("seed %llu: it got an old event", (unsigned long long)seed);
-        fire(network, &network->hosts[0], "new");
+        send_event(network, &network->hosts[0], "new");
         network_run(network, SECONDS(5));
-        assert_true(has_heard(reborn, "new"));
+        assert_true(has_received(restarted, "new"));
         network_free(network);
     }
     assert_true(known_before > 5);
 }
 
-TEST(a_join_of_another_cluster_leaves_out_what_happened_there)
+TEST(joining_another_cluster_skips_its_old_events)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = cluster(seed, 3);
@@ -134,45 +136,45 @@ TEST(a_join_of_another_cluster_leaves_out_what_happened_there)
             start_and_join(network, i, 3);
         network_run(network, SECONDS(10));
         for (int i = 0; i < 5; i++)
-            fire(network, &network->hosts[4], "old");
+            send_event(network, &network->hosts[4], "old");
         network_run(network, SECONDS(5));
         host_join(network, &network->hosts[0], "10.0.0.4");
         network_run(network, SECONDS(1));
-        assert_false(has_heard(&network->hosts[0], "old"));
+        assert_false(has_received(&network->hosts[0], "old"));
         network_free(network);
     }
 }
 
-static void looks_for_others(struct network *network, struct host *host)
+static void retry_join_and_wait(struct network *network, struct host *host)
 {
     host_retry_join(network, host, "10.0.0.1", 0);
     network_run(network, SECONDS(20));
     assert_true(network_agrees(network));
 }
 
-TEST(a_member_that_was_cut_off_gets_what_it_missed)
+TEST(partitioned_member_receives_the_events_it_missed)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct network *network = cluster(seed, 1);
-        fire(network, &network->hosts[0], "old");
+        send_event(network, &network->hosts[0], "old");
         struct host *other = start_and_join(network, 1, 1);
-        looks_for_others(network, other);
+        retry_join_and_wait(network, other);
         network_cut(network, &network->hosts[0], other, true, true);
         network_run(network, SECONDS(30));
         assert_int_equal(host_sees(other, "n1"), STATUS_FAILED);
-        fire(network, &network->hosts[0], "missed");
-        network_run(network, SECONDS(60)); /* gossip tries the failed for a while */
+        send_event(network, &network->hosts[0], "missed");
+        network_run(network, SECONDS(60)); /* outlasts gossip to the dead */
         network_heal(network);
         network_run(network, SECONDS(60));
         assert_int_equal(host_sees(other, "n1"), STATUS_ALIVE);
-        assert_true(has_heard(other, "missed"));
-        assert_false(has_heard(other, "old"));
+        assert_true(has_received(other, "missed"));
+        assert_false(has_received(other, "old"));
         network_free(network);
     }
 }
 
-/* Its snapshot holds itself. */
-TEST(who_was_alone_in_its_life_before_has_missed_nothing)
+/* The snapshot of such a member lists only the member itself. */
+TEST(restart_replays_missed_events_only_if_the_member_had_peers)
 {
     for (uint32_t had_others = 0; had_others < 2; had_others++) {
         struct serf_config config = network_config();
@@ -180,20 +182,20 @@ TEST(who_was_alone_in_its_life_before_has_missed_nothing)
         struct network *network = cluster(2, 1);
         struct host *other = network_start(network, 1, "n2", &config);
         if (had_others)
-            looks_for_others(network, other);
+            retry_join_and_wait(network, other);
         network_run(network, SECONDS(2));
         network_kill(network, other);
-        fire(network, &network->hosts[0], "event");
+        send_event(network, &network->hosts[0], "event");
         network_run(network, SECONDS(5));
         other = network_start(network, 1, "n2", &config);
-        looks_for_others(network, other);
-        assert_int_equal(has_heard(other, "event"), had_others);
+        retry_join_and_wait(network, other);
+        assert_int_equal(has_received(other, "event"), had_others);
         network_free(network);
     }
 }
 
-/* Then the snapshot names nobody else either. */
-static bool gets_what_it_missed(bool by_command)
+/* After all other members have left, the snapshot lists no peers either. */
+static bool receives_missed_event(bool by_command)
 {
     struct serf_config config = network_config();
     config.record = true;
@@ -201,8 +203,8 @@ static bool gets_what_it_missed(bool by_command)
     network->rejoin_after_leave = true;
     struct host *first = network_start(network, 0, "n1", &config);
     struct host *other = network_start(network, 1, "n2", &config);
-    looks_for_others(network, other);
-    fire(network, first, "seen");
+    retry_join_and_wait(network, other);
+    send_event(network, first, "seen");
     network_run(network, SECONDS(5));
     host_leave(network, first);
     network_run(network, SECONDS(10));
@@ -210,7 +212,7 @@ static bool gets_what_it_missed(bool by_command)
     network_kill(network, first);
     network_kill(network, other);
     first = network_start(network, 0, "n1", &config);
-    fire(network, first, "missed");
+    send_event(network, first, "missed");
     network_run(network, SECONDS(5));
     other = network_start(network, 1, "n2", &config);
     if (by_command)
@@ -219,27 +221,27 @@ static bool gets_what_it_missed(bool by_command)
         host_retry_join(network, other, "10.0.0.1", 0);
     network_run(network, SECONDS(20));
     assert_true(network_agrees(network));
-    bool heard = has_heard(other, "missed");
+    bool received = has_received(other, "missed");
     network_free(network);
-    return heard;
+    return received;
 }
 
-TEST(who_crashed_after_all_others_left_gets_what_it_missed)
+TEST(member_that_crashed_after_all_peers_left_receives_missed_events)
 {
-    assert_true(gets_what_it_missed(false));
-    assert_true(gets_what_it_missed(true));
+    assert_true(receives_missed_event(false));
+    assert_true(receives_missed_event(true));
 }
 
-/* --- one rule, whichever way a member comes --- */
+/* --- the same rule for every way of joining --- */
 
-static bool gets_the_old_event_by_replay(bool searches)
+static bool replay_delivers_old_event(bool retrying)
 {
     struct network *network = cluster(4, 1);
-    fire(network, &network->hosts[0], "old");
+    send_event(network, &network->hosts[0], "old");
     struct host *joiner = network_start(network, 1, "joiner", NULL);
     struct host *silent = network_start(network, 2, "silent", NULL);
     network_cut(network, joiner, silent, true, true);
-    if (searches)
+    if (retrying)
         host_retry_join(network, joiner, "10.0.0.3", 0);
     network_run(network, SECONDS(1));
     struct span address = span_text("10.0.0.1");
@@ -247,25 +249,26 @@ static bool gets_the_old_event_by_replay(bool searches)
     host_drain(network, joiner);
     network_run(network, SECONDS(20));
     assert_int_equal(host_sees(joiner, "n1"), STATUS_ALIVE);
-    bool heard = has_heard(joiner, "old");
+    bool received = has_received(joiner, "old");
     network_free(network);
-    return heard;
+    return received;
 }
 
-TEST(a_join_with_replay_brings_old_events_even_if_a_search_goes_on)
+TEST(join_with_replay_delivers_old_events_even_during_retry_join)
 {
-    assert_true(gets_the_old_event_by_replay(false));
-    assert_true(gets_the_old_event_by_replay(true));
+    assert_true(replay_delivers_old_event(false));
+    assert_true(replay_delivers_old_event(true));
 }
 
-/* How many of seven members that start beside three others hear what was said ten minutes before. */
-static uint32_t newcomers_that_hear_an_old_event(uint64_t seed, uint64_t delay, uint64_t apart)
+/* Starts seven members next to a cluster of three, and returns how many of them receive a
+ * ten-minute-old event. */
+static uint32_t count_newcomers_with_old_event(uint64_t seed, uint64_t delay, uint64_t apart)
 {
     enum { OLD = 3, ALL = 10 };
-    uint32_t heard = 0;
+    uint32_t received = 0;
     struct network *network = cluster(seed, OLD);
     network->delay = delay;
-    fire(network, &network->hosts[0], "old");
+    send_event(network, &network->hosts[0], "old");
     network_run(network, SECONDS(600));
     for (uint32_t i = OLD; i < ALL; i++) {
         host_retry_join(network, start_and_join(network, i, i), "headless", 0);
@@ -274,35 +277,35 @@ static uint32_t newcomers_that_hear_an_old_event(uint64_t seed, uint64_t delay, 
     network_run(network, SECONDS(60));
     assert_true(network_agrees(network));
     for (uint32_t i = OLD; i < ALL; i++)
-        heard += has_heard(&network->hosts[i], "old");
+        received += has_received(&network->hosts[i], "old");
     network_free(network);
-    return heard;
+    return received;
 }
 
-TEST(members_that_start_together_beside_a_cluster_get_no_old_events)
+TEST(newcomers_that_start_together_skip_old_events)
 {
     static const uint64_t ms = NANOSECONDS_PER_MS;
     for (uint64_t seed = 0; seed < 20; seed++) {
-        assert_int_equal(newcomers_that_hear_an_old_event(seed, ms / 2, 10 * ms), 0);
-        assert_int_equal(newcomers_that_hear_an_old_event(seed, 40 * ms, 10 * ms), 0);
-        assert_int_equal(newcomers_that_hear_an_old_event(seed, 40 * ms, 300 * ms), 0);
+        assert_int_equal(count_newcomers_with_old_event(seed, ms / 2, 10 * ms), 0);
+        assert_int_equal(count_newcomers_with_old_event(seed, 40 * ms, 10 * ms), 0);
+        assert_int_equal(count_newcomers_with_old_event(seed, 40 * ms, 300 * ms), 0);
     }
 }
 
-/* It asks for nobody: a member of the cluster joins it. */
-TEST(a_newcomer_that_is_found_by_others_gets_no_old_events)
+/* The newcomer has no seed node: a member of the cluster joins it. */
+TEST(newcomer_joined_by_a_member_skips_old_events)
 {
     struct network *network = cluster(5, 3);
-    fire(network, &network->hosts[0], "old");
+    send_event(network, &network->hosts[0], "old");
     network_run(network, SECONDS(20));
     struct host *found = start_and_join(network, 3, 3);
     host_join(network, &network->hosts[1], "10.0.0.4");
     network_run(network, SECONDS(60));
     assert_true(network_agrees(network));
-    assert_false(has_heard(found, "old"));
-    fire(network, &network->hosts[0], "new");
+    assert_false(has_received(found, "old"));
+    send_event(network, &network->hosts[0], "new");
     network_run(network, SECONDS(5));
-    assert_true(has_heard(found, "new"));
+    assert_true(has_received(found, "new"));
     network_free(network);
 }
 
@@ -311,8 +314,9 @@ static bool has_joined(const struct host *host)
     return host->done_ok;
 }
 
-/* An event that is sent right after a join is for the newcomer, too, however many others come. */
-TEST(newcomers_miss_no_event_that_follows_their_join)
+/* An event sent just after a join must reach the newcomer, however many others join at that
+ * time. */
+TEST(newcomers_receive_events_sent_right_after_their_join)
 {
     for (uint64_t seed = 0; seed < 30; seed++) {
         struct network *network = cluster(seed, 5);
@@ -326,10 +330,10 @@ TEST(newcomers_miss_no_event_that_follows_their_join)
         bool joined[45];
         for (uint32_t i = 0; i < 45; i++)
             joined[i] = i < 5 || has_joined(&network->hosts[i]);
-        fire(network, &network->hosts[1], "deploy");
+        send_event(network, &network->hosts[1], "deploy");
         network_run(network, SECONDS(10));
         for (uint32_t i = 0; i < 45; i++)
-            if (joined[i] && !has_heard(&network->hosts[i], "deploy"))
+            if (joined[i] && !has_received(&network->hosts[i], "deploy"))
                 fail_msg("seed %llu: %s missed the event", (unsigned long long)seed,
                          network->hosts[i].name);
         network_free(network);

@@ -1,4 +1,4 @@
-/* What a member that has just started knows of those that failed before (src/serf/push_pull_state.c). */
+/* Tests what a newly joined member learns about members that failed before it joined. */
 #include "unit_test.h"
 
 #include "virtual_network.h"
@@ -7,7 +7,7 @@
 
 static struct host *hosts[8];
 
-/* Members m1 to m`count`, all of one cluster. */
+/* Returns a cluster of members m1 to m`count`. */
 static struct network *start(uint32_t count)
 {
     struct network *network = network_new(7);
@@ -31,7 +31,7 @@ static void restart(struct network *network, uint32_t number, const char *name)
     network_run(network, SECONDS(1));
 }
 
-TEST(a_newcomer_learns_of_members_that_failed_long_ago)
+TEST(newcomer_learns_of_members_that_failed_long_ago)
 {
     struct network *network = start(5);
     struct member_view member;
@@ -44,7 +44,7 @@ TEST(a_newcomer_learns_of_members_that_failed_long_ago)
     assert_int_equal(host_sees(hosts[3], "m5"), STATUS_FAILED);
     assert_true(serf_find_member(hosts[3]->serf, span_text("m4"), &member));
     assert_in_range(member.age / NANOSECONDS_PER_S, 585, 601);
-    assert_null(strstr(buffer_text(&hosts[3]->events), "m4")); /* it is no news */
+    assert_null(strstr(buffer_text(&hosts[3]->events), "m4")); /* An old failure causes no event. */
 
     hosts[4] = network_start(network, 3, "m4", NULL);
     host_join(network, hosts[4], "10.0.0.1:7946");
@@ -54,7 +54,7 @@ TEST(a_newcomer_learns_of_members_that_failed_long_ago)
     network_free(network);
 }
 
-TEST(a_newcomer_learns_of_a_member_that_is_failing)
+TEST(newcomer_learns_of_a_member_that_is_about_to_be_declared_failed)
 {
     for (uint64_t delay = 1; delay <= 8; delay++) {
         struct network *network = start(5);
@@ -67,7 +67,7 @@ TEST(a_newcomer_learns_of_a_member_that_is_failing)
     }
 }
 
-TEST(a_removed_member_does_not_come_back)
+TEST(pruned_member_is_not_reintroduced_by_push_pull)
 {
     struct network *network = start(5);
     network_kill(network, hosts[5]);

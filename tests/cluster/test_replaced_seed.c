@@ -1,5 +1,6 @@
-/* The member at a join address is gone for good, and another one, of another name, lives there now:
- * who stands in a member's configuration is meant, whoever it is, if retry_watch says so. */
+/* Tests seed nodes that are replaced by a member with a different name. With retry_watch, a
+ * configured seed address is trusted whichever member has it. A merely remembered address is
+ * not. */
 #include "unit_test.h"
 
 #include "keyring.h"
@@ -9,14 +10,15 @@
 
 static const struct retry_join retry = {.interval = SECONDS(30), .watch = true};
 
-static void ask(struct network *network, struct host *host, const char *first, const char *second)
+static void start_retry_join(struct network *network, struct host *host, const char *first,
+                             const char *second)
 {
     struct span addresses[] = {span_text(first), span_text(second ? second : "")};
     serf_retry_join(host->serf, network->now, addresses, second ? 2 : 1, &retry);
     host_drain(network, host);
 }
 
-/* As an agent with -join. */
+/* Does what an agent does with -join. */
 static void join_at_the_start(struct network *network, struct host *host, const char *address)
 {
     struct span span = span_text(address);
@@ -32,14 +34,14 @@ enum way { BY_RETRY, BY_START, BY_COMMAND };
 static void join(struct network *network, struct host *host, const char *address, enum way way)
 {
     if (way == BY_RETRY)
-        ask(network, host, address, NULL);
+        start_retry_join(network, host, address, NULL);
     else if (way == BY_START)
         join_at_the_start(network, host, address);
     else
         host_join(network, host, address);
 }
 
-/* "a" is the seed of "b" and "c", which have settled. */
+/* Returns a converged cluster in which "a" is the seed node of "b" and "c". */
 static struct network *settled(uint64_t seed, const struct serf_config *config, const char *address,
                                enum way way)
 {
@@ -55,7 +57,7 @@ static struct network *settled(uint64_t seed, const struct serf_config *config, 
     return network;
 }
 
-/* "d" gets the seed's place, and "e" joins it. */
+/* Starts "d" at the seed node's address, and makes "e" join it. */
 static void replace_seed(struct network *network, const struct serf_config *config,
                          const char *address, enum way way)
 {
@@ -77,17 +79,17 @@ static void assert_replaced_seed_is_found(const struct serf_config *config, enum
     }
 }
 
-TEST(a_cluster_finds_the_new_member_at_its_seeds_address)
+TEST(cluster_finds_a_new_member_at_its_seed_address)
 {
     assert_replaced_seed_is_found(NULL, BY_RETRY);
 }
 
-TEST(an_address_joined_at_the_start_is_meant_as_well)
+TEST(start_join_address_is_watched_too)
 {
     assert_replaced_seed_is_found(NULL, BY_START);
 }
 
-TEST(a_replaced_seed_is_found_with_a_key_and_a_label)
+TEST(replaced_seed_is_found_with_encryption_and_a_label)
 {
     struct keyring *keyring = keyring_new();
     struct serf_config config = network_config();
@@ -98,7 +100,7 @@ TEST(a_replaced_seed_is_found_with_a_key_and_a_label)
     keyring_free(keyring);
 }
 
-TEST(a_seed_that_left_or_was_forgotten_may_be_replaced)
+TEST(seed_that_left_or_was_reaped_can_be_replaced)
 {
     struct serf_config config = network_config();
     config.reconnect_timeout = config.tombstone_timeout = SECONDS(30);
@@ -119,12 +121,12 @@ TEST(a_seed_that_left_or_was_forgotten_may_be_replaced)
         }
 }
 
-TEST(a_name_may_lead_to_the_new_seed_elsewhere)
+TEST(dns_name_can_point_to_a_new_seed_at_another_address)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct network *network = settled(seed, NULL, "headless", BY_RETRY);
         network_kill(network, &network->hosts[0]);
-        network_run(network, SECONDS(30)); /* the name leads to where nobody lives */
+        network_run(network, SECONDS(30)); /* The name still resolves to the vacant address. */
         struct host *replacement = network_start(network, 3, "d", NULL);
         network_run(network, SECONDS(20));
         network->stale_names = &replacement->endpoint;
@@ -133,7 +135,7 @@ TEST(a_name_may_lead_to_the_new_seed_elsewhere)
     }
 }
 
-TEST(a_seed_may_be_replaced_at_an_address_of_ipv6)
+TEST(seed_can_be_replaced_at_an_ipv6_address)
 {
     struct network *network = network_new(3);
     for (uint32_t i = 0; i < 3; i++) {
@@ -144,7 +146,7 @@ TEST(a_seed_may_be_replaced_at_an_address_of_ipv6)
         network_move(network, host, address);
         host = network_start(network, i, name, NULL);
         if (i > 0)
-            ask(network, host, "[fd00::1]:7946", NULL);
+            start_retry_join(network, host, "[fd00::1]:7946", NULL);
     }
     network_run(network, SECONDS(15));
     assert_true(network_agrees(network));
@@ -155,7 +157,7 @@ TEST(a_seed_may_be_replaced_at_an_address_of_ipv6)
     network_free(network);
 }
 
-TEST(a_member_that_restarts_meanwhile_joins_both_sides)
+TEST(restarted_member_joins_both_its_old_peers_and_the_new_seed)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct serf_config config = network_config();
@@ -171,31 +173,32 @@ TEST(a_member_that_restarts_meanwhile_joins_both_sides)
     }
 }
 
-TEST(an_address_that_is_added_later_is_asked_as_well)
+TEST(seed_address_added_later_is_tried_too)
 {
     struct network *network = settled(9, NULL, "10.0.0.1", BY_COMMAND);
     network_start(network, 3, "d", NULL);
     join(network, network_start(network, 4, "e", NULL), "10.0.0.4", BY_COMMAND);
     network_run(network, SECONDS(60));
     assert_int_equal(host_count(&network->hosts[1], STATUS_ALIVE), 3);
-    ask(network, &network->hosts[1], "10.0.0.1", "10.0.0.4");
+    start_retry_join(network, &network->hosts[1], "10.0.0.1", "10.0.0.4");
     assert_true(network_run_until(network, SECONDS(8), network_agrees));
     network_free(network);
 }
 
-TEST(two_seeds_may_be_replaced_at_once)
+TEST(two_seeds_can_be_replaced_at_once)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = network_new(seed);
         static const char *const names[] = {"a", "b", "c", "d", "e"};
         for (uint32_t i = 0; i < 5; i++)
-            ask(network, network_start(network, i, names[i], NULL), "10.0.0.1", "10.0.0.2");
+            start_retry_join(network, network_start(network, i, names[i], NULL), "10.0.0.1",
+                             "10.0.0.2");
         network_run(network, SECONDS(15));
         assert_true(network_agrees(network));
         network_kill(network, &network->hosts[0]);
         network_kill(network, &network->hosts[1]);
         network_run(network, SECONDS(20));
-        network_start(network, 0, "f", NULL); /* they do not know each other either */
+        network_start(network, 0, "f", NULL); /* The two do not know each other either. */
         network_start(network, 1, "g", NULL);
         if (!network_run_until(network, SECONDS(20), network_agrees))
             fail_msg("seed %llu: not one cluster", (unsigned long long)seed);
@@ -203,13 +206,13 @@ TEST(two_seeds_may_be_replaced_at_once)
     }
 }
 
-TEST(a_vacant_address_costs_a_cluster_a_call_in_seconds_however_large_it_is)
+TEST(vacant_seed_address_is_tried_every_few_seconds_by_a_large_cluster_in_total)
 {
     struct network *network = network_new(9);
     for (uint32_t i = 0; i < 30; i++) {
         char name[8];
         snprintf(name, sizeof name, "n%u", i);
-        ask(network, network_start(network, i, name, NULL), "10.0.0.1", NULL);
+        start_retry_join(network, network_start(network, i, name, NULL), "10.0.0.1", NULL);
     }
     network_run(network, SECONDS(60));
     network_kill(network, &network->hosts[0]);
@@ -224,7 +227,7 @@ TEST(a_vacant_address_costs_a_cluster_a_call_in_seconds_however_large_it_is)
     network_free(network);
 }
 
-TEST(an_address_that_is_only_remembered_merges_nobody_and_the_log_says_why)
+TEST(remembered_address_with_a_new_owner_is_not_joined_and_is_logged)
 {
     struct network *network = settled(4, NULL, "10.0.0.1", BY_COMMAND);
     network_kill(network, &network->hosts[0]);
@@ -242,9 +245,9 @@ TEST(an_address_that_is_only_remembered_merges_nobody_and_the_log_says_why)
 
 /* --- other clusters --- */
 
-/* "a" of "a" and "b" is gone, and "d" of another cluster has its address. */
-static struct network *gives_an_address_away(const struct serf_config *config,
-                                             const struct serf_config *others)
+/* "a" leaves its cluster with "b", and "d" of another cluster takes over its address. */
+static struct network *reassign_address_to_another_cluster(const struct serf_config *config,
+                                                           const struct serf_config *others)
 {
     static const struct retry_join usual = {.interval = SECONDS(30)};
     struct network *network = network_new(6);
@@ -265,9 +268,9 @@ static struct network *gives_an_address_away(const struct serf_config *config,
     return network;
 }
 
-TEST(clusters_without_a_key_stay_apart_although_one_gets_an_address_of_the_other)
+TEST(unencrypted_clusters_stay_separate_when_an_address_is_reused)
 {
-    struct network *network = gives_an_address_away(NULL, NULL);
+    struct network *network = reassign_address_to_another_cluster(NULL, NULL);
     network_run(network, SECONDS(7200));
     assert_int_equal(host_sees(&network->hosts[1], "d"), STATUS_NONE);
     assert_int_equal(host_count(&network->hosts[1], STATUS_ALIVE), 2);
@@ -275,7 +278,7 @@ TEST(clusters_without_a_key_stay_apart_although_one_gets_an_address_of_the_other
     network_free(network);
 }
 
-TEST(a_member_with_another_key_is_asked_ever_less_often)
+TEST(seed_with_a_different_key_is_retried_with_backoff)
 {
     struct keyring *keyrings[] = {keyring_new(), keyring_new()};
     struct serf_config configs[] = {network_config(), network_config()};
@@ -284,8 +287,8 @@ TEST(a_member_with_another_key_is_asked_ever_less_often)
         assert_int_equal(keyring_add(keyrings[i], key), KEYRING_OK);
         configs[i].swim.keyring = keyrings[i];
     }
-    struct network *network = gives_an_address_away(&configs[0], &configs[1]);
-    network_run(network, SECONDS(600)); /* the checks after the join are over */
+    struct network *network = reassign_address_to_another_cluster(&configs[0], &configs[1]);
+    network_run(network, SECONDS(600)); /* The checks that follow a join have ended. */
     uint32_t asked[2];
     for (int i = 0; i < 2; i++) {
         network_run(network, SECONDS(3600));

@@ -1,5 +1,5 @@
-/* The clocks of the Serf layer, and what the times decide (Serf specification, 2, 4, 5 and 9): which
- * user events and queries are new, and what a state exchange teaches. */
+/* Tests the Lamport clocks of the Serf layer (Serf specification, 2, 4, 5 and 9): how they
+ * deduplicate user events and queries, and how push/pull advances them. */
 #include "unit_test.h"
 
 #include "serf_node.h"
@@ -16,7 +16,7 @@ static void assert_clocks(const struct serf_node *node, uint64_t members, uint64
 
 /* --- clocks --- */
 
-TEST(a_clock_is_above_all_that_it_has_seen)
+TEST(clock_advances_past_every_witnessed_time)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 3);
@@ -37,7 +37,7 @@ TEST(a_clock_is_above_all_that_it_has_seen)
     serf_node_free(node);
 }
 
-TEST(what_a_member_says_has_the_time_of_its_clock)
+TEST(outgoing_messages_carry_the_current_clock)
 {
     struct serf_node *node = serf_node_new(NULL);
     struct serf_query_parameters parameters = {.name = span_text("q")};
@@ -64,7 +64,7 @@ TEST(what_a_member_says_has_the_time_of_its_clock)
 
 /* --- user events --- */
 
-TEST(an_event_is_delivered_and_passed_on_once)
+TEST(event_is_delivered_and_rebroadcast_once)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 4);
@@ -76,7 +76,7 @@ TEST(an_event_is_delivered_and_passed_on_once)
     serf_node_run(node, SECONDS(2));
     assert_int_equal(node->sent_count, 0);
     assert_int_equal(serf_node_count_events(node, "user a x"), 1);
-    serf_node_receive_event(node, "a", "y", 5); /* what differs in anything is another one */
+    serf_node_receive_event(node, "a", "y", 5); /* Any difference makes it a different event. */
     serf_node_receive_event(node, "b", "x", 5);
     serf_node_receive_event(node, "a", "x", 6);
     serf_node_receive_event(node, "a", "x", 4);
@@ -86,7 +86,7 @@ TEST(an_event_is_delivered_and_passed_on_once)
     serf_node_free(node);
 }
 
-TEST(an_event_from_before_what_is_remembered_is_dropped)
+TEST(message_older_than_the_deduplication_buffer_is_dropped)
 {
     struct serf_config config = serf_node_config();
     config.event_buffer = config.query_buffer = 16;
@@ -104,9 +104,9 @@ TEST(an_event_from_before_what_is_remembered_is_dropped)
     serf_node_free(node);
 }
 
-/* --- states --- */
+/* --- push/pull --- */
 
-TEST(the_clocks_of_a_state_are_the_next_times_that_are_unused)
+TEST(push_pull_clocks_are_the_next_unused_times)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_receive_state(
@@ -118,7 +118,7 @@ TEST(the_clocks_of_a_state_are_the_next_times_that_are_unused)
     serf_node_free(node);
 }
 
-TEST(a_state_teaches_the_times_of_intents)
+TEST(push_pull_updates_the_status_times)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 3);
@@ -135,7 +135,7 @@ TEST(a_state_teaches_the_times_of_intents)
     serf_node_free(node);
 }
 
-TEST(who_left_by_a_state_left_after_it_joined)
+TEST(left_member_in_push_pull_counts_as_one_tick_after_its_status_time)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 5);
@@ -145,23 +145,24 @@ TEST(who_left_by_a_state_left_after_it_joined)
     node->sent_count = 0;
     serf_node_receive_state(node,
                             &(struct remote_state){.clock = 10, .left = "m2", .left_ltime = 7});
-    assert_int_equal(host_sees(node->host, "m2"), STATUS_ALIVE); /* it has joined again since */
+    assert_int_equal(host_sees(node->host, "m2"), STATUS_ALIVE); /* It has rejoined since. */
     serf_node_receive_state(node,
                             &(struct remote_state){.clock = 10, .left = "m3", .left_ltime = 0});
     assert_int_equal(host_sees(node->host, "m3"), STATUS_LEFT);
     serf_node_run(node, SECONDS(2));
-    assert_int_equal(node->sent_count, 0); /* the other side has told everybody */
+    assert_int_equal(node->sent_count, 0); /* The peer has already broadcast it. */
     serf_node_receive_state(node,
                             &(struct remote_state){.clock = 10, .left = "m2", .left_ltime = 8});
     assert_int_equal(host_sees(node->host, "m2"), STATUS_LEAVING);
     serf_node_run(node, SECONDS(2));
-    assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, 9); /* or it could not refute */
+    /* Without this broadcast, m2 could not refute. */
+    assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, 9);
     serf_node_free(node);
 }
 
-/* The state has counted the leave one later than it was; a member of Serf prunes without a look at
- * that. */
-TEST(who_left_by_a_state_is_pruned_by_the_next_intent)
+/* Merging the state recorded the leave one tick late. A Serf agent that prunes the member does not
+ * allow for that. */
+TEST(member_that_left_by_push_pull_is_pruned_by_the_next_intent)
 {
     for (uint64_t ltime = 6; ltime <= 7; ltime++) {
         struct serf_node *node = serf_node_new(NULL);
@@ -176,13 +177,14 @@ TEST(who_left_by_a_state_is_pruned_by_the_next_intent)
     }
 }
 
-TEST(events_of_a_state_are_delivered_once_and_not_passed_on)
+TEST(events_from_push_pull_are_delivered_once_and_not_rebroadcast)
 {
     struct serf_node *node = serf_node_new(NULL);
     struct remote_state remote = {.event_clock = 10, .event = "e", .event_ltime = 9};
     serf_node_add_peers(node, 4);
+    /* The first push/pull sets the cutoff for old events. */
     serf_node_receive_state(
-        node, &(struct remote_state){0}); /* what it had missed by then is not for it */
+        node, &(struct remote_state){0});
     serf_node_receive_state(node, &remote);
     serf_node_receive_state(node, &remote);
     serf_node_receive_event(node, "e", "", 9);
@@ -192,8 +194,8 @@ TEST(events_of_a_state_are_delivered_once_and_not_passed_on)
     serf_node_free(node);
 }
 
-/* A member of Serf that others have joined lists itself without a time. */
-TEST(an_event_after_the_join_is_taken_although_a_further_state_knows_of_it)
+/* A Serf agent that was only joined by others lists itself with status time 0. */
+TEST(event_after_the_join_is_delivered_even_if_a_later_push_pull_covers_it)
 {
     struct serf_config config = serf_node_config();
     config.swim.push_pull_interval = SECONDS(30);
@@ -208,7 +210,7 @@ TEST(an_event_after_the_join_is_taken_although_a_further_state_knows_of_it)
     serf_node_free(node);
 }
 
-TEST(an_event_is_delivered_and_passed_on_at_each_log_level)
+TEST(delivery_and_rebroadcast_do_not_depend_on_the_log_level)
 {
     struct serf_config config = serf_node_config();
     config.swim.log_level = LOG_LEVEL_INFO;
@@ -222,7 +224,7 @@ TEST(an_event_is_delivered_and_passed_on_at_each_log_level)
     serf_node_free(node);
 }
 
-TEST(a_newcomer_that_wants_them_gets_all_events_that_are_remembered)
+TEST(join_with_replay_delivers_all_buffered_events)
 {
     enum { REMEMBERED = 16 };
     struct serf_config config = serf_node_config();
@@ -239,8 +241,8 @@ TEST(a_newcomer_that_wants_them_gets_all_events_that_are_remembered)
     serf_node_free(node);
 }
 
-/* 4 MB, and never fewer than a member of Serf remembers. */
-TEST(the_oldest_events_are_forgotten_if_all_take_too_much_memory)
+/* The buffer holds 4 MB, but never fewer events than a Serf agent keeps. */
+TEST(oldest_events_are_evicted_at_the_memory_limit)
 {
     enum { SIZE = 7000, EVENTS = 800 };
     static const uint8_t payload[SIZE];
@@ -255,7 +257,7 @@ TEST(the_oldest_events_are_forgotten_if_all_take_too_much_memory)
     serf_node_free(node);
 }
 
-TEST(what_is_remembered_to_the_limit_is_still_delivered_once)
+TEST(events_are_still_deduplicated_at_the_memory_limit)
 {
     enum { SIZE = 7000, EVENTS = 800 };
     static const uint8_t payload[SIZE];

@@ -1,13 +1,13 @@
-/* When the application hears of members (Serf specification, 4.4), and how long those that are gone
- * are remembered and looked for (3.5 and 3.6). */
+/* Tests member events and their coalescing (Serf specification, 4.4), and how failed and left
+ * members are reconnected and reaped (3.5 and 3.6). */
 #include "unit_test.h"
 
 #include "serf_node.h"
 
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 
-/* Events wait for a second of quiet, or for three at most. */
-static struct serf_node *patient(uint32_t last)
+/* Returns a node that coalesces events until one second of quiet, or for at most three seconds. */
+static struct serf_node *coalescing_node(uint32_t last)
 {
     struct serf_config config = serf_node_config();
     config.coalesce_period = SECONDS(3);
@@ -22,7 +22,7 @@ static const char *events(struct serf_node *node)
     return buffer_text(&node->host->events);
 }
 
-static void m2_says_alive_elsewhere(struct serf_node *node)
+static void receive_m2_at_another_address(struct serf_node *node)
 {
     static const uint8_t versions[VERSIONS_SIZE] = {1, 5, 2, 2, 5, 5}, address[4] = {10, 0, 0, 99};
     struct buffer bytes;
@@ -37,9 +37,9 @@ static void m2_says_alive_elsewhere(struct serf_node *node)
     buffer_fini(&bytes);
 }
 
-TEST(events_of_one_kind_are_told_together_after_a_second_of_quiet)
+TEST(events_of_one_type_are_delivered_together_after_the_quiescent_period)
 {
-    struct serf_node *node = patient(4);
+    struct serf_node *node = coalescing_node(4);
     serf_node_receive_dead(node, 2, 1, 4);
     serf_node_receive_alive(node, 5, 1);
     serf_node_run(node, MS(900));
@@ -51,9 +51,9 @@ TEST(events_of_one_kind_are_told_together_after_a_second_of_quiet)
     serf_node_free(node);
 }
 
-TEST(no_event_waits_for_more_than_three_seconds)
+TEST(no_event_is_delayed_beyond_the_coalesce_period)
 {
-    struct serf_node *node = patient(2);
+    struct serf_node *node = coalescing_node(2);
     for (uint32_t i = 0; i < 6; i++) {
         assert_string_equal(events(node), "");
         serf_node_receive_alive(node, 10 + i, 1);
@@ -63,9 +63,9 @@ TEST(no_event_waits_for_more_than_three_seconds)
     serf_node_free(node);
 }
 
-TEST(a_member_that_only_blinked_is_no_news)
+TEST(failure_and_recovery_within_one_period_cause_no_event)
 {
-    struct serf_node *node = patient(4);
+    struct serf_node *node = coalescing_node(4);
     serf_node_receive_dead(node, 2, 1, 4);
     serf_node_receive_alive(node, 2, 2);
     serf_node_run(node, SECONDS(2));
@@ -78,9 +78,9 @@ TEST(a_member_that_only_blinked_is_no_news)
     serf_node_free(node);
 }
 
-TEST(a_member_that_changes_its_tags_right_after_its_join_has_joined_and_been_updated)
+TEST(join_followed_by_a_tag_change_causes_a_join_and_an_update)
 {
-    struct serf_node *node = patient(4);
+    struct serf_node *node = coalescing_node(4);
     serf_node_receive_alive(node, 5, 1);
     serf_node_receive_alive_with(node, 5, 2, "web");
     serf_node_run(node, SECONDS(2));
@@ -95,32 +95,32 @@ TEST(a_member_that_changes_its_tags_right_after_its_join_has_joined_and_been_upd
     serf_node_free(node);
 }
 
-TEST(a_member_that_blinked_and_has_other_tags_is_updated)
+TEST(flapping_member_with_new_tags_causes_an_update)
 {
-    struct serf_node *node = patient(4);
+    struct serf_node *node = coalescing_node(4);
     serf_node_receive_dead(node, 2, 1, 4);
-    serf_node_receive_alive_with(node, 2, 2, "db"); /* started with them */
+    serf_node_receive_alive_with(node, 2, 2, "db"); /* restarted with new tags */
     serf_node_receive_dead(node, 3, 1, 4);
     serf_node_receive_alive(node, 3, 2);
-    serf_node_receive_alive_with(node, 3, 3, "db"); /* set a moment later */
+    serf_node_receive_alive_with(node, 3, 3, "db"); /* new tags set after the restart */
     serf_node_run(node, SECONDS(2));
     assert_string_equal(events(node), "member-update m2 m3\n");
     serf_node_free(node);
 }
 
-TEST(a_member_that_left_and_is_back_at_another_address_is_updated)
+TEST(leave_and_return_at_another_address_cause_an_update)
 {
-    struct serf_node *node = patient(4);
+    struct serf_node *node = coalescing_node(4);
     serf_node_receive_dead(node, 2, 1, 2);
-    m2_says_alive_elsewhere(node);
+    receive_m2_at_another_address(node);
     serf_node_run(node, SECONDS(2));
     assert_string_equal(events(node), "member-update m2\n");
     serf_node_free(node);
 }
 
-TEST(a_member_that_only_blinked_is_no_news_after_an_update_either)
+TEST(flapping_after_an_update_causes_no_further_event)
 {
-    struct serf_node *node = patient(4);
+    struct serf_node *node = coalescing_node(4);
     serf_node_receive_alive_with(node, 2, 2, "web");
     serf_node_run(node, SECONDS(2));
     serf_node_receive_dead(node, 2, 2, 4);
@@ -130,9 +130,9 @@ TEST(a_member_that_only_blinked_is_no_news_after_an_update_either)
     serf_node_free(node);
 }
 
-TEST(of_several_events_the_last_one_is_told)
+TEST(only_the_last_of_several_status_changes_is_delivered)
 {
-    struct serf_node *node = patient(4);
+    struct serf_node *node = coalescing_node(4);
     serf_node_receive_dead(node, 2, 1, 4);
     serf_node_receive_leave(node, "m2", 5, false);
     serf_node_run(node, SECONDS(2));
@@ -140,7 +140,7 @@ TEST(of_several_events_the_last_one_is_told)
     serf_node_free(node);
 }
 
-TEST(a_suspect_that_refutes_causes_no_event)
+TEST(refuted_suspicion_causes_no_event)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 4);
@@ -151,9 +151,9 @@ TEST(a_suspect_that_refutes_causes_no_event)
     serf_node_free(node);
 }
 
-/* --- members that are gone --- */
+/* --- failed and left members --- */
 
-TEST(who_is_gone_is_forgotten_after_its_timeout)
+TEST(failed_and_left_members_are_reaped_after_their_timeouts)
 {
     struct serf_config config = serf_node_config();
     config.reconnect_timeout = SECONDS(100);
@@ -166,7 +166,7 @@ TEST(who_is_gone_is_forgotten_after_its_timeout)
     buffer_reset(&node->host->snapshot);
     serf_node_run(node, SECONDS(99));
     assert_int_equal(host_sees(node->host, "m2"), STATUS_FAILED);
-    serf_node_run(node, SECONDS(17)); /* members are looked through every 15 s */
+    serf_node_run(node, SECONDS(17)); /* The reap interval is 15 s. */
     assert_int_equal(host_sees(node->host, "m2"), STATUS_NONE);
     assert_int_equal(serf_node_count_events(node, "member-reap m2"), 1);
     assert_string_equal(buffer_text(&node->host->snapshot), "not-alive: m2\n");
@@ -178,8 +178,8 @@ TEST(who_is_gone_is_forgotten_after_its_timeout)
     serf_node_free(node);
 }
 
-/* All together try each failed member about once in half a minute. */
-TEST(a_failed_member_is_looked_for_by_one_member_at_a_time)
+/* In total, the cluster should try each failed member about once every 30 seconds. */
+TEST(reconnect_rate_falls_with_the_number_of_live_members)
 {
     static const struct {
         uint32_t last, least, most; /* attempts in 100 intervals */
@@ -195,7 +195,7 @@ TEST(a_failed_member_is_looked_for_by_one_member_at_a_time)
     }
 }
 
-TEST(who_has_left_is_not_looked_for)
+TEST(left_member_is_not_reconnected)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 2);
@@ -205,21 +205,21 @@ TEST(who_has_left_is_not_looked_for)
     serf_node_free(node);
 }
 
-TEST(a_member_that_is_forgotten_is_reported_after_a_second_of_quiet_too)
+TEST(reap_event_is_coalesced_too)
 {
-    struct serf_node *node = patient(4);
+    struct serf_node *node = coalescing_node(4);
     serf_node_receive_dead(node, 2, 1, 4);
     serf_node_run(node, SECONDS(2));
     serf_node_receive_leave(node, "m2", 5, true);
     serf_node_run(node, SECONDS(2));
     assert_string_equal(events(node), "member-failed m2\nmember-reap m2\n");
-    assert_int_equal(node->serf->changes.count, 0); /* what was reported takes no room */
+    assert_int_equal(node->serf->changes.count, 0); /* Delivered changes are freed. */
     serf_node_free(node);
 }
 
-TEST(who_failed_came_back_and_failed_again_is_no_news)
+TEST(recovery_and_failure_within_one_period_cause_no_event)
 {
-    struct serf_node *node = patient(4);
+    struct serf_node *node = coalescing_node(4);
     serf_node_receive_dead(node, 2, 1, 4);
     serf_node_run(node, SECONDS(2));
     serf_node_receive_alive(node, 2, 2);
@@ -229,7 +229,7 @@ TEST(who_failed_came_back_and_failed_again_is_no_news)
     serf_node_free(node);
 }
 
-TEST(without_a_period_no_event_waits)
+TEST(zero_coalesce_period_disables_coalescing)
 {
     struct serf_config config = serf_node_config();
     config.quiescent_period = config.user_quiescent_period = SECONDS(1);
@@ -246,8 +246,8 @@ TEST(without_a_period_no_event_waits)
     serf_node_free(node);
 }
 
-/* Or a cluster with much coming and going would need ever more memory. */
-TEST(the_place_of_a_forgotten_member_is_used_again)
+/* Otherwise a cluster with heavy churn would need ever more memory. */
+TEST(slot_of_a_reaped_member_is_reused)
 {
     struct serf_config config = serf_node_config();
     config.reconnect_timeout = SECONDS(60);
@@ -263,11 +263,11 @@ TEST(the_place_of_a_forgotten_member_is_used_again)
     serf_node_free(node);
 }
 
-TEST(two_members_with_one_name_are_reported)
+TEST(name_conflict_is_logged)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 4);
-    m2_says_alive_elsewhere(node);
+    receive_m2_at_another_address(node);
     serf_node_run(node, SECONDS(10));
     assert_true(host_logged(node->host, "serf: Name conflict for 'm2' both 10.0.0.2:7946 and "
                                         "10.0.0.99:7946 are claiming"));

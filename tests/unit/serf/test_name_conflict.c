@@ -1,5 +1,5 @@
-/* Two members that bear one name: the others vote, and the one that the majority does not mean
- * stops (Serf specification, 3.7 and 5.6). */
+/* Tests name conflict resolution: when two members have the same name, the others vote, and the one
+ * in the minority shuts down (Serf specification, 3.7 and 5.6). */
 #include "unit_test.h"
 
 #include "serf_node.h"
@@ -19,7 +19,7 @@ static void deliver(struct serf_node *node, enum message_type type,
     buffer_fini(&bytes);
 }
 
-static void is_held_elsewhere(struct serf_node *node)
+static void receive_self_at_another_address(struct serf_node *node)
 {
     static const uint8_t versions[VERSIONS_SIZE] = {1, 5, 2, 2, 5, 5};
     static const uint8_t address[4] = {10, 0, 0, ELSEWHERE};
@@ -32,17 +32,17 @@ static void is_held_elsewhere(struct serf_node *node)
     serf_node_run(node, SECONDS(1) / 10);
 }
 
-/* Somebody else answers to the name m1. */
-static void meets_its_namesake(struct serf_node *node)
+/* Makes another node ack the identity probe for the name m1. */
+static void detect_duplicate_name(struct serf_node *node)
 {
-    is_held_elsewhere(node);
+    receive_self_at_another_address(node);
     struct ack_message ack = {.sequence = node->serf->swim->move.inquiry.sequence};
     deliver(node, MESSAGE_ACK, &ack_structure, &ack);
     serf_node_run(node, SECONDS(1) / 10);
 }
 
-/* The vote is over, and the namesake still answers when it is asked again. */
-static void namesake_still_answers(struct serf_node *node)
+/* Waits for the vote to end, and makes the other node ack the second identity probe. */
+static void duplicate_acks_again(struct serf_node *node)
 {
     serf_node_run(node, SECONDS(4));
     struct ack_message ack = {.sequence = node->serf->swim->move.inquiry.sequence};
@@ -50,7 +50,7 @@ static void namesake_still_answers(struct serf_node *node)
     serf_node_run(node, SECONDS(1) / 10);
 }
 
-static void votes_bytes(struct serf_node *node, uint32_t member, struct span payload)
+static void receive_vote_bytes(struct serf_node *node, uint32_t member, struct span payload)
 {
     const struct sent_serf_message *query = serf_node_last_sent(node, SERF_QUERY);
     char name[16];
@@ -61,26 +61,26 @@ static void votes_bytes(struct serf_node *node, uint32_t member, struct span pay
     serf_node_receive(node, SERF_QUERY_RESPONSE, &query_response_structure, &response);
 }
 
-/* A member holds m1 at 10.0.0.`place`; 0: it does not know the name. */
-static void votes(struct serf_node *node, uint32_t member, uint8_t place)
+/* Delivers a vote that lists m1 at 10.0.0.`last_byte`. With 0, the voter does not know the name. */
+static void receive_vote(struct serf_node *node, uint32_t member, uint8_t last_byte)
 {
-    uint8_t address[4] = {10, 0, 0, place};
+    uint8_t address[4] = {10, 0, 0, last_byte};
     struct buffer payload;
-    struct conflict_response held = {
+    struct conflict_response listed = {
         .name = span_text("m1"), .address = span_make(address, 4), .port = 7946};
     buffer_init(&payload, 1024);
-    if (place > 0) {
-        serf_message_write(&payload, SERF_CONFLICT_RESPONSE, &conflict_response_structure, &held);
+    if (last_byte > 0) {
+        serf_message_write(&payload, SERF_CONFLICT_RESPONSE, &conflict_response_structure, &listed);
     } else {
         buffer_append_u8(&payload, SERF_CONFLICT_RESPONSE);
         msgpack_write_nil(&payload);
     }
-    votes_bytes(node, member, buffer_span(&payload));
+    receive_vote_bytes(node, member, buffer_span(&payload));
     buffer_fini(&payload);
 }
 
-/* With as many votes for either, the lower address stays. */
-TEST(whom_no_majority_means_stops)
+/* On a tie, the member with the lower address stays. */
+TEST(member_in_the_minority_shuts_down)
 {
     static const struct {
         uint8_t here, elsewhere, unknown;
@@ -91,16 +91,16 @@ TEST(whom_no_majority_means_stops)
         struct serf_node *node = serf_node_new(NULL);
         uint32_t member = 2;
         serf_node_add_peers(node, 7);
-        meets_its_namesake(node);
+        detect_duplicate_name(node);
         for (uint8_t k = 0; k < rows[i].here; k++)
-            votes(node, member++, 1);
+            receive_vote(node, member++, 1);
         for (uint8_t k = 0; k < rows[i].elsewhere; k++)
-            votes(node, member++, ELSEWHERE);
+            receive_vote(node, member++, ELSEWHERE);
         for (uint8_t k = 0; k < rows[i].unknown; k++)
-            votes(node, member++, 0);
+            receive_vote(node, member++, 0);
         serf_node_run(node, SECONDS(2));
-        assert_false(node->host->stopped); /* all have their time to vote */
-        namesake_still_answers(node);
+        assert_false(node->host->stopped); /* The vote is still open. */
+        duplicate_acks_again(node);
         assert_int_equal(node->host->stopped, rows[i].stops);
         assert_int_equal(host_logged(node->host, "]: another agent has the name m1; start one of "
                                                  "the two with another node_name"),
@@ -109,17 +109,17 @@ TEST(whom_no_majority_means_stops)
     }
 }
 
-TEST(an_answer_that_is_none_is_no_vote)
+TEST(malformed_response_is_not_counted_as_a_vote)
 {
     static const uint8_t wrong_type[] = {SERF_KEY_RESPONSE, 0xc0};
     static const uint8_t broken[] = {SERF_CONFLICT_RESPONSE, 0x81};
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 7);
-    meets_its_namesake(node);
-    votes(node, 2, 1);
-    votes_bytes(node, 3, SPAN_EMPTY);
-    votes_bytes(node, 4, span_make(wrong_type, sizeof wrong_type));
-    votes_bytes(node, 5, span_make(broken, sizeof broken));
+    detect_duplicate_name(node);
+    receive_vote(node, 2, 1);
+    receive_vote_bytes(node, 3, SPAN_EMPTY);
+    receive_vote_bytes(node, 4, span_make(wrong_type, sizeof wrong_type));
+    receive_vote_bytes(node, 5, span_make(broken, sizeof broken));
     serf_node_run(node, SECONDS(4));
     assert_true(host_logged(node->host, "majority in name conflict resolution [1 / 1]"));
     assert_false(host_logged(node->host, "Failed to start"));
@@ -127,74 +127,73 @@ TEST(an_answer_that_is_none_is_no_vote)
     serf_node_free(node);
 }
 
-TEST(who_stayed_may_be_voted_on_again)
+TEST(winner_can_lose_a_later_vote)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 4);
-    meets_its_namesake(node);
-    votes(node, 2, 1);
+    detect_duplicate_name(node);
+    receive_vote(node, 2, 1);
     serf_node_run(node, SECONDS(40));
     node->sent_count = 0;
-    meets_its_namesake(node);
-    votes(node, 2, ELSEWHERE);
+    detect_duplicate_name(node);
+    receive_vote(node, 2, ELSEWHERE);
     serf_node_run(node, SECONDS(2));
-    namesake_still_answers(node);
+    duplicate_acks_again(node);
     assert_true(node->host->stopped);
     assert_int_equal(node->host->stop_reason, STOP_NAME_CONFLICT);
     serf_node_free(node);
 }
 
-/* The other one ends, or a later state exchange shows that it does not. */
-TEST(who_won_asks_the_other_one_no_more)
+/* Either the loser shuts down, or a later push/pull reveals the conflict again. */
+TEST(winner_stops_probing_the_duplicate)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 4);
-    meets_its_namesake(node);
-    votes(node, 2, 1);
+    detect_duplicate_name(node);
+    receive_vote(node, 2, 1);
     serf_node_run(node, SECONDS(4));
     assert_true(host_logged(node->host, "majority in name conflict resolution [1 / 1]"));
     assert_false(timer_armed(&node->serf->swim->move.inquiry.timer));
     serf_node_free(node);
 }
 
-/* It may have lost its own vote, and be gone. */
-TEST(who_lost_stays_if_the_other_one_answers_no_more)
+/* The other node may have lost its own vote and shut down. */
+TEST(loser_stays_if_the_duplicate_no_longer_responds)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 4);
-    meets_its_namesake(node);
-    votes(node, 2, ELSEWHERE);
+    detect_duplicate_name(node);
+    receive_vote(node, 2, ELSEWHERE);
     serf_node_run(node, SECONDS(30));
     assert_false(node->host->stopped);
     serf_node_free(node);
 }
 
-TEST(without_resolution_nobody_votes)
+TEST(no_vote_is_held_if_resolution_is_disabled)
 {
     struct serf_config config = serf_node_config();
     config.resolve_name_conflicts = false;
     struct serf_node *node = serf_node_new(&config);
     serf_node_add_peers(node, 4);
-    meets_its_namesake(node);
+    detect_duplicate_name(node);
     serf_node_run(node, SECONDS(5));
     assert_int_equal(serf_node_count_sent(node, SERF_QUERY, NULL), 0);
     assert_false(node->host->stopped);
     serf_node_free(node);
 }
 
-/* --- a member that has come back elsewhere --- */
+/* --- voting --- */
 
-/* --- giving one's own vote --- */
-
-/* Asks where a name is held, from 10.0.0.`place`. */
-static void asks(struct serf_node *node, const char *asker, uint8_t place, const char *name)
+/* Delivers a conflict query about `name` from 10.0.0.`last_byte`. */
+static void receive_conflict_query(struct serf_node *node, const char *originator,
+                                   uint8_t last_byte, const char *name)
 {
-    uint8_t address[4] = {10, 0, 0, place};
+    uint8_t address[4] = {10, 0, 0, last_byte};
     struct query_message query = {.ltime = node->serf->query_clock,
                                   .id = 7,
                                   .address = span_make(address, 4),
                                   .port = 7946,
-                                  .source_node = span_text(asker),
+                                  .source_node = span_text(originator),
                                   .flags = QUERY_FLAG_NO_BROADCAST,
                                   .timeout_ns = (int64_t)SECONDS(5),
                                   .name = span_text("_serf_conflict"),
@@ -202,7 +201,7 @@ static void asks(struct serf_node *node, const char *asker, uint8_t place, const
     serf_node_receive(node, SERF_QUERY, &query_structure, &query);
 }
 
-static struct conflict_response answer_to(const struct serf_node *node)
+static struct conflict_response last_vote(const struct serf_node *node)
 {
     const struct sent_serf_message *sent = serf_node_last_sent(node, SERF_QUERY_RESPONSE);
     struct span payload = span_make(sent->payload, sent->payload_size);
@@ -212,30 +211,30 @@ static struct conflict_response answer_to(const struct serf_node *node)
     return response;
 }
 
-TEST(a_member_says_where_it_holds_a_name)
+TEST(vote_contains_the_listed_address_of_the_name)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 4);
-    asks(node, "m9", 9, "m1"); /* of itself it says nothing */
+    receive_conflict_query(node, "m9", 9, "m1"); /* A member does not vote on its own name. */
     assert_int_equal(node->sent_count, 0);
-    asks(node, "m9", 9, "m2");
-    struct conflict_response held = answer_to(node);
-    assert_true(span_equal_text(held.name, "m2"));
-    assert_memory_equal(held.address.data, "\x0a\x00\x00\x02", 4);
-    assert_int_equal(held.port, 7946);
-    assert_int_equal(held.status, STATUS_ALIVE);
-    assert_int_equal(held.protocol_min, 1);
-    assert_int_equal(held.protocol_max, 5);
-    assert_int_equal(held.protocol_current, 2);
-    assert_int_equal(held.delegate_min, 2);
-    assert_int_equal(held.delegate_max, 5);
-    assert_int_equal(held.delegate_current, 5);
-    asks(node, "m9", 9, "nobody");
-    assert_int_equal(answer_to(node).name.size, 0);
+    receive_conflict_query(node, "m9", 9, "m2");
+    struct conflict_response listed = last_vote(node);
+    assert_true(span_equal_text(listed.name, "m2"));
+    assert_memory_equal(listed.address.data, "\x0a\x00\x00\x02", 4);
+    assert_int_equal(listed.port, 7946);
+    assert_int_equal(listed.status, STATUS_ALIVE);
+    assert_int_equal(listed.protocol_min, 1);
+    assert_int_equal(listed.protocol_max, 5);
+    assert_int_equal(listed.protocol_current, 2);
+    assert_int_equal(listed.delegate_min, 2);
+    assert_int_equal(listed.delegate_max, 5);
+    assert_int_equal(listed.delegate_current, 5);
+    receive_conflict_query(node, "m9", 9, "nobody");
+    assert_int_equal(last_vote(node).name.size, 0);
     serf_node_free(node);
 }
 
-TEST(its_answer_has_the_tags_and_versions_of_the_member)
+TEST(vote_contains_the_tags_and_versions_of_the_member)
 {
     static const uint8_t versions[VERSIONS_SIZE] = {1, 5, 2, 2, 5, 4}, address[4] = {10, 0, 0, 8};
     static const char tags[] = "\x82\xa4role\xa3web\xa2"
@@ -253,22 +252,23 @@ TEST(its_answer_has_the_tags_and_versions_of_the_member)
                                   .meta = buffer_span(&meta),
                                   .versions = span_make(versions, VERSIONS_SIZE)};
     deliver(node, MESSAGE_ALIVE, &alive_structure, &alive);
-    asks(node, "m9", 9, "m8");
-    assert_true(span_equal_text(answer_to(node).tags, tags));
-    assert_int_equal(answer_to(node).delegate_max, 5);
-    assert_int_equal(answer_to(node).delegate_current, 4);
+    receive_conflict_query(node, "m9", 9, "m8");
+    assert_true(span_equal_text(last_vote(node).tags, tags));
+    assert_int_equal(last_vote(node).delegate_max, 5);
+    assert_int_equal(last_vote(node).delegate_current, 4);
     buffer_fini(&meta);
     serf_node_free(node);
 }
 
-/* The one that asks bears the name itself: it counts who answers to it where it was. */
-TEST(an_asker_that_has_come_back_elsewhere_gets_the_vote_of_its_former_place)
+/* The originator has the disputed name itself, so the voter probes the address that it lists before
+ * it votes. */
+TEST(originator_at_a_new_address_gets_the_vote_if_the_old_address_is_unresponsive)
 {
     for (int answers = 0; answers < 2; answers++) {
         struct serf_node *node = serf_node_new(NULL);
         uint32_t position = 0;
         serf_node_add_peers(node, 4);
-        asks(node, "m2", 102, "m2");
+        receive_conflict_query(node, "m2", 102, "m2");
         assert_int_equal(node->sent_count, 0);
         uint64_t begin = node->network->now;
         serf_node_run(node, SECONDS(1) / 10);
@@ -277,16 +277,17 @@ TEST(an_asker_that_has_come_back_elsewhere_gets_the_vote_of_its_former_place)
         if (answers)
             deliver(node, MESSAGE_ACK, &ack_structure, &ack);
         serf_node_run(node, SECONDS(2));
-        assert_int_equal(answer_to(node).address.data[3], answers ? 2 : 102);
+        assert_int_equal(last_vote(node).address.data[3], answers ? 2 : 102);
+        /* The originator waits for 2 s. */
         assert_int_equal(
-            serf_node_last_sent(node, SERF_QUERY_RESPONSE)->at, /* the asker waits for 2 s */
+            serf_node_last_sent(node, SERF_QUERY_RESPONSE)->at,
             begin + SECONDS(1) / (answers ? 10 : 1));
         assert_int_equal(host_logged(node->host, "nobody answers to the name m2"), !answers);
         serf_node_free(node);
     }
 }
 
-TEST(one_vote_at_a_time_is_held)
+TEST(only_one_vote_runs_at_a_time)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 4);

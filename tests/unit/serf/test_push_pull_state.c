@@ -1,13 +1,12 @@
-/* The Serf layer's part of a state exchange: what a member says of itself and the others, and what
- * it makes of what it is told (Serf specification, 9). The Lamport times in it are the subject of
- * test_lamport_times.c. */
+/* Tests the Serf layer's part of a push/pull: the state that a member sends, and how it merges a
+ * remote one (Serf specification, 9). test_lamport.c covers the Lamport times in it. */
 #include "unit_test.h"
 
 #include "serf_node.h"
 
 #include <stdio.h>
 
-/* --- what it says --- */
+/* --- local state --- */
 
 static bool has_name(struct span list, const char *name)
 {
@@ -23,7 +22,7 @@ static bool has_name(struct span list, const char *name)
     return has;
 }
 
-/* UINT64_MAX: the name is not in the map. */
+/* Returns the time of `name`, or UINT64_MAX if it is not in the map. */
 static uint64_t time_of(struct span map, const char *name)
 {
     struct msgpack_reader reader = msgpack_reader_of(map);
@@ -40,10 +39,10 @@ static uint64_t time_of(struct span map, const char *name)
     return of_name;
 }
 
-TEST(a_state_has_the_clocks_the_last_intents_and_who_left)
+TEST(local_state_has_the_clocks_status_times_and_left_members)
 {
     struct serf_node *node = serf_node_new(NULL);
-    struct serf_push_pull told;
+    struct serf_push_pull encoded;
     struct buffer bytes;
     buffer_init(&bytes, 65536);
     serf_node_add_peers(node, 6);
@@ -54,59 +53,62 @@ TEST(a_state_has_the_clocks_the_last_intents_and_who_left)
     serf_node_receive_leave(node, "m5", 13, false);
     serf_node_receive_leave(node, "stranger", 14, false);
     serf_node_receive_dead(node, 2, 1, 3);
+    /* Pruned, so only the membership layer knows it. */
     serf_node_receive_leave(node, "m2", 14,
-                            true); /* pruned: only the membership layer remembers it */
+                            true);
     serf_node_receive_event(node, "e", "", 20);
     write_local_state(node->serf, false, &bytes);
     assert_int_equal(bytes.data[0], SERF_PUSH_PULL);
-    assert_true(message_read(span_from(buffer_span(&bytes), 1), &serf_push_pull_structure, &told));
-    assert_int_equal(told.ltime, 15);
-    assert_int_equal(told.event_ltime, 21);
-    assert_int_equal(told.query_ltime, 1);
-    assert_int_equal(time_of(told.status_ltimes, "m1"), 1); /* itself: it is there */
-    assert_int_equal(time_of(told.status_ltimes, "m6"), 11);
-    assert_int_equal(time_of(told.status_ltimes, "m3"), 0);
-    assert_int_equal(time_of(told.status_ltimes, "m4"), 12);
-    assert_int_equal(time_of(told.status_ltimes, "m5"), UINT64_MAX); /* it may yet refute that */
-    assert_int_equal(time_of(told.status_ltimes, "m2"), UINT64_MAX);
-    assert_int_equal(time_of(told.status_ltimes, "stranger"), UINT64_MAX);
-    assert_false(has_name(told.left_members, "m3"));
-    assert_true(has_name(told.left_members, "m4"));
-    assert_false(has_name(told.left_members, "m5"));
-    assert_false(has_name(told.left_members, "m2"));
+    assert_true(
+        message_read(span_from(buffer_span(&bytes), 1), &serf_push_pull_structure, &encoded));
+    assert_int_equal(encoded.ltime, 15);
+    assert_int_equal(encoded.event_ltime, 21);
+    assert_int_equal(encoded.query_ltime, 1);
+    assert_int_equal(time_of(encoded.status_ltimes, "m1"), 1); /* the node itself */
+    assert_int_equal(time_of(encoded.status_ltimes, "m6"), 11);
+    assert_int_equal(time_of(encoded.status_ltimes, "m3"), 0);
+    assert_int_equal(time_of(encoded.status_ltimes, "m4"), 12);
+    /* Omitted, since m5 may still refute. */
+    assert_int_equal(time_of(encoded.status_ltimes, "m5"), UINT64_MAX);
+    assert_int_equal(time_of(encoded.status_ltimes, "m2"), UINT64_MAX);
+    assert_int_equal(time_of(encoded.status_ltimes, "stranger"), UINT64_MAX);
+    assert_false(has_name(encoded.left_members, "m3"));
+    assert_true(has_name(encoded.left_members, "m4"));
+    assert_false(has_name(encoded.left_members, "m5"));
+    assert_false(has_name(encoded.left_members, "m2"));
     buffer_fini(&bytes);
     serf_node_free(node);
 }
 
-/* A member of Serf would report those as too old. */
-TEST(events_of_the_last_minute_are_told_if_all_members_are_in_the_circle)
+/* A Serf agent would log the additional events as too old. */
+TEST(state_carries_the_last_minute_of_events_if_there_are_no_legacy_peers)
 {
-    for (int in_circle = 0; in_circle < 2; in_circle++) {
+    for (int in_overlay = 0; in_overlay < 2; in_overlay++) {
         struct serf_node *node = serf_node_new(NULL);
-        struct serf_push_pull told;
+        struct serf_push_pull encoded;
         struct buffer bytes;
         uint32_t count;
         buffer_init(&bytes, 65536);
         node->peers_in_overlay = true;
         serf_node_add_peers(node, 6);
-        node->peers_in_overlay = in_circle;
+        node->peers_in_overlay = in_overlay;
         serf_node_receive_alive(node, 7, 1);
         for (uint64_t ltime = 1; ltime <= 600; ltime++)
             serf_node_receive_event(node, "e", "", ltime);
         write_local_state(node->serf, false, &bytes);
         assert_true(
-            message_read(span_from(buffer_span(&bytes), 1), &serf_push_pull_structure, &told));
-        struct msgpack_reader reader = msgpack_reader_of(told.events);
+            message_read(span_from(buffer_span(&bytes), 1), &serf_push_pull_structure, &encoded));
+        struct msgpack_reader reader = msgpack_reader_of(encoded.events);
         assert_int_equal(msgpack_read_array(&reader, &count), MSGPACK_OK);
-        assert_int_equal(count, in_circle ? 600 : 512);
+        assert_int_equal(count, in_overlay ? 600 : 512);
         buffer_fini(&bytes);
         serf_node_free(node);
     }
 }
 
-/* --- what it is told --- */
+/* --- remote state --- */
 
-TEST(clocks_of_zero_teach_nothing)
+TEST(zero_clocks_do_not_change_the_local_clocks)
 {
     struct serf_node *node = serf_node_new(NULL);
     struct serf_stats stats;
@@ -119,28 +121,27 @@ TEST(clocks_of_zero_teach_nothing)
     serf_node_free(node);
 }
 
-/* The agent subtracts its own time of day from it. */
-TEST(a_time_of_day_that_no_clock_shows_is_ignored)
+/* The agent subtracts its own wall-clock time from this value. */
+TEST(implausible_wall_clock_time_is_ignored)
 {
     struct serf_node *node = serf_node_new(NULL);
-    struct buffer told;
-    buffer_init(&told, 256);
+    struct buffer encoded;
+    buffer_init(&encoded, 256);
     for (int plausible = 0; plausible < 2; plausible++) {
-        buffer_reset(&told);
-        buffer_append_u8(&told, SERF_PUSH_PULL);
-        msgpack_write_map(&told, 1);
-        msgpack_write_raw_text(&told, "Time");
-        msgpack_write_unsigned(&told, plausible ? UINT32_MAX : UINT64_C(1) << 63);
-        serf_node_receive_encoded_state(node, buffer_span(&told), false);
+        buffer_reset(&encoded);
+        buffer_append_u8(&encoded, SERF_PUSH_PULL);
+        msgpack_write_map(&encoded, 1);
+        msgpack_write_raw_text(&encoded, "Time");
+        msgpack_write_unsigned(&encoded, plausible ? UINT32_MAX : UINT64_C(1) << 63);
+        serf_node_receive_encoded_state(node, buffer_span(&encoded), false);
         assert_int_equal(serf_metrics(node->serf)->peer_clocks[0].at > 0, plausible);
     }
-    buffer_fini(&told);
+    buffer_fini(&encoded);
     serf_node_free(node);
 }
 
-/* Of an earlier instance, or of an intent to leave that others sent about it. */
-/* Serf lists one that is said to leave by the time of that, as if it were a join. */
-TEST(a_state_hides_no_intent_that_the_member_has_yet_to_refute)
+/* A Serf agent lists a leaving member with the time of the leave intent, as if that were a join. */
+TEST(remote_status_time_does_not_suppress_a_refutation)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 3);
@@ -153,43 +154,43 @@ TEST(a_state_hides_no_intent_that_the_member_has_yet_to_refute)
     serf_node_free(node);
 }
 
-TEST(all_that_left_have_left_however_many)
+TEST(every_left_member_in_a_long_list_is_applied)
 {
     enum { LAST = 90 };
     struct serf_node *node = serf_node_new(NULL);
-    struct buffer told;
+    struct buffer encoded;
     char name[16];
-    buffer_init(&told, 65536);
+    buffer_init(&encoded, 65536);
     serf_node_add_peers(node, LAST + 1);
-    buffer_append_u8(&told, SERF_PUSH_PULL);
-    msgpack_write_map(&told, 2);
-    msgpack_write_raw_text(&told, "LeftMembers");
-    msgpack_write_array(&told, LAST);
+    buffer_append_u8(&encoded, SERF_PUSH_PULL);
+    msgpack_write_map(&encoded, 2);
+    msgpack_write_raw_text(&encoded, "LeftMembers");
+    msgpack_write_array(&encoded, LAST);
     for (uint32_t member = 2; member <= LAST; member++) {
         snprintf(name, sizeof name, "m%u", member);
-        msgpack_write_raw_text(&told, name);
+        msgpack_write_raw_text(&encoded, name);
     }
-    msgpack_write_raw_text(&told, "m2"); /* twice */
-    msgpack_write_raw_text(&told, "StatusLTimes");
-    msgpack_write_map(&told, LAST);
+    msgpack_write_raw_text(&encoded, "m2"); /* a duplicate */
+    msgpack_write_raw_text(&encoded, "StatusLTimes");
+    msgpack_write_map(&encoded, LAST);
     for (uint32_t member = LAST + 1; member >= 2; member--) {
         snprintf(name, sizeof name, "m%u", member);
-        msgpack_write_raw_text(&told, name);
-        msgpack_write_unsigned(&told, member);
+        msgpack_write_raw_text(&encoded, name);
+        msgpack_write_unsigned(&encoded, member);
     }
-    serf_node_receive_encoded_state(node, buffer_span(&told), false);
+    serf_node_receive_encoded_state(node, buffer_span(&encoded), false);
     assert_int_equal(host_count(node->host, STATUS_LEAVING), LAST - 1);
-    serf_node_receive_join(node, "m50", 51); /* one after what the state says */
+    serf_node_receive_join(node, "m50", 51); /* only one tick after its status time */
     assert_int_equal(host_sees(node->host, "m50"), STATUS_LEAVING);
     serf_node_receive_join(node, "m50", 52);
     assert_int_equal(host_sees(node->host, "m50"), STATUS_ALIVE);
-    buffer_fini(&told);
+    buffer_fini(&encoded);
     serf_node_free(node);
 }
 
 #define STATE(text) (text), sizeof(text) - 1
 
-TEST(a_state_with_any_malformed_part_changes_nothing)
+TEST(state_with_any_malformed_part_changes_nothing)
 {
     static const struct {
         const char *bytes;

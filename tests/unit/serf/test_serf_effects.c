@@ -1,4 +1,5 @@
-/* The seam between a member and its host: what effects point to, and the time that calls bring. */
+/* Tests the contract between the core and its driver: the lifetime of the data in effects, and the
+ * time passed to each call. */
 #include "unit_test.h"
 
 #include "serf_internal.h"
@@ -23,7 +24,7 @@ static void number_text(char text[16], int number)
     snprintf(text, 16, "%d", number);
 }
 
-/* One call of each kind whose effects point to something, with the round's number in it. */
+/* Makes one call of each kind whose effects reference memory, with the round number as its data. */
 static void call_all(struct host *host, uint64_t now, int round)
 {
     char number[16];
@@ -38,10 +39,11 @@ static void call_all(struct host *host, uint64_t now, int round)
     buffer_fini(&error);
 }
 
-TEST(effects_keep_what_they_point_to_until_the_host_takes_them)
+TEST(effects_own_their_data_until_the_driver_takes_them)
 {
     struct network *network = network_new(1);
-    struct host *host = start(network, 3); /* which has no queries: a key command ends at once */
+    /* Protocol 3 has no queries, so key commands fail at once. */
+    struct host *host = start(network, 3);
     for (int round = 0; round < ROUNDS; round++)
         call_all(host, network->now, round);
     const struct key_report *reports[ROUNDS];
@@ -60,7 +62,8 @@ TEST(effects_keep_what_they_point_to_until_the_host_takes_them)
         } else if (effect.kind == EFFECT_KEYS_DONE) {
             assert_true(span_equal_text(effect.keys.error, "Feature not supported"));
             assert_int_equal(effect.keys.report->responses, 0);
-            for (int i = 0; i < keys; i++) /* each its own, or one was freed before it was read */
+            /* A shared pointer would mean that a report was freed too early. */
+            for (int i = 0; i < keys; i++)
                 assert_ptr_not_equal(effect.keys.report, reports[i]);
             reports[keys++] = effect.keys.report;
         } else if (effect.kind == EFFECT_COMMAND_DONE && !effect.done.ok) {
@@ -74,7 +77,7 @@ TEST(effects_keep_what_they_point_to_until_the_host_takes_them)
     network_free(network);
 }
 
-/* --- the time --- */
+/* --- time --- */
 
 static struct buffer ignored;
 
@@ -101,7 +104,7 @@ static void stream(struct serf *serf, uint64_t now)
     serf_stream_ended(serf, now, id);
 }
 
-static void stream_outwards(struct serf *serf, uint64_t now)
+static void outgoing_stream(struct serf *serf, uint64_t now)
 {
     serf_stream_opened(serf, now, 1);
     serf_stream_failed(serf, now, 1, "broken");
@@ -167,10 +170,10 @@ static void leave(struct serf *serf, uint64_t now)
     serf_leave(serf, now);
 }
 
-TEST(no_call_turns_the_time_back)
+TEST(no_call_moves_the_clock_backward)
 {
     void (*const calls[])(struct serf * serf, uint64_t now) = {
-        packet,  packet_failed, stream,      stream_outwards, resolved,
+        packet,  packet_failed, stream,      outgoing_stream, resolved,
         join,    retry_join,    force_leave, set_tags,        user_event,
         query,   respond,       keys,        serf_advance,    serf_record_clock,
         release, leave};

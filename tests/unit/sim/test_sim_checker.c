@@ -1,5 +1,5 @@
-/* Each invariant's checker sees a violation that is planted, and stays silent without one. The
- * checker is told what a cluster would tell it; no cluster runs. */
+/* Tests that the checker reports an injected violation of each invariant, and nothing otherwise. No
+ * cluster runs: the tests feed the checker directly. */
 #include "unit_test.h"
 
 #include "checker.h"
@@ -20,7 +20,7 @@ static void event(uint32_t viewer, enum member_event_type type, uint32_t subject
     checker_member_event(checker, now, viewer, type, subject, 0);
 }
 
-/* All five run and know each other. */
+/* Starts five members that all list each other as alive. */
 static int begin(void **state)
 {
     (void)state;
@@ -42,7 +42,7 @@ static int end(void **state)
     return 0;
 }
 
-static void pass(uint64_t duration)
+static void advance(uint64_t duration)
 {
     uint64_t until = now + duration;
     while (checker_next(checker) <= until) {
@@ -63,42 +63,42 @@ static void assert_violated(enum invariant invariant, int64_t viewer, int64_t su
 
 static void assert_healthy(void)
 {
-    pass(SECONDS(200));
+    advance(SECONDS(200));
     checker_finish(checker, now);
     assert_true(checker_is_settled(checker));
     if (checker->violation.found)
         fail_msg("%s: %s", invariant_name(checker->violation.invariant), checker->violation.text);
 }
 
-/* --- nothing is wrong --- */
+/* --- no violation --- */
 
-TEST_F(a_healthy_cluster_violates_nothing, begin, end)
+TEST_F(healthy_cluster_violates_nothing, begin, end)
 {
     assert_healthy();
 }
 
-TEST_F(a_crash_that_all_notice_in_time_violates_nothing, begin, end)
+TEST_F(crash_detected_in_time_violates_nothing, begin, end)
 {
     checker_crashed(checker, now, 4);
-    pass(SECONDS(10));
+    advance(SECONDS(10));
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
     assert_true(checker->totals.worst_crash == SECONDS(10));
     assert_healthy();
 }
 
-TEST_F(a_false_failure_that_heals_in_time_violates_nothing, begin, end)
+TEST_F(false_failure_that_heals_in_time_violates_nothing, begin, end)
 {
     checker_disturbed(checker);
     event(0, MEMBER_EVENT_FAILED, 1);
-    pass(SECONDS(500));
+    advance(SECONDS(500));
     checker_peace(checker, now);
-    pass(SECONDS(39));
+    advance(SECONDS(39));
     event(0, MEMBER_EVENT_JOIN, 1);
     assert_healthy();
 }
 
-TEST_F(a_goodbye_that_nobody_left_has_heard_may_be_called_a_failure, begin, end)
+TEST_F(leave_that_no_running_member_received_may_count_as_a_failure, begin, end)
 {
     checker_leaving(checker, now, 4);
     checker_left(checker, now, 4);
@@ -109,78 +109,78 @@ TEST_F(a_goodbye_that_nobody_left_has_heard_may_be_called_a_failure, begin, end)
 
 /* --- false failures --- */
 
-TEST_F(a_member_that_runs_and_is_held_failed_after_the_healing_bound_is_caught, begin, end)
+TEST_F(running_member_listed_as_failed_after_the_healing_bound_is_caught, begin, end)
 {
     checker_disturbed(checker);
     event(0, MEMBER_EVENT_FAILED, 1);
-    pass(SECONDS(5));
+    advance(SECONDS(5));
     checker_peace(checker, now);
-    pass(SECONDS(39));
+    advance(SECONDS(39));
     assert_false(checker->violation.found);
-    pass(SECONDS(1));
+    advance(SECONDS(1));
     assert_violated(INVARIANT_FALSE_FAILURE, 0, 1);
 }
 
-TEST_F(a_failure_declared_long_after_peace_is_caught_at_once, begin, end)
+TEST_F(false_failure_on_a_long_healthy_network_is_caught_immediately, begin, end)
 {
-    pass(SECONDS(100));
+    advance(SECONDS(100));
     event(2, MEMBER_EVENT_FAILED, 3);
     assert_violated(INVARIANT_FALSE_FAILURE, 2, 3);
 }
 
-TEST_F(a_failure_that_a_scenario_excludes_is_caught, begin, end)
+TEST_F(false_failure_is_caught_if_the_scenario_expects_none, begin, end)
 {
     checker->expect_no_failures = true;
     checker_crashed(checker, now, 4);
     event(0, MEMBER_EVENT_FAILED, 4);
-    assert_false(checker->violation.found); /* that one did crash */
+    assert_false(checker->violation.found); /* This member really crashed. */
     event(0, MEMBER_EVENT_FAILED, 1);
     assert_violated(INVARIANT_EXPECTATION, 0, 1);
 }
 
 /* --- crashes --- */
 
-TEST_F(a_crash_that_one_member_does_not_notice_is_caught, begin, end)
+TEST_F(crash_that_one_member_misses_is_caught, begin, end)
 {
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 3; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
-    pass(SECONDS(19));
+    advance(SECONDS(19));
     assert_false(checker->violation.found);
-    pass(SECONDS(1));
+    advance(SECONDS(1));
     assert_violated(INVARIANT_CRASH_KNOWN, 3, 4);
 }
 
-TEST_F(a_disturbance_gives_more_time_to_notice_a_crash, begin, end)
+TEST_F(network_fault_extends_the_crash_bound, begin, end)
 {
     checker_crashed(checker, now, 4);
     checker_disturbed(checker);
-    pass(SECONDS(100));
+    advance(SECONDS(100));
     checker_peace(checker, now);
-    pass(SECONDS(19));
+    advance(SECONDS(19));
     assert_false(checker->violation.found);
-    pass(SECONDS(1));
+    advance(SECONDS(1));
     assert_true(checker->violation.found);
     assert_int_equal(checker->violation.invariant, INVARIANT_CRASH_KNOWN);
 }
 
-TEST_F(a_dead_member_that_is_declared_alive_is_caught, begin, end)
+TEST_F(dead_member_declared_alive_is_caught, begin, end)
 {
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
-    pass(SECONDS(30));
+    advance(SECONDS(30));
     assert_false(checker->violation.found);
     event(1, MEMBER_EVENT_JOIN, 4);
     assert_violated(INVARIANT_CRASH_KNOWN, 1, 4);
 }
 
-TEST_F(a_new_life_of_the_same_member_is_no_resurrection, begin, end)
+TEST_F(restart_is_not_a_resurrection, begin, end)
 {
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
-    pass(SECONDS(30));
+    advance(SECONDS(30));
     checker_started(checker, now, 4, 0, false);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_JOIN, 4);
@@ -189,12 +189,12 @@ TEST_F(a_new_life_of_the_same_member_is_no_resurrection, begin, end)
     assert_healthy();
 }
 
-/* --- going back --- */
+/* --- monotonic clocks --- */
 
 static const struct serf_stats stats_now = {
     .incarnation = 7, .member_time = 50, .event_time = 60, .query_time = 70};
 
-TEST_F(each_clock_that_goes_back_is_caught, begin, end)
+TEST_F(each_clock_that_decreases_is_caught, begin, end)
 {
     for (int which = 0; which < 4; which++) {
         struct serf_stats stats = stats_now;
@@ -212,7 +212,7 @@ TEST_F(each_clock_that_goes_back_is_caught, begin, end)
     }
 }
 
-TEST_F(a_new_life_begins_with_new_clocks, begin, end)
+TEST_F(restart_resets_the_clocks, begin, end)
 {
     struct serf_stats stats = stats_now;
     checker_stats(checker, now, 2, &stats);
@@ -225,7 +225,7 @@ TEST_F(a_new_life_begins_with_new_clocks, begin, end)
 
 /* --- delivered twice --- */
 
-TEST_F(a_user_event_that_comes_twice_in_one_life_is_caught, begin, end)
+TEST_F(user_event_delivered_twice_to_one_instance_is_caught, begin, end)
 {
     uint32_t first = deliveries_add_event(&checker->deliveries, now);
     uint32_t second = deliveries_add_event(&checker->deliveries, now);
@@ -237,7 +237,7 @@ TEST_F(a_user_event_that_comes_twice_in_one_life_is_caught, begin, end)
     assert_violated(INVARIANT_DELIVERED_TWICE, 1, CHECKER_NOBODY);
 }
 
-TEST_F(each_member_event_that_tells_nothing_new_is_caught, begin, end)
+TEST_F(each_redundant_member_event_is_caught, begin, end)
 {
     static const struct {
         enum member_event_type before, repeated;
@@ -285,7 +285,7 @@ TEST_F(each_queue_beyond_its_limit_is_caught, begin, end)
 
 /* --- agreement --- */
 
-TEST_F(a_member_that_somebody_never_learns_of_is_caught, begin, end)
+TEST_F(member_missing_from_one_view_is_caught, begin, end)
 {
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
@@ -296,59 +296,59 @@ TEST_F(a_member_that_somebody_never_learns_of_is_caught, begin, end)
     for (uint32_t viewer = 0; viewer < 3; viewer++)
         event(viewer, MEMBER_EVENT_JOIN, 4);
     event(3, MEMBER_EVENT_REAP, 4);
-    pass(SECONDS(39));
+    advance(SECONDS(39));
     assert_false(checker->violation.found);
-    pass(SECONDS(1));
+    advance(SECONDS(1));
     assert_violated(INVARIANT_AGREEMENT, 3, 4);
 }
 
-TEST_F(tags_that_somebody_does_not_learn_are_caught, begin, end)
+TEST_F(stale_tags_in_one_view_are_caught, begin, end)
 {
     checker_tags_changed(checker, now, 1, 2);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         checker_member_event(checker, now, viewer, MEMBER_EVENT_UPDATE, 1, 2);
-    pass(SECONDS(40));
+    advance(SECONDS(40));
     assert_violated(INVARIANT_AGREEMENT, 4, 1);
 }
 
-TEST_F(members_that_disagree_whether_one_left_or_failed_are_caught, begin, end)
+TEST_F(disagreement_between_left_and_failed_is_caught, begin, end)
 {
     checker_leaving(checker, now, 4);
     checker_left(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, viewer == 2 ? MEMBER_EVENT_FAILED : MEMBER_EVENT_LEAVE, 4);
-    pass(SECONDS(40));
+    advance(SECONDS(40));
     assert_violated(INVARIANT_AGREEMENT, 2, 4);
 }
 
-TEST_F(a_view_that_changes_after_all_had_agreed_is_caught, begin, end)
+TEST_F(view_that_changes_after_convergence_is_caught, begin, end)
 {
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
-    pass(SECONDS(60));
+    advance(SECONDS(60));
     assert_true(checker_is_settled(checker));
     checker_member_event(checker, now, 0, MEMBER_EVENT_UPDATE, 1, 3);
     assert_violated(INVARIANT_AGREEMENT, 0, 1);
 }
 
-TEST_F(a_run_that_ends_in_disagreement_is_caught, begin, end)
+TEST_F(run_that_ends_in_disagreement_is_caught, begin, end)
 {
     checker_crashed(checker, now, 4);
     checker_finish(checker, now);
     assert_violated(INVARIANT_AGREEMENT, 0, 4);
 }
 
-TEST_F(an_answer_that_differs_from_the_events_is_caught, begin, end)
+TEST_F(member_list_that_contradicts_the_events_is_caught, begin, end)
 {
     checker_compare(checker, now, 0, 1, STATUS_ALIVE);
-    checker_compare(checker, now, 0, 1, STATUS_LEAVING); /* that is no event */
+    checker_compare(checker, now, 0, 1, STATUS_LEAVING); /* Leaving has no event. */
     assert_false(checker->violation.found);
     checker_compare(checker, now, 0, 1, STATUS_NONE);
     assert_violated(INVARIANT_CROSS_CHECK, 0, 1);
 }
 
-TEST_F(dead_members_and_moved_ones_leave_more_time_to_heal, begin, end)
+TEST_F(dead_members_and_address_changes_extend_the_healing_bound, begin, end)
 {
     checker->bounds.reconnect = SECONDS(5);
     assert_true(checker_healing_bound(checker) == SECONDS(45));
@@ -364,16 +364,16 @@ TEST_F(dead_members_and_moved_ones_leave_more_time_to_heal, begin, end)
 
 TEST_F(only_the_first_violation_is_kept, begin, end)
 {
-    pass(SECONDS(100));
+    advance(SECONDS(100));
     event(0, MEMBER_EVENT_FAILED, 1);
     event(2, MEMBER_EVENT_FAILED, 3);
     assert_violated(INVARIANT_FALSE_FAILURE, 0, 1);
 }
 
-/* --- the sums --- */
+/* --- running totals --- */
 
-/* What checker_agrees says from its sums, by looking at every pair. */
-static bool agrees_by_looking(void)
+/* Computes view_table_agrees by comparing every pair of members. */
+static bool agrees_by_brute_force(void)
 {
     for (uint32_t viewer = 0; viewer < MEMBERS; viewer++)
         for (uint32_t i = 0; i < MEMBERS; i++) {
@@ -388,7 +388,7 @@ static bool agrees_by_looking(void)
     return true;
 }
 
-TEST_F(the_sums_are_those_of_all_pairs, begin, end)
+TEST_F(running_totals_match_a_brute_force_comparison, begin, end)
 {
     struct random random;
     uint8_t seed[RANDOM_SEED_SIZE] = {3};
@@ -398,7 +398,7 @@ TEST_F(the_sums_are_those_of_all_pairs, begin, end)
         uint32_t member = (uint32_t)random_below(&random, MEMBERS);
         uint32_t viewer = (uint32_t)random_below(&random, MEMBERS);
         enum truth truth = checker->views.subjects[member].truth;
-        checker->violation.found = false; /* wild events are planted here */
+        checker->violation.found = false; /* The random events violate invariants. */
         now += NANOSECONDS_PER_MS;
         if (random_below(&random, 20) == 0) {
             if (truth == TRUTH_RUNNING && random_below(&random, 2))
@@ -406,18 +406,18 @@ TEST_F(the_sums_are_those_of_all_pairs, begin, end)
             else if (truth == TRUTH_CRASHED)
                 checker_started(checker, now, member, 0, false);
         } else if (checker->views.subjects[viewer].truth == TRUTH_RUNNING) {
-            /* mostly what is true */
+            /* Most events are correct. */
             bool alive = (truth == TRUTH_RUNNING) != (random_below(&random, 40) == 0);
             if ((view_table_status(&checker->views, viewer, member) == STATUS_ALIVE) != alive)
                 event(viewer, alive ? MEMBER_EVENT_JOIN : MEMBER_EVENT_FAILED, member);
         }
-        assert_true(view_table_agrees(&checker->views) == agrees_by_looking());
+        assert_true(view_table_agrees(&checker->views) == agrees_by_brute_force());
         agreed += view_table_agrees(&checker->views);
     }
     assert_in_range(agreed, 100, 19900);
 }
 
-TEST_F(a_query_that_comes_twice_is_caught, begin, end)
+TEST_F(query_delivered_twice_is_caught, begin, end)
 {
     assert_int_equal(deliveries_add_query(&checker->deliveries, now, 0), 0);
     checker_query(checker, now, 1, 0);
@@ -427,9 +427,9 @@ TEST_F(a_query_that_comes_twice_is_caught, begin, end)
     assert_violated(INVARIANT_DELIVERED_TWICE, 1, CHECKER_NOBODY);
 }
 
-TEST_F(answers_count_of_those_that_were_and_are_there, begin, end)
+TEST_F(responses_are_expected_only_from_members_that_ran_throughout, begin, end)
 {
-    pass(SECONDS(60));
+    advance(SECONDS(60));
     uint32_t query = deliveries_add_query(&checker->deliveries, now, 0);
     deliveries_answer_came(&checker->deliveries, query, 0);
     deliveries_answer_came(&checker->deliveries, query, 1);
@@ -439,7 +439,7 @@ TEST_F(answers_count_of_those_that_were_and_are_there, begin, end)
     checker_coverage(checker, &events, &answers);
     assert_int_equal(answers.came, 2);
     assert_int_equal(answers.expected, 4);
-    checker_crashed(checker, now, 0); /* nobody waits for answers any more */
+    checker_crashed(checker, now, 0); /* The originator is gone. */
     checker_coverage(checker, &events, &answers);
     assert_int_equal(answers.expected, 0);
 }

@@ -1,4 +1,4 @@
-/* The parts of the virtual world: links, sets of members, bounds. */
+/* Tests the building blocks of the simulator: links, member sets and time bounds. */
 #include "unit_test.h"
 
 #include "checker.h"
@@ -17,7 +17,7 @@ static struct random seeded(uint8_t seed)
 
 static const struct link plain = {.delay_min = 1000, .delay_max = 2000};
 
-TEST(a_partition_cuts_its_sides_off_from_each_other_only)
+TEST(partition_blocks_only_traffic_between_its_sides)
 {
     struct links links;
     links_init(&links, 4, &plain);
@@ -26,7 +26,7 @@ TEST(a_partition_cuts_its_sides_off_from_each_other_only)
     assert_true(links_blocked(&links, 0, 1));
     assert_true(links_blocked(&links, 2, 0));
     assert_false(links_blocked(&links, 1, 2));
-    assert_false(links_blocked(&links, 0, 3)); /* on no side: it talks to all */
+    assert_false(links_blocked(&links, 0, 3)); /* Member 3 is on no side, so it reaches all. */
     assert_false(links_are_healthy(&links));
     links_heal(&links);
     assert_false(links_blocked(&links, 0, 1));
@@ -34,7 +34,7 @@ TEST(a_partition_cuts_its_sides_off_from_each_other_only)
     links_fini(&links);
 }
 
-TEST(a_block_is_one_way)
+TEST(block_is_one_way)
 {
     struct links links;
     links_init(&links, 2, &plain);
@@ -44,7 +44,7 @@ TEST(a_block_is_one_way)
     links_fini(&links);
 }
 
-TEST(datagrams_are_lost_and_doubled_as_often_as_asked)
+TEST(datagrams_are_lost_and_duplicated_at_the_configured_rates)
 {
     enum { DATAGRAMS = 100000 };
     struct link link = plain;
@@ -83,7 +83,7 @@ TEST(only_the_links_of_the_chosen_members_are_degraded)
     links_fini(&links);
 }
 
-TEST(random_sets_hold_distinct_members_that_run)
+TEST(random_sets_contain_distinct_running_members)
 {
     const uint32_t up[] = {1, 3, 5, 7};
     struct random random = seeded(5);
@@ -105,8 +105,8 @@ TEST(bounds_are_the_sum_of_their_steps)
     struct serf_config config;
     serf_config_init(&config, swim_config_lan);
     struct bounds bounds = bounds_for(&config, 100, 0);
-    /* log2(100) + 4 * log10(101) = 7 + 12 gossip intervals, and the drain of 10 datagrams by
-     * three; probes 20 + 8, suspicion 6 * 4 */
+    /* Spread: log2(100) + 4 * log10(101) = 7 + 12 gossip intervals, plus 4 to drain 10 datagrams at
+     * three per interval. Crash: 20 + 8 probe intervals, plus a suspicion of 6 * 4 s. */
     assert_true(bounds.spread == 23 * config.swim.gossip_interval);
     assert_true(bounds.repair == 3 * config.swim.push_pull_interval + config.swim.tcp_timeout);
     assert_true(bounds.crash == 52 * NANOSECONDS_PER_S + bounds.spread);

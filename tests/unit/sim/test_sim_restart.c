@@ -1,4 +1,5 @@
-/* A process that crashes and is soon started again, as Kubernetes and systemd do it, does not fail. */
+/* Tests that a process that crashes and is restarted quickly, as under Kubernetes or systemd, is
+ * not declared failed. */
 #include "unit_test.h"
 
 #include "simulation.h"
@@ -38,7 +39,7 @@ static struct simulation *cluster(void)
     return simulation;
 }
 
-TEST(a_process_that_is_back_after_a_second_has_not_failed)
+TEST(process_restarted_within_a_second_is_not_declared_failed)
 {
     struct simulation *simulation = cluster();
     uint32_t failures = 0;

@@ -1,10 +1,11 @@
-/* Processes whose network calls block: one with a single thread, and one with several. */
+/* Tests stalled processes, whose network calls block, in the single-threaded and the multithreaded
+ * model. */
 #include "unit_test.h"
 
 #include "simulation.h"
 
 static const uint64_t second = NANOSECONDS_PER_S;
-static uint64_t failed_at; /* when member 0 reported that member 1 has failed */
+static uint64_t failed_at; /* when member 0 reported member 1 as failed */
 
 static void on_reported(void *context, uint32_t viewer, uint32_t subject, unsigned kind)
 {
@@ -19,8 +20,8 @@ static void run_until(struct simulation *simulation, uint64_t end)
         ;
 }
 
-/* Two members that know each other, the second of which has just disappeared. */
-static struct simulation *bereaved(uint64_t suspicion, unsigned left_out)
+/* Returns a cluster of two members, of which the second vanished `suspicion` nanoseconds ago. */
+static struct simulation *pair_with_vanished_peer(uint64_t suspicion, unsigned left_out)
 {
     struct simulation_config config = {
         .member_count = 2, .seed = 1, .link = {.delay_min = 500000, .delay_max = 1000000}};
@@ -43,9 +44,9 @@ static struct simulation *bereaved(uint64_t suspicion, unsigned left_out)
     return simulation;
 }
 
-TEST(what_a_stalled_process_sends_leaves_when_the_call_returns)
+TEST(datagrams_of_a_stalled_process_are_sent_when_the_stall_ends)
 {
-    struct simulation *simulation = bereaved(0, 0);
+    struct simulation *simulation = pair_with_vanished_peer(0, 0);
     uint64_t sent = simulation->counts.datagrams;
     simulation_stall(simulation, 0, 8 * second, false);
     run_until(simulation, 18 * second - 1);
@@ -57,9 +58,11 @@ TEST(what_a_stalled_process_sends_leaves_when_the_call_returns)
     simulation_free(simulation);
 }
 
-TEST(a_process_of_one_thread_gives_nobody_up_while_it_is_stalled)
+TEST(single_threaded_process_declares_no_failure_while_stalled)
 {
-    struct simulation *simulation = bereaved(3 * second, 0); /* it suspects the other by then */
+    /* The peer is suspect by then. */
+    struct simulation *simulation =
+        pair_with_vanished_peer(3 * second, 0);
     simulation->reported = on_reported;
     simulation->context = &simulation;
     simulation_stall(simulation, 0, 40 * second, false);
@@ -70,9 +73,9 @@ TEST(a_process_of_one_thread_gives_nobody_up_while_it_is_stalled)
     simulation_free(simulation);
 }
 
-TEST(suspicions_of_a_process_with_threads_end_while_it_is_stalled)
+TEST(suspicions_of_a_multithreaded_process_expire_while_stalled)
 {
-    struct simulation *simulation = bereaved(3 * second, SWIM_RULE_LAST_PING);
+    struct simulation *simulation = pair_with_vanished_peer(3 * second, SWIM_RULE_LAST_PING);
     simulation->reported = on_reported;
     simulation->context = &simulation;
     simulation_stall(simulation, 0, 40 * second, true);
@@ -81,9 +84,9 @@ TEST(suspicions_of_a_process_with_threads_end_while_it_is_stalled)
     simulation_free(simulation);
 }
 
-TEST(a_process_may_end_while_it_is_stalled)
+TEST(process_can_crash_while_stalled)
 {
-    struct simulation *simulation = bereaved(0, 0);
+    struct simulation *simulation = pair_with_vanished_peer(0, 0);
     simulation_stall(simulation, 0, 8 * second, false);
     run_until(simulation, 15 * second);
     assert_non_null(simulation->machines[0].held.first);

@@ -1,5 +1,6 @@
-/* What a member makes of a name that others hold at another address than it does itself: who lives keeps
- * it, and who is silent is accused (src/swim/claim.c). */
+/* Tests address conflicts, in which an alive message gives a known name a different address. The
+ * current owner keeps the name if it answers an identity probe, and becomes suspect if it does
+ * not. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -8,22 +9,24 @@
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 #define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-enum { HELD = 2, CLAIMED = 102, THIRD = 103 }; /* where m2 is, or is said to be */
+/* Last address bytes: where m2 is, and where alive messages put it. */
+enum { CURRENT = 2, CLAIMED = 102, THIRD = 103 };
 
-/* Among m2 to m5, that answer nothing; it probes nobody and exchanges states with nobody. */
-static struct swim_node *among_four(void)
+/* Returns a node that knows m2 to m5, which never answer. Probes and periodic push/pull are
+ * disabled. */
+static struct swim_node *node_with_four_peers(void)
 {
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
     struct swim_node *node = swim_node_new(1, &config);
     swim_node_add_peers(node, 5);
-    node->swim->config.probe_interval = S(1); /* from which suspicions have their times */
+    node->swim->config.probe_interval = S(1); /* Suspicion timeouts derive from this. */
     return node;
 }
 
-static void hears_from(struct swim_node *node, uint8_t from, const char *name, uint8_t last_byte,
-                       uint32_t incarnation)
+static void receive_alive_from(struct swim_node *node, uint8_t from, const char *name,
+                               uint8_t last_byte, uint32_t incarnation)
 {
     static const uint8_t versions[VERSIONS_SIZE] = {1, 4, 2, 2, 5, 5};
     uint8_t address[4] = {10, 0, 0, last_byte};
@@ -33,21 +36,21 @@ static void hears_from(struct swim_node *node, uint8_t from, const char *name, u
                                   .port = 7946,
                                   .versions = span_make(versions, VERSIONS_SIZE)};
     swim_node_receive(node, from, MESSAGE_ALIVE, &alive_structure, &alive);
-    swim_node_run(node, MS(1)); /* the first pings go out */
+    swim_node_run(node, MS(1)); /* The first pings are sent. */
 }
 
-static void hears_of(struct swim_node *node, const char *name, uint8_t last_byte,
-                     uint32_t incarnation)
+static void receive_alive_at(struct swim_node *node, const char *name, uint8_t last_byte,
+                             uint32_t incarnation)
 {
-    hears_from(node, last_byte, name, last_byte, incarnation);
+    receive_alive_from(node, last_byte, name, last_byte, incarnation);
 }
 
-static void hears_that_m2_is_at(struct swim_node *node, uint8_t last_byte)
+static void receive_m2_at(struct swim_node *node, uint8_t last_byte)
 {
-    hears_of(node, "m2", last_byte, 9);
+    receive_alive_at(node, "m2", last_byte, 9);
 }
 
-static uint8_t place_of_m2(const struct swim_node *node)
+static uint8_t address_of_m2(const struct swim_node *node)
 {
     return identity_of(swim_node_record(node, 2)->identity)->address[3];
 }
@@ -60,8 +63,8 @@ static uint32_t pings_to(const struct swim_node *node, uint8_t last_byte)
     return count;
 }
 
-/* A member answers there to the name. */
-static void is_answered_at(struct swim_node *node, uint8_t last_byte)
+/* Acks the most recent ping to this address. */
+static void ack_ping_to(struct swim_node *node, uint8_t last_byte)
 {
     uint32_t sequence = 0;
     for (uint32_t i = 0; i < node->sent_count; i++)
@@ -71,96 +74,96 @@ static void is_answered_at(struct swim_node *node, uint8_t last_byte)
     swim_node_receive_ack(node, last_byte, sequence);
 }
 
-TEST(a_silent_holder_is_accused_after_a_second)
+TEST(unresponsive_owner_becomes_suspect_after_one_second)
 {
     for (int answers = 0; answers < 2; answers++) {
-        struct swim_node *node = among_four();
-        hears_that_m2_is_at(node, CLAIMED);
+        struct swim_node *node = node_with_four_peers();
+        receive_m2_at(node, CLAIMED);
         swim_node_run(node, MS(990));
         assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
         if (answers)
-            is_answered_at(node, HELD);
+            ack_ping_to(node, CURRENT);
         swim_node_run(node, MS(20));
         assert_int_equal(swim_node_state_of(node, 2), answers ? NODE_ALIVE : NODE_SUSPECT);
-        assert_int_equal(place_of_m2(node), HELD);
+        assert_int_equal(address_of_m2(node), CURRENT);
         swim_node_free(node);
     }
 }
 
-/* It was silent for five seconds, and says that it lives. */
-TEST(whoever_refutes_in_time_keeps_its_name)
+/* The owner is unresponsive for five seconds, and then refutes. */
+TEST(owner_that_refutes_in_time_keeps_its_name)
 {
-    struct swim_node *node = among_four();
-    hears_that_m2_is_at(node, CLAIMED);
+    struct swim_node *node = node_with_four_peers();
+    receive_m2_at(node, CLAIMED);
     swim_node_run(node, MS(1010));
-    for (uint32_t accuser = 3; accuser <= 5; accuser++)
-        swim_node_receive_suspect(node, 2, 1, accuser);
+    for (uint32_t reporter = 3; reporter <= 5; reporter++)
+        swim_node_receive_suspect(node, 2, 1, reporter);
     swim_node_run(node, MS(3900));
-    hears_that_m2_is_at(node, CLAIMED);
+    receive_m2_at(node, CLAIMED);
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
-    hears_of(node, "m2", HELD, 2);
+    receive_alive_at(node, "m2", CURRENT, 2);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
-    assert_int_equal(place_of_m2(node), HELD);
+    assert_int_equal(address_of_m2(node), CURRENT);
     swim_node_free(node);
 }
 
-TEST(the_name_of_a_failed_member_is_free_for_a_higher_incarnation)
+TEST(failed_member_changes_address_with_a_higher_incarnation)
 {
     for (uint32_t incarnation = 4; incarnation <= 6; incarnation++) {
-        struct swim_node *node = among_four();
+        struct swim_node *node = node_with_four_peers();
         swim_node_receive_dead(node, 2, 5, 3);
-        hears_of(node, "m2", CLAIMED, incarnation);
-        assert_int_equal(place_of_m2(node), incarnation > 5 ? CLAIMED : HELD);
+        receive_alive_at(node, "m2", CLAIMED, incarnation);
+        assert_int_equal(address_of_m2(node), incarnation > 5 ? CLAIMED : CURRENT);
         assert_int_equal(swim_node_state_of(node, 2), incarnation > 5 ? NODE_ALIVE : NODE_DEAD);
-        assert_int_equal(pings_to(node, HELD), 0);
+        assert_int_equal(pings_to(node, CURRENT), 0);
         swim_node_free(node);
     }
 }
 
-TEST(what_is_said_of_an_earlier_life_is_no_claim)
+TEST(stale_alive_message_causes_no_conflict)
 {
-    struct swim_node *node = among_four();
-    hears_of(node, "m2", HELD, 3);
-    hears_from(node, 4, "m2", CLAIMED, 3);
-    assert_int_equal(pings_to(node, HELD), 0);
-    assert_int_equal(place_of_m2(node), HELD);
+    struct swim_node *node = node_with_four_peers();
+    receive_alive_at(node, "m2", CURRENT, 3);
+    receive_alive_from(node, 4, "m2", CLAIMED, 3);
+    assert_int_equal(pings_to(node, CURRENT), 0);
+    assert_int_equal(address_of_m2(node), CURRENT);
     swim_node_free(node);
 }
 
-TEST(a_holder_is_asked_once_in_two_seconds)
+TEST(owner_is_probed_at_most_once_in_two_seconds)
 {
-    struct swim_node *node = among_four();
-    hears_that_m2_is_at(node, CLAIMED);
-    is_answered_at(node, HELD);
+    struct swim_node *node = node_with_four_peers();
+    receive_m2_at(node, CLAIMED);
+    ack_ping_to(node, CURRENT);
     swim_node_clear(node);
     swim_node_run(node, MS(1900));
-    hears_that_m2_is_at(node, THIRD);
-    assert_int_equal(pings_to(node, HELD), 0);
+    receive_m2_at(node, THIRD);
+    assert_int_equal(pings_to(node, CURRENT), 0);
     swim_node_run(node, MS(100));
-    hears_that_m2_is_at(node, CLAIMED);
-    assert_int_equal(pings_to(node, HELD), 1);
+    receive_m2_at(node, CLAIMED);
+    assert_int_equal(pings_to(node, CURRENT), 1);
     swim_node_free(node);
 }
 
-/* It has left and come back elsewhere while its name was asked for. */
-TEST(a_question_that_was_overtaken_accuses_nobody)
+/* The owner leaves and returns at a third address while the identity probe is running. */
+TEST(obsolete_identity_probe_raises_no_suspicion)
 {
-    struct swim_node *node = among_four();
-    hears_that_m2_is_at(node, CLAIMED);
+    struct swim_node *node = node_with_four_peers();
+    receive_m2_at(node, CLAIMED);
     swim_node_receive_dead(node, 2, 1, 2);
-    hears_that_m2_is_at(node, THIRD);
-    assert_int_equal(place_of_m2(node), THIRD);
+    receive_m2_at(node, THIRD);
+    assert_int_equal(address_of_m2(node), THIRD);
     swim_node_run(node, MS(1100));
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_free(node);
 }
 
-TEST(a_holder_that_only_tcp_reaches_keeps_its_name)
+TEST(owner_reachable_only_over_tcp_keeps_its_name)
 {
-    struct swim_node *node = among_four();
-    hears_that_m2_is_at(node, CLAIMED);
+    struct swim_node *node = node_with_four_peers();
+    receive_m2_at(node, CLAIMED);
     swim_node_run(node, MS(100));
-    assert_int_equal(node->opened_count, 0); /* it may answer to the first ping */
+    assert_int_equal(node->opened_count, 0); /* The first UDP ping may still be answered. */
     swim_node_run(node, MS(400));
     assert_int_equal(node->opened_count, 1);
     uint32_t stream = node->opened[0].stream;
@@ -170,77 +173,77 @@ TEST(a_holder_that_only_tcp_reaches_keeps_its_name)
     swim_node_free(node);
 }
 
-/* It has accepted that the former life has failed. */
-TEST(who_is_silent_and_held_elsewhere_by_others_moves_after_a_second)
+/* A third member only gossips the new address after it has seen the previous instance fail. */
+TEST(address_gossiped_by_a_third_member_replaces_an_unresponsive_owner)
 {
     for (int first = 0; first < 3; first++) {
-        struct swim_node *node = among_four();
+        struct swim_node *node = node_with_four_peers();
         if (first == 0)
-            hears_that_m2_is_at(node, CLAIMED);
+            receive_m2_at(node, CLAIMED);
         swim_node_run(node, first == 1 ? MS(1500) : 0);
-        hears_from(node, 3, "m2", CLAIMED, 9);
+        receive_alive_from(node, 3, "m2", CLAIMED, 9);
         swim_node_run(node, MS(1010));
-        assert_int_equal(place_of_m2(node), CLAIMED);
+        assert_int_equal(address_of_m2(node), CLAIMED);
         assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
         assert_int_equal(node->reports[EFFECT_SWIM_LEAVE].count, 1);
         swim_node_free(node);
     }
 }
 
-/* Else a copied machine would take the name after a second. */
-TEST(a_newcomer_behind_address_translation_speaks_for_itself)
+/* Otherwise a cloned machine behind NAT could take over the name within a second. */
+TEST(alive_from_an_unknown_sender_is_treated_as_coming_from_the_newcomer)
 {
-    struct swim_node *node = among_four();
-    hears_from(node, THIRD, "m2", CLAIMED, 9);
+    struct swim_node *node = node_with_four_peers();
+    receive_alive_from(node, THIRD, "m2", CLAIMED, 9);
     swim_node_run(node, MS(1010));
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
-    assert_int_equal(place_of_m2(node), HELD);
+    assert_int_equal(address_of_m2(node), CURRENT);
     swim_node_free(node);
 }
 
-TEST(who_answers_moves_for_nobody)
+TEST(responsive_owner_keeps_its_address_despite_gossip)
 {
-    struct swim_node *node = among_four();
-    hears_from(node, 3, "m2", CLAIMED, 9);
-    is_answered_at(node, HELD);
-    hears_from(node, 4, "m2", CLAIMED, 9);
+    struct swim_node *node = node_with_four_peers();
+    receive_alive_from(node, 3, "m2", CLAIMED, 9);
+    ack_ping_to(node, CURRENT);
+    receive_alive_from(node, 4, "m2", CLAIMED, 9);
     swim_node_run(node, MS(6000));
-    assert_int_equal(place_of_m2(node), HELD);
+    assert_int_equal(address_of_m2(node), CURRENT);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_free(node);
 }
 
-/* A newcomer contradicts the news of its death, and whoever hears of a holder that lives asks it. */
-TEST(a_newcomer_hears_what_has_become_of_the_holder)
+/* The newcomer refutes a dead message. On an alive message, it probes the owner itself. */
+TEST(newcomer_is_sent_the_outcome_of_the_conflict)
 {
-    for (int lives = 0; lives < 2; lives++) {
-        struct swim_node *node = among_four();
-        hears_that_m2_is_at(node, CLAIMED);
-        if (lives)
-            is_answered_at(node, HELD);
+    for (int responsive = 0; responsive < 2; responsive++) {
+        struct swim_node *node = node_with_four_peers();
+        receive_m2_at(node, CLAIMED);
+        if (responsive)
+            ack_ping_to(node, CURRENT);
         swim_node_run(node, MS(1010));
-        for (uint32_t accuser = 3; accuser <= 5 && !lives; accuser++)
-            swim_node_receive_suspect(node, 2, 1, accuser);
+        for (uint32_t reporter = 3; reporter <= 5 && !responsive; reporter++)
+            swim_node_receive_suspect(node, 2, 1, reporter);
         swim_node_clear(node);
-        swim_node_run(node, lives ? MS(1000) : MS(4300));
-        uint32_t told = 0;
+        swim_node_run(node, responsive ? MS(1000) : MS(4300));
+        uint32_t notices = 0;
         for (uint32_t i = 0; i < node->sent_count; i++)
             if (node->sent[i].to == CLAIMED) {
-                assert_int_equal(node->sent[i].type, lives ? MESSAGE_ALIVE : MESSAGE_DEAD);
-                assert_int_equal(node->sent[i].incarnation, lives ? 1 : 9);
-                told++;
+                assert_int_equal(node->sent[i].type, responsive ? MESSAGE_ALIVE : MESSAGE_DEAD);
+                assert_int_equal(node->sent[i].incarnation, responsive ? 1 : 9);
+                notices++;
             }
-        assert_int_equal(told, 1);
+        assert_int_equal(notices, 1);
         swim_node_free(node);
     }
 }
 
-/* A forger could name anybody as the newcomer. */
-TEST(newcomers_share_the_limit_of_answers_to_others)
+/* A forged message could name any address as the newcomer's. */
+TEST(replies_to_newcomers_are_rate_limited)
 {
-    struct swim_node *node = among_four();
-    hears_that_m2_is_at(node, CLAIMED);
-    is_answered_at(node, HELD);
+    struct swim_node *node = node_with_four_peers();
+    receive_m2_at(node, CLAIMED);
+    ack_ping_to(node, CURRENT);
     swim_node_run(node, MS(1900));
     swim_node_clear(node);
     for (uint32_t source = 0; source < SOURCES; source++)

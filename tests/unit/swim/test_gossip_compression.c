@@ -1,4 +1,5 @@
-/* What a member compresses: the messages to other machines, and a large member list to any. */
+/* Tests what a member compresses: messages to other machines, and large push/pull states to any
+ * peer. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -15,7 +16,7 @@ static void large_state(void *context, bool join, struct buffer *out)
     memset(bytes, 'a', LARGE_STATE_SIZE);
 }
 
-static struct swim_node *member_that_compresses(void)
+static struct swim_node *compressing_node(void)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     node->swim->config.compress = true;
@@ -29,7 +30,7 @@ static struct endpoint endpoint_at(const char *address)
     return endpoint;
 }
 
-/* The first byte of what the member writes when it joins there. */
+/* Joins `address`, and returns the message type of what the node writes to the stream. */
 static uint8_t type_of_state(struct swim_node *node, const char *address)
 {
     struct endpoint to = endpoint_at(address);
@@ -58,33 +59,34 @@ static uint8_t type_of_datagram(struct swim_node *node, const char *address)
     return effect.packet.datagram.data[0];
 }
 
-TEST(only_other_machines_get_compressed_member_lists)
+TEST(push_pull_is_compressed_only_for_remote_peers)
 {
-    struct swim_node *node = member_that_compresses();
+    struct swim_node *node = compressing_node();
     assert_int_equal(type_of_state(node, "10.0.0.2"), MESSAGE_COMPRESS);
     assert_int_equal(type_of_state(node, "127.0.0.2"), MESSAGE_PUSH_PULL);
     assert_int_equal(type_of_state(node, "::1"), MESSAGE_PUSH_PULL);
-    assert_int_equal(type_of_state(node, "10.0.0.1"), MESSAGE_PUSH_PULL); /* its own address */
+    /* The node's own address. */
+    assert_int_equal(type_of_state(node, "10.0.0.1"), MESSAGE_PUSH_PULL);
     swim_node_free(node);
 }
 
-TEST(only_other_machines_get_compressed_datagrams)
+TEST(datagrams_are_compressed_only_for_remote_peers)
 {
-    struct swim_node *node = member_that_compresses();
+    struct swim_node *node = compressing_node();
     assert_int_equal(type_of_datagram(node, "10.0.0.2"), MESSAGE_COMPRESS);
     assert_int_equal(type_of_datagram(node, "127.0.0.2"), MESSAGE_SUSPECT);
     swim_node_free(node);
 }
 
-TEST(a_large_member_list_is_always_compressed)
+TEST(large_push_pull_is_always_compressed)
 {
-    struct swim_node *node = member_that_compresses();
+    struct swim_node *node = compressing_node();
     node->swim->hooks.local_state = large_state;
     assert_int_equal(type_of_state(node, "127.0.0.2"), MESSAGE_COMPRESS);
     swim_node_free(node);
 }
 
-TEST(compression_stays_off_when_it_is_off)
+TEST(nothing_is_compressed_when_compression_is_disabled)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     assert_int_equal(type_of_state(node, "10.0.0.2"), MESSAGE_PUSH_PULL);

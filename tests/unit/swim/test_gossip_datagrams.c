@@ -1,4 +1,4 @@
-/* What a member puts into a datagram (src/swim/gossip.c). */
+/* Tests how a member packs messages into datagrams, and how it logs malformed ones. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -8,7 +8,7 @@
 
 #define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* Says nothing but news, in datagrams of at most so many bytes. */
+/* Returns a node that sends only gossip, in datagrams of at most `bytes`. */
 static struct swim_node *with_datagrams_of(uint32_t bytes)
 {
     struct swim_config config;
@@ -27,13 +27,13 @@ static uint32_t largest(const struct swim_node *node)
     return size;
 }
 
-TEST(news_fills_a_datagram_to_its_limit_and_no_further)
+TEST(gossip_fills_a_datagram_up_to_the_size_limit)
 {
     static const char tags[] = "0123456789012345678901234567890123456789";
     uint32_t unused = UINT32_MAX;
     for (uint32_t limit = 600; limit < 640; limit++) {
         struct swim_node *node = with_datagrams_of(limit);
-        for (uint32_t member = 2; member <= 40; member++) /* of all sizes */
+        for (uint32_t member = 2; member <= 40; member++) /* with tags of many sizes */
             swim_node_receive_alive_with(node, member, 1, 5, tags + member);
         swim_node_run(node, S(5));
         assert_true(largest(node) <= limit);
@@ -41,10 +41,10 @@ TEST(news_fills_a_datagram_to_its_limit_and_no_further)
             unused = limit - largest(node);
         swim_node_free(node);
     }
-    assert_int_equal(unused, SEAL_OVERHEAD_V1 - CRC_HEADER_SIZE); /* for encryption */
+    assert_int_equal(unused, SEAL_OVERHEAD_V1 - CRC_HEADER_SIZE); /* reserved for encryption */
 }
 
-TEST(a_datagram_has_at_most_255_messages)
+TEST(datagram_carries_at_most_255_messages)
 {
     struct swim_node *node = with_datagrams_of(60000);
     for (uint32_t member = 2; member <= 600; member++)
@@ -59,7 +59,7 @@ TEST(a_datagram_has_at_most_255_messages)
     swim_node_free(node);
 }
 
-TEST(the_same_datagram_goes_to_each_of_some_members)
+TEST(same_datagram_is_sent_to_each_target)
 {
     struct swim_node *node = with_datagrams_of(1400);
     struct ping_message ping = {.sequence = 7, .node = span_text("m9")};
@@ -80,8 +80,8 @@ TEST(the_same_datagram_goes_to_each_of_some_members)
     swim_node_free(node);
 }
 
-/* A peer must not be able to fill the log. */
-TEST(of_lines_that_peers_provoke_ten_are_logged_in_ten_seconds)
+/* A peer must not be able to flood the log. */
+TEST(log_lines_caused_by_peers_are_limited_to_ten_in_ten_seconds)
 {
     static const uint8_t wrong[] = {99};
     struct swim_node *node = with_datagrams_of(1400);
@@ -102,8 +102,9 @@ TEST(of_lines_that_peers_provoke_ten_are_logged_in_ten_seconds)
     swim_node_free(node);
 }
 
-/* Twenty acks that nobody waits for, the last of them cut off or not. */
-static size_t complaints_about_twenty_messages(bool is_cut)
+/* Delivers a compound message of twenty unexpected acks, optionally with the last one truncated.
+ * Returns the number of bytes logged. */
+static size_t log_size_after_twenty_acks(bool truncated)
 {
     struct swim_node *node = with_datagrams_of(1400);
     struct ack_message ack = {.sequence = 9999};
@@ -122,7 +123,7 @@ static size_t complaints_about_twenty_messages(bool is_cut)
         buffer_append_span(&datagram, buffer_span(&message));
     endpoint_from_text(&from, "10.0.0.9", 7946);
     buffer_reset(&node->log);
-    swim_packet(node->swim, &from, span_make(datagram.data, datagram.size - is_cut));
+    swim_packet(node->swim, &from, span_make(datagram.data, datagram.size - truncated));
     swim_node_drain(node);
     size_t size = node->log.size;
     buffer_fini(&message);
@@ -131,8 +132,8 @@ static size_t complaints_about_twenty_messages(bool is_cut)
     return size;
 }
 
-TEST(only_a_message_that_is_cut_off_is_complained_about)
+TEST(compound_message_is_logged_only_if_truncated)
 {
-    assert_int_equal(complaints_about_twenty_messages(false), 0);
-    assert_true(complaints_about_twenty_messages(true) > 0);
+    assert_int_equal(log_size_after_twenty_acks(false), 0);
+    assert_true(log_size_after_twenty_acks(true) > 0);
 }

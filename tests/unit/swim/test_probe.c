@@ -1,5 +1,5 @@
-/* Each rule of the failure detector by itself (SWIM; Lifeguard; memberlist specification, section
- * 7): whom a member probes and when, what it makes of the answers, and how a suspicion goes. */
+/* Tests the probe cycle of the failure detector (SWIM; Lifeguard; memberlist specification, section
+ * 7): the probe order, the fallback to indirect and TCP pings, and the local health score. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -11,15 +11,15 @@
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 #define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* A member among others, m2 to m`last`, that answer no ping. */
-static struct swim_node *among(uint32_t last)
+/* Returns a node that knows m2 to m`last`, which do not answer pings. */
+static struct swim_node *node_with_peers(uint32_t last)
 {
     struct swim_node *node = swim_node_new(last, NULL);
     swim_node_add_peers(node, last);
     return node;
 }
 
-static struct swim_node *among_with(uint32_t last, const struct swim_config *config)
+static struct swim_node *node_with_config(uint32_t last, const struct swim_config *config)
 {
     struct swim_node *node = swim_node_new(last, config);
     swim_node_add_peers(node, last);
@@ -31,11 +31,11 @@ static uint32_t number_of(const char *name)
     return (uint32_t)strtoul(name + 1, NULL, 10);
 }
 
-/* --- local health --- */
+/* --- local health (a higher score is worse) --- */
 
-TEST(a_failed_probe_without_helpers_worsens_health_by_one)
+TEST(failed_probe_without_helpers_raises_the_health_score_by_one)
 {
-    struct swim_node *node = among(2);
+    struct swim_node *node = node_with_peers(2);
     swim_node_next_sent(node, MESSAGE_PING);
     swim_node_run(node, MS(990));
     assert_int_equal(node->swim->health, 0);
@@ -45,28 +45,29 @@ TEST(a_failed_probe_without_helpers_worsens_health_by_one)
     swim_node_free(node);
 }
 
-TEST(each_nack_that_is_missing_worsens_health_by_one)
+TEST(each_missing_nack_raises_the_health_score_by_one)
 {
     for (uint32_t nacks = 0; nacks <= 3; nacks++) {
-        struct swim_node *node = among(6);
+        struct swim_node *node = node_with_peers(6);
         uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
         swim_node_next_sent(node, MESSAGE_INDIRECT_PING);
         for (uint32_t i = 0; i < nacks; i++)
             swim_node_receive_nack(node, 3, sequence);
-        swim_node_receive_nack(node, 3, sequence + 1); /* of another probe */
+        swim_node_receive_nack(node, 3, sequence + 1); /* belongs to another probe */
         swim_node_run(node, MS(560));
         assert_int_equal(node->swim->health, 3 - nacks);
         swim_node_free(node);
     }
 }
 
-TEST(nacks_never_better_health)
+TEST(surplus_nacks_do_not_lower_the_health_score)
 {
-    struct swim_node *node = among(6);
+    struct swim_node *node = node_with_peers(6);
     node->swim->health = 2;
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_next_sent(node, MESSAGE_INDIRECT_PING);
-    for (uint32_t i = 0; i < 5; i++) /* from three helpers: somebody repeats or invents them */
+    /* There are only three helpers, so two are duplicated or forged. */
+    for (uint32_t i = 0; i < 5; i++)
         swim_node_receive_nack(node, 3, sequence);
     swim_node_run(node, S(3));
     assert_int_equal(swim_node_count_sent(node, MESSAGE_SUSPECT, 0) > 0, true);
@@ -74,9 +75,9 @@ TEST(nacks_never_better_health)
     swim_node_free(node);
 }
 
-TEST(the_nack_of_an_only_helper_keeps_health_as_it_is)
+TEST(nack_from_the_only_helper_leaves_the_health_score_unchanged)
 {
-    struct swim_node *node = among(3);
+    struct swim_node *node = node_with_peers(3);
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_next_sent(node, MESSAGE_INDIRECT_PING);
     swim_node_receive_nack(node, 3, sequence);
@@ -86,9 +87,9 @@ TEST(the_nack_of_an_only_helper_keeps_health_as_it_is)
     swim_node_free(node);
 }
 
-TEST(an_ack_betters_health_by_one)
+TEST(ack_lowers_the_health_score_by_one)
 {
-    struct swim_node *node = among(3);
+    struct swim_node *node = node_with_peers(3);
     node->swim->health = 2;
     node->auto_ack = true;
     swim_node_next_sent(node, MESSAGE_PING);
@@ -99,9 +100,9 @@ TEST(an_ack_betters_health_by_one)
     swim_node_free(node);
 }
 
-TEST(health_is_at_most_one_below_its_multiplier)
+TEST(health_score_stays_below_the_maximum_multiplier)
 {
-    struct swim_node *node = among(9);
+    struct swim_node *node = node_with_peers(9);
     for (uint32_t i = 1; i <= 20; i++) {
         swim_node_receive_suspect(node, 1, swim_incarnation(node->swim), 3);
         assert_int_equal(node->swim->health, i < 7 ? i : 7);
@@ -109,10 +110,10 @@ TEST(health_is_at_most_one_below_its_multiplier)
     swim_node_free(node);
 }
 
-TEST(health_stretches_the_probe_interval)
+TEST(health_score_scales_the_probe_interval)
 {
     for (uint32_t health = 0; health < 8; health++) {
-        struct swim_node *node = among(3);
+        struct swim_node *node = node_with_peers(3);
         node->swim->health = health;
         uint64_t began = swim_node_next_sent(node, MESSAGE_PING)->at;
         uint32_t failed = node->swim->probe.member;
@@ -120,23 +121,23 @@ TEST(health_stretches_the_probe_interval)
         assert_int_equal(record->state, NODE_ALIVE);
         swim_node_run(node, began + S(1) * (health + 1) - MS(10) - node->core.now);
         assert_int_equal(record->state, NODE_ALIVE);
-        swim_node_run(node, MS(70)); /* and what late nacks are waited for */
+        swim_node_run(node, MS(70)); /* includes the grace period for late nacks */
         assert_int_equal(record->state, NODE_SUSPECT);
         swim_node_free(node);
     }
 }
 
-/* --- whom to probe, and when --- */
+/* --- probe order and timing --- */
 
-TEST(every_member_is_probed_once_a_round_and_one_in_an_interval)
+TEST(each_member_is_probed_once_per_round_at_the_probe_interval)
 {
-    struct swim_node *node = among(21);
+    struct swim_node *node = node_with_peers(21);
     node->auto_ack = true;
     uint32_t key = node->swim->order.keys[0];
     const struct sent_message *ping;
     do
         ping = swim_node_next_sent(node, MESSAGE_PING);
-    while (node->swim->order.keys[0] == key); /* the first one of a round */
+    while (node->swim->order.keys[0] == key); /* until a new round begins */
     for (int round = 0; round < 3; round++) {
         uint32_t times[22] = {0};
         for (int i = 0; i < 20; i++) {
@@ -162,10 +163,10 @@ static void widen(struct range *range, uint64_t at)
     range->last = at > range->last ? at : range->last;
 }
 
-/* Or a whole cluster that starts at one instant would probe and exchange states at one instant. */
-TEST(members_that_start_together_begin_at_times_of_their_own)
+/* Without jitter, members that start together would all probe and push/pull at the same instant. */
+TEST(first_probe_and_first_push_pull_are_staggered)
 {
-    struct range probes = {UINT64_MAX, 0}, exchanges = probes;
+    struct range probes = {UINT64_MAX, 0}, push_pulls = probes;
     for (uint64_t seed = 0; seed < 50; seed++) {
         struct swim_node *node = swim_node_new(seed, NULL);
         uint64_t started = node->core.now;
@@ -174,18 +175,18 @@ TEST(members_that_start_together_begin_at_times_of_their_own)
         timer_cancel(&node->core.timers, &node->swim->catch_up.timer);
         widen(&probes, swim_node_next_sent(node, MESSAGE_PING)->at - started);
         swim_node_run(node, S(61));
-        widen(&exchanges, node->opened[0].at - started);
+        widen(&push_pulls, node->opened[0].at - started);
         swim_node_free(node);
     }
     assert_true(probes.first >= MS(500) && probes.first < MS(600));
     assert_true(probes.last > MS(900) && probes.last <= MS(1000));
-    assert_true(exchanges.first >= S(30) && exchanges.first < S(36));
-    assert_true(exchanges.last > S(54) && exchanges.last < S(60));
+    assert_true(push_pulls.first >= S(30) && push_pulls.first < S(36));
+    assert_true(push_pulls.last > S(54) && push_pulls.last < S(60));
 }
 
-TEST(suspects_are_probed_and_the_dead_and_the_gone_are_not)
+TEST(suspects_are_probed_but_dead_and_left_members_are_not)
 {
-    struct swim_node *node = among(6);
+    struct swim_node *node = node_with_peers(6);
     node->auto_ack = true;
     swim_node_receive_suspect(node, 2, 1, 6);
     swim_node_receive_dead(node, 3, 1, 6);
@@ -200,12 +201,12 @@ TEST(suspects_are_probed_and_the_dead_and_the_gone_are_not)
     swim_node_free(node);
 }
 
-TEST(a_ping_tells_a_suspect_that_it_is_suspected)
+TEST(ping_to_a_suspect_carries_the_suspect_message)
 {
-    struct swim_node *node = among(5);
+    struct swim_node *node = node_with_peers(5);
     node->auto_ack = true;
     swim_node_receive_suspect(node, 2, 5, 6);
-    swim_node_run(node, S(5)); /* gossip says no more of it */
+    swim_node_run(node, S(5)); /* The broadcast has finished by now. */
     swim_node_clear(node);
     const struct sent_message *ping;
     do
@@ -218,9 +219,9 @@ TEST(a_ping_tells_a_suspect_that_it_is_suspected)
     swim_node_free(node);
 }
 
-TEST(a_tick_that_comes_during_a_probe_counts_when_that_ends)
+TEST(tick_during_a_probe_starts_the_next_probe_when_it_ends)
 {
-    struct swim_node *node = among(5);
+    struct swim_node *node = node_with_peers(5);
     node->swim->health = 3;
     swim_node_next_sent(node, MESSAGE_PING);
     uint32_t sequence = node->swim->probe.sequence;
@@ -232,12 +233,12 @@ TEST(a_tick_that_comes_during_a_probe_counts_when_that_ends)
     swim_node_free(node);
 }
 
-/* --- what follows a ping that is not answered --- */
+/* --- unanswered pings --- */
 
-TEST(helpers_are_asked_when_the_probe_timeout_is_over)
+TEST(indirect_pings_are_sent_after_the_probe_timeout)
 {
     for (uint32_t last = 2; last <= 8; last++) {
-        struct swim_node *node = among(last);
+        struct swim_node *node = node_with_peers(last);
         uint32_t asked = 0;
         bool seen[9] = {false};
         const struct sent_message *ping = swim_node_next_sent(node, MESSAGE_PING);
@@ -258,21 +259,21 @@ TEST(helpers_are_asked_when_the_probe_timeout_is_over)
             asked++;
         }
         assert_int_equal(asked, last - 2 < 3 ? last - 2 : 3);
-        assert_int_equal(node->opened_count, 1); /* and by TCP */
+        assert_int_equal(node->opened_count, 1); /* the TCP fallback ping */
         assert_int_equal(node->opened[0].to, target);
         swim_node_free(node);
     }
 }
 
-TEST(as_many_helpers_are_asked_as_the_settings_say)
+TEST(indirect_checks_sets_the_number_of_helpers)
 {
-    static const uint32_t rows[][2] = {{0, 0}, {5, 5}, {16, 16}, {30, 16}}; /* wanted, asked */
+    static const uint32_t rows[][2] = {{0, 0}, {5, 5}, {16, 16}, {30, 16}}; /* configured, actual */
     for (size_t i = 0; i < 4; i++) {
         struct swim_config config;
         swim_config_lan(&config);
         config.indirect_checks = rows[i][0];
         config.tcp_pings = i % 2;
-        struct swim_node *node = among_with(40, &config);
+        struct swim_node *node = node_with_config(40, &config);
         swim_node_next_sent(node, MESSAGE_PING);
         swim_node_run(node, MS(500));
         assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, 0), rows[i][1]);
@@ -281,9 +282,9 @@ TEST(as_many_helpers_are_asked_as_the_settings_say)
     }
 }
 
-TEST(only_members_that_are_alive_are_asked_to_help)
+TEST(only_alive_members_are_used_as_helpers)
 {
-    struct swim_node *node = among(5);
+    struct swim_node *node = node_with_peers(5);
     swim_node_receive_suspect(node, 2, 1, 5);
     swim_node_receive_dead(node, 3, 1, 5);
     swim_node_receive_dead(node, 4, 1, 4);
@@ -298,9 +299,9 @@ TEST(only_members_that_are_alive_are_asked_to_help)
     swim_node_free(node);
 }
 
-TEST(an_ack_through_a_helper_ends_the_probe_and_says_nothing_of_the_distance)
+TEST(indirect_ack_ends_the_probe_without_a_round_trip_sample)
 {
-    struct swim_node *node = among(3);
+    struct swim_node *node = node_with_peers(3);
     uint32_t before = node->round_trips;
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_run(node, MS(700));
@@ -320,9 +321,9 @@ TEST(an_ack_through_a_helper_ends_the_probe_and_says_nothing_of_the_distance)
     swim_node_free(node);
 }
 
-TEST(a_ping_that_cannot_be_sent_has_helpers_asked_immediately)
+TEST(send_failure_triggers_indirect_pings_immediately)
 {
-    struct swim_node *node = among(3);
+    struct swim_node *node = node_with_peers(3);
     uint32_t target = swim_node_next_sent(node, MESSAGE_PING)->to;
     struct endpoint other, to;
     endpoint_from_text(&other, target == 2 ? "10.0.0.3" : "10.0.0.2", 7946);
@@ -336,22 +337,22 @@ TEST(a_ping_that_cannot_be_sent_has_helpers_asked_immediately)
     swim_node_free(node);
 }
 
-TEST(who_refuted_during_a_probe_is_not_suspected_for_it)
+TEST(member_that_refutes_during_a_failed_probe_is_not_suspected)
 {
-    struct swim_node *node = among(2);
+    struct swim_node *node = node_with_peers(2);
     swim_node_next_sent(node, MESSAGE_PING);
     swim_node_run(node, MS(800));
     swim_node_receive_alive(node, 2, 2);
     swim_node_run(node, MS(300));
-    assert_true(node->swim->health > 0); /* the probe has failed */
+    assert_true(node->swim->health > 0); /* The probe has failed. */
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_free(node);
 }
 
-/* Behind address translation a question does not come from where the answer is to go. */
-TEST(questions_say_where_the_answer_is_to_go)
+/* Behind NAT, the source address of a ping is not the address to reply to. */
+TEST(pings_carry_the_reply_address)
 {
-    struct swim_node *node = among(3);
+    struct swim_node *node = node_with_peers(3);
     assert_int_equal(swim_node_next_sent(node, MESSAGE_PING)->source, 1);
     assert_int_equal(swim_node_next_sent(node, MESSAGE_INDIRECT_PING)->source, 1);
     swim_node_free(node);
@@ -359,16 +360,17 @@ TEST(questions_say_where_the_answer_is_to_go)
 
 /* --- suspicion --- */
 
-/* Nanoseconds from the first accusation until the member is declared dead. */
-static uint64_t time_to_death(uint32_t last, uint32_t accusers, bool same)
+/* Returns the nanoseconds from the first suspect message until the member is declared dead. */
+static uint64_t suspicion_duration(uint32_t last, uint32_t reporters, bool same)
 {
     struct swim_config config;
     swim_config_lan(&config);
-    config.probe_interval = 0; /* no accusation of its own; the time is that of the profile */
-    struct swim_node *node = among_with(last, &config);
+    /* The node must not confirm the suspicion with a probe of its own. */
+    config.probe_interval = 0;
+    struct swim_node *node = node_with_config(last, &config);
     node->swim->config.probe_interval = S(1);
     uint64_t began = node->core.now;
-    for (uint32_t i = 0; i < accusers; i++)
+    for (uint32_t i = 0; i < reporters; i++)
         swim_node_receive_suspect(node, 2, 1, same ? 3 : 3 + i);
     while (swim_node_state_of(node, 2) == NODE_SUSPECT)
         swim_node_run(node, MS(1));
@@ -381,46 +383,49 @@ static uint64_t time_to_death(uint32_t last, uint32_t accusers, bool same)
     return took;
 }
 
-TEST(confirmations_shorten_a_suspicion)
+TEST(suspicion_timeout_shrinks_with_confirmations)
 {
-    assert_int_equal(time_to_death(10, 1, false), S(24));
-    assert_int_equal(time_to_death(10, 2, false), MS(11381));
-    assert_int_equal(time_to_death(10, 3, false), S(4));
-    assert_int_equal(time_to_death(10, 6, false), S(4));
-    assert_int_equal(time_to_death(10, 6, true), S(24)); /* one accuser, however often */
+    assert_int_equal(suspicion_duration(10, 1, false), S(24));
+    assert_int_equal(suspicion_duration(10, 2, false), MS(11381));
+    assert_int_equal(suspicion_duration(10, 3, false), S(4));
+    assert_int_equal(suspicion_duration(10, 6, false), S(4));
+    /* Repeats from one reporter do not count. */
+    assert_int_equal(suspicion_duration(10, 6, true), S(24));
 }
 
-TEST(a_suspicion_lasts_as_long_in_a_larger_cluster)
+TEST(suspicion_timeout_is_independent_of_cluster_size)
 {
-    assert_int_equal(time_to_death(100, 3, false), S(4));
-    assert_int_equal(time_to_death(100, 1, false), S(24));
-    assert_int_equal(time_to_death(3, 1, false), S(4)); /* nobody is there to confirm it */
+    assert_int_equal(suspicion_duration(100, 3, false), S(4));
+    assert_int_equal(suspicion_duration(100, 1, false), S(24));
+    assert_int_equal(suspicion_duration(3, 1, false), S(4)); /* too few members to confirm */
 }
 
-TEST(an_accusation_is_passed_on_once_for_each_accuser_that_counts)
+TEST(suspect_message_is_rebroadcast_once_per_counted_confirmation)
 {
-    struct swim_node *node = among(10);
-    static const char *const accusers[] = {"m3", "m4", "m5", "m5", "m5"};
+    struct swim_node *node = node_with_peers(10);
+    static const char *const reporters[] = {"m3", "m4", "m5", "m5", "m5"};
     node->auto_ack = true;
     for (uint32_t i = 0; i < 5; i++) {
-        swim_node_receive_suspect(node, 2, 1, 3 + i); /* the fourth and fifth change nothing */
+        /* The fourth and fifth reporters do not count. */
+        swim_node_receive_suspect(node, 2, 1, 3 + i);
         swim_node_receive_suspect(node, 2, 1, 3);
         swim_node_clear(node);
         swim_node_run(node, MS(400));
         if (i < 3)
-            assert_string_equal(swim_node_last_sent(node, MESSAGE_SUSPECT, 2)->from, accusers[i]);
-        for (uint32_t k = 0; k < node->sent_count; k++) /* but what it says itself to the suspect */
+            assert_string_equal(swim_node_last_sent(node, MESSAGE_SUSPECT, 2)->from, reporters[i]);
+        /* Skipping the node's direct messages to the suspect. */
+        for (uint32_t k = 0; k < node->sent_count; k++)
             if (node->sent[k].type == MESSAGE_SUSPECT && node->sent[k].to != 2)
-                assert_string_equal(node->sent[k].from, accusers[i]);
+                assert_string_equal(node->sent[k].from, reporters[i]);
     }
     swim_node_free(node);
 }
 
-/* --- incarnations: what is older than what is known changes nothing --- */
+/* --- incarnations: stale messages change nothing --- */
 
-TEST(an_accusation_of_an_earlier_incarnation_is_ignored)
+TEST(suspect_or_dead_message_with_an_old_incarnation_is_ignored)
 {
-    struct swim_node *node = among(10);
+    struct swim_node *node = node_with_peers(10);
     node->auto_ack = true;
     swim_node_receive_alive(node, 2, 5);
     swim_node_receive_suspect(node, 2, 4, 3);
@@ -429,7 +434,7 @@ TEST(an_accusation_of_an_earlier_incarnation_is_ignored)
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_receive_suspect(node, 2, 5, 3);
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
-    swim_node_receive_suspect(node, 2, 4, 4); /* confirms nothing */
+    swim_node_receive_suspect(node, 2, 4, 4); /* stale, so not a confirmation */
     swim_node_receive_suspect(node, 2, 4, 5);
     swim_node_run(node, S(23));
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
@@ -438,9 +443,9 @@ TEST(an_accusation_of_an_earlier_incarnation_is_ignored)
     swim_node_free(node);
 }
 
-TEST(only_a_later_incarnation_clears_a_suspicion_or_a_death)
+TEST(only_a_higher_incarnation_revives_a_suspect_or_dead_member)
 {
-    struct swim_node *node = among(10);
+    struct swim_node *node = node_with_peers(10);
     node->auto_ack = true;
     swim_node_receive_suspect(node, 2, 1, 3);
     swim_node_receive_alive(node, 2, 1);
@@ -448,7 +453,8 @@ TEST(only_a_later_incarnation_clears_a_suspicion_or_a_death)
     swim_node_receive_alive(node, 2, 2);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_run(node, S(30));
-    assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE); /* its end was called off */
+    /* The suspicion timer was canceled. */
+    assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_receive_dead(node, 2, 2, 3);
     swim_node_receive_alive(node, 2, 2);
     assert_int_equal(swim_node_state_of(node, 2), NODE_DEAD);
@@ -457,9 +463,9 @@ TEST(only_a_later_incarnation_clears_a_suspicion_or_a_death)
     swim_node_free(node);
 }
 
-TEST(an_accusation_of_a_later_incarnation_raises_what_is_known)
+TEST(suspect_or_dead_message_raises_the_known_incarnation)
 {
-    struct swim_node *node = among(10);
+    struct swim_node *node = node_with_peers(10);
     swim_node_receive_suspect(node, 2, 7, 3);
     swim_node_receive_alive(node, 2, 7);
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
@@ -472,14 +478,14 @@ TEST(an_accusation_of_a_later_incarnation_raises_what_is_known)
     swim_node_free(node);
 }
 
-TEST(no_incarnation_is_believed_that_leaves_none_to_refute_with)
+TEST(incarnation_too_high_to_refute_is_rejected)
 {
-    static const enum node_state accusations[] = {NODE_SUSPECT, NODE_DEAD, NODE_LEFT};
-    struct swim_node *node = among(10);
+    static const enum node_state states[] = {NODE_SUSPECT, NODE_DEAD, NODE_LEFT};
+    struct swim_node *node = node_with_peers(10);
     swim_node_receive_suspect(node, 2, INCARNATION_ACCUSED_MAX + 1, 3);
     swim_node_receive_dead(node, 2, INCARNATION_ACCUSED_MAX + 1, 3);
     for (int i = 0; i < 3; i++)
-        swim_node_receive_state(node, 2, INCARNATION_ACCUSED_MAX + 1, accusations[i]);
+        swim_node_receive_state(node, 2, INCARNATION_ACCUSED_MAX + 1, states[i]);
     swim_node_receive_alive(node, 2, INCARNATION_ALIVE_MAX + 1);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     assert_int_equal(swim_node_record(node, 2)->incarnation, 1);
@@ -487,13 +493,13 @@ TEST(no_incarnation_is_believed_that_leaves_none_to_refute_with)
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
     swim_node_receive_alive(node, 2, INCARNATION_ALIVE_MAX);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
-    /* Who is known to be above the limits may go on from there. */
+    /* A member that is already above the limits may advance in bounded steps. */
     swim_node_receive_alive(node, 2, INCARNATION_ALIVE_MAX + INCARNATION_JUMP_MAX + 1);
     assert_int_equal(swim_node_record(node, 2)->incarnation, INCARNATION_ALIVE_MAX);
     swim_node_receive_alive(node, 2, INCARNATION_ALIVE_MAX + INCARNATION_JUMP_MAX);
     assert_int_equal(swim_node_record(node, 2)->incarnation,
                      INCARNATION_ALIVE_MAX + INCARNATION_JUMP_MAX);
-    /* Of oneself all is believed that can still be answered. */
+    /* The node refutes any incarnation of its own that leaves enough headroom. */
     swim_node_receive_suspect(node, 1, UINT32_MAX - INCARNATION_JUMP_MAX + 1, 3);
     assert_int_equal(swim_incarnation(node->swim), 1);
     swim_node_receive_suspect(node, 1, UINT32_MAX - INCARNATION_JUMP_MAX, 3);
@@ -501,15 +507,16 @@ TEST(no_incarnation_is_believed_that_leaves_none_to_refute_with)
     swim_node_free(node);
 }
 
-TEST(the_dead_are_not_suspected)
+TEST(dead_or_left_member_does_not_become_suspect)
 {
-    struct swim_node *node = among(10);
+    struct swim_node *node = node_with_peers(10);
     swim_node_receive_dead(node, 2, 1, 3);
     swim_node_receive_dead(node, 3, 1, 3);
     swim_node_receive_suspect(node, 2, 2, 4);
     swim_node_receive_suspect(node, 3, 2, 4);
     assert_int_equal(swim_node_state_of(node, 2), NODE_DEAD);
-    assert_int_equal(swim_node_state_of(node, 3), NODE_LEFT); /* it has said so itself */
+    /* A dead message from the member itself means that it left. */
+    assert_int_equal(swim_node_state_of(node, 3), NODE_LEFT);
     swim_node_receive_dead(node, 2, 3, 2);
     assert_int_equal(swim_node_state_of(node, 2), NODE_DEAD);
     swim_node_free(node);
@@ -517,7 +524,7 @@ TEST(the_dead_are_not_suspected)
 
 /* --- addresses --- */
 
-static void hear_elsewhere(struct swim_node *node, const char *name, uint8_t last_byte)
+static void receive_alive_at(struct swim_node *node, const char *name, uint8_t last_byte)
 {
     static const uint8_t versions[VERSIONS_SIZE] = {1, 5, 2, 2, 5, 5};
     uint8_t address[4] = {10, 0, 0, last_byte};
@@ -534,15 +541,15 @@ static uint8_t address_of(const struct swim_node *node, uint32_t member)
     return identity_of(swim_node_record(node, member)->identity)->address[3];
 }
 
-/* Whatever its incarnation is: a new instance begins again at 1. */
-TEST(a_name_that_has_left_may_return_elsewhere_immediately)
+/* The incarnation does not matter, because a new instance starts at 1. */
+TEST(left_member_can_rejoin_immediately_at_another_address)
 {
-    struct swim_node *node = among(10);
+    struct swim_node *node = node_with_peers(10);
     swim_node_receive_dead(node, 2, 5, 2);
     swim_node_receive_dead(node, 3, 5, 4);
-    hear_elsewhere(node, "m2", 102);
-    hear_elsewhere(node, "m3", 103);
-    hear_elsewhere(node, "m4", 104);
+    receive_alive_at(node, "m2", 102);
+    receive_alive_at(node, "m3", 103);
+    receive_alive_at(node, "m4", 104);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     assert_int_equal(address_of(node, 2), 102);
     assert_int_equal(swim_node_state_of(node, 3), NODE_DEAD);
@@ -551,42 +558,44 @@ TEST(a_name_that_has_left_may_return_elsewhere_immediately)
     swim_node_free(node);
 }
 
-static struct swim_node *held_elsewhere(void)
+static struct swim_node *node_listed_at_another_address(void)
 {
-    struct swim_node *node = among(5);
+    struct swim_node *node = node_with_peers(5);
     timer_cancel(&node->core.timers, &node->swim->probe_tick);
-    hear_elsewhere(node, "m1", 101);
+    receive_alive_at(node, "m1", 101);
     return node;
 }
 
-static bool asks(const struct swim_node *node)
+static bool is_probing_old_address(const struct swim_node *node)
 {
     return timer_armed(&node->swim->move.inquiry.timer);
 }
 
-TEST(who_is_held_elsewhere_asks_there_for_its_name)
+TEST(own_name_at_another_address_triggers_an_identity_probe)
 {
-    struct swim_node *node = held_elsewhere();
+    struct swim_node *node = node_listed_at_another_address();
     swim_node_run(node, MS(1400));
     assert_int_equal(swim_node_count_sent(node, MESSAGE_PING, 1), 3);
-    assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, 1), 3); /* as in a probe */
+    /* As in a regular probe. */
+    assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, 1), 3);
     assert_int_equal(swim_node_last_sent(node, MESSAGE_INDIRECT_PING, 1)->target, 101);
     const struct sent_message *ping = swim_node_last_sent(node, MESSAGE_PING, 1);
     assert_int_equal(ping->to, 101);
     swim_node_receive_ack(node, 101, ping->sequence + 1);
-    assert_true(asks(node));
-    swim_node_receive_ack(node, 101, ping->sequence); /* two bear one name: others vote on it */
-    assert_false(asks(node));
+    assert_true(is_probing_old_address(node));
+    /* A duplicate name, so conflict resolution takes over. */
+    swim_node_receive_ack(node, 101, ping->sequence);
+    assert_false(is_probing_old_address(node));
     swim_node_run(node, S(29));
-    hear_elsewhere(node, "m1", 101);
-    assert_false(asks(node));
+    receive_alive_at(node, "m1", 101);
+    assert_false(is_probing_old_address(node));
     swim_node_run(node, S(2));
-    hear_elsewhere(node, "m1", 101);
-    assert_true(asks(node));
+    receive_alive_at(node, "m1", 101);
+    assert_true(is_probing_old_address(node));
     swim_node_free(node);
 }
 
-TEST(an_ipv4_address_is_told_in_sixteen_bytes_when_that_is_wanted)
+TEST(ipv4_address_is_advertised_in_mapped_form_on_request)
 {
     for (int mapped = 0; mapped < 2; mapped++) {
         static const uint8_t long_form[16] = {0, 0, 0,    0,    0,  0, 0, 0,
@@ -602,31 +611,31 @@ TEST(an_ipv4_address_is_told_in_sixteen_bytes_when_that_is_wanted)
     }
 }
 
-/* --- refuting --- */
+/* --- refutation --- */
 
-TEST(who_is_accused_says_that_it_lives_above_the_accusation)
+TEST(suspect_or_dead_message_about_self_is_refuted_with_a_higher_incarnation)
 {
-    static void (*const accuse[])(struct swim_node *, uint32_t, uint32_t,
-                                  uint32_t) = {swim_node_receive_suspect, swim_node_receive_dead};
+    static void (*const receive[])(struct swim_node *, uint32_t, uint32_t,
+                                   uint32_t) = {swim_node_receive_suspect, swim_node_receive_dead};
     for (int i = 0; i < 2; i++) {
-        struct swim_node *node = among(10);
-        accuse[i](node, 1, 7, 3);
+        struct swim_node *node = node_with_peers(10);
+        receive[i](node, 1, 7, 3);
         assert_int_equal(node->swim->health, 1);
         swim_node_run(node, MS(400));
         assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 1)->incarnation, 8);
         assert_int_equal(swim_node_state_of(node, 1), NODE_ALIVE);
         swim_node_clear(node);
-        accuse[i](node, 1, 7, 5); /* refuted already */
+        receive[i](node, 1, 7, 5); /* already refuted */
         assert_int_equal(swim_incarnation(node->swim), 8);
         assert_int_equal(node->swim->health, 1);
         swim_node_free(node);
     }
 }
 
-/* The accuser is the member itself: who told it does not count as a second one. */
-TEST(wrong_tags_are_put_right_unless_they_are_old)
+/* Covers alive messages about this node whose tags, versions or incarnation are wrong. */
+TEST(wrong_alive_message_about_self_is_refuted_unless_stale)
 {
-    struct swim_node *node = among(10);
+    struct swim_node *node = node_with_peers(10);
     swim_node_receive_suspect(node, 1, 4, 3);
     assert_int_equal(swim_incarnation(node->swim), 5);
     swim_node_receive_alive_with(node, 1, 4, 5, "other");
@@ -641,18 +650,18 @@ TEST(wrong_tags_are_put_right_unless_they_are_old)
     swim_node_free(node);
 }
 
-TEST(the_own_incarnation_never_wraps)
+TEST(own_incarnation_never_wraps)
 {
-    struct swim_node *node = among(3);
+    struct swim_node *node = node_with_peers(3);
     for (int i = 0; i < 2; i++)
         swim_next_incarnation(node->swim, UINT32_MAX - 1);
     assert_int_equal(swim_incarnation(node->swim), UINT32_MAX);
     swim_node_free(node);
 }
 
-TEST(who_leaves_refutes_nothing)
+TEST(leaving_member_does_not_refute)
 {
-    struct swim_node *node = among(10);
+    struct swim_node *node = node_with_peers(10);
     node->auto_ack = true;
     swim_leave(node->swim, S(5));
     swim_node_drain(node);
@@ -669,9 +678,9 @@ TEST(who_leaves_refutes_nothing)
     swim_node_free(node);
 }
 
-TEST(what_a_state_says_of_a_suspect_is_one_accusation)
+TEST(suspect_states_from_push_pull_count_as_one_reporter)
 {
-    struct swim_node *node = among(10);
+    struct swim_node *node = node_with_peers(10);
     node->auto_ack = true;
     for (int i = 0; i < 5; i++)
         swim_node_receive_state(node, 2, 1, i % 2 ? NODE_DEAD : NODE_SUSPECT);
@@ -682,15 +691,15 @@ TEST(what_a_state_says_of_a_suspect_is_one_accusation)
     swim_node_free(node);
 }
 
-TEST(a_state_exchange_accuses_nobody_of_being_dead_at_once)
+TEST(dead_state_from_push_pull_only_makes_a_member_suspect)
 {
-    static const enum node_state told[] = {NODE_SUSPECT, NODE_DEAD, NODE_LEFT, NODE_ALIVE};
+    static const enum node_state gossiped[] = {NODE_SUSPECT, NODE_DEAD, NODE_LEFT, NODE_ALIVE};
     static const enum node_state seen[] = {NODE_SUSPECT, NODE_SUSPECT, NODE_LEFT, NODE_ALIVE};
     for (int i = 0; i < 4; i++) {
-        struct swim_node *node = among(10);
-        swim_node_receive_state(node, 2, 1, told[i]);
+        struct swim_node *node = node_with_peers(10);
+        swim_node_receive_state(node, 2, 1, gossiped[i]);
         assert_int_equal(swim_node_state_of(node, 2), seen[i]);
-        swim_node_receive_state(node, 1, 3, told[i]); /* and of ourselves */
+        swim_node_receive_state(node, 1, 3, gossiped[i]); /* the same state about the node itself */
         assert_int_equal(swim_incarnation(node->swim), 4);
         assert_int_equal(swim_node_state_of(node, 1), NODE_ALIVE);
         swim_node_free(node);
@@ -699,7 +708,7 @@ TEST(a_state_exchange_accuses_nobody_of_being_dead_at_once)
 
 /* --- gossip --- */
 
-TEST(news_is_sent_a_number_of_times_that_grows_with_the_cluster)
+TEST(retransmit_limit_grows_with_the_cluster)
 {
     static const struct {
         uint32_t last, times;
@@ -708,7 +717,7 @@ TEST(news_is_sent_a_number_of_times_that_grows_with_the_cluster)
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct swim_node *node = among_with(rows[i].last, &config);
+        struct swim_node *node = node_with_config(rows[i].last, &config);
         swim_node_receive_dead(node, 2, 1, 3);
         swim_node_run(node, S(10));
         assert_int_equal(swim_node_count_sent(node, MESSAGE_DEAD, 2), rows[i].times);
@@ -716,12 +725,12 @@ TEST(news_is_sent_a_number_of_times_that_grows_with_the_cluster)
     }
 }
 
-TEST(gossip_goes_to_three_members_an_interval)
+TEST(gossip_goes_to_three_members_per_interval)
 {
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
-    struct swim_node *node = among_with(10, &config);
+    struct swim_node *node = node_with_config(10, &config);
     swim_node_receive_dead(node, 2, 1, 3);
     swim_node_run(node, S(10));
     assert_int_equal(node->sent_count, 8);
@@ -733,9 +742,9 @@ TEST(gossip_goes_to_three_members_an_interval)
     swim_node_free(node);
 }
 
-TEST(gossip_goes_to_as_many_members_as_the_settings_say)
+TEST(gossip_nodes_sets_the_fanout)
 {
-    static const uint32_t rows[][2] = {{0, 0}, {1, 1}, {5, 5}, {30, 16}}; /* wanted, told at once */
+    static const uint32_t rows[][2] = {{0, 0}, {1, 1}, {5, 5}, {30, 16}}; /* configured, actual */
     for (size_t i = 0; i < 4; i++) {
         struct swim_config config;
         swim_config_lan(&config);
@@ -748,52 +757,52 @@ TEST(gossip_goes_to_as_many_members_as_the_settings_say)
         swim_node_run(node, MS(200));
         swim_node_clear(node);
         swim_node_run(node, MS(200));
-        uint32_t told = node->sent_count ? node->datagrams - node->sent[0].datagram + 1 : 0;
-        assert_int_equal(told, rows[i][1]);
+        uint32_t gossiped = node->sent_count ? node->datagrams - node->sent[0].datagram + 1 : 0;
+        assert_int_equal(gossiped, rows[i][1]);
         swim_node_free(node);
     }
 }
 
-/* How many messages of this type a member receives while there are a hundred news. */
-static uint32_t heard_by(struct swim_node *node, uint32_t member, enum message_type type)
+/* Generates 100 updates, and returns how many messages of this type were sent to `member`. */
+static uint32_t count_gossip_to(struct swim_node *node, uint32_t member, enum message_type type)
 {
-    uint32_t heard = 0;
+    uint32_t count = 0;
     swim_node_clear(node);
     for (uint32_t i = 0; i < 100; i++) {
         swim_node_receive_alive(node, 4, swim_node_record(node, 4)->incarnation + 1);
         swim_node_run(node, MS(10));
     }
     for (uint32_t i = 0; i < node->sent_count; i++)
-        heard += node->sent[i].type == type && node->sent[i].to == member;
-    return heard;
+        count += node->sent[i].type == type && node->sent[i].to == member;
+    return count;
 }
 
-TEST(the_dead_hear_of_their_death_for_half_a_minute_and_those_that_left_nothing)
+TEST(dead_members_get_their_dead_message_for_30_seconds_and_left_members_nothing)
 {
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
-    struct swim_node *node = among_with(5, &config);
+    struct swim_node *node = node_with_config(5, &config);
     swim_node_receive_dead(node, 2, 1, 4);
     swim_node_receive_dead(node, 3, 1, 3);
     swim_node_receive_suspect(node, 5, 1, 4);
-    assert_int_equal(heard_by(node, 3, MESSAGE_ALIVE), 0);
-    assert_true(heard_by(node, 5, MESSAGE_ALIVE) > 0);
+    assert_int_equal(count_gossip_to(node, 3, MESSAGE_ALIVE), 0);
+    assert_true(count_gossip_to(node, 5, MESSAGE_ALIVE) > 0);
     swim_node_run(node, S(25));
-    assert_true(heard_by(node, 2, MESSAGE_DEAD) > 0);
-    assert_int_equal(heard_by(node, 2, MESSAGE_ALIVE), 0);
+    assert_true(count_gossip_to(node, 2, MESSAGE_DEAD) > 0);
+    assert_int_equal(count_gossip_to(node, 2, MESSAGE_ALIVE), 0);
     swim_node_run(node, S(4));
-    assert_int_equal(heard_by(node, 2, MESSAGE_DEAD), 0);
+    assert_int_equal(count_gossip_to(node, 2, MESSAGE_DEAD), 0);
     swim_node_free(node);
 }
 
-/* It starts with incarnation 1, whatever it had before. */
-TEST(a_member_can_return_half_a_minute_after_its_end_whatever_its_incarnation)
+/* A restarted member begins at incarnation 1, whatever it had before. */
+TEST(member_can_return_with_any_incarnation_30_seconds_after_it_departed)
 {
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
-    struct swim_node *node = among_with(5, &config);
+    struct swim_node *node = node_with_config(5, &config);
     swim_node_receive_dead(node, 2, 7, 2);
     swim_node_receive_dead(node, 3, 7, 4);
     swim_node_run(node, S(29));
@@ -809,9 +818,9 @@ TEST(a_member_can_return_half_a_minute_after_its_end_whatever_its_incarnation)
     swim_node_free(node);
 }
 
-TEST(news_replaces_what_was_still_to_be_said_of_the_same_member)
+TEST(new_broadcast_invalidates_the_queued_one_about_the_same_member)
 {
-    struct swim_node *node = among(10);
+    struct swim_node *node = node_with_peers(10);
     node->auto_ack = true;
     swim_node_receive_suspect(node, 2, 1, 3);
     swim_node_receive_alive(node, 2, 2);
@@ -825,14 +834,14 @@ TEST(news_replaces_what_was_still_to_be_said_of_the_same_member)
     swim_node_free(node);
 }
 
-/* --- members of earlier versions --- */
+/* --- older protocol versions --- */
 
-TEST(gossip_has_a_checksum_for_those_that_understand_it)
+TEST(gossip_has_a_checksum_only_for_peers_that_support_it)
 {
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
-    struct swim_node *node = among_with(10, &config);
+    struct swim_node *node = node_with_config(10, &config);
     for (uint32_t member = 2; member <= 10; member += 2)
         swim_node_receive_alive_with(node, member, 2, 4, "");
     swim_node_clear(node);
@@ -843,13 +852,13 @@ TEST(gossip_has_a_checksum_for_those_that_understand_it)
     swim_node_free(node);
 }
 
-TEST(a_damaged_datagram_is_a_warning)
+TEST(checksum_mismatch_is_logged_as_a_warning)
 {
     static const uint8_t damaged[] = {MESSAGE_HAS_CRC, 0, 0, 0, 0, MESSAGE_PING};
     struct endpoint from;
     endpoint_from_text(&from, "10.0.0.2", 7946);
     for (enum log_level level = LOG_LEVEL_INFO; level <= LOG_LEVEL_ERR; level++) {
-        struct swim_node *node = among(3);
+        struct swim_node *node = node_with_peers(3);
         node->core.log_level = level;
         buffer_reset(&node->log);
         swim_packet(node->swim, &from, span_make(damaged, sizeof damaged));
@@ -859,10 +868,10 @@ TEST(a_damaged_datagram_is_a_warning)
     }
 }
 
-TEST(old_helpers_are_asked_for_no_nack_and_old_members_are_not_pinged_by_tcp)
+TEST(nacks_and_tcp_pings_depend_on_the_protocol_version)
 {
     for (uint8_t version = 2; version <= 5; version++) {
-        struct swim_node *node = among(3);
+        struct swim_node *node = node_with_peers(3);
         swim_node_receive_alive_with(node, 2, 2, version, "");
         swim_node_receive_alive_with(node, 3, 2, version, "");
         swim_node_next_sent(node, MESSAGE_PING);
@@ -870,51 +879,52 @@ TEST(old_helpers_are_asked_for_no_nack_and_old_members_are_not_pinged_by_tcp)
         assert_int_equal(swim_node_next_sent(node, MESSAGE_INDIRECT_PING)->nack, version >= 4);
         assert_int_equal(node->opened_count, version >= 3);
         swim_node_run(node, MS(600));
-        assert_int_equal(node->swim->health, 1); /* no nack came, or none was to come */
+        assert_int_equal(node->swim->health, 1); /* whether or not a nack was expected */
         swim_node_free(node);
     }
 }
 
-TEST(news_of_a_known_member_needs_no_versions)
+TEST(alive_message_for_a_known_member_may_omit_versions)
 {
     static const uint8_t address[4] = {10, 0, 0, 2};
     struct alive_message alive = {
         .incarnation = 2, .node = span_text("m2"), .address = span_make(address, 4), .port = 7946};
-    struct swim_node *node = among(3);
+    struct swim_node *node = node_with_peers(3);
     swim_node_receive(node, 2, MESSAGE_ALIVE, &alive_structure, &alive);
     assert_int_equal(swim_node_record(node, 2)->incarnation, 2);
+    /* Unchanged. */
     assert_int_equal(identity_of(swim_node_record(node, 2)->identity)->versions[1],
-                     5); /* as before */
+                     5);
     swim_node_free(node);
 }
 
-/* --- forgetting --- */
+/* --- reaping --- */
 
 static bool is_known(const struct swim_node *node, const char *name)
 {
     return member_table_find(&node->core.table, span_text(name)) != MEMBER_NONE;
 }
 
-TEST(who_is_gone_is_forgotten_when_no_gossip_goes_to_it_any_more)
+TEST(departed_member_is_reaped_after_gossip_to_the_dead_time)
 {
-    struct swim_node *node = among(5);
+    struct swim_node *node = node_with_peers(5);
     node->auto_ack = true;
     swim_node_receive_dead(node, 2, 9, 4);
     swim_node_receive_dead(node, 3, 9, 3);
     swim_node_run(node, S(29));
     assert_true(is_known(node, "m2") && is_known(node, "m3"));
-    swim_node_run(node, S(5)); /* a round of probes ends */
+    swim_node_run(node, S(5)); /* A probe round ends. */
     assert_false(is_known(node, "m2") || is_known(node, "m3"));
     assert_true(is_known(node, "m1") && is_known(node, "m4") && is_known(node, "m5"));
-    swim_node_receive_alive(node, 2, 1); /* whatever its incarnation was */
+    swim_node_receive_alive(node, 2, 1); /* lower than its last incarnation */
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_free(node);
 }
 
-/* These have no checksum, as each member understands them. */
-TEST(news_rides_on_the_members_own_pings)
+/* Pings have no checksum, so that every protocol version can read them. */
+TEST(broadcasts_are_piggybacked_on_pings)
 {
-    struct swim_node *node = among(5);
+    struct swim_node *node = node_with_peers(5);
     node->swim->config.gossip_interval = 0;
     swim_node_receive_alive(node, 2, 2);
     const struct sent_message *ping = swim_node_next_sent(node, MESSAGE_PING);
@@ -926,11 +936,11 @@ TEST(news_rides_on_the_members_own_pings)
     swim_node_free(node);
 }
 
-TEST(a_member_that_is_left_alone_forgets_the_others_too)
+TEST(last_live_member_still_reaps_dead_members)
 {
     struct swim_config config;
     swim_config_lan(&config);
-    config.gossip_interval = 0; /* the news of the death stays in the queue */
+    config.gossip_interval = 0; /* The dead messages stay in the queue. */
     struct swim_node *node = swim_node_new(1, &config);
     swim_node_receive_alive(node, 2, 1);
     swim_node_receive_alive(node, 3, 1);
@@ -938,13 +948,13 @@ TEST(a_member_that_is_left_alone_forgets_the_others_too)
     swim_node_receive_dead(node, 3, 1, 2);
     swim_node_run(node, S(40));
     assert_false(is_known(node, "m2") || is_known(node, "m3"));
-    assert_int_equal(swim_queue_depth(node->swim), 1); /* itself */
+    assert_int_equal(swim_queue_depth(node->swim), 1); /* its own alive message */
     swim_node_free(node);
 }
 
-/* --- state exchanges --- */
+/* --- periodic push/pull --- */
 
-TEST(the_interval_of_state_exchanges_grows_with_the_cluster)
+TEST(push_pull_interval_grows_with_the_cluster)
 {
     static const struct {
         uint32_t last, seconds;
@@ -953,7 +963,7 @@ TEST(the_interval_of_state_exchanges_grows_with_the_cluster)
         struct swim_config config;
         swim_config_lan(&config);
         config.probe_interval = 0;
-        struct swim_node *node = among_with(rows[i].last, &config);
+        struct swim_node *node = node_with_config(rows[i].last, &config);
         swim_node_run(node, S(130));
         swim_node_clear(node);
         swim_node_run(node, S(300));
@@ -964,13 +974,13 @@ TEST(the_interval_of_state_exchanges_grows_with_the_cluster)
     }
 }
 
-TEST(states_are_exchanged_with_members_that_are_alive)
+TEST(periodic_push_pull_picks_only_alive_members)
 {
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = 0;
     config.suspicion_time = S(1000);
-    struct swim_node *node = among_with(5, &config);
+    struct swim_node *node = node_with_config(5, &config);
     swim_node_receive_suspect(node, 2, 1, 5);
     swim_node_receive_dead(node, 3, 1, 5);
     swim_node_receive_dead(node, 4, 1, 4);

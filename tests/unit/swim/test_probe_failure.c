@@ -1,4 +1,5 @@
-/* Who is to blame when a probe fails: the member that is probed, or the one that probes. */
+/* Tests failed probes, and whether the fault is attributed to the target or to the probing member
+ * itself. */
 #include "unit_test.h"
 
 #include "packet.h"
@@ -29,7 +30,7 @@ static uint32_t health_score(const struct host *host)
     return stats.health_score;
 }
 
-TEST(members_that_probe_a_dead_one_stay_healthy)
+TEST(probing_a_dead_member_does_not_hurt_local_health)
 {
     static void (*const profiles[])(struct swim_config *) = {swim_config_lan, swim_config_wan,
                                                              swim_config_local};
@@ -48,15 +49,15 @@ TEST(members_that_probe_a_dead_one_stay_healthy)
     }
 }
 
-/* Sees the datagrams of host 0. */
+/* Observes the datagrams of host 0. */
 struct watch {
     struct network *network;
     struct wire_codec codec;
-    uint8_t to; /* the last byte of the address that counts */
+    uint8_t to; /* last byte of the destination address to observe */
     uint32_t pings, acks, nacks;
     uint64_t nack_at;
-    uint32_t asked;        /* the sequence number of the last indirect ping, or 0 */
-    bool stops_after_ping; /* as a process that is stopped just then */
+    uint32_t asked; /* sequence number of the last indirect ping, or 0 */
+    bool stops_after_ping; /* Pause the host as soon as it sends a ping. */
 };
 
 static void look(void *context, const struct host *from, const struct effect *effect)
@@ -98,8 +99,8 @@ static void watch_end(struct watch *watch)
     network_free(watch->network);
 }
 
-/* Somebody at 10.0.0.77 asks the first member to ping the second one. */
-static void ask_for_ping(struct network *network)
+/* Sends the first member an indirect ping for the second one, from 10.0.0.77. */
+static void request_indirect_ping(struct network *network)
 {
     struct indirect_ping_message request = {.sequence = 7,
                                             .node = span_text("n2"),
@@ -113,27 +114,28 @@ static void ask_for_ping(struct network *network)
     buffer_fini(&bytes);
 }
 
-TEST(a_helper_says_in_time_that_it_got_no_answer)
+TEST(helper_sends_a_nack_before_the_probe_interval_ends)
 {
     struct network *network = cluster(1, 2, NULL);
     struct watch watch;
     watch_begin(&watch, network, 77);
     network_kill(network, &network->hosts[1]);
     uint64_t asked = network->now;
-    ask_for_ping(network);
+    request_indirect_ping(network);
     network_run(network, SECONDS(2));
     assert_int_equal(watch.nacks, 1);
-    assert_true(watch.nack_at - asked < SECONDS(1) / 2); /* what the asker's interval has left */
+    /* The rest of the requester's probe interval. */
+    assert_true(watch.nack_at - asked < SECONDS(1) / 2);
     watch_end(&watch);
 }
 
-TEST(an_ack_that_comes_after_the_nack_is_passed_on)
+TEST(ack_after_the_nack_is_still_relayed)
 {
     struct network *network = cluster(1, 2, NULL);
     struct watch watch;
     watch_begin(&watch, network, 77);
     network->hosts[1].paused = true;
-    ask_for_ping(network);
+    request_indirect_ping(network);
     network_run(network, SECONDS(9) / 20);
     assert_int_equal(watch.nacks, 1);
     assert_int_equal(watch.acks, 0);
@@ -144,8 +146,8 @@ TEST(an_ack_that_comes_after_the_nack_is_passed_on)
     watch_end(&watch);
 }
 
-/* As helpers of the reference send it: half a second after they were asked. */
-TEST(a_nack_that_comes_when_the_interval_is_just_over_counts)
+/* HashiCorp Serf agents send their nack half a second after the request. */
+TEST(nack_just_after_the_probe_interval_still_counts)
 {
     struct network *network = cluster(2, 3, NULL);
     struct watch watch;
@@ -168,7 +170,7 @@ TEST(a_nack_that_comes_when_the_interval_is_just_over_counts)
     watch_end(&watch);
 }
 
-static void stand_still_during_a_probe(struct watch *watch)
+static void stall_during_a_probe(struct watch *watch)
 {
     struct network *network = watch->network;
     watch->stops_after_ping = true;
@@ -180,13 +182,13 @@ static void stand_still_during_a_probe(struct watch *watch)
     network->hosts[0].paused = false;
 }
 
-TEST(who_stood_still_during_a_probe_begins_it_again)
+TEST(probe_restarts_after_a_local_stall)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
         struct network *network = cluster(seed, 4, NULL);
         struct watch watch;
         watch_begin(&watch, network, 2);
-        stand_still_during_a_probe(&watch);
+        stall_during_a_probe(&watch);
         uint32_t pings = watch.pings;
         network_run(network, SECONDS(1) / 100);
         assert_true(watch.pings > pings);
@@ -196,21 +198,21 @@ TEST(who_stood_still_during_a_probe_begins_it_again)
     }
 }
 
-TEST(who_stands_still_again_and_again_still_notices_a_death)
+TEST(repeated_local_stalls_do_not_prevent_failure_detection)
 {
     struct network *network = cluster(3, 4, NULL);
     struct watch watch;
     watch_begin(&watch, network, 2);
     network_kill(network, &network->hosts[1]);
     for (int i = 0; i < 2; i++)
-        stand_still_during_a_probe(&watch);
+        stall_during_a_probe(&watch);
     network_run(network, SECONDS(1) / 100);
     assert_true(host_logged(&network->hosts[0], "Suspect n2 has failed, no acks received"));
     watch_end(&watch);
 }
 
-/* An ack may end it before it has called anybody. */
-TEST(a_probe_closes_no_stream_but_its_own)
+/* An ack may end the probe before it has opened a stream. */
+TEST(probe_closes_only_its_own_stream)
 {
     struct endpoint from;
     endpoint_from_text(&from, "10.0.0.9", 7946);
@@ -231,7 +233,7 @@ TEST(a_probe_closes_no_stream_but_its_own)
     }
 }
 
-TEST(who_stood_still_for_half_a_probe_timeout_begins_the_probe_again)
+TEST(stall_threshold_is_half_the_probe_timeout)
 {
     static const uint64_t late_ms[] = {240, 260};
     for (int i = 0; i < 2; i++) {
@@ -247,8 +249,8 @@ TEST(who_stood_still_for_half_a_probe_timeout_begins_the_probe_again)
     }
 }
 
-/* The news is read before the timers are looked at. */
-TEST(who_wakes_up_to_the_news_of_a_death_probes_the_dead_no_more)
+/* After a stall, the driver reads its sockets before it fires timers. */
+TEST(probe_does_not_restart_if_its_target_died_during_the_stall)
 {
     for (uint32_t died = 0; died < 2; died++) {
         struct swim_node *node = swim_node_new(1, NULL);
@@ -264,7 +266,7 @@ TEST(who_wakes_up_to_the_news_of_a_death_probes_the_dead_no_more)
     }
 }
 
-TEST(a_probe_goes_on_when_another_member_dies)
+TEST(probe_continues_when_another_member_dies)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 4);
@@ -276,7 +278,7 @@ TEST(a_probe_goes_on_when_another_member_dies)
     swim_node_free(node);
 }
 
-TEST(who_leaves_during_a_probe_is_blamed_for_no_silence)
+TEST(target_that_leaves_during_a_probe_is_not_suspected)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 2);
@@ -290,7 +292,7 @@ TEST(who_leaves_during_a_probe_is_blamed_for_no_silence)
     swim_node_free(node);
 }
 
-TEST(who_wakes_up_makes_up_for_no_probe_that_it_missed)
+TEST(probes_missed_during_a_stall_are_skipped)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 5);
@@ -301,7 +303,7 @@ TEST(who_wakes_up_makes_up_for_no_probe_that_it_missed)
     swim_node_free(node);
 }
 
-TEST(a_suspect_is_pinged_with_a_checksum_if_it_understands_that)
+TEST(ping_to_a_suspect_has_a_checksum_if_supported)
 {
     for (uint8_t version = 4; version <= 5; version++) {
         struct swim_node *node = swim_node_new(1, NULL);
@@ -313,7 +315,7 @@ TEST(a_suspect_is_pinged_with_a_checksum_if_it_understands_that)
     }
 }
 
-TEST(an_ack_on_a_stream_counts_for_its_own_ping_only)
+TEST(tcp_ack_must_match_the_sequence_number)
 {
     for (uint32_t wrong = 0; wrong < 2; wrong++) {
         struct swim_node *node = swim_node_new(1, NULL);
@@ -335,8 +337,8 @@ TEST(an_ack_on_a_stream_counts_for_its_own_ping_only)
     }
 }
 
-/* The answer of m2 to the TCP ping of the running probe. */
-static void answers_by_tcp(struct swim_node *node, uint32_t sequence)
+/* Delivers m2's ack to the TCP ping of the running probe. */
+static void receive_tcp_ack(struct swim_node *node, uint32_t sequence)
 {
     struct ack_message ack = {.sequence = sequence};
     struct buffer bytes;
@@ -349,13 +351,13 @@ static void answers_by_tcp(struct swim_node *node, uint32_t sequence)
     swim_node_drain(node);
 }
 
-TEST(an_answer_by_tcp_counts_for_its_own_probe_only)
+TEST(tcp_ack_does_not_carry_over_to_the_next_probe)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 2);
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_run(node, NANOSECONDS_PER_S / 2);
-    answers_by_tcp(node, sequence);
+    receive_tcp_ack(node, sequence);
     swim_node_next_sent(node, MESSAGE_PING);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_run(node, NANOSECONDS_PER_S * 11 / 10);
@@ -363,7 +365,7 @@ TEST(an_answer_by_tcp_counts_for_its_own_probe_only)
     swim_node_free(node);
 }
 
-TEST(a_ping_by_tcp_names_the_member_that_is_meant)
+TEST(tcp_ping_names_its_target)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     struct ping_message ping;
@@ -380,7 +382,7 @@ TEST(a_ping_by_tcp_names_the_member_that_is_meant)
     swim_node_free(node);
 }
 
-TEST(a_probe_takes_no_longer_than_its_interval)
+TEST(probe_timeout_is_capped_by_the_probe_interval)
 {
     struct swim_config config;
     swim_config_lan(&config);

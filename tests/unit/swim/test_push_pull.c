@@ -1,5 +1,5 @@
-/* When a member exchanges states with others, and what it makes of what they hold
- * (src/swim/push_pull.c). */
+/* Tests push/pull in the membership layer: when it runs, what a member sends, and how it merges the
+ * remote state. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -10,7 +10,7 @@
 
 #define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* --- member lists of others --- */
+/* --- remote member lists --- */
 
 static void begin_list(struct buffer *list, uint32_t members, bool join)
 {
@@ -19,11 +19,11 @@ static void begin_list(struct buffer *list, uint32_t members, bool join)
     message_write(list, MESSAGE_PUSH_PULL, &push_pull_header_structure, &header);
 }
 
-static void add_member_at(struct buffer *list, uint32_t member, uint32_t place,
+static void add_member_at(struct buffer *list, uint32_t member, uint32_t host_number,
                           enum node_state state, uint8_t protocol_min)
 {
     char name[16];
-    uint8_t address[4] = {10, 0, (uint8_t)(place >> 8), (uint8_t)place};
+    uint8_t address[4] = {10, 0, (uint8_t)(host_number >> 8), (uint8_t)host_number};
     uint8_t versions[VERSIONS_SIZE] = {
         protocol_min, 5, protocol_min < 2 ? 2 : protocol_min, 2, 5, 5};
     snprintf(name, sizeof name, "m%u", member);
@@ -42,7 +42,7 @@ static void add_member(struct buffer *list, uint32_t member, enum node_state sta
     add_member_at(list, member, member, state, protocol_min);
 }
 
-/* The list and the state of the Serf layer, one byte, come on this stream. */
+/* Appends a one-byte user state, and delivers the list on `stream`. */
 static void end_list(struct swim_node *node, struct buffer *list, uint32_t stream)
 {
     buffer_append_u8(list, 's');
@@ -51,8 +51,8 @@ static void end_list(struct swim_node *node, struct buffer *list, uint32_t strea
     swim_node_drain(node);
 }
 
-static void hears_list(struct swim_node *node, uint32_t stream, uint32_t first, uint32_t last,
-                       bool join)
+static void receive_list(struct swim_node *node, uint32_t stream, uint32_t first, uint32_t last,
+                         bool join)
 {
     struct buffer list;
     begin_list(&list, last - first + 1, join);
@@ -61,7 +61,7 @@ static void hears_list(struct swim_node *node, uint32_t stream, uint32_t first, 
     end_list(node, &list, stream);
 }
 
-static uint32_t calls(struct swim_node *node)
+static uint32_t open_join(struct swim_node *node)
 {
     struct endpoint to;
     endpoint_from_text(&to, "10.0.0.2", 7946);
@@ -71,7 +71,7 @@ static uint32_t calls(struct swim_node *node)
     return stream;
 }
 
-static uint32_t is_called(struct swim_node *node)
+static uint32_t accept_stream(struct swim_node *node)
 {
     struct endpoint from;
     endpoint_from_text(&from, "10.0.0.2", 7946);
@@ -80,12 +80,12 @@ static uint32_t is_called(struct swim_node *node)
 
 /* --- joins --- */
 
-TEST(a_join_reports_the_living_members_that_it_brought)
+TEST(join_reports_the_number_of_new_live_members)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     struct buffer list;
     swim_node_receive_alive(node, 3, 1);
-    uint32_t stream = calls(node);
+    uint32_t stream = open_join(node);
     begin_list(&list, 5, false);
     for (uint32_t member = 1; member <= 4; member++)
         add_member(&list, member, NODE_ALIVE, 1);
@@ -98,12 +98,13 @@ TEST(a_join_reports_the_living_members_that_it_brought)
     swim_node_free(node);
 }
 
-TEST(a_join_to_members_that_cannot_speak_with_this_one_fails)
+TEST(join_fails_if_protocol_versions_are_incompatible)
 {
-    for (uint8_t protocol_min = 2; protocol_min <= 3; protocol_min++) { /* this one speaks 2 */
+    /* The node speaks version 2. */
+    for (uint8_t protocol_min = 2; protocol_min <= 3; protocol_min++) {
         struct swim_node *node = swim_node_new(1, NULL);
         struct buffer list;
-        uint32_t stream = calls(node);
+        uint32_t stream = open_join(node);
         begin_list(&list, 1, false);
         add_member(&list, 2, NODE_ALIVE, protocol_min);
         end_list(node, &list, stream);
@@ -112,17 +113,18 @@ TEST(a_join_to_members_that_cannot_speak_with_this_one_fails)
     }
 }
 
-/* As through a Service: what it has said comes in again, and what it answers to that. */
-TEST(a_join_that_leads_back_to_the_member_itself_says_so)
+/* A Kubernetes Service can route a join back to its sender, which then receives its own request and
+ * its own reply. */
+TEST(join_detects_a_connection_to_itself)
 {
     for (int led_back = 0; led_back < 2; led_back++) {
         struct swim_node *node = swim_node_new(1, NULL);
         struct buffer sent;
-        uint32_t stream = calls(node);
+        uint32_t stream = open_join(node);
         buffer_init(&sent, 4096);
         buffer_append_span(&sent, buffer_span(&node->written));
         if (led_back) {
-            swim_stream_data(node->swim, is_called(node), buffer_span(&sent));
+            swim_stream_data(node->swim, accept_stream(node), buffer_span(&sent));
             swim_node_drain(node);
             buffer_reset(&sent);
             buffer_append_span(&sent, buffer_span(&node->written));
@@ -135,9 +137,9 @@ TEST(a_join_that_leads_back_to_the_member_itself_says_so)
     }
 }
 
-/* --- the own list --- */
+/* --- the local member list --- */
 
-TEST(a_list_begins_with_the_member_itself_and_has_all_that_it_knows)
+TEST(local_state_starts_with_self_and_lists_all_known_members)
 {
     static const enum node_state states[] = {NODE_ALIVE, NODE_ALIVE, NODE_SUSPECT, NODE_DEAD,
                                              NODE_LEFT};
@@ -148,7 +150,7 @@ TEST(a_list_begins_with_the_member_itself_and_has_all_that_it_knows)
     swim_node_receive_suspect(node, 3, 1, 2);
     swim_node_receive_dead(node, 4, 1, 2);
     swim_node_receive_dead(node, 5, 1, 5);
-    calls(node);
+    open_join(node);
     assert_true(push_pull_open(&reader, buffer_span(&node->written)));
     assert_true(reader.header.join);
     assert_int_equal(reader.header.nodes, 5);
@@ -166,40 +168,42 @@ TEST(a_list_begins_with_the_member_itself_and_has_all_that_it_knows)
 
 /* --- merging --- */
 
-static void hears_of(struct swim_node *node, uint32_t member, uint32_t place, enum node_state state)
+static void receive_member(struct swim_node *node, uint32_t member, uint32_t host_number,
+                           enum node_state state)
 {
     struct buffer list;
     begin_list(&list, 1, false);
-    add_member_at(&list, member, place, state, 1);
-    end_list(node, &list, is_called(node));
+    add_member_at(&list, member, host_number, state, 1);
+    end_list(node, &list, accept_stream(node));
 }
 
-TEST(the_end_of_an_earlier_instance_is_not_that_of_the_present_one)
+TEST(death_at_a_previous_address_does_not_affect_the_current_instance)
 {
     static const enum node_state ends[] = {NODE_SUSPECT, NODE_DEAD, NODE_LEFT};
     for (size_t i = 0; i < 3; i++) {
         struct swim_node *node = swim_node_new(1, NULL);
         swim_node_add_peers(node, 3);
-        hears_of(node, 2, 102, ends[i]);
+        receive_member(node, 2, 102, ends[i]);
         assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
-        hears_of(node, 2, 2, ends[i]);
+        receive_member(node, 2, 2, ends[i]);
         assert_int_not_equal(swim_node_state_of(node, 2), NODE_ALIVE);
         swim_node_free(node);
     }
 }
 
-TEST(a_member_that_is_listed_as_dead_elsewhere_refutes_and_asks_there)
+TEST(dead_entry_for_self_at_another_address_is_refuted_and_probed)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 3);
-    hears_of(node, 1, 101, NODE_DEAD);
+    receive_member(node, 1, 101, NODE_DEAD);
     assert_int_equal(swim_incarnation(node->swim), 2);
     assert_true(timer_armed(&node->swim->move.inquiry.timer));
     swim_node_free(node);
 }
 
-/* Others have forgotten it by now: it died during a partition, which this peer has not noticed yet. */
-TEST(an_unknown_suspect_is_taken_in_by_a_newcomer_only)
+/* The member died during a partition and the cluster has reaped it, but this peer has not detected
+ * the failure yet. */
+TEST(unknown_suspect_is_added_only_by_a_member_without_peers)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_receive_state(node, 5, 1, NODE_SUSPECT);
@@ -209,13 +213,14 @@ TEST(an_unknown_suspect_is_taken_in_by_a_newcomer_only)
     swim_node_free(node);
 }
 
-TEST(a_long_list_leaves_time_for_other_work)
+TEST(long_member_list_is_merged_in_slices)
 {
     enum { MEMBERS = 3000 };
     struct swim_node *node = swim_node_new(1, NULL);
-    uint32_t stream = calls(node), known = node->core.table.swim_count;
-    hears_list(node, stream, 2, MEMBERS + 1, false);
-    swim_stream_failed(node->swim, stream, "connection reset by peer"); /* it has all */
+    uint32_t stream = open_join(node), known = node->core.table.swim_count;
+    receive_list(node, stream, 2, MEMBERS + 1, false);
+    /* Harmless, since the whole list has arrived. */
+    swim_stream_failed(node->swim, stream, "connection reset by peer");
     while (node->reports[EFFECT_SWIM_JOIN_DONE].count == 0) {
         assert_true(node->core.table.swim_count - known <= MERGE_SLICE);
         known = node->core.table.swim_count;
@@ -228,25 +233,25 @@ TEST(a_long_list_leaves_time_for_other_work)
     swim_node_free(node);
 }
 
-TEST(a_hundred_and_twenty_seven_lists_are_merged_at_once)
+TEST(at_most_127_member_lists_are_merged_concurrently)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     for (uint32_t i = 1; i <= 128; i++) {
         swim_node_clear(node);
-        uint32_t stream = is_called(node);
-        hears_list(node, stream, 2, 1100, false);
-        assert_int_equal(node->written.size > 0, i < 128); /* the answer */
+        uint32_t stream = accept_stream(node);
+        receive_list(node, stream, 2, 1100, false);
+        assert_int_equal(node->written.size > 0, i < 128); /* the reply */
         assert_int_equal(node->closed, stream);
     }
     swim_node_run(node, S(1));
-    hears_list(node, is_called(node), 2, 3, false);
+    receive_list(node, accept_stream(node), 2, 3, false);
     assert_true(node->written.size > 0);
     swim_node_free(node);
 }
 
-/* --- when states are exchanged --- */
+/* --- triggers --- */
 
-TEST(who_leaves_exchanges_no_states)
+TEST(leaving_member_starts_no_push_pull)
 {
     for (int leaves = 0; leaves < 2; leaves++) {
         struct swim_node *node = swim_node_new(1, NULL);
@@ -260,7 +265,7 @@ TEST(who_leaves_exchanges_no_states)
     }
 }
 
-TEST(without_exchanges_arrivals_cause_none)
+TEST(zero_push_pull_interval_disables_anti_entropy)
 {
     for (uint64_t interval = 0; interval <= S(30); interval += S(30)) {
         struct swim_config config;
@@ -276,7 +281,7 @@ TEST(without_exchanges_arrivals_cause_none)
     }
 }
 
-TEST(where_gossip_goes_to_all_others_arrivals_cause_no_exchange)
+TEST(joins_trigger_no_push_pull_while_gossip_reaches_every_member_directly)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     node->auto_ack = true;
@@ -287,9 +292,9 @@ TEST(where_gossip_goes_to_all_others_arrivals_cause_no_exchange)
     swim_node_free(node);
 }
 
-/* What a member that had no others learns from a state is not passed on. What it was about to say
- * is void all the same. */
-TEST(who_is_alive_again_by_a_state_is_no_longer_said_to_be_dead)
+/* A member without live peers does not rebroadcast what it merges, but the merge must still
+ * invalidate its queued broadcasts. */
+TEST(alive_state_from_push_pull_cancels_a_queued_dead_message)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_receive_alive(node, 2, 1);

@@ -1,4 +1,5 @@
-/* What peers can make a member hold has limits. A source that uses them up gives way to others. */
+/* Tests rate limiting and eviction. Every resource that peers can consume has a limit, and a source
+ * that exhausts it is evicted in favor of other sources. */
 #include "unit_test.h"
 
 #include "packet.h"
@@ -39,7 +40,7 @@ static void feed(struct network *network, uint32_t stream, struct span bytes)
     host_drain(network, &network->hosts[0]);
 }
 
-/* Opens as many streams as there is room for; each sends the beginning of a message. */
+/* Opens streams until the limit is reached, and sends an incomplete message on each. */
 static void hog_streams(struct network *network, const char *address)
 {
     static const uint8_t beginning[] = {MESSAGE_PUSH_PULL, 0x83};
@@ -57,19 +58,19 @@ static void expect_join(struct network *network)
     assert_true(other->done_ok);
 }
 
-TEST(streams_that_never_end_give_way_to_other_sources)
+TEST(stalled_streams_are_evicted_for_other_sources)
 {
     struct network *network = cluster(2, NULL);
     hog_streams(network, HOG);
-    for (int i = 0; i < 80; i++) /* nearly up to an equal share */
+    for (int i = 0; i < 80; i++) /* almost an equal share */
         assert_int_not_equal(connect_from(network, NEIGHBOR), 0);
     expect_join(network);
     assert_true(host_logged(&network->hosts[0], "its place is needed for another stream"));
     network_free(network);
 }
 
-/* A cluster that starts at once: a stream that is closed for another one would have to come again. */
-TEST(a_crowd_does_not_push_itself_out)
+/* When a whole cluster starts at once, an evicted stream would only be retried. */
+TEST(streams_from_many_sources_do_not_evict_each_other)
 {
     struct network *network = cluster(2, NULL);
     static const uint8_t beginning[] = {MESSAGE_PUSH_PULL, 0x83};
@@ -84,8 +85,8 @@ TEST(a_crowd_does_not_push_itself_out)
     network_free(network);
 }
 
-/* As behind address translation, where a member may share the address of a broken peer. */
-TEST(streams_that_had_time_to_end_give_way_to_their_own_source)
+/* Behind NAT, a healthy member may share its address with a broken peer. */
+TEST(old_streams_are_evicted_for_new_ones_from_the_same_source)
 {
     struct network *network = cluster(2, NULL);
     hog_streams(network, "10.0.0.2");
@@ -94,7 +95,7 @@ TEST(streams_that_had_time_to_end_give_way_to_their_own_source)
     network_free(network);
 }
 
-TEST(the_hosts_of_an_ipv6_network_are_one_source)
+TEST(ipv6_subnet_counts_as_one_source)
 {
     struct network *network = cluster(2, NULL);
     static const uint8_t beginning[] = {MESSAGE_PUSH_PULL, 0x83};
@@ -111,7 +112,7 @@ TEST(the_hosts_of_an_ipv6_network_are_one_source)
     network_free(network);
 }
 
-TEST(half_a_message_gives_way_when_bytes_run_out)
+TEST(incomplete_messages_are_evicted_at_the_byte_limit)
 {
     struct serf_config config = network_config();
     config.swim.stream_bytes_max = 20000;
@@ -123,7 +124,7 @@ TEST(half_a_message_gives_way_when_bytes_run_out)
     message_write(&bytes, MESSAGE_PUSH_PULL, &push_pull_header_structure, &header);
     msgpack_write_map(&bytes, 1);
     msgpack_write_raw_text(&bytes, "Name");
-    buffer_append_u8(&bytes, 0xdb); /* a text of 16,000 bytes */
+    buffer_append_u8(&bytes, 0xdb); /* header of a 16,000-byte string */
     buffer_append_span(&bytes, span_make((const uint8_t[]){0, 0, 0x3e, 0x80}, 4));
     buffer_append_span(&bytes, span_make(half, sizeof half));
     for (int i = 0; i < 4; i++)
@@ -156,7 +157,7 @@ static uint32_t traced(struct network *network, const char *text)
     return times;
 }
 
-TEST(pings_for_one_source_leave_room_for_those_for_others)
+TEST(indirect_pings_of_one_source_do_not_starve_other_sources)
 {
     struct network *network = cluster(2, NULL);
     struct indirect_ping_message request = {.sequence = 1,
@@ -173,8 +174,8 @@ TEST(pings_for_one_source_leave_room_for_those_for_others)
     network_free(network);
 }
 
-/* Members behind address translation name another address than the one their pings come from. */
-TEST(answers_for_one_source_leave_some_for_others)
+/* Members behind NAT request acks at an address other than the source of their pings. */
+TEST(redirected_acks_are_rate_limited_per_source)
 {
     struct network *network = cluster(2, NULL);
     struct ping_message ping = {.sequence = 1,
@@ -208,7 +209,7 @@ static void ask(struct network *network, uint32_t number, uint64_t timeout)
     buffer_fini(&bytes);
 }
 
-TEST(queries_that_wait_long_give_way_to_one_that_is_soon_over)
+TEST(query_with_a_long_timeout_is_evicted_for_a_short_one)
 {
     struct network *network = cluster(2, NULL);
     for (uint32_t i = 0; i < 1100; i++)

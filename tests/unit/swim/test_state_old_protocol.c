@@ -1,4 +1,5 @@
-/* Members of protocol 1 name no port: they are on the one that this member uses. */
+/* Tests messages from members with protocol version 1, which omit the port and the versions. Such
+ * members are assumed to use this member's bind port. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -20,7 +21,7 @@ static struct swim_node *on_port_7950(void)
     return swim_node_new(1, &config);
 }
 
-TEST(news_without_a_port_means_the_usual_one)
+TEST(alive_message_without_a_port_uses_the_bind_port)
 {
     struct swim_node *node = on_port_7950();
     struct alive_message alive = {.incarnation = 1,
@@ -32,7 +33,7 @@ TEST(news_without_a_port_means_the_usual_one)
     swim_node_free(node);
 }
 
-TEST(a_state_without_a_port_means_the_usual_one)
+TEST(push_pull_state_without_a_port_uses_the_bind_port)
 {
     struct swim_node *node = on_port_7950();
     struct endpoint from;
@@ -54,7 +55,7 @@ TEST(a_state_without_a_port_means_the_usual_one)
     swim_node_free(node);
 }
 
-TEST(news_without_versions_leave_those_that_are_known)
+TEST(alive_message_without_versions_keeps_the_known_versions)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     struct alive_message alive = {.incarnation = 2,

@@ -1,5 +1,4 @@
-/* Which streams end when the unfinished ones hold more bytes than the limit
- * (src/swim/stream_failure.c). */
+/* Tests which streams are evicted when incomplete messages exceed the memory limit. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -32,10 +31,10 @@ static void feed(struct swim_node *node, uint32_t stream, struct span bytes)
     swim_node_drain(node);
 }
 
-/* A stream that has sent so many bytes of a longer message. */
+/* Returns a new stream that has delivered the first `size` bytes of a longer message. */
 static uint32_t stream_of(struct swim_node *node, uint8_t source, size_t size)
 {
-    static const uint8_t filling[LIMIT];
+    static const uint8_t padding[LIMIT];
     struct endpoint from = at(source);
     struct push_pull_header header = {.nodes = 1};
     struct buffer bytes;
@@ -44,7 +43,7 @@ static uint32_t stream_of(struct swim_node *node, uint8_t source, size_t size)
     msgpack_write_map(&bytes, 1);
     msgpack_write_raw_text(&bytes, "Name");
     buffer_append_span(&bytes, span_make((const uint8_t[]){0xdb, 0, 0, 0x7f, 0xff}, 5));
-    buffer_append_span(&bytes, span_make(filling, size - bytes.size));
+    buffer_append_span(&bytes, span_make(padding, size - bytes.size));
     uint32_t stream = swim_stream_accepted(node->swim, &from);
     assert_int_not_equal(stream, 0);
     feed(node, stream, buffer_span(&bytes));
@@ -57,7 +56,7 @@ static bool is_open(const struct swim_node *node, uint32_t stream)
     return number_map_find(&node->swim->streams, stream) != NULL;
 }
 
-TEST(streams_may_hold_as_much_as_the_limit)
+TEST(streams_may_buffer_up_to_the_limit)
 {
     struct swim_node *node = with_limit();
     uint32_t large = stream_of(node, HOG, 6000), small = stream_of(node, OTHER, 4000);
@@ -68,7 +67,7 @@ TEST(streams_may_hold_as_much_as_the_limit)
     swim_node_free(node);
 }
 
-TEST(what_streams_held_that_are_over_counts_no_more)
+TEST(closed_streams_release_their_bytes)
 {
     struct swim_node *node = with_limit();
     for (int i = 0; i < 5; i++) {
@@ -81,7 +80,7 @@ TEST(what_streams_held_that_are_over_counts_no_more)
     swim_node_free(node);
 }
 
-TEST(of_the_source_that_holds_most_the_largest_stream_ends)
+TEST(largest_stream_of_the_heaviest_source_is_evicted)
 {
     struct swim_node *node = with_limit();
     uint32_t first = stream_of(node, HOG, 1500), largest = stream_of(node, HOG, 2500),
@@ -92,7 +91,7 @@ TEST(of_the_source_that_holds_most_the_largest_stream_ends)
     swim_node_free(node);
 }
 
-TEST(as_many_streams_end_as_are_needed)
+TEST(streams_are_evicted_until_the_total_fits)
 {
     struct swim_node *node = with_limit();
     uint32_t streams[3];
@@ -106,7 +105,7 @@ TEST(as_many_streams_end_as_are_needed)
     swim_node_free(node);
 }
 
-TEST(a_stream_that_holds_most_itself_ends)
+TEST(receiving_stream_is_evicted_if_it_is_the_largest)
 {
     struct swim_node *node = with_limit();
     uint32_t small = stream_of(node, OTHER, 4000), large = stream_of(node, HOG, 6001);

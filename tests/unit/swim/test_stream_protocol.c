@@ -1,4 +1,5 @@
-/* What a member says on streams, and how long it waits there (src/swim/sync.c). */
+/* Tests TCP streams in the membership layer: the replies to each kind of request, timeouts and
+ * limits. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -8,8 +9,8 @@
 
 #define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* It calls nobody by itself. */
-static struct swim_node *quiet_member(uint32_t streams)
+/* Returns a node that opens no streams unprompted. */
+static struct swim_node *quiet_node(uint32_t streams)
 {
     struct swim_config config;
     swim_config_lan(&config);
@@ -19,7 +20,7 @@ static struct swim_node *quiet_member(uint32_t streams)
     return swim_node_new(1, &config);
 }
 
-static uint32_t is_called(struct swim_node *node)
+static uint32_t accept_stream(struct swim_node *node)
 {
     struct endpoint from;
     endpoint_from_text(&from, "10.0.0.9", 40000);
@@ -28,7 +29,7 @@ static uint32_t is_called(struct swim_node *node)
     return stream;
 }
 
-static uint32_t calls(struct swim_node *node)
+static uint32_t open_join(struct swim_node *node)
 {
     struct endpoint to;
     endpoint_from_text(&to, "10.0.0.2", 7946);
@@ -37,35 +38,35 @@ static uint32_t calls(struct swim_node *node)
     return stream;
 }
 
-static void hears(struct swim_node *node, uint32_t stream, struct buffer *bytes)
+static void receive_bytes(struct swim_node *node, uint32_t stream, struct buffer *bytes)
 {
     swim_stream_data(node->swim, stream, buffer_span(bytes));
     buffer_fini(bytes);
     swim_node_drain(node);
 }
 
-static void hears_ping(struct swim_node *node, uint32_t stream, const char *name)
+static void receive_ping(struct swim_node *node, uint32_t stream, const char *name)
 {
     struct ping_message ping = {.sequence = 77, .node = span_text(name)};
     struct buffer bytes;
     buffer_init(&bytes, 256);
     message_write(&bytes, MESSAGE_PING, &ping_structure, &ping);
-    hears(node, stream, &bytes);
+    receive_bytes(node, stream, &bytes);
 }
 
-/* --- what others ask --- */
+/* --- incoming requests --- */
 
-TEST(a_ping_on_a_stream_is_answered_under_the_own_name_or_none)
+TEST(tcp_ping_is_acked_only_for_the_own_name_or_no_name)
 {
     static const struct {
         const char *name;
         bool is_answered;
     } pings[] = {{"m1", true}, {"", true}, {"m2", false}};
-    struct swim_node *node = quiet_member(0);
+    struct swim_node *node = quiet_node(0);
     for (size_t i = 0; i < 3; i++) {
-        uint32_t stream = is_called(node);
+        uint32_t stream = accept_stream(node);
         swim_node_clear(node);
-        hears_ping(node, stream, pings[i].name);
+        receive_ping(node, stream, pings[i].name);
         assert_int_equal(node->written.size > 0, pings[i].is_answered);
         if (pings[i].is_answered) {
             struct ack_message ack;
@@ -80,17 +81,17 @@ TEST(a_ping_on_a_stream_is_answered_under_the_own_name_or_none)
     swim_node_free(node);
 }
 
-TEST(a_user_message_on_a_stream_is_for_the_layer_above)
+TEST(user_message_on_a_stream_is_passed_to_the_serf_layer)
 {
     for (int64_t size = 0; size <= 3; size += 3) {
-        struct swim_node *node = quiet_member(0);
+        struct swim_node *node = quiet_node(0);
         struct user_header header = {.size = size};
         struct buffer bytes;
-        uint32_t stream = is_called(node);
+        uint32_t stream = accept_stream(node);
         buffer_init(&bytes, 256);
         message_write(&bytes, MESSAGE_USER, &user_header_structure, &header);
         buffer_append_span(&bytes, span_make("news", (size_t)size));
-        hears(node, stream, &bytes);
+        receive_bytes(node, stream, &bytes);
         assert_int_equal(node->reports[EFFECT_SWIM_USER_MESSAGE].count, size > 0);
         if (size > 0)
             assert_int_equal(swim_node_report(node, EFFECT_SWIM_USER_MESSAGE)->payload.bytes.size,
@@ -100,60 +101,60 @@ TEST(a_user_message_on_a_stream_is_for_the_layer_above)
     }
 }
 
-TEST(a_browser_is_answered_in_http_and_nobody_else)
+TEST(only_an_http_request_gets_an_http_response)
 {
     static const struct {
         const char *sent, *answer;
-    } callers[] = {{"GET / HTTP/1.1\r\n\r\n", "HTTP/1."}, {"\x63what is this", ""}};
+    } clients[] = {{"GET / HTTP/1.1\r\n\r\n", "HTTP/1."}, {"\x63what is this", ""}};
     for (size_t i = 0; i < 2; i++) {
-        struct swim_node *node = quiet_member(0);
-        uint32_t stream = is_called(node);
-        swim_stream_data(node->swim, stream, span_text(callers[i].sent));
+        struct swim_node *node = quiet_node(0);
+        uint32_t stream = accept_stream(node);
+        swim_stream_data(node->swim, stream, span_text(clients[i].sent));
         swim_node_drain(node);
-        size_t size = strlen(callers[i].answer);
+        size_t size = strlen(clients[i].answer);
         assert_int_equal(node->written.size > 0, size > 0);
         if (size > 0)
-            assert_memory_equal(node->written.data, callers[i].answer, size);
+            assert_memory_equal(node->written.data, clients[i].answer, size);
         assert_int_equal(node->closed, stream);
         swim_node_free(node);
     }
 }
 
-/* As load balancers do. */
-TEST(who_only_looks_whether_the_port_is_open_causes_no_line)
+/* Load balancers check ports this way. */
+TEST(tcp_health_check_is_not_logged)
 {
-    struct swim_node *node = quiet_member(0);
+    struct swim_node *node = quiet_node(0);
     node->core.log_level = LOG_LEVEL_INFO;
     buffer_reset(&node->log);
-    swim_stream_ended(node->swim, is_called(node));
-    swim_stream_failed(node->swim, is_called(node), "connection reset by peer");
+    swim_stream_ended(node->swim, accept_stream(node));
+    swim_stream_failed(node->swim, accept_stream(node), "connection reset by peer");
     swim_node_drain(node);
     assert_int_equal(node->swim->streams.count, 0);
     assert_int_equal(node->log.size, 0);
     swim_node_free(node);
 }
 
-TEST(a_join_reports_what_the_other_side_objects_to)
+TEST(join_reports_the_remote_error)
 {
-    struct swim_node *node = quiet_member(0);
+    struct swim_node *node = quiet_node(0);
     struct error_message error = {.error = span_text("remote state is encrypted")};
     struct buffer bytes;
-    uint32_t stream = calls(node);
+    uint32_t stream = open_join(node);
     swim_stream_opened(node->swim, stream);
     buffer_init(&bytes, 256);
     message_write(&bytes, MESSAGE_ERROR, &error_structure, &error);
-    hears(node, stream, &bytes);
+    receive_bytes(node, stream, &bytes);
     assert_false(swim_node_report(node, EFFECT_SWIM_JOIN_DONE)->join.ok);
     assert_string_equal(buffer_text(&node->join_error), "remote error: remote state is encrypted");
     swim_node_free(node);
 }
 
-/* --- how long, and how many --- */
+/* --- timeouts and limits --- */
 
-TEST(a_caller_has_ten_seconds_to_say_what_it_wants)
+TEST(incoming_stream_times_out_after_ten_seconds)
 {
-    struct swim_node *node = quiet_member(0);
-    uint32_t stream = is_called(node);
+    struct swim_node *node = quiet_node(0);
+    uint32_t stream = accept_stream(node);
     swim_node_run(node, S(10) - 1);
     assert_int_equal(node->closed, 0);
     swim_node_run(node, 1);
@@ -161,11 +162,11 @@ TEST(a_caller_has_ten_seconds_to_say_what_it_wants)
     swim_node_free(node);
 }
 
-TEST(a_join_waits_for_the_connection_and_then_for_the_answer)
+TEST(join_has_separate_connect_and_response_timeouts)
 {
     for (int opened = 0; opened < 2; opened++) {
-        struct swim_node *node = quiet_member(0);
-        uint32_t stream = calls(node);
+        struct swim_node *node = quiet_node(0);
+        uint32_t stream = open_join(node);
         swim_node_run(node, S(2));
         if (opened)
             swim_stream_opened(node->swim, stream);
@@ -178,10 +179,10 @@ TEST(a_join_waits_for_the_connection_and_then_for_the_answer)
     }
 }
 
-TEST(a_join_can_be_called_off_until_it_is_connected)
+TEST(join_can_be_canceled_until_it_connects)
 {
-    struct swim_node *node = quiet_member(0);
-    uint32_t first = calls(node), second = calls(node);
+    struct swim_node *node = quiet_node(0);
+    uint32_t first = open_join(node), second = open_join(node);
     swim_stream_opened(node->swim, second);
     assert_true(swim_cancel_join(node->swim, first));
     assert_false(swim_cancel_join(node->swim, second));
@@ -192,14 +193,14 @@ TEST(a_join_can_be_called_off_until_it_is_connected)
     swim_node_free(node);
 }
 
-TEST(a_quarter_of_the_streams_is_kept_for_the_members_own_calls)
+TEST(quarter_of_the_streams_is_reserved_for_outgoing_connections)
 {
-    struct swim_node *node = quiet_member(8);
+    struct swim_node *node = quiet_node(8);
     for (int i = 0; i < 20; i++)
-        is_called(node);
+        accept_stream(node);
     assert_int_equal(node->swim->streams.count, 6);
-    assert_true(calls(node) != 0 && calls(node) != 0);
-    assert_int_equal(calls(node), 0);
+    assert_true(open_join(node) != 0 && open_join(node) != 0);
+    assert_int_equal(open_join(node), 0);
     swim_node_free(node);
 }
 
@@ -211,7 +212,7 @@ static uint32_t lines_with(struct swim_node *node, const char *text)
     return count;
 }
 
-TEST(a_large_state_causes_one_warning_however_it_comes)
+TEST(large_state_is_logged_once_even_if_it_arrives_in_pieces)
 {
     static const uint8_t frame[] = {MESSAGE_ENCRYPT, 0x00, 0xc0, 0x00, 0x01};
     struct keyring *keyring = keyring_new();
@@ -220,7 +221,7 @@ TEST(a_large_state_causes_one_warning_however_it_comes)
     swim_config_lan(&config);
     config.keyring = keyring;
     struct swim_node *node = swim_node_new(1, &config);
-    uint32_t stream = is_called(node);
+    uint32_t stream = accept_stream(node);
     swim_stream_data(node->swim, stream, span_make(frame, sizeof frame));
     for (int i = 0; i < 5; i++)
         swim_stream_data(node->swim, stream, span_text("more"));

@@ -1,12 +1,12 @@
-/* How the time goes in which a suspect may defend itself (Lifeguard; memberlist specification, 7.6),
- * when others accuse it later than the first one. */
+/* Tests the suspicion timer (Lifeguard; memberlist specification, 7.6): confirmations, the final
+ * ping before a member is declared dead, and direct refutations. */
 #include "unit_test.h"
 
 #include "swim_node.h"
 
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 
-/* m3 has accused m2. This member itself probes nobody. */
+/* Returns a node to which m3 has reported m2 as suspect. The node itself does not probe. */
 static struct swim_node *with_a_suspect(void)
 {
     struct swim_config config;
@@ -18,8 +18,8 @@ static struct swim_node *with_a_suspect(void)
     return node;
 }
 
-/* 24 s with one accuser, 11.381 s with two, whenever the second one comes. */
-TEST(a_suspicion_is_counted_from_the_first_accusation)
+/* The timeout is 24 s with one reporter and 11.381 s with two, whenever the second one arrives. */
+TEST(suspicion_timeout_runs_from_the_first_suspect_message)
 {
     struct swim_node *node = with_a_suspect();
     swim_node_run(node, MS(5000));
@@ -31,13 +31,14 @@ TEST(a_suspicion_is_counted_from_the_first_accusation)
     swim_node_free(node);
 }
 
-TEST(a_late_accuser_leaves_the_suspect_the_time_to_answer)
+TEST(late_confirmation_leaves_time_for_the_final_ping)
 {
     struct swim_node *node = with_a_suspect();
     swim_node_run(node, MS(10000));
     swim_node_receive_suspect(node, 2, 1, 4);
-    swim_node_receive_suspect(node, 2, 1, 5); /* with these it had 4 s, which are over */
-    /* A timer in the past would be reported as a standstill of the process. */
+    /* The timeout is now 4 s, which has already passed. */
+    swim_node_receive_suspect(node, 2, 1, 5);
+    /* A deadline in the past would be reported as a process stall. */
     assert_true(timer_heap_next(&node->core.timers) >= node->core.now);
     swim_node_run(node, MS(1));
     swim_node_run(node, MS(498));
@@ -47,8 +48,8 @@ TEST(a_late_accuser_leaves_the_suspect_the_time_to_answer)
     swim_node_free(node);
 }
 
-/* Gossip may have missed this member when the suspect refuted. */
-TEST(a_suspect_hears_directly_that_its_time_is_nearly_over)
+/* The suspect may have refuted already, in gossip that missed this member. */
+TEST(suspect_is_pinged_directly_just_before_the_timeout)
 {
     struct swim_node *node = with_a_suspect();
     swim_node_run(node, MS(23499));
@@ -56,8 +57,9 @@ TEST(a_suspect_hears_directly_that_its_time_is_nearly_over)
     swim_node_run(node, MS(2));
     const struct sent_message *warning = swim_node_last_sent(node, MESSAGE_SUSPECT, 2);
     assert_ptr_equal(warning, &node->sent[0]);
+    /* The ack would carry the refutation. */
     assert_ptr_equal(swim_node_last_sent(node, MESSAGE_PING, 2),
-                     &node->sent[1]); /* its ack has the refutation */
+                     &node->sent[1]);
     assert_int_equal(node->sent[1].datagram, warning->datagram);
     assert_int_equal(node->sent_count, 2);
     assert_int_equal(warning->to, 2);
@@ -71,7 +73,7 @@ TEST(a_suspect_hears_directly_that_its_time_is_nearly_over)
     swim_node_free(node);
 }
 
-TEST(not_only_the_accuser_hears_that_the_accused_lives)
+TEST(refutation_is_gossiped_beyond_the_reporter)
 {
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 10);
@@ -84,7 +86,7 @@ TEST(not_only_the_accuser_hears_that_the_accused_lives)
     swim_node_free(node);
 }
 
-static void accuses(struct swim_node *node, const char *name, const char *from, uint32_t by)
+static void receive_suspect(struct swim_node *node, const char *name, const char *from, uint32_t by)
 {
     struct suspect_message suspect = {
         .incarnation = 1, .node = span_text(name), .from = span_text(from)};
@@ -99,21 +101,21 @@ static struct swim_node *without_gossip(void)
     return node;
 }
 
-/* It has refuted already, and the accuser has not heard of it. */
-TEST(an_accuser_that_accuses_itself_is_answered_directly)
+/* The node may have refuted already, in gossip that missed the reporter. */
+TEST(suspect_message_sent_by_its_reporter_is_refuted_directly)
 {
     static const struct {
         const char *node, *from;
         uint32_t by;
         bool is_answered;
-    } accusations[] = {{"m1", "m3", 3, true},  {"m1", "m3", 3, true},    {"m1", "m3", 4, false},
-                       {"m2", "m3", 3, false}, {"m1", "m99", 99, false}, {"m1", "m1", 1, false}};
+    } cases[] = {{"m1", "m3", 3, true},  {"m1", "m3", 3, true},    {"m1", "m3", 4, false},
+                 {"m2", "m3", 3, false}, {"m1", "m99", 99, false}, {"m1", "m1", 1, false}};
     struct swim_node *node = without_gossip();
-    for (size_t i = 0; i < sizeof accusations / sizeof *accusations; i++) {
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         swim_node_clear(node);
-        accuses(node, accusations[i].node, accusations[i].from, accusations[i].by);
-        assert_int_equal(node->sent_count, accusations[i].is_answered);
-        if (accusations[i].is_answered) {
+        receive_suspect(node, cases[i].node, cases[i].from, cases[i].by);
+        assert_int_equal(node->sent_count, cases[i].is_answered);
+        if (cases[i].is_answered) {
             assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 1)->to, 3);
             assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 1)->incarnation, 2);
         }
@@ -123,26 +125,27 @@ TEST(an_accuser_that_accuses_itself_is_answered_directly)
     swim_leave(node->swim, MS(5000));
     swim_node_drain(node);
     swim_node_clear(node);
-    accuses(node, "m1", "m3", 3);
+    receive_suspect(node, "m1", "m3", 3);
     assert_int_equal(node->sent_count, 0);
     swim_node_free(node);
 }
 
-TEST(answers_to_accusers_have_a_limit)
+TEST(direct_refutations_are_rate_limited)
 {
     struct swim_node *node = without_gossip();
     for (int second = 0; second < 2; second++) {
         swim_node_clear(node);
         for (int i = 0; i < 2 * ANSWERS_ELSEWHERE_MAX; i++)
-            accuses(node, "m1", "m3", 3);
+            receive_suspect(node, "m1", "m3", 3);
         assert_int_equal(node->sent_count, ANSWERS_ELSEWHERE_MAX);
         swim_node_run(node, MS(1000));
     }
     swim_node_free(node);
 }
 
-/* Gossip has missed this member when the suspect refuted, or the suspect is of Serf and has yet to. */
-TEST(a_suspect_that_answers_has_as_much_time_again)
+/* Either gossip of the refutation missed this member, or the suspect is a Serf agent that has not
+ * refuted yet. */
+TEST(ack_to_the_final_ping_restarts_the_suspicion_timeout)
 {
     struct swim_node *node = with_a_suspect();
     swim_node_receive_suspect(node, 2, 1, 4);
@@ -160,13 +163,13 @@ TEST(a_suspect_that_answers_has_as_much_time_again)
     swim_node_free(node);
 }
 
-TEST(an_accuser_after_the_warning_takes_no_time_from_the_suspect)
+TEST(confirmation_after_the_final_ping_does_not_shorten_the_wait)
 {
     struct swim_node *node = with_a_suspect();
     swim_node_run(node, MS(23500));
     assert_int_equal(swim_node_last_sent(node, MESSAGE_SUSPECT, 2)->to, 2);
     swim_node_run(node, MS(1));
-    swim_node_receive_suspect(node, 2, 1, 4); /* with this one it had 11.381 s */
+    swim_node_receive_suspect(node, 2, 1, 4); /* This would shorten the timeout to 11.381 s. */
     swim_node_run(node, MS(9));
     swim_node_receive_alive(node, 2, 2);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);

@@ -1,5 +1,5 @@
-/* What a member announces of itself, that it leaves or has new tags, and when that is done
- * (src/swim/swim.c). */
+/* Tests how a member broadcasts its own leave and its tag updates, and when each counts as
+ * complete. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -8,8 +8,8 @@
 
 #define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* Among m2 to m`last`; it probes nobody and exchanges states with nobody. */
-static struct swim_node *among(uint32_t last, bool gossips)
+/* Returns a node that knows m2 to m`last`, with probes and periodic push/pull disabled. */
+static struct swim_node *node_with_peers(uint32_t last, bool gossips)
 {
     struct swim_config config;
     swim_config_lan(&config);
@@ -17,31 +17,31 @@ static struct swim_node *among(uint32_t last, bool gossips)
     struct swim_node *node = swim_node_new(1, &config);
     if (last > 1)
         swim_node_add_peers(node, last);
-    node->swim->config.probe_interval = S(1); /* from which suspicions have their times */
+    node->swim->config.probe_interval = S(1); /* Suspicion timeouts derive from this. */
     if (!gossips)
         node->swim->config.gossip_interval = 0;
     return node;
 }
 
-static void leaves(struct swim_node *node)
+static void leave(struct swim_node *node)
 {
     swim_leave(node->swim, S(5));
     swim_node_drain(node);
 }
 
-static void changes_tags(struct swim_node *node, const char *meta)
+static void update_tags(struct swim_node *node, const char *meta)
 {
     assert_true(swim_update_meta(node->swim, span_text(meta), S(5)));
     swim_node_drain(node);
 }
 
-TEST(all_that_live_hear_of_a_leave_directly)
+TEST(leave_is_sent_directly_to_every_live_member)
 {
-    struct swim_node *node = among(10, false);
+    struct swim_node *node = node_with_peers(10, false);
     swim_node_receive_suspect(node, 3, 1, 6);
     swim_node_receive_dead(node, 4, 1, 6);
     swim_node_receive_dead(node, 5, 1, 5);
-    leaves(node);
+    leave(node);
     uint32_t times[11] = {0};
     assert_int_equal(node->sent_count, 7);
     for (uint32_t i = 0; i < 7; i++) {
@@ -55,23 +55,23 @@ TEST(all_that_live_hear_of_a_leave_directly)
     swim_node_free(node);
 }
 
-/* Gossip reaches the others. */
-TEST(at_most_1024_members_hear_of_a_leave_directly)
+/* Gossip reaches the remaining members. */
+TEST(leave_is_sent_directly_to_at_most_1024_members)
 {
-    struct swim_node *node = among(1, false);
+    struct swim_node *node = node_with_peers(1, false);
     for (uint32_t member = 2; member <= 1500; member++)
         swim_node_receive_alive(node, member, 1);
     swim_node_clear(node);
-    leaves(node);
+    leave(node);
     assert_int_equal(swim_node_count_sent(node, MESSAGE_DEAD, 1), 1024);
     swim_node_free(node);
 }
 
-TEST(a_leave_lasts_until_others_have_heard_of_it)
+TEST(leave_completes_when_its_broadcast_finishes)
 {
     for (uint32_t last = 1; last <= 4; last += 3) {
-        struct swim_node *node = among(last, true);
-        leaves(node);
+        struct swim_node *node = node_with_peers(last, true);
+        leave(node);
         assert_int_equal(node->reports[EFFECT_SWIM_LEFT].count, last == 1);
         swim_node_run(node, S(3));
         assert_int_equal(node->reports[EFFECT_SWIM_LEFT].count, 1);
@@ -82,10 +82,10 @@ TEST(a_leave_lasts_until_others_have_heard_of_it)
     }
 }
 
-TEST(a_leave_that_gossip_does_not_carry_ends_when_its_time_is_over)
+TEST(leave_times_out_when_gossip_is_disabled)
 {
-    struct swim_node *node = among(4, false);
-    leaves(node);
+    struct swim_node *node = node_with_peers(4, false);
+    leave(node);
     swim_node_run(node, S(5) - 1);
     assert_int_equal(node->reports[EFFECT_SWIM_LEFT].count, 0);
     swim_node_run(node, 1);
@@ -93,10 +93,10 @@ TEST(a_leave_that_gossip_does_not_carry_ends_when_its_time_is_over)
     swim_node_free(node);
 }
 
-TEST(new_tags_have_a_higher_incarnation_and_are_passed_on)
+TEST(tag_update_raises_the_incarnation_and_is_broadcast)
 {
-    struct swim_node *node = among(4, true);
-    changes_tags(node, "new");
+    struct swim_node *node = node_with_peers(4, true);
+    update_tags(node, "new");
     assert_int_equal(swim_node_report(node, EFFECT_SWIM_UPDATE)->swim_member.member,
                      node->core.self);
     assert_int_equal(node->reports[EFFECT_SWIM_UPDATED].count, 0);
@@ -110,22 +110,22 @@ TEST(new_tags_have_a_higher_incarnation_and_are_passed_on)
     swim_node_free(node);
 }
 
-TEST(a_member_without_others_waits_for_nobody_to_hear_of_its_tags)
+TEST(tag_update_completes_immediately_without_peers)
 {
-    struct swim_node *node = among(1, true);
-    changes_tags(node, "new");
+    struct swim_node *node = node_with_peers(1, true);
+    update_tags(node, "new");
     assert_false(swim_node_report(node, EFFECT_SWIM_UPDATED)->broadcast.timed_out);
     swim_node_run(node, S(10));
     assert_int_equal(node->reports[EFFECT_SWIM_UPDATED].count, 1);
     swim_node_free(node);
 }
 
-TEST(only_the_last_change_of_tags_is_waited_for)
+TEST(tag_update_restarts_the_timeout_of_a_pending_update)
 {
-    struct swim_node *node = among(4, false);
-    changes_tags(node, "first");
+    struct swim_node *node = node_with_peers(4, false);
+    update_tags(node, "first");
     swim_node_run(node, S(3));
-    changes_tags(node, "second");
+    update_tags(node, "second");
     swim_node_run(node, S(5) - 1);
     assert_int_equal(node->reports[EFFECT_SWIM_UPDATED].count, 0);
     swim_node_run(node, 1);
@@ -133,8 +133,8 @@ TEST(only_the_last_change_of_tags_is_waited_for)
     swim_node_free(node);
 }
 
-/* Or the order in a file would be a change that all members hear of. */
-TEST(tags_are_the_same_in_any_order)
+/* Otherwise, reordering the tags in a file would broadcast an update to the whole cluster. */
+TEST(tag_encoding_is_independent_of_order)
 {
     const struct tag tags[] = {
         {span_text("role"), span_text("web")}, {span_text("dc"), span_text("east")},

@@ -1,12 +1,12 @@
-/* The limits of the Serf layer's queues (Serf specification, section 10), and the defaults of all
- * settings of the core. */
+/* Tests the limits of the Serf layer's broadcast queues (Serf specification, section 10), and the
+ * default settings of the core. */
 #include "unit_test.h"
 
 #include "serf_node.h"
 
 #include <stdio.h>
 
-/* `count` messages in each queue of a member that has nobody to tell them to. */
+/* Returns a node without peers, with `count` messages stuck in each queue. */
 static struct serf_node *with_messages(const struct serf_config *config, uint32_t count)
 {
     static const uint8_t address[4] = {10, 0, 0, 9};
@@ -35,7 +35,7 @@ static void assert_queued(const struct serf_node *node, uint32_t count)
     assert_int_equal(stats.query_queue, count);
 }
 
-TEST(a_long_queue_is_told_of_every_half_a_minute)
+TEST(deep_queue_is_logged_every_30_seconds)
 {
     struct serf_config config = serf_node_config();
     config.queue_depth_warning = 5;
@@ -52,7 +52,7 @@ TEST(a_long_queue_is_told_of_every_half_a_minute)
     }
 }
 
-TEST(what_exceeds_the_limit_is_dropped_every_half_a_minute)
+TEST(queues_are_pruned_to_the_limit_every_30_seconds)
 {
     struct serf_config config = serf_node_config();
     config.max_queue_depth = 3;
@@ -63,8 +63,8 @@ TEST(what_exceeds_the_limit_is_dropped_every_half_a_minute)
     serf_node_free(node);
 }
 
-/* Serf specification, 10.2. Nobody has a key here. */
-TEST(gossip_takes_a_message_of_1366_bytes_and_none_that_is_longer)
+/* See the Serf specification, 10.2. Encryption is off here. */
+TEST(gossip_accepts_messages_of_up_to_1366_bytes)
 {
     static const uint8_t text[1400];
     for (size_t size = 1366; size <= 1367; size++) {
@@ -85,7 +85,7 @@ TEST(gossip_takes_a_message_of_1366_bytes_and_none_that_is_longer)
     }
 }
 
-TEST(the_length_of_each_queue_is_measured_every_half_a_minute)
+TEST(queue_depths_are_sampled_every_30_seconds)
 {
     struct serf_node *node = with_messages(NULL, 4);
     const struct serf_metrics *metrics = serf_metrics(node->serf);
@@ -99,7 +99,7 @@ TEST(the_length_of_each_queue_is_measured_every_half_a_minute)
     serf_node_free(node);
 }
 
-TEST(a_smallest_limit_grows_with_the_cluster)
+TEST(min_queue_depth_makes_the_limit_grow_with_the_cluster)
 {
     struct serf_config config = serf_node_config();
     config.min_queue_depth = 6;
@@ -115,7 +115,7 @@ TEST(a_smallest_limit_grows_with_the_cluster)
 
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 
-TEST(each_profile_has_the_times_of_memberlist)
+TEST(profile_defaults_match_memberlist)
 {
     static const struct {
         void (*profile)(struct swim_config *config);
@@ -151,13 +151,14 @@ TEST(each_profile_has_the_times_of_memberlist)
     }
 }
 
-TEST(the_serf_layer_has_the_times_of_serf)
+TEST(serf_layer_defaults_match_serf)
 {
     struct serf_config config;
     serf_config_init(&config, swim_config_lan);
     assert_true(config.broadcast_timeout == SECONDS(5));
     assert_true(config.leave_timeout == SECONDS(15));
-    assert_true(config.leave_propagate_delay == SECONDS(1) / 5); /* but this, a second there */
+    /* Differs from Serf, which waits 1 s. */
+    assert_true(config.leave_propagate_delay == SECONDS(1) / 5);
     assert_true(config.coalesce_period == SECONDS(3));
     assert_true(config.quiescent_period == SECONDS(1));
     assert_true(config.user_coalesce_period == SECONDS(3));
@@ -178,7 +179,7 @@ TEST(the_serf_layer_has_the_times_of_serf)
     assert_true(config.coordinates && config.resolve_name_conflicts && config.circle);
 }
 
-TEST(events_and_queries_that_wait_are_counted_apart)
+TEST(stats_count_queued_events_and_queries_separately)
 {
     struct serf_node *node = serf_node_new(NULL);
     struct serf_query_parameters parameters = {.name = span_text("q")};

@@ -1,4 +1,4 @@
-/* User events whose sender waits until they have left the member (user_events.c). */
+/* Tests awaited user events, whose command completes when the event has been transmitted. */
 #include "unit_test.h"
 
 #include "serf_node.h"
@@ -12,18 +12,18 @@ static uint32_t await_event(struct serf_node *node, size_t size, uint64_t timeou
     return command;
 }
 
-static struct serf_node *among(uint32_t last, bool in_circle, uint64_t bandwidth)
+static struct serf_node *node_with_peers(uint32_t last, bool in_overlay, uint64_t bandwidth)
 {
     struct serf_config config = serf_node_config();
     config.event_bandwidth = bandwidth;
     struct serf_node *node = serf_node_new(&config);
-    node->peers_in_overlay = in_circle;
+    node->peers_in_overlay = in_overlay;
     serf_node_add_peers(node, last);
     return node;
 }
 
-/* More than a round sends: what comes after them waits for the next one. */
-static void sends_many(struct serf_node *node)
+/* Queues more events than fit in one send round, so that a later event waits for the next round. */
+static void send_burst(struct serf_node *node)
 {
     static const uint8_t payload[400];
     struct buffer error;
@@ -40,10 +40,10 @@ static void assert_done(const struct serf_node *node, uint32_t command, bool ok)
     assert_int_equal(node->host->done_ok, ok);
 }
 
-TEST(an_awaited_event_ends_with_the_round_that_carries_it)
+TEST(awaited_event_completes_with_the_round_that_sends_it)
 {
-    struct serf_node *node = among(20, true, 10000000);
-    sends_many(node);
+    struct serf_node *node = node_with_peers(20, true, 10000000);
+    send_burst(node);
     uint32_t command = await_event(node, 1, SECONDS(9));
     serf_node_run(node, SECONDS(1) / 50 - 1);
     assert_int_equal(serf_node_count_sent(node, SERF_USER_EVENT, "own"), 0);
@@ -54,35 +54,35 @@ TEST(an_awaited_event_ends_with_the_round_that_carries_it)
     serf_node_free(node);
 }
 
-TEST(where_only_gossip_reaches_some_it_ends_when_gossip_does)
+TEST(awaited_event_waits_for_gossip_if_some_peers_depend_on_it)
 {
-    struct serf_node *node = among(9, false, 10000000);
+    struct serf_node *node = node_with_peers(9, false, 10000000);
     uint32_t command = await_event(node, 1, SECONDS(60));
     while (node->host->done_command == 0)
         serf_node_run(node, SECONDS(1) / 100);
     assert_done(node, command, true);
     uint32_t sent = serf_node_count_sent(node, SERF_USER_EVENT, "own");
-    assert_true(sent >= 4); /* 4 times the logarithm of the members */
+    assert_true(sent >= 4); /* retransmit_mult * log10(members) */
     serf_node_run(node, SECONDS(10));
     assert_int_equal(serf_node_count_sent(node, SERF_USER_EVENT, "own"), sent);
     serf_node_free(node);
 }
 
-TEST(a_member_without_others_waits_for_nobody)
+TEST(awaited_event_completes_immediately_without_peers)
 {
-    struct serf_node *node = among(1, true, 10000000);
+    struct serf_node *node = node_with_peers(1, true, 10000000);
     assert_done(node, await_event(node, 1, SECONDS(9)), true);
     serf_node_free(node);
-    node = among(2, true, 10000000);
+    node = node_with_peers(2, true, 10000000);
     await_event(node, 1, SECONDS(9));
     assert_int_equal(node->host->done_command, 0);
     serf_node_free(node);
 }
 
-TEST(an_event_that_leaves_too_late_has_failed_and_is_sent_nevertheless)
+TEST(awaited_event_that_times_out_fails_but_is_still_sent)
 {
-    struct serf_node *node = among(20, true, 2000);
-    sends_many(node);
+    struct serf_node *node = node_with_peers(20, true, 2000);
+    send_burst(node);
     uint32_t command = await_event(node, 1, SECONDS(2));
     serf_node_run(node, SECONDS(2) - 1);
     assert_int_equal(node->host->done_command, 0);
@@ -97,26 +97,26 @@ TEST(an_event_that_leaves_too_late_has_failed_and_is_sent_nevertheless)
     serf_node_free(node);
 }
 
-TEST(an_event_that_is_refused_ends_immediately_with_the_reason)
+TEST(rejected_event_fails_immediately_with_the_reason)
 {
-    struct serf_node *node = among(20, true, 10000000);
+    struct serf_node *node = node_with_peers(20, true, 10000000);
     uint32_t command = await_event(node, 600, SECONDS(2));
     assert_done(node, command, false);
     assert_non_null(strstr(buffer_text(&node->host->done_error), "exceeds configured limit"));
     serf_node_free(node);
 }
 
-static struct serf_node *with_long_events(uint32_t last, bool in_circle)
+static struct serf_node *with_long_events(uint32_t last, bool in_overlay)
 {
     struct serf_config config = serf_node_config();
     config.user_event_size_limit = 4096;
     struct serf_node *node = serf_node_new(&config);
-    node->peers_in_overlay = in_circle;
+    node->peers_in_overlay = in_overlay;
     serf_node_add_peers(node, last);
     return node;
 }
 
-TEST(an_event_too_long_for_gossip_is_refused_where_some_need_gossip)
+TEST(event_too_large_for_gossip_is_rejected_if_some_peers_depend_on_gossip)
 {
     struct serf_node *node = with_long_events(2, false);
     uint32_t command = await_event(node, 2500, SECONDS(5));
@@ -132,23 +132,23 @@ TEST(an_event_too_long_for_gossip_is_refused_where_some_need_gossip)
     serf_node_free(node);
 }
 
-TEST(an_event_too_long_for_gossip_is_sent_where_the_circle_reaches_all)
+TEST(event_too_large_for_gossip_is_sent_if_the_overlay_reaches_all_peers)
 {
     struct serf_node *node = with_long_events(9, true);
-    serf_node_receive_alive(node, 10, 1); /* a moment ago */
+    serf_node_receive_alive(node, 10, 1); /* a member that has only just joined */
     uint32_t command = await_event(node, 2500, SECONDS(5));
     serf_node_run(node, SECONDS(1));
     assert_done(node, command, true);
     assert_true(serf_node_count_sent(node, SERF_USER_EVENT, "own") >= 3);
     serf_node_free(node);
-    node = with_long_events(1, true); /* and where nobody needs it */
+    node = with_long_events(1, true); /* The size is also no obstacle without peers. */
     assert_done(node, await_event(node, 2500, SECONDS(5)), true);
     serf_node_free(node);
 }
 
-TEST(a_change_of_tags_does_not_end_with_an_event)
+TEST(sent_event_does_not_complete_a_pending_tag_update)
 {
-    struct serf_node *node = among(20, true, 10000000);
+    struct serf_node *node = node_with_peers(20, true, 10000000);
     struct tag tag = {span_text("role"), span_text("web")};
     uint32_t tags = serf_set_tags(node->serf, node->network->now, &tag, 1);
     uint32_t event = await_event(node, 1, SECONDS(9));
@@ -160,15 +160,15 @@ TEST(a_change_of_tags_does_not_end_with_an_event)
     serf_node_free(node);
 }
 
-/* Gossip is done with it before the circle has sent it. */
-TEST(an_event_that_leaves_by_one_way_only_fails_in_time)
+/* Gossip finishes with the event while it is still queued for the overlay. */
+TEST(awaited_event_times_out_if_only_gossip_has_sent_it)
 {
-    struct serf_node *node = among(4, true, 200);
+    struct serf_node *node = node_with_peers(4, true, 200);
     node->peers_in_overlay = false;
     for (uint32_t member = 5; member < 25; member++)
         serf_node_receive_alive(node, member, 1);
     serf_node_run(node, SECONDS(20));
-    sends_many(node);
+    send_burst(node);
     uint32_t command = await_event(node, 1, SECONDS(10));
     serf_node_run(node, SECONDS(10) - 1);
     assert_int_equal(node->host->done_command, 0);
@@ -177,11 +177,11 @@ TEST(an_event_that_leaves_by_one_way_only_fails_in_time)
     serf_node_free(node);
 }
 
-TEST(events_that_come_after_it_delay_no_awaited_event)
+TEST(later_events_do_not_delay_an_awaited_event)
 {
-    struct serf_node *node = among(20, true, 2000);
+    struct serf_node *node = node_with_peers(20, true, 2000);
     uint32_t command = await_event(node, 1, SECONDS(9));
-    sends_many(node);
+    send_burst(node);
     serf_node_run(node, SECONDS(1) / 100);
     assert_done(node, command, true);
     serf_node_free(node);

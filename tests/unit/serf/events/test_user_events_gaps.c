@@ -1,5 +1,5 @@
-/* A member that gossip has not brought an event to notices that by the next one, and gets it by an
- * early state exchange. */
+/* Tests gap detection: a member that missed a user event notices it from the Lamport time of the
+ * next one, and fetches it with an early push/pull. */
 #include "unit_test.h"
 
 #include "serf_node.h"
@@ -8,7 +8,7 @@
 
 enum { MEMBERS = 8 };
 
-/* No exchange comes by itself. */
+/* Returns a cluster in which periodic push/pull is effectively disabled. */
 static struct network *cluster(void)
 {
     struct network *network = network_new(5);
@@ -37,13 +37,13 @@ static void send_event(struct network *network, struct host *host, const char *n
     buffer_fini(&error);
 }
 
-static uint32_t early_exchanges(struct host *host)
+static uint32_t early_push_pulls(struct host *host)
 {
     return host_logged_times(host, "user events are missing, exchanging states early");
 }
 
-/* The last member gets no datagrams for a moment. */
-static void send_past_the_last_one(struct network *network, const char *name)
+/* Sends an event while the last member receives no datagrams. */
+static void send_while_last_member_is_isolated(struct network *network, const char *name)
 {
     for (uint32_t i = 0; i + 1 < MEMBERS; i++)
         network_cut(network, &network->hosts[i], &network->hosts[MEMBERS - 1], true, false);
@@ -52,30 +52,31 @@ static void send_past_the_last_one(struct network *network, const char *name)
     network_heal(network);
 }
 
-TEST(an_event_that_gossip_did_not_bring_is_fetched)
+TEST(missed_event_is_fetched_by_push_pull)
 {
     struct network *network = cluster();
     struct host *host = &network->hosts[MEMBERS - 1];
-    send_past_the_last_one(network, "first");
+    send_while_last_member_is_isolated(network, "first");
     send_event(network, &network->hosts[0], "second");
     network_run(network, SECONDS(1) / 2);
     assert_null(strstr(buffer_text(&host->events), "user first"));
     assert_non_null(strstr(buffer_text(&host->events), "user second"));
     network_run(network, SECONDS(5));
     assert_non_null(strstr(buffer_text(&host->events), "user first"));
-    assert_int_equal(early_exchanges(host), 1);
+    assert_int_equal(early_push_pulls(host), 1);
     network_run(network, SECONDS(60));
-    assert_int_equal(early_exchanges(host), 1);
+    assert_int_equal(early_push_pulls(host), 1);
     network_free(network);
 }
 
-TEST(gaps_that_nobody_can_close_lead_to_few_exchanges)
+TEST(unfillable_gaps_trigger_a_bounded_number_of_push_pulls)
 {
     struct network *network = cluster();
     struct host *host = &network->hosts[MEMBERS - 1];
     struct buffer bytes;
     buffer_init(&bytes, 1024);
-    for (uint64_t i = 1; i <= 60; i++) { /* a second apart; nine of ten times are never used */
+    /* One event per second; nine in ten Lamport times are never used. */
+    for (uint64_t i = 1; i <= 60; i++) {
         struct user_event_message event = {.ltime = 10 * i, .name = span_text("lonely")};
         buffer_reset(&bytes);
         buffer_append_u8(&bytes, MESSAGE_USER);
@@ -84,15 +85,15 @@ TEST(gaps_that_nobody_can_close_lead_to_few_exchanges)
         network_run(network, SECONDS(1));
     }
     network_run(network, SECONDS(60));
-    assert_in_range(early_exchanges(host), 1, 8);
-    uint32_t before = early_exchanges(host);
+    assert_in_range(early_push_pulls(host), 1, 8);
+    uint32_t before = early_push_pulls(host);
     network_run(network, SECONDS(600));
-    assert_int_equal(early_exchanges(host), before);
+    assert_int_equal(early_push_pulls(host), before);
     buffer_fini(&bytes);
     network_free(network);
 }
 
-/* A member by itself, to which events come in any order. */
+/* Returns a single node, to which the test delivers events in any order. */
 static struct serf_node *listener(void)
 {
     struct serf_config config = serf_node_config();
@@ -100,68 +101,69 @@ static struct serf_node *listener(void)
     return serf_node_new(&config);
 }
 
-TEST(a_gap_leads_to_two_exchanges_ten_seconds_apart)
+TEST(gap_triggers_two_push_pulls_ten_seconds_apart)
 {
-    static const uint64_t patience = 800 * NANOSECONDS_PER_MS; /* it may still come */
+    /* The missing event may still arrive until then. */
+    static const uint64_t gap_timeout = 800 * NANOSECONDS_PER_MS;
     struct serf_node *node = listener();
     serf_node_receive_event(node, "e", "", 5);
-    serf_node_run(node, patience - 1);
-    assert_int_equal(early_exchanges(node->host), 0);
+    serf_node_run(node, gap_timeout - 1);
+    assert_int_equal(early_push_pulls(node->host), 0);
     serf_node_run(node, 1);
-    assert_int_equal(early_exchanges(node->host), 1);
+    assert_int_equal(early_push_pulls(node->host), 1);
     serf_node_run(node, SECONDS(10) - 1);
-    assert_int_equal(early_exchanges(node->host), 1);
+    assert_int_equal(early_push_pulls(node->host), 1);
     serf_node_run(node, 1);
-    assert_int_equal(early_exchanges(node->host), 2);
+    assert_int_equal(early_push_pulls(node->host), 2);
     serf_node_run(node, SECONDS(15));
-    serf_node_receive_event(node, "e", "", 10); /* the next gap */
-    serf_node_run(node, patience);
-    assert_int_equal(early_exchanges(node->host), 3);
+    serf_node_receive_event(node, "e", "", 10); /* a second gap */
+    serf_node_run(node, gap_timeout);
+    assert_int_equal(early_push_pulls(node->host), 3);
     serf_node_run(node, SECONDS(600));
-    assert_int_equal(early_exchanges(node->host), 4);
+    assert_int_equal(early_push_pulls(node->host), 4);
     serf_node_free(node);
 }
 
-TEST(a_gap_right_after_an_exchange_waits_for_its_turn)
+TEST(gap_soon_after_a_push_pull_is_rate_limited)
 {
     struct serf_node *node = listener();
     serf_node_receive_event(node, "e", "", 3);
     serf_node_run(node, SECONDS(1));
-    serf_node_receive_event(node, "e", "", 1); /* the exchange has brought them */
+    serf_node_receive_event(node, "e", "", 1); /* as if the push/pull had fetched them */
     serf_node_receive_event(node, "e", "", 2);
     serf_node_run(node, SECONDS(9));
     serf_node_receive_event(node, "e", "", 5);
     serf_node_run(node, SECONDS(1) / 2);
-    assert_int_equal(early_exchanges(node->host), 1);
+    assert_int_equal(early_push_pulls(node->host), 1);
     serf_node_run(node, SECONDS(1));
-    assert_int_equal(early_exchanges(node->host), 2);
+    assert_int_equal(early_push_pulls(node->host), 2);
     serf_node_free(node);
 }
 
-TEST(a_gap_that_stayed_open_is_none_of_the_next_one)
+TEST(old_unfilled_gap_does_not_count_toward_a_new_one)
 {
     struct serf_node *node = listener();
     serf_node_receive_event(node, "e", "", 5);
     serf_node_run(node, SECONDS(60));
-    uint32_t before = early_exchanges(node->host);
+    uint32_t before = early_push_pulls(node->host);
     for (uint64_t ltime = 8; ltime > 5; ltime--)
         serf_node_receive_event(node, "e", "", ltime);
     serf_node_run(node, SECONDS(60));
-    assert_int_equal(early_exchanges(node->host), before);
+    assert_int_equal(early_push_pulls(node->host), before);
     serf_node_free(node);
 }
 
-TEST(what_a_join_leaves_out_is_not_missing)
+TEST(events_skipped_by_a_join_are_not_a_gap)
 {
     for (uint64_t clock = 9; clock <= 10; clock++) {
         struct serf_node *node = listener();
         struct host *silent = network_start(node->network, 1, "m2", NULL);
         network_cut(node->network, node->host, silent, true, true);
         serf_node_receive_event(node, "e", "", 10);
-        host_join(node->network, node->host, "10.0.0.2"); /* it lasts */
+        host_join(node->network, node->host, "10.0.0.2"); /* This join stays in progress. */
         serf_node_receive_state(node, &(struct remote_state){.event_clock = clock, .join = true});
         serf_node_run(node, SECONDS(60));
-        assert_int_equal(early_exchanges(node->host) > 0, clock < 10);
+        assert_int_equal(early_push_pulls(node->host) > 0, clock < 10);
         serf_node_free(node);
     }
 }

@@ -1,10 +1,11 @@
-/* Joins and forced leaves that a user asks for: what is refused, and what a leave makes of a join. */
+/* Tests the join and force-leave commands: their limits and timeouts, and how a leave affects a
+ * join. */
 #include "unit_test.h"
 
 #include "serf_internal.h"
 #include "virtual_network.h"
 
-TEST(a_join_after_a_leave_fails)
+TEST(join_fails_after_leave)
 {
     struct network *network = network_new(1);
     struct host *host = network_start(network, 0, "a", NULL);
@@ -17,7 +18,7 @@ TEST(a_join_after_a_leave_fails)
     network_free(network);
 }
 
-TEST(a_join_has_1024_addresses_at_most)
+TEST(join_accepts_at_most_1024_addresses)
 {
     struct span addresses[JOIN_ADDRESSES_MAX + 1];
     for (size_t i = 0; i <= JOIN_ADDRESSES_MAX; i++)
@@ -35,8 +36,8 @@ TEST(a_join_has_1024_addresses_at_most)
     }
 }
 
-/* Nobody is there to hear the leave, and the look-up might take long. */
-TEST(a_leave_ends_a_join_whose_name_is_being_looked_up)
+/* Without peers the leave could finish at once, while the DNS lookup might take long. */
+TEST(leave_aborts_a_join_that_is_resolving_a_name)
 {
     struct network *network = network_new(1);
     struct host *host = network_start(network, 0, "a", NULL);
@@ -47,12 +48,12 @@ TEST(a_leave_ends_a_join_whose_name_is_being_looked_up)
     network_run(network, 0);
     assert_int_equal(host->done_command, leave);
     assert_true(host->done_ok);
-    network_run(network, SECONDS(1)); /* the answer comes */
+    network_run(network, SECONDS(1)); /* The lookup completes. */
     assert_int_equal(host->done_command, leave);
     network_free(network);
 }
 
-TEST(a_force_leave_needs_a_name_of_1_to_255_bytes)
+TEST(force_leave_requires_a_name_of_1_to_255_bytes)
 {
     struct network *network = network_new(1);
     struct host *host = network_start(network, 0, "a", NULL);
@@ -65,7 +66,7 @@ TEST(a_force_leave_needs_a_name_of_1_to_255_bytes)
     network_free(network);
 }
 
-TEST(a_command_beyond_4096_is_refused_with_the_reason)
+TEST(more_than_4096_pending_commands_are_rejected)
 {
     struct network *network = network_new(1);
     struct host *host = network_start(network, 0, "a", NULL);
@@ -83,8 +84,8 @@ TEST(a_command_beyond_4096_is_refused_with_the_reason)
     network_free(network);
 }
 
-/* A member that thousands join at once needs that long. */
-TEST(a_join_of_one_address_waits_a_minute_for_an_answer)
+/* A seed node that thousands of members join at once needs this long. */
+TEST(join_of_a_single_address_times_out_after_one_minute)
 {
     struct network *network = network_new(1);
     struct host *host = network_start(network, 0, "a", NULL);
@@ -101,7 +102,7 @@ TEST(a_join_of_one_address_waits_a_minute_for_an_answer)
     network_free(network);
 }
 
-TEST(an_address_that_hangs_delays_the_others_by_ten_seconds_at_most)
+TEST(hung_address_delays_a_join_by_at_most_ten_seconds)
 {
     const struct span addresses[] = {span_text("10.0.0.2"), span_text("10.0.0.3")};
     struct network *network = network_new(1);
@@ -120,11 +121,12 @@ TEST(an_address_that_hangs_delays_the_others_by_ten_seconds_at_most)
     network_free(network);
 }
 
-TEST(a_join_asks_the_addresses_that_could_be_looked_up)
+TEST(join_uses_the_addresses_of_a_partially_resolved_name)
 {
     struct network *network = network_new(1);
     struct host *host = network_start(network, 0, "a", NULL);
-    host_join(network, host, "partly"); /* the member itself, and others without an address */
+    /* Resolves to the member itself, plus targets that fail to resolve. */
+    host_join(network, host, "partly");
     network_run(network, SECONDS(1));
     assert_true(host->done_ok);
     assert_int_equal(host->done_count, 1);
@@ -132,7 +134,7 @@ TEST(a_join_asks_the_addresses_that_could_be_looked_up)
     network_free(network);
 }
 
-TEST(a_name_is_looked_up_with_its_port)
+TEST(resolve_effect_carries_the_port)
 {
     struct network *network = network_new(1);
     struct host *host = network_start(network, 0, "a", NULL);

@@ -1,5 +1,5 @@
-/* When a member asks its join addresses: while it searches, just after it has found others, and from
- * then on (retry_join.h). */
+/* Tests when a member contacts its seed nodes: while it retries the join, right after it has
+ * joined, and in the long run. */
 #include "unit_test.h"
 
 #include "retry_join.h"
@@ -8,24 +8,24 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { CALLS_MAX = 4096 };
+enum { ATTEMPTS_MAX = 4096 };
 
-struct calls { /* streams that the first member opened; it opens none but to join */
+struct attempts { /* The streams that the first member opened, all of which are joins. */
     struct network *network;
-    uint64_t began; /* the search */
-    uint64_t at[CALLS_MAX];
+    uint64_t began; /* start of the retries */
+    uint64_t at[ATTEMPTS_MAX];
     uint32_t count;
 };
 
-static void note_call(void *context, const struct host *from, const struct endpoint *to)
+static void record_attempt(void *context, const struct host *from, const struct endpoint *to)
 {
-    struct calls *calls = context;
+    struct attempts *attempts = context;
     (void)to;
-    if (from->number == 0 && calls->count < CALLS_MAX)
-        calls->at[calls->count++] = calls->network->now;
+    if (from->number == 0 && attempts->count < ATTEMPTS_MAX)
+        attempts->at[attempts->count++] = attempts->network->now;
 }
 
-static const uint64_t young = SECONDS(120); /* so long a member searches often */
+static const uint64_t startup_period = SECONDS(120); /* how long a member retries at a high rate */
 
 static struct serf_config quiet_config(void)
 {
@@ -35,392 +35,402 @@ static struct serf_config quiet_config(void)
     return config;
 }
 
-/* Members n1 to n`size`, of which the first is watched. The others have joined each other. */
-static struct calls *watched(uint32_t size, const struct serf_config *config)
+/* Starts members n1 to n`size` and records the attempts of n1. The others have joined each
+ * other. */
+static struct attempts *start_cluster(uint32_t size, const struct serf_config *config)
 {
-    struct calls *calls = calloc(1, sizeof *calls);
-    assert_non_null(calls);
-    calls->network = network_new(size);
-    calls->network->look_at_open = note_call;
-    calls->network->open_context = calls;
+    struct attempts *attempts = calloc(1, sizeof *attempts);
+    assert_non_null(attempts);
+    attempts->network = network_new(size);
+    attempts->network->look_at_open = record_attempt;
+    attempts->network->open_context = attempts;
     for (uint32_t i = 0; i < size; i++) {
         char name[16];
         snprintf(name, sizeof name, "n%u", i + 1);
-        network_start(calls->network, i, name, config);
+        network_start(attempts->network, i, name, config);
         if (i > 1)
-            host_join(calls->network, &calls->network->hosts[i], "10.0.0.2");
+            host_join(attempts->network, &attempts->network->hosts[i], "10.0.0.2");
     }
-    network_run(calls->network, SECONDS(5));
-    return calls;
+    network_run(attempts->network, SECONDS(5));
+    return attempts;
 }
 
-static void end(struct calls *calls)
+static void end(struct attempts *attempts)
 {
-    network_free(calls->network);
-    free(calls);
+    network_free(attempts->network);
+    free(attempts);
 }
 
-static void searches(struct calls *calls, const char *address, uint64_t interval, bool watch)
+static void start_retry_join(struct attempts *attempts, const char *address, uint64_t interval,
+                             bool watch)
 {
-    struct host *host = &calls->network->hosts[0];
-    calls->began = calls->network->now;
+    struct host *host = &attempts->network->hosts[0];
+    attempts->began = attempts->network->now;
     struct retry_join options = {.interval = interval, .watch = watch};
     struct span text = span_text(address);
-    serf_retry_join(host->serf, calls->network->now, &text, 1, &options);
-    host_drain(calls->network, host);
+    serf_retry_join(host->serf, attempts->network->now, &text, 1, &options);
+    host_drain(attempts->network, host);
 }
 
-static void assert_half_drawn(uint64_t wait, uint64_t longest)
+static void assert_jittered(uint64_t wait, uint64_t longest)
 {
     assert_in_range(wait, longest / 2, longest);
 }
 
-/* --- until it has found others --- */
+/* --- before the join succeeds --- */
 
-TEST(tries_come_ever_later_up_to_the_interval)
+TEST(retries_back_off_up_to_the_interval)
 {
     static const uint64_t intervals[] = {SECONDS(30), SECONDS(2), 1};
     for (int row = 0; row < 3; row++) {
-        struct calls *calls = watched(1, NULL);
-        searches(calls, "10.0.0.200", intervals[row], false);
+        struct attempts *attempts = start_cluster(1, NULL);
+        start_retry_join(attempts, "10.0.0.200", intervals[row], false);
         uint64_t interval = intervals[row] > SECONDS(1) ? intervals[row] : SECONDS(1);
-        network_run(calls->network, SECONDS(600));
+        network_run(attempts->network, SECONDS(600));
         uint64_t wait = 2 * SECONDS(1) / 5;
-        assert_int_equal(calls->at[0], calls->began);
-        for (uint32_t i = 1; i < calls->count; i++) {
+        assert_int_equal(attempts->at[0], attempts->began);
+        for (uint32_t i = 1; i < attempts->count; i++) {
             uint64_t limit = interval;
-            if (calls->at[i - 1] < calls->began + young && limit > SECONDS(5))
+            if (attempts->at[i - 1] < attempts->began + startup_period && limit > SECONDS(5))
                 limit = SECONDS(5);
-            assert_half_drawn(calls->at[i] - calls->at[i - 1], wait < limit ? wait : limit);
+            assert_jittered(attempts->at[i] - attempts->at[i - 1], wait < limit ? wait : limit);
             wait = wait < interval ? wait + wait / 4 : wait;
         }
-        assert_true(calls->count > 600 / (interval / SECONDS(1)));
-        end(calls);
+        assert_true(attempts->count > 600 / (interval / SECONDS(1)));
+        end(attempts);
     }
 }
 
-static uint32_t failures(struct calls *calls)
+static uint32_t failures(struct attempts *attempts)
 {
-    return host_logged_times(&calls->network->hosts[0], "memberlist: failed to join ");
+    return host_logged_times(&attempts->network->hosts[0], "memberlist: failed to join ");
 }
 
-TEST(an_address_that_is_silent_gets_a_second_and_later_the_whole_timeout)
+TEST(connect_timeout_is_one_second_at_first_and_later_the_full_timeout)
 {
-    struct calls *calls = watched(2, NULL);
-    network_cut(calls->network, &calls->network->hosts[0], &calls->network->hosts[1], true, true);
-    searches(calls, "10.0.0.2", SECONDS(30), false);
-    network_run(calls->network, SECONDS(1) - 1);
-    assert_int_equal(failures(calls), 0);
-    network_run(calls->network, 2);
-    assert_int_equal(failures(calls), 1);
-    network_run(calls->network, SECONDS(130));
-    uint32_t before = calls->count;
-    while (calls->count == before)
-        network_run(calls->network, SECONDS(1) / 10);
-    uint32_t failed = failures(calls);
-    network_run(calls->network, SECONDS(9));
-    assert_int_equal(failures(calls), failed);
-    network_run(calls->network, SECONDS(1));
-    assert_int_equal(failures(calls), failed + 1);
-    end(calls);
+    struct attempts *attempts = start_cluster(2, NULL);
+    network_cut(attempts->network, &attempts->network->hosts[0], &attempts->network->hosts[1], true,
+                true);
+    start_retry_join(attempts, "10.0.0.2", SECONDS(30), false);
+    network_run(attempts->network, SECONDS(1) - 1);
+    assert_int_equal(failures(attempts), 0);
+    network_run(attempts->network, 2);
+    assert_int_equal(failures(attempts), 1);
+    network_run(attempts->network, SECONDS(130));
+    uint32_t before = attempts->count;
+    while (attempts->count == before)
+        network_run(attempts->network, SECONDS(1) / 10);
+    uint32_t failed = failures(attempts);
+    network_run(attempts->network, SECONDS(9));
+    assert_int_equal(failures(attempts), failed);
+    network_run(attempts->network, SECONDS(1));
+    assert_int_equal(failures(attempts), failed + 1);
+    end(attempts);
 }
 
-TEST(no_more_than_eight_tries_wait_for_an_answer)
+TEST(at_most_eight_attempts_are_in_flight)
 {
     struct serf_config config = quiet_config();
     config.swim.tcp_timeout = SECONDS(60);
-    struct calls *calls = watched(2, &config);
-    network_cut(calls->network, &calls->network->hosts[0], &calls->network->hosts[1], true, true);
-    searches(calls, "10.0.0.2", SECONDS(1), false);
-    network_run(calls->network, SECONDS(122));
-    calls->count = 0;
-    network_run(calls->network, SECONDS(50));
-    assert_in_range(calls->count, 4, 8); /* some were there before */
-    network_run(calls->network, SECONDS(300));
-    for (uint32_t i = 8; i < calls->count; i++)
-        assert_true(calls->at[i] - calls->at[i - 8] >= SECONDS(60));
-    end(calls);
+    struct attempts *attempts = start_cluster(2, &config);
+    network_cut(attempts->network, &attempts->network->hosts[0], &attempts->network->hosts[1], true,
+                true);
+    start_retry_join(attempts, "10.0.0.2", SECONDS(1), false);
+    network_run(attempts->network, SECONDS(122));
+    attempts->count = 0;
+    network_run(attempts->network, SECONDS(50));
+    assert_in_range(attempts->count, 4, 8); /* Some were already in flight. */
+    network_run(attempts->network, SECONDS(300));
+    for (uint32_t i = 8; i < attempts->count; i++)
+        assert_true(attempts->at[i] - attempts->at[i - 8] >= SECONDS(60));
+    end(attempts);
 }
 
-TEST(an_address_that_is_listed_twice_is_asked_once)
+TEST(duplicate_address_is_tried_once)
 {
     const struct span addresses[] = {span_text("10.0.0.200"), span_text("10.0.0.200"),
                                      span_text("10.0.0.201")};
-    struct calls *calls = watched(1, NULL);
-    serf_retry_join(calls->network->hosts[0].serf, calls->network->now, addresses, 3,
+    struct attempts *attempts = start_cluster(1, NULL);
+    serf_retry_join(attempts->network->hosts[0].serf, attempts->network->now, addresses, 3,
                     &(struct retry_join){.interval = SECONDS(30)});
-    host_drain(calls->network, &calls->network->hosts[0]);
-    network_run(calls->network, SECONDS(1) / 10); /* before the second try */
-    assert_int_equal(calls->count, 2);
-    end(calls);
+    host_drain(attempts->network, &attempts->network->hosts[0]);
+    network_run(attempts->network, SECONDS(1) / 10); /* before the first retry */
+    assert_int_equal(attempts->count, 2);
+    end(attempts);
 }
 
-/* --- just after --- */
+/* --- right after the join --- */
 
-/* The first member has just found the others behind the service address: from here on its calls
- * count. */
-static struct calls *joined(uint32_t size, const struct serf_config *config, uint64_t interval,
-                            bool watch)
+/* Returns when the first member has just joined through the service address. Only later attempts
+ * are recorded. */
+static struct attempts *joined(uint32_t size, const struct serf_config *config, uint64_t interval,
+                               bool watch)
 {
-    struct calls *calls = watched(size, config);
-    searches(calls, "10.3.0.48", interval, watch);
-    while (host_count(&calls->network->hosts[0], STATUS_ALIVE) < 2)
-        network_run(calls->network, NANOSECONDS_PER_MS);
-    calls->at[0] = calls->network->now;
-    calls->count = 1;
-    return calls;
+    struct attempts *attempts = start_cluster(size, config);
+    start_retry_join(attempts, "10.3.0.48", interval, watch);
+    while (host_count(&attempts->network->hosts[0], STATUS_ALIVE) < 2)
+        network_run(attempts->network, NANOSECONDS_PER_MS);
+    attempts->at[0] = attempts->network->now;
+    attempts->count = 1;
+    return attempts;
 }
 
-TEST(at_least_four_checks_follow_within_five_seconds)
-{
-    struct serf_config config = quiet_config();
-    struct calls *calls = joined(2, &config, SECONDS(30), false);
-    network_run(calls->network, SECONDS(600));
-    assert_in_range(calls->count, 1 + 4, 1 + 24);
-    /* The first one is early: members that start together are several clusters until then. */
-    assert_in_range(calls->at[1] - calls->at[0], SECONDS(19) / 100, SECONDS(41) / 100);
-    for (uint32_t i = 2; i < calls->count; i++)
-        assert_in_range(calls->at[i] - calls->at[i - 1], SECONDS(59) / 100, SECONDS(121) / 100);
-    end(calls);
-}
-
-TEST(checks_that_bring_nothing_new_end_soon)
+TEST(at_least_four_checks_follow_a_join_within_five_seconds)
 {
     struct serf_config config = quiet_config();
-    struct calls *calls = joined(12, &config, SECONDS(30), false);
-    network_run(calls->network, SECONDS(600));
-    assert_int_equal(host_count(&calls->network->hosts[0], STATUS_ALIVE), 12);
-    assert_in_range(calls->count, 1 + 4, 1 + 7); /* it may be led to itself now and then */
-    end(calls);
+    struct attempts *attempts = joined(2, &config, SECONDS(30), false);
+    network_run(attempts->network, SECONDS(600));
+    assert_in_range(attempts->count, 1 + 4, 1 + 24);
+    /* The first check is early, because members that start together form separate clusters until
+     * then. */
+    assert_in_range(attempts->at[1] - attempts->at[0], SECONDS(19) / 100, SECONDS(41) / 100);
+    for (uint32_t i = 2; i < attempts->count; i++)
+        assert_in_range(attempts->at[i] - attempts->at[i - 1], SECONDS(59) / 100,
+                        SECONDS(121) / 100);
+    end(attempts);
 }
 
-TEST(checks_that_reach_nobody_become_rare_and_end)
+TEST(checks_stop_soon_if_they_find_no_new_member)
 {
     struct serf_config config = quiet_config();
-    struct calls *calls = joined(2, &config, SECONDS(30), false);
-    calls->network->service_down = true;
-    network_run(calls->network, SECONDS(6000));
-    uint64_t wait = 976562500; /* the first five are as above */
-    for (uint32_t i = 6; i < calls->count; i++) {
-        uint64_t limit = calls->at[i - 1] < calls->began + young ? SECONDS(5) : SECONDS(30);
-        assert_half_drawn(calls->at[i] - calls->at[i - 1], wait < limit ? wait : limit);
+    struct attempts *attempts = joined(12, &config, SECONDS(30), false);
+    network_run(attempts->network, SECONDS(600));
+    assert_int_equal(host_count(&attempts->network->hosts[0], STATUS_ALIVE), 12);
+    /* The service sometimes routes the member to itself. */
+    assert_in_range(attempts->count, 1 + 4, 1 + 7);
+    end(attempts);
+}
+
+TEST(failing_checks_back_off_and_stop)
+{
+    struct serf_config config = quiet_config();
+    struct attempts *attempts = joined(2, &config, SECONDS(30), false);
+    attempts->network->service_down = true;
+    network_run(attempts->network, SECONDS(6000));
+    uint64_t wait = 976562500; /* The first five delays are covered above. */
+    for (uint32_t i = 6; i < attempts->count; i++) {
+        uint64_t limit =
+            attempts->at[i - 1] < attempts->began + startup_period ? SECONDS(5) : SECONDS(30);
+        assert_jittered(attempts->at[i] - attempts->at[i - 1], wait < limit ? wait : limit);
         wait = wait < SECONDS(30) ? wait + wait / 4 : wait;
     }
-    assert_int_equal(calls->count, 1 + CHECKS_MAX);
-    end(calls);
+    assert_int_equal(attempts->count, 1 + CHECKS_MAX);
+    end(attempts);
 }
 
-TEST(the_address_of_a_live_member_is_not_checked)
+TEST(address_of_a_live_member_is_not_checked)
 {
     struct serf_config config = quiet_config();
-    struct calls *calls = watched(2, &config);
-    searches(calls, "10.0.0.2", SECONDS(30), true);
-    network_run(calls->network, SECONDS(600));
-    assert_int_equal(calls->count, 1);
-    end(calls);
+    struct attempts *attempts = start_cluster(2, &config);
+    start_retry_join(attempts, "10.0.0.2", SECONDS(30), true);
+    network_run(attempts->network, SECONDS(600));
+    assert_int_equal(attempts->count, 1);
+    end(attempts);
 }
 
-/* Starts a member that knows no others, and lets time pass. Whether the first one has found it. */
-static bool finds_another(struct calls *calls, uint64_t within)
+/* Starts a member without seed nodes, and returns whether the first member finds it in time. */
+static bool finds_another(struct attempts *attempts, uint64_t within)
 {
     struct serf_config config = quiet_config();
-    uint32_t number = calls->network->host_count;
+    uint32_t number = attempts->network->host_count;
     char name[16];
     snprintf(name, sizeof name, "n%u", number + 1);
-    network_start(calls->network, number, name, &config);
-    for (uint64_t end = calls->network->now + within; calls->network->now < end;) {
-        network_run(calls->network, NANOSECONDS_PER_MS);
-        if (host_sees(&calls->network->hosts[0], name) == STATUS_ALIVE)
+    network_start(attempts->network, number, name, &config);
+    for (uint64_t end = attempts->network->now + within; attempts->network->now < end;) {
+        network_run(attempts->network, NANOSECONDS_PER_MS);
+        if (host_sees(&attempts->network->hosts[0], name) == STATUS_ALIVE)
             return true;
     }
     return false;
 }
 
-TEST(who_finds_others_checks_until_three_checks_have_found_none)
+TEST(checks_continue_until_three_in_a_row_find_no_new_member)
 {
     struct serf_config config = quiet_config();
     for (uint32_t i = 0; i < 20; i++) {
-        struct calls *calls = watched(2 + i / 2, &config);
-        searches(calls, "headless", SECONDS(30), false);
-        network_run(calls->network, SECONDS(1) / 10);
-        for (int others = 0; others < 8; others++) /* without a longer wait after each */
-            assert_true(finds_another(calls, SECONDS(5) / 4));
+        struct attempts *attempts = start_cluster(2 + i / 2, &config);
+        start_retry_join(attempts, "headless", SECONDS(30), false);
+        network_run(attempts->network, SECONDS(1) / 10);
+        /* The delay does not grow while checks succeed. */
+        for (int others = 0; others < 8; others++)
+            assert_true(finds_another(attempts, SECONDS(5) / 4));
         bool late = i % 2;
-        network_run(calls->network, (late ? 3650 : 1750) * NANOSECONDS_PER_MS);
-        assert_int_equal(finds_another(calls, SECONDS(60)), !late);
-        assert_int_equal(host_logged_times(&calls->network->hosts[0], "again and found 1 more"),
+        network_run(attempts->network, (late ? 3650 : 1750) * NANOSECONDS_PER_MS);
+        assert_int_equal(finds_another(attempts, SECONDS(60)), !late);
+        assert_int_equal(host_logged_times(&attempts->network->hosts[0], "again and found 1 more"),
                          late ? 8 : 9);
-        assert_false(host_logged(&calls->network->hosts[0], "found 0 more"));
-        end(calls);
+        assert_false(host_logged(&attempts->network->hosts[0], "found 0 more"));
+        end(attempts);
     }
 }
 
-/* --- from then on --- */
+/* --- watching the seed nodes --- */
 
-TEST(who_watches_checks_the_more_rarely_the_more_members_there_are)
+TEST(watch_interval_grows_with_the_cluster)
 {
     for (uint32_t size = 3; size <= 12; size += 9) {
         struct serf_config config = quiet_config();
-        struct calls *calls = joined(size, &config, SECONDS(1), true);
+        struct attempts *attempts = joined(size, &config, SECONDS(1), true);
         uint64_t wait = size > 6 ? size * SECONDS(10) : SECONDS(60);
-        network_run(calls->network, SECONDS(60));
-        assert_int_equal(host_count(&calls->network->hosts[0], STATUS_ALIVE), size);
-        calls->count = 0;
-        network_run(calls->network, SECONDS(20000));
+        network_run(attempts->network, SECONDS(60));
+        assert_int_equal(host_count(&attempts->network->hosts[0], STATUS_ALIVE), size);
+        attempts->count = 0;
+        network_run(attempts->network, SECONDS(20000));
         uint64_t shortest = UINT64_MAX, longest = 0;
-        for (uint32_t i = 1; i < calls->count; i++) {
-            uint64_t gap = calls->at[i] - calls->at[i - 1];
+        for (uint32_t i = 1; i < attempts->count; i++) {
+            uint64_t gap = attempts->at[i] - attempts->at[i - 1];
             shortest = gap < shortest ? gap : shortest;
             longest = gap > longest ? gap : longest;
         }
         assert_in_range(shortest, wait / 2, wait / 2 + wait / 10);
         assert_in_range(longest, wait * 3 / 2 - wait / 10, wait * 3 / 2);
-        end(calls);
+        end(attempts);
     }
 }
 
-TEST(who_finds_more_members_while_it_watches_goes_on_checking)
+TEST(finding_members_while_watching_restarts_the_frequent_checks)
 {
     struct serf_config config = quiet_config();
-    struct calls *calls = joined(2, &config, SECONDS(30), true);
-    struct host *host = &calls->network->hosts[0];
-    network_run(calls->network, SECONDS(60));
-    network_start(calls->network, 2, "late", &config);
+    struct attempts *attempts = joined(2, &config, SECONDS(30), true);
+    struct host *host = &attempts->network->hosts[0];
+    network_run(attempts->network, SECONDS(60));
+    network_start(attempts->network, 2, "late", &config);
     while (host_sees(host, "late") != STATUS_ALIVE)
-        network_run(calls->network, NANOSECONDS_PER_MS);
+        network_run(attempts->network, NANOSECONDS_PER_MS);
     assert_true(host_logged(host, "looked at the join addresses again and found 1 more members"));
-    calls->count = 0;
-    network_run(calls->network, SECONDS(5));
-    assert_in_range(calls->count, 4, 8);
-    end(calls);
+    attempts->count = 0;
+    network_run(attempts->network, SECONDS(5));
+    assert_in_range(attempts->count, 4, 8);
+    end(attempts);
 }
 
-/* As after -join, with -retry-watch. */
-static void has_joined(struct calls *calls, const char *address)
+/* Does what an agent does with -join and -retry-watch. */
+static void join_and_watch(struct attempts *attempts, const char *address)
 {
     struct span span = span_text(address);
-    struct host *host = &calls->network->hosts[0];
-    host_join(calls->network, host, address);
-    serf_retry_join(host->serf, calls->network->now, &span, 1,
+    struct host *host = &attempts->network->hosts[0];
+    host_join(attempts->network, host, address);
+    serf_retry_join(host->serf, attempts->network->now, &span, 1,
                     &(struct retry_join){.joined = true, .watch = true});
-    host_drain(calls->network, host);
+    host_drain(attempts->network, host);
 }
 
-TEST(checks_of_an_address_without_a_member_end_when_it_has_one)
+TEST(checks_of_a_vacant_address_stop_when_a_member_appears_there)
 {
     struct serf_config config = quiet_config();
-    struct calls *calls = watched(3, &config);
-    struct host *host = &calls->network->hosts[0], *seed = &calls->network->hosts[1];
-    has_joined(calls, "10.0.0.2");
-    network_run(calls->network, SECONDS(60));
-    host_leave(calls->network, seed);
+    struct attempts *attempts = start_cluster(3, &config);
+    struct host *host = &attempts->network->hosts[0], *seed = &attempts->network->hosts[1];
+    join_and_watch(attempts, "10.0.0.2");
+    network_run(attempts->network, SECONDS(60));
+    host_leave(attempts->network, seed);
     while (host_sees(host, "n2") != STATUS_LEFT)
-        network_run(calls->network, NANOSECONDS_PER_MS);
-    network_kill(calls->network, seed);
-    calls->count = 0;
-    network_run(calls->network, SECONDS(100));
-    assert_true(calls->count > 5);
-    network_start(calls->network, 1, "new", &config);
-    network_run(calls->network, SECONDS(60));
+        network_run(attempts->network, NANOSECONDS_PER_MS);
+    network_kill(attempts->network, seed);
+    attempts->count = 0;
+    network_run(attempts->network, SECONDS(100));
+    assert_true(attempts->count > 5);
+    network_start(attempts->network, 1, "new", &config);
+    network_run(attempts->network, SECONDS(60));
     assert_int_equal(host_sees(host, "new"), STATUS_ALIVE);
-    calls->count = 0;
-    network_run(calls->network, SECONDS(6000));
-    assert_int_equal(calls->count, 0);
-    end(calls);
+    attempts->count = 0;
+    network_run(attempts->network, SECONDS(6000));
+    assert_int_equal(attempts->count, 0);
+    end(attempts);
 }
 
-TEST(an_address_that_answers_after_a_departure_is_checked_once)
+TEST(responsive_address_is_checked_once_after_a_departure)
 {
     struct serf_config config = quiet_config();
-    struct calls *calls = watched(6, &config);
-    has_joined(calls, "10.3.0.48");
-    network_run(calls->network, SECONDS(60));
-    calls->count = 0;
-    host_leave(calls->network, &calls->network->hosts[5]);
-    network_run(calls->network, SECONDS(6000));
-    assert_int_equal(calls->count, 1);
-    end(calls);
+    struct attempts *attempts = start_cluster(6, &config);
+    join_and_watch(attempts, "10.3.0.48");
+    network_run(attempts->network, SECONDS(60));
+    attempts->count = 0;
+    host_leave(attempts->network, &attempts->network->hosts[5]);
+    network_run(attempts->network, SECONDS(6000));
+    assert_int_equal(attempts->count, 1);
+    end(attempts);
 }
 
-/* A check ends with the first address that answers: the others have their turn in later ones. */
-TEST(an_address_that_answers_ends_no_check_of_another_without_a_member)
+/* A check stops at the first address that answers, so later checks must try the others. */
+TEST(responsive_address_does_not_stop_the_checks_of_a_vacant_one)
 {
     static const struct span addresses[] = {{(const uint8_t *)"10.3.0.48", 9},
                                             {(const uint8_t *)"10.0.0.200", 10}};
     struct serf_config config = quiet_config();
     uint32_t count = 0;
     for (uint32_t size = 3; size < 13; size++) {
-        struct calls *calls = watched(size, &config);
-        struct host *host = &calls->network->hosts[0];
-        serf_retry_join(host->serf, calls->network->now, addresses, 2,
+        struct attempts *attempts = start_cluster(size, &config);
+        struct host *host = &attempts->network->hosts[0];
+        serf_retry_join(host->serf, attempts->network->now, addresses, 2,
                         &(struct retry_join){.interval = SECONDS(30), .watch = true});
-        host_drain(calls->network, host);
-        network_run(calls->network, SECONDS(6000));
-        count += calls->count;
-        end(calls);
+        host_drain(attempts->network, host);
+        network_run(attempts->network, SECONDS(6000));
+        count += attempts->count;
+        end(attempts);
     }
-    assert_in_range(count, 2500, 5000); /* 1000 if the first answer ended them */
+    assert_in_range(count, 2500, 5000); /* would be 1000 if the first answer stopped the checks */
 }
 
-TEST(who_is_alone_again_searches_as_often_as_at_first)
+TEST(member_left_alone_restarts_its_backoff)
 {
     struct serf_config config = quiet_config();
-    struct calls *calls = watched(2, &config);
-    struct host *host = &calls->network->hosts[0], *other = &calls->network->hosts[1];
-    searches(calls, "10.0.0.2", SECONDS(30), false);
-    network_run(calls->network, SECONDS(300));
-    host_leave(calls->network, other);
+    struct attempts *attempts = start_cluster(2, &config);
+    struct host *host = &attempts->network->hosts[0], *other = &attempts->network->hosts[1];
+    start_retry_join(attempts, "10.0.0.2", SECONDS(30), false);
+    network_run(attempts->network, SECONDS(300));
+    host_leave(attempts->network, other);
     while (host_sees(host, "n2") != STATUS_LEFT)
-        network_run(calls->network, NANOSECONDS_PER_MS);
-    network_kill(calls->network, other);
-    calls->count = 0;
-    network_run(calls->network, SECONDS(60));
-    assert_true(calls->count > 10);
-    assert_half_drawn(calls->at[1] - calls->at[0], SECONDS(4) / 10);
-    assert_half_drawn(calls->at[2] - calls->at[1], SECONDS(6) / 10);
-    end(calls);
+        network_run(attempts->network, NANOSECONDS_PER_MS);
+    network_kill(attempts->network, other);
+    attempts->count = 0;
+    network_run(attempts->network, SECONDS(60));
+    assert_true(attempts->count > 10);
+    assert_jittered(attempts->at[1] - attempts->at[0], SECONDS(4) / 10);
+    assert_jittered(attempts->at[2] - attempts->at[1], SECONDS(6) / 10);
+    end(attempts);
 }
 
-/* Its addresses were joined by a command: they are not its own to search. */
-TEST(who_is_alone_without_addresses_to_retry_does_not_search)
+/* The addresses came from a join command, so they are watched but not retried. */
+TEST(member_left_alone_without_retry_addresses_does_not_retry)
 {
     struct serf_config config = quiet_config();
-    struct calls *calls = watched(2, &config);
-    struct host *host = &calls->network->hosts[0];
-    has_joined(calls, "10.0.0.2");
-    serf_retry_join(host->serf, calls->network->now, NULL, 0, &(struct retry_join){.watch = true});
-    host_drain(calls->network, host);
-    network_run(calls->network, SECONDS(600));
-    assert_int_equal(calls->count, 1);
-    host_leave(calls->network, &calls->network->hosts[1]);
+    struct attempts *attempts = start_cluster(2, &config);
+    struct host *host = &attempts->network->hosts[0];
+    join_and_watch(attempts, "10.0.0.2");
+    serf_retry_join(host->serf, attempts->network->now, NULL, 0,
+                    &(struct retry_join){.watch = true});
+    host_drain(attempts->network, host);
+    network_run(attempts->network, SECONDS(600));
+    assert_int_equal(attempts->count, 1);
+    host_leave(attempts->network, &attempts->network->hosts[1]);
     while (host_sees(host, "n2") != STATUS_LEFT)
-        network_run(calls->network, NANOSECONDS_PER_MS);
-    network_kill(calls->network, &calls->network->hosts[1]);
-    network_run(calls->network, SECONDS(600));
+        network_run(attempts->network, NANOSECONDS_PER_MS);
+    network_kill(attempts->network, &attempts->network->hosts[1]);
+    network_run(attempts->network, SECONDS(600));
     assert_int_equal(host_count(host, STATUS_ALIVE), 1);
     assert_false(host_logged(host, "agent: Joining cluster"));
-    assert_true(calls->count > 20); /* another member may get the address */
-    end(calls);
+    assert_true(attempts->count > 20); /* Another member may take over the address. */
+    end(attempts);
 }
 
-TEST(all_together_check_every_four_seconds_after_a_member_has_gone)
+TEST(cluster_checks_a_vacant_address_every_four_seconds_in_total)
 {
     enum { SIZE = 6 };
     struct serf_config config = quiet_config();
-    struct calls *calls = joined(SIZE, &config, SECONDS(30), true);
-    network_run(calls->network, SECONDS(60));
-    calls->network->service_down = true; /* the address has no member */
-    host_leave(calls->network, &calls->network->hosts[SIZE - 1]);
-    network_run(calls->network, SECONDS(10));
-    calls->count = 0;
-    network_run(calls->network, SECONDS(6000));
+    struct attempts *attempts = joined(SIZE, &config, SECONDS(30), true);
+    network_run(attempts->network, SECONDS(60));
+    attempts->network->service_down = true; /* The address is vacant. */
+    host_leave(attempts->network, &attempts->network->hosts[SIZE - 1]);
+    network_run(attempts->network, SECONDS(10));
+    attempts->count = 0;
+    network_run(attempts->network, SECONDS(6000));
     uint64_t longest = 0;
-    for (uint32_t i = 1; i < calls->count; i++) {
-        uint64_t gap = calls->at[i] - calls->at[i - 1];
+    for (uint32_t i = 1; i < attempts->count; i++) {
+        uint64_t gap = attempts->at[i] - attempts->at[i - 1];
         assert_in_range(gap, SECONDS(1), SECONDS(1) + 2 * (SIZE - 1) * SECONDS(4));
         longest = gap > longest ? gap : longest;
     }
-    assert_in_range(calls->count, 6000 / 25, 6000 / 18);
+    assert_in_range(attempts->count, 6000 / 25, 6000 / 18);
     assert_true(longest > SECONDS(38));
-    end(calls);
+    end(attempts);
 }

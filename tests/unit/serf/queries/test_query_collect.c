@@ -1,4 +1,4 @@
-/* Queries that a member asks: for how long, whom it reminds, and which answers count (Serf
+/* Tests a member's own queries: the timeout, retries, which responses count, and filters (Serf
  * specification, 5.1 and 5.4). */
 #include "unit_test.h"
 
@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-static uint32_t ask(struct serf_node *node, const struct serf_query_parameters *parameters)
+static uint32_t start_query(struct serf_node *node, const struct serf_query_parameters *parameters)
 {
     struct buffer error;
     buffer_init(&error, 256);
@@ -17,7 +17,8 @@ static uint32_t ask(struct serf_node *node, const struct serf_query_parameters *
     return query;
 }
 
-static void replies(struct serf_node *node, const char *from, uint32_t flags, uint32_t other_id)
+static void receive_response(struct serf_node *node, const char *from, uint32_t flags,
+                             uint32_t other_id)
 {
     const struct sent_serf_message *query = serf_node_last_sent(node, SERF_QUERY);
     struct query_response_message response = {
@@ -30,9 +31,9 @@ static void assert_answers(struct serf_node *node, const char *expected)
     assert_string_equal(buffer_text(&node->host->answers), expected);
 }
 
-/* --- time --- */
+/* --- timeout --- */
 
-TEST(the_time_for_answers_grows_with_each_power_of_ten)
+TEST(query_timeout_grows_with_each_power_of_ten_members)
 {
     static const struct {
         uint32_t members;
@@ -41,7 +42,7 @@ TEST(the_time_for_answers_grows_with_each_power_of_ten)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct serf_node *node = serf_node_new(NULL);
         serf_node_add_peers(node, rows[i].members);
-        ask(node, &(struct serf_query_parameters){.name = span_text("q")});
+        start_query(node, &(struct serf_query_parameters){.name = span_text("q")});
         serf_node_run(node, rows[i].timeout * NANOSECONDS_PER_MS - 1);
         assert_answers(node, "");
         serf_node_run(node, 2);
@@ -50,10 +51,10 @@ TEST(the_time_for_answers_grows_with_each_power_of_ten)
     }
 }
 
-/* --- reminders --- */
+/* --- retries --- */
 
-/* Moments at which m2 has been reminded. */
-static uint32_t reminders(const struct serf_node *node, uint64_t *at, uint32_t maximum)
+/* Stores the times of the retries sent to m2 in `at`, and returns their number. */
+static uint32_t retry_times(const struct serf_node *node, uint64_t *at, uint32_t maximum)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < node->sent_count; i++)
@@ -63,27 +64,28 @@ static uint32_t reminders(const struct serf_node *node, uint64_t *at, uint32_t m
     return count;
 }
 
-TEST(who_has_not_acknowledged_a_query_is_reminded_three_times)
+TEST(three_retries_are_spaced_by_a_quarter_of_the_timeout)
 {
     static const uint64_t timeouts[] = {0, SECONDS(60), SECONDS(2)};
+    /* A quarter of the timeout, capped by the default timeout. */
     static const uint64_t waits[] = {800, 800,
-                                     500}; /* a quarter of the time, or of the usual one */
+                                     500};
     for (int i = 0; i < 3; i++) {
         struct serf_node *node = serf_node_new(NULL);
         uint64_t at[8];
         serf_node_add_peers(node, 3);
         uint64_t begin = node->network->now;
-        ask(node, &(struct serf_query_parameters){
-                      .name = span_text("q"), .acknowledge = true, .timeout = timeouts[i]});
+        start_query(node, &(struct serf_query_parameters){
+                              .name = span_text("q"), .acknowledge = true, .timeout = timeouts[i]});
         serf_node_run(node, SECONDS(70));
-        assert_int_equal(reminders(node, at, 8), 3);
+        assert_int_equal(retry_times(node, at, 8), 3);
         for (uint64_t k = 0; k < 3; k++)
             assert_int_equal(at[k], begin + (k + 1) * waits[i] * NANOSECONDS_PER_MS);
         serf_node_free(node);
     }
 }
 
-TEST(nobody_is_reminded_who_need_not_answer)
+TEST(query_with_filters_or_without_acks_is_not_retried)
 {
     struct span peer = span_text("m3");
     struct tag tag = {span_text("role"), span_text("web")};
@@ -102,17 +104,17 @@ TEST(nobody_is_reminded_who_need_not_answer)
         struct serf_node *node = serf_node_new(NULL);
         uint64_t at[8];
         serf_node_add_peers(node, 3);
-        ask(node, &parameters[i]);
+        start_query(node, &parameters[i]);
         serf_node_run(node, SECONDS(10));
-        assert_int_equal(reminders(node, at, 8), 0);
+        assert_int_equal(retry_times(node, at, 8), 0);
         serf_node_free(node);
     }
 }
 
-/* --- which answers count --- */
+/* --- responses --- */
 
-/* A long one that nobody is reminded of would be lost. */
-TEST(a_query_too_long_for_gossip_needs_reminders_where_some_need_gossip)
+/* Without retries, which are sent directly, such a query would never reach those peers. */
+TEST(query_too_large_for_gossip_requires_acks_if_some_peers_depend_on_gossip)
 {
     static const uint8_t payload[2500];
     struct serf_config config = serf_node_config();
@@ -126,46 +128,47 @@ TEST(a_query_too_long_for_gossip_needs_reminders_where_some_need_gossip)
     assert_int_equal(serf_query(node->serf, node->network->now, &query, &error), 0);
     assert_non_null(strstr(buffer_text(&error), "query not sent: it has 26"));
     query.acknowledge = true;
-    ask(node, &query);
+    start_query(node, &query);
     serf_node_run(node, SECONDS(3));
     assert_true(serf_node_count_sent(node, SERF_QUERY, "q") > 0);
     buffer_fini(&error);
     serf_node_free(node);
 }
 
-TEST(a_status_counts_once_if_it_was_asked_for_and_an_answer_may_follow)
+TEST(requested_status_is_delivered_once_and_may_precede_a_response)
 {
     for (int wanted = 0; wanted < 2; wanted++) {
         struct serf_node *node = serf_node_new(NULL);
         serf_node_add_peers(node, 3);
-        ask(node, &(struct serf_query_parameters){.name = span_text("q"), .statuses = wanted});
+        start_query(node,
+                    &(struct serf_query_parameters){.name = span_text("q"), .statuses = wanted});
         serf_node_run(node, SECONDS(1) / 10);
         assert_int_equal(serf_node_last_sent(node, SERF_QUERY)->flags,
                          wanted ? QUERY_FLAG_STATUS : 0);
-        replies(node, "m2", 0x308, 0);
-        replies(node, "m2", 0x308, 0); /* by way of another member */
-        replies(node, "m2", 0, 0);
-        replies(node, "m3", 0, 0);
-        replies(node, "m3", 0x308, 0); /* too late */
+        receive_response(node, "m2", 0x308, 0);
+        receive_response(node, "m2", 0x308, 0); /* a relayed duplicate */
+        receive_response(node, "m2", 0, 0);
+        receive_response(node, "m3", 0, 0);
+        receive_response(node, "m3", 0x308, 0); /* after the response, so ignored */
         assert_answers(node, wanted ? "status 1 m2 3\nanswer 1 m2 \nanswer 1 m3 \n"
                                     : "answer 1 m2 \nanswer 1 m3 \n");
         serf_node_free(node);
     }
 }
 
-TEST(of_each_member_the_first_ack_and_the_first_answer_count)
+TEST(only_the_first_ack_and_response_of_each_member_count)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 3);
-    ask(node, &(struct serf_query_parameters){.name = span_text("q"), .acknowledge = true});
+    start_query(node, &(struct serf_query_parameters){.name = span_text("q"), .acknowledge = true});
     serf_node_run(node, SECONDS(1) / 10);
-    buffer_reset(&node->host->answers); /* its own ack */
+    buffer_reset(&node->host->answers); /* drops the node's own ack */
     for (int times = 0; times < 2; times++) {
-        replies(node, "m2", QUERY_FLAG_ACK, 0);
-        replies(node, "m2", 0, 0);
+        receive_response(node, "m2", QUERY_FLAG_ACK, 0);
+        receive_response(node, "m2", 0, 0);
     }
-    replies(node, "m3", 0, 1); /* to another query of that time */
-    replies(node, "m3", 0, 0);
+    receive_response(node, "m3", 0, 1); /* for another query with the same Lamport time */
+    receive_response(node, "m3", 0, 0);
     assert_answers(node, "ack 1 m2\nanswer 1 m2 \nanswer 1 m3 \n");
     const struct serf_metrics *metrics = &node->serf->metrics;
     assert_int_equal(metrics->query_acks, 2);
@@ -175,26 +178,26 @@ TEST(of_each_member_the_first_ack_and_the_first_answer_count)
     serf_node_free(node);
 }
 
-TEST(an_answer_to_an_ended_query_is_late_and_any_other_is_a_warning)
+TEST(late_response_is_ignored_and_response_to_an_unknown_query_is_logged)
 {
     static const char warning[] = "serf: reply for non-running query";
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 3);
-    ask(node, &(struct serf_query_parameters){.name = span_text("q")});
+    start_query(node, &(struct serf_query_parameters){.name = span_text("q")});
     serf_node_run(node, SECONDS(10));
-    replies(node, "m2", 0, 0);
+    receive_response(node, "m2", 0, 0);
     assert_false(host_logged(node->host, warning));
-    replies(node, "m2", 0, 1);
+    receive_response(node, "m2", 0, 1);
     assert_true(host_logged(node->host, warning));
     assert_answers(node, "done 1\n");
     serf_node_free(node);
 }
 
-TEST(to_cancel_what_is_no_query_changes_nothing)
+TEST(canceling_an_unknown_query_has_no_effect)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 3);
-    uint32_t query = ask(node, &(struct serf_query_parameters){.name = span_text("q")});
+    uint32_t query = start_query(node, &(struct serf_query_parameters){.name = span_text("q")});
     serf_query_cancel(node->serf, query + 1);
     serf_node_run(node, SECONDS(4));
     assert_answers(node, "done 1\n");
@@ -210,7 +213,7 @@ static bool is_equal(struct span expression, struct span text, struct buffer *er
     return span_equal(expression, text);
 }
 
-TEST(a_query_for_nodes_and_tags_needs_both)
+TEST(node_and_tag_filters_must_both_match)
 {
     struct serf_config config = serf_node_config();
     config.expression_matches = is_equal;
@@ -218,17 +221,17 @@ TEST(a_query_for_nodes_and_tags_needs_both)
     struct tag none = {span_text("role"), SPAN_EMPTY}, web = {span_text("role"), span_text("web")};
     for (int i = 0; i < 4; i++) {
         struct serf_node *node = serf_node_new(&config);
-        ask(node, &(struct serf_query_parameters){.name = span_text("q"),
-                                                  .nodes = i & 1 ? &other : &own,
-                                                  .node_count = 1,
-                                                  .tags = i & 2 ? &web : &none,
-                                                  .tag_count = 1});
+        start_query(node, &(struct serf_query_parameters){.name = span_text("q"),
+                                                          .nodes = i & 1 ? &other : &own,
+                                                          .node_count = 1,
+                                                          .tags = i & 2 ? &web : &none,
+                                                          .tag_count = 1});
         assert_int_equal(serf_node_count_events(node, "query q  from m1"), i == 0);
         serf_node_free(node);
     }
 }
 
-TEST(queries_need_version_4_of_the_protocol)
+TEST(queries_require_protocol_version_4)
 {
     for (uint8_t version = 2; version <= 5; version++) {
         struct serf_config config = serf_node_config();
@@ -245,7 +248,7 @@ TEST(queries_need_version_4_of_the_protocol)
     }
 }
 
-TEST(an_answer_has_1024_bytes_at_most)
+TEST(response_is_limited_to_1024_bytes)
 {
     static const uint8_t payload[1024];
     struct serf_node *node = serf_node_new(NULL);
@@ -253,7 +256,7 @@ TEST(an_answer_has_1024_bytes_at_most)
     buffer_init(&message, 2048);
     buffer_init(&error, 256);
     serf_node_add_peers(node, 3);
-    ask(node, &(struct serf_query_parameters){.name = span_text("q")});
+    start_query(node, &(struct serf_query_parameters){.name = span_text("q")});
     serf_node_run(node, SECONDS(1) / 100);
     struct query_response_message response = {.ltime = serf_node_last_sent(node, SERF_QUERY)->ltime,
                                               .id = serf_node_last_sent(node, SERF_QUERY)->id,

@@ -1,21 +1,21 @@
-/* What a member does with the queries of others (Serf specification, 5.2 to 5.5). */
+/* Tests how a member handles incoming queries (Serf specification, 5.2 to 5.5). */
 #include "unit_test.h"
 
 #include "serf_node.h"
 
-enum { ASKER = 99 };
+enum { ORIGINATOR = 99 };
 
-static struct serf_node *among(uint32_t last)
+static struct serf_node *node_with_peers(uint32_t last)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, last);
     return node;
 }
 
-/* By 10.0.0.99, which is no member. */
-static struct query_message question(void)
+/* Returns a query from 10.0.0.99, which is not a member. */
+static struct query_message sample_query(void)
 {
-    static const uint8_t address[4] = {10, 0, 0, ASKER};
+    static const uint8_t address[4] = {10, 0, 0, ORIGINATOR};
     return (struct query_message){.ltime = 5,
                                   .id = 77,
                                   .address = span_make(address, 4),
@@ -25,23 +25,23 @@ static struct query_message question(void)
                                   .name = span_text("q")};
 }
 
-static void hears(struct serf_node *node, const struct query_message *query)
+static void receive_query(struct serf_node *node, const struct query_message *query)
 {
     serf_node_receive(node, SERF_QUERY, &query_structure, query);
 }
 
-TEST(a_query_is_acknowledged_only_if_it_asks_for_that)
+TEST(query_is_acked_only_if_it_requests_an_ack)
 {
-    struct serf_node *node = among(4);
-    struct query_message query = question();
-    hears(node, &query);
+    struct serf_node *node = node_with_peers(4);
+    struct query_message query = sample_query();
+    receive_query(node, &query);
     assert_int_equal(node->sent_count, 0);
     query.id = 78;
     query.flags = QUERY_FLAG_ACK;
-    hears(node, &query);
+    receive_query(node, &query);
     assert_int_equal(node->sent_count, 1);
     const struct sent_serf_message *ack = serf_node_last_sent(node, SERF_QUERY_RESPONSE);
-    assert_int_equal(ack->to, ASKER);
+    assert_int_equal(ack->to, ORIGINATOR);
     assert_int_equal(ack->flags, QUERY_FLAG_ACK);
     assert_int_equal(ack->ltime, 5);
     assert_int_equal(ack->id, 78);
@@ -49,89 +49,90 @@ TEST(a_query_is_acknowledged_only_if_it_asks_for_that)
     serf_node_free(node);
 }
 
-TEST(an_answer_goes_to_whom_asked)
+TEST(response_is_sent_to_the_originator)
 {
-    struct serf_node *node = among(4);
-    struct query_message query = question();
+    struct serf_node *node = node_with_peers(4);
+    struct query_message query = sample_query();
     node->host->answer = "pong";
-    hears(node, &query);
+    receive_query(node, &query);
     assert_int_equal(node->sent_count, 1);
     const struct sent_serf_message *answer = serf_node_last_sent(node, SERF_QUERY_RESPONSE);
-    assert_int_equal(answer->to, ASKER);
+    assert_int_equal(answer->to, ORIGINATOR);
     assert_int_equal(answer->flags, 0);
     assert_int_equal(answer->ltime, 5);
     assert_int_equal(answer->id, 77);
     serf_node_free(node);
 }
 
-TEST(a_query_is_taken_up_and_passed_on_once)
+TEST(query_is_delivered_and_rebroadcast_once)
 {
     static const char line[] = "query q  from asker";
-    struct serf_node *node = among(4);
-    struct query_message query = question();
-    hears(node, &query);
+    struct serf_node *node = node_with_peers(4);
+    struct query_message query = sample_query();
+    receive_query(node, &query);
     serf_node_run(node, SECONDS(2));
     assert_true(serf_node_count_sent(node, SERF_QUERY, "q") > 0);
     node->sent_count = 0;
-    hears(node, &query);
+    receive_query(node, &query);
     serf_node_run(node, SECONDS(2));
     assert_int_equal(node->sent_count, 0);
     assert_int_equal(serf_node_count_events(node, line), 1);
     query.id = 78;
-    hears(node, &query);
+    receive_query(node, &query);
     assert_int_equal(serf_node_count_events(node, line), 2);
     query.ltime = 6;
     query.flags = QUERY_FLAG_NO_BROADCAST;
     serf_node_run(node, SECONDS(2));
     node->sent_count = 0;
-    hears(node, &query);
+    receive_query(node, &query);
     serf_node_run(node, SECONDS(2));
     assert_int_equal(serf_node_count_events(node, line), 3);
     assert_int_equal(node->sent_count, 0);
     serf_node_free(node);
 }
 
-TEST(a_reminder_is_answered_again_and_no_other_copy)
+TEST(retry_is_answered_again_but_a_duplicate_is_not)
 {
-    struct serf_node *node = among(4);
-    struct query_message query = question();
+    struct serf_node *node = node_with_peers(4);
+    struct query_message query = sample_query();
     query.flags = QUERY_FLAG_ACK | QUERY_FLAG_NO_BROADCAST;
     node->host->answer = "pong";
-    hears(node, &query);
-    hears(node, &query);
-    assert_int_equal(node->sent_count, 2); /* an ack and an answer */
+    receive_query(node, &query);
+    receive_query(node, &query);
+    assert_int_equal(node->sent_count, 2); /* one ack and one response */
     query.flags |= QUERY_FLAG_REMINDER;
-    hears(node, &query);
+    receive_query(node, &query);
     assert_int_equal(node->sent_count, 4);
     assert_int_equal(node->sent[2].flags, QUERY_FLAG_ACK);
     assert_int_equal(node->sent[3].flags, 0);
-    assert_int_equal(node->sent[3].to, ASKER);
+    assert_int_equal(node->sent[3].to, ORIGINATOR);
     assert_int_equal(serf_node_count_events(node, "query q  from asker"), 1);
     query.flags = QUERY_FLAG_REMINDER | QUERY_FLAG_NO_BROADCAST;
-    hears(node, &query);
-    assert_int_equal(node->sent_count, 5); /* the answer alone is asked for */
+    receive_query(node, &query);
+    assert_int_equal(node->sent_count, 5); /* This retry requests no ack. */
     serf_node_run(node, SECONDS(2));
-    hears(node, &query); /* nobody waits for it any more */
+    receive_query(node, &query); /* The query has expired. */
     assert_int_equal(node->sent_count, 5);
     serf_node_free(node);
 }
 
-TEST(answers_go_through_as_many_members_as_the_query_says)
+TEST(relay_factor_sets_the_number_of_relays)
 {
     for (uint8_t factor = 0; factor <= 4; factor++) {
-        struct serf_node *node = among(4);
-        struct query_message query = question();
+        struct serf_node *node = node_with_peers(4);
+        struct query_message query = sample_query();
         bool seen[5] = {false};
         query.flags = QUERY_FLAG_ACK | QUERY_FLAG_NO_BROADCAST;
         query.relay_factor = factor;
-        serf_node_receive_leave(node, "m4", 1, false); /* it has no time to help */
+        /* A leaving member is not used as a relay. */
+        serf_node_receive_leave(node, "m4", 1, false);
         serf_node_run(node, SECONDS(1));
         node->sent_count = 0;
-        hears(node, &query);
+        receive_query(node, &query);
         assert_int_equal(serf_node_count_sent(node, SERF_QUERY_RESPONSE, "m1"), 1);
-        /* More than there are others: none helps. */
-        uint32_t helpers = factor == 4 ? 0 : factor == 3 ? 2 : factor;
-        assert_int_equal(serf_node_count_sent(node, SERF_RELAY, NULL), helpers);
+        /* No relay is used if the factor exceeds the number of peers. */
+        uint32_t relays = factor == 4 ? 0 : factor == 3 ? 2 : factor;
+        assert_int_equal(serf_node_count_sent(node, SERF_RELAY, NULL), relays);
         for (uint32_t i = 0; i < node->sent_count; i++) {
             if (node->sent[i].type != SERF_RELAY)
                 continue;
@@ -143,13 +144,13 @@ TEST(answers_go_through_as_many_members_as_the_query_says)
     }
 }
 
-/* Those before protocol 5 would not understand it. */
-TEST(no_member_of_an_earlier_version_is_asked_to_help)
+/* Members older than protocol version 5 do not understand relay messages. */
+TEST(members_with_an_old_protocol_are_not_used_as_relays)
 {
     static const uint8_t versions[VERSIONS_SIZE] = {1, 4, 2, 2, 5, 5};
     static const uint8_t address[4] = {10, 0, 0, 3};
-    struct serf_node *node = among(4);
-    struct query_message query = question();
+    struct serf_node *node = node_with_peers(4);
+    struct query_message query = sample_query();
     struct alive_message alive = {.incarnation = 2,
                                   .node = span_text("m3"),
                                   .address = span_make(address, 4),
@@ -162,22 +163,22 @@ TEST(no_member_of_an_earlier_version_is_asked_to_help)
     buffer_fini(&bytes);
     query.flags = QUERY_FLAG_ACK;
     query.relay_factor = 3;
-    hears(node, &query);
+    receive_query(node, &query);
     assert_int_equal(serf_node_count_sent(node, SERF_RELAY, NULL), 2);
     for (uint32_t i = 0; i < node->sent_count; i++)
         assert_int_not_equal(node->sent[i].to, 3);
     serf_node_free(node);
 }
 
-TEST(a_query_may_be_answered_until_its_time_is_over)
+TEST(query_can_be_answered_until_its_deadline)
 {
-    struct serf_node *node = among(2);
-    struct query_message query = question();
+    struct serf_node *node = node_with_peers(2);
+    struct query_message query = sample_query();
     struct buffer error;
     buffer_init(&error, 256);
     for (uint32_t i = 1; i <= 2; i++) {
         query.id = i;
-        hears(node, &query);
+        receive_query(node, &query);
         serf_node_run(node, SECONDS(1) - (i == 1 ? NANOSECONDS_PER_MS : 0));
         assert_int_equal(serf_respond(node->serf, node->network->now, i, span_text("late"), &error),
                          i == 1);
@@ -186,26 +187,26 @@ TEST(a_query_may_be_answered_until_its_time_is_over)
     serf_node_free(node);
 }
 
-TEST(only_an_asker_that_wants_statuses_gets_them_and_only_without_an_answer)
+TEST(status_is_sent_only_on_request_and_only_without_a_response)
 {
-    struct serf_node *node = among(4);
-    struct query_message query = question();
+    struct serf_node *node = node_with_peers(4);
+    struct query_message query = sample_query();
     struct buffer error;
     buffer_init(&error, 256);
-    hears(node, &query);
+    receive_query(node, &query);
     serf_report_status(node->serf, node->network->now, 1, 3, span_text("full"));
     host_drain(node->network, node->host);
     assert_int_equal(node->sent_count, 0);
     query.id = 78;
     query.flags = QUERY_FLAG_STATUS;
-    hears(node, &query);
+    receive_query(node, &query);
     serf_report_status(node->serf, node->network->now, 2, 3, span_text("full"));
     host_drain(node->network, node->host);
     assert_int_equal(node->sent_count, 1);
-    assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->to, ASKER);
+    assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->to, ORIGINATOR);
     assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->flags, 0x308);
     query.flags |= QUERY_FLAG_REMINDER;
-    hears(node, &query);
+    receive_query(node, &query);
     assert_int_equal(node->sent_count, 2);
     assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->flags, 0x308);
     assert_true(serf_respond(node->serf, node->network->now, 2, span_text("late"), &error));
@@ -217,8 +218,8 @@ TEST(only_an_asker_that_wants_statuses_gets_them_and_only_without_an_answer)
     serf_node_free(node);
 }
 
-/* Also where other members have to pass it on. */
-TEST(of_a_long_output_the_end_comes_with_the_status)
+/* The output must also fit when the response is relayed. */
+TEST(status_carries_the_tail_of_long_output)
 {
     static uint8_t output[4000];
     memset(output, 'x', sizeof output);
@@ -227,11 +228,11 @@ TEST(of_a_long_output_the_end_comes_with_the_status)
         struct serf_config config = serf_node_config();
         config.query_response_size_limit = 300;
         struct serf_node *node = serf_node_new(&config);
-        struct query_message query = question();
+        struct query_message query = sample_query();
         serf_node_add_peers(node, 4);
         query.flags = QUERY_FLAG_STATUS | QUERY_FLAG_NO_BROADCAST;
         query.relay_factor = factor;
-        hears(node, &query);
+        receive_query(node, &query);
         serf_report_status(node->serf, node->network->now, 1, 1, span_make(output, sizeof output));
         host_drain(node->network, node->host);
         const struct sent_serf_message *sent = serf_node_last_sent(node, SERF_QUERY_RESPONSE);
@@ -239,7 +240,7 @@ TEST(of_a_long_output_the_end_comes_with_the_status)
         assert_memory_equal(sent->payload + sent->payload_size - 4, "xend", 4);
         assert_int_equal(serf_node_count_sent(node, SERF_RELAY, NULL), factor);
         query.id++;
-        hears(node, &query);
+        receive_query(node, &query);
         output[sizeof output - 20] = '\n';
         serf_report_status(node->serf, node->network->now, 2, 1, span_make(output, sizeof output));
         host_drain(node->network, node->host);
@@ -249,28 +250,28 @@ TEST(of_a_long_output_the_end_comes_with_the_status)
     }
 }
 
-TEST(no_query_is_open_for_more_than_an_hour)
+TEST(query_timeout_is_capped_at_one_hour)
 {
     static const struct {
         int64_t timeout;
         uint64_t open;
     } rows[] = {{-5, 0}, {0, 0}, {5, 5}, {INT64_MAX, SECONDS(3600)}};
-    struct serf_node *node = among(2);
-    struct query_message query = question();
+    struct serf_node *node = node_with_peers(2);
+    struct query_message query = sample_query();
     for (uint32_t i = 0; i < 4; i++) {
         query.id = i;
         query.timeout_ns = rows[i].timeout;
-        hears(node, &query);
+        receive_query(node, &query);
         assert_true(serf_query_deadline(node->serf, i + 1) == node->network->now + rows[i].open);
     }
     serf_node_free(node);
 }
 
-/* Anything else would let strangers send what they like from this member's address. */
-TEST(nothing_but_answers_is_passed_on_for_others)
+/* Relaying other types would let any sender emit arbitrary messages from this member's address. */
+TEST(only_query_responses_are_relayed)
 {
     static const uint8_t address[4] = {10, 0, 0, 8};
-    struct serf_node *node = among(2);
+    struct serf_node *node = node_with_peers(2);
     struct relay_address destination = {.address = span_make(address, 4), .port = 7946};
     struct query_response_message response = {.ltime = 5, .id = 6, .from = span_text("m2")};
     struct leave_intent leave = {.ltime = 5, .node = span_text("m2")};
@@ -291,7 +292,7 @@ TEST(nothing_but_answers_is_passed_on_for_others)
         host_deliver(node->network, node->host, buffer_span(&bytes));
         buffer_fini(&encoded);
         buffer_fini(&bytes);
-        assert_int_equal(node->sent_count, 1); /* the first one only */
+        assert_int_equal(node->sent_count, 1); /* Only the first message is relayed. */
     }
     assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->to, 8);
     assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->id, 6);

@@ -1,12 +1,12 @@
-/* Who is asked again for the response to a query, and whose responses count, while members come
- * (turnout.c). */
+/* Tests query retries: which pending responders are sent the query again, and whose responses count
+ * while members join. */
 #include "unit_test.h"
 
 #include "serf_node.h"
 
 #include <stdio.h>
 
-static struct serf_node *asking(uint32_t last)
+static struct serf_node *node_with_query(uint32_t last)
 {
     struct serf_query_parameters load = {.name = span_text("load"), .acknowledge = true};
     struct serf_node *node = serf_node_new(NULL);
@@ -21,7 +21,7 @@ static struct serf_node *asking(uint32_t last)
     return node;
 }
 
-static void reply(struct serf_node *node, uint32_t member, bool is_ack)
+static void receive_response(struct serf_node *node, uint32_t member, bool is_ack)
 {
     char name[16];
     snprintf(name, sizeof name, "m%u", member);
@@ -31,8 +31,8 @@ static void reply(struct serf_node *node, uint32_t member, bool is_ack)
     serf_node_receive(node, SERF_QUERY_RESPONSE, &query_response_structure, &response);
 }
 
-/* How often each member has been reminded. */
-static uint32_t count_reminders(const struct serf_node *node, uint32_t times[256])
+/* Stores the number of retries sent to each member in `times`, and returns the total. */
+static uint32_t count_retries(const struct serf_node *node, uint32_t times[256])
 {
     uint32_t count = 0;
     memset(times, 0, 256 * sizeof *times);
@@ -44,55 +44,56 @@ static uint32_t count_reminders(const struct serf_node *node, uint32_t times[256
     return count;
 }
 
-TEST(a_response_is_asked_for_again_where_most_have_sent_one)
+TEST(missing_responses_are_retried_if_most_members_responded)
 {
-    for (uint32_t answering = 4; answering <= 5; answering++) { /* with m1 these are 4 or 5 of 8 */
-        struct serf_node *node = asking(8);
+    for (uint32_t answering = 4; answering <= 5; answering++) { /* 4 or 5 of 8, including m1 */
+        struct serf_node *node = node_with_query(8);
         uint32_t times[256];
         for (uint32_t member = 2; member <= 8; member++)
-            reply(node, member, true);
+            receive_response(node, member, true);
         for (uint32_t member = 2; member <= answering; member++)
-            reply(node, member, false);
+            receive_response(node, member, false);
         serf_node_run(node, SECONDS(1));
-        assert_int_equal(count_reminders(node, times), answering == 5 ? 3 : 0);
+        assert_int_equal(count_retries(node, times), answering == 5 ? 3 : 0);
         for (uint32_t member = 6; member <= 8; member++)
             assert_int_equal(times[member], answering == 5);
         serf_node_free(node);
     }
 }
 
-TEST(a_reminder_goes_to_64_members_and_the_next_one_to_others)
+TEST(retry_goes_to_64_members_and_the_next_one_to_others)
 {
-    struct serf_node *node = asking(180);
+    struct serf_node *node = node_with_query(180);
     uint32_t times[256], reached = 0;
-    serf_node_run(node, SECONDS(3)); /* of 9.6 s, with three reminders */
-    assert_int_equal(count_reminders(node, times), 64);
+    serf_node_run(node, SECONDS(3)); /* The query lasts 9.6 s and has three retries. */
+    assert_int_equal(count_retries(node, times), 64);
     serf_node_run(node, SECONDS(5));
-    assert_int_equal(count_reminders(node, times), 3 * 64);
+    assert_int_equal(count_retries(node, times), 3 * 64);
     for (uint32_t member = 2; member <= 180; member++)
         reached += times[member] > 0;
     assert_true(reached > 64);
     serf_node_free(node);
 }
 
-TEST(nobody_who_is_gone_is_reminded)
+TEST(failed_and_left_members_get_no_retry)
 {
-    struct serf_node *node = asking(4);
+    struct serf_node *node = node_with_query(4);
     uint32_t times[256];
     serf_node_receive_dead(node, 2, 1, 4); /* failed */
     serf_node_receive_dead(node, 3, 1, 3); /* left */
     serf_node_run(node, SECONDS(1));
-    assert_int_equal(count_reminders(node, times), 1);
+    assert_int_equal(count_retries(node, times), 1);
     assert_int_equal(times[4], 1);
     serf_node_free(node);
 }
 
-TEST(a_query_lasts_its_time_although_all_have_responded)
+TEST(query_stays_open_until_its_timeout_after_all_responded)
 {
-    struct serf_node *node = asking(2);
-    reply(node, 2, true);
-    reply(node, 2, false);
-    serf_keys(node->serf, node->network->now, KEY_LIST, SPAN_EMPTY, 0); /* ends when all have */
+    struct serf_node *node = node_with_query(2);
+    receive_response(node, 2, true);
+    receive_response(node, 2, false);
+    /* Only key queries complete early. */
+    serf_keys(node->serf, node->network->now, KEY_LIST, SPAN_EMPTY, 0);
     serf_node_run(node, SECONDS(3));
     assert_null(strstr(buffer_text(&node->host->answers), "done"));
     serf_node_run(node, SECONDS(1));
@@ -100,13 +101,13 @@ TEST(a_query_lasts_its_time_although_all_have_responded)
     serf_node_free(node);
 }
 
-TEST(all_that_come_meanwhile_may_respond)
+TEST(members_that_join_during_a_query_may_respond)
 {
-    struct serf_node *node = asking(2);
+    struct serf_node *node = node_with_query(2);
     for (uint32_t member = 3; member <= 19; member++)
         serf_node_receive_alive(node, member, 1);
     for (uint32_t member = 2; member <= 19; member++)
-        reply(node, member, false);
+        receive_response(node, member, false);
     assert_non_null(strstr(buffer_text(&node->host->answers), "answer 1 m19 \n"));
     serf_node_free(node);
 }

@@ -1,10 +1,10 @@
-/* When a member records what must survive a restart, and what its next instance makes of the clocks
- * (Serf specification, 8.1 and 8.2). */
+/* Tests when a member writes snapshot records, and how its next instance restores the clocks (Serf
+ * specification, 8.1 and 8.2). */
 #include "unit_test.h"
 
 #include "serf_node.h"
 
-static struct serf_node *recording(void)
+static struct serf_node *recording_node(void)
 {
     struct serf_config config = serf_node_config();
     config.record = true;
@@ -16,7 +16,7 @@ static bool has_recorded(struct serf_node *node, const char *line)
     return strstr(buffer_text(&node->host->snapshot), line) != NULL;
 }
 
-static void restarts(struct serf_node *node)
+static void restart(struct serf_node *node)
 {
     struct serf_config config = serf_node_config();
     config.record = true;
@@ -24,9 +24,9 @@ static void restarts(struct serf_node *node)
     node->serf = network_start(node->network, 0, "m1", &config)->serf;
 }
 
-TEST(the_member_clock_is_recorded_half_a_second_after_it_has_moved)
+TEST(member_clock_is_recorded_half_a_second_after_it_advances)
 {
-    struct serf_node *node = recording();
+    struct serf_node *node = recording_node();
     serf_node_run(node, SECONDS(1));
     serf_node_receive_join(node, "m2", 40);
     serf_node_receive_join(node, "m2", 41);
@@ -41,9 +41,9 @@ TEST(the_member_clock_is_recorded_half_a_second_after_it_has_moved)
     serf_node_free(node);
 }
 
-TEST(a_member_that_stops_records_its_clock_immediately)
+TEST(clock_is_recorded_immediately_on_shutdown)
 {
-    struct serf_node *node = recording();
+    struct serf_node *node = recording_node();
     serf_node_receive_join(node, "m2", 41);
     serf_record_clock(node->serf, node->network->now);
     host_drain(node->network, node->host);
@@ -51,15 +51,15 @@ TEST(a_member_that_stops_records_its_clock_immediately)
     serf_node_free(node);
 }
 
-TEST(after_a_restart_the_clocks_go_on_and_nothing_comes_twice)
+TEST(restart_restores_the_clocks_and_redelivers_nothing)
 {
-    struct serf_node *node = recording();
+    struct serf_node *node = recording_node();
     struct serf_stats stats;
     serf_node_receive_join(node, "m2", 41);
     serf_node_receive_event(node, "e", "", 60);
     serf_node_receive_query(node, 1, 70);
     serf_node_run(node, SECONDS(1));
-    restarts(node);
+    restart(node);
     serf_stats(node->serf, &stats);
     assert_int_equal(stats.member_time, 42);
     assert_int_equal(stats.event_time, 61);
@@ -76,9 +76,9 @@ TEST(after_a_restart_the_clocks_go_on_and_nothing_comes_twice)
     serf_node_free(node);
 }
 
-/* A host writes them before the application has seen what they are about: a crash right after that
- * would have it delivered twice. */
-TEST(what_was_delivered_and_a_leave_are_urgent)
+/* The driver writes urgent records before the application sees the event. Otherwise a crash at that
+ * point would deliver the event twice. */
+TEST(delivery_and_leave_records_are_urgent)
 {
     struct serf_config config = serf_node_config();
     config.record = true;
@@ -110,7 +110,7 @@ TEST(what_was_delivered_and_a_leave_are_urgent)
     serf_node_free(node);
 }
 
-TEST(of_a_coalesced_event_it_is_reported_that_it_was)
+TEST(delivered_event_keeps_its_coalesce_flag)
 {
     struct serf_config config = serf_node_config();
     config.user_coalesce_period = config.user_quiescent_period = SECONDS(1);
