@@ -1,5 +1,6 @@
 foreach name : [
     'test_overlay',
+    'test_overlay_repair',
     'test_queues',
     'test_user_events_awaited',
     'test_user_events_gaps',
