@@ -40,7 +40,8 @@ static void apply_log_level(struct agent *agent, const struct agent_config *fres
 static void apply_handlers(struct agent *agent, const struct agent_config *fresh)
 {
     struct event_handlers_settings settings = {&fresh->event_handlers, fresh->handler_concurrency,
-                                               fresh->handler_timeout, fresh->handler_dir};
+                                               fresh->handler_timeout, fresh->handler_dir,
+                                               fresh->hide_failed_query_output};
     BUFFER(error, 256);
     if (!event_handlers_set(agent->handlers, &settings, &error))
         agent_log_alarm(agent->log, LOG_LEVEL_ERR, "Failed to replace the event handlers: %s",

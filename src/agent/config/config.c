@@ -52,6 +52,8 @@ const struct config_key config_keys[] = {
         RELOAD_APPLIES, .initial = 1, .smallest = 1, .largest = HANDLER_CONCURRENCY_MAX, .unit = "scripts"),
     KEY("handler_timeout", "handler-timeout", CONFIG_DURATION, handler_timeout, RELOAD_APPLIES,
         .largest = INT64_MAX),
+    KEY("hide_failed_query_output", "hide-failed-query-output", CONFIG_BOOL,
+        hide_failed_query_output, RELOAD_APPLIES),
     KEY("start_join", "join", CONFIG_LIST, start_join, RELOAD_RESTART, .addresses = true),
     KEY("replay_on_join", "replay", CONFIG_BOOL, replay_on_join, RELOAD_RESTART),
     KEY("retry_join", "retry-join", CONFIG_LIST, retry_join, RELOAD_APPLIES, .addresses = true),
@@ -169,6 +171,8 @@ const char agent_help[] =
     "                            member-failed or user-deploy.\n"
     "  -handler-concurrency=1    Number of event handlers that can run at the same time.\n"
     "  -handler-timeout=DURATION Stop an event handler that runs longer. Default: off.\n"
+    "  -hide-failed-query-output  Send only the exit status of a query handler that fails,\n"
+    "                            and not its output.\n"
     "  -join=ADDRESS             Address to join at the start. The agent exits if none can be\n"
     "                            joined. Repeatable.\n"
     "  -retry-join=ADDRESS       Address to join in the background, until a member answers.\n"

@@ -52,6 +52,7 @@ struct agent_config {
     char *handler_dir;
     int64_t handler_concurrency;
     int64_t handler_timeout; /* 0: none */
+    bool hide_failed_query_output;
     struct text_list start_join;
     bool replay_on_join;
     struct text_list retry_join;

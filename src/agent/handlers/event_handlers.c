@@ -22,7 +22,7 @@
 #define HANG_AFTER_NS      (60 * NANOSECONDS_PER_S)
 
 struct event_handlers {
-    struct event_handlers_config config;
+    struct handler_context shared;
     struct handler_queue *queue;
     struct handler_process *processes;
     size_t running;
@@ -49,20 +49,20 @@ static void log_drops(const struct event_handlers *handlers, const struct handle
     uint64_t queries = now->dropped_queries - before->dropped_queries;
     uint64_t late = now->late_queries - before->late_queries;
     if (user + queries > 0)
-        agent_log_printf(handlers->config.log, LOG_LEVEL_WARN,
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN,
                          "agent: Event handlers are too slow: dropped the oldest %" PRIu64
                          " user events and %" PRIu64 " queries (%" PRIu64
                          " in all); at most %d events wait for a handler",
                          user, queries, now->dropped_user_events + now->dropped_queries,
                          HANDLER_QUEUE_EVENTS_MAX);
     if (late > 0)
-        agent_log_printf(handlers->config.log, LOG_LEVEL_WARN,
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN,
                          "agent: Event handlers are too slow: %" PRIu64
                          " queries were past their deadline before their handler could run "
                          "(%" PRIu64 " in all)",
                          late, now->late_queries);
     if (now->lost > before->lost)
-        agent_log_printf(handlers->config.log, LOG_LEVEL_ERR,
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_ERR,
                          "agent: Out of memory: %" PRIu64 " events reached no handler",
                          now->lost - before->lost);
 }
@@ -96,14 +96,14 @@ size_t event_handlers_blocked(const struct event_handlers *handlers)
 {
     const struct handler_process *process = longest_running(handlers);
     bool hangs = process && !process->requested_shutdown &&
-                 loop_now() - process->began >= handlers->config.hang_after;
+                 loop_now() - process->began >= handlers->shared.config.hang_after;
     return hangs ? handler_queue_waiting(handlers->queue) : 0;
 }
 
 /* Looks again when a script may have to be named, and after `hang_after` at the latest. */
 static void set_hang_timer(struct event_handlers *handlers)
 {
-    uint64_t now = loop_now(), next = now + handlers->config.hang_after;
+    uint64_t now = loop_now(), next = now + handlers->shared.config.hang_after;
     for (const struct handler_process *process = handlers->processes; process;
          process = process->next)
         if (process->report_at > now && process->report_at < next)
@@ -121,12 +121,12 @@ static void report_hanging(void *context)
         return;
     if (waiting > 0 && loop_now() >= process->report_at) {
         uint64_t seconds = (loop_now() - process->began) / NANOSECONDS_PER_S;
-        agent_log_printf(handlers->config.log, LOG_LEVEL_WARN,
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN,
                          "agent: Script '%s' has not ended for %s, and others wait (%zu so far); "
                          "end it by `kill -- -%d`, and set handler_timeout",
                          process->script, DURATION_TEXT((int64_t)(seconds * NANOSECONDS_PER_S)),
                          waiting, (int)invocation_group(process->invocation));
-        process->report_at = 2 * loop_now() - process->began + handlers->config.hang_after;
+        process->report_at = 2 * loop_now() - process->began + handlers->shared.config.hang_after;
     }
     set_hang_timer(handlers);
 }
@@ -152,7 +152,7 @@ static void wait_for_room(struct event_handlers *handlers, const struct handler_
                           int shortage)
 {
     if (!handlers->shortage_told)
-        agent_log_printf(handlers->config.log, LOG_LEVEL_ERR,
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_ERR,
                          "agent: No script can be started now: %s; trying '%s' again every second",
                          system_error_text(shortage), run->script);
     handlers->shortage_told = true;
@@ -164,7 +164,7 @@ static void run_one(struct event_handlers *handlers, const struct handler_run *r
 {
     int shortage;
     struct handler_process *process = handler_process_start(
-        &handlers->config, run, handlers->time_limit, on_ended, handlers, &shortage);
+        &handlers->shared, run, handlers->time_limit, on_ended, handlers, &shortage);
     if (shortage != 0) {
         wait_for_room(handlers, run, shortage);
         return;
@@ -176,7 +176,7 @@ static void run_one(struct event_handlers *handlers, const struct handler_run *r
     }
     LIST_ADD(handlers->processes, process);
     handlers->running++;
-    process->report_at = process->began + handlers->config.hang_after;
+    process->report_at = process->began + handlers->shared.config.hang_after;
     if (!timer_armed(&handlers->hang_timer.timer))
         set_hang_timer(handlers);
 }
@@ -220,9 +220,9 @@ struct event_handlers *event_handlers_new(const struct event_handlers_config *co
     struct event_handlers *handlers = calloc(1, sizeof(*handlers));
     if (!handlers)
         return NULL;
-    *handlers = (struct event_handlers){.config = *config, .concurrency = 1};
+    *handlers = (struct event_handlers){.shared.config = *config, .concurrency = 1};
     if (config->hang_after == 0)
-        handlers->config.hang_after = HANG_AFTER_NS;
+        handlers->shared.config.hang_after = HANG_AFTER_NS;
     handlers->queue = handler_queue_new();
     if (handlers->queue && loop_timer_init(&handlers->shortage, config->loop, work, handlers) &&
         loop_timer_init(&handlers->drop_timer, config->loop, report_drops, handlers) &&
@@ -270,6 +270,7 @@ bool event_handlers_set(struct event_handlers *handlers,
     if (!set_all(handlers, settings, error))
         return false;
     handlers->concurrency = settings->concurrency > 0 ? (size_t)settings->concurrency : 1;
+    handlers->shared.hide_failed_output = settings->hide_failed_output;
     handlers->time_limit = settings->time_limit > 0 ? (uint64_t)settings->time_limit : 0;
     loop_defer(&handlers->work);
     return true;
@@ -313,7 +314,7 @@ static void give_up_on(struct event_handlers *handlers, struct handler_process *
 {
     handler_queue_give_up(process->handler);
     invocation_lift_limit(process->invocation);
-    agent_log_printf(handlers->config.log, LOG_LEVEL_INFO,
+    agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,
                      "agent: Script '%s' asked for the agent's end and is not waited for",
                      process->script);
 }
@@ -322,8 +323,8 @@ static void give_up_on(struct event_handlers *handlers, struct handler_process *
 static void settle(struct event_handlers *handlers, struct handler_process *process)
 {
     if (is_waited_for(handlers, process)) {
-        agent_log_printf(handlers->config.log, LOG_LEVEL_INFO, "agent: Waiting for script '%s'",
-                         process->script);
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,
+                         "agent: Waiting for script '%s'", process->script);
         return;
     }
     handlers->concurrency++;
@@ -396,7 +397,7 @@ size_t event_handlers_log_running(const struct event_handlers *handlers)
          process = process->next) {
         if (!is_waited_for(handlers, process))
             continue;
-        agent_log_printf(handlers->config.log, LOG_LEVEL_WARN,
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN,
                          "agent: Script '%s' still runs and is left to itself", process->script);
         count++;
     }
@@ -418,13 +419,13 @@ void event_handlers_abandon_pending(struct event_handlers *handlers,
     size_t lost = count - kept - kept_members + handler_queue_waiting(handlers->queue);
     static const char again[] = "that waited for their scripts come again at the next start";
     if (kept > 0)
-        agent_log_printf(handlers->config.log, LOG_LEVEL_INFO, "agent: %zu user events %s", kept,
-                         again);
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO, "agent: %zu user events %s",
+                         kept, again);
     if (kept_members > 0)
-        agent_log_printf(handlers->config.log, LOG_LEVEL_INFO, "agent: %zu changes of members %s",
-                         kept_members, again);
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,
+                         "agent: %zu changes of members %s", kept_members, again);
     if (lost > 0)
-        agent_log_printf(handlers->config.log, LOG_LEVEL_WARN,
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN,
                          "agent: %zu events that waited for their scripts are lost", lost);
 }
 

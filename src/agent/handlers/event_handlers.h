@@ -30,9 +30,10 @@ struct event_handlers_config {
 
 struct event_handlers_settings {
     const struct text_list *handlers;
-    int64_t concurrency;   /* handlers that run side by side, each of them one event at a time */
-    int64_t time_limit;    /* nanoseconds; 0: none */
-    const char *directory; /* of further handlers, after the others: handler_spec.h; NULL: none */
+    int64_t concurrency;     /* handlers that run side by side, each of them one event at a time */
+    int64_t time_limit;      /* nanoseconds; 0: none */
+    const char *directory;   /* of further handlers, after the others: handler_spec.h; NULL: none */
+    bool hide_failed_output; /* report only the exit status of a failed query handler */
 };
 
 /* Begins without handlers. NULL when memory is out. */

@@ -14,21 +14,21 @@
 static void on_slow(void *context)
 {
     struct handler_process *process = context;
-    agent_log_printf(process->config->log, LOG_LEVEL_WARN,
+    agent_log_printf(process->shared->config.log, LOG_LEVEL_WARN,
                      "agent: Script '%s' slow, execution exceeding 1s", process->script);
 }
 
 static void on_overdue(void *context)
 {
     struct handler_process *process = context;
-    agent_log_printf(process->config->log, LOG_LEVEL_WARN,
+    agent_log_printf(process->shared->config.log, LOG_LEVEL_WARN,
                      "agent: Script '%s' runs longer than handler_timeout (%s), stopping it",
                      process->script, DURATION_TEXT((int64_t)process->time_limit));
 }
 
 static void respond(struct handler_process *process, struct span output)
 {
-    const struct event_handlers_config *config = process->config;
+    const struct event_handlers_config *config = &process->shared->config;
     BUFFER(error, 1024);
     if (!config->respond(config->context, process->event->query, output, &error))
         agent_log_printf(config->log, LOG_LEVEL_WARN,
@@ -40,7 +40,7 @@ static void respond(struct handler_process *process, struct span output)
 static void take_query_result(struct handler_process *process,
                               const struct invocation_result *result)
 {
-    const struct event_handlers_config *config = process->config;
+    const struct event_handlers_config *config = &process->shared->config;
     struct handler_event *event = process->event;
     if (result->status == 0 && result->output.size > 0)
         respond(process, result->output);
@@ -49,9 +49,11 @@ static void take_query_result(struct handler_process *process,
         buffer_reset(&event->output);
         buffer_append_span(&event->output, result->output);
     }
-    if (event->references == 1)
-        config->report_status(config->context, event->query, event->status,
-                              buffer_span(&event->output));
+    if (event->references > 1)
+        return;
+    bool hidden = event->status != 0 && process->shared->hide_failed_output;
+    config->report_status(config->context, event->query, event->status,
+                          hidden ? SPAN_EMPTY : buffer_span(&event->output));
 }
 
 static void log_failure(const struct event_handlers_config *config, const char *script,
@@ -63,7 +65,7 @@ static void log_failure(const struct event_handlers_config *config, const char *
 
 static void log_result(struct handler_process *process, const struct invocation_result *result)
 {
-    struct agent_log *log = process->config->log;
+    struct agent_log *log = process->shared->config.log;
     struct span output = result->output;
     if (result->input_error)
         agent_log_printf(log, LOG_LEVEL_ERR, "Error writing payload: %s", result->input_error);
@@ -82,10 +84,10 @@ static void on_ended(void *context, const struct invocation_result *result)
 {
     struct handler_process *process = context;
     log_result(process, result);
-    agent_metrics_script_ran(process->config->metrics, span_text(process->script),
+    agent_metrics_script_ran(process->shared->config.metrics, span_text(process->script),
                              loop_now() - process->began, result->status == 0);
     if (result->status != 0)
-        log_failure(process->config, process->script, result->ending);
+        log_failure(&process->shared->config, process->script, result->ending);
     if (process->event->key.subject == EVENT_QUERY)
         take_query_result(process, result);
     process->invocation = NULL; /* it frees itself */
@@ -101,7 +103,7 @@ static int shortage_in(int reason)
 
 static bool start(struct handler_process *process, struct buffer *error, int *shortage)
 {
-    const struct event_handlers_config *config = process->config;
+    const struct event_handlers_config *config = &process->shared->config;
     if (!process->script) {
         *shortage = ENOMEM;
         return false;
@@ -131,7 +133,7 @@ static bool start(struct handler_process *process, struct buffer *error, int *sh
 }
 
 struct handler_process *handler_process_start(
-    const struct event_handlers_config *config, const struct handler_run *run, uint64_t time_limit,
+    const struct handler_context *shared, const struct handler_run *run, uint64_t time_limit,
     void (*ended)(void *context, struct handler_process *process), void *context, int *shortage)
 {
     *shortage = 0;
@@ -141,7 +143,7 @@ struct handler_process *handler_process_start(
         return NULL;
     }
     *process = (struct handler_process){
-        .config = config,
+        .shared = shared,
         .handler = run->handler,
         .event = run->event,
         .script = strdup(run->script),
@@ -155,7 +157,7 @@ struct handler_process *handler_process_start(
     if (*shortage != 0) {
         handler_event_hold(run->event);
     } else if (!started) {
-        log_failure(config, run->script, buffer_text(&error));
+        log_failure(&shared->config, run->script, buffer_text(&error));
         if (run->event->key.subject == EVENT_QUERY)
             take_query_result(
                 process, /* as of a shell that does not find a command */

@@ -6,9 +6,15 @@
 #include "handler_queue.h"
 #include "invoke.h"
 
+/* What all handler processes share. The owner may change `hide_failed_output` while they run. */
+struct handler_context {
+    struct event_handlers_config config;
+    bool hide_failed_output; /* see struct event_handlers_settings */
+};
+
 struct handler_process {
     struct handler_process *next, **link; /* the owner's */
-    const struct event_handlers_config *config;
+    const struct handler_context *shared;
     struct handler *handler;
     struct handler_event *event; /* a reference */
     char *script;                /* owned, since a reload may take the handler away */
@@ -26,7 +32,7 @@ struct handler_process {
  * system's error number: there is no room for another process now, and the event is still the run's.
  */
 struct handler_process *handler_process_start(
-    const struct event_handlers_config *config, const struct handler_run *run, uint64_t time_limit,
+    const struct handler_context *shared, const struct handler_run *run, uint64_t time_limit,
     void (*ended)(void *context, struct handler_process *process), void *context, int *shortage);
 
 /* A script that runs is left to itself: it can still write. */

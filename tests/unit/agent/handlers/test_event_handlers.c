@@ -116,7 +116,7 @@ static void set(const char **texts, int64_t concurrency)
     struct text_list list = {.values = (char **)texts};
     while (texts[list.count])
         list.count++;
-    struct event_handlers_settings settings = {&list, concurrency, 0, NULL};
+    struct event_handlers_settings settings = {&list, concurrency, 0, NULL, false};
     assert_true(event_handlers_set(handlers, &settings, &error));
 }
 
