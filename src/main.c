@@ -24,7 +24,8 @@ static void open_closed_streams(void)
 static int run_agent(int argc, char **argv)
 {
     if (argc > 1 && argv[1][0] != '-')
-        advise("\"%s\" and all after it are ignored: the agent takes only options", argv[1]);
+        advise("\"%s\" and all after it are ignored: the agent takes only options",
+               agent_config_quotable_argument(argv[1]));
     return agent_main(argc, argv);
 }
 

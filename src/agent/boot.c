@@ -8,61 +8,14 @@
 #include "address_text.h"
 #include "agent.h"
 #include "agent_address.h"
+#include "boot_log.h"
 #include "config.h"
 #include "files.h"
+#include "log.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <unistd.h>
-
-enum { BOOT_OUTPUT_MAX = 4 * 1024 * 1024, RULE_WIDTH = 70 };
-
-static const char mask[] = "********";
-
-/* --- printing --- */
-
-static bool is_secret(struct span name)
-{
-    static const char *const words[] = {"auth", "encrypt", "key", "password", "secret", "token"};
-    for (size_t w = 0; w < sizeof(words) / sizeof(words[0]); w++) {
-        size_t size = strlen(words[w]);
-        for (size_t i = 0; i + size <= name.size; i++)
-            if (strncasecmp((const char *)name.data + i, words[w], size) == 0)
-                return true;
-    }
-    return false;
-}
-
-static void append_printable(struct buffer *out, struct span text)
-{
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t c = text.data[i];
-        if (c == '\n')
-            buffer_append_text(out, "\\n");
-        else if (c < 0x20 || c == 0x7f)
-            buffer_printf(out, "\\x%02x", c);
-        else
-            buffer_append_u8(out, c);
-    }
-}
-
-void boot_print_environment(struct buffer *out, char *const *environment)
-{
-    for (; *environment; environment++) {
-        struct span variable = span_text(*environment);
-        const char *equals = strchr(*environment, '=');
-        struct span name =
-            equals ? span_make(*environment, (size_t)(equals - *environment)) : variable;
-        if (equals && equals[1] && is_secret(name)) {
-            append_printable(out, name);
-            buffer_printf(out, "=%s", mask);
-        } else {
-            append_printable(out, variable);
-        }
-        buffer_append_u8(out, '\n');
-    }
-}
 
 /* What follows the name in "-NAME", "--NAME" or "-NAME=VALUE"; NULL: the word is another one. */
 static const char *after_flag(const char *word, const char *name)
@@ -71,25 +24,6 @@ static const char *after_flag(const char *word, const char *name)
     const char *rest = word + dashes + size;
     bool same = (dashes == 1 || dashes == 2) && strncmp(word + dashes, name, size) == 0;
     return same && (*rest == '\0' || *rest == '=') ? rest : NULL;
-}
-
-/* "-encrypt" is followed by the key, "-encrypt=..." holds it. */
-void boot_print_arguments(struct buffer *out, int count, char *const *words)
-{
-    buffer_append_text(out, "serf: starting args(");
-    for (int i = 0; i < count; i++) {
-        const char *before = i > 0 ? after_flag(words[i - 1], "encrypt") : NULL;
-        const char *key = after_flag(words[i], "encrypt");
-        if (i > 0)
-            buffer_append_u8(out, ' ');
-        if (before && !*before)
-            buffer_append_text(out, mask);
-        else if (key && *key)
-            buffer_printf(out, "%.*s=%s", (int)(key - words[i]), words[i], mask);
-        else
-            append_printable(out, span_text(words[i]));
-    }
-    buffer_append_text(out, ")\n");
 }
 
 /* --- arguments --- */
@@ -135,17 +69,18 @@ static bool config_is_named(int argc, char **argv)
     return false;
 }
 
-/* Whether no address to join is configured. If that can't be read, the agent reports it. */
-static bool wants_address(const struct boot_arguments *arguments)
+/* Loads the configuration that the arguments describe so far. If it is invalid, nothing is added
+ * and the agent reports the error. */
+static void apply_configuration(struct boot_arguments *arguments)
 {
     struct agent_config config;
-    bool wanted = false;
-    if (agent_config_load(&config, arguments->count, arguments->words, IGNORED_ERROR) ==
-        CONFIG_OK) {
-        wanted = config.start_join.count == 0 && config.retry_join.count == 0;
-        agent_config_fini(&config);
-    }
-    return wanted;
+    if (agent_config_load(&config, arguments->count, arguments->words, IGNORED_ERROR) != CONFIG_OK)
+        return;
+    if (config.start_join.count == 0 && config.retry_join.count == 0)
+        arguments->address = environment_address();
+    arguments->json_log =
+        !config.check_only && agent_config_word(&config, "log_format") == LOG_FORMAT_JSON;
+    agent_config_fini(&config);
 }
 
 static void add_word(struct boot_arguments *arguments, const char *word)
@@ -181,8 +116,7 @@ bool boot_arguments_make(struct boot_arguments *arguments, int argc, char **argv
     int position = arguments->count;
     for (int i = 1; i < argc; i++)
         add_word(arguments, argv[i]);
-    if (wants_address(arguments))
-        arguments->address = environment_address();
+    apply_configuration(arguments);
     if (arguments->address)
         add_address(arguments, position);
     return true;
@@ -196,13 +130,6 @@ void boot_arguments_fini(struct boot_arguments *arguments)
 }
 
 /* --- the start --- */
-
-static void append_rule(struct buffer *out)
-{
-    for (int i = 0; i < RULE_WIDTH; i++)
-        buffer_append_u8(out, '=');
-    buffer_append_u8(out, '\n');
-}
 
 bool boot_is_agent(int *argc, char ***argv)
 {
@@ -223,13 +150,7 @@ int boot_main(int argc, char **argv)
         fprintf(stderr, "boot: out of memory\n");
         return 1;
     }
-    BUFFER(out, BOOT_OUTPUT_MAX);
-    append_rule(&out);
-    boot_print_environment(&out, environ);
-    append_rule(&out);
-    boot_print_arguments(&out, arguments.count, arguments.words);
-    fwrite(out.data, 1, out.size, stdout);
-    fflush(stdout);
+    boot_log_start(environ, arguments.count, arguments.words, arguments.json_log);
     int status = agent_main(arguments.count, arguments.words);
     boot_arguments_fini(&arguments);
     return status;

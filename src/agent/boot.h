@@ -1,42 +1,39 @@
-/* The entry point of the container image: what the binary does when it is started as `boot`. */
+/* The entry point of the container image: what the binary does when it is run under the name
+ * `boot`. It derives the agent's arguments from the container's environment, logs them, and then
+ * runs the agent. */
 #ifndef AGENT_BOOT_H
 #define AGENT_BOOT_H
 
-#include "buffer.h"
+#include <stdbool.h>
 
-/* People type `run IMAGE -node x`, `run IMAGE agent -node x` and `run IMAGE serf agent -node x`.
- * Removes "serf" and "agent" from the arguments. False if they name another command of `serf`, such as
- * "keygen". */
+/* Returns whether the arguments ask for the agent rather than another command, such as "keygen".
+ * `run IMAGE -node x`, `run IMAGE agent -node x` and `run IMAGE serf agent -node x` all do. Removes
+ * a leading "serf" and "agent" from the arguments. */
 bool boot_is_agent(int *argc, char ***argv);
 
-/* Prints a ruled line, the environment, a ruled line and "serf: starting args(...)", and becomes
- * the agent, in this very process, so that signals reach it as process 1. The words behind argv[0]
- * are flags for the agent. */
+/* Logs the environment and the arguments (boot_log.h), then runs the agent in this process, so that
+ * it receives the signals sent to PID 1. argv[1..] are the agent's flags. Returns its exit
+ * status. */
 int boot_main(int argc, char **argv);
-
-/* --- what it makes of its environment --- */
 
 enum { BOOT_ADDED_ARGUMENTS_MAX = 5 };
 
 struct boot_arguments {
-    char **words;  /* owned array that ends in NULL; words are borrowed, but for `address` */
-    int count;     /* words[0] is "agent" */
-    char *address; /* owned: the -retry-join that was added; NULL when none was */
+    char **words;  /* an owned, NULL-terminated array of borrowed strings; words[0] is "agent" */
+    int count;     /* of words */
+    char *address; /* owned: the value of the added -retry-join, or NULL */
+    bool json_log; /* the resulting configuration has log_format=json */
 };
 
-/* The agent's arguments: -config-dir with $SERF_CONFDIR (or /etc/serf) when no configuration is
- * named and the directory exists; the words of argv; -retry-join with what the environment names
- * as the cluster when neither flags nor environment nor files hold an address. False when memory is
- * out. */
+/* Builds the agent's command line from these parts, in this order:
+ *
+ * - -config-dir with $SERF_CONFDIR (default /etc/serf), if that directory exists and argv names no
+ *   configuration;
+ * - -retry-join with the seed address from the environment, if no flag, variable or file has one;
+ * - argv[1..]. The user's words come last because a stray one ends the flags.
+ *
+ * Returns false if memory runs out. Otherwise the caller calls boot_arguments_fini. */
 bool boot_arguments_make(struct boot_arguments *arguments, int argc, char **argv);
 void boot_arguments_fini(struct boot_arguments *arguments);
-
-/* Appends "NAME=value" and a newline for each variable; values of variables whose names speak of
- * keys, encryption, secrets, tokens, passwords or authentication are masked, control characters
- * escaped. */
-void boot_print_environment(struct buffer *out, char *const *environment);
-
-/* Appends "serf: starting args(...)" and a newline; the encryption key is masked. */
-void boot_print_arguments(struct buffer *out, int count, char *const *words);
 
 #endif

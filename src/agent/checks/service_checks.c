@@ -3,6 +3,7 @@
 #include "agent_state.h"
 #include "handler_event.h"
 #include "invoke.h"
+#include "log_redact.h"
 #include "tcp.h"
 
 #include <stdio.h>
@@ -163,16 +164,21 @@ static bool find_service(struct check *check, struct buffer *error)
 {
     bool http = strncmp(check->command, "http://", 7) == 0;
     size_t first_word = strcspn(check->command, " \t\n");
+    size_t before_query = strcspn(check->command, "?"); /* a query often carries a token */
     if (first_word == 0)
         return buffer_refuse(error, "write tcp://HOST:PORT, http://HOST/PATH or a command");
     if (!http && strncmp(check->command, "tcp://", 6) != 0)
         return !memmem(check->command, first_word, "://", 3) ||
                buffer_refuse(error,
                              "only http:// and tcp:// are known; write a command such as "
-                             "'curl -fs %s'",
-                             check->command);
+                             "'curl -fs %.*s%s'",
+                             (int)before_query, check->command,
+                             check->command[before_query] ? "?" LOG_MASK : "");
     const char *host = check->command + (http ? 7 : 6), *path = host + strcspn(host, "/");
     char text[256];
+    if (memchr(host, '@', strcspn(host, http ? "/" : "")))
+        return buffer_refuse(error,
+                             "its URL has credentials, which only a command such as curl can send");
     if (snprintf(text, sizeof text, "%.*s", (int)(path - host), host) >= (int)sizeof text)
         return buffer_refuse(error, "its address is too long");
     check->path = http ? path : NULL;

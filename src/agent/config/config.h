@@ -141,6 +141,7 @@ struct config_key {
     bool flag_is_opposite;     /* the flag set to true makes the key false */
     bool word;                 /* white space and quotes around the string are no part of it */
     bool secret;    /* never printed or told to handlers; may be in a file (SERF_AGENT_..._FILE) */
+    bool commands;  /* holds command lines, which may contain credentials, so boot masks it */
     bool addresses; /* a list of those */
     /* Of a string that is one of a few words: all of them, NULL last, and an error about another text,
      * which stands between the two. */
@@ -202,6 +203,25 @@ void agent_config_environment_notices(char *const *environment, config_notice *n
 /* Whether this variable, "NAME=value", holds a secret of the agent, or was meant to, under the name of a
  * flag. Event handlers do not get it. */
 bool agent_config_variable_is_secret(const char *variable);
+
+/* Returns whether this variable, "NAME=value", is a setting whose value may be logged: a known key
+ * that is neither `secret` nor `commands`, or a tag. */
+bool agent_config_variable_is_loggable(const char *variable);
+
+/* The characters that can occur in the name of a flag. */
+#define CONFIG_FLAG_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+
+struct config_flag_traits {
+    bool takes_value; /* without "=", the next argument is its value */
+    bool loggable;    /* its value cannot be a secret */
+};
+
+/* Describes the flag with this name, given without dashes. An unknown flag has neither trait. */
+struct config_flag_traits agent_config_flag_traits(struct span name);
+
+/* Returns an ignored argument in a form that a warning may quote: the argument itself, or a mask if
+ * it has the form of an encryption key, as in "-encrypt= KEY". */
+const char *agent_config_quotable_argument(const char *argument);
 
 enum { CONFIG_REPORT_SIZE_MAX = 16 * 1024 * 1024 };
 

@@ -366,3 +366,14 @@ void agent_config_environment_notices(char *const *environment, config_notice *n
     if (count > 0)
         notice(context, buffer_text(&line));
 }
+
+bool agent_config_variable_is_loggable(const char *variable)
+{
+    char name[NAME_SIZE_MAX];
+    for (size_t i = 0; i < config_key_count; i++) {
+        variable_name(&config_keys[i], "", name);
+        if (span_equal_text(name_of(variable), name))
+            return !config_keys[i].secret && !config_keys[i].commands;
+    }
+    return span_starts_with(name_of(variable), TAG_PREFIX);
+}

@@ -31,8 +31,8 @@ static bool refuse(struct buffer *error, const struct config_key *key,
 {
     buffer_printf(error, "line %zu: '%s' expected %s, got ", value->line, key->name,
                   expectations[key->type]);
-    if (key->secret)
-        buffer_append_text(error, "another type of value");
+    if (key->secret || (key->commands && value->kind == JSON_IS_STRING))
+        buffer_append_text(error, key->secret ? "another type of value" : "a string");
     else
         json_describe(error, value);
     return false;
@@ -157,7 +157,7 @@ static const struct config_key *find_key(const struct config_key *section, struc
 static bool is_secret(struct span name)
 {
     const struct config_key *key = find_key(NULL, name);
-    return key && key->secret;
+    return key && (key->secret || key->commands);
 }
 
 /* Whether the two are the same but for case, and for what is between their words. */

@@ -2,7 +2,9 @@
 
 #include "config_internal.h"
 
+#include "base64.h"
 #include "duration.h"
+#include "log_redact.h"
 
 #include <stdio.h>
 
@@ -18,10 +20,49 @@ static struct flag flag_of(const struct config_key *key, struct flag_value *valu
     return (struct flag){key->flag, FLAG_STRING, &value->text, &value->given};
 }
 
+struct config_flag_traits agent_config_flag_traits(struct span name)
+{
+    if (span_equal_text(name, "config-file") || span_equal_text(name, "config-dir"))
+        return (struct config_flag_traits){.takes_value = true, .loggable = true};
+    for (const struct config_key *key = config_keys; key < config_keys + config_key_count; key++)
+        if (key->flag && span_equal_text(name, key->flag))
+            return (struct config_flag_traits){.takes_value = key->type != CONFIG_BOOL,
+                                               .loggable = !key->secret && !key->commands};
+    return (struct config_flag_traits){.loggable = span_equal_text(name, "check-config")};
+}
+
+const char *agent_config_quotable_argument(const char *argument)
+{
+    SECRET_BUFFER(key, 32);
+    bool is_key = base64_read(span_text(argument), &key, IGNORED_ERROR) &&
+                  (key.size == 16 || key.size == 24 || key.size == 32);
+    return is_key ? LOG_MASK : argument;
+}
+
+/* The flag parser quotes an unknown flag in full, which would reveal the key if "-encrypt KEY" is
+ * passed as one argument. If there is such an argument, replaces the error from `start` on. */
+static void mask_joined_secret(int argc, char **argv, struct buffer *error, size_t start)
+{
+    for (int i = 1; i < argc; i++) {
+        const char *word = argv[i] + strspn(argv[i], "-");
+        struct span name = span_make(word, strspn(word, CONFIG_FLAG_CHARACTERS));
+        struct config_flag_traits flag = agent_config_flag_traits(name);
+        if (word == argv[i] || !flag.takes_value || flag.loggable || !word[name.size] ||
+            word[name.size] == '=')
+            continue;
+        buffer_truncate(error, start);
+        buffer_printf(error,
+                      "flag provided but not defined: -%.*s " LOG_MASK "; write -%.*s and its "
+                      "value as two arguments, or with = between them",
+                      SPAN_PRINT(name), SPAN_PRINT(name));
+        return;
+    }
+}
+
 bool agent_flags_parse(struct agent_flags *given, int argc, char **argv, struct buffer *error)
 {
     struct flag flags[CONFIG_KEYS_MAX + 3];
-    size_t count = 0;
+    size_t count = 0, start = error->size;
     for (size_t i = 0; i < config_key_count; i++)
         if (config_keys[i].flag)
             flags[count++] = flag_of(&config_keys[i], &given->values[i]);
@@ -29,6 +70,8 @@ bool agent_flags_parse(struct agent_flags *given, int argc, char **argv, struct 
     flags[count++] = (struct flag){"config-dir", FLAG_LIST, &given->files, NULL};
     flags[count++] = (struct flag){"check-config", FLAG_BOOL, &given->check_only, NULL};
     int first = flags_parse(flags, count, argc, argv, error);
+    if (first < 0)
+        mask_joined_secret(argc, argv, error, start);
     given->ignored = first >= 0 && first < argc ? argv[first] : NULL;
     return first >= 0;
 }

@@ -205,7 +205,7 @@ void agent_config_notices(struct agent_config *config, config_notice *notice, vo
         warn(&to, NULL, NULL,
              "Warning: '%s' is no flag, so it is ignored with all that follows it; write "
              "-flag=value, and repeat the flag for each value",
-             config->ignored);
+             agent_config_quotable_argument(config->ignored));
     if (config->cut_off) /* by an extra brace in the middle of a file */
         warn(&to, NULL, NULL,
              "Warning: text follows the closing brace of the configuration, and is ignored: write "

@@ -8,6 +8,7 @@
 #include "log_format.h"
 #include "log_output.h"
 #include "log_ring.h"
+#include "log_redact.h"
 #include "readable_text.h"
 #include "sockets.h"
 #include "words.h"
@@ -272,8 +273,11 @@ void agent_log_print(struct agent_log *log, enum log_level level, const char *pr
     BUFFER(out, JSON_LINE_SIZE_MAX);
     va_list arguments;
     va_start(arguments, format);
-    if (buffer_vprintf(&text, format, arguments))
-        append_notice(log, &out, level, prefix, buffer_text(&text));
+    BUFFER(redacted, JSON_LINE_SIZE_MAX);
+    if (buffer_vprintf(&text, format, arguments)) {
+        bool unchanged = log_redact_urls(buffer_span(&text), &redacted).data == text.data;
+        append_notice(log, &out, level, prefix, buffer_text(unchanged ? &text : &redacted));
+    }
     va_end(arguments);
     agent_log_flush(log);
     if (!out.failed && out.size > 0)
@@ -368,6 +372,8 @@ bool agent_log_has_fields(const struct agent_log *log)
 void agent_log_write_fields(struct agent_log *log, enum log_level level, struct span text,
                             const struct log_field *fields, size_t field_count)
 {
+    BUFFER(redacted, JSON_LINE_SIZE_MAX);
+    text = log_redact_urls(text, &redacted);
     if (log->delivering) {
         defer_line(log, level, text);
         return;

@@ -2,6 +2,7 @@
 
 #include "agent_state.h"
 #include "boot.h"
+#include "boot_log.h"
 
 static struct buffer out;
 
@@ -127,14 +128,14 @@ TEST_F(secrets_are_masked, set_up, tear_down)
                            "DISK_ENCRYPTION=fff",
                            "EMPTY_KEY=",
                            "odd",
-                           "TWO=a\nb",
+                           "PWD=a\nb",
                            NULL};
     boot_print_environment(&out, environment);
     assert_string_equal(buffer_text(&out),
                         "HOME=/root\nSERF_ENCRYPT_KEY=********\nMY_PASSWORD=********\n"
                         "api_Token=********\nClient_Secret=********\nSERF_RPC_AUTH=********\n"
                         "DISK_ENCRYPTION=********\n"
-                        "EMPTY_KEY=\nodd\nTWO=a\\nb\n");
+                        "EMPTY_KEY=\nodd\nPWD=a\\nb\n");
 }
 
 TEST_F(the_encryption_key_is_masked_among_the_arguments, set_up, tear_down)
