@@ -163,3 +163,8 @@ def test_text_behind_the_configuration_is_a_warning(tmp_path, text, line):
 
 def test_a_tag_in_quotes_that_no_shell_has_removed():
     assert f" {json.dumps(WEB)} " in check('-tag="role=web"', "-tag='dc=east'").stdout
+
+
+def test_check_config_after_a_stray_word_starts_no_agent():
+    done = run(OURS, "agent", "-bind=127.0.0.1:0", "-rpc-addr=none", "-rejoin", "true", "-check-config", timeout=20)
+    assert "The configuration is good" in done.stdout and "Starting" not in done.stdout

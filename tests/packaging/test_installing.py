@@ -205,11 +205,13 @@ def test_a_configuration_that_no_agent_starts_with_fails_the_reload(tmp_path):
     command = next(line for line in unit.splitlines() if line.startswith("ExecReload=")).partition("=")[2]
     for status in (0, 1):
         agent = tmp_path / f"agent-{status}"
-        agent.write_text(f'#!/bin/sh\n[ "$3" = -check-config ] && exit {status}\nread -r line\n', "utf-8")
+        agent.write_text(f'#!/bin/sh\n[ "$2" = -check-config ] && [ "$3" = "-node=a b" ] && '
+                         f'echo "checks hush" && echo "==> result" && exit {status}\nread -r line\n', "utf-8")
         agent.chmod(0o755)
-        with subprocess.Popen([agent, "agent", "-node=a b"], stdin=subprocess.PIPE) as process:
+        with subprocess.Popen([agent, "agent", "-node=a b", "-rejoin", "true"], stdin=subprocess.PIPE) as process:
             # The kernel shows the interpreter of a script first.
             words = command.replace("${MAINPID}", str(process.pid)).replace("$$", "$")
-            done = subprocess.run(words, shell=True, check=False)
+            done = subprocess.run(words, shell=True, check=False, stdout=subprocess.PIPE, text=True)
             process.stdin.close()
+        assert done.stdout == "==> result\n"
         assert (done.returncode == 0) == (status == 0)

@@ -72,6 +72,10 @@ bool agent_flags_parse(struct agent_flags *given, int argc, char **argv, struct 
     int first = flags_parse(flags, count, argc, argv, error);
     if (first < 0)
         mask_joined_secret(argc, argv, error, start);
+    /* A stray word ends the flags, but a request for a check must never start an agent. */
+    for (int i = first; first > 0 && i < argc; i++)
+        if (strcmp(argv[i], "-check-config") == 0 || strcmp(argv[i], "--check-config") == 0)
+            given->check_only = true;
     given->ignored = first >= 0 && first < argc ? argv[first] : NULL;
     return first >= 0;
 }
