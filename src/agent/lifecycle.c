@@ -144,8 +144,8 @@ static void signalled(struct agent *agent, int number, pid_t sender)
         return;
     }
     asked_by_script(agent, sender);
-    if (!starting && (number == SIGINT ? !agent->config.skip_leave_on_interrupt
-                                       : agent->config.leave_on_terminate))
+    if (number == SIGINT ? !agent->config.skip_leave_on_interrupt
+                         : agent->config.leave_on_terminate)
         leave_by_signal(agent);
     else
         agent_stop_without_leave(agent);
@@ -181,6 +181,10 @@ static sigset_t hold_signals(void)
 void agent_signals_hold(void)
 {
     signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is an error value, as a full disk is */
+    sigset_t hangup;
+    sigemptyset(&hangup);
+    sigaddset(&hangup, SIGHUP);
+    sigprocmask(SIG_BLOCK, &hangup, NULL);
     if (getpid() == 1)
         hold_signals();
 }
