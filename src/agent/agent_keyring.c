@@ -131,13 +131,8 @@ static bool load(struct agent *agent, struct buffer *error)
 {
     const struct agent_config *config = &agent->config;
     const char *path = config->keyring_file, *source = config->keyring_source;
-    if (config->encrypt_key) {
-        buffer_append_text(
-            error,
-            "Encryption key not allowed while using a keyring; remove -encrypt or -keyring-file");
-        agent_config_append_place(error, config, "encrypt_key", NULL);
-        return agent_config_append_place(error, config, "keyring_file", NULL);
-    }
+    if (!agent_config_check_key_source(config, error))
+        return false;
     if (source ? !keyring_file_renew(path, source, agent->keyring, config->check_only, error)
                : !keyring_file_load(path, agent->keyring, error))
         return agent_config_append_place(

@@ -10,44 +10,6 @@ void agent_print_notice(void *context, const char *text)
     agent_log_alarm(context, LOG_LEVEL_WARN, "%s", text);
 }
 
-static bool load_again(struct agent *agent, struct agent_config *fresh)
-{
-    BUFFER(error, 8192);
-    enum config_status status = agent_config_load(fresh, agent->argc, agent->argv, &error);
-    bool good = status == CONFIG_OK;
-    if (good && !agent_config_check(fresh, &error)) {
-        agent_config_fini(fresh);
-        good = false;
-    }
-    if (!good) {
-        agent_log_alarm(agent->log, LOG_LEVEL_ERR, "%s", buffer_text(&error));
-        agent_log_alarm(agent->log, LOG_LEVEL_ERR,
-                        "Failed to reload configs: the old ones stay in use");
-    }
-    return good;
-}
-
-static void apply_log_level(struct agent *agent, const struct agent_config *fresh)
-{
-    BUFFER(error, 256);
-    if (agent_config_check_word(fresh, "log_level", &error))
-        agent_log_set_level(agent->log, (enum log_level)agent_config_word(fresh, "log_level"));
-    else
-        agent_log_alarm(agent->log, LOG_LEVEL_ERR, "%s. The log level stays as it was",
-                        buffer_text(&error));
-}
-
-static void apply_handlers(struct agent *agent, const struct agent_config *fresh)
-{
-    struct event_handlers_settings settings = {&fresh->event_handlers, fresh->handler_concurrency,
-                                               fresh->handler_timeout, fresh->handler_dir,
-                                               fresh->hide_failed_query_output};
-    BUFFER(error, 256);
-    if (!event_handlers_set(agent->handlers, &settings, &error))
-        agent_log_alarm(agent->log, LOG_LEVEL_ERR, "Failed to replace the event handlers: %s",
-                        buffer_text(&error));
-}
-
 static void tags_done(void *context, bool ok, uint32_t count, struct span error)
 {
     struct agent *agent = context;
@@ -57,21 +19,42 @@ static void tags_done(void *context, bool ok, uint32_t count, struct span error)
                         SPAN_PRINT(error));
 }
 
-static void apply_tags(struct agent *agent, const struct agent_config *fresh)
+/* Builds the tags that `fresh` asks for, including the results of health checks. `tags` must be
+ * empty, and stays so if a tags file is in use. */
+static bool prepare_tags(struct agent *agent, const struct agent_config *fresh,
+                         struct text_map *tags, struct buffer *error)
 {
-    struct text_map tags;
-    if (agent->config.tags_file) {
-        if (fresh->tags.count > 0)
-            agent_log_alarm(agent->log, LOG_LEVEL_ERR,
-                            "Failed to update tags: Tags config not allowed while "
-                            "using tag files");
-        return;
-    }
-    if (!text_map_copy(&tags, &fresh->tags) || !checks_add_tags(agent->checks, &tags))
-        agent_log_alarm(agent->log, LOG_LEVEL_ERR, "Failed to update tags: out of memory");
-    else if (!text_map_equal(&agent->tags, &tags))
-        agent_tags_replace(agent, &tags, tags_done, agent); /* which takes them over */
-    text_map_fini(&tags);
+    BUFFER(meta, META_SIZE_MAX);
+    if (fresh->tags.count > 0 && (agent->config.tags_file || fresh->tags_file))
+        return buffer_refuse(
+            error, "Failed to update tags: Tags config not allowed while using tag files");
+    if (agent->config.tags_file)
+        return true;
+    if (!text_map_copy(tags, &fresh->tags) || !checks_add_tags(agent->checks, tags))
+        return buffer_refuse(error, "Failed to update tags: out of memory");
+    return agent_tags_encode(agent, tags, &meta) ||
+           buffer_refuse(
+               error, "Failed to update tags: Encoded length of tags exceeds limit of 512 bytes");
+}
+
+static bool check(const struct agent_config *fresh, struct buffer *error)
+{
+    if (!agent_config_check(fresh, error))
+        return false;
+    if (!agent_config_check_word(fresh, "log_level", error))
+        return buffer_refuse(error, ". The log level stays as it was");
+    return agent_config_check_remaining(fresh, error) && checks_validate(&fresh->checks, error);
+}
+
+/* The only change that can fail. If it does, the old handlers stay. */
+static bool replace_handlers(struct agent *agent, const struct agent_config *fresh,
+                             struct buffer *error)
+{
+    struct event_handlers_settings settings = {&fresh->event_handlers, fresh->handler_concurrency,
+                                               fresh->handler_timeout, fresh->handler_dir,
+                                               fresh->hide_failed_query_output};
+    return event_handlers_set(agent->handlers, &settings, error) ||
+           buffer_introduce(error, 0, "Failed to replace the event handlers: ");
 }
 
 static bool key_differs(const char *name, const struct agent_config *a,
@@ -112,18 +95,34 @@ static void name_what_waits(struct agent *agent, const struct agent_config *fres
                          buffer_text(&names));
 }
 
+/* Applies all of `fresh` or nothing. Everything that can fail comes before the first change. */
+static bool apply(struct agent *agent, struct agent_config *fresh, struct buffer *error)
+{
+    SCOPED(text_map_fini) struct text_map tags = {0};
+    if (!check(fresh, error) || !prepare_tags(agent, fresh, &tags, error) ||
+        !replace_handlers(agent, fresh, error))
+        return false;
+    agent_config_notices(fresh, agent_print_notice, agent->log);
+    agent_log_set_level(agent->log, (enum log_level)agent_config_word(fresh, "log_level"));
+    if (!agent->config.tags_file && !text_map_equal(&agent->tags, &tags))
+        agent_tags_replace(agent, &tags, tags_done, agent);
+    apply_retry_join(agent, fresh);
+    name_what_waits(agent, fresh);
+    agent_config_exchange_applied(&agent->config, fresh);
+    return true;
+}
+
 void agent_reload(struct agent *agent)
 {
     struct agent_config fresh;
+    BUFFER(error, 8192);
     agent_log_notice(agent->log, "Reloading configuration...");
-    if (!load_again(agent, &fresh))
-        return;
-    agent_config_notices(&fresh, agent_print_notice, agent->log);
-    apply_log_level(agent, &fresh);
-    apply_handlers(agent, &fresh);
-    apply_tags(agent, &fresh);
-    apply_retry_join(agent, &fresh);
-    name_what_waits(agent, &fresh);
-    agent_config_exchange_applied(&agent->config, &fresh);
-    agent_config_fini(&fresh);
+    bool loaded = agent_config_load(&fresh, agent->argc, agent->argv, &error) == CONFIG_OK;
+    if (!loaded || !apply(agent, &fresh, &error)) {
+        agent_log_alarm(agent->log, LOG_LEVEL_ERR, "%s", buffer_text(&error));
+        agent_log_alarm(agent->log, LOG_LEVEL_ERR,
+                        "Failed to reload configs: the old ones stay in use");
+    }
+    if (loaded)
+        agent_config_fini(&fresh);
 }

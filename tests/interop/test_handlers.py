@@ -416,7 +416,8 @@ def test_a_reload_with_a_wrong_log_level_says_that_the_old_one_stays(mixed_clust
     Path(path).write_text(json.dumps({"log_level": "inof", "tags": {"role": "new"}}), "utf-8")
     ours.process.send_signal(signal.SIGHUP)
     ours.wait_log("Invalid log level: INOF.*The log level stays as it was", 5)
-    wait_until(lambda: ours.info()["tags"] == {"role": "new"}, 5, "the rest is applied")
+    ours.wait_log("Failed to reload configs", 5)
+    assert ours.info()["tags"] == {"role": "old"}
 
 
 @pytest.mark.parametrize("how", ["signal", "command"])

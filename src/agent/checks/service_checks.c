@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+enum { HTTP_PORT = 80 };
 enum { HTTP_HEAD_SIZE = 12 }; /* "HTTP/1.1 200" */
 
 #define GRACE_NS UINT64_C(1000000000) /* from TERM to KILL for a command that is late */
@@ -159,33 +160,71 @@ static void on_timer(void *context)
 
 /* --- all of them --- */
 
-/* False with the reason in `error`. */
-static bool find_service(struct check *check, struct buffer *error)
+/* What a check's definition asks for. */
+struct target {
+    enum { TARGET_COMMAND, TARGET_TCP, TARGET_HTTP } kind;
+    char address[256]; /* HOST[:PORT] of a TCP or HTTP check */
+    const char *path;  /* of an HTTP check; points into the definition */
+};
+
+/* Accepts a command, unless it looks like a URL with an unsupported scheme. */
+static bool check_command(const char *command, struct buffer *error)
 {
-    bool http = strncmp(check->command, "http://", 7) == 0;
-    size_t first_word = strcspn(check->command, " \t\n");
-    size_t before_query = strcspn(check->command, "?"); /* a query often carries a token */
+    size_t first_word = strcspn(command, " \t\n");
+    size_t before_query = strcspn(command, "?"); /* a query often carries a token */
     if (first_word == 0)
         return buffer_refuse(error, "write tcp://HOST:PORT, http://HOST/PATH or a command");
-    if (!http && strncmp(check->command, "tcp://", 6) != 0)
-        return !memmem(check->command, first_word, "://", 3) ||
-               buffer_refuse(error,
-                             "only http:// and tcp:// are known; write a command such as "
-                             "'curl -fs %.*s%s'",
-                             (int)before_query, check->command,
-                             check->command[before_query] ? "?" LOG_MASK : "");
-    const char *host = check->command + (http ? 7 : 6), *path = host + strcspn(host, "/");
-    char text[256];
-    if (memchr(host, '@', strcspn(host, http ? "/" : "")))
+    return !memmem(command, first_word, "://", 3) ||
+           buffer_refuse(error,
+                         "only http:// and tcp:// are known; write a command such as "
+                         "'curl -fs %.*s%s'",
+                         (int)before_query, command, command[before_query] ? "?" LOG_MASK : "");
+}
+
+static bool parse_target(const char *definition, struct target *target, struct buffer *error)
+{
+    bool http = span_starts_with(span_text(definition), "http://");
+    *target = (struct target){.kind = TARGET_COMMAND};
+    if (!http && !span_starts_with(span_text(definition), "tcp://"))
+        return check_command(definition, error);
+    const char *host = definition + strlen(http ? "http://" : "tcp://");
+    size_t size = strcspn(host, "/");
+    if (memchr(host, '@', size))
         return buffer_refuse(error,
                              "its URL has credentials, which only a command such as curl can send");
-    if (snprintf(text, sizeof text, "%.*s", (int)(path - host), host) >= (int)sizeof text)
+    if (size >= sizeof target->address)
         return buffer_refuse(error, "its address is too long");
-    check->path = http ? path : NULL;
-    if (!address_find(text, http ? 80 : 0, &check->address, error))
+    memcpy(target->address, host, size);
+    target->kind = http ? TARGET_HTTP : TARGET_TCP;
+    target->path = http ? host + size : NULL;
+    uint16_t port;
+    BUFFER(name, sizeof target->address);
+    if (!address_split(target->address, http ? HTTP_PORT : 0, &name, &port, error))
         return false;
-    return check->address.port != 0 ||
-           buffer_refuse(error, "a port is missing; write tcp://%s:PORT", text);
+    return port != 0 ||
+           buffer_refuse(error, "a port is missing; write tcp://%s:PORT", target->address);
+}
+
+bool checks_validate(const struct text_map *definitions, struct buffer *error)
+{
+    struct target target;
+    size_t start = error->size;
+    for (size_t i = 0; i < definitions->count; i++)
+        if (!parse_target(definitions->pairs[i].value, &target, error))
+            return buffer_introduce(error, start,
+                                    "Invalid check of \"%s\": ", definitions->pairs[i].key);
+    return true;
+}
+
+/* Parses the check's definition and resolves its address, if it has one. */
+static bool find_service(struct check *check, struct buffer *error)
+{
+    struct target target;
+    if (!parse_target(check->command, &target, error))
+        return false;
+    check->path = target.path;
+    return target.kind == TARGET_COMMAND ||
+           address_find(target.address, HTTP_PORT, &check->address, error);
 }
 
 static bool add_check(struct checks *checks, const struct text_pair *pair, struct buffer *error)

@@ -18,6 +18,8 @@ enum { CHECK_RESULTS = 2 }; /* in a row, before a tag changes; the first one cou
  * is "http://HOST[:PORT]/PATH", "tcp://HOST:PORT" or a shell command. agent_checks_changed is called for
  * each change. NULL with the reason in `error`. */
 struct checks *checks_new(struct agent *agent, struct buffer *error);
+/* Checks the syntax of the definitions, without resolving names. */
+bool checks_validate(const struct text_map *definitions, struct buffer *error);
 /* Commands that run are left to themselves. NULL is ignored. */
 void checks_free(struct checks *checks);
 

@@ -258,4 +258,16 @@ bool agent_config_check_key(const struct agent_config *config, struct buffer *er
 /* What the cluster layer would refuse; `error` says what follows "Error creating Serf: ". */
 bool agent_config_check_limits(const struct agent_config *config, struct buffer *error);
 
+/* For a reload: the checks that startup performs after agent_config_check, except those that bind a
+ * socket, resolve a name or open a file. */
+bool agent_config_check_remaining(const struct agent_config *config, struct buffer *error);
+
+/* Parses dns_domain. Returns false with one line in `error` if it is not a valid domain. */
+struct dns_name;
+bool agent_config_dns_domain(const struct agent_config *config, struct dns_name *domain,
+                             struct buffer *error);
+
+/* Checks that at most one of encrypt_key and keyring_file is set. */
+bool agent_config_check_key_source(const struct agent_config *config, struct buffer *error);
+
 #endif

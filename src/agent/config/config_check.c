@@ -3,6 +3,7 @@
 
 #include "address_text.h"
 #include "base64.h"
+#include "dns_message.h"
 #include "duration.h"
 #include "resolver.h"
 #include "serf.h"
@@ -337,4 +338,49 @@ bool agent_config_check_limits(const struct agent_config *config, struct buffer 
                   (long long)config->protocol, config->protocol < key->smallest ? "low" : "high",
                   (long long)key->smallest, (long long)key->largest);
     return agent_config_append_place(error, config, "protocol", NULL);
+}
+
+bool agent_config_check_key_source(const struct agent_config *config, struct buffer *error)
+{
+    if (!config->encrypt_key || !config->keyring_file)
+        return true;
+    buffer_append_text(
+        error,
+        "Encryption key not allowed while using a keyring; remove -encrypt or -keyring-file");
+    agent_config_append_place(error, config, "encrypt_key", NULL);
+    return agent_config_append_place(error, config, "keyring_file", NULL);
+}
+
+bool agent_config_dns_domain(const struct agent_config *config, struct dns_name *domain,
+                             struct buffer *error)
+{
+    const char *text = text_or_empty(config->dns_domain);
+    if (dns_name_from_text(domain, span_text(text)) && domain->size > 1)
+        return true;
+    buffer_printf(error, "\"%s\" is no domain; write one such as serf or cluster.example", text);
+    return agent_config_append_place(error, config, "dns_domain", NULL);
+}
+
+static bool check_key_size(const struct agent_config *config, struct buffer *error)
+{
+    SECRET_BUFFER(key, KEY_SIZE_MAX);
+    if (!config->encrypt_key || (base64_read(span_text(config->encrypt_key), &key, IGNORED_ERROR) &&
+                                 (key.size == 16 || key.size == 24 || key.size == 32)))
+        return true;
+    buffer_printf(error, "Invalid encryption key: %s", keyring_status_text(KEYRING_BAD_SIZE));
+    return agent_config_append_place(error, config, "encrypt_key", NULL);
+}
+
+bool agent_config_check_remaining(const struct agent_config *config, struct buffer *error)
+{
+    struct dns_name domain;
+    return agent_config_check_word(config, "log_format", error) &&
+           agent_config_check_word(config, "profile", error) &&
+           (!config->enable_syslog || agent_config_check_word(config, "syslog_facility", error)) &&
+           check_server(config, "bind", config->bind, error) &&
+           check_server(config, "advertise", config->advertise, error) &&
+           agent_config_check_key(config, error) && check_key_size(config, error) &&
+           agent_config_check_key_source(config, error) &&
+           agent_config_check_limits(config, error) &&
+           (!config->dns_addr || agent_config_dns_domain(config, &domain, error));
 }

@@ -266,11 +266,10 @@ TEST_F(hangup_applies_what_it_can_and_names_the_rest, set_up, tear_down)
     start_and_wait(argv);
     write_test_file("a.json", "{\"tags\": {\"b\": \"2\"}, \"profile\": \"wan\", "
                               "\"retry_join\": [\"x\"], \"leave_on_terminate\": true, "
-                              "\"log_level\": \"bogus\"}");
+                              "\"log_level\": \"debug\"}");
     kill(child, SIGHUP);
     wait_for("only a restart applies: profile\n");
     assert_contains(text, "==> Caught signal: hangup\n==> Reloading configuration...\n");
-    assert_contains(text, "==> Invalid log level: BOGUS.");
     assert_contains(text, "fake: tags b=2\n");
     kill(child, SIGTERM);
     assert_int_equal(wait_for_end(), 0);
@@ -323,6 +322,9 @@ TEST_F(each_changed_key_that_waits_for_a_restart_is_named, set_up, tear_down)
             contents, sizeof(contents), "{\"%s\": %s}", key->name,
             key->type == CONFIG_BOOL && *(const bool *)((char *)&defaults + key->offset) ? "false"
             : strcmp(key->name, "interface") == 0                                        ? "\"lo\""
+            : strcmp(key->name, "profile") == 0                                          ? "\"wan\""
+            : strcmp(key->name, "log_format") == 0     ? "\"json\""
+            : strcmp(key->name, "encrypt_key") == 0    ? "\"AAAAAAAAAAAAAAAAAAAAAA==\""
             : strcmp(key->name, "label_mode") == 0     ? "\"send\", \"label\": \"a\""
             : strcmp(key->name, "keyring_source") == 0 ? "\"other\", \"keyring_file\": \"other\""
                                                        : values[key->type]);
