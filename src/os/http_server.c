@@ -162,21 +162,10 @@ static void on_drained(void *context)
         exchange_free(exchange);
 }
 
-/* Whether the request may come from a page of this machine. A foreign page in a browser can point
- * its own name to our loopback address, and would then read the answer. Such names have a dot,
- * unlike "localhost" and most names in /etc/hosts. */
-static bool is_meant(const struct http_exchange *exchange)
+bool http_exchange_is_loopback(const struct http_exchange *exchange)
 {
-    struct endpoint here = connection_local(exchange->connection);
-    struct span host = exchange->request.host;
-    if (!endpoint_is_loopback(&here) || host.size == 0 || !memchr(host.data, '.', host.size) ||
-        host.data[0] == '[')
-        return true;
-    char address[ADDRESS_TEXT_SIZE];
-    const uint8_t *colon = memchr(host.data, ':', host.size);
-    host.size = colon ? (size_t)(colon - host.data) : host.size;
-    snprintf(address, sizeof address, "%.*s", SPAN_PRINT(host));
-    return endpoint_from_text(&here, address, 0);
+    struct endpoint local = connection_local(exchange->connection);
+    return endpoint_is_loopback(&local);
 }
 
 static void answer(struct http_exchange *exchange, enum http_parse_result verdict)
@@ -184,12 +173,7 @@ static void answer(struct http_exchange *exchange, enum http_parse_result verdic
     struct http_server *server = exchange->server;
     connection_set_reading(exchange->connection, false);
     wait_again(exchange);
-    if (verdict == HTTP_READY && !is_meant(exchange))
-        http_respond(
-            exchange, 421, "text/plain",
-            span_text("on a loopback address, this server is localhost or a number, and has no "
-                      "other name; a proxy has to send \"Host: localhost\"\n"));
-    else if (verdict == HTTP_READY)
+    if (verdict == HTTP_READY)
         server->config.requested(server->config.context, exchange, &exchange->request);
     else
         http_respond(exchange, exchange->request.status, "text/plain",

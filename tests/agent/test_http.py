@@ -23,11 +23,11 @@ class Http:
         self.agent, self.port = agent, port
         self.address = f"{agent.host}:{port}"
 
-    def ask(self, path, method="GET"):
+    def ask(self, path, method="GET", headers=None):
         """(status, body, headers)"""
         connection = http.client.HTTPConnection(self.agent.host, self.port, timeout=20)
         try:
-            connection.request(method, path)
+            connection.request(method, path, headers=headers or {})
             answer = connection.getresponse()
             return answer.status, answer.read().decode(), answer.headers
         finally:
@@ -265,6 +265,34 @@ def test_peers_have_series_of_their_own_when_that_is_asked_for(cluster):
     page = wait_until(seen, AGREE_SECONDS, "both others are told of, and how far the live one is")
     assert 0 < page["serf_peer_round_trip_seconds"].value(peer=other.name) < 60
     assert page["serf_peers_left_out"].value() == 0
+
+
+def test_health_and_metrics_answer_under_any_host_name(cluster):
+    _, web = start(cluster)
+    for path in ("/health/live", "/health/ready", "/metrics"):
+        assert web.ask(path, headers={"Host": "serf.example.com"})[0] == 200, path
+
+
+def test_other_routes_answer_only_under_allowed_host_names(cluster, tmp_path):
+    file = tmp_path / "agent.json"
+    file.write_text("{}")
+    agent, web = start(cluster, f"-config-file={file}")
+    proxied = {"Host": "serf.example.com:8443"}
+    for path in ("/", "/v1/members", "/v1/events", "/v1/findings"):
+        status, body, _ = web.ask(path, headers=proxied)
+        assert status == 421 and "http_allowed_hosts" in body, path
+    for host in ("localhost.localdomain", f"{socket.gethostname()}."):
+        assert web.ask("/v1/members", headers={"Host": host})[0] == 200, host
+    file.write_text('{"http_allowed_hosts": ["serf.example.com"]}')
+    agent.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: web.ask("/v1/members", headers=proxied)[0] == 200, AGREE_SECONDS, "the name is allowed")
+    assert web.ask("/v1/members", headers={"Host": "other.example.com"})[0] == 421
+
+
+def test_a_url_is_refused_as_an_allowed_host(tmp_path):
+    (tmp_path / "agent.json").write_text('{"http_allowed_hosts": ["https://serf.example.com"]}')
+    done = run(OURS, "agent", "-check-config", f"-config-dir={tmp_path}")
+    assert done.returncode == 1 and "Invalid http_allowed_hosts: 'https://serf.example.com'" in done.stdout
 
 
 def test_a_reload_switches_the_series_of_peers(cluster, tmp_path):

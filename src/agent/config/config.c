@@ -129,6 +129,8 @@ const struct config_key config_keys[] = {
         .word = true),
     KEY("metrics_per_peer", "metrics-per-peer", CONFIG_BOOL, metrics_per_peer, RELOAD_APPLIES),
     KEY("http_event_payloads", NULL, CONFIG_BOOL, http_event_payloads, RELOAD_APPLIES),
+    KEY("http_allowed_hosts", NULL, CONFIG_LIST, http_allowed_hosts, RELOAD_APPLIES,
+        .addresses = true),
     KEY("disable_coordinates", NULL, CONFIG_BOOL, disable_coordinates, RELOAD_RESTART),
     KEY("validate_node_names", NULL, CONFIG_BOOL, validate_node_names, RELOAD_RESTART),
     KEY("MsgpackUseNewTimeFormat", NULL, CONFIG_BOOL, msgpack_use_new_time_format, RELOAD_SILENT),

@@ -93,6 +93,7 @@ struct agent_config {
     char *statsite_addr;
     char *statsd_addr;
     char *http_addr;
+    struct text_list http_allowed_hosts;
     struct text_map checks;
     int64_t check_interval;
     char *dns_addr;

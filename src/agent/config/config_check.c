@@ -300,6 +300,21 @@ static bool check_server(const struct agent_config *config, const char *key, con
     return agent_config_append_place(error, config, key, NULL);
 }
 
+static bool check_allowed_hosts(const struct agent_config *config, struct buffer *error)
+{
+    for (size_t i = 0; i < config->http_allowed_hosts.count; i++) {
+        const char *name = config->http_allowed_hosts.values[i];
+        if (!strpbrk(name, "/:*"))
+            continue;
+        buffer_printf(error,
+                      "Invalid http_allowed_hosts: '%s' is not a host name; write a name such as "
+                      "serf.example.com, without a scheme, port or wildcard",
+                      name);
+        return agent_config_append_place(error, config, "http_allowed_hosts", name);
+    }
+    return true;
+}
+
 bool agent_config_check(const struct agent_config *config, struct buffer *error)
 {
     if (!check_label(config, error) || !check_verification(config, error) ||
@@ -311,6 +326,7 @@ bool agent_config_check(const struct agent_config *config, struct buffer *error)
            check_addresses(config, "start_join", error) &&
            check_addresses(config, "retry_join", error) &&
            check_server(config, "http_addr", config->http_addr, error) &&
+           check_allowed_hosts(config, error) &&
            check_server(config, "dns_addr", config->dns_addr, error);
 }
 

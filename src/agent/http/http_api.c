@@ -3,6 +3,7 @@
 #include "coordinate.h"
 #include "duration.h"
 #include "findings.h"
+#include "host_check.h"
 #include "http_server.h"
 #include "json_reader.h"
 #include "metrics.h"
@@ -372,6 +373,17 @@ static const struct route {
 static void requested(void *context, struct http_exchange *exchange,
                       const struct http_request *request)
 {
+    struct agent *agent = context;
+    bool any_host =
+        span_starts_with(request->path, "/health/") || span_equal_text(request->path, "/metrics");
+    if (!any_host && http_exchange_is_loopback(exchange) &&
+        !host_is_allowed(request->host, &agent->local_names, &agent->config.http_allowed_hosts)) {
+        answer_text(
+            exchange, 421,
+            "this host name is not allowed on a loopback address, to prevent DNS rebinding; "
+            "add it to the agent's setting http_allowed_hosts, or send \"Host: localhost\"");
+        return;
+    }
     for (size_t i = 0; i < sizeof routes / sizeof *routes; i++)
         if (span_equal_text(request->path, routes[i].path)) {
             routes[i].answer(context, exchange);
@@ -396,6 +408,8 @@ bool agent_http_start(struct agent *agent, struct buffer *error)
     if (good && agent->config.check_only)
         good = bound_socket_check(&config.address, error);
     else if (good)
-        good = start_events(agent, error) && (agent->http = http_server_new(&config, error));
+        good = local_names_read(&agent->local_names) &&
+               text_list_append(&agent->local_names, span_text(agent->config.node_name)) &&
+               start_events(agent, error) && (agent->http = http_server_new(&config, error));
     return good || agent_config_blame(error, &agent->config, "http_addr");
 }

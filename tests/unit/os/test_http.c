@@ -233,27 +233,6 @@ TEST_F(a_refused_request_reaches_nobody, begin, end)
     assert_int_equal(requests, 0);
 }
 
-/* A page in a browser on this machine asks under the name of its own site. */
-TEST_F(on_a_loopback_address_no_foreign_name_is_answered, begin, end)
-{
-    static const char *const local[] = {"localhost:7374", "127.0.0.1:7374", "[::1]:7374", "web-1",
-                                        ""};
-    static const char *const foreign[] = {"evil.example", "evil.example:7374",
-                                          "127.0.0.1.evil.example", "1.2.3"};
-    char text[128];
-    for (size_t i = 0; i < sizeof local / sizeof *local; i++) {
-        snprintf(text, sizeof text, "GET /hello HTTP/1.1\r\nAccept: */*\r\nhost:%s\r\n\r\n",
-                 local[i]);
-        assert_string_equal(body_of(ask(text)), "/hello");
-    }
-    requests = 0;
-    for (size_t i = 0; i < sizeof foreign / sizeof *foreign; i++) {
-        snprintf(text, sizeof text, "GET /hello HTTP/1.1\r\nHost: %s\r\n\r\n", foreign[i]);
-        assert_memory_equal(ask(text), "HTTP/1.1 421 Misdirected Request\r\n", 34);
-    }
-    assert_int_equal(requests, 0);
-}
-
 TEST_F(the_oldest_connections_make_room_for_new_ones, begin, end)
 {
     struct connection *idle[HTTP_CONNECTIONS_MAX + 3];

@@ -1,0 +1,5 @@
+foreach name : ['host_check']
+  test('agent_' + name,
+    executable('test_' + name, 'test_' + name + '.c', dependencies: [agent, cmocka]),
+    suite: 'agent')
+endforeach
