@@ -57,7 +57,7 @@ def test_boot_prints_only_the_names_of_other_variables(boot):
 
 
 def test_boot_prints_the_original_environment_and_harmless_settings(boot):
-    variables = {**ORIGINAL, "SERF_AGENT_PROFILE": "wan", "SERF_AGENT_TAG_ZONE": "east"}
+    variables = {"SERF_CONFDIR": "/nonexistent", **ORIGINAL, "SERF_AGENT_PROFILE": "wan", "SERF_AGENT_TAG_ZONE": "east"}
     lines = boot(variables).splitlines()
     assert lines[:len(variables) + 2] == ["=" * 70, *map("=".join, variables.items()), "=" * 70]
 

@@ -166,5 +166,6 @@ def test_a_tag_in_quotes_that_no_shell_has_removed():
 
 
 def test_check_config_after_a_stray_word_starts_no_agent():
-    done = run(OURS, "agent", "-bind=127.0.0.1:0", "-rpc-addr=none", "-rejoin", "true", "-check-config", timeout=20)
+    words = [OURS.path, "agent", "-bind=127.0.0.1:0", "-rpc-addr=none", "-rejoin", "true", "-check-config"]
+    done = subprocess.run(words, capture_output=True, text=True, timeout=20, check=False)
     assert "The configuration is good" in done.stdout and "Starting" not in done.stdout
