@@ -76,7 +76,7 @@ sim-search: ## simulate random scenarios for T seconds, 600 by default: make sim
 bed-search: ## start 5 and 20 pods at once on the test bed, N times a flavour: make bed-search N=50
 	@tools/install-packages build cluster test
 	@$(MAKE) --no-print-directory build
-	@tests/kubernetes/bed/search.py --starts $(N)
+	@tests/kubernetes/testcluster/search.py --starts $(N)
 
 fuzz: ## each fuzzer for T seconds: make fuzz T=3600
 	@tools/install-packages build fuzz

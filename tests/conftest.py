@@ -7,7 +7,7 @@ import os
 import pytest
 
 import namespace
-from agents import OURS, REFERENCE, Cluster
+from agents import OURS, SERF, Cluster
 
 
 @pytest.fixture(scope="session")
@@ -25,10 +25,10 @@ def built():
 
 
 @pytest.fixture
-def reference():
+def hashicorp_serf():
     """HashiCorp's Serf is there, too."""
-    if not os.access(REFERENCE.path, os.X_OK):
-        pytest.skip(f"{REFERENCE.path} is not here: apt-get install serf")
+    if not os.access(SERF.path, os.X_OK):
+        pytest.skip(f"{SERF.path} is not here: apt-get install serf")
 
 
 @pytest.fixture

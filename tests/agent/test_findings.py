@@ -107,10 +107,10 @@ def test_a_second_agent_of_one_name_is_found_by_the_others(cluster):
 
 
 def test_a_file_that_cannot_be_saved_and_a_pause_are_found(cluster, tmp_path):
-    folder = tmp_path / "tags"
-    folder.mkdir()
-    agent = grow(cluster, "one", f"-tags-file={folder}/tags.json")
-    folder.rmdir()
+    directory = tmp_path / "tags"
+    directory.mkdir()
+    agent = grow(cluster, "one", f"-tags-file={directory}/tags.json")
+    directory.rmdir()
     agent.run("tags", "-set", "a=b")
     assert "tags file" in wait_for(agent, "file-unsaved")["what"]
     assert [finding["kind"] for finding in ask(agent, "findings")] == ["file-unsaved", "alone"]  # the urgent one first

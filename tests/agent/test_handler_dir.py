@@ -8,7 +8,7 @@ import pytest
 from agents import OURS, next_host, run, wait_until
 
 
-class Folder:
+class HandlerDirectory:
     """A directory of scripts that each append their name and input to one file."""
 
     def __init__(self, path):
@@ -29,54 +29,54 @@ class Folder:
 
 
 @pytest.fixture
-def folder(tmp_path):
-    return Folder(tmp_path)
+def directory(tmp_path):
+    return HandlerDirectory(tmp_path)
 
 
-def test_a_script_runs_on_the_event_that_it_is_named_after(cluster, folder):
-    folder.add("user-deploy")
-    folder.add("query-answer")
-    agent = cluster.agent(OURS, "web-1", f"-handler-dir={folder.path}", profile="local")
+def test_a_script_runs_on_the_event_that_it_is_named_after(cluster, directory):
+    directory.add("user-deploy")
+    directory.add("query-answer")
+    agent = cluster.agent(OURS, "web-1", f"-handler-dir={directory.path}", profile="local")
     agent.cli("event", "other", "v1")
     agent.cli("event", "deploy", "v2")
-    folder.wait("user-deploy v2")
-    assert "v1" not in folder.seen.read_text("utf-8")
+    directory.wait("user-deploy v2")
+    assert "v1" not in directory.seen.read_text("utf-8")
     answer = agent.cli("query", "-until-complete", "-timeout=60s", "answer")
     assert "Response from 'web-1': 42" in answer
 
 
-def test_a_reload_reads_the_directory_again(cluster, folder):
-    agent = cluster.agent(OURS, "web-1", f"-handler-dir={folder.path}", profile="local")
-    folder.add("user-deploy")
-    folder.add("user-deploy~")
+def test_a_reload_reads_the_directory_again(cluster, directory):
+    agent = cluster.agent(OURS, "web-1", f"-handler-dir={directory.path}", profile="local")
+    directory.add("user-deploy")
+    directory.add("user-deploy~")
     agent.process.send_signal(1)
     agent.wait_log(r'handler_dir: ".*/user-deploy~" is ignored: it is a backup')
     agent.cli("event", "deploy", "v1")
-    folder.wait("user-deploy v1")
+    directory.wait("user-deploy v1")
 
-    folder.add("member-faild")
+    directory.add("member-faild")
     agent.process.send_signal(1)
     agent.wait_log(r'Invalid handler_dir: ".*/member-faild": its name is no event')
     agent.wait_log("Failed to reload configs")
     agent.cli("event", "-coalesce=false", "deploy", "v2")
-    folder.wait("user-deploy v2")
+    directory.wait("user-deploy v2")
 
 
 @pytest.mark.parametrize("name, mode, reason", [("deploy", 0o755, "its name is no event"),
                                                 ("user-x", 0o644, "it is not executable")])
-def test_an_agent_does_not_start_with_a_script_that_would_never_run(folder, name, mode, reason):
-    folder.add(name, mode)
+def test_an_agent_does_not_start_with_a_script_that_would_never_run(directory, name, mode, reason):
+    directory.add(name, mode)
     for flags in (["-check-config"], []):
-        done = run(OURS, "agent", f"-bind={next_host()}", f"-handler-dir={folder.path}", *flags)
+        done = run(OURS, "agent", f"-bind={next_host()}", f"-handler-dir={directory.path}", *flags)
         assert done.returncode == 1
         assert re.search(rf'/{name}": {reason}.*; from: flag -handler-dir', done.stdout + done.stderr)
 
 
-def test_a_script_saved_by_windows_is_refused_with_the_remedy(folder):
-    folder.add("user-deploy")
-    script = folder.path / "user-deploy"
+def test_a_script_saved_by_windows_is_refused_with_the_remedy(directory):
+    directory.add("user-deploy")
+    script = directory.path / "user-deploy"
     script.write_bytes(script.read_bytes().replace(b"\n", b"\r\n"))
-    flags = [f"-bind={next_host()}", f"-handler-dir={folder.path}", "-check-config"]
+    flags = [f"-bind={next_host()}", f"-handler-dir={directory.path}", "-check-config"]
     done = run(OURS, "agent", *flags)
     assert done.returncode == 1 and "its lines end as on Windows" in done.stdout + done.stderr
     remedy = re.search(r"sed -i '.*' FILE", done.stdout + done.stderr)

@@ -79,7 +79,7 @@ def test_lists_and_numbers_are_those_of_the_command_line(cluster):
     assert web.ask("/metrics", "POST")[0] == 405
 
 
-def tell_of_members(agent, count):
+def announce_members(agent, count):
     """None of them is there. Their names."""
     names = {f"told-{number:04}-{'x' * 40}" for number in range(count)}
     protocol.exchange(agent, protocol.push_pull(
@@ -90,7 +90,7 @@ def tell_of_members(agent, count):
 
 def test_a_long_list_comes_in_parts_and_is_whole(cluster):
     agent, web = start(cluster, "-disable-compression")
-    names = tell_of_members(agent, 300)
+    names = announce_members(agent, 300)
     status, body, headers = web.ask("/v1/members")
     assert status == 200 and headers["Transfer-Encoding"] == "chunked" and len(body) > 40_000
     listed = json.loads(body)["members"]
@@ -123,7 +123,7 @@ def received(client):
 def test_who_stops_reading_a_long_list_costs_little_and_is_cut_off(cluster):
     """Sixty clients, and a list of half a megabyte: written for each at once, that would be 30 MB."""
     agent, web = start(cluster, "-disable-compression")
-    tell_of_members(agent, 3000)
+    announce_members(agent, 3000)
     whole = len(web.ask("/v1/members")[1])
     assert whole > 450_000
     before = resident_kib(agent)

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, PATIENCE_SECONDS, environment, wait_until
+from agents import OURS, TIMEOUT_S, environment, wait_until
 
 
 class Watch:
@@ -30,7 +30,7 @@ class Watch:
 
     def stop(self):
         self.process.send_signal(signal.SIGINT)
-        return self.process.wait(PATIENCE_SECONDS)
+        return self.process.wait(TIMEOUT_S)
 
 
 @pytest.fixture

@@ -40,13 +40,13 @@ def cluster(tmp_path, network, record_property):
 def kind(request):
     """Of what programs a cluster is, in turn: a key of KINDS."""
     if request.param != "ours":
-        request.getfixturevalue("reference")
+        request.getfixturevalue("hashicorp_serf")
     return request.param
 
 
 def is_control(item):
     """Whether all agents of this test are the reference's."""
-    return item.callspec.params.get("kind") == "reference" if hasattr(item, "callspec") \
+    return item.callspec.params.get("kind") == "serf" if hasattr(item, "callspec") \
         else item.get_closest_marker("control") is not None
 
 

@@ -3,14 +3,14 @@
 import signal
 import time
 
-from agents import OURS, REFERENCE, Agent, Cluster, wait_until
+from agents import OURS, SERF, Agent, Cluster, wait_until
 
 RPC_ADDRESS = "127.0.0.1:7373"
 # Bounds, not expectations: agents get there in seconds, but a reference agent that gossip missed
 # waits for two push/pulls (30 s apart), or for a reconnect (30 s apart), on a machine that is busy.
 HEALED_SECONDS = 150
-KINDS = {"ours": [OURS] * 4, "reference": [REFERENCE] * 4,
-         "mixed": [OURS, REFERENCE, OURS, REFERENCE]}
+KINDS = {"ours": [OURS] * 4, "serf": [SERF] * 4,
+         "mixed": [OURS, SERF, OURS, SERF]}
 
 
 class HostedAgent(Agent):
@@ -30,16 +30,16 @@ class HostedAgent(Agent):
         self.stopped = True
         self.process.send_signal(signal.SIGSTOP)
 
-    def go_on(self):
+    def resume(self):
         self.stopped = False
         self.process.send_signal(signal.SIGCONT)
 
-    def failures_it_saw(self):
+    def logged_failures(self):
         return self.log_lines("EventMemberFailed: ")
 
     def dispose(self):
         if self.running and self.stopped:
-            self.go_on()  # to hear the SIGTERM
+            self.resume()  # to hear the SIGTERM
         super().dispose()
 
 
@@ -61,7 +61,7 @@ class FaultCluster(Cluster):
         return [agent for agent in self.agents
                 if agent.process and not agent.killed and agent.exit_status is None]
 
-    def nobody_died(self):
+    def assert_no_process_died(self):
         dead = [f"{agent} ended with status {agent.process.returncode}"
                 for agent in self.should_run() if not agent.running]
         assert not dead, dead
@@ -77,7 +77,7 @@ class FaultCluster(Cluster):
         wanted = {**{agent.name: f"alive {agent.address}" for agent in agents}, **gone}
 
         def agreed():
-            self.nobody_died()
+            self.assert_no_process_died()
             for agent in agents:
                 seen = {name: entry["status"] if name in gone else
                         f"{entry['status']} {entry['addr']}"

@@ -13,7 +13,7 @@ import subprocess
 from agents import wait_until
 from localcluster.namespaces import NamespaceNetwork
 from localcluster.pods import Pod, gateway_of
-from weather import Detour, Netem, has_netem
+from network_faults import Detour, Netem, has_netem
 
 DISCARD_PORT = 9  # nobody listens there
 RULES = """
@@ -47,7 +47,7 @@ class FaultyNetwork(NamespaceNetwork):
         super().__init__()
         self._serial = itertools.count(1)
         self.hosts = {}  # address: the wire's far end
-        self.weather = None
+        self.network_faults = None
         self._run(["nft", "-f", "-"], RULES)
 
     # --- hosts ---
@@ -92,16 +92,16 @@ class FaultyNetwork(NamespaceNetwork):
     def heal(self):
         """Ends every fault."""
         self._run(["nft", "-f", "-"], RULES)
-        if self.weather:
-            self.weather.end()
-            self.weather = None
+        if self.network_faults:
+            self.network_faults.end()
+            self.network_faults = None
 
     def storm(self, **strength):
         """From now on packets between hosts are lost, doubled and overtaken (weather.py)."""
         wires = [f"pod{host.index}" for host in self.hosts.values()]
-        self.weather = Netem(wires) if has_netem() else Detour(f"{self.pod_prefix}.0.0/16")
-        self.weather.begin(**strength)
-        return self.weather
+        self.network_faults = Netem(wires) if has_netem() else Detour(f"{self.pod_prefix}.0.0/16")
+        self.network_faults.begin(**strength)
+        return self.network_faults
 
     def clear(self):
         """The end of a test."""

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from agents import OURS, REFERENCE
+from agents import OURS, SERF
 from moved_clock import MovedClock
 
 WATCH_SECONDS = 7  # longer than a probe round and the shortest suspicion together
@@ -17,7 +17,7 @@ def test_nobody_minds_a_clock_that_is_set(cluster, kind, tmp_path):
     if OURS.is_sanitized:
         pytest.skip("a sanitized program must load its sanitizer first")
     clock = MovedClock(tmp_path)
-    others = OURS if kind == "ours" else REFERENCE
+    others = OURS if kind == "ours" else SERF
     steady = cluster.agent(OURS, "steady")
     cluster.grow(others, "witness", join=[steady])
     moved = cluster.prepare(OURS, "moved", join=[steady])

@@ -5,7 +5,7 @@ import subprocess
 import sys
 import time
 
-from agents import OURS, REFERENCE
+from agents import OURS, SERF
 
 FILES_MAX = 40
 WATCH_SECONDS = 8  # longer than a probe round and the shortest suspicion together
@@ -51,10 +51,10 @@ def refusals_at(agent, place, since):
     return agent.log_lines(rf"accept tcp {re.escape(place)}: .*too many open files", since)
 
 
-def test_an_agent_without_descriptors_stays_in_its_cluster(cluster, reference):
+def test_an_agent_without_descriptors_stays_in_its_cluster(cluster, hashicorp_serf):
     """No control: the reference fills its log with thousands of lines a second."""
     first = cluster.agent(OURS, "first")
-    cluster.grow(REFERENCE, "second", join=[first])
+    cluster.grow(SERF, "second", join=[first])
     poor = cluster.prepare(OURS, "poor", join=[first])
     poor.launcher += ["prlimit", f"--nofile={FILES_MAX}", "--"]
     poor.start()

@@ -17,9 +17,9 @@ KEYS = [base64.b64encode(bytes(range(start, start + 16))).decode() for start in 
 
 
 class Disk:
-    def __init__(self, folder):
-        self.folder = folder
-        self.ballast = folder / "ballast"
+    def __init__(self, directory):
+        self.directory = directory
+        self.ballast = directory / "ballast"
 
     def fill(self):
         """To the last byte."""
@@ -31,7 +31,7 @@ class Disk:
                 except OSError:
                     pass
 
-    def make_room(self):
+    def free_space(self):
         self.ballast.unlink()
 
 
@@ -47,15 +47,15 @@ def private_mounts():
 
 @pytest.fixture
 def disk(private_mounts, tmp_path):
-    folder = tmp_path / "disk"
-    folder.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "disk", folder], check=True)
-    yield Disk(folder)
-    subprocess.run(["umount", "--lazy", folder], check=True)
+    directory = tmp_path / "disk"
+    directory.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "disk", directory], check=True)
+    yield Disk(directory)
+    subprocess.run(["umount", "--lazy", directory], check=True)
 
 
 def test_tags_that_find_no_room_are_refused_and_the_old_ones_stay(cluster, disk):
-    path = disk.folder / "tags.json"
+    path = disk.directory / "tags.json"
     peer = cluster.agent(OURS, "peer")
     agent = cluster.agent(OURS, "tagged", f"-tags-file={path}", join=[peer])
     agent.cli("tags", "-set", "role=web")
@@ -65,11 +65,11 @@ def test_tags_that_find_no_room_are_refused_and_the_old_ones_stay(cluster, disk)
     assert refused.returncode == 1 and reason in refused.stdout + refused.stderr
     agent.wait_log(r"\[ERR\] agent: " + reason, 5)
     assert json.loads(path.read_text()) == {"role": "web"}
-    assert sorted(os.listdir(disk.folder)) == ["ballast", "tags.json"]
+    assert sorted(os.listdir(disk.directory)) == ["ballast", "tags.json"]
     cluster.healthy_after()
     assert agent.members()["tagged"]["tags"] == {"role": "web"}
 
-    disk.make_room()
+    disk.free_space()
     agent.cli("tags", "-set", "role=db")
     assert json.loads(path.read_text()) == {"role": "db"}
     wait_until(lambda: peer.members()["tagged"]["tags"] == {"role": "db"}, 20, "the peer knows")
@@ -78,7 +78,7 @@ def test_tags_that_find_no_room_are_refused_and_the_old_ones_stay(cluster, disk)
 
 def test_keys_that_find_no_room_are_reported_and_the_old_file_stays(cluster, disk):
     old, new = KEYS
-    paths = [disk.folder / "keys.json", cluster.new_path("peer", ".keys")]
+    paths = [disk.directory / "keys.json", cluster.new_path("peer", ".keys")]
     for path in paths:
         path.write_text(json.dumps([old]), encoding="ascii")
     agent = cluster.agent(OURS, "full", f"-keyring-file={paths[0]}")
@@ -90,10 +90,10 @@ def test_keys_that_find_no_room_are_reported_and_the_old_file_stays(cluster, dis
     assert re.search(rf"failed: +full +Failed to write keyring file: write {paths[0]}: "
                      "no space left on device", refused.stdout)
     assert json.loads(paths[0].read_text()) == [old]
-    assert sorted(os.listdir(disk.folder)) == ["ballast", "keys.json"]
+    assert sorted(os.listdir(disk.directory)) == ["ballast", "keys.json"]
     cluster.healthy_after()
 
-    disk.make_room()
+    disk.free_space()
     peer.cli("keys", f"-install={new}")
     assert json.loads(paths[0].read_text()) == [old, new]
     assert json.loads(paths[1].read_text()) == [old, new]
@@ -103,7 +103,7 @@ def test_keys_that_find_no_room_are_reported_and_the_old_file_stays(cluster, dis
 def test_a_key_that_is_rotated_on_a_full_disk_is_saved_when_there_is_room(cluster, disk):
     """Else the member would be locked out after its next start."""
     old, new = KEYS
-    path = disk.folder / "keys.json"
+    path = disk.directory / "keys.json"
     path.write_text(json.dumps([old]), encoding="ascii")
     agent = cluster.agent(OURS, "full", f"-keyring-file={path}")
     peer = cluster.agent(OURS, "peer", f"-encrypt={old}", join=[agent])
@@ -113,7 +113,7 @@ def test_a_key_that_is_rotated_on_a_full_disk_is_saved_when_there_is_room(cluste
         peer.run("keys", change)
     agent.wait_log(r"\[ERR\] agent: The keyring file lacks the latest keys: ", 10)
     assert json.loads(path.read_text()) == [old]
-    disk.make_room()
+    disk.free_space()
     wait_until(lambda: json.loads(path.read_text()) == [new], AGREE_SECONDS, "the key is saved")
     assert agent.interrupt() == 0
     again = cluster.agent(OURS, "full", f"-keyring-file={path}", host=agent.host, join=[peer])
@@ -123,7 +123,7 @@ def test_a_key_that_is_rotated_on_a_full_disk_is_saved_when_there_is_room(cluste
 def test_a_full_disk_under_both_files_costs_the_tags_and_delays_the_keys(cluster, disk):
     """Refused tags stay refused. A key counts immediately, so its file follows when there is room."""
     old, new = KEYS
-    paths = {name: disk.folder / f"{name}.json" for name in ("keyring", "tags")}
+    paths = {name: disk.directory / f"{name}.json" for name in ("keyring", "tags")}
     paths["keyring"].write_text(json.dumps([old]), encoding="ascii")
     files = [f"-{name}-file={path}" for name, path in paths.items()]
     agent = cluster.agent(OURS, "full", *files)
@@ -136,7 +136,7 @@ def test_a_full_disk_under_both_files_costs_the_tags_and_delays_the_keys(cluster
     assert (json.loads(paths["keyring"].read_text()), json.loads(paths["tags"].read_text())) == ([old], {"role": "web"})
     assert agent.members()["full"]["tags"] == {"role": "web"}
 
-    disk.make_room()
+    disk.free_space()
     wait_until(lambda: json.loads(paths["keyring"].read_text()) == [old, new], AGREE_SECONDS, "the key is saved")
     assert json.loads(paths["tags"].read_text()) == {"role": "web"}
     agent.wait_log("agent: The keyring file is complete again: ", 5)
@@ -150,7 +150,7 @@ def test_a_full_disk_under_both_files_costs_the_tags_and_delays_the_keys(cluster
 def test_files_that_are_mounted_by_themselves_are_kept(cluster, disk, tmp_path):
     """As into a container. No other file can take their place, so they are written as they are."""
     old, new = KEYS
-    files = {name: disk.folder / name for name in ("keyring", "tags", "snapshot")}
+    files = {name: disk.directory / name for name in ("keyring", "tags", "snapshot")}
     mounted = {name: tmp_path / f"{name}.mounted" for name in files}
     for name, path in files.items():
         path.write_text({"keyring": json.dumps([old]), "tags": "{}", "snapshot": ""}[name])
@@ -186,7 +186,7 @@ def test_a_file_that_is_mounted_read_only_is_reported_as_such(cluster, tmp_path,
 
 
 def test_a_snapshot_without_room_is_a_warning_and_is_whole_again_later(cluster, disk):
-    path = disk.folder / "snapshot"
+    path = disk.directory / "snapshot"
     agent = cluster.agent(OURS, "keeper", f"-snapshot={path}")
     peer = cluster.agent(OURS, "peer", join=[agent])
     wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(), AGREE_SECONDS,
@@ -200,7 +200,7 @@ def test_a_snapshot_without_room_is_a_warning_and_is_whole_again_later(cluster, 
     cluster.healthy_after()
     assert len(agent.log_lines("Failed to update snapshot")) == 1
 
-    disk.make_room()
+    disk.free_space()
     agent.wait_log("serf: Snapshot is being kept again$", AGREE_SECONDS)
     for other in (peer, third):
         assert f"alive: {other.name} {other.address}\n" in path.read_text()
@@ -211,7 +211,7 @@ def test_a_snapshot_without_room_is_a_warning_and_is_whole_again_later(cluster, 
 
 
 def test_a_leave_is_recorded_although_the_disk_was_full_before(cluster, disk):
-    path = disk.folder / "snapshot"
+    path = disk.directory / "snapshot"
     peer = cluster.agent(OURS, "peer")
     agent = cluster.agent(OURS, "keeper", f"-snapshot={path}", join=[peer])
     wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(), AGREE_SECONDS,
@@ -221,7 +221,7 @@ def test_a_leave_is_recorded_although_the_disk_was_full_before(cluster, disk):
     disk.fill()
     cluster.agent(OURS, "third", join=[peer])
     agent.wait_log(r"\[ERR\] serf: Failed to update snapshot: ", AGREE_SECONDS)
-    disk.make_room()
+    disk.free_space()
     assert agent.leave() == 0
     assert "alive: " not in path.read_text().rpartition("leave\n")[2]
 
@@ -229,7 +229,7 @@ def test_a_leave_is_recorded_although_the_disk_was_full_before(cluster, disk):
 def test_a_log_without_room_stops_nothing_and_is_complete_later(cluster, disk):
     peer = cluster.agent(OURS, "peer")
     agent = cluster.prepare(OURS, "logger", join=[peer])
-    agent.log_path = disk.folder / "agent.log"
+    agent.log_path = disk.directory / "agent.log"
     agent.start()
     cluster.healthy_after()
     disk.fill()
@@ -240,7 +240,7 @@ def test_a_log_without_room_stops_nothing_and_is_complete_later(cluster, disk):
         agent.members()
     cluster.healthy_after()
     assert len(agent.log_lines("Accepted client: ", before)) < lines
-    disk.make_room()
+    disk.free_space()
     wait_until(lambda: len(agent.log_lines("Accepted client: ", before)) >= lines, 10, "all lines are there")
     assert not agent.log_lines("lines were dropped")
     cluster.healthy_after()

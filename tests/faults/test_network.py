@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from agents import PATIENCE_SECONDS, wait_until
-from weather import has_netem
+from agents import TIMEOUT_S, wait_until
+from network_faults import has_netem
 
 COUNT = 1000
 # Receives until its input ends, which says that all has been sent, and nothing more is under way. Its
@@ -52,7 +52,7 @@ def send(network, source, target):
         assert receiver.stdout.readline() == "ready\n"
         subprocess.run([*network.launcher(source.host), sys.executable, "-c", SENDER, target.host],
                        check=True)
-        return [int(line) for line in receiver.communicate(timeout=PATIENCE_SECONDS)[0].splitlines()]
+        return [int(line) for line in receiver.communicate(timeout=TIMEOUT_S)[0].splitlines()]
     finally:
         receiver.kill()
         receiver.wait()

@@ -12,7 +12,7 @@ def sleep_until_failed(cluster, sleeper):
     others = [agent for agent in cluster.agents if agent is not sleeper]
     sleeper.stop()
     cluster.wait_failed([sleeper], others)
-    sleeper.go_on()
+    sleeper.resume()
     cluster.healthy_after()
 
 
@@ -20,13 +20,13 @@ def test_a_stopped_agent_is_failed_and_comes_back(cluster, kind):
     *_, sleeper = cluster.four(kind)
     sleep_until_failed(cluster, sleeper)
     if sleeper.program is OURS:
-        assert sleeper.failures_it_saw() == []
+        assert sleeper.logged_failures() == []
 
 
 def test_a_stopped_agent_wakes_up_among_peers_of_the_other_kind(cluster):
     sleeper, *_ = cluster.four("mixed")
     sleep_until_failed(cluster, sleeper)
-    assert sleeper.failures_it_saw() == []
+    assert sleeper.logged_failures() == []
 
 
 @PROGRAMS
@@ -38,11 +38,11 @@ def test_what_came_while_it_stood_still_counts_before_what_ran_out(cluster, prog
     peer.stop()
     sleeper.wait_log("memberlist: Suspect peer has failed", 20)
     sleeper.stop()
-    peer.go_on()
+    peer.resume()
     peer.wait_log("memberlist: Refuting a suspect message", 20)
     # The peer's suspicion lasts as long as the sleeper's (3 s: nobody else could confirm it), and
     # has begun later.
     cluster.wait_failed([sleeper], [peer])
-    sleeper.go_on()
+    sleeper.resume()
     cluster.healthy_after()
-    assert sleeper.failures_it_saw() == []
+    assert sleeper.logged_failures() == []

@@ -191,7 +191,7 @@ TARGETS = {
 }
 
 for target, inputs in TARGETS.items():
-    folder = HERE / "corpus" / target
-    folder.mkdir(parents=True, exist_ok=True)
+    directory = HERE / "corpus" / target
+    directory.mkdir(parents=True, exist_ok=True)
     for title, content in inputs.items():
-        (folder / title).write_bytes(content)
+        (directory / title).write_bytes(content)

@@ -11,13 +11,13 @@ import threading
 import time
 
 import command_table as table
-from agents import (AGREE_SECONDS, BOTH, OURS, POLL_INTERVAL, REFERENCE, Cluster, environment,
+from agents import (AGREE_SECONDS, BOTH, OURS, POLL_INTERVAL, SERF, Cluster, environment,
                     next_host, other, run)
 
 KEYS = {"key_1": "AAECAwQFBgcICQoLDA0ODw==", "key_2": "EBESExQVFhcYGRobHB0eHw==",
         "key_3": "ICEiIyQlJicoKSorLC0uLw=="}
 FINISH_SECONDS = 60
-PATIENCE = ("300ms", "1s", "3s")  # for answers to a query, at the first, the second, a later try
+TIMEOUT_S = ("300ms", "1s", "3s")  # for answers to a query, at the first, the second, a later try
 RUNNING = "Log data will now stream in"
 RUNS = "it runs, although it should not"
 STARTED = "Received event: member-join"  # by then a reference agent minds its signals
@@ -80,7 +80,7 @@ class Stage:
         self.directory, self.clusters, self.states = directory, [], {}
         self.closer, self.noise = Answering(b""), Answering(b"HTTP/1.1 400 Bad Request\r\n\r\n")
         self.nobody, self.serial = next_host(), itertools.count(1)
-        self.of_this_row, self.patience = [], PATIENCE[0]
+        self.of_this_row, self.timeout = [], TIMEOUT_S[0]
 
     def cluster(self):
         path = self.directory / f"cluster-{len(self.clusters)}"
@@ -99,19 +99,19 @@ class Stage:
         flags = {"profile": "local"}
         ours = cluster.grow(OURS, "node-a", "-tag=role=web", "-tag=dc=east", "-tag=k=v=w", answer,
                             **flags)
-        ref = cluster.grow(REFERENCE, "node-b", "-tag=role=db", answer, join=[ours], **flags)
-        left = cluster.grow(REFERENCE, "x-left", "-tag=role=web", join=[ref], **flags)
+        ref = cluster.grow(SERF, "node-b", "-tag=role=db", answer, join=[ours], **flags)
+        left = cluster.grow(SERF, "x-left", "-tag=role=web", join=[ref], **flags)
         assert left.interrupt() == 0
         cluster.wait_left(left)
-        failed = cluster.agent(REFERENCE, "x-failed", "-tag=role=a|b", join=[ref], **flags)
+        failed = cluster.agent(SERF, "x-failed", "-tag=role=a|b", join=[ref], **flags)
         cluster.wait_status("x-failed", "alive")
         failed.kill()
         cluster.wait_status("x-failed", "failed")
-        return {OURS: ours, REFERENCE: ref}
+        return {OURS: ours, SERF: ref}
 
     def _keyed(self):
         cluster, agents = self.cluster(), {}
-        for program, name in ((OURS, "node-a"), (REFERENCE, "node-b")):
+        for program, name in ((OURS, "node-a"), (SERF, "node-b")):
             path = cluster.new_path(name, ".keys")
             path.write_text(f'["{KEYS["key_1"]}"]', "ascii")
             agents[program] = cluster.grow(program, name, f"-keyring-file={path}", "-tag=role=web",
@@ -122,11 +122,11 @@ class Stage:
     def _token(self):
         cluster = self.cluster()
         return {program: cluster.agent(program, name, config={"rpc_auth": "sesame"})
-                for program, name in ((OURS, "node-a"), (REFERENCE, "node-b"))}
+                for program, name in ((OURS, "node-a"), (SERF, "node-b"))}
 
     def target(self):
         """An agent for another to join, until the row is over."""
-        return self.passing(REFERENCE, "target")
+        return self.passing(SERF, "target")
 
     def passing(self, program, name):
         agent = self.cluster().agent(program, name, profile="local")
@@ -183,7 +183,7 @@ class Command:
     def words(self, words):
         values = {**KEYS, "nobody": self.stage.nobody, "closer": self.stage.closer.address,
                   "noise": self.stage.noise.address, "dir": self.directory, "host": self.host,
-                  "taken": self.stage.closer.address, "patience": self.stage.patience}
+                  "taken": self.stage.closer.address, "patience": self.stage.timeout}
         if self.agent:
             values.update(self=self.agent.name, self_host=self.agent.host)
         if self.peer:
@@ -278,7 +278,7 @@ def combinations(row):
 
 def run_row(stage, row, attempt=0):
     """What became of a row: (command, outcome) by (command line, agent)."""
-    stage.patience = PATIENCE[min(attempt, len(PATIENCE) - 1)]
+    stage.timeout = TIMEOUT_S[min(attempt, len(TIMEOUT_S) - 1)]
     try:
         return run_all(stage, row)
     finally:

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from agents import REFERENCE
+from agents import SERF
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -13,7 +13,7 @@ def every_test_has_a_network(private_network, built):
 
 
 @pytest.fixture
-def mixed_cluster(cluster, reference):
+def mixed_cluster(cluster, hashicorp_serf):
     """An empty cluster for a test that needs the reference too."""
     return cluster
 
@@ -21,6 +21,6 @@ def mixed_cluster(cluster, reference):
 @pytest.fixture(scope="module")
 def shared_mixed_cluster(shared_cluster):
     """The same where the reference is needed too."""
-    if not os.access(REFERENCE.path, os.X_OK):
-        pytest.skip(f"{REFERENCE.path} is not here: apt-get install serf")
+    if not os.access(SERF.path, os.X_OK):
+        pytest.skip(f"{SERF.path} is not here: apt-get install serf")
     return shared_cluster

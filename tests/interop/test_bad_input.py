@@ -29,9 +29,9 @@ def two_agents(cluster):
 def pair(cluster):
     """An agent of ours that knows another one, and a stranger."""
     target = two_agents(cluster)
-    stranger = p.DatagramPeer(target, next_host())
-    yield target, stranger
-    stranger.close()
+    foreign = p.DatagramPeer(target, next_host())
+    yield target, foreign
+    foreign.close()
 
 
 @pytest.fixture(scope="module")
@@ -43,14 +43,14 @@ def shared_target(shared_cluster):
 def shared_pair(shared_cluster, shared_target):
     """The same for tests that each send one thing, which changes nothing."""
     target = shared_target.take()
-    stranger = p.DatagramPeer(target, next_host())
-    yield target, stranger
-    stranger.close()
+    foreign = p.DatagramPeer(target, next_host())
+    yield target, foreign
+    foreign.close()
 
 
-def survives(target, stranger, memory_before=None):
+def survives(target, foreign, memory_before=None):
     """Alive, answering, and of the same opinion about who is a member."""
-    stranger.wait_handled()
+    foreign.wait_handled()
     assert target.running
     assert target.statuses() == {"target": "alive", "friend": "alive"}
     if memory_before is not None:
@@ -88,18 +88,18 @@ MALFORMED = {
 
 @pytest.mark.parametrize("datagram", MALFORMED.values(), ids=MALFORMED.keys())
 def test_a_malformed_datagram_changes_nothing(shared_pair, datagram):
-    target, stranger = shared_pair
+    target, foreign = shared_pair
     mark = target.log_mark()
-    stranger.send(datagram)
-    survives(target, stranger)
+    foreign.send(datagram)
+    survives(target, foreign)
     if datagram != MALFORMED["compound of empty parts"]:
         target.wait_log(r"\[(ERR|WARN)\] memberlist: .*from=", since=mark)
 
 
 def test_a_part_that_is_cut_off_costs_only_itself(pair):
-    target, stranger = pair
+    target, foreign = pair
     good = p.alive("newcomer", next_host())
-    stranger.send(p.compound(good, b"cut", lengths=[len(good), 500]))
+    foreign.send(p.compound(good, b"cut", lengths=[len(good), 500]))
     target.wait_log("Compound request had 1 truncated messages")
     target.wait_log("EventMemberJoin: newcomer ")
 
@@ -128,21 +128,21 @@ BOMBS = {
 
 @pytest.mark.parametrize("datagram", BOMBS.values(), ids=BOMBS.keys())
 def test_a_bomb_is_not_unpacked(pair, datagram):
-    target, stranger = pair
+    target, foreign = pair
     before = target.resident_kib()
     for _ in range(50):
-        stranger.send(datagram)
-    survives(target, stranger, before)
+        foreign.send(datagram)
+    survives(target, foreign, before)
 
 
 def test_ten_thousand_bad_datagrams_are_less_than_two_hundred_log_lines(pair):
-    target, stranger = pair
+    target, foreign = pair
     before, mark = target.resident_kib(), target.log_mark()
     for number in range(10000):
-        stranger.send(bytes([number % 16]) + GARBAGE.randbytes(number % 90))
+        foreign.send(bytes([number % 16]) + GARBAGE.randbytes(number % 90))
         if number % 250 == 0:
-            stranger.wait_handled()
-    survives(target, stranger, before)
+            foreign.wait_handled()
+    survives(target, foreign, before)
     lines = len(target.log()[mark:].splitlines())
     assert 0 < lines < 200, lines
 
@@ -164,10 +164,10 @@ PHANTOMS = {
 
 @pytest.mark.parametrize("datagram", PHANTOMS.values(), ids=PHANTOMS.keys())
 def test_a_member_that_cannot_be_is_refused(shared_pair, datagram):
-    target, stranger = shared_pair
+    target, foreign = shared_pair
     mark = target.log_mark()
-    stranger.send(datagram)
-    survives(target, stranger)
+    foreign.send(datagram)
+    survives(target, foreign)
     target.wait_log(r"\[WARN\] memberlist: Ignoring an alive message", since=mark)
 
 
@@ -176,52 +176,52 @@ SENSELESS_VERSIONS = [[255] * 6, [5, 1, 2, 2, 5, 5], [1, 5, 2, 5, 2, 5], [1, 5, 
 
 
 @pytest.mark.parametrize("program", BOTH)
-def test_a_stranger_with_senseless_versions_keeps_nobody_out(pair, cluster, reference, program):
-    target, stranger = pair
+def test_a_stranger_with_senseless_versions_keeps_nobody_out(pair, cluster, hashicorp_serf, program):
+    target, foreign = pair
     for number, versions in enumerate(SENSELESS_VERSIONS):
         nodes = [p.node_state(f"listed-{number}", next_host(), versions=bytes(versions)),
                  p.node_state(f"suspected-{number}", next_host(), versions=bytes(versions),
                               state=p.STATE_SUSPECT)]
-        stranger.send(p.alive(f"told-{number}", next_host(), versions=bytes(versions)))
+        foreign.send(p.alive(f"told-{number}", next_host(), versions=bytes(versions)))
         with p.StreamPeer(target) as stream:
             stream.send(p.push_pull(nodes, join=True))
             stream.read_to_end()
-    survives(target, stranger)
+    survives(target, foreign)
     newcomer = cluster.agent(program, "newcomer", "-disable-compression", profile="local")
     newcomer.cli("join", target.address)
     cluster.wait_members(dict.fromkeys(("target", "friend", "newcomer"), "alive"))
 
 
 def test_a_name_with_control_characters_stays_on_its_line(pair):
-    target, stranger = pair
+    target, foreign = pair
     name = "evil\n2026/01/01 00:00:00 [ERR] agent: forged\x1b[31m"
-    stranger.send(p.alive(name, next_host()))
+    foreign.send(p.alive(name, next_host()))
     target.wait_log(r"EventMemberJoin: evil\\n2026")
     assert not target.log_lines(r"^2026/01/01|^ *2026/01/01|\x1b")
 
 
 def test_an_accusation_that_could_not_be_refuted_is_ignored(pair):
-    target, stranger = pair
+    target, foreign = pair
     for victim in ("target", "friend"):
-        stranger.send(p.suspect(victim, p.U32_MAX), p.dead(victim, p.U32_MAX))
-    survives(target, stranger)
+        foreign.send(p.suspect(victim, p.U32_MAX), p.dead(victim, p.U32_MAX))
+    survives(target, foreign)
     target.wait_log("could not be refuted")
     assert not target.log_lines("EventMemberFailed")
 
 
 def test_the_accused_refutes(pair):
-    target, stranger = pair
-    stranger.send(p.suspect("target", 1))
+    target, foreign = pair
+    foreign.send(p.suspect("target", 1))
     target.wait_log(r"Refuting a suspect message \(from: liar\)")
-    survives(target, stranger)
+    survives(target, foreign)
 
 
 def test_a_living_members_address_cannot_be_taken(pair):
-    target, stranger = pair
+    target, foreign = pair
     friend = target.members()["friend"]["addr"]
     for incarnation in range(1, 200):
-        stranger.send(p.alive("friend", "127.9.9.9", incarnation=incarnation))
-    survives(target, stranger)
+        foreign.send(p.alive("friend", "127.9.9.9", incarnation=incarnation))
+    survives(target, foreign)
     target.wait_log("Conflicting address for friend")
     assert target.members()["friend"]["addr"] == friend
     assert len(target.log_lines("Conflicting address")) <= 20
@@ -243,10 +243,10 @@ SERF_MESSAGES = {
 
 @pytest.mark.parametrize("datagram", SERF_MESSAGES.values(), ids=SERF_MESSAGES.keys())
 def test_a_serf_message_that_makes_no_sense_changes_nothing(shared_pair, datagram):
-    target, stranger = shared_pair
+    target, foreign = shared_pair
     times, mark = target.info()["serf"], target.log_mark()
-    stranger.send(datagram)
-    survives(target, stranger)
+    foreign.send(datagram)
+    survives(target, foreign)
     target.wait_log(r"\[(ERR|WARN)\] serf: ", since=mark)
     after = target.info()["serf"]
     for clock in ("member_time", "event_time", "query_time"):
@@ -254,24 +254,24 @@ def test_a_serf_message_that_makes_no_sense_changes_nothing(shared_pair, datagra
 
 
 def test_queries_with_empty_filters_hurt_nobody(pair):
-    target, stranger = pair
-    stranger.send(p.query("q", 5, "127.0.0.1", 7946, filters=[b""]),
-                  p.query("q", 6, "127.0.0.1", 7946, filters=[b"\x00", b"\x01", b"\x63"]))
-    survives(target, stranger)
+    target, foreign = pair
+    foreign.send(p.query("q", 5, "127.0.0.1", 7946, filters=[b""]),
+                 p.query("q", 6, "127.0.0.1", 7946, filters=[b"\x00", b"\x01", b"\x63"]))
+    survives(target, foreign)
 
 
 def test_a_relay_forwards_responses_only(pair):
     """Otherwise a stranger could send what he likes from our address."""
-    target, stranger = pair
+    target, foreign = pair
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as victim:
         host = next_host()
         victim.bind((host, 9999))
         victim.settimeout(30)
         header = {"DestAddr": {"IP": p.address(host), "Port": 9999, "Zone": ""}, "DestName": "v"}
         response = {"Flags": 0, "From": "x", "ID": 1, "LTime": 1, "Payload": b"ok"}
-        stranger.send(p.user(p.SERF_RELAY, header) + b"GET / HTTP/1.0")
-        stranger.wait_handled()
-        stranger.send(p.user(p.SERF_RELAY, header) + bytes([p.SERF_RESPONSE]) + p.pack(response))
+        foreign.send(p.user(p.SERF_RELAY, header) + b"GET / HTTP/1.0")
+        foreign.wait_handled()
+        foreign.send(p.user(p.SERF_RELAY, header) + bytes([p.SERF_RESPONSE]) + p.pack(response))
         assert victim.recv(2000)[:2] == bytes([p.USER, p.SERF_RESPONSE])
         victim.settimeout(1)
         with pytest.raises((TimeoutError, socket.timeout)):
@@ -279,14 +279,14 @@ def test_a_relay_forwards_responses_only(pair):
 
 
 def test_a_flood_of_events_and_intents_is_bounded(pair):
-    target, stranger = pair
+    target, foreign = pair
     before = target.resident_kib()
     for number in range(1, 12001):
-        stranger.send(p.user_event(f"event-{number}", number, b"x" * 300),
-                      p.join_intent(f"stranger-{number}", number))
+        foreign.send(p.user_event(f"event-{number}", number, b"x" * 300),
+                     p.join_intent(f"stranger-{number}", number))
         if number % 100 == 0:
-            stranger.wait_handled(20)
-    survives(target, stranger, before)
+            foreign.wait_handled(20)
+    survives(target, foreign, before)
     info = target.info()["serf"]
     assert int(info["event_queue"]) <= 4096 + 512
     assert int(info["intent_queue"]) <= 4096 + 512
@@ -319,42 +319,42 @@ STREAMS = {
 
 @pytest.mark.parametrize("data", STREAMS.values(), ids=STREAMS.keys())
 def test_a_stream_that_makes_no_sense_is_closed(shared_pair, data):
-    target, stranger = shared_pair
+    target, foreign = shared_pair
     before, mark = target.resident_kib(), target.log_mark()
     with p.StreamPeer(target) as stream:
         stream.send(data)
         assert closes(stream)
-    survives(target, stranger, before)
+    survives(target, foreign, before)
     target.wait_log(r"\[(ERR|WARN)\] (memberlist|serf): ", since=mark)
 
 
 def test_a_stream_that_trickles_is_closed_in_time(pair):
-    target, stranger = pair
+    target, foreign = pair
     with p.StreamPeer(target) as stream:
         stream.send(p.push_pull([], state_size=1000)[:5])
         assert closes(stream, 4)
-    survives(target, stranger)
+    survives(target, foreign)
     target.wait_log("i/o timeout")
 
 
 @pytest.mark.parametrize("port", ["port", "rpc_port"])
 def test_a_load_balancer_that_checks_a_port_is_no_error(pair, cluster, port):
-    target, stranger = pair
+    target, foreign = pair
     for reset in (0, 1):
         with socket.create_connection((target.host, getattr(target, port))) as check:
             check.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", reset, 0))
-    survives(target, stranger)
+    survives(target, foreign)
     assert target.join(target.address)  # the agent has taken the connections before this one
     assert cluster.complaints() == []
 
 
 def test_two_hundred_idle_connections_lock_nobody_out(pair):
-    target, stranger = pair
+    target, foreign = pair
     before = target.resident_kib()
     idle = [p.StreamPeer(target) for _ in range(200)]
     try:
         assert target.join(target.address) is not None
-        survives(target, stranger, before)
+        survives(target, foreign, before)
         wait_until(lambda: closes(idle[0], 1), 10, "idle connections are closed")
     finally:
         for stream in idle:
@@ -368,12 +368,12 @@ class Trickle:
     def __init__(self, target, message):
         self.stream, self.rest = p.StreamPeer(target), iter(message)
 
-    def go_on(self):
+    def resume(self):
         return self.stream.send(bytes([next(self.rest)]))
 
 
 @pytest.mark.parametrize("program", BOTH)
-def test_streams_that_never_end_keep_nobody_out(pair, cluster, reference, program):
+def test_streams_that_never_end_keep_nobody_out(pair, cluster, hashicorp_serf, program):
     """There are more of them than places, and each is opened again when it is closed. The newcomers
     share their address."""
     target, _ = pair
@@ -384,7 +384,7 @@ def test_streams_that_never_end_keep_nobody_out(pair, cluster, reference, progra
         trickles = [Trickle(target, message) for _ in range(250)]
         while not ended.wait(0.2):
             for number, trickle in enumerate(trickles):
-                if not trickle.go_on():
+                if not trickle.resume():
                     trickle.stream.close()
                     trickles[number] = Trickle(target, message)
         for trickle in trickles:
@@ -403,7 +403,7 @@ def test_streams_that_never_end_keep_nobody_out(pair, cluster, reference, progra
 
 
 def test_a_state_teaches_the_good_members_only(pair):
-    target, stranger = pair
+    target, foreign = pair
     nodes = [p.node_state("good", next_host()), p.node_state("bad", b"\x01\x02"),
              p.node_state("odd", "127.9.9.9", state=17),
              p.node_state("stale", "127.9.9.8", state=p.STATE_DEAD, versions=b"")]
@@ -411,17 +411,17 @@ def test_a_state_teaches_the_good_members_only(pair):
         stream.send(p.push_pull(nodes, p.serf_state(5, {"good": 3, "ghost": 4}, ["gone"]), join=True))
         assert stream.read_to_end()
     target.wait_log("EventMemberJoin: good ")
-    stranger.wait_handled()
+    foreign.wait_handled()
     assert set(target.statuses()) == {"target", "friend", "good"}
 
 
 def test_members_of_another_time_are_not_merged(pair):
-    target, stranger = pair
+    target, foreign = pair
     node = p.node_state("old", next_host(), versions=bytes([1, 5, 2, 2, 4, 4]))
     with p.StreamPeer(target) as stream:
         stream.send(p.push_pull([node], join=True))
         assert stream.read_to_end()
-    survives(target, stranger)
+    survives(target, foreign)
     target.wait_log(r"delegate protocol version \(5\) is incompatible: \[2, 4\]")
 
 
@@ -440,10 +440,10 @@ RPC_GARBAGE = {
 
 @pytest.mark.parametrize("data", RPC_GARBAGE.values(), ids=RPC_GARBAGE.keys())
 def test_an_rpc_client_that_talks_nonsense_is_disconnected(shared_pair, data):
-    target, stranger = shared_pair
+    target, foreign = shared_pair
     before, mark = target.resident_kib(), target.log_mark()
     with p.StreamPeer(target, target.rpc_port) as client:
         client.send(data)
         assert closes(client)
-    survives(target, stranger, before)
+    survives(target, foreign, before)
     target.wait_log(r"\[ERR\] agent\.ipc: ", since=mark)

@@ -7,7 +7,7 @@ import struct
 import pytest
 
 import protocol as p
-from agents import OURS, REFERENCE, next_host
+from agents import OURS, SERF, next_host
 from shared_target import SharedTarget
 
 aead = pytest.importorskip("cryptography.hazmat.primitives.ciphers.aead",
@@ -41,7 +41,7 @@ def open_sealed(sealed, additional=b""):
 
 def two_agents(cluster):
     target = cluster.agent(OURS, "target", KEY_FLAG, "-disable-compression")
-    cluster.grow(REFERENCE, "friend", KEY_FLAG, join=[target])
+    cluster.grow(SERF, "friend", KEY_FLAG, join=[target])
     return target
 
 
@@ -53,17 +53,17 @@ def shared_target(shared_mixed_cluster):
 @pytest.fixture
 def encrypted(shared_mixed_cluster, shared_target):
     target = shared_target.take()
-    stranger = p.DatagramPeer(target, next_host())
-    yield shared_mixed_cluster, target, stranger
-    stranger.close()
+    foreign = p.DatagramPeer(target, next_host())
+    yield shared_mixed_cluster, target, foreign
+    foreign.close()
 
 
-def is_well(cluster, target, stranger):
+def is_well(cluster, target, foreign):
     """Alive, of the same opinion, and answering a key holder, who tells that all was handled."""
-    stranger.send(seal(p.ping("target", 4242)))
+    foreign.send(seal(p.ping("target", 4242)))
     answered = False
     while not answered:
-        datagram = stranger.receive()
+        datagram = foreign.receive()
         assert datagram, f"{target} does not answer an encrypted ping"
         answered = any(part[0] == p.ACK and p.Reader.over(part[1:]).value()["SeqNo"] == 4242
                        for part in p.parts_of(open_sealed(datagram)))
@@ -95,10 +95,10 @@ DATAGRAMS = {
 
 @pytest.mark.parametrize("datagram", DATAGRAMS.values(), ids=DATAGRAMS.keys())
 def test_a_datagram_that_does_not_decrypt_to_a_message_is_refused(encrypted, datagram):
-    cluster, target, stranger = encrypted
+    cluster, target, foreign = encrypted
     mark = target.log_mark()
-    stranger.send(datagram)
-    is_well(cluster, target, stranger)
+    foreign.send(datagram)
+    is_well(cluster, target, foreign)
     target.wait_log(r"\[(ERR|WARN)\] memberlist: .*from=|Got invalid checksum", since=mark)
 
 
@@ -108,11 +108,11 @@ def test_a_datagram_that_does_not_decrypt_to_a_message_is_refused(encrypted, dat
                                             (1, p.compress(p.compound(p.ping("target", 9))))],
                          ids=["version-0", "version-1", "version-0-checksum", "compressed"])
 def test_both_versions_of_encryption_are_understood(encrypted, version, plain):
-    _, _, stranger = encrypted
-    stranger.send(seal(plain, version))
+    _, _, foreign = encrypted
+    foreign.send(seal(plain, version))
     parts = []
     while not any(part[0] == p.ACK for part in parts):
-        datagram = stranger.receive()
+        datagram = foreign.receive()
         assert datagram, "the ping was not answered"
         parts = p.parts_of(open_sealed(datagram))
 
@@ -135,13 +135,13 @@ STREAMS = {
 
 @pytest.mark.parametrize("data", STREAMS.values(), ids=STREAMS.keys())
 def test_a_stream_that_does_not_decrypt_to_a_message_is_closed(encrypted, data):
-    cluster, target, stranger = encrypted
+    cluster, target, foreign = encrypted
     before, mark = target.resident_kib(), target.log_mark()
     with p.StreamPeer(target) as stream:
         stream.send(data)
         stream.end()
         assert stream.read_to_end(12) is not None
-    is_well(cluster, target, stranger)
+    is_well(cluster, target, foreign)
     target.wait_log(r"\[(ERR|WARN)\] memberlist: ", since=mark)
     assert target.resident_kib() - before < 24 * 1024 * (8 if OURS.is_sanitized else 1)
 

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from agents import BOTH, OURS, REFERENCE, next_host, other
+from agents import BOTH, OURS, SERF, next_host, other
 
 PATIENT = "wan"  # nobody fails who gets no CPU for a while
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
@@ -18,7 +18,7 @@ KEYS = {name: base64.b64encode(bytes([number]) * 32).decode()
 @KINDS
 def test_a_left_member_comes_back_at_a_new_address(mixed_cluster, program):
     ours = mixed_cluster.grow(OURS, "ours")
-    ref = mixed_cluster.grow(REFERENCE, "ref", join=[ours])
+    ref = mixed_cluster.grow(SERF, "ref", join=[ours])
     old = mixed_cluster.grow(program, "nomad", join=[ref])
     assert old.interrupt() == 0
     mixed_cluster.wait_left(old)
@@ -37,7 +37,7 @@ def test_an_alive_members_name_cannot_be_taken_by_another_address(mixed_cluster,
     """The kinds are mixed so that the holder of the name and its defender are of either one."""
     holder = mixed_cluster.grow(program, "holder")
     friend = mixed_cluster.grow(other(program), "friend", join=[holder])
-    third = mixed_cluster.grow(REFERENCE, "third", join=[holder])
+    third = mixed_cluster.grow(SERF, "third", join=[holder])
     thief = mixed_cluster.agent(other(program), "holder", "-join=" + friend.address)
     friend.wait_log(r"\[ERR\] memberlist: Conflicting address for holder\. "
                     rf"Mine: {holder.address} Theirs: {thief.address} Old state: 0")
@@ -52,7 +52,7 @@ def test_a_killed_member_fails_once_for_each_kind(mixed_cluster, program):
     first = mixed_cluster.grow(OURS, "first")
     for _ in range(3):
         mixed_cluster.grow(OURS, join=[first])
-    witnesses = [first, *(mixed_cluster.grow(REFERENCE, join=[first]) for _ in range(2))]
+    witnesses = [first, *(mixed_cluster.grow(SERF, join=[first]) for _ in range(2))]
     victim = mixed_cluster.grow(program, "victim", join=[first])
     victim.kill()
     mixed_cluster.wait_status("victim", "failed", 30)
@@ -99,7 +99,7 @@ def test_a_failed_name_is_free_for_a_member_at_another_address(mixed_cluster, pr
     """A pod that was killed comes back elsewhere. Members of Serf free no name that has not left: one of cserf
     tells them that it has."""
     ours = mixed_cluster.grow(OURS, "ours")
-    ref = mixed_cluster.grow(REFERENCE, "ref", join=[ours])
+    ref = mixed_cluster.grow(SERF, "ref", join=[ours])
     old = mixed_cluster.grow(program, "moved", join=[ref])
     old.kill()
     mixed_cluster.wait_status("moved", "failed", 30)
@@ -151,7 +151,7 @@ def test_clusters_with_different_keys_stay_apart(mixed_cluster):
     groups = {}
     for name, key in KEYS.items():
         first = mixed_cluster.agent(OURS, f"{name}-ours", f"-encrypt={key}")
-        second = mixed_cluster.agent(REFERENCE, f"{name}-ref", f"-encrypt={key}", join=[first])
+        second = mixed_cluster.agent(SERF, f"{name}-ref", f"-encrypt={key}", join=[first])
         groups[name] = (first, second)
     for first, second in groups.values():
         mixed_cluster.wait_members({first.name: "alive", second.name: "alive"}, 10,

@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 
-from agents import (BOTH, OURS, REFERENCE, environment, next_host, other, run, wait_until)
+from agents import (BOTH, OURS, SERF, environment, next_host, other, run, wait_until)
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 MATRIX = pytest.mark.parametrize(
@@ -41,8 +41,8 @@ def masked_json(text):
 def trio(shared_mixed_cluster):
     """One agent of each kind and a third that left; both live ones have tags. Tests share them."""
     ours = shared_mixed_cluster.grow(OURS, "n-ours", "-tag=role=web", "-tag=dc=east")
-    ref = shared_mixed_cluster.grow(REFERENCE, "n-ref", "-tag=role=db", join=[ours])
-    third = shared_mixed_cluster.grow(REFERENCE, "x-left", join=[ref])
+    ref = shared_mixed_cluster.grow(SERF, "n-ref", "-tag=role=db", join=[ours])
+    third = shared_mixed_cluster.grow(SERF, "x-left", join=[ref])
     assert third.interrupt() == 0
     shared_mixed_cluster.wait_left(third)
     return ours, ref
@@ -94,7 +94,7 @@ def test_the_layout_of_the_members_table_is_the_references(trio):
         empty = agent.cli("members", "-name=nobody", "-format=json", program=OURS)
         assert empty == "{\n  \"members\": null\n}\n"
         text = agent.cli("members", "-format=json", "-name=n-ref", program=OURS)
-        assert text == agent.cli("members", "-format=json", "-name=n-ref", program=REFERENCE)
+        assert text == agent.cli("members", "-format=json", "-name=n-ref", program=SERF)
 
 
 def test_a_role_filter_warns_and_works(trio):
@@ -302,7 +302,7 @@ def test_an_rpc_token_is_asked_for_and_checked(mixed_cluster, agent_kind, comman
 
 
 @KINDS
-def test_a_command_without_an_agent_says_what_it_dialled(program, reference):
+def test_a_command_without_an_agent_says_what_it_dialled(program, hashicorp_serf):
     for command in ("members", "info", "leave", "monitor"):
         done = run(program, command, "-rpc-addr=127.0.0.1:1")
         assert (done.returncode, done.stdout) == (
@@ -319,7 +319,7 @@ def test_the_agents_address_comes_from_the_environment_and_a_flag_beats_it(mixed
     assert done.returncode == 1 and "127.0.0.1:1:" in done.stdout
 
 
-def test_argument_errors_are_the_same_line(reference):
+def test_argument_errors_are_the_same_line(hashicorp_serf):
     for arguments, line in (
             (("join",), "At least one address to join must be specified."),
             (("force-leave",), "A node name must be specified to force leave."),
@@ -331,7 +331,7 @@ def test_argument_errors_are_the_same_line(reference):
             assert done.stdout.splitlines()[2].startswith(f"Usage: serf {arguments[0]}")
 
 
-def test_flag_errors_are_the_same_line_and_status(reference):
+def test_flag_errors_are_the_same_line_and_status(hashicorp_serf):
     for arguments, line in (
             (("members", "-bogus"), "flag provided but not defined: -bogus"),
             (("members", "-rpc-addr"), "flag needs an argument: -rpc-addr"),
@@ -348,12 +348,12 @@ def test_flag_errors_are_the_same_line_and_status(reference):
     (("members", "-h"), 0), (("agent", "--help"), 0), (("join", "-help"), 0),
     (("version",), 0), (("-v",), 0), (("--version",), 0), (("keygen",), 0)],
     ids=lambda value: "_".join(value) or "none" if isinstance(value, tuple) else None)
-def test_exit_statuses_of_help_are_the_references(reference, arguments, status):
+def test_exit_statuses_of_help_are_the_references(hashicorp_serf, arguments, status):
     for program in BOTH:
         assert run(program, *arguments).returncode == status, program
 
 
-def test_version_and_keygen_have_the_references_form(reference):
+def test_version_and_keygen_have_the_references_form(hashicorp_serf):
     for program in BOTH:
         lines = run(program, "version").stdout.splitlines()
         assert lines[1] == "Agent Protocol: 5 (Understands back to: 2)"
@@ -371,7 +371,7 @@ def test_a_key_of_either_keygen_is_taken_by_the_other(mixed_cluster, program):
     mixed_cluster.wait_all_alive()
 
 
-def test_the_help_of_every_command_begins_with_its_usage(reference):
+def test_the_help_of_every_command_begins_with_its_usage(hashicorp_serf):
     commands = ("agent", "event", "force-leave", "info", "join", "keygen", "keys", "leave",
                 "members", "monitor", "query", "reachability", "rtt", "tags", "version")
     listed = run(OURS, "help").stderr
@@ -384,4 +384,4 @@ def test_the_help_of_every_command_begins_with_its_usage(reference):
         assert ours.stderr.splitlines()[0] == ref.stderr.splitlines()[0]
     own = re.compile(r"(?m)^    (health|history|render|rotate-key|status|wait|watch) +\S.*\n")  # what only this program has
     assert own.findall(listed) == ["health", "history", "render", "rotate-key", "status", "wait", "watch"]
-    assert run(REFERENCE, "help").stderr == own.sub("", listed)
+    assert run(SERF, "help").stderr == own.sub("", listed)

@@ -10,7 +10,7 @@ import time
 import pytest
 
 import command_table as table
-from agents import AGREE_SECONDS, OURS, POLL_INTERVAL, REFERENCE, REPOSITORY, run
+from agents import AGREE_SECONDS, OURS, POLL_INTERVAL, SERF, REPOSITORY, run
 from command_masks import masked
 from command_runner import Stage, run_row
 
@@ -36,7 +36,7 @@ def documented():
 def judge(row, results):
     """None, or what is wrong with the outcomes of a row."""
     outcomes = {pair: masked(command, outcome) for pair, (command, outcome) in results.items()}
-    ours, theirs = outcomes[OURS, OURS], outcomes[REFERENCE, REFERENCE]
+    ours, theirs = outcomes[OURS, OURS], outcomes[SERF, SERF]
     if row.differs is None:
         wrong = [pair for pair, outcome in outcomes.items() if outcome != theirs]
     else:
@@ -79,7 +79,7 @@ def note_useful_masks(row, results):
 @pytest.mark.parametrize("row", [
     pytest.param(row, id=f"{row.id} [{row.state.split()[0]}]", marks=pytest.mark.slow if row.again else ())
     for row in table.ROWS_OF_THE_TABLE])
-def test_a_command_line_answers_as_the_reference_or_as_documented(reference, stage, row):
+def test_a_command_line_answers_as_the_reference_or_as_documented(hashicorp_serf, stage, row):
     # A single query misses a member now and then, and a log tells when others happened to act.
     deadline = time.monotonic() + (AGREE_SECONDS if row.slow or row.argv[:1] == ["keys"] else 0)
     for attempt in itertools.count():
@@ -105,13 +105,13 @@ def test_every_documented_mask_is_needed():
 
 
 @pytest.mark.parametrize("command", [name for name in table.COMMANDS if name != "version"])
-def test_every_flag_that_the_references_help_names_is_in_the_table(reference, command):
-    named = set(FLAG.findall(run(REFERENCE, command, "-help").stderr))
+def test_every_flag_that_the_references_help_names_is_in_the_table(hashicorp_serf, command):
+    named = set(FLAG.findall(run(SERF, command, "-help").stderr))
     tried = {word.lstrip("-").split("=")[0] for row in table.ROWS_OF_THE_TABLE
              if row.argv[:1] == [command] for word in row.argv[1:] if word.startswith("-")}
     assert named <= tried, named - tried
 
 
-def test_every_command_that_the_reference_lists_is_in_the_table(reference):
-    listed = set(re.findall(r"(?m)^    (\S+) {2,}\S", run(REFERENCE, "help").stderr))
+def test_every_command_that_the_reference_lists_is_in_the_table(hashicorp_serf):
+    listed = set(re.findall(r"(?m)^    (\S+) {2,}\S", run(SERF, "help").stderr))
     assert listed == set(table.COMMANDS)

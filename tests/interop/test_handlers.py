@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import BOTH, OURS, REFERENCE, environment, run, wait_until
+from agents import BOTH, OURS, SERF, environment, run, wait_until
 from rpc import RpcClient
 
 # What a run found: the variables that begin with SERF_, sorted, and its input, in a folder of its
@@ -43,11 +43,11 @@ class Recorder:
     def runs(self):
         """[(variables, input)], the oldest first; SERF_SELF_NAME is left out."""
         found = []
-        for folder in sorted(self.directory.glob("[0-9]*")):
-            pairs = (folder / "environment").read_bytes().split(b"\0")
+        for directory in sorted(self.directory.glob("[0-9]*")):
+            pairs = (directory / "environment").read_bytes().split(b"\0")
             variables = dict(pair.split(b"=", 1) for pair in pairs if pair)
             assert variables.pop(b"SERF_SELF_NAME") == self.agent.name.encode()
-            found.append((variables, (folder / "input").read_bytes()))
+            found.append((variables, (directory / "input").read_bytes()))
         return found
 
     def lines_about(self, member):
@@ -68,34 +68,34 @@ class Recorder:
 
 @pytest.fixture
 def recorders(mixed_cluster):
-    reference = Recorder(mixed_cluster, REFERENCE, "recording-reference", *TAGS)
-    ours = Recorder(mixed_cluster, OURS, "recording-ours", *TAGS, join=[reference.agent])
-    return reference, ours
+    hashicorp_serf = Recorder(mixed_cluster, SERF, "recording-reference", *TAGS)
+    ours = Recorder(mixed_cluster, OURS, "recording-ours", *TAGS, join=[hashicorp_serf.agent])
+    return hashicorp_serf, ours
 
 
-def wait_told(recorders, event, member):
+def wait_for_events(recorders, event, member):
     """Each change in a flush of its own, so that both programs make the same events of them."""
     wait_until(lambda: all(event in {line[0] for line in recorder.lines_about(member)}
                            for recorder in recorders), 70, f"{event} of {member} is told")
 
 
 def test_membership_is_told_as_by_the_reference(mixed_cluster, recorders):
-    reference, ours = recorders
-    subject = mixed_cluster.grow(REFERENCE, "subject", "-tag", "role=db", "-tag", "a\tb=c\nd",
-                                 join=[reference.agent])
-    wait_told(recorders, "member-join", "subject")
+    hashicorp_serf, ours = recorders
+    subject = mixed_cluster.grow(SERF, "subject", "-tag", "role=db", "-tag", "a\tb=c\nd",
+                                 join=[hashicorp_serf.agent])
+    wait_for_events(recorders, "member-join", "subject")
     subject.cli("tags", "-set", "more=yes")
-    wait_told(recorders, "member-update", "subject")
+    wait_for_events(recorders, "member-update", "subject")
     subject.interrupt()
-    wait_told(recorders, "member-leave", "subject")
-    failing = mixed_cluster.agent(REFERENCE, "failing", join=[ours.agent])
-    wait_told(recorders, "member-join", "failing")
+    wait_for_events(recorders, "member-leave", "subject")
+    failing = mixed_cluster.agent(SERF, "failing", join=[ours.agent])
+    wait_for_events(recorders, "member-join", "failing")
     failing.kill()
-    wait_told(recorders, "member-failed", "failing")
-    reference.agent.cli("force-leave", "-prune", "failing")
-    wait_told(recorders, "member-reap", "failing")
+    wait_for_events(recorders, "member-failed", "failing")
+    hashicorp_serf.agent.cli("force-leave", "-prune", "failing")
+    wait_for_events(recorders, "member-reap", "failing")
     for name, events in (("subject", 3), ("failing", 3)):
-        assert reference.lines_about(name) == ours.lines_about(name)
+        assert hashicorp_serf.lines_about(name) == ours.lines_about(name)
         assert len(ours.lines_about(name)) == events
     own = [recorder.runs()[0][0] for recorder in recorders]
     assert own[0] == own[1] and own[1][b"SERF_TAG_DATA_CENTER_1"] == b"a=b"
@@ -114,11 +114,11 @@ PAYLOADS = ["", "plain", "line\n", "two\nlines", "tab\there", "\n", "é\x01"]
 
 
 def test_user_events_and_queries_are_told_as_by_the_reference(recorders):
-    reference, ours = recorders
+    hashicorp_serf, ours = recorders
     for event, command in (("user", ["event", "-coalesce=false"]),
                            ("query", ["query", "-until-acks", "-timeout=20s"])):
         for number, payload in enumerate(PAYLOADS):
-            reference.agent.cli(*command, f"{event}\tna me={number}", payload, program=OURS)
+            hashicorp_serf.agent.cli(*command, f"{event}\tna me={number}", payload, program=OURS)
 
             def told():  # a query that waits for the handler of another one may miss its deadline
                 seen = [len(recorder.runs_for(event)) for recorder in recorders]
@@ -128,7 +128,7 @@ def test_user_events_and_queries_are_told_as_by_the_reference(recorders):
         def by_time(recorder):
             return sorted((sorted(variables.items()), text)
                           for variables, text in recorder.runs_for(event))
-        assert by_time(reference) == by_time(ours)
+        assert by_time(hashicorp_serf) == by_time(ours)
     assert {text for _, text in ours.runs_for("user")} == {
         b"", b"plain\n", b"line\n", b"two\nlines\n", b"tab\there\n", b"\n", b"\xc3\xa9\x01\n"}
 
@@ -152,7 +152,7 @@ ABOUT_SCRIPTS = re.compile(r"\[(?:ERR|WARN|DEBUG)\] (?:agent: (?:Script|Event|Er
 def script_lines(agent):
     found = [match[0] for match in map(ABOUT_SCRIPTS.search, agent.log().splitlines()) if match]
     # A script that ends early may break the pipe of its input before the reference has written it.
-    race = agent.program.is_reference and "Error writing payload"
+    race = agent.program.is_hashicorp_serf and "Error writing payload"
     # On a busy machine any script may take more than a second.
     return [line for line in found if "'member-" not in line and not (race and race in line)
             and ("slow, execution exceeding 1s" not in line or "sleep 1.5" in line)]
@@ -162,13 +162,13 @@ def test_the_log_speaks_of_scripts_as_the_references(mixed_cluster):
     """Scripts whose output has one line at most, so that both print the same lines."""
     flags = [f"-event-handler=user:{name}={script}" for name, script in SCRIPTS.items()
              if name not in ("says", "background")]
-    reference = mixed_cluster.grow(REFERENCE, "ref", *flags)
-    ours = mixed_cluster.grow(OURS, "ours", *flags, join=[reference])
+    hashicorp_serf = mixed_cluster.grow(SERF, "ref", *flags)
+    ours = mixed_cluster.grow(OURS, "ours", *flags, join=[hashicorp_serf])
     for name in SCRIPTS:
-        tell(reference, [ours], name, "payload")
+        tell(hashicorp_serf, [ours], name, "payload")
 
     def alike():
-        theirs, own = script_lines(reference), script_lines(ours)
+        theirs, own = script_lines(hashicorp_serf), script_lines(ours)
         return theirs == own and "exit status 127" in str(own), (theirs, own)
     wait_until(alike, 30, "both logs have the same lines about scripts")
     assert "[ERR] agent: Error invoking script 'kill -9 $$': signal: killed" in script_lines(ours)
@@ -176,15 +176,15 @@ def test_the_log_speaks_of_scripts_as_the_references(mixed_cluster):
 
 def test_a_handler_runs_once_for_each_filter_and_in_the_order_of_the_list(mixed_cluster):
     outputs = {}
-    reference = None
+    hashicorp_serf = None
     for program in BOTH:
         record = mixed_cluster.directory / f"order-{program.kind}"
         flags = [f"-event-handler={events}echo {word} $SERF_USER_EVENT >> {record}"
                  for events, word in (("*,user:b=", "1"), ("user=", "2"), ("user:a,user:c=", "3"),
                                       ("=", "4"), ("query=", "5"))]
         agent = mixed_cluster.grow(program, f"order-{program.kind}", *flags,
-                                   join=[reference] if reference else [])
-        reference = reference or agent
+                                   join=[hashicorp_serf] if hashicorp_serf else [])
+        hashicorp_serf = hashicorp_serf or agent
         outputs[agent] = record
     sender, watcher = sorted(outputs, key=lambda agent: agent.program is OURS)
     for name in "abc":
@@ -202,16 +202,16 @@ def test_a_query_is_answered_by_the_first_handler_that_says_something(mixed_clus
     flags = ["-event-handler=query:load=exit 1", "-event-handler=query:load=true",
              "-event-handler=query:load=printf 'a\\nb'", "-event-handler=query:load=echo second",
              "-event-handler=query:big=seq 1 1000", "-event-handler=query:bad=echo no; exit 2"]
-    reference = mixed_cluster.grow(REFERENCE, "ref", *flags)
-    ours = mixed_cluster.grow(OURS, "ours", *flags, join=[reference])
+    hashicorp_serf = mixed_cluster.grow(SERF, "ref", *flags)
+    ours = mixed_cluster.grow(OURS, "ours", *flags, join=[hashicorp_serf])
 
     def ask(name):
-        return json.loads(reference.cli("query", "-format=json", "-timeout=2s", name))
+        return json.loads(hashicorp_serf.cli("query", "-format=json", "-timeout=2s", name))
     answer = ask("load")
     assert {"ref", "ours"} <= set(answer["Acks"])
     assert answer["Responses"] == {"ref": "a\nb", "ours": "a\nb"}
     assert not ask("big")["Responses"] and not ask("bad")["Responses"]
-    for agent in (reference, ours):
+    for agent in (hashicorp_serf, ours):
         agent.wait_log(r"\[WARN\] agent: Failed to respond to query 'query: load': failed to respond "
                        r"to key query: response already sent$", 5)
         agent.wait_log(r"\[WARN\] agent: Failed to respond to query 'query: big': failed to respond "
@@ -222,15 +222,15 @@ def test_queries_and_events_of_ours_reach_the_handlers_of_both(mixed_cluster):
     flags = ["-event-handler=query:load=printf '%s-%s' \"$SERF_SELF_NAME\" \"$(cat)\"",
              "-event-handler=user:deploy=cat"]
     ours = mixed_cluster.grow(OURS, "ours", *flags)
-    reference = mixed_cluster.grow(REFERENCE, "ref", *flags, join=[ours])
+    hashicorp_serf = mixed_cluster.grow(SERF, "ref", *flags, join=[ours])
     answer = json.loads(ours.cli("query", "-format=json", "-timeout=2s", "load", "now"))
     assert answer["Responses"] == {"ours": "ours-now", "ref": "ref-now"}
     ours.cli("event", "-coalesce=false", "deploy", "version 7")
-    for agent in (ours, reference):
+    for agent in (ours, hashicorp_serf):
         agent.wait_log(r"\[DEBUG\] agent: Event 'user' script output: version 7$", 20)
 
 
-def test_info_shows_the_handlers_as_the_reference_does(cluster, reference):
+def test_info_shows_the_handlers_as_the_reference_does(cluster, hashicorp_serf):
     flags = [f"-event-handler={text}" for text in
              ("all", "user:a,member-join=one two", "user:a=later", "query,query:q==x=y")]
     shown = [cluster.agent(program, program.kind, *flags).info()["event_handlers"]
@@ -243,7 +243,7 @@ def test_info_shows_the_handlers_as_the_reference_does(cluster, reference):
 
 @pytest.fixture
 def sender(mixed_cluster):
-    return mixed_cluster.grow(REFERENCE, "sender")
+    return mixed_cluster.grow(SERF, "sender")
 
 
 def test_a_flood_of_output_is_cut_and_told(mixed_cluster, sender):
@@ -349,7 +349,7 @@ def test_a_change_of_members_waits_for_a_script_that_hangs(mixed_cluster, sender
         OURS, "ours", f"-event-handler=user=while ! [ -e {go} ]; do sleep 0.1; done",
         f"-event-handler=member-failed=cut -f1 >> {seen}", join=[sender])
     sender.cli("event", "-coalesce=false", "block")
-    failing = mixed_cluster.grow(REFERENCE, "failing", join=[sender])
+    failing = mixed_cluster.grow(SERF, "failing", join=[sender])
     failing.kill()
     mixed_cluster.wait_status("failing", "failed")
     assert not seen.exists()
@@ -369,7 +369,7 @@ def test_a_full_queue_loses_user_events_but_no_member(mixed_cluster, sender):
                               join=[sender], log_level="info")
     with RpcClient(ours) as client:
         client.call("event", {"Name": "block", "Payload": b"", "Coalesce": False})
-        failing = mixed_cluster.agent(REFERENCE, "failing", join=[sender])
+        failing = mixed_cluster.agent(SERF, "failing", join=[sender])
         wait_until(lambda: ours.statuses().get("failing") == "alive", 20, "ours knows the newcomer")
         ours.wait_log("Received event: member-join$", 20)
         for number in range(4500):
@@ -450,12 +450,12 @@ def test_a_second_signal_ends_the_wait_for_handlers(mixed_cluster, sender):
     assert ours.wait_exit(5) == 1
 
 
-def test_invalid_specifications_are_refused_alike(reference):
+def test_invalid_specifications_are_refused_alike(hashicorp_serf):
     for text in ("bogus=x", "member-join:x=y", " user=x", "user,,query=x", "member-jion=x"):
         outputs = [run(program, "agent", "-bind=127.0.0.1:0", f"-event-handler={text}")
                    for program in BOTH]
         assert [output.returncode for output in outputs] == [1, 1]
-        theirs = outputs[BOTH.index(REFERENCE)].stdout.strip()
+        theirs = outputs[BOTH.index(SERF)].stdout.strip()
         assert outputs[BOTH.index(OURS)].stdout.startswith(theirs)
 
 
@@ -507,7 +507,7 @@ exec "$0" agent -node=init -bind=127.0.0.1:0 -rpc-addr=127.0.0.1:7373 -log-level
 """
 
 
-def test_as_process_1_a_thousand_double_forking_handlers_leave_no_zombie(cluster, reference):
+def test_as_process_1_a_thousand_double_forking_handlers_leave_no_zombie(cluster, hashicorp_serf):
     prefix = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"]
     if not shutil.which("unshare") or subprocess.run([*prefix, "true"], capture_output=True,
                                                      check=False).returncode != 0:

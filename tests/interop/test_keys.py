@@ -8,7 +8,7 @@ import stat
 
 import pytest
 
-from agents import BOTH, OURS, REFERENCE, listening, other, wait_until
+from agents import BOTH, OURS, SERF, listening, other, wait_until
 from rpc import Load, RpcClient
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
@@ -79,7 +79,7 @@ def messages(text):
 
 
 def test_refusals_are_told_alike(mixed_cluster):
-    agents = grow_with_files(mixed_cluster, OURS, REFERENCE)
+    agents = grow_with_files(mixed_cluster, OURS, SERF)
     short = base64.b64encode(b"short").decode()
     for arguments in ((f"-install={short}",), (f"-use={NEW}",), (f"-remove={OLD}",),
                       ("-install=%%",), (f"-remove={NEW}",)):
@@ -99,7 +99,7 @@ def test_a_file_that_cannot_be_written_is_told_to_the_one_who_asked(mixed_cluste
     path = directory / "keys"
     path.write_text(json.dumps([OLD]), encoding="ascii")
     ours = mixed_cluster.grow(OURS, "ours", f"-keyring-file={path}")
-    ref = mixed_cluster.grow(REFERENCE, "ref", f"-encrypt={OLD}", join=[ours])
+    ref = mixed_cluster.grow(SERF, "ref", f"-encrypt={OLD}", join=[ours])
     path.unlink()
     directory.rmdir()
     done = ref.run("keys", f"-install={NEW}")
@@ -114,7 +114,7 @@ def test_a_file_that_cannot_be_written_is_told_to_the_one_who_asked(mixed_cluste
 @KINDS
 def test_a_rotation_while_events_flow_loses_none(mixed_cluster, program):
     """Nor does anybody fail; with this profile, not even who gets no CPU for a while."""
-    agents = grow_with_files(mixed_cluster, OURS, REFERENCE, OURS, REFERENCE, profile="wan")
+    agents = grow_with_files(mixed_cluster, OURS, SERF, OURS, SERF, profile="wan")
     askers = [agent for agent in agents if agent.program is program]
     load = Load(agents)
     wait_until(lambda: len(load.names) > 20, 20, "events flow")

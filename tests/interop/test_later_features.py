@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from agents import OURS, REFERENCE, wait_until
+from agents import OURS, SERF, wait_until
 from namespace import cut_datagrams, require_nft
 
 
@@ -16,7 +16,7 @@ def five(mixed_cluster):
     answer = "-event-handler=query:load=printf 42"
     refs, ours = [], []
     for number in range(1, 4):
-        refs.append(mixed_cluster.grow(REFERENCE, f"ref-{number}", answer, join=ours[-1:],
+        refs.append(mixed_cluster.grow(SERF, f"ref-{number}", answer, join=ours[-1:],
                                        profile="wan"))
         if number < 3:
             ours.append(mixed_cluster.grow(OURS, f"ours-{number}", join=refs[-1:], profile="wan"))
@@ -62,7 +62,7 @@ def test_other_internal_queries_do_no_harm(five):
 def test_an_event_passes_through_ours_between_agents_that_cannot_reach_each_other(mixed_cluster):
     require_nft()
     bridge = mixed_cluster.grow(OURS, "bridge")
-    ends = [mixed_cluster.grow(REFERENCE, name, join=[bridge]) for name in ("one", "two")]
+    ends = [mixed_cluster.grow(SERF, name, join=[bridge]) for name in ("one", "two")]
     cut_datagrams(*ends)
     for sender, receiver in (ends, ends[::-1]):
         sender.cli("event", "-coalesce=false", f"from-{sender.name}", "x" * 100)
@@ -74,7 +74,7 @@ def test_an_event_passes_through_ours_between_agents_that_cannot_reach_each_othe
 def test_a_query_passes_through_ours_between_agents_that_cannot_reach_each_other(mixed_cluster):
     require_nft()
     bridge = mixed_cluster.grow(OURS, "bridge")
-    ends = [mixed_cluster.grow(REFERENCE, name, join=[bridge]) for name in ("one", "two")]
+    ends = [mixed_cluster.grow(SERF, name, join=[bridge]) for name in ("one", "two")]
     cut_datagrams(*ends)
     ends[0].cli("query", "-timeout=1s", "anybody")
     ends[1].wait_log(r"\[DEBUG\] serf: messageQueryType: anybody$", 10)
@@ -84,7 +84,7 @@ def test_intents_pass_through_ours_between_agents_that_cannot_reach_each_other(m
     """A leave told only to ours is a leave, not a failure, for those behind it."""
     require_nft()
     bridge = mixed_cluster.grow(OURS, "bridge")
-    ends = [mixed_cluster.grow(REFERENCE, name, join=[bridge]) for name in ("one", "two")]
+    ends = [mixed_cluster.grow(SERF, name, join=[bridge]) for name in ("one", "two")]
     cut_datagrams(*ends)
     assert ends[0].interrupt() == 0
     mixed_cluster.wait_status("one", "left", 10)
@@ -93,9 +93,9 @@ def test_intents_pass_through_ours_between_agents_that_cannot_reach_each_other(m
 
 def test_an_encrypted_mixed_cluster_carries_events_as_well(mixed_cluster):
     key = "-encrypt=AAECAwQFBgcICQoLDA0ODw=="
-    one = mixed_cluster.grow(REFERENCE, "one", key)
+    one = mixed_cluster.grow(SERF, "one", key)
     ours = mixed_cluster.grow(OURS, "ours", key, join=[one])
-    two = mixed_cluster.grow(REFERENCE, "two", key, join=[ours])
+    two = mixed_cluster.grow(SERF, "two", key, join=[ours])
     one.cli("event", "-coalesce=false", "secret", "whisper")
     two.wait_log(r"Received event: user-event: secret$")
     one.run("keys", "-list", timeout=20)

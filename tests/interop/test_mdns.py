@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, REFERENCE, next_port, run, wait_until
+from agents import OURS, SERF, next_port, run, wait_until
 from link import HAS_IPV6, Link
 
 # A question that is lost is asked again after a minute.
@@ -30,7 +30,7 @@ def start(cluster, link, program, *flags, **options):
     return agent.start()
 
 
-@pytest.mark.parametrize("first, second", [(OURS, REFERENCE), (REFERENCE, OURS), (OURS, OURS)],
+@pytest.mark.parametrize("first, second", [(OURS, SERF), (SERF, OURS), (OURS, OURS)],
                          ids=lambda program: program.kind)
 def test_the_second_finds_the_first(mixed_cluster, link, first, second):
     flags = ("-discover=blue", "-iface=eth0")

@@ -100,11 +100,11 @@ def test_every_metric_of_the_reference_has_its_counterpart(mixed_cluster, listen
     wait_until(told, AGREE_SECONDS, "both sinks of both agents have heard of everything")
     ours, theirs = both
     for sink in ("statsd", "statsite"):
-        mine, reference = getattr(ours, sink), getattr(theirs, sink)
-        assert not mine.broken and not reference.broken
-        assert reference.names() - RUNTIME_ONLY <= mine.names() | TABLE
-        for name in reference.names() & mine.names():
-            assert mine.seen[name] == reference.seen[name], name
+        mine, hashicorp_serf = getattr(ours, sink), getattr(theirs, sink)
+        assert not mine.broken and not hashicorp_serf.broken
+        assert hashicorp_serf.names() - RUNTIME_ONLY <= mine.names() | TABLE
+        for name in hashicorp_serf.names() & mine.names():
+            assert mine.seen[name] == hashicorp_serf.seen[name], name
     assert ours.statsd.sums["serf.events"] == theirs.statsd.sums["serf.events"] == 1
     assert 0 < ours.statsd.largest <= 1400
 

@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from agents import BOTH, OURS, REFERENCE, other, wait_until
+from agents import BOTH, OURS, SERF, other, wait_until
 from protocol import StreamPeer, node_state, push_pull
 from rpc import RpcClient
 
@@ -14,17 +14,17 @@ KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kin
 def three_of_each(cluster):
     """Six agents, joined in both directions, one of them through a member of the other kind."""
     first = cluster.grow(OURS, "ours-1")
-    second = cluster.grow(REFERENCE, "ref-1", join=[first])
+    second = cluster.grow(SERF, "ref-1", join=[first])
     cluster.grow(OURS, "ours-2", join=[second])
-    cluster.grow(REFERENCE, "ref-2", join=[first])
+    cluster.grow(SERF, "ref-2", join=[first])
     cluster.grow(OURS, "ours-3", join=[first])
-    cluster.grow(REFERENCE, "ref-3", join=[second])
+    cluster.grow(SERF, "ref-3", join=[second])
 
 
 def two_of_each(cluster):
-    first = cluster.grow(REFERENCE, "ref-1")
+    first = cluster.grow(SERF, "ref-1")
     second = cluster.grow(OURS, "ours-1", join=[first])
-    cluster.grow(REFERENCE, "ref-2", join=[second])
+    cluster.grow(SERF, "ref-2", join=[second])
     cluster.grow(OURS, "ours-2", join=[second])
 
 
@@ -122,7 +122,7 @@ def test_an_agent_that_leaves_is_left_and_never_failed(mixed_cluster, program, w
     assert status == 0
     mixed_cluster.wait_left(leaver)
     for witness in mixed_cluster.running():
-        missed = r"(?: \(forced\))?" if program.is_reference and witness.program.is_reference else ""
+        missed = r"(?: \(forced\))?" if program.is_hashicorp_serf and witness.program.is_hashicorp_serf else ""
         assert witness.log_lines(rf"serf: EventMemberLeave{missed}: leaver {leaver.host}$")
     assert mixed_cluster.failures_logged() == []
 

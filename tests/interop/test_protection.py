@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from agents import AGREE_SECONDS, OURS, REFERENCE, wait_until
+from agents import AGREE_SECONDS, OURS, SERF, wait_until
 
 KEY = "MDEyMzQ1Njc4OWFiY2RlZg=="
 SIZE = 3
@@ -73,9 +73,9 @@ def test_protection_comes_into_a_running_cluster_in_three_rollouts(cluster, roll
 
 
 def test_a_label_that_is_only_accepted_shuts_no_reference_agent_out(mixed_cluster):
-    ref = mixed_cluster.grow(REFERENCE, "ref")
+    ref = mixed_cluster.grow(SERF, "ref")
     ours = mixed_cluster.grow(OURS, "ours", "-label=blue", "-label-mode=accept", join=[ref])
-    mixed_cluster.grow(REFERENCE, "later", join=[ours])
+    mixed_cluster.grow(SERF, "later", join=[ours])
     assert mixed_cluster.complaints([ref]) == []
 
 
@@ -84,12 +84,12 @@ def test_with_a_label_no_reference_agent_can_join(mixed_cluster, encrypted):
     flags = [f"-encrypt={KEY}"] if encrypted else []
     ours = mixed_cluster.agent(OURS, "ours", "-label=blue", *flags)
     twin = mixed_cluster.agent(OURS, "twin", "-label=blue", *flags, join=[ours])
-    ref = mixed_cluster.agent(REFERENCE, "ref", *flags)
+    ref = mixed_cluster.agent(SERF, "ref", *flags)
     red = mixed_cluster.agent(OURS, "red", "-label=red", *flags)
-    for stranger in (ref, red):
-        assert stranger.run("join", ours.address).returncode == 1
-        assert ours.run("join", stranger.address).returncode == 1
-        assert stranger.statuses() == {stranger.name: "alive"}
+    for foreign in (ref, red):
+        assert foreign.run("join", ours.address).returncode == 1
+        assert ours.run("join", foreign.address).returncode == 1
+        assert foreign.statuses() == {foreign.name: "alive"}
     for shown in ("", "red"):
         ours.wait_log(r"\[ERR\] memberlist: discarding stream with unacceptable label "
                       rf'"{shown}": from=')

@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 
-from agents import AGREE_SECONDS, LOGS_FLOW, OURS, REFERENCE, REPOSITORY, environment, wait_until
+from agents import AGREE_SECONDS, LOGS_FLOW, OURS, SERF, REPOSITORY, environment, wait_until
 
 TEXT = (REPOSITORY / "docs/quick-start.md").read_text("utf-8")
 SAMPLES = re.findall(r"```console\n(.*?)```", TEXT, re.DOTALL)
@@ -110,13 +110,13 @@ def test_the_page_about_services_does_what_it_says(tmp_path, private_network):
 
 
 def test_settings_to_remove_before_going_back_are_those_that_serf_refuses(tmp_path):
-    if not os.path.exists(REFERENCE.path):
-        pytest.skip(f"{REFERENCE.path} is not here: apt-get install serf")
+    if not os.path.exists(SERF.path):
+        pytest.skip(f"{SERF.path} is not here: apt-get install serf")
     settings = output_of("serf agent -check-config -bind=127.0.0.1")
     keys = {key.partition(".")[0] for key in re.findall(r"(?m)^([\w.]+) {2,}", settings)}
     file = tmp_path / "all.json"
     file.write_text(json.dumps(dict.fromkeys(keys)), "utf-8")
-    refused = subprocess.run([REFERENCE.path, "agent", "-config-file", file], capture_output=True, text=True, check=False,
+    refused = subprocess.run([SERF.path, "agent", "-config-file", file], capture_output=True, text=True, check=False,
                              timeout=10)
     assert refused.returncode == 1
     page = (REPOSITORY / "docs/from-serf.md").read_text("utf-8")

@@ -7,7 +7,7 @@ import socket
 import pytest
 
 import agents
-from agents import OURS, REFERENCE, next_host
+from agents import OURS, SERF, next_host
 
 KEY = "MDEyMzQ1Njc4OWFiY2RlZg=="
 
@@ -74,8 +74,8 @@ def test_a_wrong_flag_is_named_with_its_value(tmp_path, flags, names):
 
 
 @pytest.mark.parametrize("flags, names", FLAGS.values(), ids=FLAGS.keys())
-def test_the_reference_refuses_the_same(reference, tmp_path, flags, names):
-    assert start(REFERENCE, *flags, directory=tmp_path).returncode == 1
+def test_the_reference_refuses_the_same(hashicorp_serf, tmp_path, flags, names):
+    assert start(SERF, *flags, directory=tmp_path).returncode == 1
 
 
 FILES = {
@@ -103,8 +103,8 @@ def test_a_bad_file_is_named_with_what_is_wrong(tmp_path, content, names):
 
 
 @pytest.mark.parametrize("content, names", FILES.values(), ids=FILES.keys())
-def test_the_reference_refuses_the_same_file(reference, tmp_path, content, names):
-    done = start(REFERENCE, "-config-dir={dir}", directory=tmp_path, files=[("serf.json", content)])
+def test_the_reference_refuses_the_same_file(hashicorp_serf, tmp_path, content, names):
+    done = start(SERF, "-config-dir={dir}", directory=tmp_path, files=[("serf.json", content)])
     assert done.returncode == 1
 
 
@@ -122,9 +122,9 @@ def test_a_key_and_a_keyring_file_exclude_each_other(tmp_path):
     assert "Encryption key not allowed while using a keyring" in reasons(done)[0]
 
 
-@pytest.mark.parametrize("program", [OURS, pytest.param(REFERENCE)], ids=["cserf", "serf"])
+@pytest.mark.parametrize("program", [OURS, pytest.param(SERF)], ids=["cserf", "serf"])
 @pytest.mark.parametrize("port", [7946, 7373])
-def test_a_port_in_use_is_named(reference, tmp_path, program, port):
+def test_a_port_in_use_is_named(hashicorp_serf, tmp_path, program, port):
     host = next_host()
     with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as taken:
         taken.bind((host, port))

@@ -3,7 +3,7 @@ addresses. Nobody ever sees a member fail."""
 
 import pytest
 
-from agents import OURS, REFERENCE
+from agents import OURS, SERF
 
 SIZE = 5
 
@@ -20,7 +20,7 @@ def replace_all(cluster, agents, program):
     return agents
 
 
-@pytest.mark.parametrize("before, after", [(REFERENCE, OURS), (OURS, REFERENCE)],
+@pytest.mark.parametrize("before, after", [(SERF, OURS), (OURS, SERF)],
                          ids=["reference-to-ours", "ours-to-reference"])
 def test_no_member_fails_while_five_agents_are_replaced_one_by_one(mixed_cluster, before, after):
     agents = [mixed_cluster.grow(before, "node-1")]
@@ -37,10 +37,10 @@ def test_no_member_fails_while_five_agents_are_replaced_one_by_one(mixed_cluster
 
 
 def test_a_cluster_of_five_is_replaced_and_then_replaced_back(mixed_cluster):
-    agents = [mixed_cluster.grow(REFERENCE, "node-1", "-tag=round=0")]
+    agents = [mixed_cluster.grow(SERF, "node-1", "-tag=round=0")]
     for number in range(2, SIZE + 1):
-        agents.append(mixed_cluster.grow(REFERENCE, f"node-{number}", join=[agents[0]]))
-    for program in (OURS, REFERENCE):
+        agents.append(mixed_cluster.grow(SERF, f"node-{number}", join=[agents[0]]))
+    for program in (OURS, SERF):
         agents = replace_all(mixed_cluster, agents, program)
         assert {agent.program for agent in mixed_cluster.running()} == {program}
     mixed_cluster.wait_all_alive()

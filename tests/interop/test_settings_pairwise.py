@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from agents import OURS, REFERENCE, next_port, wait_until
+from agents import OURS, SERF, next_port, wait_until
 from namespace import cut_datagrams, require_nft
 from pairwise import pairwise
 
@@ -42,7 +42,7 @@ def options_of(case, side):
 @pytest.mark.parametrize("case", pairwise(FACTORS), ids=case_name)
 def test_two_kinds_form_one_cluster_under_these_settings(mixed_cluster, case):
     agents = {}
-    for side, program in (("ours", OURS), ("ref", REFERENCE)):
+    for side, program in (("ours", OURS), ("ref", SERF)):
         flags, options = options_of(case, side)
         agents[side] = mixed_cluster.agent(program, side, *flags, **options)
     ours, ref = agents["ours"], agents["ref"]
@@ -67,7 +67,7 @@ def test_two_kinds_form_one_cluster_under_these_settings(mixed_cluster, case):
 @pytest.mark.parametrize("key", [0, 32], ids=["plain", "encrypted"])
 def test_probes_between_the_kinds_need_no_fallback(mixed_cluster, key):
     flags = [f"-encrypt={KEYS[key]}"] if key else []
-    ref = mixed_cluster.agent(REFERENCE, "ref", *flags, profile="local")
+    ref = mixed_cluster.agent(SERF, "ref", *flags, profile="local")
     ours = mixed_cluster.agent(OURS, "ours", *flags, join=[ref], profile="local")
     mixed_cluster.wait_all_alive()
     # Several probe rounds, a second each, in which nothing happens. A busy machine may be late once.
@@ -82,8 +82,8 @@ def test_probes_between_the_kinds_need_no_fallback(mixed_cluster, key):
 
 
 @pytest.mark.parametrize("one, two, relay, key", [
-    (REFERENCE, REFERENCE, OURS, 0), (OURS, REFERENCE, REFERENCE, 16),
-    (OURS, OURS, REFERENCE, 0), (OURS, REFERENCE, OURS, 24)],
+    (SERF, SERF, OURS, 0), (OURS, SERF, SERF, 16),
+    (OURS, OURS, SERF, 0), (OURS, SERF, OURS, 24)],
     ids=lambda value: getattr(value, "kind", value))
 def test_an_indirect_probe_keeps_members_alive_that_cannot_reach_each_other(
         mixed_cluster, one, two, relay, key):

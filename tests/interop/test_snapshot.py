@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from agents import AGREE_SECONDS, BOTH, OURS, REFERENCE, next_host, wait_until
+from agents import AGREE_SECONDS, BOTH, OURS, SERF, next_host, wait_until
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 PAIRS = pytest.mark.parametrize("before, after", [(a, b) for a in BOTH for b in BOTH],
@@ -14,9 +14,9 @@ PAIRS = pytest.mark.parametrize("before, after", [(a, b) for a in BOTH for b in 
 def grown(cluster, program, path, *extra):
     """Two agents that stay and a third with a snapshot that knows both."""
     peers = [cluster.grow(OURS, "one")]
-    peers.append(cluster.grow(REFERENCE, "two", join=peers))
+    peers.append(cluster.grow(SERF, "two", join=peers))
     agent = cluster.grow(program, "third", f"-snapshot={path}", *extra, join=peers[:1])
-    if program.is_reference:
+    if program.is_hashicorp_serf:
         return agent, peers  # its last lines stay in memory until it ends
     wait_until(lambda: all(f"alive: {peer.name} {peer.address}\n" in path.read_text()
                            for peer in peers), 5, f"the snapshot of {agent} names its peers")
@@ -28,7 +28,7 @@ def test_a_restarted_agent_finds_the_members_that_its_snapshot_names(mixed_clust
                                                                      before, after):
     path = tmp_path / "snapshot"
     agent, _ = grown(mixed_cluster, before, path)
-    if before.is_reference:
+    if before.is_hashicorp_serf:
         agent.terminate()
     else:
         agent.kill()
@@ -106,16 +106,16 @@ def test_a_cluster_that_saw_itself_fail_is_found_again(mixed_cluster, tmp_path, 
 @KINDS
 def test_a_stranger_at_a_remembered_address_is_left_alone(mixed_cluster, tmp_path, program):
     path = tmp_path / "snapshot"
-    stranger = mixed_cluster.grow(program, "stranger")
-    path.write_text(f"alive: friend {stranger.address}\n")
+    foreign = mixed_cluster.grow(program, "stranger")
+    path.write_text(f"alive: friend {foreign.address}\n")
     agent = mixed_cluster.agent(OURS, "third", f"-snapshot={path}")
     agent.wait_log(r"\[INFO\] serf: Attempting re-join to previously known node: friend: ", 70)
     agent.wait_log(r"\[WARN\] serf: Failed to re-join any previously known node$", 70)
-    stranger.wait_log("Got ping for unexpected node '?friend'?", 70)
+    foreign.wait_log("Got ping for unexpected node '?friend'?", 70)
     assert agent.statuses() == {"third": "alive"}
-    assert stranger.statuses() == {"stranger": "alive"}
-    agent.join(stranger)  # a person's join is meant
-    mixed_cluster.wait_members({"stranger": "alive", "third": "alive"}, agents=[stranger, agent])
+    assert foreign.statuses() == {"stranger": "alive"}
+    agent.join(foreign)  # a person's join is meant
+    mixed_cluster.wait_members({"stranger": "alive", "third": "alive"}, agents=[foreign, agent])
 
 
 @KINDS
@@ -140,7 +140,7 @@ def test_both_kinds_record_the_same(mixed_cluster, tmp_path):
     """What the two write about the same events, but for the order in which they heard of them."""
     paths = {program: tmp_path / program.kind for program in BOTH}
     keepers = [mixed_cluster.grow(OURS, "keeper-ours", f"-snapshot={paths[OURS]}")]
-    keepers.append(mixed_cluster.grow(REFERENCE, "keeper-ref", f"-snapshot={paths[REFERENCE]}",
+    keepers.append(mixed_cluster.grow(SERF, "keeper-ref", f"-snapshot={paths[SERF]}",
                                       join=keepers))
     leaver = mixed_cluster.grow(OURS, "leaver", join=keepers[:1])
     killed = mixed_cluster.grow(OURS, "killed", join=keepers[:1])
@@ -160,4 +160,4 @@ def test_both_kinds_record_the_same(mixed_cluster, tmp_path):
         # left moves them on.
         assert any(re.fullmatch(r"clock: [1-9]\d*", line) for line in lines)
         return sorted(alive), [line for line in lines if line.startswith("event-clock: ")]
-    assert facts(paths[OURS]) == facts(paths[REFERENCE])
+    assert facts(paths[OURS]) == facts(paths[SERF])

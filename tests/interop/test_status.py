@@ -12,7 +12,7 @@ import termios
 
 import pytest
 
-from agents import BOTH, OURS, REFERENCE, environment, run, wait_until
+from agents import BOTH, OURS, SERF, environment, run, wait_until
 
 KEY = "AAECAwQFBgcICQoLDA0ODw=="
 
@@ -22,7 +22,7 @@ def lines(text):
 
 
 @pytest.fixture
-def mixed(reference, cluster):
+def mixed(hashicorp_serf, cluster):
     """An agent of each kind, by kind, and a third one that has failed."""
     agents = {}
     for program in BOTH:
@@ -86,10 +86,10 @@ def test_a_member_that_does_not_tell_its_keys_hides_no_report(mixed_cluster, pro
 
 
 def test_an_unsaved_file_is_shown_with_its_reason(cluster, tmp_path):
-    folder = tmp_path / "tags"
-    folder.mkdir()
-    agent = cluster.agent(OURS, "web-1", f"-tags-file={folder}/tags.json", profile="local")
-    folder.rmdir()
+    directory = tmp_path / "tags"
+    directory.mkdir()
+    agent = cluster.agent(OURS, "web-1", f"-tags-file={directory}/tags.json", profile="local")
+    directory.rmdir()
     assert agent.run("tags", "-set=a=b").returncode == 1
     wait_until(lambda: "the tags file lacks changes: " in agent.cli("status"), 10,
                "serf status shows the unsaved tags file")
@@ -112,17 +112,17 @@ def test_a_script_gets_a_status_for_each_kind_of_trouble(cluster):
 
 
 def test_all_members_are_asked_and_only_what_differs_is_shown(mixed_cluster, tmp_path):
-    folder = tmp_path / "tags"
-    folder.mkdir()
+    directory = tmp_path / "tags"
+    directory.mkdir()
     first = mixed_cluster.agent(OURS, "web-1", profile="local")
-    full = mixed_cluster.agent(OURS, "web-2", f"-tags-file={folder}/tags.json", profile="local", join=[first])
+    full = mixed_cluster.agent(OURS, "web-2", f"-tags-file={directory}/tags.json", profile="local", join=[first])
     mixed_cluster.wait_all_alive()
     assert first.cli("status", "-all") == "All 2 members agree, and find nothing wrong\n"
-    mixed_cluster.agent(REFERENCE, "old", profile="local", join=[first])
+    mixed_cluster.agent(SERF, "old", profile="local", join=[first])
     mixed_cluster.wait_all_alive()
     assert first.cli("status", "-all") == ("No report       from agents of HashiCorp Serf: old\n"
                                            "All 2 others agree, and find nothing wrong\n")
-    folder.rmdir()
+    directory.rmdir()
     full.run("tags", "-set=a=b")
     wait_until(lambda: "file-unsaved, says web-2\n" in first.cli("status", "-all"), 10, "the full disk of another member")
     told = json.loads(first.cli("status", "-all", "-format=json"))

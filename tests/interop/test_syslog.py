@@ -19,15 +19,15 @@ FRAME = re.compile(r"<(\d+)>[A-Z][a-z]{2} [ 123]\d \d\d:\d\d:\d\d serf\[(\d+)\]:
 def system_log(tmp_path):
     if os.path.exists("/dev/log"):
         pytest.skip("this machine has a system log of its own, which comes before the test's")
-    folder = tmp_path / "run"
-    folder.mkdir()
-    if subprocess.run([*COVER, str(folder), "true"], capture_output=True,
+    directory = tmp_path / "run"
+    directory.mkdir()
+    if subprocess.run([*COVER, str(directory), "true"], capture_output=True,
                       check=False).returncode != 0:
         pytest.skip("no mount namespace can be made here")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listener:
-        listener.bind(str(folder / "syslog"))
+        listener.bind(str(directory / "syslog"))
         listener.settimeout(0.2)
-        yield folder, listener
+        yield directory, listener
 
 
 def receive(listener, until):
@@ -43,14 +43,14 @@ def receive(listener, until):
     return frames
 
 
-def test_both_write_the_same_frames(cluster, reference, system_log):
-    folder, listener = system_log
+def test_both_write_the_same_frames(cluster, hashicorp_serf, system_log):
+    directory, listener = system_log
     seen = {}
     for program in BOTH:
         agent = cluster.prepare(program, "n1", "-syslog", host="127.77.0.1", log_level="info",
                                 config={"syslog_facility": "daemon"})
         with open(agent.log_path, "ab") as log:
-            agent.process = subprocess.Popen([*COVER, str(folder), program.path,
+            agent.process = subprocess.Popen([*COVER, str(directory), program.path,
                                               *agent.arguments()], stdin=subprocess.DEVNULL,
                                              stdout=log, stderr=log, env=environment())
         frames = receive(listener, "Received event: member-join")
@@ -66,15 +66,15 @@ def test_both_write_the_same_frames(cluster, reference, system_log):
     assert ("29", "agent: Serf agent starting") in seen["cserf"]
 
 
-def test_the_start_fails_where_there_is_none_or_the_facility_is_unknown(reference, system_log):
-    folder, listener = system_log
+def test_the_start_fails_where_there_is_none_or_the_facility_is_unknown(hashicorp_serf, system_log):
+    directory, listener = system_log
     listener.close()
-    (folder / "syslog").unlink()
+    (directory / "syslog").unlink()
     for program in BOTH:
         done = run(program, "agent", "-bind=127.0.0.1:0", "-syslog")
         assert done.returncode == 1
         assert "==> Syslog setup failed: Unix syslog delivery error" in done.stdout
-    config = folder / "config.json"
+    config = directory / "config.json"
     config.write_text('{"syslog_facility": "bogus", "enable_syslog": true}', encoding="utf-8")
     for program in BOTH:
         done = run(program, "agent", "-bind=127.0.0.1:0", f"-config-file={config}")

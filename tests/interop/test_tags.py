@@ -3,7 +3,7 @@ time arrive as updates."""
 
 import pytest
 
-from agents import BOTH, OURS, REFERENCE, other, wait_until
+from agents import BOTH, OURS, SERF, other, wait_until
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 
@@ -114,7 +114,7 @@ def test_at_protocol_2_only_the_role_travels(mixed_cluster, program):
 
 
 def test_tags_of_a_restarted_agent_replace_the_old_ones(mixed_cluster):
-    watcher = mixed_cluster.agent(REFERENCE, "watcher")
+    watcher = mixed_cluster.agent(SERF, "watcher")
     first = mixed_cluster.agent(OURS, "owner", "-tag=version=1", "-tag=gone=1", join=[watcher])
     mixed_cluster.wait_all_alive()
     first.kill()

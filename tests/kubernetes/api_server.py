@@ -110,7 +110,7 @@ def body(data, code=200, kind="application/json"):
     return act
 
 
-def rubbish():
+def garbage():
     return body(b'{"kind": "PodList", "items": [{"status": ' + b"\xff\x00{[" * 100)
 
 
@@ -311,15 +311,15 @@ class ApiServer:
             context.load_cert_chain(file.name)
         self.context = context
 
-    def write_account(self, folder, namespace="default", token=None, authority=None):
+    def write_account(self, directory, namespace="default", token=None, authority=None):
         """The files of a service account, each replaced in one step."""
         contents = {"token": (token or self.token).encode(), "namespace": namespace.encode(),
                     "ca.crt": (authority or self.authority).pem}
-        Path(folder).mkdir(parents=True, exist_ok=True)
+        Path(directory).mkdir(parents=True, exist_ok=True)
         for name, data in contents.items():
-            path = Path(folder) / f".{name}.new"
+            path = Path(directory) / f".{name}.new"
             path.write_bytes(data)
-            os.replace(path, Path(folder) / name)
+            os.replace(path, Path(directory) / name)
 
     # --- state ---
 

@@ -4,30 +4,30 @@ import itertools
 
 import pytest
 
-from bed.bed import Bed
+from testcluster.cluster import KubeTestCluster
 
 
-class Beds:
+class ClusterFactory:
     """The beds of one test, of which one is there at a time."""
 
     def __init__(self, directory):
-        self.directory, self.beds, self._serial = directory, [], itertools.count(1)
+        self.directory, self.clusters, self._serial = directory, [], itertools.count(1)
 
-    def make(self, flavour, **options):
+    def make(self, flavor, **options):
         self.dispose()
-        self.beds.append(Bed(self.directory / f"bed-{next(self._serial)}", flavour, **options))
-        return self.beds[-1]
+        self.clusters.append(KubeTestCluster(self.directory / f"cluster-{next(self._serial)}", flavor, **options))
+        return self.clusters[-1]
 
     def dispose(self):
-        while self.beds and not self.beds[-1].disposed:
-            self.beds[-1].dispose()
+        while self.clusters and not self.clusters[-1].disposed:
+            self.clusters[-1].dispose()
 
     def logs(self):
-        return list(self.beds[-1].logs()) if self.beds else []
+        return list(self.clusters[-1].logs()) if self.clusters else []
 
 
 @pytest.fixture
-def beds(tmp_path, private_network, built):
-    made = Beds(tmp_path)
+def clusters(tmp_path, private_network, built):
+    made = ClusterFactory(tmp_path)
     yield made
     made.dispose()

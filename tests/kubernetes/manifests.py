@@ -13,7 +13,7 @@ import yaml
 
 from agents import REPOSITORY
 
-FOLDER = REPOSITORY / "kubernetes"
+DIRECTORY = REPOSITORY / "kubernetes"
 TOOLS = REPOSITORY / "build/kubernetes-tools"
 NODE = shutil.which("node", path=f"{TOOLS}/node/bin:{os.environ['PATH']}")
 CHECK = Path(__file__).with_name("check_manifests.mjs")
@@ -25,13 +25,13 @@ def require_tools():
         pytest.skip("kubectl, helm and the schemas are not here: tools/install-kubernetes-tools")
 
 
-def unpack(commit, folder, *paths):
+def unpack(commit, directory, *paths):
     """These files of an earlier commit."""
     archive = subprocess.run(["git", "archive", commit, *paths], cwd=REPOSITORY, capture_output=True, check=False)
     if archive.returncode != 0:
         pytest.skip(f"this clone does not have the commit {commit}")
-    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    return folder
+    subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
+    return directory
 
 
 class StrictLoader(yaml.CSafeLoader):

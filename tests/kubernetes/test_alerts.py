@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from manifests import FOLDER, TOOLS, require_tools
+from manifests import DIRECTORY, TOOLS, require_tools
 
-RULES = FOLDER / "helm/serf/files/rules.yaml"
+RULES = DIRECTORY / "helm/serf/files/rules.yaml"
 PODS = ("serf-0", "serf-1", "serf-2")
 FAMILIES = ("10.0.0", "[fd00::1]")
 

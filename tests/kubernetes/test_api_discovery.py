@@ -136,7 +136,7 @@ def test_lists_come_in_pages_and_begin_anew_when_a_page_is_too_old(pods):
 
 @pytest.mark.parametrize("fault, reason", [
     (api_server.status(500), "the API server says 500 Internal Server Error: something is wrong"),
-    (api_server.rubbish(), "answer is no JSON"),
+    (api_server.garbage(), "answer is no JSON"),
     (api_server.body(b'{"kind": "Pod"}'), "is no list"),
     (api_server.body(b"<html>", 200, "text/html"), "is no JSON"),
     (api_server.cut(), "the connection ended before the answer did"),
@@ -176,12 +176,12 @@ def test_the_token_is_read_anew(pods):
 
 
 def test_a_server_that_another_authority_vouches_for_gets_no_token(pods):
-    stranger = Authority()
-    pods.server.use_certificate(stranger.issue())
+    foreign = Authority()
+    pods.server.use_certificate(foreign.issue())
     first = pods.start("first")
     failure(first, "tls: failed to verify the server's certificate: ")
     assert not pods.server.requests
-    pods.server.write_account(pods.account, authority=stranger)
+    pods.server.write_account(pods.account, authority=foreign)
     pods.start("second")
     pods.cluster.wait_all_alive()
 

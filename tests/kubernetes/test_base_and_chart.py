@@ -7,8 +7,8 @@ import shutil
 
 import pytest
 
-from manifests import FOLDER, must, parse, pod_of, require_tools
-from test_chart import CHART, FLAVOURS, KEYRING, MONITORING, ROTATION
+from manifests import DIRECTORY, must, parse, pod_of, require_tools
+from test_chart import CHART, FLAVORS, KEYRING, MONITORING, ROTATION
 from test_manifests import filled_in
 
 ALIKE = {
@@ -81,10 +81,10 @@ def described(objects):
             for path, value in found.items()}
 
 
-@pytest.mark.parametrize("folder", ALIKE)
-def test_manifests_and_chart_are_equal(folder):
-    ours = described(parse(must("kubectl", "kustomize", FOLDER / folder)))
-    theirs = described(parse(must("helm", "template", "serf", CHART, "--namespace=default", *ALIKE[folder])))
+@pytest.mark.parametrize("directory", ALIKE)
+def test_manifests_and_chart_are_equal(directory):
+    ours = described(parse(must("kubectl", "kustomize", DIRECTORY / directory)))
+    theirs = described(parse(must("helm", "template", "serf", CHART, "--namespace=default", *ALIKE[directory])))
     label = theirs.pop("settings/SERF_AGENT_LABEL")
     assert label == "default/serf"
     differences = {path: (ours.get(path), theirs.get(path)) for path in {*ours, *theirs}
@@ -105,8 +105,8 @@ def selects(selector, labels):
 
 def test_budget_policy_and_scraping_leave_out_the_pods_of_a_release():
     """A pod with two budgets can't be evicted, and two clusters that are scraped as one look split."""
-    release = parse(must("helm", "template", "my", CHART, *FLAVOURS["all"]))
-    ours = parse(must("kubectl", "kustomize", FOLDER / "overlays/monitoring"))
+    release = parse(must("helm", "template", "my", CHART, *FLAVORS["all"]))
+    ours = parse(must("kubectl", "kustomize", DIRECTORY / "overlays/monitoring"))
     by_kind = {item["kind"]: item["spec"] for item in ours if "spec" in item}
     pods = {kind: [pod_of(item)["metadata"]["labels"] for item in objects if pod_of(item)]
             for kind, objects in (("release", release), ("ours", ours))}
@@ -125,11 +125,11 @@ def test_budget_policy_and_scraping_leave_out_the_pods_of_a_release():
 
 
 def test_services_leave_out_the_pods_of_a_release_with_the_component(tmp_path):
-    shutil.copytree(FOLDER, tmp_path / "kubernetes")
+    shutil.copytree(DIRECTORY, tmp_path / "kubernetes")
     (tmp_path / "kustomization.yaml").write_text(json.dumps({
         "resources": ["kubernetes/base"], "components": ["kubernetes/components/beside-release"]}), "utf-8")
     objects = parse(must("kubectl", "kustomize", tmp_path))
-    release = parse(must("helm", "template", "my", CHART, *FLAVOURS["all"]))
+    release = parse(must("helm", "template", "my", CHART, *FLAVORS["all"]))
     selectors = [item["spec"]["selector"].items() for item in objects if item["kind"] == "Service"]
     found = {kind: [selector <= pod_of(item)["metadata"]["labels"].items() for item in items if pod_of(item)
                     for selector in selectors] for kind, items in (("ours", objects), ("release", release))}

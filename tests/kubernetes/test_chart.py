@@ -1,4 +1,4 @@
-"""The Helm chart: lint, schema, and what it renders, in every flavour."""
+"""The Helm chart: lint, schema, and what it renders, in every flavor."""
 
 import functools
 import json
@@ -10,18 +10,18 @@ import pytest
 
 from agents import OURS, environment, run, wait_until
 from containers import version
-from manifests import FOLDER, containers_of, must, parse, pod_of, problems, require_tools, tool
+from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools, tool
 from test_manifests import (HTTP_PORT, agent_of, check_discovery, check_exposure, check_grace,
                             check_policy, check_probes, check_replacing, check_rotation, check_spread,
                             check_target_ports, check_timeouts, keys_of_the_agent, members_policy,
                             service_of, settings, workload)
 from test_pods import POD, for_this_machine
 
-CHART = FOLDER / "helm/serf"
+CHART = DIRECTORY / "helm/serf"
 KEYRING = "encryption.keyringSecret=serf-keyring"
 ROTATION = [f"--set={KEYRING}", "--set=encryption.rotation.enabled=true"]
 MONITORING = ("serviceMonitor", "prometheusRule", "dashboard")
-FLAVOURS = {
+FLAVORS = {
     "plain": [],
     "statefulset": ["--set=kind=StatefulSet"],
     "daemonset": ["--set=kind=DaemonSet", f"--set={KEYRING}"],
@@ -45,18 +45,18 @@ def tools():
 
 
 @functools.cache
-def text_of(flavour):
-    return must("helm", "template", "my", CHART, "--namespace=prod", *FLAVOURS[flavour])
+def text_of(flavor):
+    return must("helm", "template", "my", CHART, "--namespace=prod", *FLAVORS[flavor])
 
 
-@pytest.fixture(params=FLAVOURS)
+@pytest.fixture(params=FLAVORS)
 def rendered(request):
     return parse(text_of(request.param))
 
 
 def test_lint_finds_nothing():
-    for flavour in FLAVOURS.values():
-        must("helm", "lint", "--strict", CHART, *flavour)
+    for flavor in FLAVORS.values():
+        must("helm", "lint", "--strict", CHART, *flavor)
 
 
 def test_what_is_rendered_passes_strict_validation(rendered):
@@ -102,7 +102,7 @@ def test_only_gossip_and_http_are_exposed(rendered):
 
 def test_what_was_asked_for_beside_the_members_is_there(request, rendered):
     """A job where keys are rotated, a token where members ask the API server, and else neither."""
-    words = FLAVOURS[request.node.callspec.params["rendered"]]
+    words = FLAVORS[request.node.callspec.params["rendered"]]
     rotated, asked = ROTATION[1] in words, "--set=discovery=api" in words
     assert sum(item["kind"] == "CronJob" for item in rendered) == rotated
     assert sum(item["kind"] == "Role" for item in rendered) == rotated + asked
@@ -219,7 +219,7 @@ def check_settings(rendered, kind, tmp_path):
 
 
 def test_numbers_and_lists_are_written_as_the_agent_reads_them():
-    objects = parse(must("helm", "template", "my", CHART, *FLAVOURS["all"]))
+    objects = parse(must("helm", "template", "my", CHART, *FLAVORS["all"]))
     data = next(item for item in objects if item["kind"] == "ConfigMap")["data"]
     assert data["SERF_AGENT_USER_EVENT_SIZE_LIMIT"] == "1000"
     assert data["SERF_AGENT_RETRY_JOIN"] == "a\nb"
@@ -228,7 +228,7 @@ def test_numbers_and_lists_are_written_as_the_agent_reads_them():
 
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet"])
 def test_an_agent_may_stand_beside_an_application_as_in_the_sidecar_s_example(kind, tmp_path):
-    example = workload(parse(must("kubectl", "kustomize", FOLDER / "overlays/sidecar")))
+    example = workload(parse(must("kubectl", "kustomize", DIRECTORY / "overlays/sidecar")))
     pod = example["spec"]["template"]["spec"]
     agent = agent_of([example])
     handlers = next(variable["value"] for variable in agent["env"]
@@ -341,16 +341,16 @@ def test_the_test_s_script_finds_a_cluster_and_leaves(cluster):
     script = next(item for item in objects if item["kind"] == "Pod")["spec"]["containers"][0]
     script = script["command"][2]
     member = cluster.agent(OURS, "member")
-    folder = cluster.directory / "app"
-    folder.mkdir()
+    directory = cluster.directory / "app"
+    directory.mkdir()
     for name in ("serf", "boot"):
-        (folder / name).symlink_to(OURS.path)
+        (directory / name).symlink_to(OURS.path)
     host = cluster.prepare(OURS, "test")
     variables = {"SERF_AGENT_NODE_NAME": "test", "SERF_AGENT_BIND": host.address,
                  "SERF_AGENT_RPC_ADDR": host.rpc_address, "SERF_RPC_ADDR": host.rpc_address,
                  "SERF_AGENT_RETRY_JOIN": member.address, "SERF_CONFDIR": "/nonexistent",
-                 "PATH": f"{folder}:/usr/bin:/bin"}
-    done = subprocess.run(["/bin/sh", "-c", script.replace("/app/", f"{folder}/")], text=True,
+                 "PATH": f"{directory}:/usr/bin:/bin"}
+    done = subprocess.run(["/bin/sh", "-c", script.replace("/app/", f"{directory}/")], text=True,
                           capture_output=True, timeout=150, env=environment(**variables),
                           check=False)
     assert done.returncode == 0, done.stdout + done.stderr

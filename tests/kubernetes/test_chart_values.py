@@ -7,7 +7,7 @@ import re
 import pytest
 
 from manifests import TOOLS, containers_of, must, parse, pod_of, problems, require_tools, tool
-from test_chart import CHART, FLAVOURS, KEYRING, ROTATION
+from test_chart import CHART, FLAVORS, KEYRING, ROTATION
 from test_manifests import agent_of, named, settings, workload
 from tool_server import ToolServer
 
@@ -78,7 +78,7 @@ def test_images_come_from_a_registry_and_by_digest(tmp_path, values, image):
 
 def test_common_labels_are_on_all_objects_and_select_nothing(tmp_path):
     objects = rendered(tmp_path, {"commonLabels": {"team": "a", "release": "b"}, "podLabels": {"mesh": "off"}},
-                       *FLAVOURS["all"], "--set=monitoring.serviceMonitor.labels.release=c",
+                       *FLAVORS["all"], "--set=monitoring.serviceMonitor.labels.release=c",
                        "--set=encryption.autoGenerate=true,encryption.keyringSecret=")
     assert {item["kind"] for item in objects} >= {"Secret", "CronJob", "Role", "ServiceMonitor"}
     for item in objects:
@@ -166,7 +166,7 @@ needs_older = pytest.mark.skipif(not (TOOLS / "bin" / OLDER).exists(), reason="o
 
 @needs_older
 def test_both_versions_of_helm_make_the_same_objects():
-    words = ["template", "my", CHART, *FLAVOURS["all"], "--set=global.imageRegistry=a.example",
+    words = ["template", "my", CHART, *FLAVORS["all"], "--set=global.imageRegistry=a.example",
              "--set=commonLabels.team=a", "--set-string=replicas=5", "--set=topologySpreadConstraints[0].topologyKey=rack"]
     made = [sorted(parse(must(helm, *words)), key=json.dumps) for helm in ("helm", OLDER)]
     assert made[0] == made[1]

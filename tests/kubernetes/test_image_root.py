@@ -21,10 +21,10 @@ def layers(tmp_path_factory):
     for path in ("/bin/busybox", "/etc/ssl/certs/ca-certificates.crt"):
         if not os.path.exists(path):
             pytest.skip(f"{path} is not here: tools/install-packages image")
-    folder = tmp_path_factory.mktemp("image")
-    subprocess.run([REPOSITORY / "image/lay-out", "native", folder], check=True)
-    folder.chmod(0o755)
-    return folder
+    directory = tmp_path_factory.mktemp("image")
+    subprocess.run([REPOSITORY / "image/lay-out", "native", directory], check=True)
+    directory.chmod(0o755)
+    return directory
 
 
 @pytest.fixture(scope="module")

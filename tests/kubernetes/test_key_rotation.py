@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, PATIENCE_SECONDS, environment, run, wait_until
+from agents import OURS, TIMEOUT_S, environment, run, wait_until
 from api_server import ApiServer
 from moved_clock import MovedClock
 
@@ -63,14 +63,14 @@ class Pods:
 
     def start(self, name, tags=""):
         """A pod whose volumes are a folder: the Secret as it is now, and an empty one."""
-        folder = self.cluster.directory / name
-        (folder / "keyring").mkdir(parents=True)
-        mounted = folder / "mounted.json"
+        directory = self.cluster.directory / name
+        (directory / "keyring").mkdir(parents=True)
+        mounted = directory / "mounted.json"
         mounted.write_bytes(self.server.secret(NAMESPACE, SECRET)["keyring.json"])
         mounted.chmod(0o440)
         agent = self.cluster.prepare(OURS, name, config={"leave_on_terminate": True})
         agent.variables = {"SERF_AGENT_KEYRING_SOURCE": str(mounted),
-                           "SERF_AGENT_KEYRING_FILE": str(folder / "keyring/keyring.json"),
+                           "SERF_AGENT_KEYRING_FILE": str(directory / "keyring/keyring.json"),
                            "SERF_AGENT_RETRY_JOIN": "\n".join(pod.address for pod in self.members),
                            "SERF_AGENT_TAG_PURPOSE": tags}
         return agent.start()
@@ -104,11 +104,11 @@ class Pods:
     def rotate(self):
         """To its end: (exit status, what it said)."""
         process = self.command()
-        output = process.communicate(timeout=3 * PATIENCE_SECONDS)[0]
+        output = process.communicate(timeout=3 * TIMEOUT_S)[0]
         self.output += output
         return process.returncode, output
 
-    def kill_when_it_says(self, words, *options):
+    def kill_on_output(self, words, *options):
         process = self.command(*options)
         for line in process.stdout:
             self.output += line
@@ -144,11 +144,11 @@ class Pods:
             assert known not in self.output
 
     def assert_refused(self, key):
-        stranger = self.cluster.agent(OURS, "stranger", f"-encrypt={key}")
-        done = stranger.run("join", self.members[0].address)
+        foreign = self.cluster.agent(OURS, "stranger", f"-encrypt={key}")
+        done = foreign.run("join", self.members[0].address)
         assert done.returncode != 0, done.stdout
-        assert set(stranger.statuses()) == {"stranger"}
-        stranger.kill()
+        assert set(foreign.statuses()) == {"stranger"}
+        foreign.kill()
 
 
 @pytest.fixture
@@ -166,15 +166,15 @@ def test_all_members_and_the_secret_get_a_new_key(pods):
 
 
 def test_a_rotation_that_is_killed_after_each_step_is_taken_up_there(pods):
-    pods.kill_when_it_says("is last in the Secret", "-settle=600s")
+    pods.kill_on_output("is last in the Secret", "-settle=600s")
     assert pods.secret()[:2] == pods.keys and len(pods.secret()) == 3
     new = pods.secret()[2]
     pods.pod("pod-4")
-    pods.kill_when_it_says("have installed it", "-settle=600s")
-    pods.kill_when_it_says("members use it", FOR_NOW)
+    pods.kill_on_output("have installed it", "-settle=600s")
+    pods.kill_on_output("members use it", FOR_NOW)
     pods.pod("pod-5")
     pods.wait_one_cluster()
-    pods.kill_when_it_says("is first", FOR_NOW)
+    pods.kill_on_output("is first", FOR_NOW)
     assert pods.secret() == [new, *pods.keys]
     pods.server.allow = MAY[:1]
     status, output = pods.rotate()
@@ -183,7 +183,7 @@ def test_a_rotation_that_is_killed_after_each_step_is_taken_up_there(pods):
     assert "changing the Secret: 403 Forbidden" in output and "continues from here" in output
     pods.pod("pod-6")
     pods.wait_one_cluster()
-    pods.kill_when_it_says("have removed all others")
+    pods.kill_on_output("have removed all others")
     while len(pods.secret()) > 1:
         status, output = pods.rotate()
         assert status == 0, output
@@ -201,7 +201,7 @@ def test_a_clock_that_is_set_back_delays_no_rotation(pods, tmp_path):
     assert any("Waiting " in line for line in process.stdout)
     clock.set(0)
     try:
-        output = process.communicate(timeout=3 * PATIENCE_SECONDS)[0]
+        output = process.communicate(timeout=3 * TIMEOUT_S)[0]
     finally:
         process.kill()
     assert process.returncode == 0, output
@@ -234,7 +234,7 @@ def test_members_keep_the_old_keys_when_the_secret_is_written_back(pods, place, 
         output += line
         if f"is {place} in the Secret" in line:
             pods.put_back(annotated)
-    assert process.wait(PATIENCE_SECONDS) == 1, output
+    assert process.wait(TIMEOUT_S) == 1, output
     assert ("not in its list" if annotated else "is missing in the Secret") in output
     assert "continues from here" not in output
     assert "have removed all others" not in output
@@ -262,7 +262,7 @@ def test_without_a_cluster_the_secret_stays_as_it_is(cluster, server):
     pods.cluster, pods.server, pods.members, pods.output = cluster, server, [], ""
     pods.job = pods.start("job")
     before = pods.secret()
-    pods.kill_when_it_says("no other member is alive")
+    pods.kill_on_output("no other member is alive")
     assert pods.secret() == before
 
 
@@ -277,7 +277,7 @@ def test_what_trying_again_does_not_help_ends_at_once(cluster, server, words, re
     pods.cluster, pods.server, pods.members, pods.output = cluster, server, [], ""
     pods.job = pods.start("job")
     process = pods.command(*words)
-    output = process.communicate(timeout=PATIENCE_SECONDS)[0]
+    output = process.communicate(timeout=TIMEOUT_S)[0]
     assert process.returncode == 1 and reason in output, output
 
 

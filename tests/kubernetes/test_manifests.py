@@ -11,11 +11,11 @@ import pytest
 
 from agents import REPOSITORY
 from containers import version
-from manifests import FOLDER, containers_of, must, parse, pod_of, problems, require_tools
+from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools
 
 SEED = ("serf-service.yml", "serf-controller.yaml", "serf-pod.yaml")
-OVERLAYS = sorted(path.parent.relative_to(FOLDER).as_posix()
-                  for path in FOLDER.glob("overlays/*/kustomization.yaml"))
+OVERLAYS = sorted(path.parent.relative_to(DIRECTORY).as_posix()
+                  for path in DIRECTORY.glob("overlays/*/kustomization.yaml"))
 BUILT = ["base", *OVERLAYS]
 GOSSIP_PORT = 7946
 HTTP_PORT = 7374
@@ -30,11 +30,11 @@ def tools():
 @pytest.fixture(scope="module")
 def built():
     """{folder: its objects}"""
-    return {name: parse(must("kubectl", "kustomize", FOLDER / name)) for name in BUILT}
+    return {name: parse(must("kubectl", "kustomize", DIRECTORY / name)) for name in BUILT}
 
 
 def seed(name):
-    return (FOLDER / name).read_text("utf-8")
+    return (DIRECTORY / name).read_text("utf-8")
 
 
 def workload(objects):
@@ -594,7 +594,7 @@ COMPONENTS = {"statefulset": ["api-discovery", "encrypted", "key-rotation"],
 def test_the_components_go_beside_other_workloads(name, tmp_path):
     (tmp_path / "overlays/mine").mkdir(parents=True)
     for part in ("base", "components", f"overlays/{name}"):
-        shutil.copytree(FOLDER / part, tmp_path / part)
+        shutil.copytree(DIRECTORY / part, tmp_path / part)
     (tmp_path / "overlays/mine/kustomization.yaml").write_text(json.dumps({
         "apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization",
         "resources": [f"../{name}"],
@@ -631,7 +631,7 @@ def test_the_job_gossips_where_the_members_have_no_policy_of_their_own(built):
 def patched(tmp_path, resource, literals, patches):
     """What a kustomization of somebody else's makes of ours: `patches` are {kind: JSON patch}."""
     for part in ("base", "components", "overlays"):
-        shutil.copytree(FOLDER / part, tmp_path / part)
+        shutil.copytree(DIRECTORY / part, tmp_path / part)
     path = tmp_path / "overlays/mine"
     path.mkdir()
     (path / "kustomization.yaml").write_text(json.dumps({
@@ -653,7 +653,7 @@ def test_a_patch_may_move_any_port_of_the_pods(tmp_path, resource, kind):
 
 @pytest.mark.parametrize("name", ["base", "overlays/statefulset", "overlays/sidecar", "overlays/encrypted"])
 def test_members_find_each_other_whatever_a_kustomization_adds_to_the_names(tmp_path, name):
-    shutil.copytree(FOLDER, tmp_path / "kubernetes")
+    shutil.copytree(DIRECTORY, tmp_path / "kubernetes")
     (tmp_path / "kustomization.yaml").write_text(json.dumps({
         "resources": [f"kubernetes/{name}"], "namePrefix": "web-", "nameSuffix": "-b"}), "utf-8")
     objects = parse(must("kubectl", "kustomize", tmp_path))
@@ -691,7 +691,7 @@ def test_the_port_of_the_daemonset_can_be_set(tmp_path):
     """By what its description says: one setting, the number that is reserved on the node, and the
     policy of the job that rotates keys."""
     for part in ("base", "components", "overlays/daemonset"):
-        shutil.copytree(FOLDER / part, tmp_path / part)
+        shutil.copytree(DIRECTORY / part, tmp_path / part)
     path = tmp_path / "overlays/mine"
     path.mkdir()
     ports = [{"op": "replace", "value": 7947,

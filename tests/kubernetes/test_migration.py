@@ -2,7 +2,7 @@
 kubernetes/README.md: one cluster at each."""
 
 from agents import OURS, wait_until
-from manifests import FOLDER, must, parse, require_tools
+from manifests import DIRECTORY, must, parse, require_tools
 
 LABEL = {"SERF_AGENT_LABEL": "default/serf", "SERF_AGENT_LEAVE_ON_TERMINATE": "true"}
 
@@ -66,7 +66,7 @@ def label_of(objects):
 def test_another_release_takes_over_with_the_old_one_s_label(cluster):
     """By the two values that kubernetes/README.md names; without them it is a cluster of its own."""
     require_tools()
-    chart = FOLDER / "helm/serf"
+    chart = DIRECTORY / "helm/serf"
     old, _ = label_of(parse(must("helm", "template", "old", chart)))
     own, _ = label_of(parse(must("helm", "template", "new", chart)))
     kept, search = label_of(parse(must("helm", "template", "new", chart, f"--set=label={old}",
@@ -75,11 +75,11 @@ def test_another_release_takes_over_with_the_old_one_s_label(cluster):
     before = [start(cluster, "old-1", [], **{**LABEL, "SERF_AGENT_LABEL": old})]
     before.append(start(cluster, "old-2", before, **{**LABEL, "SERF_AGENT_LABEL": old}))
     wait_one_cluster(before)
-    stranger = start(cluster, "stranger", before, **{**LABEL, "SERF_AGENT_LABEL": own})
+    foreign = start(cluster, "stranger", before, **{**LABEL, "SERF_AGENT_LABEL": own})
     after = [start(cluster, "new-1", before, **{**LABEL, "SERF_AGENT_LABEL": kept})]
     after.append(start(cluster, "new-2", before, **{**LABEL, "SERF_AGENT_LABEL": kept}))
     wait_one_cluster(before + after)
-    assert set(stranger.statuses()) == {"stranger"}
+    assert set(foreign.statuses()) == {"stranger"}
     for agent in before:
         agent.left = True
         agent.process.terminate()

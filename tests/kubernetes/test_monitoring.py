@@ -7,11 +7,11 @@ import re
 import pytest
 
 from agents import OURS, next_port, wait_until
-from manifests import FOLDER, must, parse, require_tools
+from manifests import DIRECTORY, must, parse, require_tools
 from test_chart import CHART, MONITORING
 from test_manifests import agent_of, workload
 
-COMPONENT = FOLDER / "components/monitoring"
+COMPONENT = DIRECTORY / "components/monitoring"
 NAME = re.compile(r"\b(?:serf|process)_\w+")
 CHOSEN = re.compile(r"\b((?:serf|process)_\w+)\{([^}]*)\}")
 # These two are Prometheus's own, from where it found the agent.
@@ -40,7 +40,7 @@ def of_kind(objects, kind):
 
 def overlay():
     require_tools()
-    return parse(must("kubectl", "kustomize", FOLDER / "overlays/monitoring"))
+    return parse(must("kubectl", "kustomize", DIRECTORY / "overlays/monitoring"))
 
 
 def chart(*kinds):
@@ -146,7 +146,7 @@ def test_the_chart_brings_of_it_what_is_asked_for():
 
 
 def test_an_alert_says_what_it_means_and_is_told_of():
-    text = (FOLDER.parent / "docs/monitoring.md").read_text("utf-8")
+    text = (DIRECTORY.parent / "docs/monitoring.md").read_text("utf-8")
     for rule in rules():
         assert rule["labels"]["severity"] in ("warning", "critical")
         assert set(rule["annotations"]) == {"summary", "description"}

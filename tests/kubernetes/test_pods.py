@@ -5,8 +5,8 @@ import urllib.request
 
 import pytest
 
-from agents import OURS, PATIENCE_SECONDS, environment, run, wait_until
-from manifests import FOLDER, must, parse, require_tools
+from agents import OURS, TIMEOUT_S, environment, run, wait_until
+from manifests import DIRECTORY, must, parse, require_tools
 from test_api_discovery import pods  # noqa: F401
 from test_manifests import BUILT, agent_of, filled_in, settings
 
@@ -21,7 +21,7 @@ def tools():
 
 
 def pod_environment(name, kind=None):
-    objects = parse(must("kubectl", "kustomize", FOLDER / name))
+    objects = parse(must("kubectl", "kustomize", DIRECTORY / name))
     values = settings(objects, kind)
     for entry in agent_of(objects, kind).get("env", []):
         if "valueFrom" in entry:
@@ -54,18 +54,18 @@ def test_the_agent_takes_the_pod_s_settings(name, kind, tmp_path):
 
 def test_the_example_s_handler_writes_the_members_that_are_alive(cluster):
     values = pod_environment("overlays/sidecar")
-    folder = cluster.directory / "members"
-    folder.mkdir()
+    directory = cluster.directory / "members"
+    directory.mkdir()
     program = cluster.directory / "serf"
     program.symlink_to(OURS.path)
     agent = cluster.prepare(OURS, "pod")
     agent.variables = {
         "SERF_AGENT_EVENT_HANDLERS":
-            values["SERF_AGENT_EVENT_HANDLERS"].replace("/members/", f"{folder}/"),
+            values["SERF_AGENT_EVENT_HANDLERS"].replace("/members/", f"{directory}/"),
         "SERF_RPC_ADDR": agent.rpc_address, "PATH": f"{cluster.directory}:/usr/bin:/bin"}
     agent.start()
     cluster.agent(OURS, "other", join=[agent])
-    alive = folder / "alive"
+    alive = directory / "alive"
 
     def both():
         text = alive.read_text("utf-8") if alive.exists() else ""
@@ -78,7 +78,7 @@ def test_an_agent_that_does_all_of_it_takes_less_than_is_requested(pods, record_
     for large clusters and bursts."""
     if OURS.is_sanitized:
         pytest.skip("a sanitizer takes memory of its own")
-    resources = agent_of(parse(must("kubectl", "kustomize", FOLDER / "base")))["resources"]
+    resources = agent_of(parse(must("kubectl", "kustomize", DIRECTORY / "base")))["resources"]
     assert resources["requests"]["memory"] == "16Mi" and resources["limits"]["memory"] == "64Mi"
     key = run(OURS, "keygen").stdout.strip()
     first, second = pods.prepare("first"), pods.prepare("second")
@@ -87,7 +87,7 @@ def test_an_agent_that_does_all_of_it_takes_less_than_is_requested(pods, record_
         agent.start()
     pods.cluster.wait_all_alive()
     for agent in (first, second):
-        page = urllib.request.urlopen(f"http://{agent.host}:7374/metrics", timeout=PATIENCE_SECONDS)
+        page = urllib.request.urlopen(f"http://{agent.host}:7374/metrics", timeout=TIMEOUT_S)
         assert b"serf_members" in page.read()
         record_property("resident KiB:", agent.resident_kib())
         assert agent.resident_kib() < 12 * 1024

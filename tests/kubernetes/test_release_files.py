@@ -7,7 +7,7 @@ import pytest
 
 from agents import REPOSITORY
 from containers import version
-from manifests import FOLDER, containers_of, must, parse, problems, require_tools
+from manifests import DIRECTORY, containers_of, must, parse, problems, require_tools
 from test_manifests import check_spread
 
 IMAGE = "registry.example:5000/team/cserf:9.1"
@@ -39,7 +39,7 @@ def images(objects):
 def test_one_file_has_all_objects_of_the_base(tree):
     assert build(tree, "manifests").returncode == 0
     objects = parse((tree / "dist/serf.yaml").read_text("utf-8"))
-    assert objects == parse(must("kubectl", "kustomize", FOLDER / "base"))
+    assert objects == parse(must("kubectl", "kustomize", DIRECTORY / "base"))
     assert images(objects) == {f"cserf:{version()}"}
 
 
@@ -54,7 +54,7 @@ def test_the_file_carries_the_image_s_name(tree, image, overlay):
 def test_the_packed_chart_is_the_chart_and_carries_the_image_s_name(tree):
     archive = tree / f"dist/serf-{version()}.tgz"
     assert build(tree, "chart").returncode == 0
-    assert must("helm", "template", "my", archive) == must("helm", "template", "my", FOLDER / "helm/serf")
+    assert must("helm", "template", "my", archive) == must("helm", "template", "my", DIRECTORY / "helm/serf")
     for given, image in ((IMAGE, IMAGE), (BY_DIGEST, BY_DIGEST), (f"cserf:2@{DIGEST}", f"cserf@{DIGEST}")):
         assert build(tree, "chart", given).returncode == 0
         for words in ([], ["--set=image=null"]):

@@ -5,9 +5,9 @@ import shutil
 
 import pytest
 
-from manifests import FOLDER, must, parse, pod_of, require_tools, unpack
+from manifests import DIRECTORY, must, parse, pod_of, require_tools, unpack
 from test_base_and_chart import fields, selects
-from test_chart import CHART, FLAVOURS
+from test_chart import CHART, FLAVORS
 from test_manifests import check_target_ports, workload
 from tool_server import ToolServer
 
@@ -38,11 +38,11 @@ def present(released, tmp_path_factory):
     return chart
 
 
-@pytest.mark.parametrize("flavour", FLAVOURS)
-def test_released_values_make_the_same_objects(released, present, flavour):
-    """The defaults of each release, as a file that a user copied and kept, and every flavour of them."""
+@pytest.mark.parametrize("flavor", FLAVORS)
+def test_released_values_make_the_same_objects(released, present, flavor):
+    """The defaults of each release, as a file that a user copied and kept, and every flavor of them."""
     for release in RELEASES:
-        words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVOURS[flavour]]
+        words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVORS[flavor]]
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
         assert not {path: (then.get(path), now.get(path)) for path in {*then, *now}
                     if then.get(path) != now.get(path)}
@@ -51,7 +51,7 @@ def test_released_values_make_the_same_objects(released, present, flavour):
 @pytest.mark.parametrize("release", RELEASES)
 def test_services_lead_to_members_during_and_after_an_upgrade_of_the_base(released, release, tmp_path):
     """With a plain `kubectl apply`, which finds ports by their number only."""
-    old, new = (parse(must("kubectl", "kustomize", folder / "base")) for folder in (released[release], FOLDER))
+    old, new = (parse(must("kubectl", "kustomize", directory / "base")) for directory in (released[release], DIRECTORY))
     server = ToolServer(tmp_path)
     try:
         for item in old:

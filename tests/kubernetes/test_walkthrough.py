@@ -10,7 +10,7 @@ import yaml
 
 from agents import OURS, REPOSITORY, environment
 from containers import version
-from manifests import FOLDER, TOOLS, require_tools
+from manifests import DIRECTORY, TOOLS, require_tools
 
 PAGES = ("docs/kubernetes.md", "docs/containers.md", "docs/encryption.md", "docs/from-serf.md", "kubernetes/README.md",
          "kubernetes/helm/serf/README.md")
@@ -31,7 +31,7 @@ def test_every_command_is_known():
 
 
 @pytest.fixture(scope="module")
-def folder(tmp_path_factory):
+def directory(tmp_path_factory):
     """The source tree's folders, with the tools and our binary on the path; the commands may write
     here."""
     require_tools()
@@ -44,12 +44,12 @@ def folder(tmp_path_factory):
 
 
 @pytest.mark.parametrize("command", filter(WITHOUT_CLUSTER.match, COMMANDS))
-def test_a_command_that_needs_no_cluster_works(folder, command):
+def test_a_command_that_needs_no_cluster_works(directory, command):
     """Of an agent that would run on, the configuration is checked."""
     if command.startswith("serf agent ") and "-check-config" not in command:
         command += " -check-config"
-    path = f"{folder}/programs:{TOOLS}/bin:{os.environ['PATH']}"
-    done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", command], cwd=folder, text=True,
+    path = f"{directory}/programs:{TOOLS}/bin:{os.environ['PATH']}"
+    done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", command], cwd=directory, text=True,
                           capture_output=True, timeout=150, env=environment(PATH=path, SERF_AGENT_ADVERTISE="192.0.2.1"),
                           stdin=subprocess.DEVNULL, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -67,17 +67,17 @@ def test_paths_and_versions_are_those_that_there_are():
         if not path.endswith("/"):
             assert (REPOSITORY / path.rstrip(".")).exists(), path
     for overlay in re.findall(r"`(overlays/[\w-]+)`", TEXT):
-        assert (FOLDER / overlay).is_dir(), overlay
+        assert (DIRECTORY / overlay).is_dir(), overlay
     for found in re.findall(r"cserf:(\d+\.\d+\.\d+)", TEXT):
         assert found == version()
 
 
 def test_every_overlay_is_told_of():
-    for overlay in FOLDER.glob("overlays/*"):
+    for overlay in DIRECTORY.glob("overlays/*"):
         assert f"`overlays/{overlay.name}`" in TEXT
 
 
 def test_every_value_of_the_chart_is_in_the_table():
     table = re.search(r"(?m)^\| value \| default .*\n((?:\|.*\n)+)", TEXT)[1]
     shown = {name.split(".")[0] for row in table.splitlines() for name in re.findall(r"`([\w.]+)`", row.split("|")[1])}
-    assert shown == set(yaml.safe_load((FOLDER / "helm/serf/values.yaml").read_text("utf-8")))
+    assert shown == set(yaml.safe_load((DIRECTORY / "helm/serf/values.yaml").read_text("utf-8")))

@@ -32,17 +32,17 @@ def discovery():
 
 
 class ToolServer(ApiServer):
-    def __init__(self, folder):
+    def __init__(self, directory):
         super().__init__()
-        self.folder = Path(folder)
-        self.write_account(self.folder)
+        self.directory = Path(directory)
+        self.write_account(self.directory)
 
     def answer(self, method, path, query, headers, sent):
         return discovery().get(path) or super().answer(method, path, query, headers, sent)
 
     def _patch(self, resource, found, kind, sent):
         """A strategic merge needs the keys of lists, which kubectl knows."""
-        with tempfile.NamedTemporaryFile("w", suffix=".json", dir=self.folder) as file:
+        with tempfile.NamedTemporaryFile("w", suffix=".json", dir=self.directory) as file:
             json.dump(found, file)
             file.flush()
             return json.loads(must("kubectl", "patch", "--local", f"--filename={file.name}", "--output=json",
@@ -50,7 +50,7 @@ class ToolServer(ApiServer):
 
     def apply(self, item):
         """The Service or Secret after a plain `kubectl apply` by somebody who applied all before."""
-        file = self.folder / "applied.json"
+        file = self.directory / "applied.json"
         file.write_text(json.dumps(item), "utf-8")
         resource, name = plural(item["kind"]), item["metadata"]["name"]
         if name not in self._objects.get((resource, "default"), {}):
@@ -58,13 +58,13 @@ class ToolServer(ApiServer):
             self._put(resource, "default", name, {**item, "metadata": {
                 **item["metadata"], "namespace": "default", "annotations": applied}})
         else:
-            must("kubectl", f"--server={self.url}", f"--certificate-authority={self.folder}/ca.crt",
-                 f"--token={self.token}", f"--cache-dir={self.folder}/cache", "--namespace=default",
+            must("kubectl", f"--server={self.url}", f"--certificate-authority={self.directory}/ca.crt",
+                 f"--token={self.token}", f"--cache-dir={self.directory}/cache", "--namespace=default",
                  "apply", "--validate=false", f"--filename={file}")
         return self._objects[(resource, "default")][name]
 
     @property
     def helm(self):
         """Flags with which helm asks this server."""
-        return [f"--kube-apiserver={self.url}", f"--kube-ca-file={self.folder}/ca.crt", f"--kube-token={self.token}",
+        return [f"--kube-apiserver={self.url}", f"--kube-ca-file={self.directory}/ca.crt", f"--kube-token={self.token}",
                 "--dry-run=server", "--disable-openapi-validation", "--namespace=default"]

@@ -14,8 +14,8 @@ from local_cluster import BINARY
 
 ROOT = Path(__file__).resolve().parents[2]
 SIMULATOR = Path(BINARY).with_name("serf-sim")
-PAGES = sorted(str(page.relative_to(ROOT)) for folder in ("", "bench/", "docs/**/", "kubernetes/**/", "tests/**/", "tools/**/")
-               for page in ROOT.glob(f"{folder}*.md"))
+PAGES = sorted(str(page.relative_to(ROOT)) for directory in ("", "bench/", "docs/**/", "kubernetes/**/", "tests/**/", "tools/**/")
+               for page in ROOT.glob(f"{directory}*.md"))
 
 
 def read(page):
@@ -64,9 +64,9 @@ def test_every_page_of_the_manual_is_in_both_lists_of_pages():
 ENVIRONMENT = {**os.environ, "SERF_AGENT_ADVERTISE": "192.0.2.1"}
 
 
-def make_keyring(folder):
+def make_keyring(directory):
     key = subprocess.run([BINARY, "keygen"], capture_output=True, text=True, check=True).stdout.strip()
-    (folder / "keyring.json").write_text(json.dumps([key]), "utf-8")
+    (directory / "keyring.json").write_text(json.dumps([key]), "utf-8")
 
 
 def test_every_configuration_that_is_shown_is_good(tmp_path):

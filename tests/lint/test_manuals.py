@@ -18,7 +18,7 @@ from local_cluster import BINARY
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 COMPLETION = os.path.join(ROOT, "packaging", "completion")
-PATIENCE_S = 70
+TIMEOUT_S = 70
 
 
 def read(*path):
@@ -151,10 +151,10 @@ def test_the_program_names_no_page_that_does_not_exist(pages):
 @pytest.fixture
 def path(tmp_path):
     """An environment whose serf is the binary under test."""
-    folder = tmp_path / "bin"
-    folder.mkdir()
-    (folder / "serf").symlink_to(BINARY)
-    return {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8",
+    directory = tmp_path / "bin"
+    directory.mkdir()
+    (directory / "serf").symlink_to(BINARY)
+    return {**os.environ, "PATH": f"{directory}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8",
             "HOME": str(tmp_path), "XDG_CONFIG_HOME": str(tmp_path)}
 
 
@@ -269,7 +269,7 @@ def test_zsh_takes_the_specifications(path):
 
 def type_line(terminal, keys, wanted):
     os.write(terminal, keys.encode())
-    seen, deadline = "", time.monotonic() + PATIENCE_S
+    seen, deadline = "", time.monotonic() + TIMEOUT_S
     while not re.search(wanted, seen):
         left = deadline - time.monotonic()
         assert left > 0 and select.select([terminal], [], [], left)[0], f"no {wanted} in {seen!r}"

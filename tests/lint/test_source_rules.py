@@ -218,9 +218,9 @@ def test_no_function_has_the_name_of_one_in_a_library():
 
 
 def test_every_test_folder_says_what_it_is():
-    folders = [path for path in source_files("tests/*") if os.path.isdir(path)
-               and not path.endswith("__pycache__")]
-    missing = [os.path.relpath(path, ROOT) for path in folders
+    directories = [path for path in source_files("tests/*") if os.path.isdir(path)
+                 and not path.endswith("__pycache__")]
+    missing = [os.path.relpath(path, ROOT) for path in directories
                if not os.path.exists(os.path.join(path, "README.md"))]
     assert not missing
 

@@ -10,12 +10,12 @@ from concurrent.futures import ProcessPoolExecutor
 import pytest
 
 import namespace
-from agents import OURS, REFERENCE
+from agents import OURS, SERF
 from localcluster import kernel
 from localcluster.namespaces import NamespacesImpossible
 from measure import all_received, is_right, measure
 from observe import POLL_SECONDS, now
-from play import Site
+from scenario import Site
 
 # By how much a cell of cserf may exceed that of Serf: so many units, and so many times. Events and failures are
 # counted exactly. Lists are read five times a second, and an agent that was told to do something may get a CPU
@@ -58,7 +58,7 @@ def _wait_for(condition, site):
     _meet()
 
 
-def _play_side(program, situation, arguments, directory, members, settings):
+def _run_side(program, situation, arguments, directory, members, settings):
     """Returns the result, or the reason why there is none here."""
     reason = namespace.enter()
     if reason:
@@ -90,32 +90,32 @@ class Comparison:
 
     def __init__(self, directory, title, rows):
         self.directory, self.title, self.rows = directory, title, rows
-        self.plays = 0
+        self.runs = 0
 
-    def __call__(self, situation, *arguments, members=4, before=None, plays=2, **settings):
+    def __call__(self, situation, *arguments, members=4, before=None, runs=2, **settings):
         """Plays `situation(site, *arguments)`. `members` are there when it begins; those of cserf run the program
         `before`. `settings` are those of Site. Where only times or bytes are worse, the situation is played up
         to `plays` times, since even a quiet machine can be late once: they must be worse each time."""
-        ours, theirs = self._play(situation, arguments, members, before, settings)
+        ours, theirs = self._run_once(situation, arguments, members, before, settings)
         worse = worse_cells(ours, theirs)
-        for _ in range(plays - 1):
+        for _ in range(runs - 1):
             if not worse or EXACT.intersection(worse):
                 break
-            ours, theirs = self._play(situation, arguments, members, before, settings)
+            ours, theirs = self._run_once(situation, arguments, members, before, settings)
             worse = [name for name in worse_cells(ours, theirs) if name in worse or name in EXACT]
         cells = [f"{TITLES[name]} {cell(ours, name)}, Serf {cell(theirs, name)}" for name in worse]
         assert not worse, "cserf is worse than Serf: " + "; ".join(cells)
 
-    def _play(self, situation, arguments, members, before, settings):
-        self.plays += 1
+    def _run_once(self, situation, arguments, members, before, settings):
+        self.runs += 1
         context = multiprocessing.get_context("fork")
         shared = context.Barrier(2), context.Event(), context.Event()
         with ProcessPoolExecutor(2, context, _become_a_side, shared) as pool:
             sides = []
-            for program, before in ((OURS, before), (REFERENCE, None)):
-                directory = self.directory / f"{program.kind}-{self.plays}"
+            for program, before in ((OURS, before), (SERF, None)):
+                directory = self.directory / f"{program.kind}-{self.runs}"
                 directory.mkdir()
-                sides.append(pool.submit(_play_side, program, situation, arguments, directory, members,
+                sides.append(pool.submit(_run_side, program, situation, arguments, directory, members,
                                          {"before": before, **settings}))
             ours = sides[0].result()
             if isinstance(ours, str):

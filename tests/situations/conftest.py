@@ -13,7 +13,7 @@ ROWS = []
 
 
 @pytest.fixture
-def compare(request, tmp_path, built, reference, record_property):
+def compare(request, tmp_path, built, hashicorp_serf, record_property):
     title = request.node.name.removeprefix("test_").replace("_", " ")
     first = len(ROWS)
     yield Comparison(tmp_path, title, ROWS)

@@ -5,7 +5,7 @@ def be_busy(site):
     for _ in range(10):
         site.machines["m3"].agent.stop()
         site.wait(0.7)
-        site.machines["m3"].agent.go_on()
+        site.machines["m3"].agent.resume()
         site.wait(0.7)
 
 

@@ -13,7 +13,7 @@ def compare_results(results, **options):
     """Each of the results of cserf must be asked for."""
     left = list(results)
     comparison = Comparison(None, "", [])
-    comparison._play = lambda *_: (left.pop(0), SERF)
+    comparison._run_once = lambda *_: (left.pop(0), SERF)
     try:
         comparison(None, **options)
     finally:
@@ -22,10 +22,10 @@ def compare_results(results, **options):
 
 @pytest.mark.parametrize("results", [[SERF], [SLOW, SERF], [SLOW, SLOW, SERF]])
 def test_the_first_play_that_is_no_worse_is_the_last(results):
-    compare_results(results, plays=3)
+    compare_results(results, runs=3)
 
 
-@pytest.mark.parametrize("results, options", [([SLOW, SLOW], {}), ([SLOW, SLOW, SLOW], {"plays": 3})])
+@pytest.mark.parametrize("results, options", [([SLOW, SLOW], {}), ([SLOW, SLOW, SLOW], {"runs": 3})])
 def test_a_time_that_is_worse_in_each_play_fails(results, options):
     with pytest.raises(AssertionError, match="worse than Serf: wrong state"):
         compare_results(results, **options)
@@ -34,4 +34,4 @@ def test_a_time_that_is_worse_in_each_play_fails(results, options):
 @pytest.mark.parametrize("results", [[LOSSY], [SLOW, LOSSY]])
 def test_a_lost_event_gets_no_further_play(results):
     with pytest.raises(AssertionError, match="worse than Serf: events lost"):
-        compare_results(results, plays=3)
+        compare_results(results, runs=3)

@@ -1,7 +1,7 @@
 """A machine gets its address from DHCP only after its agent was started. The agent ends, and the service manager
 starts it again."""
 
-from play import LEFT
+from scenario import LEFT
 
 
 def start_early(site):

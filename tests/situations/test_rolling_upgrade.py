@@ -2,7 +2,7 @@
 
 import pytest
 
-from agents import REFERENCE
+from agents import SERF
 from previous import previous_release
 
 pytestmark = pytest.mark.slow  # the last release has to be built
@@ -27,4 +27,4 @@ def test_rolling_upgrade(compare, situation):
 
 
 def test_rolling_upgrade_from_serf(compare):
-    compare(roll_back, before=REFERENCE, snapshots=True)
+    compare(roll_back, before=SERF, snapshots=True)

@@ -30,7 +30,7 @@ sys.path.insert(1, str(ROOT / "tests" / "support"))
 sys.dont_write_bytecode = True
 
 import namespace  # noqa: E402
-from agents import PATIENCE_SECONDS, SANITIZER, Agent, Cluster, Program, wait_until  # noqa: E402
+from agents import TIMEOUT_S, SANITIZER, Agent, Cluster, Program, wait_until  # noqa: E402
 from clients import (Broken, Lingering, RpcTalk, descriptors, get, http_request)  # noqa: E402
 from rpc import RpcClient  # noqa: E402
 
@@ -107,7 +107,7 @@ class Soak:
         if not agent.running:
             raise Broken(f"{agent} ended with status {agent.process.returncode}")
         try:
-            with RpcClient(agent, PATIENCE_SECONDS) as client:
+            with RpcClient(agent, TIMEOUT_S) as client:
                 client.call("stats")
             return True, ""
         except OSError as problem:
@@ -115,7 +115,7 @@ class Soak:
 
     def start(self, agent: Agent) -> None:
         agent.spawn()
-        wait_until(partial(self.answers, agent), PATIENCE_SECONDS, f"{agent} answers")
+        wait_until(partial(self.answers, agent), TIMEOUT_S, f"{agent} answers")
 
     def begin(self) -> None:
         rng = Random(self.seed)
@@ -124,7 +124,7 @@ class Soak:
             self.configure(agent, rng)
             agent.spawn()
         for agent in self.agents:
-            wait_until(partial(self.answers, agent), PATIENCE_SECONDS, f"{agent} answers")
+            wait_until(partial(self.answers, agent), TIMEOUT_S, f"{agent} answers")
         self.agree()
 
     # --- steps; each gets a generator of its own ---
@@ -151,7 +151,7 @@ class Soak:
         """Many events in one write."""
         agent = rng.choice(self.agents)
         count = rng.randrange(20, 200)
-        with RpcClient(agent, PATIENCE_SECONDS) as client:
+        with RpcClient(agent, TIMEOUT_S) as client:
             for number in range(count):
                 client.send("event", {"Name": f"burst-{number % 5}", "Payload": rng.randbytes(50),
                                       "Coalesce": number % 2 == 0})
@@ -164,7 +164,7 @@ class Soak:
         count = rng.randrange(1, 6)
         data = b"".join(http_request(rng, agent.host) for _ in range(count))
         fate = rng.choice(("read", "close", "cut", "linger"))
-        client = socket.create_connection((agent.host, HTTP_PORT), PATIENCE_SECONDS)
+        client = socket.create_connection((agent.host, HTTP_PORT), TIMEOUT_S)
         client.sendall(data[:rng.randrange(len(data))] if fate == "cut" else data)
         if fate == "linger":
             self.lingering.add(client)
@@ -202,15 +202,15 @@ class Soak:
         key = base64.b64encode(rng.randbytes(32)).decode()
         old, agent = self.key, rng.choice(self.agents)
         self.agree()
-        with RpcClient(agent, PATIENCE_SECONDS) as client:
+        with RpcClient(agent, TIMEOUT_S) as client:
             for command, which in (("install-key", key), ("use-key", key), ("remove-key", old)):
-                wait_until(partial(self.everybody_does, client, command, which), PATIENCE_SECONDS,
+                wait_until(partial(self.run_on_all, client, command, which), TIMEOUT_S,
                            f"{command} succeeds at every member")
         self.key = key
         return f"{agent.name}: new key"
 
     @staticmethod
-    def everybody_does(client: RpcClient, command: str, key: str) -> tuple[bool, str]:
+    def run_on_all(client: RpcClient, command: str, key: str) -> tuple[bool, str]:
         error, answer = client.ask(command, {"Key": key})
         everybody = answer and answer["NumResp"] >= AGENTS and not answer["NumErr"]
         return bool(everybody) and not error, f"{error} {answer}"
@@ -219,7 +219,7 @@ class Soak:
         agent = rng.choice(self.agents)
         way = rng.choice(("command", "interrupt", "terminate"))
         if way == "command":
-            with RpcClient(agent, PATIENCE_SECONDS) as client:
+            with RpcClient(agent, TIMEOUT_S) as client:
                 client.send("leave")
                 agent.wait_exit()
         else:
@@ -258,7 +258,7 @@ class Soak:
         self.lingering.close()
         self.agree()
         for agent in self.agents:
-            wait_until(partial(self.has_closed_clients, agent), PATIENCE_SECONDS,
+            wait_until(partial(self.has_closed_clients, agent), TIMEOUT_S,
                        f"{agent} has closed what its clients left")
         for agent in self.agents:
             agent.interrupt()

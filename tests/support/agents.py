@@ -24,7 +24,7 @@ PR_SET_PDEATHSIG = 1
 POLL_INTERVAL = 0.1
 # No bound is shorter, whatever its caller names: it costs nothing where things go as they should,
 # and machines that run tests stand still for seconds now and then.
-PATIENCE_SECONDS = 75
+TIMEOUT_S = 75
 START_SECONDS = 15
 LOGS_FLOW = "Log data will now stream in as it occurs"
 SANITIZER = re.compile(r"AddressSanitizer|LeakSanitizer|runtime error:|Assertion .* failed|"
@@ -39,8 +39,8 @@ class Program:
     path: str
 
     @property
-    def is_reference(self):
-        return os.path.realpath(self.path) == os.path.realpath(REFERENCE.path)
+    def is_hashicorp_serf(self):
+        return os.path.realpath(self.path) == os.path.realpath(SERF.path)
 
     @property
     def is_sanitized(self):
@@ -53,16 +53,16 @@ AGREE_SECONDS = 70
 LATE_ANSWER = re.compile(r"Refuting a suspect message|over TCP but UDP probes failed")
 GLUED = re.compile(r"(?<=[^\s])(?= {4}\d{4}/\d\d/\d\d \d\d:\d\d:\d\d \[)")
 
-REFERENCE = Program("serf", os.environ.get("SERF_BINARY", "/usr/bin/serf"))
+SERF = Program("serf", os.environ.get("SERF_BINARY", "/usr/bin/serf"))
 OURS = Program("cserf", os.environ.get("CSERF_BINARY", str(REPOSITORY / "build/serf")))
-BOTH = [OURS, REFERENCE]
+BOTH = [OURS, SERF]
 # Tests that wait read lists of members many times a second. With CSERF_CLIENT, this takes a client without
 # sanitizers, which starts ten times as fast.
 READER = Program("cserf", os.environ.get("CSERF_CLIENT", OURS.path))
 
 
 def other(program):
-    return REFERENCE if program is OURS else OURS
+    return SERF if program is OURS else OURS
 
 
 def environment(**extra):
@@ -76,7 +76,7 @@ def _die_with_parent():
     _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
-def run(program, *arguments, timeout=PATIENCE_SECONDS, env=None, launcher=()):
+def run(program, *arguments, timeout=TIMEOUT_S, env=None, launcher=()):
     """Runs one command of one kind's command line to its end, behind `launcher` where one is given
     (words that run the words behind them in another place)."""
     # Only an agent could outlive the tests: a client ends with its agent. And a process without
@@ -91,7 +91,7 @@ def wait_until(predicate, seconds, what):
     """Polls until `predicate` returns something true, which is returned. A predicate may return a
     tuple (False, seen) so that the failure can say what was seen last. `seconds` is what it takes
     at worst by the protocol or the program; the wait is never shorter than PATIENCE_SECONDS."""
-    seconds = max(seconds, PATIENCE_SECONDS)
+    seconds = max(seconds, TIMEOUT_S)
     deadline = time.monotonic() + seconds
     while True:
         answer = predicate()
@@ -212,7 +212,7 @@ class Agent:
         return self.process is not None and self.process.poll() is None
 
     def wait_exit(self, seconds=10):
-        seconds = max(seconds, PATIENCE_SECONDS)
+        seconds = max(seconds, TIMEOUT_S)
         try:
             self.exit_status = self.process.wait(seconds)
         except subprocess.TimeoutExpired:
@@ -250,20 +250,20 @@ class Agent:
             except subprocess.TimeoutExpired:
                 self.process.terminate()
                 try:
-                    self.process.wait(PATIENCE_SECONDS)
+                    self.process.wait(TIMEOUT_S)
                 except subprocess.TimeoutExpired:
                     self.process.kill()
                     self.process.wait()
                     raise AssertionError(f"{self} did not end after two SIGTERM") from None
         if self.process is not None and not self.killed:
             status = self.process.returncode
-            too_young = self.program == REFERENCE and status == -signal.SIGTERM  # it answers before it handles signals
-            assert status in (0, 1) or too_young or status == 3 and self.lost_its_name(), \
+            too_young = self.program == SERF and status == -signal.SIGTERM  # it answers before it handles signals
+            assert status in (0, 1) or too_young or status == 3 and self.lost_name_conflict(), \
                 f"{self} ended with status {status}"
         if self.log_path.exists():
             assert not SANITIZER.search(self.log()), f"{self} broke a rule of C; see its log"
 
-    def lost_its_name(self):
+    def lost_name_conflict(self):
         return "minority in name conflict resolution" in self.log()
 
     # --- what it says ---
@@ -271,7 +271,7 @@ class Agent:
     def log(self):
         """The log. The reference now and then writes two lines at once and the newlines after
         both: they are put apart again. cserf writes lines after it has answered its clients."""
-        if self.program != REFERENCE and self.process and self.process.returncode is None:
+        if self.program != SERF and self.process and self.process.returncode is None:
             wait_until_it_has_slept(self.process.pid)
         text = self.log_path.read_text(encoding="utf-8", errors="replace")
         return GLUED.sub("\n", text)
@@ -290,12 +290,12 @@ class Agent:
         return wait_until(lambda: self.log_lines(pattern, since), seconds,
                           f"{self} logs /{pattern}/")
 
-    def run(self, command, *arguments, program=None, timeout=PATIENCE_SECONDS):
+    def run(self, command, *arguments, program=None, timeout=TIMEOUT_S):
         """A client command against this agent, by its own command line or by `program`'s."""
         return run(program or self.program, command, f"-rpc-addr={self.rpc_address}", *arguments,
                    timeout=timeout, launcher=self.launcher)
 
-    def cli(self, command, *arguments, program=None, timeout=PATIENCE_SECONDS):
+    def cli(self, command, *arguments, program=None, timeout=TIMEOUT_S):
         """The same, which must succeed; returns its standard output."""
         done = self.run(command, *arguments, program=program, timeout=timeout)
         if done.returncode != 0:
@@ -393,7 +393,7 @@ class Cluster:
         seconds apart: what a state tells comes in another way than by gossip."""
         def made():
             return [len(agent.log_lines(r"Initiating push/pull sync with: \S"))
-                    for agent in self.agents if not agent.program.is_reference]
+                    for agent in self.agents if not agent.program.is_hashicorp_serf]
         seen, since = made(), time.monotonic()
 
         def quiet():
@@ -401,14 +401,14 @@ class Cluster:
             if (now := made()) != seen:
                 seen, since = now, time.monotonic()
             return time.monotonic() - since > 3
-        wait_until(quiet, PATIENCE_SECONDS, "no more push/pulls are made because members came")
+        wait_until(quiet, TIMEOUT_S, "no more push/pulls are made because members came")
 
     def wait_left(self, agent):
         """The agent has left gracefully, and everybody knows it. Our goodbye is told to each member;
         the reference's is gossip only, which may miss another reference agent until the next
         push/pull."""
         self.wait_status(agent.name, "left",
-                         AGREE_SECONDS if agent.program.is_reference else 10)
+                         AGREE_SECONDS if agent.program.is_hashicorp_serf else 10)
 
     def wait_all_alive(self, seconds=AGREE_SECONDS):
         """All running agents, and no other, are alive in every table."""
@@ -420,10 +420,10 @@ class Cluster:
         the two, and forgiven."""
         pattern = r"EventMemberFailed: " + (re.escape(name) + r" " if name else "")
         said_goodbye = {f"EventMemberFailed: {agent.name} {agent.host}" for agent in self.agents
-                        if agent.program.is_reference and agent.left}
+                        if agent.program.is_hashicorp_serf and agent.left}
         return [f"{agent}: {line.strip()}" for agent in self.agents
                 for line in agent.log_lines(pattern)
-                if not (forgiving and agent.program.is_reference
+                if not (forgiving and agent.program.is_hashicorp_serf
                         and any(line.endswith(end) for end in said_goodbye))]
 
     def complaints(self, agents=None, forgiving=True):

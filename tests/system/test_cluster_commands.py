@@ -11,7 +11,7 @@ import pytest
 
 from local_cluster import BINARY, LocalCluster, is_running, wait_for
 
-REFERENCE = "/usr/bin/serf"
+SERF = "/usr/bin/serf"
 
 
 def test_up_shows_one_replica_then_five(cluster):
@@ -105,14 +105,14 @@ def test_the_first_replica_is_refused_at_first_and_still_found_by_the_second(clu
 
 @pytest.mark.parametrize("mode", ["namespaces", "loopback"])
 def test_a_reference_agent_started_by_hand_joins_and_is_seen(cluster, mode):
-    if not os.access(REFERENCE, os.X_OK):
-        pytest.skip(f"{REFERENCE} is not here: apt-get install serf")
+    if not os.access(SERF, os.X_OK):
+        pytest.skip(f"{SERF} is not here: apt-get install serf")
     up = cluster.command("up", "--mode", mode, "--replicas", "2", "--binary", BINARY)
     if "can't be started" in up.stderr:
         pytest.skip(up.stderr.strip())
     observer = cluster.replicas()[0]
     words = [] if mode == "namespaces" else ["-bind", "{address}", "-rpc-addr", "127.0.0.1:7379"]
-    by_hand = cluster.start("run", "by-hand", "--", REFERENCE, "agent", "-node", "{name}",
+    by_hand = cluster.start("run", "by-hand", "--", SERF, "agent", "-node", "{name}",
                             "-retry-join", "{service}", "-retry-interval", "1s", *words)
     wait_for(lambda: cluster.statuses(observer).get("by-hand") == "alive", "the reference is seen")
     by_hand.terminate()

@@ -32,11 +32,11 @@ NO_AGENTS = ("test_chart.py", "test_image.py", "test_image_root.py", "test_libra
              "test_real_cluster.py", "test_release.py", "test_release_arm64.py", "test_source_rules.py",
              "test_walkthrough.py")
 # A sanitizer would hinder them: they preload a library, or measure something.
-PLAIN_AGENTS = ("test_clock.py", "test_documents.py", "test_kept_files.py", "test_key_rotation.py", "test_pods.py")
+PLAIN_AGENTS = ("test_clock.py", "test_documents.py", "test_persistent_files.py", "test_key_rotation.py", "test_pods.py")
 # They mostly wait for the protocol, and lead the agent where other tests do under sanitizers.
-SLOW = ("test_bed.py", "test_bed_apart.py", "test_bed_forgets.py", "test_bed_nodes.py", "test_bed_returns.py",
-        "test_bed_rolling.py", "test_bed_starts.py", "test_bed_walkthrough.py", "test_crash.py",
-        "test_kept_apart.py", "test_long_partition.py", "test_network.py", "test_new_address.py",
+SLOW = ("test_testcluster.py", "test_cluster_isolation.py", "test_cluster_reaping.py", "test_cluster_node_failures.py", "test_cluster_restarts.py",
+        "test_cluster_rolling_update.py", "test_cluster_cold_start.py", "test_cluster_walkthrough.py", "test_crash.py",
+        "test_separate_clusters.py", "test_long_partition.py", "test_network.py", "test_new_address.py",
         "test_partition.py", "test_storm.py")
 
 

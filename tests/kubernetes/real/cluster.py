@@ -95,10 +95,10 @@ class KubernetesCluster:
 
     def add_volumes(self):
         """One on each node, for the first claims that come."""
-        folder, volumes = "/var/lib/volumes/1", []
+        directory, volumes = "/var/lib/volumes/1", []
         for node in self.nodes:
-            self.run_on(node, "mkdir", "-p", folder)
-            volumes.append(configuration.volume(node, folder))
+            self.run_on(node, "mkdir", "-p", directory)
+            volumes.append(configuration.volume(node, directory))
         content = json.dumps({"apiVersion": "v1", "kind": "List", "items": volumes})
         done = self.run("kubectl", "create", "--filename=-", input=content)
         assert done.returncode == 0, done.stderr

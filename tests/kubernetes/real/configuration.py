@@ -14,75 +14,75 @@ USERS = {"admin": ("admin", "system:masters"),
          "proxy": ("system:kube-proxy", "")}
 
 
-def write_control_plane(folder, nodes):
+def write_control_plane(directory, nodes):
     """For each user and each node a token, and a file with it that clients read: NAME.conf."""
     users = {**USERS, **{node: (f"system:node:{node}", "system:nodes") for node in nodes}}
     tokens = {name: os.urandom(16).hex() for name in users}
-    (folder / "tokens.csv").write_text("".join(
+    (directory / "tokens.csv").write_text("".join(
         f'{tokens[name]},{user},{user},"{group}"\n' for name, (user, group) in users.items()), "ascii")
     for name, token in tokens.items():
-        _write(folder / f"{name}.conf", {
+        _write(directory / f"{name}.conf", {
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "clusters": [{"name": "test", "cluster": {
                 "server": f"https://{API_SERVER}:6443",
-                "certificate-authority": str(folder / "certificates/apiserver.crt")}}],
+                "certificate-authority": str(directory / "certificates/apiserver.crt")}}],
             "users": [{"name": "test", "user": {"token": token}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]})
-    subprocess.run(["openssl", "genrsa", "-out", folder / "service-account.key", "2048"], check=True,
+    subprocess.run(["openssl", "genrsa", "-out", directory / "service-account.key", "2048"], check=True,
                    capture_output=True)
     # As in the Corefile that kubeadm writes: what is missing is remembered for 30 s.
-    (folder / "Corefile").write_text(f""".:53 {{
+    (directory / "Corefile").write_text(f""".:53 {{
     bind {NAME_SERVICE}
     errors
     kubernetes {DOMAIN} {{
-        kubeconfig {folder}/admin.conf
+        kubeconfig {directory}/admin.conf
     }}
     cache 30
 }}
 """, "ascii")
 
 
-def write_node(folder, cluster_folder, pods, plugins):
+def write_node(directory, cluster_directory, pods, plugins):
     """`pods` is the subnet of the node's pods."""
-    (folder / "cni").mkdir(parents=True)
-    (folder / "resolv.conf").write_text(f"nameserver {NAME_SERVICE}\n", "ascii")
+    (directory / "cni").mkdir(parents=True)
+    (directory / "resolv.conf").write_text(f"nameserver {NAME_SERVICE}\n", "ascii")
     # The bound is of use where this process may not make others likelier to survive than itself.
-    (folder / "containerd.toml").write_text(f"""version = 2
+    (directory / "containerd.toml").write_text(f"""version = 2
 [plugins."io.containerd.grpc.v1.cri"]
     sandbox_image = "docker.io/library/{PAUSE}"
     restrict_oom_score_adj = true
 [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "{plugins}"
-    conf_dir = "{folder}/cni"
+    conf_dir = "{directory}/cni"
 """, "ascii")
-    _write(folder / "cni/pods.conflist", {
+    _write(directory / "cni/pods.conflist", {
         "cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "ptp", "ipam": {
             "type": "host-local", "ranges": [[{"subnet": pods}]], "routes": [{"dst": "0.0.0.0/0"}]}}]})
-    _write(folder / "kubelet.yaml", {
+    _write(directory / "kubelet.yaml", {
         "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
         "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
         "authorization": {"mode": "AlwaysAllow"},
         "containerRuntimeEndpoint": "unix:///run/containerd/containerd.sock",
-        "clusterDNS": [NAME_SERVICE], "clusterDomain": DOMAIN, "resolvConf": str(folder / "resolv.conf"),
+        "clusterDNS": [NAME_SERVICE], "clusterDomain": DOMAIN, "resolvConf": str(directory / "resolv.conf"),
         "cgroupDriver": "cgroupfs", "failCgroupV1": False, "failSwapOn": False,
         "makeIPTablesUtilChains": False, "imageGCHighThresholdPercent": 100,
         # A full disk of this machine is none of the nodes' business.
         "evictionHard": {signal: "0%" for signal in (
             "memory.available", "nodefs.available", "nodefs.inodesFree", "imagefs.available",
             "imagefs.inodesFree")}})
-    _write(folder / "kube-proxy.yaml", {
+    _write(directory / "kube-proxy.yaml", {
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
-        "mode": "nftables", "clientConnection": {"kubeconfig": str(cluster_folder / "proxy.conf")},
+        "mode": "nftables", "clientConnection": {"kubeconfig": str(cluster_directory / "proxy.conf")},
         # These are settings of the machine.
         "conntrack": {"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s",
                       "tcpCloseWaitTimeout": "0s"}})
 
 
-def volume(node, folder):
+def volume(node, directory):
     """What the API server has to know of a volume on a node."""
     place = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"on-{node}"}, "spec": {
-        "capacity": {"storage": "64Mi"}, "accessModes": ["ReadWriteOnce"], "local": {"path": folder},
+        "capacity": {"storage": "64Mi"}, "accessModes": ["ReadWriteOnce"], "local": {"path": directory},
         "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [place]}]}}}}
 
 

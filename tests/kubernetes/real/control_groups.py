@@ -37,8 +37,8 @@ def create(name):
 def remove(group):
     """Whether it is gone, with all that was made in it. It stays while there are processes in it."""
     with contextlib.suppress(OSError):
-        for folder, _, _ in os.walk(group, topdown=False):
-            os.rmdir(folder)
+        for directory, _, _ in os.walk(group, topdown=False):
+            os.rmdir(directory)
     return not group.exists()
 
 

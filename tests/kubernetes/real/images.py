@@ -13,16 +13,16 @@ PAUSE_PROGRAM = "/bin/busybox"  # of the package busybox-static
 MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
-def write_all(folder, names):
+def write_all(directory, names):
     """NAME@TAG.tar for each image: podman writes no file with a colon in its name."""
     for name in names:
-        saved = podman("save", "--quiet", "--format=oci-archive", "--output", _archive(folder, name), name)
+        saved = podman("save", "--quiet", "--format=oci-archive", "--output", _archive(directory, name), name)
         assert saved.returncode == 0, saved.stderr
-    _write_pause(_archive(folder, PAUSE))
+    _write_pause(_archive(directory, PAUSE))
 
 
-def _archive(folder, image):
-    return folder / f"{image.replace(':', '@')}.tar"
+def _archive(directory, image):
+    return directory / f"{image.replace(':', '@')}.tar"
 
 
 def _write_pause(path):

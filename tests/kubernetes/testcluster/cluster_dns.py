@@ -2,7 +2,7 @@
 
 Two dnsmasq are the one that behaves: an authority that reads its names again when they change, and,
 where what is not there shall be remembered, a cache in front of it. OddNameService misbehaves in the
-ways of odd_dns.py, and takes its place at the same address."""
+ways of faulty_dns.py, and takes its place at the same address."""
 
 import json
 import os
@@ -84,7 +84,7 @@ class _Server:
         self._processes.clear()
 
 
-class NameService(_Server):
+class ClusterDns(_Server):
     """`remember` is for how many seconds the answer that there is nobody is remembered; with
     `records` there are SRV records too. `services` have an address of their own, which stays."""
 
@@ -129,15 +129,15 @@ class NameService(_Server):
             self._authority.send_signal(signal.SIGHUP)
 
 
-class OddNameService(_Server):
-    """Answers from the endpoints until told otherwise: behave(mode, ...) of odd_dns.py."""
+class FaultyClusterDns(_Server):
+    """Answers from the endpoints until told otherwise: behave(mode, ...) of faulty_dns.py."""
 
     def __init__(self, directory, address):
         super().__init__(directory, address)
         self.state = self.directory / "odd-name-service.json"
         self._said = {"mode": "right", "names": {}, "records": {}}
         self._write()
-        program = Path(__file__).with_name("odd_dns.py")
+        program = Path(__file__).with_name("faulty_dns.py")
         self._wait_answers(self._start(sys.executable, str(program), address, str(self.state)),
                            address, 53)
 

@@ -8,11 +8,11 @@ from types import SimpleNamespace
 import pytest
 
 from agents import wait_until
-from bed.flavours import API, BASE, ENCRYPTED, FLAVOURS, FROM_SEED, JOB, KEYRING_SECRET, SEED, \
+from testcluster.flavors import API, BASE, ENCRYPTED, FLAVORS, FROM_SEED, JOB, KEYRING_SECRET, SEED, \
     STATEFUL, allowed, pod_fields, pod_labels
-from bed.name_service import TYPE_A, TYPE_AAAA, TYPE_SRV, NameService, OddNameService, ask, \
+from testcluster.cluster_dns import TYPE_A, TYPE_AAAA, TYPE_SRV, ClusterDns, FaultyClusterDns, ask, \
     full_name, service_records, srv_name
-from bed.network import FAMILIES, ClusterNetwork, has_ipv6
+from testcluster.network import FAMILIES, ClusterNetwork, has_ipv6
 from localcluster.namespaces import NamespacesImpossible
 from localcluster.pods import PORT
 from manifests import parse, must, require_tools
@@ -101,13 +101,13 @@ def test_the_service_leads_to_any_endpoint_and_oneself_appears_as_the_bridge(mak
     network.set_service([host.address for host in hosts])
     callers = {host: [] for host in hosts}
 
-    def everybody_was_met():
+    def all_endpoints_reached():
         for _ in range(TRIES):
             getattr(hosts[0], how)(network.service)
             for host in hosts:
                 callers[host] += host.callers()
         return all(callers.values())
-    wait_until(everybody_was_met, 20, "each endpoint was drawn")
+    wait_until(all_endpoints_reached, 20, "each endpoint was drawn")
     gateway = network.gateway(network.node_of(hosts[0].address))
     assert set(callers[hosts[0]]) == {gateway}
     assert set(callers[hosts[1]] + callers[hosts[2]]) == {hosts[0].address}
@@ -166,9 +166,9 @@ def test_a_node_that_is_cut_off_has_its_own_pods_only(make_network, family):
 def make_names(make_network, tmp_path):
     made = []
 
-    def make(kind=NameService, family=4, **options):
+    def make(kind=ClusterDns, family=4, **options):
         network = make_network(family=family)
-        made.append(kind(tmp_path, network.family.name_service, **options))
+        made.append(kind(tmp_path, network.family.cluster_dns, **options))
         return made[-1]
     yield make
     for names in made:
@@ -206,9 +206,9 @@ def test_a_cache_remembers_that_there_was_nobody(make_names):
     assert ask(names.address, f"other.{fresh}", TYPE_A, timeout=20)[0] == NO_SUCH_NAME
 
 
-@pytest.mark.parametrize("kind", [NameService, OddNameService])
+@pytest.mark.parametrize("kind", [ClusterDns, FaultyClusterDns])
 def test_service_records_name_pods(make_names, kind):
-    names = make_names(kind, **({"records": True} if kind is NameService else {}))
+    names = make_names(kind, **({"records": True} if kind is ClusterDns else {}))
     pods = ["10.2.1.2", "10.2.2.2"]
     names.publish(SERVICE, pods)
     targets = service_records(SERVICE, pods)
@@ -218,7 +218,7 @@ def test_service_records_name_pods(make_names, kind):
 
 
 def test_a_name_service_that_misbehaves_does_so(make_names):
-    names = make_names(OddNameService)
+    names = make_names(FaultyClusterDns)
     names.publish(SERVICE, ["10.2.1.2"])
 
     def question(**more):
@@ -244,77 +244,77 @@ def test_a_name_service_that_misbehaves_does_so(make_names):
 # --- pods ---
 
 
-def rendered(flavour):
+def rendered(flavor):
     require_tools()
-    return parse(must("kubectl", "kustomize", f"kubernetes/{flavour.folder}"))
+    return parse(must("kubectl", "kustomize", f"kubernetes/{flavor.directory}"))
 
 
-@pytest.mark.parametrize("flavour", [BASE, STATEFUL, API, FROM_SEED, ENCRYPTED, JOB],
-                         ids=lambda flavour: flavour.name)
-def test_settings_are_those_that_kubectl_renders(flavour):
-    objects, kind = rendered(flavour), "CronJob" if flavour is JOB else None
+@pytest.mark.parametrize("flavor", [BASE, STATEFUL, API, FROM_SEED, ENCRYPTED, JOB],
+                         ids=lambda flavor: flavor.name)
+def test_settings_are_those_that_kubectl_renders(flavor):
+    objects, kind = rendered(flavor), "CronJob" if flavor is JOB else None
     pod = SimpleNamespace(name="serf-1", address="10.2.1.2", node=1)
     values = settings(objects, kind)
     values.update({entry["name"]: pod_fields(pod)[entry["valueFrom"]["fieldRef"]["fieldPath"]]
                    for entry in agent_of(objects, kind)["env"] if "valueFrom" in entry})
-    assert flavour.settings(pod) == {key: filled_in(value, values) for key, value in values.items()}
+    assert flavor.settings(pod) == {key: filled_in(value, values) for key, value in values.items()}
 
 
-@pytest.mark.parametrize("flavour,rules", [
+@pytest.mark.parametrize("flavor,rules", [
     (API, [("list", "pods", None)]),
     (ENCRYPTED, [("get", "secrets", KEYRING_SECRET), ("patch", "secrets", KEYRING_SECRET)])],
     ids=lambda value: getattr(value, "name", ""))
-def test_the_api_server_allows_what_the_roles_do(flavour, rules):
-    assert allowed(flavour.folder) == rules
-    assert sum(item["kind"] == "Role" for item in rendered(flavour)) == 1
+def test_the_api_server_allows_what_the_roles_do(flavor, rules):
+    assert allowed(flavor.directory) == rules
+    assert sum(item["kind"] == "Role" for item in rendered(flavor)) == 1
 
 
 def test_pods_have_the_labels_that_kubectl_renders():
     assert pod_labels() == workload(rendered(BASE))["spec"]["template"]["metadata"]["labels"]
 
 
-def test_a_pod_sees_what_kubernetes_injects(beds):
-    bed = beds.make(SEED)
-    pod = bed.create()[0]
+def test_a_pod_sees_what_kubernetes_injects(clusters):
+    cluster = clusters.make(SEED)
+    pod = cluster.create()[0]
     pod.wait_started()
     log = pod.log().splitlines()
     for line in ("SERF_SERVICE_HOST=10.3.0.48", "SERF_PORT=tcp://10.3.0.48:7946",
                  "SERF_PORT_7946_UDP_PROTO=udp", "KUBERNETES_SERVICE_HOST=10.3.0.1",
                  f"HOSTNAME={pod.name}",
-                 f"serf: starting args(agent -config-dir {bed.configuration} -retry-join 10.3.0.48)"):
+                 f"serf: starting args(agent -config-dir {cluster.configuration} -retry-join 10.3.0.48)"):
         assert line in log
     assert list(pod.alive().items()) == [(pod.name, pod.gossip_address)]
 
 
-@pytest.mark.parametrize("flavour", FLAVOURS.values(), ids=FLAVOURS)
-def test_names_are_those_that_the_controller_gives(beds, flavour):
-    bed = beds.make(flavour)
-    first, second = bed.make(), bed.make()
-    if flavour.stable_names:
+@pytest.mark.parametrize("flavor", FLAVORS.values(), ids=FLAVORS)
+def test_names_are_those_that_the_controller_gives(clusters, flavor):
+    cluster = clusters.make(flavor)
+    first, second = cluster.make(), cluster.make()
+    if flavor.stable_names:
         assert [first.name, second.name] == ["serf-0", "serf-1"]
     else:
         assert first.name != second.name
     assert len({first.node, second.node}) == 2
 
 
-def test_an_agent_that_does_not_end_is_killed(beds, monkeypatch):
-    monkeypatch.setattr("bed.pod.GRACE_SECONDS", 0.5)
-    bed = beds.make(SEED)
-    pod = bed.create()[0]
+def test_an_agent_that_does_not_end_is_killed(clusters, monkeypatch):
+    monkeypatch.setattr("testcluster.pod.GRACE_SECONDS", 0.5)
+    cluster = clusters.make(SEED)
+    pod = cluster.create()[0]
     pod.wait_started()
     pod.process.send_signal(19)  # its keeper hears nothing any more, so nothing is passed on
-    bed.delete([pod])
+    cluster.delete([pod])
     assert pod.in_time is False and not pod.running
     with pytest.raises(AssertionError, match="in time False"):
-        bed.all_left([pod])
+        cluster.all_left([pod])
 
 
-def test_a_split_is_seen(beds):
+def test_a_split_is_seen(clusters):
     """Two that a label keeps apart are two clusters."""
-    bed = beds.make(SEED)
-    one = bed.create()[0]
-    two = bed.create(flavour=SEED.with_settings(SERF_AGENT_LABEL="other"))[0]
+    cluster = clusters.make(SEED)
+    one = cluster.create()[0]
+    two = cluster.create(flavor=SEED.with_settings(SERF_AGENT_LABEL="other"))[0]
     for pod in (one, two):
         pod.wait_started()
         wait_until(pod.alive, 20, f"{pod} answers")
-    assert sorted(map(sorted, bed.clusters())) == sorted([[one.name], [two.name]])
+    assert sorted(map(sorted, cluster.partitions())) == sorted([[one.name], [two.name]])

@@ -161,7 +161,7 @@ class Site:
 
     def resume(self, *names):
         for name in names:
-            self.machines[name].agent.go_on()
+            self.machines[name].agent.resume()
             self.machines[name].becomes(UP)
 
     def command(self, name, *words):

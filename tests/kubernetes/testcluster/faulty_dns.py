@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A name server that misbehaves on demand: odd_dns.py ADDRESS STATE
+"""A name server that misbehaves on demand: faulty_dns.py ADDRESS STATE
 
 STATE is a JSON file, which is read again for each question: {"mode": ..., "names": {name:
 [addresses]}, "records": {name: [targets of SRV records]}, ...}. Modes:

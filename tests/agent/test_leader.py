@@ -4,7 +4,7 @@ template, and `serf watch -first`."""
 import signal
 import subprocess
 
-from agents import OURS, PATIENCE_SECONDS, environment, wait_until
+from agents import OURS, TIMEOUT_S, environment, wait_until
 
 
 def test_all_members_choose_the_same_one(cluster):
@@ -41,4 +41,4 @@ def test_a_command_runs_when_this_member_becomes_the_first_and_when_it_is_no_lon
         first.kill()
         wait("first", "not-first", "first")
         watch.send_signal(signal.SIGINT)
-        assert watch.wait(PATIENCE_SECONDS) == 0
+        assert watch.wait(TIMEOUT_S) == 0

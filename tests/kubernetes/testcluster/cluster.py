@@ -1,4 +1,4 @@
-"""The bed: a network, a name service, a flavour of the manifests, and the controllers of a cluster.
+"""The bed: a network, a name service, a flavor of the manifests, and the controllers of a cluster.
 
 The controllers do what Kubernetes's do, one step after another and when a test says so: they start
 pods, publish their addresses a moment later, and delete them as the endpoints controller and the
@@ -17,31 +17,31 @@ from agents import AGREE_SECONDS, OURS, Cluster, wait_until
 from localcluster.namespaces import NamespacesImpossible
 from localcluster.pods import NAME_ALPHABET
 
-from bed.api_service import ApiService
-from bed.flavours import JOIN_SERVICE, KEYRING, KEYRING_SECRET, SEED, SEED_SERVICE, allowed, pod_labels
-from bed.name_service import NameService, OddNameService, write_resolver_file
-from bed.network import ClusterNetwork, has_ipv6
-from bed.pod import Pod
+from testcluster.api_service import ApiService
+from testcluster.flavors import JOIN_SERVICE, KEYRING, KEYRING_SECRET, SEED, SEED_SERVICE, allowed, pod_labels
+from testcluster.cluster_dns import ClusterDns, FaultyClusterDns, write_resolver_file
+from testcluster.network import ClusterNetwork, has_ipv6
+from testcluster.pod import Pod
 
 PUBLISH_STEP_SECONDS = 0.1
 TEMPLATE_HASH = "7d4b9c6f5d"
 JOB_NUMBER = "29141220"  # the minute that it was due
 
 
-class Bed(Cluster):
+class KubeTestCluster(Cluster):
     """`remember` is for how many seconds the name service remembers that there is nobody;
     `odd_names` gives it a name service that misbehaves when told to; with `records` there are SRV
     records; `publish_seconds` pass at most from a container's start until its address is known.
     Whatever is drawn at random comes from `seed`."""
 
-    def __init__(self, directory, flavour=SEED, family=4, hairpin=True, remember=0, odd_names=False,
+    def __init__(self, directory, flavor=SEED, family=4, hairpin=True, remember=0, odd_names=False,
                  records=False, publish_seconds=1, seed=None):
         super().__init__(directory)
         if family == 6 and not has_ipv6():
             pytest.skip("this machine has no IPv6")
         self.seed = random.SystemRandom().randrange(1 << 32) if seed is None else seed
         self.random = random.Random(self.seed)
-        self.flavour, self.pods, self.endpoints = flavour, [], []
+        self.flavor, self.pods, self.endpoints = flavor, [], []
         self.publish_seconds, self.began, self.disposed = publish_seconds, None, False
         self._indexes = itertools.count(1)
         self._lay_out()
@@ -71,23 +71,23 @@ class Bed(Cluster):
                                                        "utf-8")
 
     def _start_names(self, remember, odd_names, records):
-        address = self.network.family.name_service
+        address = self.network.family.cluster_dns
         write_resolver_file(self.resolver_file, address)
         if odd_names:
-            self.names = OddNameService(self.directory, address)
-        elif self.flavour.members:
-            self.names = NameService(self.directory, address, remember, records,
-                                     {SEED_SERVICE: self.network.service,
-                                      JOIN_SERVICE: self.network.join_service})
-        if self.flavour.has_api_server:
+            self.names = FaultyClusterDns(self.directory, address)
+        elif self.flavor.members:
+            self.names = ClusterDns(self.directory, address, remember, records,
+                                    {SEED_SERVICE: self.network.service,
+                                     JOIN_SERVICE: self.network.join_service})
+        if self.flavor.has_api_server:
             self.api = ApiService(self.directory, self.network.api_server)
-            self.api.allow(allowed(self.flavour.folder))
+            self.api.allow(allowed(self.flavor.directory))
 
     def _try_mounts(self):
         """Pods have a file of their own in place of the machine's; not every machine lets us."""
         if not os.path.exists("/etc/resolv.conf"):
             pytest.skip("this machine has no /etc/resolv.conf for pods to have another one")
-        probe = Pod(self, OURS, "probe", self.network.new_address(), self.flavour)
+        probe = Pod(self, OURS, "probe", self.network.new_address(), self.flavor)
         self.network.add(probe)
         try:
             process = self.network.start(
@@ -114,18 +114,18 @@ class Bed(Cluster):
     def _random_part(self):
         return "".join(self.random.choices(NAME_ALPHABET, k=5))
 
-    def _new_name(self, flavour):
-        if flavour.stable_names:
+    def _new_name(self, flavor):
+        if flavor.stable_names:
             taken = {pod.name for pod in self.pods}
             return next(name for name in map("serf-{}".format, itertools.count())
                         if name not in taken)
-        owner = {"Deployment": f"serf-{TEMPLATE_HASH}", "Job": f"{flavour.name}-{JOB_NUMBER}"}
-        return f"{owner.get(flavour.controller, 'serf')}-{self._random_part()}"
+        owner = {"Deployment": f"serf-{TEMPLATE_HASH}", "Job": f"{flavor.name}-{JOB_NUMBER}"}
+        return f"{owner.get(flavor.controller, 'serf')}-{self._random_part()}"
 
     # --- the keyring's Secret ---
 
     def set_keys(self, keys):
-        """Pods of an encrypted flavour that are started from now on have these."""
+        """Pods of an encrypted flavor that are started from now on have these."""
         self.api.set_secret(KEYRING_SECRET, {KEYRING: json.dumps(keys)})
 
     def keys(self):
@@ -133,11 +133,11 @@ class Bed(Cluster):
 
     # --- starting ---
 
-    def make(self, program=OURS, name=None, address=None, flavour=None):
+    def make(self, program=OURS, name=None, address=None, flavor=None):
         """A pod that does not run yet: it has its network, and nothing else."""
-        flavour = flavour or self.flavour
-        pod = Pod(self, program, name or self._new_name(flavour),
-                  address or self.network.new_address(), flavour)
+        flavor = flavor or self.flavor
+        pod = Pod(self, program, name or self._new_name(flavor),
+                  address or self.network.new_address(), flavor)
         self.network.add(pod)
         self.pods.append(pod)
         self.agents.append(pod)
@@ -157,9 +157,9 @@ class Bed(Cluster):
         self.began = time.monotonic()
         self._publish(pods)
 
-    def create(self, count=1, program=OURS, names=None, addresses=None, flavour=None):
+    def create(self, count=1, program=OURS, names=None, addresses=None, flavor=None):
         fresh = [self.make(program, names[i] if names else None,
-                           addresses[i] if addresses else None, flavour) for i in range(count)]
+                           addresses[i] if addresses else None, flavor) for i in range(count)]
         self.start(fresh)
         return fresh
 
@@ -178,20 +178,20 @@ class Bed(Cluster):
     def set_endpoints(self, pods):
         """The Service of the walk-through leads to its pods, those of the manifests to the others."""
         self.endpoints = list(pods)
-        self.network.set_service([pod.host for pod in self.endpoints if not pod.flavour.folder],
-                                 [pod.host for pod in self.endpoints if pod.flavour.folder])
-        if self.names and self.flavour.members:
-            self.names.publish(self.flavour.members, [pod.host for pod in self.endpoints
-                                                      if pod.flavour.folder])
+        self.network.set_service([pod.host for pod in self.endpoints if not pod.flavor.directory],
+                                 [pod.host for pod in self.endpoints if pod.flavor.directory])
+        if self.names and self.flavor.members:
+            self.names.publish(self.flavor.members, [pod.host for pod in self.endpoints
+                                                     if pod.flavor.directory])
         if self.api:
             self.api.publish(pod_labels(), {pod.name: pod.host for pod in self.endpoints})
 
     # --- ending ---
 
-    def ask_to_end(self, pods):
+    def terminate(self, pods):
         """The endpoints controller and the kubelet hear of a deletion at the same time."""
         steps = [lambda: self.set_endpoints([pod for pod in self.endpoints if pod not in pods]),
-                 lambda: [pod.ask_to_end() for pod in pods]]
+                 lambda: [pod.terminate() for pod in pods]]
         self.random.shuffle(steps)
         for step in steps:
             step()
@@ -203,7 +203,7 @@ class Bed(Cluster):
             self.network.remove(pod)
 
     def delete(self, pods):
-        self.ask_to_end(pods)
+        self.terminate(pods)
         self.wait_ended(pods)
 
     def scale(self, count):
@@ -226,9 +226,9 @@ class Bed(Cluster):
     # --- replacing ---
 
     def wait_ready(self, pod):
-        """What a rollout waits for: the probe, where the flavour has one."""
+        """What a rollout waits for: the probe, where the flavor has one."""
         pod.wait_started()
-        if pod.flavour.has_probes:
+        if pod.flavor.has_probes:
             wait_until(pod.ready, AGREE_SECONDS, f"{pod} is ready")
 
     def roll(self, pods=None, min_ready_seconds=0):
@@ -237,20 +237,20 @@ class Bed(Cluster):
         the same names. Returns those that came."""
         leaving, before = [], list(self.pods)
         for old in before if pods is None else pods:
-            if self.flavour.stable_names:
+            if self.flavor.stable_names:
                 self.delete([old])
                 self.wait_ready(self.create(names=[old.name])[0])
             else:
                 self.wait_ready(self.create()[0])
                 time.sleep(min_ready_seconds)
-                self.ask_to_end([old])
+                self.terminate([old])
                 leaving.append(old)
         self.wait_ended(leaving)
         return [pod for pod in self.pods if pod not in before]
 
     # --- what must hold ---
 
-    def nobody_died(self):
+    def assert_no_process_died(self):
         dead = [f"{pod} ended with status {pod.process.returncode}" for pod in self.pods
                 if pod.process and not pod.running]
         assert not dead, dead
@@ -273,7 +273,7 @@ class Bed(Cluster):
                 f"{sorted(set(seen) - set(expected))}, failed {failed}"
 
         def agreed():
-            self.nobody_died()
+            self.assert_no_process_died()
             complaints = [(pod, agrees(pod)) for pod in waiting]
             waiting[:] = [pod for pod, complaint in complaints if complaint]
             if not waiting:  # and all of them still do
@@ -282,17 +282,17 @@ class Bed(Cluster):
         wait_until(agreed, seconds, f"{len(pods)} pods are one cluster (seed {self.seed})")
         return time.monotonic() - self.began
 
-    def clusters(self):
+    def partitions(self):
         """The sets of pods that hold each other alive, largest first: more than one is a split."""
         views = {frozenset(pod.alive()) for pod in self.pods}
         return sorted(views, key=len, reverse=True)
 
-    def nobody_failed(self):
+    def assert_no_member_failed(self):
         """Nobody ever held a member failed, in any log. Those that report a standstill don't count: a
         machine that gives a process no CPU for longer than a probe takes makes it fail."""
         starved = {pod.name for pod in self.agents if pod.log_lines("This process stood still")}
         failures = [f"{pod}: {line.strip()}" for pod in self.agents if pod.name not in starved
-                    for line in pod.failures_it_saw()
+                    for line in pod.logged_failures()
                     if line.split("EventMemberFailed: ")[1].split()[0] not in starved]
         assert not failures, failures
 
@@ -319,5 +319,5 @@ class Bed(Cluster):
         assert not problems, "\n".join(problems)
 
     def logs(self, lines=200):
-        yield "bed", f"{self.flavour.name}, seed {self.seed}"
+        yield "test cluster", f"{self.flavor.name}, seed {self.seed}"
         yield from super().logs(lines)

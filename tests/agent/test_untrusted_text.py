@@ -33,11 +33,11 @@ def agent(cluster, hostile):
     agent = cluster.agent(OURS, "target", "-disable-compression",
                           f"-event-handler=query:q=printf '{ANSWER}'",
                           f"-tag=role={TAGS['role']}")
-    stranger = p.DatagramPeer(agent, next_host())
-    stranger.send(p.alive(NAME, hostile.host, meta=b"\xff" + p.pack(TAGS)))
-    stranger.wait_handled()
+    foreign = p.DatagramPeer(agent, next_host())
+    foreign.send(p.alive(NAME, hostile.host, meta=b"\xff" + p.pack(TAGS)))
+    foreign.wait_handled()
     yield agent
-    stranger.close()
+    foreign.close()
 
 
 def shown(agent, *words):

@@ -48,9 +48,9 @@ class Calls:
         self.server.fault = getattr(api_server, name)(*arguments) if name else None
 
 
-def main(address, folder):
+def main(address, directory):
     server = api_server.ApiServer(host=address, port=443, names=(address,))
-    server.write_account(folder, NAMESPACE)
+    server.write_account(directory, NAMESPACE)
     calls = Calls(server)
     print("null", flush=True)
     for line in sys.stdin:

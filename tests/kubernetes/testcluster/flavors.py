@@ -1,7 +1,7 @@
 """What the manifests put into a pod: its environment, and how it is named and ended.
 
 Read from kubernetes/ by way of kustomize's two rules that matter here (a generated map, and one that
-is merged into it), so that no kubectl is needed; test_bed.py compares with kubectl where it is."""
+is merged into it), so that no kubectl is needed; test_testcluster.py compares with kubectl where it is."""
 
 import re
 from dataclasses import dataclass, field, replace
@@ -11,7 +11,7 @@ import yaml
 from agents import REPOSITORY
 from localcluster import pods
 
-FOLDER = REPOSITORY / "kubernetes"
+DIRECTORY = REPOSITORY / "kubernetes"
 NAMESPACE = "default"
 SEED_SERVICE = "serf"  # in kubernetes/serf-service.yml
 JOIN_SERVICE = "serf-join"  # in kubernetes/base/service-join.yaml
@@ -23,7 +23,7 @@ SOCKET_MOUNT = "/run/serf"  # which the job's containers share
 
 
 def _read(path):
-    return yaml.load((FOLDER / path).read_text("utf-8"), yaml.CSafeLoader)
+    return yaml.load((DIRECTORY / path).read_text("utf-8"), yaml.CSafeLoader)
 
 
 def image_settings():
@@ -32,31 +32,31 @@ def image_settings():
     return dict(re.findall(r"\b(SERF_AGENT_\w+)=(\S+)", text))
 
 
-def _kustomizations(folder):
+def _kustomizations(directory):
     """That of the folder, behind those that it builds on: (folder, kustomization)."""
-    kustomization = _read(f"{folder}/kustomization.yaml")
+    kustomization = _read(f"{directory}/kustomization.yaml")
     for part in (*kustomization.get("resources", []), *kustomization.get("components", [])):
-        path = (FOLDER / folder / part).resolve()
+        path = (DIRECTORY / directory / part).resolve()
         if path.is_dir():
-            yield from _kustomizations(path.relative_to(FOLDER))
-    yield folder, kustomization
+            yield from _kustomizations(path.relative_to(DIRECTORY))
+    yield directory, kustomization
 
 
-def generated_settings(folder):
+def generated_settings(directory):
     """The settings of the kustomization and of those it begins with."""
     values = {}
-    for _, kustomization in _kustomizations(folder):
+    for _, kustomization in _kustomizations(directory):
         for made in kustomization.get("configMapGenerator", []):
             if made["name"] == "serf-settings":
                 values.update(literal.split("=", 1) for literal in made["literals"])
     return values
 
 
-def allowed(folder):
+def allowed(directory):
     """What Roles permit in the pods' namespace: [(verb, resource, name or None: all)]."""
-    objects = [item for part, kustomization in _kustomizations(folder)
-               for name in kustomization.get("resources", []) if (FOLDER / part / name).is_file()
-               for item in yaml.safe_load_all((FOLDER / part / name).read_text("utf-8"))]
+    objects = [item for part, kustomization in _kustomizations(directory)
+               for name in kustomization.get("resources", []) if (DIRECTORY / part / name).is_file()
+               for item in yaml.safe_load_all((DIRECTORY / part / name).read_text("utf-8"))]
     return [(verb, resource, name) for item in objects if item["kind"] == "Role"
             for rule in item["rules"] for verb in rule["verbs"] for resource in rule["resources"]
             for name in rule.get("resourceNames", [None])]
@@ -93,9 +93,9 @@ def pod_labels(workload=DEPLOYMENT):
     return labels
 
 
-def _patched_variables(folder):
+def _patched_variables(directory):
     """The variables that patches add to the agent's container of the Deployment."""
-    for _, kustomization in _kustomizations(folder):
+    for _, kustomization in _kustomizations(directory):
         for entry in kustomization.get("patches", []):
             patch = yaml.safe_load(entry["patch"])
             if isinstance(patch, dict) and "template" in patch.get("spec", {}):
@@ -103,13 +103,13 @@ def _patched_variables(folder):
                     yield from container.get("env", [])
 
 
-def container_settings(folder, workload, pod):
+def container_settings(directory, workload, pod):
     """The variables that stand in the agent's container itself."""
     entries = containers(workload)["serf"]["env"]
     if workload == DEPLOYMENT:
-        entries = [*entries, *_patched_variables(folder)]
+        entries = [*entries, *_patched_variables(directory)]
     values = {}
-    others = generated_settings(folder)
+    others = generated_settings(directory)
     for entry in entries:
         if "valueFrom" in entry:
             values[entry["name"]] = pod_fields(pod)[entry["valueFrom"]["fieldRef"]["fieldPath"]]
@@ -119,20 +119,20 @@ def container_settings(folder, workload, pod):
     return values
 
 
-def on_volumes(value, folder):
+def on_volumes(value, directory):
     """A path on a volume of the pod is one in a folder of this machine."""
     moved = value.startswith((SNAPSHOT_MOUNT, SECRET_MOUNT, COPY_MOUNT))
-    return f"{folder}{value}" if moved else value
+    return f"{directory}{value}" if moved else value
 
 
 @dataclass(frozen=True)
-class Flavour:
+class Flavor:
     """A way to deploy. `members` is the headless Service's name, where pods find each other by it;
     `asks_api` is whether they ask the API server; else it is by the Service's address. `encrypted`
     pods have the keyring's Secret mounted. `more` are settings on top of the manifests'."""
     name: str
     controller: str
-    folder: str = None
+    directory: str = None
     members: str = None
     asks_api: bool = False
     encrypted: bool = False
@@ -145,7 +145,7 @@ class Flavour:
 
     @property
     def has_probes(self):
-        return self.folder is not None
+        return self.directory is not None
 
     @property
     def shares_socket(self):
@@ -157,14 +157,14 @@ class Flavour:
 
     def settings(self, pod):
         """The environment without what the image and the cluster add to it."""
-        if not self.folder:
+        if not self.directory:
             return dict(self.more)
-        return {**generated_settings(self.folder),
-                **container_settings(self.folder, self.workload, pod), **self.more}
+        return {**generated_settings(self.directory),
+                **container_settings(self.directory, self.workload, pod), **self.more}
 
     def environment(self, pod, network, config_directory, program_directory):
         """All of it. Paths on volumes are in the pod's folder."""
-        links = {} if self.folder else pods.service_links(network.service)
+        links = {} if self.directory else pods.service_links(network.service)
         values = {**pods.container_environment(pod.name, config_directory, program_directory),
                   **image_settings(), **pods.api_server_links(network.api_server), **links,
                   **self.settings(pod)}
@@ -174,12 +174,12 @@ class Flavour:
         return replace(self, more={**self.more, **more})
 
 
-SEED = Flavour("seed", "ReplicationController")
-BASE = Flavour("base", "Deployment", "base", "serf-members")
-STATEFUL = Flavour("statefulset", "StatefulSet", "overlays/statefulset", "serf-members")
-API = Flavour("api", "Deployment", "overlays/api-discovery", asks_api=True)
-FLAVOURS = {flavour.name: flavour for flavour in (SEED, BASE, STATEFUL, API)}
+SEED = Flavor("seed", "ReplicationController")
+BASE = Flavor("base", "Deployment", "base", "serf-members")
+STATEFUL = Flavor("statefulset", "StatefulSet", "overlays/statefulset", "serf-members")
+API = Flavor("api", "Deployment", "overlays/api-discovery", asks_api=True)
+FLAVORS = {flavor.name: flavor for flavor in (SEED, BASE, STATEFUL, API)}
 # Not among those that every test goes through: the way to the base, and the base but for the keys.
-FROM_SEED = Flavour("from-seed", "Deployment", "overlays/from-seed", "serf-members")
-ENCRYPTED = Flavour("encrypted", "Deployment", "overlays/encrypted", "serf-members", encrypted=True)
+FROM_SEED = Flavor("from-seed", "Deployment", "overlays/from-seed", "serf-members")
+ENCRYPTED = Flavor("encrypted", "Deployment", "overlays/encrypted", "serf-members", encrypted=True)
 JOB = replace(ENCRYPTED, name="serf-key-rotation", controller="Job", workload=ROTATION)

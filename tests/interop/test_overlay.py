@@ -3,7 +3,7 @@ its own way, and Serf gets them by gossip."""
 
 import re
 
-from agents import OURS, REFERENCE, wait_until
+from agents import OURS, SERF, wait_until
 from rpc import RpcClient
 
 EVENTS = 60
@@ -16,7 +16,7 @@ def received(agent):
 def test_events_of_each_kind_reach_all_of_both_kinds_once(mixed_cluster):
     agents = [mixed_cluster.grow(OURS, "ours-0")]
     for number in range(1, 8):
-        agents.append(mixed_cluster.grow(REFERENCE if number % 2 else OURS,
+        agents.append(mixed_cluster.grow(SERF if number % 2 else OURS,
                                          f"member-{number}", join=agents[:1]))
     for sender in agents[:2]:
         with RpcClient(sender) as client:
@@ -30,11 +30,11 @@ def test_events_of_each_kind_reach_all_of_both_kinds_once(mixed_cluster):
 
 def test_the_bit_of_the_circle_is_in_no_answer_of_ours(mixed_cluster):
     ours = mixed_cluster.grow(OURS, "ours")
-    reference = mixed_cluster.grow(REFERENCE, "ref", join=[ours])
+    hashicorp_serf = mixed_cluster.grow(SERF, "ref", join=[ours])
     with RpcClient(ours) as client:
         assert {member["ProtocolMax"] for member in client.call("members")["Members"]} == {5}
     protocols = [{name: entry["protocol"] for name, entry in agent.members("-detailed").items()}
-                 for agent in (ours, reference)]
+                 for agent in (ours, hashicorp_serf)]
     assert protocols[0] == protocols[1]
 
 
@@ -49,6 +49,6 @@ def test_serf_event_waits_until_the_event_has_been_sent_and_fails_when_it_is_not
 
 
 def test_an_agent_of_serf_ignores_that_a_client_of_cserf_would_wait(mixed_cluster):
-    reference = mixed_cluster.grow(REFERENCE, "ref")
-    reference.cli("event", "-wait=1h", "flow-first", program=OURS)
-    reference.wait_log("user-event: flow-first")
+    hashicorp_serf = mixed_cluster.grow(SERF, "ref")
+    hashicorp_serf.cli("event", "-wait=1h", "flow-first", program=OURS)
+    hashicorp_serf.wait_log("user-event: flow-first")

@@ -18,9 +18,9 @@ LIMIT_BYTES = 3000
 class Disk:
     """With a directory for each file, and an fsync that can be held up."""
 
-    def __init__(self, folder):
-        self.held, self.held_log, self.held_snapshot = (folder / f"held{what}" for what in ("", "-log", "-snapshot"))
-        self.paths = {name: folder / name / "file" for name in ("keyring", "tags", "snapshot")}
+    def __init__(self, directory):
+        self.held, self.held_log, self.held_snapshot = (directory / f"held{what}" for what in ("", "-log", "-snapshot"))
+        self.paths = {name: directory / name / "file" for name in ("keyring", "tags", "snapshot")}
         for path in self.paths.values():
             path.parent.mkdir()
         self.paths["keyring"].write_text(json.dumps([OLD]), encoding="ascii")

@@ -8,26 +8,26 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from agents import GOSSIP_PORT, LOGS_FLOW, PATIENCE_SECONDS, READER, SANITIZER, Agent, \
+from agents import GOSSIP_PORT, LOGS_FLOW, TIMEOUT_S, READER, SANITIZER, Agent, \
     address_text, wait_until
 from localcluster import pods
 
-from bed.flavours import COPY_MOUNT, KEYRING, KEYRING_SECRET, SECRET_MOUNT, SNAPSHOT_MOUNT, \
+from testcluster.flavors import COPY_MOUNT, KEYRING, KEYRING_SECRET, SECRET_MOUNT, SNAPSHOT_MOUNT, \
     SOCKET_MOUNT, on_volumes
 
 # The manifests' is 30 s, and no agent takes longer than half of that; but a machine that runs tests
 # stands still now and then.
-GRACE_SECONDS = max(PATIENCE_SECONDS, 30)
+GRACE_SECONDS = max(TIMEOUT_S, 30)
 RPC_ADDRESS = "127.0.0.1:7373"
 
 
 class Pod(Agent):
-    def __init__(self, bed, program, name, address, flavour):
-        super().__init__(bed, program, name, host=address)
-        self.bed, self.index, self.flavour = bed, bed.next_index(), flavour
-        self.node = bed.network.node_of(address)
-        self.volume = bed.directory / "volumes" / name  # the same for all pods of that name
-        self.shared = bed.directory / f"shared-{name}"
+    def __init__(self, cluster, program, name, address, flavor):
+        super().__init__(cluster, program, name, host=address)
+        self.cluster, self.index, self.flavor = cluster, cluster.next_index(), flavor
+        self.node = cluster.network.node_of(address)
+        self.volume = cluster.directory / "volumes" / name  # the same for all pods of that name
+        self.shared = cluster.directory / f"shared-{name}"
         self.variables = {}
         self.in_time = None  # whether it ended by itself when it was asked to
 
@@ -46,20 +46,20 @@ class Pod(Agent):
     # --- life ---
 
     def command(self):
-        if not self.program.is_reference:
-            return [str(self.bed.programs / "boot")]
-        return [self.program.path, "agent", "-config-dir", str(self.bed.configuration),
-                "-retry-join", pods.bracketed(self.bed.network.service)]
+        if not self.program.is_hashicorp_serf:
+            return [str(self.cluster.programs / "boot")]
+        return [self.program.path, "agent", "-config-dir", str(self.cluster.configuration),
+                "-retry-join", pods.bracketed(self.cluster.network.service)]
 
     def spawn(self, gate=subprocess.DEVNULL):
         """Its program begins when the gate is closed. The pod's network must be there."""
         self._fill_volumes()
-        self.launcher = self.bed.network.launcher(self.name)
-        self.variables = self.flavour.environment(self, self.bed.network, self.bed.configuration,
-                                                  self.bed.programs)
+        self.launcher = self.cluster.network.launcher(self.name)
+        self.variables = self.flavor.environment(self, self.cluster.network, self.cluster.configuration,
+                                                 self.cluster.programs)
         command = self.command() if gate == subprocess.DEVNULL else pods.behind_gate(self.command())
         self.process = self.run_container(command, self.variables, self.log_path,
-                                          self.flavour.asks_api, gate)
+                                          self.flavor.asks_api, gate)
         return self
 
     def _fill_volumes(self):
@@ -68,25 +68,25 @@ class Pod(Agent):
             shutil.rmtree(on_volumes(mount, self.volume), ignore_errors=True)
         for mount in (SNAPSHOT_MOUNT, SECRET_MOUNT, COPY_MOUNT):
             os.makedirs(on_volumes(mount, self.volume), exist_ok=True)
-        if self.flavour.encrypted:
+        if self.flavor.encrypted:
             keyring = Path(on_volumes(SECRET_MOUNT + KEYRING, self.volume))
-            keyring.write_text(self.bed.api.secret(KEYRING_SECRET)[KEYRING], "utf-8")
+            keyring.write_text(self.cluster.api.secret(KEYRING_SECRET)[KEYRING], "utf-8")
             keyring.chmod(0o440)
 
     def run_container(self, command, variables, log_path, with_token, stdin=subprocess.DEVNULL):
         """A container of the pod: the pod's network, and processes of its own."""
         passed_on = {key: value for key, value in os.environ.items() if key.endswith("SAN_OPTIONS")}
-        return self.bed.network.start(self, command, {**variables, **passed_on, "TZ": "UTC"}, log_path,
-                                      stdin=stdin, mounts=self._mounts(with_token))
+        return self.cluster.network.start(self, command, {**variables, **passed_on, "TZ": "UTC"}, log_path,
+                                          stdin=stdin, mounts=self._mounts(with_token))
 
     def _mounts(self, with_token):
         """What stands in places below /run is over a file system of memory, so that nothing of it is on
         the machine."""
-        there = self.bed.api.mounts() if with_token else []
-        if self.flavour.shares_socket:
+        there = self.cluster.api.mounts() if with_token else []
+        if self.flavor.shares_socket:
             self.shared.mkdir(exist_ok=True)
             there.append((str(self.shared), SOCKET_MOUNT))
-        return [*self.bed.mounts(), *([(None, "/run")] if there else []), *there]
+        return [*self.cluster.mounts(), *([(None, "/run")] if there else []), *there]
 
     def wait_started(self):
         def started():
@@ -94,7 +94,7 @@ class Pod(Agent):
             return LOGS_FLOW in self.log()
         wait_until(started, 20, f"{self} is running")
 
-    def ask_to_end(self):
+    def terminate(self):
         self.left = True
         self.process.terminate()
 
@@ -128,7 +128,7 @@ class Pod(Agent):
         connection = http.client.HTTPConnection(host or self.host, int(port), timeout=5)
         with contextlib.closing(connection):
             try:
-                with self.bed.network.inside(self) if host else contextlib.nullcontext():
+                with self.cluster.network.inside(self) if host else contextlib.nullcontext():
                     connection.connect()
                 connection.request("GET", path)
                 answer = connection.getresponse()
@@ -142,7 +142,7 @@ class Pod(Agent):
 
     def members(self, *arguments, program=None):
         """{name: entry}; empty when it does not answer now."""
-        if self.program.is_reference or arguments or program:
+        if self.program.is_hashicorp_serf or arguments or program:
             done = self.run("members", "-format=json", *arguments, program=program or READER)
             text = done.stdout if done.returncode == 0 else "{}"
         else:
@@ -155,5 +155,5 @@ class Pod(Agent):
         return {name: entry["addr"] for name, entry in self.members().items()
                 if entry["status"] == "alive"}
 
-    def failures_it_saw(self):
+    def logged_failures(self):
         return self.log_lines("EventMemberFailed: ")

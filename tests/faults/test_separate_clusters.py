@@ -7,11 +7,11 @@ import time
 import pytest
 
 import protocol
-from agents import BOTH, OURS, REFERENCE
+from agents import BOTH, OURS, SERF
 
 RED, BLUE = (base64.b64encode(bytes([number]) * 32).decode() for number in (1, 2))
 OPTIONS = {"profile": "local", "config": {"reconnect_interval": "1s"}}
-PROGRAMS = {"ours": (OURS, OURS), "reference": (REFERENCE, REFERENCE), "mixed": (OURS, REFERENCE)}
+PROGRAMS = {"ours": (OURS, OURS), "serf": (SERF, SERF), "mixed": (OURS, SERF)}
 WRONG_KEY = "[Nn]o installed keys could decrypt the message"
 LABEL = bytes([protocol.LABEL, 4]) + b"blue"
 WATCH_SECONDS = 5
@@ -55,16 +55,16 @@ def test_clusters_with_other_keys_never_mix_though_an_address_changes_hands(clus
 
 
 @pytest.mark.parametrize("neighbours, encrypted", [
-    ("label", True), ("none", False), ("reference", True)],
+    ("label", True), ("none", False), ("serf", True)],
     ids=["label-one-key", "none-plain", "reference-one-key"])
 def test_clusters_with_other_labels_never_mix_though_an_address_changes_hands(
         cluster, request, neighbours, encrypted):
     """A cluster of ours with a label, and beside it one with another label, with none, or of the
     reference, which knows none."""
-    if neighbours == "reference":
-        request.getfixturevalue("reference")
+    if neighbours == "serf":
+        request.getfixturevalue("hashicorp_serf")
     key = [f"-encrypt={RED}"] if encrypted else []
-    programs = PROGRAMS["reference" if neighbours == "reference" else "ours"]
+    programs = PROGRAMS["serf" if neighbours == "serf" else "ours"]
     label = ["-label=blue"] if neighbours == "label" else []
     red, blue = keep_apart(cluster, (["-label=red", *key], PROGRAMS["ours"]),
                            ([*label, *key], programs))
@@ -78,8 +78,8 @@ def test_nothing_with_a_label_comes_into_a_cluster_without_one(cluster, program)
     """The labelled cluster is played: its member, at the router's address, gossips to an agent that
     has no label, and asks it for an exchange."""
     agent = cluster.agent(program, None, "-disable-compression")
-    stranger = protocol.node_state("stranger", cluster.network.gateway)
-    request = protocol.push_pull([stranger], protocol.serf_state(statuses={"stranger": 1}), True)
+    foreign = protocol.node_state("stranger", cluster.network.gateway)
+    request = protocol.push_pull([foreign], protocol.serf_state(statuses={"stranger": 1}), True)
     with protocol.StreamPeer(agent) as stream:
         stream.send(LABEL + request)
         assert protocol.PUSH_PULL not in (stream.read_to_end() or b"")[:1]

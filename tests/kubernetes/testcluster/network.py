@@ -33,7 +33,7 @@ class Family:
     service: str  # of the walk-through
     join: str  # of the manifests
     api_server: str
-    name_service: str
+    cluster_dns: str
     pod: str  # of a node's number and the pod's own on it
     unreachable: str
 
@@ -90,7 +90,7 @@ class ClusterNetwork(NamespaceNetwork):
                 kernel.set_network(f"bridge/{name}", 0)
 
     def _local_addresses(self):
-        return self.service, self.join_service, self.api_server, self.family.name_service
+        return self.service, self.join_service, self.api_server, self.family.cluster_dns
 
     @property
     def _at_once(self):

@@ -1,0 +1,42 @@
+"""However many pods start at the same instant, however they find each other, they are one cluster.
+
+BED_STARTS is the number of starts in each case; `make bed-search N=50` makes more of them."""
+
+import os
+
+import pytest
+
+from testcluster.flavors import FLAVORS
+from pairwise import pairwise
+
+STARTS = int(os.environ.get("BED_STARTS", "3"))
+BOUND_SECONDS = 120
+FACTORS = {"flavor": list(FLAVORS), "replicas": [5, 20], "hairpin": [True, False],
+           "family": [4, 6]}
+
+
+def name_of(case):
+    return "-".join((case["flavor"], str(case["replicas"]), f"IPv{case['family']}",
+                     "hairpin" if case["hairpin"] else "no hairpin"))
+
+
+def start_again_and_again(cluster, replicas, note, starts=STARTS):
+    for _ in range(starts):
+        cluster.create(replicas)
+        note("one cluster after seconds:", round(cluster.wait_one_cluster(seconds=BOUND_SECONDS), 1))
+        cluster.assert_no_member_failed()
+        cluster.vanish(list(cluster.pods))
+
+
+@pytest.mark.parametrize("case", pairwise(FACTORS), ids=name_of)
+def test_started_at_once_they_are_one_cluster(clusters, record_property, case):
+    cluster = clusters.make(FLAVORS[case["flavor"]], family=case["family"], hairpin=case["hairpin"])
+    start_again_and_again(cluster, case["replicas"], record_property)
+
+
+@pytest.mark.parametrize("hairpin", [True, False])
+def test_they_do_not_wait_until_the_name_service_forgets_that_there_was_nobody(
+        clusters, record_property, hairpin):
+    """Meanwhile the Service with an address of its own leads to the others."""
+    cluster = clusters.make(FLAVORS["base"], remember=10 * BOUND_SECONDS, hairpin=hairpin)
+    start_again_and_again(cluster, 5, record_property, starts=1)
