@@ -16,7 +16,7 @@ FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--d
 
 
 class Browser:
-    """Has one page. `complaints`: what the page threw, and what its policy has blocked."""
+    """A browser with one page. `complaints` collects uncaught exceptions and Content-Security-Policy violations."""
 
     def __init__(self, directory):
         flags = [*FLAGS, f"--user-data-dir={directory}"]
@@ -80,7 +80,7 @@ class Browser:
             {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}])
 
     def evaluate(self, expression):
-        """The value of an expression of JavaScript, in the page."""
+        """Evaluates a JavaScript expression in the page and returns its value."""
         result = self._tell("Runtime.evaluate", expression=expression, returnByValue=True,
                             awaitPromise=True)
         assert "exceptionDetails" not in result, result["exceptionDetails"]

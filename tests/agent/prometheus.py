@@ -1,5 +1,5 @@
-"""Reads Prometheus's text format, version 0.0.4, as strictly as it is written, and checks what
-Prometheus's own linter asks for: units, names of counters, help for everything."""
+"""A strict parser for the Prometheus text format, version 0.0.4. It also applies promtool's lint rules: units, counter
+names, and help text for every metric."""
 
 import re
 from typing import NamedTuple
@@ -24,7 +24,7 @@ class Family(NamedTuple):
     samples: list
 
     def value(self, suffix="", **labels):
-        """The one with exactly these labels."""
+        """Returns the value of the sample with exactly these labels."""
         wanted = tuple(sorted(labels.items()))
         found = [sample.value for sample in self.samples
                  if sample.name == self.name + suffix and sample.labels == wanted]
@@ -100,7 +100,7 @@ def check_histogram(family):
 
 
 def check_names(family):
-    """As `promtool check metrics` does."""
+    """Checks the metric names as `promtool check metrics` does."""
     counter = family.kind == "counter"
     assert family.name.endswith("_total") == counter, f"{family.name} is a {family.kind}"
     for unit in ("_milliseconds", "_ms", "_nanoseconds", "_minutes", "_kilobytes", "_bits"):
@@ -112,7 +112,7 @@ def check_names(family):
 
 
 def parse_page(page):
-    """{name: Family} of a page of bytes."""
+    """Parses the bytes of /metrics into {name: Family}."""
     text = page.decode("utf-8")  # strictly
     assert text.endswith("\n"), "the last line has an end"
     families = read_families(text)

@@ -1,4 +1,4 @@
-"""An address is written in one way, wherever it stands: flags, files, variables, commands, joins."""
+"""Addresses have the same syntax everywhere: in flags, files, environment variables, commands and joins."""
 
 import json
 import socket
@@ -25,7 +25,7 @@ KEYS = ["bind", "advertise", "rpc_addr", "http_addr"]
 
 
 def start(*flags, env=None):
-    """An agent that must end by itself."""
+    """Runs an agent that is expected to exit by itself."""
     host = next_host()
     return run(OURS, "agent", "-node=x", f"-rpc-addr={host}:7373", *flags, env=env)
 
@@ -35,7 +35,7 @@ def says(done, reason):
 
 
 @pytest.mark.parametrize("text", WRONG)
-def test_what_is_wrong_is_said_alike_everywhere(text, tmp_path):
+def test_an_invalid_address_gives_the_same_error_everywhere(text, tmp_path):
     reason, heard = WRONG[text], {}
     for flag in FLAGS:
         bind = [] if flag == "-bind" else [f"-bind={next_host()}"]
@@ -52,20 +52,20 @@ def test_what_is_wrong_is_said_alike_everywhere(text, tmp_path):
 
 
 @pytest.mark.parametrize("text", WRONG)
-def test_a_check_of_the_configuration_tells_which_address_joins_nobody(text):
+def test_check_config_reports_an_unusable_join_address(text):
     done = run(OURS, "agent", "-check-config", "-retry-join=10.0.0.1", f"-retry-join={text}")
     assert f"'{text}' in retry_join joins nobody: " in done.stdout + done.stderr
     assert WRONG[text] in done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("text", WRONG)
-def test_a_join_says_the_same(cluster, text):
+def test_the_join_command_gives_the_same_error(cluster, text):
     agent = cluster.agent(OURS)
     done = run(OURS, "join", f"-rpc-addr={agent.rpc_address}", text)
     assert says(done, WRONG[text]), done
 
 
-def test_a_join_takes_every_form(cluster):
+def test_join_accepts_every_address_form(cluster):
     peer, first = cluster.agent(OURS), cluster.agent(OURS)
     for text in ["{0}", "{0}:7946", "{0}:", "[{0}]", "[{0}]:7946", "{1}/{0}", "{1}/{0}:7946",
                  " {0}:7946\n", "{0}:+07946", "::ffff:{0}", "[::ffff:{0}]:7946"]:
@@ -85,7 +85,7 @@ def test_a_port_may_be_the_name_of_a_service(cluster):
 
 @pytest.fixture
 def machine(private_network):
-    """Gives this machine an address in place of the one that it had before."""
+    """Replaces the machine's address with a new one."""
     given = []
 
     def change_to(address):

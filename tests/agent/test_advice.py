@@ -1,5 +1,5 @@
-"""What a person is told beyond Serf's words: one line, last, on standard error, that names the thing
-and the remedy. Exit statuses and standard output stay those that scripts know."""
+"""Hints that cserf adds to Serf's messages: one final line on standard error that names the problem and the fix. Exit
+statuses and standard output stay as scripts expect them."""
 
 import os
 import pty
@@ -39,14 +39,14 @@ def last_line(done):
     (["members", "-rpc-addr=127.0.0.1:1"], 1, ["serf agent", "SERF_RPC_ADDR"]),
     (["members", "-rpc-addr=127.0.0.1"], 1, ["127.0.0.1:7373"]),
 ], ids=lambda value: " ".join(value) if isinstance(value, list) else "")
-def test_what_is_wrong_comes_last(words, status, parts):
+def test_the_error_is_printed_last(words, status, parts):
     done = run(OURS, *words)
     assert done.returncode == status
     for part in parts:
         assert part in last_line(done)
 
 
-def test_a_word_that_ends_the_options_of_an_agent_is_named():
+def test_an_argument_that_ends_flag_parsing_is_named():
     done = run(OURS, "agent", "start", "-bind=127.0.0.1",
                env=environment(SERF_AGENT_BIND="203.0.113.9"))
     assert done.returncode == 1 and "203.0.113.9" in done.stdout
@@ -72,7 +72,7 @@ def agent(cluster):
     (["join", "127.0.0.1:1"], 1, ["no agent listens there", "Bind addr"]),
     (["join", "nobody.invalid"], 1, ["not names of members"]),
 ], ids=lambda value: " ".join(value) if isinstance(value, list) else "")
-def test_an_agent_answers_as_ever_and_a_person_is_told(agent, words, status, parts):
+def test_hints_leave_the_output_of_commands_unchanged(agent, words, status, parts):
     done = agent.run(*words)
     assert done.returncode == status
     for part in parts:
@@ -80,25 +80,25 @@ def test_an_agent_answers_as_ever_and_a_person_is_told(agent, words, status, par
 
 
 @pytest.mark.parametrize("change, remedy", [("remove", "serf keys -use"), ("use", "serf keys -install")])
-def test_a_key_that_is_changed_in_the_wrong_order_is_explained(cluster, change, remedy):
+def test_key_changes_in_the_wrong_order_are_explained(cluster, change, remedy):
     keys = [run(OURS, "keygen").stdout.strip() for _ in range(2)]
     agent = cluster.agent(OURS, "web-1", f"-encrypt={keys[0]}")
     done = agent.run("keys", f"-{change}={keys[change == 'use']}")
     assert done.returncode == 1 and remedy in last_line(done)
 
 
-def test_a_port_that_is_none_is_not_taken_for_a_name(agent):
+def test_an_invalid_port_is_not_mistaken_for_a_host_name(agent):
     assert "names of members" not in agent.run("join", "127.0.0.1:99999").stderr
 
 
 @pytest.mark.parametrize("words", [["query", "x"], ["reachability"], ["keys", "-list"]], ids=" ".join)
-def test_an_agent_of_an_old_protocol_names_it(cluster, words):
+def test_an_agent_with_an_old_protocol_version_is_named(cluster, words):
     done = cluster.agent(OURS, "old", "-protocol=3").run(*words)
     assert done.returncode == 1
     assert "-protocol below 4" in last_line(done)
 
 
-def test_what_is_right_has_no_advice(agent):
+def test_valid_commands_print_no_hint(agent):
     for words in (["members"], ["members", "-format=json"], ["tags", "-delete=role"], ["info"],
                   ["event", "--", "deploy", "-coalesce=false"]):
         assert agent.run(*words).stderr == "", words
@@ -126,7 +126,7 @@ def test_a_command_that_succeeds_gives_advice_on_a_terminal_only(agent, words, p
 
 
 def on_a_terminal(agent, *words):
-    """The exit status, and what a person reads on standard error."""
+    """Runs a command with a terminal as standard error. Returns its exit status and that output."""
     reader, writer = pty.openpty()
     done = subprocess.run([OURS.path, words[0], f"-rpc-addr={agent.rpc_address}", *words[1:]],
                           stdout=subprocess.DEVNULL, stderr=writer, env=environment(), check=False)
@@ -144,14 +144,14 @@ def test_a_key_change_that_may_lock_members_out_needs_force_on_a_terminal(cluste
     lost.kill()
     cluster.wait_status("lost", "failed")
     wait_until(lambda: agent.run("keys", f"-install={keys[1]}").returncode == 0, 10,
-               "a key command does without the failed member")  # one that failed just now is still missed
+               "a key command does without the failed member")  # a member that just failed would still miss the change
     status, text = on_a_terminal(agent, "keys", f"-use={keys[1]}")
     assert status == 1 and "lost;" in text and "-force" in text
     assert on_a_terminal(agent, "keys", "-force", f"-use={keys[1]}")[0] == 0
-    assert agent.run("keys", f"-use={keys[0]}").returncode == 0  # a script goes on
+    assert agent.run("keys", f"-use={keys[0]}").returncode == 0  # a script is not stopped
 
 
-def test_a_person_reads_which_member_did_not_respond(cluster):
+def test_members_that_did_not_respond_are_listed_on_a_terminal(cluster):
     agent = cluster.agent(OURS, "web-1", "-event-handler=query:x=echo yes", profile="local")
     cluster.agent(OURS, "web-2", profile="local", join=[agent])
     cluster.wait_all_alive()

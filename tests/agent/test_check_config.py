@@ -1,4 +1,4 @@
-"""-check-config walks the steps of a start: it gives the same reason, and leaves no trace."""
+"""-check-config performs the steps of a real start, so it reports the same errors, but it has no side effects."""
 
 import json
 import os
@@ -15,7 +15,7 @@ KEY = "MDEyMzQ1Njc4OWFiY2RlZg=="
 
 
 def answer(done):
-    """The last line for people, which says whether and why not."""
+    """Returns the last line of output, which gives the verdict and the reason."""
     lines = [line for line in (done.stdout + done.stderr).splitlines() if line.startswith("==> ")]
     return lines[-1]
 
@@ -51,7 +51,7 @@ REFUSED = {
 
 
 @pytest.mark.parametrize("settings, key, reason", REFUSED.values(), ids=REFUSED.keys())
-def test_a_check_gives_the_reason_that_the_start_gives(tmp_path, settings, key, reason):
+def test_check_config_reports_the_same_error_as_a_start(tmp_path, settings, key, reason):
     (tmp_path / "keys").write_text(json.dumps([KEY]), encoding="ascii")
     (tmp_path / "keys.txt").write_text("role=web", encoding="ascii")
     host = next_host()
@@ -91,7 +91,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize("key", WRONG)
-def test_an_error_names_the_place_of_the_value_and_the_value(tmp_path, key):
+def test_an_error_names_the_value_and_where_it_was_set(tmp_path, key):
     value, flag, shown = WRONG[key]
     host = next_host()
     word = value[0] if isinstance(value, list) else value
@@ -112,7 +112,7 @@ def test_an_error_names_the_place_of_the_value_and_the_value(tmp_path, key):
         assert shown in answer(done)
 
 
-def test_a_good_check_changes_no_file_and_takes_no_port(tmp_path):
+def test_check_config_writes_no_file_and_binds_no_port(tmp_path):
     host = next_host()
     (tmp_path / "source").write_text(json.dumps([KEY]), encoding="ascii")
     flags = [f"-bind={host}", f"-rpc-addr={host}:7373", f"-http-addr={host}:7374", "-discover=here",
@@ -129,7 +129,7 @@ def test_a_good_check_changes_no_file_and_takes_no_port(tmp_path):
     assert contents(tmp_path) == before
 
 
-def test_a_check_says_what_the_start_would_warn_of(tmp_path):
+def test_check_config_prints_the_warnings_of_a_start(tmp_path):
     host = next_host()
     done = agents.run(OURS, "agent", "-check-config", f"-bind={host}", "-tag=role=web,dc=east")
     assert "Warning: the tag 'role' has the value 'web,dc=east'; if 'dc=east' is a tag" in done.stdout
@@ -137,7 +137,7 @@ def test_a_check_says_what_the_start_would_warn_of(tmp_path):
 
 
 def test_the_container_s_entry_point_reads_a_configuration_from_a_pipe(tmp_path):
-    """It looks for an address first, and the agent reads the same again."""
+    """The entry point reads the configuration to find an address, and then the agent reads it again."""
     boot = tmp_path / "boot"
     boot.symlink_to(OURS.path)
     done = subprocess.run([boot, "-check-config", "-config-file=/dev/stdin"], capture_output=True, text=True,
@@ -168,7 +168,7 @@ def test_the_container_s_entry_point_runs_other_commands(tmp_path, words):
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
 @pytest.mark.parametrize("flag", ["-bind={host}:80", "-http-addr={host}:80", "-snapshot={dir}/s", "-rpc-addr=unix:{dir}/s"])
-def test_a_check_knows_what_its_user_may_not_do(tmp_path, flag):
+def test_check_config_detects_missing_permissions(tmp_path, flag):
     host = next_host()
     words = [f"-bind={host}", f"-rpc-addr={host}:7373", flag.format(host=host, dir=tmp_path)]
     checked, started = (subprocess.run([OURS.path, "agent", *extra, *words], capture_output=True, text=True, timeout=20,

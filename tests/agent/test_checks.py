@@ -1,4 +1,4 @@
-"""Checks keep a tag of the member: of a service by HTTP or TCP, and of whatever a command finds."""
+"""Health checks (HTTP, TCP or a command) publish their result in a tag of the member."""
 
 import http.server
 import json
@@ -40,7 +40,7 @@ def test_a_command_that_fails_twice_changes_the_tag_and_a_reload_keeps_it(cluste
 
 
 def test_results_are_not_kept_in_the_tags_file_and_commands_get_no_secrets(cluster, tmp_path):
-    """After a restart without the check, nothing would change the tag."""
+    """Otherwise the tag would be stuck after a restart without the check."""
     config, tags = tmp_path / "checks.json", tmp_path / "tags.json"
     config.write_text(json.dumps({"checks": {"health": 'test -n "$SERF_AGENT_ENCRYPT_KEY"'}, "tags_file": str(tags)}), "utf-8")
     tags.write_text('{"role": "web"}', "utf-8")
@@ -53,8 +53,8 @@ def test_results_are_not_kept_in_the_tags_file_and_commands_get_no_secrets(clust
     assert json.loads(tags.read_text("utf-8")) == {"role": "web", "zone": "east"}
 
 
-def test_a_result_counts_though_the_disk_takes_no_tags(cluster, tmp_path):
-    """Where a disk is full, services fail, too."""
+def test_a_result_is_published_even_if_the_tags_file_cannot_be_written(cluster, tmp_path):
+    """A full disk is a common reason for a service to fail."""
     config, flag, disk = tmp_path / "checks.json", tmp_path / "flag", tmp_path / "disk"
     disk.mkdir()
     flag.touch()
@@ -75,7 +75,7 @@ def test_a_result_that_does_not_fit_into_the_tags_is_logged(cluster, tmp_path):
 
 
 @pytest.mark.parametrize("status, health", [(200, "passing"), (302, "passing"), (503, "failing")])
-def test_the_status_of_an_http_service_counts(cluster, tmp_path, status, health):
+def test_an_http_check_follows_the_status_code(cluster, tmp_path, status, health):
     class Service(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             self.send_response(status if self.path == "/ready?x=1" else 404)
@@ -92,7 +92,7 @@ def test_the_status_of_an_http_service_counts(cluster, tmp_path, status, health)
     service.server_close()
 
 
-def test_a_port_that_takes_connections_passes_and_one_that_hangs_fails(cluster, tmp_path):
+def test_a_tcp_check_passes_on_connect_and_fails_on_timeout(cluster, tmp_path):
     with socket.create_server((next_host(), 0)) as service:
         place = "%s:%s" % service.getsockname()
         agent = checking(cluster, tmp_path, db=f"tcp://{place}", web=f"http://{place}", none=f"tcp://{next_host()}:1",
@@ -103,7 +103,7 @@ def test_a_port_that_takes_connections_passes_and_one_that_hangs_fails(cluster, 
 @pytest.mark.parametrize("check, reason", [
     ("tcp://nobody.invalid", ""), ("tcp://127.0.0.1", "write tcp://127.0.0.1:PORT"), ("", "write tcp://HOST:PORT, "),
     ("https://[::1]/ready", "a command such as 'curl -fs https://[::1]/ready'")])
-def test_a_wrong_check_is_refused_with_its_tag(cluster, tmp_path, check, reason):
+def test_an_invalid_check_is_rejected_by_name(cluster, tmp_path, check, reason):
     path = tmp_path / "checks.json"
     path.write_text(json.dumps({"checks": {"health": check}}), "utf-8")
     agent = cluster.prepare(OURS, "web", f"-config-file={path}", f"-http-addr={next_host()}:{next_port()}")

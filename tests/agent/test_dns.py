@@ -1,4 +1,4 @@
-"""The agent answers DNS: members by name and by tag, services with their ports, names by address."""
+"""The agent's DNS server: members by name and by tag, SRV records with ports, and reverse lookups."""
 
 import ipaddress
 import os
@@ -63,7 +63,7 @@ class Answer:
 
 
 def ask(host, name, kind=A, tcp=False, size=0, port=PORT):
-    """`size`: of the datagrams that this client takes, if it says so."""
+    """Sends a query. `size` is the EDNS UDP payload size to advertise, if any."""
     message = struct.pack(">6H", 7, 0x100, 1, 0, 0, size > 0) + name_server.encode(name) + struct.pack(">HH", kind, 1)
     if size:
         message += struct.pack(">BHHIH", 0, OPT, size, 0, 0)
@@ -110,13 +110,13 @@ def test_members_are_found_by_name_and_by_tag(cluster, first):
         assert ask(first.host, "db.role.near.serf").texts[0] == first.host
 
 
-def test_a_tag_that_is_too_long_for_a_text_hides_no_other(cluster):
+def test_a_tag_too_long_for_a_txt_string_does_not_hide_the_others(cluster):
     host = next_host()
     cluster.agent(OURS, "web", f"-dns-addr={host}", f"-tag=note={'x' * 251}", "-tag=role=web", host=host, profile="local")
     assert ask(host, "web.node.serf", TXT).texts == [b"\x08role=web"]
 
 
-def test_a_member_that_failed_is_left_out_and_an_agent_that_lost_all_others_does_not_guess(cluster, first):
+def test_failed_members_are_omitted_and_an_isolated_agent_does_not_answer(cluster, first):
     web = cluster.agent(OURS, "web", "-tag=role=web", join=[first], profile="local")
     cluster.wait_all_alive()
     assert ask(first.host, "web.role.tag.serf").texts == [web.host]
@@ -128,7 +128,7 @@ def test_a_member_that_failed_is_left_out_and_an_agent_that_lost_all_others_does
     wait_until(lambda: ask(first.host, "web.role.tag.serf").result == NXDOMAIN, 10, "no such name")
 
 
-def test_an_answer_that_is_too_long_for_a_datagram_says_so_and_is_whole_over_tcp(first):
+def test_a_large_answer_is_truncated_over_udp_and_complete_over_tcp(first):
     protocol.exchange(first, protocol.push_pull(
         [protocol.node_state(f"told-{number:04}", f"127.9.{number // 250}.{1 + number % 250}", meta=b"many")
          for number in range(500)]))
@@ -146,8 +146,8 @@ def test_an_answer_that_is_too_long_for_a_datagram_says_so_and_is_whole_over_tcp
     ("unbound", 'server:\n  interface: 127.0.0.1\n  port: 53\n  chroot: ""\n  username: ""\n  pidfile: ""\n'
                 '  directory: ""\n  do-daemonize: no\n  use-syslog: no\n'),
     ("coredns", "")], ids=["dnsmasq", "unbound", "coredns"])
-def test_the_name_server_of_the_machine_asks_the_agent(cluster, tmp_path, program, settings):
-    """With the lines of the documentation."""
+def test_a_local_resolver_forwards_to_the_agent(cluster, tmp_path, program, settings):
+    """Uses the configuration from the manual."""
     path = shutil.which(program, path=f"{os.environ['PATH']}:/usr/sbin:{REPOSITORY}/build/kubernetes/bin")
     if not path:
         pytest.skip(f"{program} is not installed")
@@ -172,7 +172,7 @@ def test_the_name_server_of_the_machine_asks_the_agent(cluster, tmp_path, progra
 
 @pytest.mark.parametrize("bad", [b"", b"\0", bytes(11), bytes(12), b"\0\7\1\0\0\1" + bytes(6) + b"\x3fabc",
                                  b"\0\7\1\0\0\1" + bytes(6) + b"\xc0\x0c\0\1\0\1", b"\xff" * 600])
-def test_a_malformed_question_harms_nobody(first, bad):
+def test_a_malformed_query_does_not_disturb_the_server(first, bad):
     with socket.socket(type=socket.SOCK_DGRAM) as client:
         client.sendto(bad, (first.host, PORT))
     with socket.create_connection((first.host, PORT)) as client:

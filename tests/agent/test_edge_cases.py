@@ -1,5 +1,4 @@
-"""Oddities of the reference that ours does not share and that no other test shows (differences.md, and the
-pitfalls of the Serf specification)."""
+"""Quirks of HashiCorp Serf that cserf does not share and that no other test covers (see differences.md)."""
 
 import json
 
@@ -10,8 +9,8 @@ from agents import AGREE_SECONDS, OURS, wait_until
 NO_VOTES = r"\[WARN\] serf: nobody answered in name conflict resolution: staying"
 
 
-def test_a_vote_on_a_name_that_nobody_answers_stops_no_agent(cluster):
-    """Two agents of one name, and no third one that could vote."""
+def test_an_unanswered_name_conflict_vote_stops_no_agent(cluster):
+    """Two agents have the same name, and there is no third one to vote."""
     twins = [cluster.agent(OURS, "twin", profile="local")]
     twins.append(cluster.agent(OURS, "twin", profile="local"))
     twins[1].run("join", twins[0].address)
@@ -21,7 +20,7 @@ def test_a_vote_on_a_name_that_nobody_answers_stops_no_agent(cluster):
         assert twin.running and twin.statuses() == {"twin": "alive"}
 
 
-def test_a_tags_file_is_replaced_as_a_whole_and_private(cluster):
+def test_the_tags_file_is_replaced_atomically_and_is_private(cluster):
     path = cluster.new_path("tags", ".json")
     path.write_text('{"a": "1"}', "utf-8")
     path.chmod(0o644)
@@ -33,7 +32,7 @@ def test_a_tags_file_is_replaced_as_a_whole_and_private(cluster):
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_a_key_that_says_so_switches_coordinates_off(cluster):
+def test_a_setting_disables_coordinates(cluster):
     agents = [cluster.agent(OURS, "off", config={"disable_coordinates": True}, profile="local")]
     agents.append(cluster.grow(OURS, "on", join=agents, profile="local"))
     done = agents[0].run("rtt", "on")
@@ -41,7 +40,7 @@ def test_a_key_that_says_so_switches_coordinates_off(cluster):
 
 
 @pytest.mark.parametrize("name", ["no_good", "n" * 129, "a b"])
-def test_an_own_name_is_validated_when_a_key_says_so(cluster, name):
+def test_a_setting_enables_validation_of_the_local_name(cluster, name):
     refused = cluster.prepare(OURS, name, config={"validate_node_names": True}).spawn()
     assert refused.wait_exit(AGREE_SECONDS) == 1
     assert "Error creating Serf: Node name " in refused.log()

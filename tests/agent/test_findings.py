@@ -1,5 +1,4 @@
-"""/v1/findings names the cause of a real fault, and is empty in a healthy cluster; /v1/history tells what has
-happened."""
+"""/v1/findings names the cause of a real fault and is empty in a healthy cluster. /v1/history lists past changes."""
 
 import json
 import signal
@@ -18,7 +17,7 @@ KEYS = ["AAECAwQFBgcICQoLDA0ODw==", "DwsNDAsKCQgHBgUEAwIBAA=="]
 
 
 def grow(cluster, name, *options, **more):
-    """An agent that answers HTTP, at the address it gets as `http`."""
+    """Adds an agent that serves HTTP. Its `http` attribute is the address."""
     address = f"{next_host()}:{next_port()}"
     agent = cluster.grow(OURS, name, f"-http-addr={address}", *options, profile="local", **more)
     agent.http = address
@@ -74,7 +73,7 @@ def test_a_member_with_another_key_or_none_is_found(cluster, flags):
 
 
 @pytest.mark.parametrize("steps", [["install", "use", "remove"], ["install", "use"]], ids=["whole", "half"])
-def test_an_old_key_is_named_before_the_failure_that_it_causes_and_the_remedy_helps(cluster, steps):
+def test_an_old_key_is_reported_before_the_failure_it_causes_and_the_fix_works(cluster, steps):
     """Also during a rotation, when the others can still decrypt what that member sends."""
     first = grow(cluster, "one", f"-encrypt={KEYS[0]}")
     cluster.grow(OURS, "two", f"-encrypt={KEYS[0]}", profile="local", join=[first])
@@ -95,7 +94,7 @@ def test_an_old_key_is_named_before_the_failure_that_it_causes_and_the_remedy_he
     wait_until(lambda: not any(finding["urgent"] for finding in ask(first, "findings")), 60, "nothing is urgent")
 
 
-def test_a_second_agent_of_one_name_is_found_by_the_others(cluster):
+def test_a_duplicate_name_is_reported_by_the_other_members(cluster):
     first = grow(cluster, "one")
     holder = grow(cluster, "twin", join=[first])
     cluster.wait_all_alive()
@@ -175,7 +174,7 @@ def test_a_member_that_fails_again_and_again_is_found(cluster):
     assert wait_for(first, "flapping")["members"] == ["other"]
 
 
-def test_an_agent_that_lost_the_others_accepts_plaintext_or_speaks_another_version_says_so(cluster):
+def test_isolation_accepted_plaintext_and_version_mismatches_are_findings(cluster):
     first = grow(cluster, "one", f"-encrypt={KEYS[0]}", "-encrypt-verify-incoming=false")
     other = cluster.agent(OURS, "other", f"-encrypt={KEYS[0]}", "-protocol=4", profile="local", join=[first])
     wait_for(first, "plaintext-accepted")
@@ -184,7 +183,7 @@ def test_an_agent_that_lost_the_others_accepts_plaintext_or_speaks_another_versi
     assert "lost the only other member" in wait_for(first, "cut-off")["what"]
 
 
-def test_an_agent_that_nobody_answers_says_so_while_the_others_still_count_as_alive(cluster, tmp_path):
+def test_unanswered_probes_are_a_finding_before_members_are_declared_failed(cluster, tmp_path):
     settings = tmp_path / "patient.json"
     settings.write_text('{"suspicion_time": "60s"}', "utf-8")
     first = grow(cluster, "one", f"-config-file={settings}")
@@ -198,8 +197,8 @@ def test_an_agent_that_nobody_answers_says_so_while_the_others_still_count_as_al
     wait_until(lambda: not any(finding["kind"] == "cut-off" for finding in ask(first, "findings")), 30, "they answer")
 
 
-def test_an_agent_that_rarely_runs_is_found(cluster):
-    """As a CPU limit does it: too little for answers in time, and never long enough for a pause."""
+def test_cpu_starvation_is_a_finding(cluster):
+    """Emulates a CPU limit: the agent answers late, but never stalls long enough to count as paused."""
     first = grow(cluster, "one")
     ended = threading.Event()
 
@@ -218,7 +217,7 @@ def test_an_agent_that_rarely_runs_is_found(cluster):
         thread.join()
 
 
-def test_more_messages_than_can_be_sent_are_found(cluster):
+def test_a_gossip_backlog_is_a_finding(cluster):
     first = grow(cluster, "one", config={"event_bandwidth": 10000})
     cluster.agent(OURS, "other", profile="local", join=[first])
     cluster.wait_all_alive()
@@ -228,7 +227,7 @@ def test_more_messages_than_can_be_sent_are_found(cluster):
         assert "messages wait to be sent" in wait_for(first, "queue-long")["what"]
 
 
-@pytest.mark.slow  # a script hangs after a minute
+@pytest.mark.slow  # a handler counts as hung after a minute
 def test_a_handler_that_hangs_is_found(cluster):
     agent = grow(cluster, "one", "-event-handler=user=sleep 200")
     for event in ("first", "second"):

@@ -72,7 +72,7 @@ def test_an_agent_does_not_start_with_a_script_that_would_never_run(directory, n
         assert re.search(rf'/{name}": {reason}.*; from: flag -handler-dir', done.stdout + done.stderr)
 
 
-def test_a_script_saved_by_windows_is_refused_with_the_remedy(directory):
+def test_a_script_with_crlf_line_endings_is_rejected_with_the_fix(directory):
     directory.add("user-deploy")
     script = directory.path / "user-deploy"
     script.write_bytes(script.read_bytes().replace(b"\n", b"\r\n"))

@@ -1,5 +1,5 @@
-"""The agent's end and its event handlers: what came before the end still reaches them, and a script
-that ends its own agent, to start it anew, is neither waited for nor stopped."""
+"""Event handlers during shutdown. Events from before the shutdown still reach them. A handler that stops its own agent,
+in order to restart it, is neither waited for nor killed."""
 
 import signal
 import subprocess
@@ -8,7 +8,7 @@ import pytest
 
 from agents import OURS, environment, next_port, wait_until
 
-# What a script does that waits for its agent's end: it goes on when the agent is gone.
+# A script that waits for its agent to exit, and then continues.
 WAIT = "while kill -0 $PPID_OF_AGENT 2>/dev/null; do sleep 0.2; done; echo ended; touch {done}"
 STOPS = {
     "builtin kill": "kill -INT $PPID",
@@ -31,7 +31,7 @@ CASES = [(how, "0") for how in STOPS] + [("serf leave", "60s"), ("TERM", "60s")]
 
 
 @pytest.mark.parametrize("how, limit", CASES)
-def test_a_script_that_ends_its_agent_outlives_it(cluster, how, limit):
+def test_a_handler_that_stops_its_agent_outlives_it(cluster, how, limit):
     done, script = cluster.directory / "done", cluster.directory / "restart.sh"
     agent = cluster.prepare(OURS, "restarting", f"-event-handler=user:restart=exec {script}",
                             f"-handler-timeout={limit}", "-leave-timeout=60s")
@@ -47,7 +47,7 @@ def test_a_script_that_ends_its_agent_outlives_it(cluster, how, limit):
 
 
 @pytest.mark.parametrize("kind", ["IPv6", "all addresses", "a Unix socket"])
-def test_a_script_that_leaves_is_found_over_every_kind_of_rpc_address(cluster, kind):
+def test_a_handler_that_runs_serf_leave_is_recognized_over_tcp_and_unix_sockets(cluster, kind):
     port = next_port()
     listen, dial = {"IPv6": (f"[::1]:{port}",) * 2,
                     "all addresses": (f"[::]:{port}", f"127.0.0.1:{port}"),
@@ -67,7 +67,7 @@ def test_a_script_that_leaves_is_found_over_every_kind_of_rpc_address(cluster, k
 
 
 def test_a_script_that_asks_the_service_manager_outlives_its_agent(cluster):
-    """The agent's parent is its manager here: this test. The signal comes from it."""
+    """The test plays the service manager: it is the agent's parent and sends the signal."""
     asked, done = cluster.directory / "asked", cluster.directory / "done"
     agent = cluster.prepare(OURS, "managed", "-event-handler=user=PATH="
                             f"{cluster.directory}:$PATH systemctl restart $PPID", "-leave-timeout=60s")
@@ -91,7 +91,7 @@ ENDS = {
 
 
 @pytest.mark.parametrize("how", ENDS)
-def test_events_sent_just_before_the_end_reach_their_handlers(cluster, how):
+def test_events_sent_just_before_shutdown_reach_their_handlers(cluster, how):
     config, number, status = ENDS[how]
     diary = cluster.directory / "diary"
     script = write_script(cluster, "write.sh",
@@ -112,7 +112,7 @@ def test_events_sent_just_before_the_end_reach_their_handlers(cluster, how):
     assert {line.strip() for line in diary.read_text("utf-8").splitlines()} == expected
 
 
-def test_a_script_that_runs_for_longer_than_a_leave_does_not_delay_an_end_without_one(cluster):
+def test_a_slow_handler_does_not_delay_a_shutdown_without_leave(cluster):
     agent = cluster.agent(OURS, "hanging", "-event-handler=user=sleep 600", "-leave-timeout=1s")
     agent.cli("event", "-coalesce=false", "hang")
     agent.wait_log("slow, execution exceeding 1s", 20)
@@ -121,7 +121,7 @@ def test_a_script_that_runs_for_longer_than_a_leave_does_not_delay_an_end_withou
     assert not agent.log_lines("Waiting for script|still run")
 
 
-def test_a_handler_of_the_leave_may_ask_for_the_end_once_more(cluster):
+def test_a_member_leave_handler_may_request_shutdown_again(cluster):
     done, script = cluster.directory / "done", cluster.directory / "again.sh"
     agent = cluster.prepare(OURS, "again", f"-event-handler=member-leave=exec {script}",
                             "-leave-timeout=60s")
@@ -140,8 +140,8 @@ def test_a_script_can_start_another_agent_after_serf_leave(cluster):
     cluster.agent(OURS, "second", host=first.host)
 
 
-def test_a_hangup_does_not_end_a_leave(cluster):
-    """A handler that waits for a file keeps the agent from ending before the hangup comes."""
+def test_sighup_does_not_interrupt_a_leave(cluster):
+    """A handler that waits for a file keeps the agent running until the SIGHUP arrives."""
     file = cluster.directory / "go"
     peer = cluster.agent(OURS, "peer")
     agent = cluster.grow(OURS, "leaver", "-leave-timeout=100s",

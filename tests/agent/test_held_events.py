@@ -1,5 +1,5 @@
-"""Events reach the handlers of an agent once, even if it ends meanwhile: those that are held back to
-be coalesced, those that come at its end, and those that wait for their script."""
+"""Events reach an agent's handlers exactly once across a shutdown, whether they were being coalesced, arrived during
+the shutdown, or were queued behind another handler."""
 
 import signal
 import socket
@@ -11,7 +11,7 @@ from agents import GOSSIP_PORT, OURS, environment, next_host, run, wait_until
 
 @pytest.fixture
 def handled(tmp_path):
-    """(flags of an agent whose handlers write down what they are told, that file)"""
+    """Returns the flags for an agent whose handlers record their events, and the file that they write."""
     diary = tmp_path / "diary"
     diary.touch()
     script = tmp_path / "handler.sh"
@@ -25,7 +25,7 @@ def lines(diary):
 
 
 @pytest.mark.parametrize("others", [0, 1], ids=["the only member", "the last member"])
-def test_an_agent_that_leaves_runs_its_handlers_for_what_was_held_back(cluster, handled, others):
+def test_a_leaving_agent_delivers_the_events_it_was_coalescing(cluster, handled, others):
     flags, diary = handled
     agent = cluster.agent(OURS, "last", *flags)
     for _ in range(others):
@@ -82,7 +82,7 @@ def test_an_agent_that_restarts_right_after_a_member_left_runs_its_handler_once(
     wait_until(lambda: lines(diary), 10, "the handler has run")
     again.wait_log("EventMemberJoin: peer")
     assert again.interrupt() == 0
-    assert lines(diary) == ["member-leave", "member-leave"]  # of the leaver, and its own
+    assert lines(diary) == ["member-leave", "member-leave"]  # the other member's leave, and its own
 
 
 @pytest.mark.parametrize("kind, command", [("user", ["event", "-coalesce=false"]),
@@ -112,7 +112,7 @@ def send(peer, agent, *names):
 
 
 def restart_and_read(agent, peer, flags, diary):
-    """What the handlers have run for when an event of now has reached the agent, too."""
+    """Restarts the agent, waits until a new event reaches it, and returns everything its handlers recorded."""
     before = lines(diary)
     again = agent.cluster.agent(OURS, agent.name, *flags, host=agent.host)
     wait_until(lambda: lines(diary) != before, 10, "what was missed has come")  # else gossip may overtake it
@@ -122,7 +122,7 @@ def restart_and_read(agent, peer, flags, diary):
     return lines(diary)
 
 
-def test_events_that_come_while_the_agent_waits_for_a_script_are_for_its_next_start(cluster, tmp_path):
+def test_events_that_arrive_during_shutdown_run_after_the_restart(cluster, tmp_path):
     diary, done = tmp_path / "diary", tmp_path / "done"
     flags = [f"-event-handler=user:slow=while [ ! -e {done} ]; do sleep 0.1; done",
              f"-event-handler=user=echo $SERF_USER_EVENT >> {diary}", "-leave-timeout=60s",
@@ -140,7 +140,7 @@ def test_events_that_come_while_the_agent_waits_for_a_script_are_for_its_next_st
 
 
 @pytest.mark.parametrize("ends_agent", [False, True], ids=["a script hangs", "a script ends the agent"])
-def test_events_that_no_script_has_got_at_the_end_come_again_at_the_next_start(cluster, tmp_path, ends_agent):
+def test_events_still_queued_at_shutdown_run_after_the_restart(cluster, tmp_path, ends_agent):
     diary, ready = tmp_path / "diary", tmp_path / "ready"
     script = tmp_path / "handler.sh"
     script.write_text(f"""#!/bin/sh
@@ -165,7 +165,7 @@ exec sleep 600
     assert restart_and_read(agent, peer, flags, diary) == ["first", "hangs", "last", "second"]
 
 
-def test_members_that_are_gone_while_a_script_hangs_are_told_at_the_next_start(cluster, tmp_path):
+def test_members_lost_while_a_handler_hangs_are_reported_after_the_restart(cluster, tmp_path):
     diary = tmp_path / "diary"
     flags = [f"-event-handler=member-leave,user=cat >> {diary}; [ \"$SERF_USER_EVENT\" != hangs ] || exec sleep 600",
              "-leave-timeout=1s", f"-snapshot={tmp_path / 'snapshot'}"]
@@ -184,10 +184,10 @@ def test_members_that_are_gone_while_a_script_hangs_are_told_at_the_next_start(c
 
 
 @pytest.mark.parametrize("end", ["serf leave", "TERM", "a join of nobody"])
-def test_an_agent_that_ends_while_it_joins_runs_its_handlers(cluster, end, tmp_path):
+def test_an_agent_stopped_during_a_join_runs_its_handlers(cluster, end, tmp_path):
     diary, done = tmp_path / "diary", tmp_path / "done"
     script = f"while [ ! -e {done} ]; do sleep 0.1; done; echo $SERF_USER_EVENT >> {diary}"
-    silent = socket.create_server((next_host(), GOSSIP_PORT))  # it takes connections, and answers nobody
+    silent = socket.create_server((next_host(), GOSSIP_PORT))  # accepts connections but never answers
     agent = cluster.prepare(OURS, "joins", f"-event-handler=user={script}",
                             f"-join={silent.getsockname()[0]}", "-leave-timeout=60s")
     agent.spawn()
@@ -195,7 +195,7 @@ def test_an_agent_that_ends_while_it_joins_runs_its_handlers(cluster, end, tmp_p
     agent.cli("event", "-coalesce=false", "second")
     agent.left = True
     if end == "serf leave":
-        environ = environment(SERF_EVENT="user")  # as in a handler, it does not wait for the agent's end
+        environ = environment(SERF_EVENT="user")  # as in a handler, it does not wait for the agent to exit
         assert run(OURS, "leave", f"-rpc-addr={agent.rpc_address}", env=environ).returncode == 0
     elif end == "TERM":
         agent.process.send_signal(signal.SIGTERM)

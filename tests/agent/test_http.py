@@ -1,4 +1,4 @@
-"""What an agent tells over HTTP, and when it calls itself ready."""
+"""The agent's HTTP endpoints: members, metrics and readiness."""
 
 import base64
 import hashlib
@@ -60,7 +60,7 @@ def start(cluster, *flags, **options):
     return agent, Http(agent, port)
 
 
-def test_lists_and_numbers_are_those_of_the_command_line(cluster):
+def test_members_and_stats_match_the_command_line(cluster):
     agent, web = start(cluster, "-tag=role=web<1>", "-event-handler=echo secret")
     cluster.agent(OURS, join=[agent], profile="local")
     cluster.wait_all_alive()
@@ -80,7 +80,7 @@ def test_lists_and_numbers_are_those_of_the_command_line(cluster):
 
 
 def announce_members(agent, count):
-    """None of them is there. Their names."""
+    """Announces members that do not exist, and returns their names."""
     names = {f"told-{number:04}-{'x' * 40}" for number in range(count)}
     protocol.exchange(agent, protocol.push_pull(
         [protocol.node_state(name, "127.9.9.9") for name in names]))
@@ -88,7 +88,7 @@ def announce_members(agent, count):
     return names
 
 
-def test_a_long_list_comes_in_parts_and_is_whole(cluster):
+def test_a_long_member_list_is_streamed_and_complete(cluster):
     agent, web = start(cluster, "-disable-compression")
     names = announce_members(agent, 300)
     status, body, headers = web.ask("/v1/members")
@@ -112,7 +112,7 @@ def ask_without_reading(agent, web):
 
 
 def received(client):
-    """All that comes, up to the end of the connection."""
+    """Reads until the connection closes."""
     client.settimeout(AGREE_SECONDS)
     parts = [client.recv(65536)]
     while parts[-1]:
@@ -120,8 +120,8 @@ def received(client):
     return b"".join(parts)
 
 
-def test_who_stops_reading_a_long_list_costs_little_and_is_cut_off(cluster):
-    """Sixty clients, and a list of half a megabyte: written for each at once, that would be 30 MB."""
+def test_a_client_that_stops_reading_costs_little_memory_and_is_disconnected(cluster):
+    """Sixty clients request a 500 kB list. Buffering it for each would take 30 MB."""
     agent, web = start(cluster, "-disable-compression")
     announce_members(agent, 3000)
     whole = len(web.ask("/v1/members")[1])
@@ -131,7 +131,7 @@ def test_who_stops_reading_a_long_list_costs_little_and_is_cut_off(cluster):
     wait_until(lambda: (all(socket_has_bytes(client) for client in clients), None), AGREE_SECONDS,
                "each has the beginning of its answer")
     assert web.ask("/health/live")[0] == 200
-    if not OURS.is_sanitized:  # which keeps for a while what was freed
+    if not OURS.is_sanitized:  # AddressSanitizer quarantines freed memory
         assert resident_kib(agent) - before < 6_000
     wait_until(lambda: (connections_of(agent, web) == 0, None), AGREE_SECONDS, "all are cut off")
     for client in clients:
@@ -148,7 +148,7 @@ def socket_has_bytes(client):
 
 
 def connections_of(agent, web):
-    """How many the agent still has open at its HTTP port."""
+    """Returns the number of connections that are open on the agent's HTTP port."""
     local = f"{int.from_bytes(socket.inet_aton(agent.host), 'little'):08X}:{web.port:04X}"
     rows = [line.split() for line in Path("/proc/net/tcp").read_text("ascii").splitlines()[1:]]
     return sum(1 for row in rows if row[1] == local and row[3] == "01")  # established
@@ -157,7 +157,7 @@ def connections_of(agent, web):
 def test_probes_and_scrapes_log_nothing(cluster):
     agent, web = start(cluster, "-log-level=debug")
     web.wait_ready()
-    agent.wait_log("Received event: member-join")  # the agent holds its own join back for a second
+    agent.wait_log("Received event: member-join")  # the agent delays its own join event by a second
     mark = agent.log_mark()
     for path in ("/health/live", "/health/ready", "/metrics", "/v1/members", "/v1/stats",
                  "/v1/coordinates", "/", "/nowhere"):
@@ -168,7 +168,7 @@ def test_probes_and_scrapes_log_nothing(cluster):
     assert not agent.log_lines(".", since=mark)
 
 
-def test_a_probe_that_was_paused_gets_its_answer(cluster):
+def test_a_probe_sent_while_the_agent_was_paused_is_answered(cluster):
     def wait_state(process, state):
         wait_until(lambda: process_state(process.pid) == state, 10, f"the process is in state {state}")
 
@@ -183,7 +183,7 @@ def test_a_probe_that_was_paused_gets_its_answer(cluster):
         assert probe.communicate(timeout=30)[0] == b"live\n"
 
 
-def test_the_process_is_measured(cluster):
+def test_process_metrics_are_exported(cluster):
     agent, web = start(cluster)
     page, pid = web.page(), agent.process.pid
     value = {name: family.value() for name, family in page.items() if name.startswith("process_")}
@@ -200,7 +200,7 @@ def test_the_process_is_measured(cluster):
 
 
 def closed_by_peer(connection):
-    """Sends a byte more; whether the other side takes no more."""
+    """Sends one more byte, and returns whether the peer has closed the connection."""
     try:
         connection.send(b"x")
         return connection.recv(1, socket.MSG_DONTWAIT) == b""
@@ -210,8 +210,8 @@ def closed_by_peer(connection):
         return True
 
 
-def test_who_does_not_finish_a_request_is_cut_off(cluster):
-    """Ten seconds are for the whole request, however it trickles in."""
+def test_a_client_that_never_finishes_its_request_is_disconnected(cluster):
+    """The ten-second timeout covers the whole request, however slowly it arrives."""
     agent, web = start(cluster)
     silent, slow = (socket.create_connection((agent.host, web.port)) for _ in range(2))
     slow.send(b"GET /")
@@ -223,7 +223,7 @@ def test_who_does_not_finish_a_request_is_cut_off(cluster):
     slow.close()
 
 
-def test_the_page_of_metrics_is_well_formed(cluster):
+def test_the_metrics_are_well_formed(cluster):
     agent, web = start(cluster, "-event-handler=echo secret")
     agent.cli("event", 'de"ploy\\')
     agent.cli("event", "zwölf\u2028")
@@ -245,7 +245,7 @@ def test_the_page_of_metrics_is_well_formed(cluster):
     assert not agent.log_lines(r"GET|/metrics")
 
 
-def test_peers_have_series_of_their_own_when_that_is_asked_for(cluster):
+def test_per_peer_metrics_are_exported_when_enabled(cluster):
     agent, web = start(cluster, "-metrics-per-peer")
     other = cluster.agent(OURS, "über", join=[agent], profile="local")
     third = cluster.agent(OURS, join=[agent], profile="local")
@@ -295,7 +295,7 @@ def test_a_url_is_refused_as_an_allowed_host(tmp_path):
     assert done.returncode == 1 and "Invalid http_allowed_hosts: 'https://serf.example.com'" in done.stdout
 
 
-def test_a_reload_switches_the_series_of_peers(cluster, tmp_path):
+def test_a_reload_toggles_per_peer_metrics(cluster, tmp_path):
     file = tmp_path / "agent.json"
     file.write_text("{}")
     agent, web = start(cluster, f"-config-file={file}")
@@ -314,7 +314,7 @@ def fingerprint(key):
     return hashlib.sha256(base64.b64decode(key)).hexdigest()[:8]
 
 
-def test_keys_and_doors_that_are_open_show(cluster):
+def test_metrics_show_keys_and_accepted_plaintext(cluster):
     agent, web = start(cluster, f"-encrypt={KEYS[0]}", "-encrypt-verify-incoming=false",
                        "-label=blue", "-label-mode=accept")
 
@@ -333,7 +333,7 @@ def test_keys_and_doors_that_are_open_show(cluster):
     assert "AQEB" not in web.ask("/metrics")[1]
 
 
-def test_closed_doors_and_no_keys_show_too(cluster):
+def test_metrics_show_the_absence_of_keys_and_of_accepted_plaintext(cluster):
     _, web = start(cluster, "-label=blue", "-encrypt-verify-incoming=false")
     page = web.page()
     assert "serf_key_info" not in page
@@ -342,7 +342,7 @@ def test_closed_doors_and_no_keys_show_too(cluster):
         assert page[f"serf_{name}"].value() == 0
 
 
-def test_ready_means_met_or_known_to_be_the_first(cluster):
+def test_an_agent_is_ready_once_it_has_joined_or_knows_it_is_first(cluster):
     first, web = start(cluster)
     web.wait_ready()
     assert web.health().returncode == 0 and web.health().stdout == "ready\n"
@@ -356,7 +356,7 @@ def test_ready_means_met_or_known_to_be_the_first(cluster):
     alone.wait_ready()
 
 
-def test_who_meets_only_itself_is_ready(cluster):
+def test_an_agent_that_discovers_only_itself_is_ready(cluster):
     host = next_host()
     _, web = start(cluster, f"-retry-join={host}", host=host)
     web.wait_ready()
@@ -371,9 +371,8 @@ def test_a_member_stays_ready_when_the_others_are_gone(cluster):
     assert web.ask("/health/ready")[0] == 200
 
 
-def test_a_search_that_fails_makes_nobody_ready(cluster):
-    """Neither a name without addresses (or a name service that is down) nor an old address is an
-    answer that names nobody."""
+def test_failed_discovery_does_not_make_an_agent_ready(cluster):
+    """A name without addresses, a DNS outage or a stale address does not prove that there are no other members."""
     for place in ("members.invalid", "127.0.0.99"):
         agent, web = start(cluster, f"-retry-join={place}", "-retry-interval=1s")
         wait_until(lambda: (len(agent.log_lines("agent: Join failed")) >= 5, agent.log()),
@@ -382,7 +381,7 @@ def test_a_search_that_fails_makes_nobody_ready(cluster):
         assert web.ask("/health/live")[0] == 200
 
 
-def test_who_met_its_cluster_between_two_questions_is_ready(cluster):
+def test_an_agent_that_is_joined_between_two_lookups_is_ready(cluster):
     first = cluster.agent(OURS, profile="local")
     second, web = start(cluster, f"-retry-join={first.address}")
     cluster.wait_all_alive()
@@ -391,8 +390,8 @@ def test_who_met_its_cluster_between_two_questions_is_ready(cluster):
     web.wait_ready()
 
 
-def test_who_leaves_is_not_ready_any_more(cluster):
-    """A handler that still runs holds the agent, which has left, for a moment."""
+def test_a_leaving_agent_is_not_ready(cluster):
+    """A running handler keeps the agent alive for a moment after it has left."""
     file = cluster.directory / "go"
     agent, web = start(cluster, f"-event-handler=user=while [ ! -e {file} ]; do sleep 0.1; done",
                        "-leave-timeout=100s")
@@ -409,7 +408,7 @@ def test_who_leaves_is_not_ready_any_more(cluster):
     assert agent.wait_exit(AGREE_SECONDS) == 0
 
 
-def test_silent_clients_do_not_shut_others_out_of_rpc(cluster):
+def test_idle_http_clients_do_not_lock_out_rpc_clients(cluster):
     agent, web = start(cluster)
     idle = [socket.create_connection((agent.host, web.port)) for _ in range(80)]
     assert agent.statuses() == {agent.name: "alive"}
@@ -425,7 +424,7 @@ def try_live(web):
         return False
 
 
-def test_nobody_listens_without_an_address(cluster):
+def test_http_is_off_without_http_addr(cluster):
     agent = cluster.agent(OURS, profile="local")
     assert not listening(agent.host, 7374)
     done = run(OURS, "health", f"-http-addr={agent.host}")
@@ -435,7 +434,7 @@ def test_nobody_listens_without_an_address(cluster):
 @pytest.mark.parametrize("address, reason", [
     ("nohost.invalid", "Error starting HTTP listener: .*(no such host|misbehaving|timeout)"),
     ("127.0.0.1:x", "Invalid http_addr: .*port")])
-def test_an_address_that_is_none_ends_the_start(cluster, address, reason):
+def test_an_invalid_http_addr_fails_the_start(cluster, address, reason):
     agent = cluster.prepare(OURS, None, f"-http-addr={address}").spawn()
     assert agent.wait_exit(30) == 1
     assert re.search(f"==> {reason}", agent.log())

@@ -1,4 +1,4 @@
-"""/v1/events tells each change as it happens, and /v1/members since when a member is as it is."""
+"""/v1/events streams each change as it happens, and /v1/members shows when each member's status last changed."""
 
 import json
 import re
@@ -58,7 +58,7 @@ def listed(agent, port):
     return {entry["name"]: entry for entry in json.loads(answer.partition(b"\r\n\r\n")[2])["members"]}
 
 
-def test_changes_of_members_come_as_they_happen(cluster):
+def test_member_changes_are_streamed_as_they_happen(cluster):
     agent, port = start(cluster)
     events = Events(agent.host, port)
     assert b"Content-Type: text/event-stream" in events.head
@@ -74,7 +74,7 @@ def test_changes_of_members_come_as_they_happen(cluster):
     events.close()
 
 
-def test_payloads_are_told_only_where_a_setting_allows_it(cluster, tmp_path):
+def test_payloads_are_included_only_if_enabled(cluster, tmp_path):
     file = tmp_path / "agent.json"
     file.write_text('{"http_event_payloads": true}')
     closed, open_ = start(cluster), start(cluster, f"-config-file={file}")
@@ -90,7 +90,7 @@ def test_payloads_are_told_only_where_a_setting_allows_it(cluster, tmp_path):
         events.close()
 
 
-def test_each_member_has_its_failures_and_since_when_it_is_as_it_is(cluster):
+def test_each_member_has_a_failure_count_and_the_time_of_its_last_change(cluster):
     agent, port = start(cluster)
     other = cluster.agent(OURS, join=[agent], profile="local")
     entry = wait_until(lambda: (listed(agent, port).get(other.name, {}).get("since")

@@ -1,5 +1,4 @@
-"""Scripts choose one member, and take from the list what they need: `serf members -first` and -format with a
-template, and `serf watch -first`."""
+"""Best-effort leader selection and member templates: `serf members -first`, `-format`, and `serf watch -first`."""
 
 import signal
 import subprocess
@@ -7,7 +6,7 @@ import subprocess
 from agents import OURS, TIMEOUT_S, environment, wait_until
 
 
-def test_all_members_choose_the_same_one(cluster):
+def test_all_members_select_the_same_leader(cluster):
     first = cluster.agent(OURS, "db-1", "-tag=role=db", profile="local")
     second = cluster.agent(OURS, "db-2", "-tag=role=db", profile="local", join=[first])
     other = cluster.agent(OURS, "a-web", profile="local", join=[first])
@@ -28,7 +27,7 @@ def test_a_wrong_template_is_explained(cluster):
     assert done.returncode == 1 and "did you mean address" in done.stdout + done.stderr
 
 
-def test_a_command_runs_when_this_member_becomes_the_first_and_when_it_is_no_longer(cluster, tmp_path):
+def test_a_command_runs_when_this_member_gains_and_loses_leadership(cluster, tmp_path):
     second = cluster.agent(OURS, "db-2", "-tag=role=db", profile="local")
     seen = tmp_path / "seen"
     with subprocess.Popen([OURS.path, "watch", f"-rpc-addr={second.rpc_address}", "-first", "-tag=role=db",

@@ -1,4 +1,4 @@
-"""`serf monitor` shows a payload as text to a person, and everything as JSON to a program."""
+"""`serf monitor` shows payloads as text on a terminal, and everything as JSON for programs."""
 
 import json
 import os

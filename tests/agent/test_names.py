@@ -1,4 +1,4 @@
-"""Names as machines have them: search domains, broken zones, /etc/hosts, addresses that lead nowhere."""
+"""Host name resolution on real machines: search domains, broken zones, /etc/hosts and unusable addresses."""
 
 import subprocess
 
@@ -10,14 +10,14 @@ from name_server import NO_DATA, NXDOMAIN, REFUSED, SERVFAIL, SILENT, NameServer
 
 SERVER = "127.0.0.53"
 LINK_LOCAL = "fe80::53"
-# A mount namespace with files of its own.
+# A mount namespace with private resolver files.
 WITH_FILES = ["unshare", "--mount", "sh", "-c",
               'mount --bind "$0/resolv.conf" /etc/resolv.conf && '
               'mount --bind "$0/hosts" /etc/hosts && exec "$@"']
 
 
 class Machine:
-    """Its agents and commands have these files, which may change at any time."""
+    """A machine whose agents and commands see these resolver files, which a test may change at any time."""
 
     def __init__(self, directory):
         self.launcher = [*WITH_FILES, str(directory)]
@@ -67,8 +67,7 @@ SEARCHES = {
 
 @pytest.fixture
 def searched(cluster, machine, names):
-    """A member whose machine searches for the other one, which is in the zone good.test only, and by
-    itself."""
+    """Starts a member that looks up the other one by a short name, which exists only in the zone good.test."""
     names.zones.update({"failing.test": SERVFAIL, "refusing.test": REFUSED,
                         "missing.test": NXDOMAIN, "empty.test": NO_DATA, "mute.test": SILENT})
     peer = cluster.prepare(OURS, "peer").start()
@@ -81,7 +80,7 @@ def searched(cluster, machine, names):
     return first.start()
 
 
-def test_a_search_goes_on_until_a_zone_has_the_name(searched, machine):
+def test_lookup_tries_each_search_domain_until_one_has_the_name(searched, machine):
     for what, lines in SEARCHES.items():
         machine.resolver(*lines)
         for address in ("db", "srv+_serf._tcp"):
@@ -90,8 +89,8 @@ def test_a_search_goes_on_until_a_zone_has_the_name(searched, machine):
                 assert "by contacting 1 nodes" in done.stdout, (what, address, done)
 
 
-def test_a_search_waits_only_once_for_a_name_server_that_is_mute(searched, machine):
-    """Waiting for it at each name would take longer than a lookup may."""
+def test_lookup_waits_only_once_for_an_unresponsive_name_server(searched, machine):
+    """Waiting for it once per search domain would exceed the lookup timeout."""
     mute = NameServer("127.0.0.54")
     mute.zones["test"] = SILENT
     try:
@@ -111,7 +110,7 @@ def test_of_several_names_the_first_with_an_address_is_joined(searched, machine)
     assert "by contacting 1 nodes" in done.stdout, done
 
 
-def test_a_host_of_a_service_is_named_in_full(searched, machine, names):
+def test_an_srv_target_is_resolved_as_a_fully_qualified_name(searched, machine, names):
     machine.resolver("search stranger.test", "options ndots:5")
     names.addresses["db.good.test.stranger.test"] = ["127.9.9.9"]
     del names.addresses["db.good.test"]
@@ -121,7 +120,7 @@ def test_a_host_of_a_service_is_named_in_full(searched, machine, names):
     assert not [name for name, _, _ in names.questions if name == "db.good.test.stranger.test"]
 
 
-def test_the_machine_s_own_names_come_first(searched, machine, names):
+def test_etc_hosts_takes_precedence_over_dns(searched, machine, names):
     machine.resolver("search good.test")
     names.questions.clear()
     machine.hosts(f"{names.addresses['db'][0]} other db # the peer")
@@ -147,7 +146,7 @@ def test_a_name_server_may_be_at_a_link_local_address(searched, machine, names):
         subprocess.run(["ip", "address", "del", f"{LINK_LOCAL}/64", "dev", "lo"], check=True)
 
 
-def test_an_own_name_means_its_ipv4_address(cluster, machine):
+def test_a_host_name_as_bind_address_means_its_ipv4_address(cluster, machine):
     host, rpc, http = next_host(), next_port(), next_port()
     machine.hosts("::1 localhost own", "127.0.0.1 localhost", f"{host} own")
     agent = cluster.prepare(OURS, "own", "-advertise=own", f"-http-addr=localhost:{http}",
@@ -173,7 +172,7 @@ def test_an_interface_with_nothing_but_link_local_addresses_is_refused():
         in done.stdout + done.stderr
 
 
-def test_an_address_with_a_label_is_one_of_its_interface():
+def test_an_address_with_an_alias_label_belongs_to_its_interface():
     add = ["ip", "link", "add", "wire0", "type", "veth", "peer", "name", "wire1"]
     if subprocess.run(add, check=False).returncode:
         pytest.skip("no interface can be made here")
@@ -227,14 +226,14 @@ def test_a_link_local_address_is_refused(machine, flag, text):
 
 @pytest.mark.parametrize("text, remedy", [("*", "; for all addresses of this machine write 0.0.0.0"), ("7946", "; correct"),
                                           ("${HOST}", "; correct"), ("10.0.0.1/24", "; correct"), ("010.0.0.1", "; correct")])
-def test_no_name_server_is_asked_for_what_can_be_no_name(machine, names, text, remedy):
+def test_an_invalid_host_name_is_never_sent_to_dns(machine, names, text, remedy):
     done = run(OURS, "agent", "-check-config", "-node=x", f"-bind={text}", launcher=machine.launcher)
     assert done.returncode == 1
     assert f"Invalid bind address: lookup {text}: no such host{remedy}" in done.stdout
     assert not names.questions
 
 
-def test_name_servers_that_fail_are_blamed(machine, names):
+def test_failing_name_servers_are_named_in_the_error(machine, names):
     names.zones["test"] = SERVFAIL
     done = run(OURS, "agent", "-check-config", "-node=x", "-bind=a.test", launcher=machine.launcher)
     assert "lookup a.test: server misbehaving; use an address, or correct the name servers in /etc/resolv.conf" \

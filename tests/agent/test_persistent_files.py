@@ -1,4 +1,4 @@
-"""The keyring, tags and snapshot files and the log on disks that are gone for a while, or do not answer."""
+"""The keyring, tags and snapshot files and the log, on disks that disappear for a while or hang."""
 
 import base64
 import json
@@ -16,7 +16,7 @@ LIMIT_BYTES = 3000
 
 
 class Disk:
-    """With a directory for each file, and an fsync that can be held up."""
+    """A disk with one directory per file, and an fsync that the test can block."""
 
     def __init__(self, directory):
         self.held, self.held_log, self.held_snapshot = (directory / f"held{what}" for what in ("", "-log", "-snapshot"))
@@ -45,7 +45,7 @@ def disk(tmp_path):
 
 
 def start_two(cluster, disk, **variables):
-    """The agent with the files, its pages, and a peer with the same key."""
+    """Returns the agent that has the files, its HTTP client, and a peer with the same key."""
     peer = cluster.agent(OURS, "peer", f"-encrypt={OLD}")
     agent = cluster.prepare(OURS, "keeper", *disk.flags, join=[peer])
     web = Http(agent, next_port())
@@ -74,7 +74,7 @@ def unsaved(web):
             if sample.value}
 
 
-def test_what_a_lost_directory_lacks_is_shown_and_saved_when_it_is_back(cluster, disk):
+def test_unsaved_changes_are_reported_and_saved_when_the_directory_returns(cluster, disk):
     agent, web, peer = start_two(cluster, disk)
     assert unsaved(web) == set() and web.ask("/health/ready")[:2] == (200, "ready\n")
     disk.lose()
@@ -99,7 +99,7 @@ def test_what_a_lost_directory_lacks_is_shown_and_saved_when_it_is_back(cluster,
     assert web.ask("/health/ready")[:2] == (200, "ready\n")
 
 
-def test_a_disk_that_does_not_answer_holds_up_no_member(
+def test_a_hung_disk_does_not_block_gossip(
         cluster, disk, two_on_a_disk_that_can_be_held):
     agent, web, peer = two_on_a_disk_that_can_be_held
     disk.held.touch()
@@ -121,7 +121,7 @@ def test_a_disk_that_does_not_answer_holds_up_no_member(
     assert cluster.failures_logged() == []
 
 
-def test_a_log_on_a_disk_that_does_not_answer_holds_up_nothing_and_is_complete_later(
+def test_a_log_on_a_hung_disk_blocks_nothing_and_is_complete_later(
         cluster, disk, two_on_a_disk_that_can_be_held):
     agent, _, peer = two_on_a_disk_that_can_be_held
     disk.held_log.touch()
@@ -135,7 +135,7 @@ def test_a_log_on_a_disk_that_does_not_answer_holds_up_nothing_and_is_complete_l
     assert len(agent.log_lines("user-event: deploy-", mark)) == 3
 
 
-def test_a_snapshot_on_a_disk_that_does_not_answer_holds_up_nothing_and_is_complete_later(
+def test_a_snapshot_on_a_hung_disk_blocks_nothing_and_is_complete_later(
         cluster, disk, two_on_a_disk_that_can_be_held):
     agent, web, peer = two_on_a_disk_that_can_be_held
     disk.held_snapshot.touch()
@@ -165,7 +165,7 @@ def test_changes_that_come_faster_than_the_disk_are_all_saved(cluster, disk,
     assert disk.saved("tags") == agent.members()["keeper"]["tags"] == wanted
 
 
-def test_an_agent_that_ends_waits_for_its_files(cluster, disk, two_on_a_disk_that_can_be_held):
+def test_shutdown_waits_for_pending_writes(cluster, disk, two_on_a_disk_that_can_be_held):
     agent, _, peer = two_on_a_disk_that_can_be_held
     disk.held.touch()
     peer.run("keys", f"-install={NEW}")
@@ -177,7 +177,7 @@ def test_an_agent_that_ends_waits_for_its_files(cluster, disk, two_on_a_disk_tha
     assert disk.saved("keyring") == [OLD, NEW]
 
 
-def test_an_agent_whose_disk_never_answers_ends_and_says_what_is_lost(
+def test_shutdown_gives_up_on_a_hung_disk_and_logs_what_is_lost(
         cluster, disk, two_on_a_disk_that_can_be_held):
     agent, _, peer = two_on_a_disk_that_can_be_held
     disk.held.touch()
@@ -190,8 +190,8 @@ def test_an_agent_whose_disk_never_answers_ends_and_says_what_is_lost(
     assert [path.name for path in disk.paths["keyring"].parent.iterdir()] == ["file"]
 
 
-def test_a_limit_on_the_size_of_files_ends_no_agent(cluster, disk):
-    """The log is a file, too. Its lines wait until there is room."""
+def test_a_file_size_limit_does_not_kill_the_agent(cluster, disk):
+    """The limit applies to the log, too. Its lines wait until there is space."""
     agent = cluster.prepare(OURS, "limited", *disk.flags)
     agent.launcher = ["prlimit", f"--fsize={LIMIT_BYTES}"]
     agent.start()
@@ -206,7 +206,7 @@ def test_a_limit_on_the_size_of_files_ends_no_agent(cluster, disk):
     assert not agent.log_lines("lines were dropped")
 
 
-def test_a_join_with_another_key_names_the_remedy(cluster):
+def test_a_join_with_the_wrong_key_names_the_fix(cluster):
     contact = cluster.agent(OURS, "contact", f"-encrypt={NEW}")
     for key, remedy in ((f"-encrypt={OLD}", "copy the keyring file of a member there"),
                         ("-log-level=info", "set encrypt_key or keyring_file")):

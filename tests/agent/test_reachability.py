@@ -9,7 +9,7 @@ from agents import OURS, environment, run
 
 
 def reachability(agent, meanwhile):
-    """Runs it, and `meanwhile` when it has the list of members. Returns its status and output."""
+    """Runs `serf reachability`, calling `meanwhile` once it has listed the members. Returns its status and output."""
     process = subprocess.Popen([OURS.path, "reachability", f"-rpc-addr={agent.rpc_address}"],
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                stdin=subprocess.DEVNULL, env=environment(), text=True)
@@ -21,7 +21,7 @@ def reachability(agent, meanwhile):
 
 
 def serve(listener, members, acks):
-    """An agent that answers one client: it knows these members, and these acknowledge."""
+    """A fake agent that serves one client, with the given members and acks."""
     connection = listener.accept()[0]
     with connection, connection.makefile("rb") as requests:
         reader = protocol.Reader(requests.read)
@@ -68,7 +68,7 @@ def test_a_member_that_fails_meanwhile_is_missing():
     assert (done.returncode, "Missing acks from:\n\tgone\n" in done.stdout) == (1, True), done.stdout
 
 
-def test_a_member_that_joins_meanwhile_is_no_stranger(cluster):
+def test_a_member_that_joins_meanwhile_is_not_reported_as_unknown(cluster):
     first = cluster.agent(OURS, "first", profile="wan")
     for number in range(3):
         newcomer = cluster.agent(OURS, f"newcomer-{number}", profile="wan")

@@ -1,4 +1,4 @@
-"""A member that joins its own cluster once more gets every event that is on its way."""
+"""A member that joins its own cluster again does not miss events that are in flight."""
 
 import json
 import signal
@@ -45,7 +45,7 @@ def test_a_reload_that_changes_the_join_policy_misses_no_event(cluster):
     wait_events(first)
 
 
-def test_who_leaves_while_it_joins_has_not_failed(cluster):
+def test_a_member_that_leaves_during_a_join_is_not_marked_failed(cluster):
     with socket.create_server((next_host(), GOSSIP_PORT)) as silent:
         agent = cluster.prepare(OURS, "joiner", f"-join={silent.getsockname()[0]}").spawn()
         agent.wait_log("Joining cluster")
@@ -53,7 +53,7 @@ def test_who_leaves_while_it_joins_has_not_failed(cluster):
         assert agent.wait_exit() == 0
 
 
-def test_a_hangup_during_the_first_join_is_a_reload_after_it(cluster):
+def test_sighup_during_the_first_join_reloads_afterwards(cluster):
     first = cluster.agent(OURS, "first", profile="local")
     with socket.create_server((next_host(), GOSSIP_PORT)) as silent:
         agent = cluster.prepare(OURS, "joiner", f"-join={silent.getsockname()[0]}", f"-join={first.address}",

@@ -1,5 +1,5 @@
-"""`serf render` keeps a file in step with the members; the programs that read such files take the
-examples of docs/render.md."""
+"""`serf render` keeps a file in sync with the member list. The examples of docs/render.md are tried with the real
+programs that read them."""
 
 import json
 import re
@@ -78,7 +78,7 @@ def test_a_command_that_failed_runs_again_though_the_file_stays_the_same(cluster
     render.stop()
 
 
-def test_a_file_that_the_check_refuses_does_not_replace_the_old_one(cluster, agent, names, tmp_path):
+def test_a_file_that_fails_the_check_does_not_replace_the_old_one(cluster, agent, names, tmp_path):
     render = Render(agent, names, tmp_path / "names", '-check=! grep bad "$1"')
     render.wait("web-1\n")
     bad = cluster.agent(OURS, "bad", profile="local", join=[agent])
@@ -108,7 +108,7 @@ def test_the_file_outlives_an_agent_that_restarts(cluster, agent, names, tmp_pat
 
 
 def render_once(agent, tmp_path, name, *flags):
-    """The file that an example makes."""
+    """Renders an example once and returns the file."""
     template, path = tmp_path / f"{name}.tmpl", tmp_path / name
     template.write_text(EXAMPLES[f"{name}.tmpl"], encoding="utf-8")
     done = run(OURS, "render", f"-rpc-addr={agent.rpc_address}", "-once", *flags, template, path)
@@ -118,7 +118,7 @@ def render_once(agent, tmp_path, name, *flags):
 
 @pytest.fixture
 def hostile(cluster, agent):
-    """With a member whose name and tags try to break out of their place."""
+    """An agent with a peer whose name and tags attempt template injection."""
     cluster.agent(OURS, 'x"; }', "-tag=role=web", f"-tag=zone={EVIL}", profile="local", join=[agent])
     cluster.wait_all_alive()
     return agent
@@ -136,15 +136,15 @@ def test_the_hosts_example_has_a_line_for_each_member(hostile, tmp_path):
         "localhost", "web-1", "x____"]
 
 
-def test_haproxy_takes_its_example(hostile, tmp_path):
+def test_haproxy_accepts_its_example(hostile, tmp_path):
     if not shutil.which("haproxy"):
         pytest.skip("haproxy is not installed")
     path = render_once(hostile, tmp_path, "haproxy.cfg", '-check=haproxy -c -f "$1"')
     assert "server x____ " in path.read_text("utf-8")
 
 
-def test_nginx_takes_its_example_and_never_a_file_with_which_it_would_not_start(hostile, tmp_path):
-    """With the check of the page."""
+def test_nginx_accepts_its_example_and_never_gets_an_invalid_file(hostile, tmp_path):
+    """Uses the check command from the manual."""
     if not shutil.which("nginx"):
         pytest.skip("nginx is not installed")
     page = (REPOSITORY / "docs/render.md").read_text("utf-8")
@@ -171,19 +171,19 @@ def once(agent, template, path, *flags):
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_a_template_saved_by_windows_is_read_as_any_other(agent, tmp_path, encoding):
+def test_a_template_saved_on_windows_is_accepted(agent, tmp_path, encoding):
     template, path = tmp_path / "names.tmpl", tmp_path / "names"
     template.write_bytes("{{each}}\r\n{{name}}\r\n{{end}}\r\n".encode(encoding))
     assert once(agent, template, path).returncode == 0
     assert path.read_bytes() == b"web-1\r\n"
 
 
-def test_the_text_can_go_to_a_pipe(agent, names):
+def test_the_output_can_be_a_pipe(agent, names):
     done = once(agent, names, "/dev/stdout")
     assert (done.returncode, done.stdout) == (0, "web-1\n")
 
 
-def test_the_text_is_added_to_what_a_redirected_output_holds(agent, names, tmp_path):
+def test_redirected_output_is_appended_to(agent, names, tmp_path):
     log = tmp_path / "log"
     log.write_text("before\n", "ascii")
     with open(log, "ab") as out:
@@ -192,7 +192,7 @@ def test_the_text_is_added_to_what_a_redirected_output_holds(agent, names, tmp_p
     assert log.read_text("ascii") == "before\nweb-1\n"
 
 
-def test_a_template_is_not_replaced_by_its_own_text(agent, names, tmp_path):
+def test_the_output_may_not_overwrite_the_template(agent, names, tmp_path):
     before, link = names.read_text("ascii"), tmp_path / "link"
     link.symlink_to(names)
     for path in (names, link):
@@ -211,7 +211,7 @@ def test_a_condition_that_no_member_can_meet_is_an_error(agent, tmp_path, condit
     assert done.returncode == 1 and reason in done.stdout
 
 
-def test_the_value_for_a_missing_tag_stands_as_the_template_has_it(agent, tmp_path):
+def test_the_default_for_a_missing_tag_is_not_escaped(agent, tmp_path):
     template, path = tmp_path / "paths.tmpl", tmp_path / "paths"
     template.write_text("{{each}}{{tag.path or /health?full=1}}{{end}}", encoding="ascii")
     assert once(agent, template, path).returncode == 0
@@ -232,7 +232,7 @@ def test_a_command_that_fails_after_the_change_is_named_as_such(agent, names, tm
     assert f"{path} is written, but -run failed: 'exit 3' ended with status 3" in done.stdout
 
 
-def test_who_is_stopped_before_the_file_is_there_has_not_succeeded(agent, names, tmp_path):
+def test_being_stopped_before_the_first_write_is_a_failure(agent, names, tmp_path):
     begun = tmp_path / "begun"
     process = subprocess.Popen([OURS.path, "render", f"-rpc-addr={agent.rpc_address}", "-once",
                                 f"-check=touch {begun}; exec sleep 30", names, tmp_path / "names"],

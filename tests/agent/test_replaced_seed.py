@@ -1,4 +1,4 @@
-"""The member at a configured join address dies, and one of another name gets its address."""
+"""A seed node dies, and a member with another name takes over its address."""
 
 import pytest
 

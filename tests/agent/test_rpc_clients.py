@@ -1,4 +1,4 @@
-"""RPC clients that are many, or slow, or local: what they cost the agent, and what they get."""
+"""Many, slow and local RPC clients: what they cost the agent, and what they receive."""
 
 import json
 import re
@@ -13,9 +13,9 @@ from agents import AGREE_SECONDS, OURS, environment, run, wait_until
 from rpc import RpcClient
 
 CLIENTS = 200
-UNREAD_MIB = 1  # that the agent keeps for each client (RPC_UNREAD_SIZE_MAX)
+UNREAD_MIB = 1  # buffered by the agent per client (RPC_UNREAD_SIZE_MAX)
 BATCH = 250
-DESCRIPTORS = 1024  # that a process may open where nobody has raised the limit
+DESCRIPTORS = 1024  # the usual default of RLIMIT_NOFILE
 EVENTS_MAX = 20000
 DROPPING = r"\[WARN\] agent\.ipc: Dropping (event|logs) to ipc\.client: "
 
@@ -41,7 +41,7 @@ class Listener:
         self.socket.sendall(protocol.pack({"Command": command, "Seq": seq}) + protocol.pack(body))
 
     def take(self):
-        """Reads what is there; every event must be the one after the last."""
+        """Reads what is available, and checks that the events arrive in sequence."""
         data = self.socket.recv(1 << 18)
         if not data:
             self.closed = True
@@ -54,7 +54,7 @@ class Listener:
 
 
 class Readers:
-    """Clients that read all that comes, in a thread of their own."""
+    """Clients that read everything, in a separate thread."""
 
     def __init__(self, listeners):
         self.listeners, self.problem, self._stop = listeners, None, threading.Event()
@@ -86,7 +86,7 @@ class Readers:
         assert self.problem is None, self.problem
 
 
-def test_clients_that_never_read_cost_a_bounded_memory_and_nobody_else_anything(cluster):
+def test_clients_that_never_read_use_bounded_memory_and_do_not_affect_others(cluster):
     agent = cluster.grow(OURS, "asked", log_level="info")
     cluster.grow(OURS, "other", join=[agent])
     before = agent.resident_kib()
@@ -119,7 +119,7 @@ def test_clients_that_never_read_cost_a_bounded_memory_and_nobody_else_anything(
     assert cluster.failures_logged() == []
 
 
-def test_connections_that_a_script_left_open_shut_nobody_out(cluster):
+def test_leaked_connections_do_not_lock_out_new_clients(cluster):
     agent = cluster.prepare(OURS, "leaked", log_level="info")
     agent.launcher = ["prlimit", f"--nofile={DESCRIPTORS}"]
     agent.start()
@@ -130,7 +130,7 @@ def test_connections_that_a_script_left_open_shut_nobody_out(cluster):
         leaked = []
         for number in range(2 * DESCRIPTORS):
             leaked.append(socket.create_connection((agent.host, agent.rpc_port), AGREE_SECONDS))
-            if number % 2:  # the others never say a word
+            if number % 2:  # the others never send anything
                 leaked[-1].sendall(protocol.pack({"Command": "handshake", "Seq": 1}) +
                                    protocol.pack({"Version": 1}))
             if number % 100 == 0:
@@ -192,7 +192,7 @@ def test_every_command_works_over_a_unix_socket(cluster, tmp_path):
     assert not path.exists()
 
 
-def test_the_socket_of_a_dead_agent_is_replaced_and_that_of_a_living_one_is_not(cluster, tmp_path):
+def test_a_stale_socket_is_replaced_but_a_live_one_is_not(cluster, tmp_path):
     path = tmp_path / "rpc"
     first = cluster.agent(OURS, "first", f"-rpc-addr=unix:{path}")
     done = run(OURS, "agent", "-node=second", "-bind=127.0.0.1:0", f"-rpc-addr=unix:{path}")
@@ -231,7 +231,7 @@ def test_a_reload_joins_new_addresses(cluster, tmp_path):
     agent.wait_log("retry_join has changed: asking its 1 addresses")
 
 
-def test_addresses_of_ipv6_are_taken_bare_and_in_brackets(cluster):
+def test_ipv6_addresses_are_accepted_with_and_without_brackets(cluster):
     one = cluster.agent(OURS, "one", "-bind=::1", "-rpc-addr=::1", host="::1")
     two = cluster.agent(OURS, "two", host="::1", port=7947, rpc_port=7374)
     for number, address in enumerate(["::1", "[::1]", "[::1]:7946"]):
@@ -243,7 +243,7 @@ def test_addresses_of_ipv6_are_taken_bare_and_in_brackets(cluster):
     cluster.wait_all_alive()
 
 
-def test_every_address_of_both_families_is_one_listener(cluster):
+def test_the_wildcard_address_listens_on_both_families(cluster):
     """Dual stack: members bound to ":port" are reached over either family."""
     wide = cluster.agent(OURS, "wide", "-bind=:7950", "-rpc-addr=:7390", "-advertise=127.0.0.1",
                          port=7950, rpc_port=7390, host="127.0.0.1")

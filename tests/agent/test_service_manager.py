@@ -1,4 +1,4 @@
-"""What a service manager hears from the agent, on a socket of the test's own."""
+"""The agent's sd_notify messages, received on a socket that the test provides."""
 
 import itertools
 import os
@@ -20,7 +20,7 @@ numbers = itertools.count()
 
 
 class Manager:
-    """The socket, and the messages that came: each a dictionary of its lines."""
+    """The notification socket and the messages received, each as a dictionary of its variables."""
 
     def __init__(self, name):
         self.name = name
@@ -29,7 +29,7 @@ class Manager:
         self.socket.bind("\0" + name[1:] if name.startswith("@") else name)
 
     def wait(self, wanted, what):
-        """The first message from now on that is as wanted."""
+        """Waits for the next message that matches."""
         deadline = time.monotonic() + AGREE_SECONDS
         while (left := deadline - time.monotonic()) > 0:
             self.socket.settimeout(left)
@@ -89,7 +89,7 @@ def manager(tmp_path):
     return Manager(str(tmp_path / "notify"))
 
 
-def test_ready_means_that_clients_are_answered(start, manager):
+def test_ready_is_sent_when_rpc_is_available(start, manager):
     agent = start(manager.name)
     ready = manager.wait_line("READY")
     assert ready["READY"] == "1" and ready["STATUS"].endswith(": 1 alive")
@@ -97,7 +97,7 @@ def test_ready_means_that_clients_are_answered(start, manager):
     assert all("READY" not in message for message in manager.messages[:-1])
 
 
-def test_ready_means_that_join_has_found_somebody(start, manager):
+def test_ready_is_sent_after_the_join_has_succeeded(start, manager):
     first = start(manager.name)
     manager.wait_line("READY")
     second_manager = Manager(manager.name + "2")
@@ -108,18 +108,18 @@ def test_ready_means_that_join_has_found_somebody(start, manager):
     assert joins and "EXTEND_TIMEOUT_USEC" in joins[0]
 
 
-def test_an_agent_is_ready_when_a_member_has_answered_though_others_keep_silent(start, manager):
+def test_one_successful_join_address_is_enough_for_ready(start, manager):
     first = start(manager.name)
     manager.wait_line("READY")
     second_manager = Manager(manager.name + "2")
-    with socket.create_server((next(hosts), 7946)) as silent:  # it answers nobody
+    with socket.create_server((next(hosts), 7946)) as silent:  # it never answers
         second = start(second_manager.name, "-profile=wan", f"-join={silent.getsockname()[0]}")
         second_manager.wait_line("EXTEND_TIMEOUT_USEC")
         assert first.ask("join", second.host).returncode == 0
         assert second_manager.wait_line("READY")["STATUS"] == "Joining the cluster"
 
 
-def test_an_agent_that_can_join_nobody_is_never_ready(start, manager):
+def test_an_agent_whose_join_fails_is_never_ready(start, manager):
     agent = start(manager.name, f"-join={next(hosts)}")
     assert agent.process.wait(AGREE_SECONDS) == 1
     assert not [text for text in manager.rest() if "READY" in text]
@@ -134,7 +134,7 @@ def test_the_status_counts_members(start, manager):
     manager.wait(lambda message: message["STATUS"].endswith(": 1 alive, 1 left"), "one that left")
 
 
-def test_a_reload_is_told_and_ends_with_ready(start, manager):
+def test_a_reload_sends_reloading_and_then_ready(start, manager):
     agent = start(manager.name)
     manager.wait_line("READY")
     agent.process.send_signal(signal.SIGHUP)
@@ -143,7 +143,7 @@ def test_a_reload_is_told_and_ends_with_ready(start, manager):
 
 
 @pytest.mark.parametrize("how", ["INT", "TERM", "leave"])
-def test_stopping_is_told_however_it_comes(start, manager, how):
+def test_stopping_is_sent_for_every_kind_of_shutdown(start, manager, how):
     agent = start(manager.name)
     manager.wait_line("READY")
     if how == "leave":
@@ -165,7 +165,7 @@ def test_event_handlers_do_not_inherit_the_socket(start, manager, tmp_path):
     assert "NOTIFY_SOCKET" not in environment
 
 
-def test_an_agent_runs_where_nobody_listens(start, tmp_path, manager):
+def test_the_agent_runs_if_nothing_listens_on_the_socket(start, tmp_path, manager):
     first = start(str(tmp_path / "nobody"))
     second = start(manager.name, f"-retry-join={first.host}")
     manager.wait(lambda message: message["STATUS"].endswith(": 2 alive"), "two members")
@@ -173,7 +173,7 @@ def test_an_agent_runs_where_nobody_listens(start, tmp_path, manager):
     assert second.process.wait(AGREE_SECONDS) == 0
 
 
-def test_the_release_speaks_to_an_abstract_socket_without_any_library(start):
+def test_the_static_release_notifies_an_abstract_socket(start):
     if not os.path.exists(RELEASE):
         pytest.skip("dist/serf is not built: make release")
     manager = Manager(f"@cserf-test-{os.getpid()}")

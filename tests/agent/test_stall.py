@@ -1,5 +1,5 @@
-"""An agent that stood still, was accused or has a handler that fails says so, in its log and its
-metrics: so people find the reason for members that flap."""
+"""Stalls, refutations and failed handlers show in the log and the metrics, so that operators can find out why a member
+is flapping."""
 
 import signal
 
@@ -9,7 +9,7 @@ from test_http import start
 STOOD_STILL = r"\[WARN\] memberlist: This process stood still for [1-9]\d*\.?\d*m?s, so others may"
 
 
-def test_a_process_that_stood_still_says_so_and_refutes(cluster):
+def test_a_stalled_agent_logs_the_stall_and_refutes(cluster):
     agent, web = start(cluster)
     cluster.agent(OURS, "other", profile="local", join=[agent])
     cluster.wait_all_alive()

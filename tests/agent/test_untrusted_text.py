@@ -1,5 +1,5 @@
-"""Names, tags and answers come from other machines: in the texts for people they steer no terminal
-and forge no line; in JSON, which programs read, they are exact."""
+"""Names, tags and responses come from other machines. In text output they cannot control the terminal or forge a line.
+In JSON they are preserved exactly."""
 
 import json
 import re
@@ -21,7 +21,7 @@ FORBIDDEN = {chr(code) for code in [*range(0x20), *range(0x7f, 0xa0), *range(0x2
 
 @pytest.fixture
 def hostile():
-    """Where the hostile member is, which is alive until this is closed."""
+    """A fake peer with a hostile name, which stays alive until it is closed."""
     peer = p.ProbedPeer(next_host())
     yield peer
     peer.close()
@@ -41,14 +41,14 @@ def agent(cluster, hostile):
 
 
 def shown(agent, *words):
-    """What a command says to a person."""
+    """Returns the output of a command, after checking that it has no control characters."""
     done = agent.run(*words)
     text = done.stdout + done.stderr
     assert not FORBIDDEN & set(text), (words, text)
     return text
 
 
-def test_members_are_a_row_each_and_exact_in_json(agent):
+def test_a_member_is_one_table_row_and_exact_in_json(agent):
     rows = shown(agent, "members").splitlines()
     assert len(rows) == 2
     row = next(row for row in rows if row.startswith(SHOWN))
@@ -56,7 +56,7 @@ def test_members_are_a_row_each_and_exact_in_json(agent):
     assert agent.members()[NAME]["tags"] == TAGS
 
 
-def test_no_command_passes_on_what_steers_a_terminal(agent):
+def test_no_command_prints_terminal_escapes(agent):
     assert r"role = \x1b]0;title\x07" in shown(agent, "info")
     assert SHOWN in shown(agent, "reachability")
     shown(agent, "rtt", "target", "a\x1b[2Jb")
@@ -66,7 +66,7 @@ def test_no_command_passes_on_what_steers_a_terminal(agent):
     shown(agent, "members", "-name", "a\x1b[2Jb(")
 
 
-def test_an_answer_keeps_its_lines_and_loses_its_colours_on_a_terminal_only(agent):
+def test_a_response_keeps_its_newlines_and_is_escaped_only_on_a_terminal(agent):
     ask = ("query", "-until-complete", "-node=target", "-timeout=60s")
     words = [OURS.path, "query", f"-rpc-addr={agent.rpc_address}", *ask[1:], "q"]
     terminal = subprocess.run(["script", "-qec", shlex.join(words), "/dev/null"], capture_output=True,
@@ -97,7 +97,7 @@ def test_the_log_and_its_monitor_show_a_name_in_one_line(agent, hostile):
     assert not FORBIDDEN & set(path.read_text("utf-8"))
 
 
-def test_words_of_the_own_command_line_are_shown_as_those_of_others(agent):
+def test_command_line_arguments_are_escaped_in_errors_too(agent):
     hostile = "a\x1b[2J\u202eb"
     for words in ([f"-{hostile}"], [f"-format={hostile}"], ["-tag", hostile], [hostile]):
         assert r"\x1b[2J" in shown(agent, "members", *words)

@@ -1,4 +1,4 @@
-"""`serf wait` lets a script go on when the cluster is there, and no earlier."""
+"""`serf wait` returns as soon as the cluster is there, and no earlier."""
 
 import signal
 import socket
@@ -28,8 +28,8 @@ def test_it_waits_for_an_agent_that_starts_and_for_its_members(cluster):
     assert waiting.returncode == 0
 
 
-def test_it_goes_on_after_connections_that_are_closed(cluster):
-    """As a port forwarder does whose agent does not listen yet."""
+def test_it_retries_after_a_closed_connection(cluster):
+    """A port forward closes connections like this while its agent is not listening yet."""
     agent = cluster.prepare(OURS, "web-1", profile="local")
     host, port = agent.rpc_address.rsplit(":", 1)
     with socket.create_server((host, int(port))) as forwarder:
@@ -44,7 +44,7 @@ def test_it_goes_on_after_connections_that_are_closed(cluster):
     assert waiting.communicate(timeout=60) == ("1 members are alive\n", "")
 
 
-def test_its_time_ends_with_an_agent_that_hangs_too(cluster):
+def test_the_timeout_also_applies_to_a_hung_agent(cluster):
     agent = cluster.agent(OURS, "web-1", profile="local")
     connected = start_waiting(agent, "-alive=2", "-timeout=3s")
     agent.process.send_signal(signal.SIGSTOP)
@@ -75,7 +75,7 @@ def test_a_port_that_closes_is_explained(cluster):
             waiting.terminate()
 
 
-def test_its_time_ends_with_what_is_missing(cluster):
+def test_a_timeout_reports_what_is_missing(cluster):
     agent = cluster.agent(OURS, "web-1", profile="local")
     done = agent.run("wait", "-alive=3", "-timeout=300ms")
     assert (done.returncode, done.stdout) == (
@@ -84,7 +84,7 @@ def test_its_time_ends_with_what_is_missing(cluster):
     assert done.returncode == 1 and "connection refused" in done.stdout
 
 
-def test_what_time_does_not_mend_ends_it_immediately(cluster):
+def test_a_permanent_error_fails_immediately(cluster):
     agent = cluster.prepare(OURS, "web-1", config={"rpc_auth": "sesame"}, profile="local")
     agent.extra.append(f"-http-addr={agent.host}")
     agent.start()

@@ -1,4 +1,4 @@
-"""`serf watch` tells each change of the members, in words, as JSON and to a command."""
+"""`serf watch` reports each membership change: as text, as JSON, or to a command."""
 
 import itertools
 import json
@@ -39,7 +39,7 @@ def agent(cluster):
 
 
 def watches(agent, *flags):
-    """A watch that has begun: its stream is open when a first change is shown."""
+    """Starts watches, and waits for a first change to prove that their streams are open."""
     watch = Watch(agent, *flags)
 
     def begun():
@@ -86,7 +86,7 @@ def test_a_command_gets_an_ipv6_address_without_brackets(cluster):
     assert watch.stop() == 0
 
 
-def test_it_goes_on_when_its_agent_has_restarted(cluster, agent):
+def test_it_continues_after_its_agent_restarts(cluster, agent):
     watch = watches(agent)
     agent.kill()
     watch.wait_line("waiting for the agent")

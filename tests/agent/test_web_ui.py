@@ -1,4 +1,4 @@
-"""The page at / in a real browser: what it shows, live, and that it shows names as text."""
+"""The web UI in a real browser: its content, live updates, and escaping of names."""
 
 import contextlib
 import http.client
@@ -19,7 +19,7 @@ ROWS = "[...document.querySelectorAll('#rows tr')].map(row => row.cells[1].textC
 
 
 CONNECTION = "document.querySelector('#connection')?.textContent"
-# The next question of the page gets no answer.
+# The UI's next request gets no response.
 FAIL_ONCE = """(() => {
   const real = fetch;
   fetch = () => {
@@ -39,7 +39,7 @@ def _chromium(tmp_path_factory):
 
 
 class Page:
-    """The page of an agent, in the browser."""
+    """An agent's web UI, open in the browser."""
 
     def __init__(self, browser, agent, port):
         self.browser, self.agent = browser, agent
@@ -83,7 +83,7 @@ def test_it_follows_the_cluster(cluster, start):
     assert page.browser.complaints == []
 
 
-def test_a_tag_of_a_check_that_fails_stands_out(start):
+def test_the_tag_of_a_failing_check_is_highlighted(start):
     _, _, page = start("-tag=health=failing", "-tag=disk=passing")
     page.wait("[...document.querySelectorAll('.tag.bad')].map(tag => tag.textContent)", ["health failing"])
 
@@ -111,7 +111,7 @@ def test_a_thousand_members_fit_also_on_a_phone(start):
     assert page.browser.complaints == []
 
 
-def test_it_asks_again_after_a_question_without_an_answer(cluster, start):
+def test_it_retries_after_an_unanswered_request(cluster, start):
     agent, _, page = start()
     page.wait(CONNECTION, "Live")
     page.browser.evaluate(FAIL_ONCE)
@@ -120,7 +120,7 @@ def test_it_asks_again_after_a_question_without_an_answer(cluster, start):
     page.wait(CONNECTION, "Live")
 
 
-def test_a_hidden_page_asks_nothing_and_a_shown_one_goes_on(cluster, start):
+def test_a_hidden_tab_stops_polling_and_resumes_when_shown(cluster, start):
     agent, _, page = start()
     page.wait(CONNECTION, "Live")
     show = "Object.defineProperty(document, 'hidden', {value: %s, configurable: true}); watch()"
@@ -154,7 +154,7 @@ def test_it_works_under_a_path_behind_a_proxy_that_buffers(cluster, start, chrom
 
 @contextlib.contextmanager
 def proxy(target):
-    """Serves /tools/serf/ from there, each answer when it is whole."""
+    """A reverse proxy that serves the UI under /tools/serf/ and buffers each response."""
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             try:

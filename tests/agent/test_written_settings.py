@@ -1,5 +1,5 @@
-"""Settings as people's tools write them: files of variables keep quotes, templates leave lists of YAML,
-newlines and placeholders."""
+"""Settings as tools really write them: env files keep their quotes, and templates leave YAML lists, newlines and
+placeholders behind."""
 
 import json
 import re
@@ -19,7 +19,7 @@ def check(*flags, **variables):
 
 
 def shown(done, key):
-    """The value that the agent would take."""
+    """Returns the value that the agent would use."""
     found = re.search(rf"^{key} +(.*\S)  +\S+$", done.stdout, re.M)
     assert found and "==> The configuration is good" in done.stdout, done
     return json.loads(found[1])
@@ -45,7 +45,7 @@ WRITTEN = {
 
 
 @pytest.mark.parametrize("key, text, value", WRITTEN.values(), ids=WRITTEN.keys())
-def test_a_variable_means_what_its_author_sees(key, text, value):
+def test_an_environment_variable_means_what_its_author_intended(key, text, value):
     done = check(**{f"SERF_AGENT_{key.upper()}": text})
     assert shown(done, "tags" if key == "tag_role" else key) == value
 
@@ -63,7 +63,7 @@ WARNED = {
 
 
 @pytest.mark.parametrize("key, text, warning", WARNED.values(), ids=WARNED.keys())
-def test_what_can_hardly_be_meant_is_a_warning(key, text, warning):
+def test_an_implausible_value_causes_a_warning(key, text, warning):
     name = f"SERF_AGENT_{key.upper()}"
     done = check(**{name: text})
     lines = [line for line in done.stdout.splitlines() if "Warning: " in line]
@@ -71,7 +71,7 @@ def test_what_can_hardly_be_meant_is_a_warning(key, text, warning):
     assert warning in lines[0] and f"; from: {name}" in lines[0], done
 
 
-def test_quotes_and_white_space_around_a_secret_are_no_part_of_it(cluster, tmp_path):
+def test_quotes_and_white_space_around_a_secret_are_ignored(cluster, tmp_path):
     (tmp_path / "keys").write_text(json.dumps([f" {KEY}"]), encoding="ascii")
     agent = cluster.prepare(OURS, "first", f"-rpc-addr=127.0.0.1:{(port := next_port())}",
                             f"-keyring-file={tmp_path}/keys")
@@ -99,19 +99,19 @@ def test_a_configuration_of_another_format_is_refused_as_such(text):
 
 
 @pytest.mark.parametrize("flag", ["-bind", "-advertise"])
-def test_an_interface_in_place_of_an_address_is_named_as_such(flag):
+def test_an_interface_name_given_as_an_address_is_recognized(flag):
     done = agents.run(OURS, "agent", "-check-config", f"{flag}=lo")
     assert done.returncode == 1
     assert f"Invalid {flag[1:]} address: lo is a network interface; set interface to it" in done.stdout
 
 
 @pytest.mark.parametrize("flags", [["-bind=127.0.0.1:0"], ["-bind=127.0.0.1:"]])
-def test_a_port_that_the_start_chooses_is_no_error_of_a_check(flags):
+def test_check_config_accepts_an_automatically_chosen_port(flags):
     done = agents.run(OURS, "agent", "-check-config", "-node=x", *flags)
     assert "==> The configuration is good" in done.stdout, done
 
 
-def test_an_empty_secret_in_quotes_is_none(tmp_path):
+def test_an_empty_secret_in_quotes_counts_as_unset(tmp_path):
     (tmp_path / "a.json").write_text(json.dumps({"rpc_auth": "token1", "encrypt_key": KEY}), encoding="ascii")
     done = check(f"-config-file={tmp_path}/a.json", SERF_AGENT_RPC_AUTH='""', SERF_AGENT_ENCRYPT_KEY="''")
     for key in ("rpc_auth", "encrypt_key"):
@@ -121,18 +121,18 @@ def test_an_empty_secret_in_quotes_is_none(tmp_path):
 @pytest.mark.parametrize("words, ignored", [(["-join=a.example", "b.example", "-node=x"], "b.example"),
                                             (["-rejoin", "true", "-node=x"], "true"),
                                             (["\u2013join=a.example"], "\u2013join=a.example"), (["", "-node=x"], "")])
-def test_an_argument_that_is_no_flag_is_a_warning(words, ignored):
+def test_a_stray_argument_causes_a_warning(words, ignored):
     assert f"Warning: '{ignored}' is no flag, so it is ignored with all that follows it" in check(*words).stdout
 
 
-def test_a_flag_and_its_value_in_one_argument_are_told_apart():
+def test_a_flag_and_its_value_in_one_argument_are_recognized():
     done = check("-tag role=web")
     assert done.returncode == 1
     assert "not defined: -tag role; write -tag and its value as two arguments" in done.stderr
 
 
 @pytest.mark.parametrize("flag", ["-bind='127.0.0.1'", '-log-level="debug"', '-profile="lan"', '-rpc-addr="127.0.0.1:7373"'])
-def test_quotes_that_no_shell_has_removed_are_no_part_of_a_word(flag):
+def test_literal_quotes_around_an_argument_are_ignored(flag):
     assert "==> The configuration is good" in check(flag).stdout
 
 
@@ -153,7 +153,7 @@ def test_a_file_s_path_may_be_in_quotes(tmp_path):
 
 
 @pytest.mark.parametrize("text, line", [('{"node_name": "a"},\n"bind": "::1"}', 1), ('{"node_name": "a"}\n\n{"bind": "::1"}', 3)])
-def test_text_behind_the_configuration_is_a_warning(tmp_path, text, line):
+def test_text_after_the_configuration_causes_a_warning(tmp_path, text, line):
     (tmp_path / "a.json").write_text(text, encoding="ascii")
     assert f"and is ignored: write one object, and remove a brace that is too many; from: {tmp_path}/a.json, line {line}\n" \
         in check(f"-config-file={tmp_path}/a.json").stdout
@@ -161,7 +161,7 @@ def test_text_behind_the_configuration_is_a_warning(tmp_path, text, line):
     assert "Warning" not in check(f"-config-file={tmp_path}/a.json").stdout
 
 
-def test_a_tag_in_quotes_that_no_shell_has_removed():
+def test_literal_quotes_around_a_tag_are_handled():
     assert f" {json.dumps(WEB)} " in check('-tag="role=web"', "-tag='dc=east'").stdout
 
 

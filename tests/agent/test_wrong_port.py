@@ -1,5 +1,5 @@
-"""An agent has a port for its cluster, one for commands and one for HTTP: who takes one for another is
-told which is for what."""
+"""An agent has a gossip port, an RPC port and an HTTP port. A client that picks the wrong one is told which is
+which."""
 
 import json
 import socket
@@ -21,7 +21,7 @@ def agent(cluster):
 
 @pytest.fixture
 def greeter():
-    """A service that says who it is, as SSH and mail servers do."""
+    """A service that sends a banner first, as SSH and mail servers do."""
     with socket.create_server((next_host(), 0)) as server:
         def serve():
             while True:
@@ -61,14 +61,14 @@ def test_a_variable_with_another_port_is_named(agent):
     assert "SERF_RPC_ADDR" in done.stderr
 
 
-def test_a_url_is_no_address(agent):
+def test_a_url_is_rejected_as_an_address(agent):
     for words in (["members", f"-rpc-addr=http://{agent.host}:7373"],
                   ["join", f"-rpc-addr={agent.rpc_address}", f"http://{agent.host}"]):
         done = run(OURS, *words)
         assert done.returncode == 1 and "leave out http://" in done.stdout
 
 
-def test_another_service_is_quoted(agent, greeter):
+def test_the_banner_of_another_service_is_quoted(agent, greeter):
     done = run(OURS, "members", f"-rpc-addr={greeter}")
     assert '"220 mail.example ESMTP"' in done.stderr and "7373" in done.stderr
     done = agent.run("join", greeter)
@@ -97,7 +97,7 @@ def test_a_browser_is_told_what_the_port_is_for(agent):
 
 
 @pytest.mark.parametrize("port", [7946, 7373, 7374])
-def test_a_client_of_tls_is_answered_immediately(agent, port):
+def test_a_tls_client_is_answered_immediately(agent, port):
     with socket.create_connection((agent.host, port), timeout=5) as client:
         client.sendall(bytes.fromhex("16030100050100000100"))
         assert client.recv(100).startswith(b"HTTP/1.1 400 ")
