@@ -7,7 +7,10 @@ import os
 import pytest
 
 import namespace
+import search_path
 from agents import OURS, SERF, Cluster
+
+search_path.add_sbin()
 
 
 @pytest.fixture(scope="session")

@@ -66,6 +66,18 @@ def test_each_replica_looks_like_a_pod(cluster):
     assert first[0].endswith("/boot"), "the agent itself is process 1"
 
 
+def test_partitions_work_without_sbin_in_the_path(cluster, monkeypatch):
+    """An ordinary user's PATH on Debian does not lead to nft."""
+    cluster.up("--replicas", "0")
+    if cluster.look()["mode"] != "namespaces":
+        pytest.skip("no network namespaces can be made here")
+    cluster.must("down")
+    monkeypatch.setenv("PATH", "/usr/local/bin:/usr/bin:/bin")
+    cluster.up("--replicas", "2")
+    assert cluster.look()["mode"] == "namespaces"
+    cluster.must("cut", cluster.replicas()[0])
+
+
 @pytest.mark.parametrize("mode", ["namespaces", "loopback"])
 def test_each_replica_is_healthy_over_http(cluster, mode):
     up = cluster.command("up", "--mode", mode, "--replicas", "2", "--binary", BINARY)

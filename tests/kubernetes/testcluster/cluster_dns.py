@@ -29,7 +29,7 @@ TYPE_A, TYPE_AAAA, TYPE_SRV = 1, 28, 33
 
 def dnsmasq():
     """The command, without its addresses."""
-    program = shutil.which("dnsmasq", path=f"{os.environ['PATH']}:/usr/sbin")
+    program = shutil.which("dnsmasq")
     if not program:
         pytest.skip("dnsmasq is not here: apt-get install dnsmasq-base")
     # It would change its groups, which a user's namespace forbids, unless it is debugged.

@@ -25,6 +25,7 @@ ROOT = Path(__file__).resolve().parents[3]
 sys.path[0:1] = [str(ROOT / "tests/kubernetes"), str(ROOT / "tests/support"), str(ROOT / "tools")]
 
 import namespace  # noqa: E402
+import search_path  # noqa: E402
 from agents import OURS, SERF  # noqa: E402
 from testcluster.cluster import KubeTestCluster  # noqa: E402
 from testcluster.flavors import FLAVORS  # noqa: E402
@@ -129,4 +130,5 @@ def main():
 
 
 if __name__ == "__main__":
+    search_path.add_sbin()
     sys.exit(main())
