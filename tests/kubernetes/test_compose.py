@@ -22,8 +22,8 @@ AGENT = "127.0.9.4"
 @pytest.fixture(scope="module")
 def balancer_root(tmp_path_factory):
     """In place of the image haproxy:lts, which a registry has: this machine's haproxy and the shell of ours."""
-    if not shutil.which("haproxy"):
-        pytest.skip("haproxy is not installed: tools/install-packages test")
+    if not shutil.which("haproxy") or not shutil.which("busybox"):
+        pytest.skip("haproxy or busybox is not installed: tools/install-packages test image")
     root = tmp_path_factory.mktemp("haproxy")
     program = shutil.which("haproxy")
     libraries = re.findall(r"(/\S+) \(0x", subprocess.run(["ldd", program], capture_output=True, text=True, check=True).stdout)

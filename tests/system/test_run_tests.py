@@ -1,4 +1,4 @@
-"""tools/run-tests, on a small tree of its own."""
+"""Tests of tools/run-tests, on a small source tree that takes no time to build."""
 
 import re
 import shutil
@@ -8,11 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from testrunner import schedule
+from testrunner import schedule, suites
+from testrunner.artifacts import ARTIFACTS
 from testrunner.tally import Tally
 
 TOOLS = Path(__file__).parents[2] / "tools"
-STANDS_STILL = """
+STALLS_ONCE = """
 import time
 
 tried = []
@@ -28,10 +29,10 @@ def test_when_the_process_got_no_cpu():
 
 @pytest.fixture
 def tree(tmp_path, monkeypatch):
-    """A tree that takes no time to build."""
     monkeypatch.delenv("TEST_ALL", raising=False)
     shutil.copytree(TOOLS / "testrunner", tmp_path / "tools/testrunner")
-    shutil.copy(TOOLS / "run-tests", tmp_path / "tools")
+    for name in ("run-tests", "search_path.py"):
+        shutil.copy(TOOLS / name, tmp_path / "tools")
     (tmp_path / "meson.build").write_text(
         "project('nothing')\ncustom_target(output: 'product', command: ['echo'], capture: true)\n")
     (tmp_path / "meson_options.txt").touch()
@@ -49,18 +50,18 @@ def run(tree, *stages):
                           check=False)
 
 
-def test_failures_are_shown_as_they_come_and_can_be_repeated_alone(tree):
+def test_failures_are_reported_at_once_and_can_be_rerun_alone(tree):
     write(tree, "test_one.py", "def test_good():\n    pass\n\ndef test_bad():\n    assert 1 == 2\n")
     done = run(tree, "suites")
     assert done.returncode == 1
     assert "FAILED tests/system/test_one.py: test_bad  " in done.stdout
     assert done.stdout.endswith("\n1 passed, 1 failed, 0 skipped\n")
-    assert "again, only what failed: tools/run-tests failed\n" in done.stdout
+    assert "to rerun only the failures: tools/run-tests failed\n" in done.stdout
     write(tree, "test_one.py", "def test_good():\n    pass\n\ndef test_bad():\n    pass\n")
     assert run(tree, "failed").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
 
 
-def test_nothing_is_forgiven_on_a_calm_machine(tree):
+def test_a_failure_is_not_retried_without_a_stall(tree):
     write(tree, "test_once.py", """
 from pathlib import Path
 
@@ -74,15 +75,21 @@ def test_fails_once():
     assert done.stdout.endswith("\n0 passed, 1 failed, 0 skipped\n") or "ran again" in done.stdout
 
 
-def test_a_test_runs_again_if_its_process_got_no_cpu(tree):
-    write(tree, "test_late.py", STANDS_STILL)
+def test_a_failure_during_a_stall_is_retried(tree):
+    write(tree, "test_late.py", STALLS_ONCE)
     done = run(tree, "suites")
     assert done.stdout.endswith("\n1 passed, 0 failed, 0 skipped\n"), done.stdout
     assert re.search(r"\nran again: tests/system/test_late\.py: test_when_the_process_got_no_cpu failed while the machine "
-                     r"stood still for [1-9]\.\d s\n", done.stdout), done.stdout
+                     r"stalled for [1-9]\.\d s\n", done.stdout), done.stdout
 
 
-def test_parts_of_a_file_have_each_of_its_tests_once(tree):
+def test_every_file_that_the_runner_treats_specially_exists():
+    listed = {*suites.WHOLE, *suites.NO_AGENTS, *suites.PLAIN_AGENTS, *suites.SLOW,
+              *(name for artifact in ARTIFACTS.values() for name in artifact.tests + artifact.users)}
+    assert not listed - {Path(path).name for path in suites.files()}
+
+
+def test_shards_run_each_test_exactly_once(tree):
     write(tree, "test_long.py", "import pytest\n\n@pytest.mark.parametrize('n', range(7))\ndef test_n(n):\n    pass\n")
     (tree / "tests/durations.json").write_text('{"tests/system/test_long.py": 225}')
     done = run(tree, "suites")
@@ -90,9 +97,9 @@ def test_parts_of_a_file_have_each_of_its_tests_once(tree):
     assert done.stdout.endswith("\n7 passed, 0 failed, 0 skipped\n")
 
 
-def test_the_time_that_is_left_shrinks_while_a_long_job_runs(monkeypatch):
+def test_the_remaining_time_shrinks_while_a_long_job_runs(monkeypatch):
     monkeypatch.setattr(schedule, "known_durations", lambda: {"long": 599})
-    jobs = schedule.Schedule([schedule.Job("long", Tally, works=True)], set())
+    jobs = schedule.Schedule([schedule.Job("long", Tally, cpu_bound=True)], set())
     assert jobs.seconds_left(1000) == 600
     jobs.started["long"] = 1000
     assert [jobs.seconds_left(now) for now in (1000, 1400, 2000)] == [600, 200, 0]
@@ -105,7 +112,7 @@ def test_the_rows_of_several_files_make_one_table(tree):
     assert "\n\n| head |\n| --- |\n| a |\n| b |\n\n" in run(tree, "suites").stdout
 
 
-def test_nothing_runs_that_needs_a_build_that_failed(tree):
+def test_a_failed_build_skips_the_jobs_that_depend_on_it(tree):
     write(tree, "test_one.py", "def test_good():\n    pass\n")
     (tree / "meson.build").write_text("project('nothing', 'c')\nerror('no')\n")
     done = run(tree, "suites")
@@ -113,7 +120,7 @@ def test_nothing_runs_that_needs_a_build_that_failed(tree):
     assert "skipped: tests/system/test_one.py: build failed\n" in done.stdout
 
 
-def test_the_builds_alone_succeed_without_a_test_and_no_other_stage_does(tree):
+def test_only_the_builds_stage_may_succeed_without_a_test(tree):
     assert run(tree, "builds").returncode == 0
     assert (tree / "build/product").exists() and (tree / "build-asan/build.ninja").exists()
     assert run(tree, "suites").returncode == 1
@@ -127,15 +134,48 @@ def test_tests_leave_no_bytecode_beside_their_source(tree, monkeypatch):
     assert list((tree / "build/pycache").rglob("test_one.*.pyc"))
 
 
-def test_one_line_says_what_lets_skipped_tests_run(tree):
-    write(tree, "test_chart.py", "import pytest\n\n@pytest.mark.parametrize('n', range(3))\ndef test_n(n):\n"
-                                 "    pytest.skip('helm is not here: tools/install-helm')\n")
-    write(tree, "test_none.py", "import pytest\n\ndef test_a():\n    pytest.skip('not possible here: no root')\n")
+def test_skipped_tests_are_reported_in_one_line_per_reason(tree):
+    for name in ("test_chart.py", "test_values.py"):
+        write(tree, name, "import pytest\n\n@pytest.mark.parametrize('n', ['a: b', 'c', 'd'])\ndef test_n(n):\n"
+                          "    pytest.skip('helm is missing')\n")
+    write(tree, "test_root.py", "import pytest\n\ndef test_a():\n    pytest.skip('it needs root')\n\n"
+                                "def test_b():\n    pass\n")
     done = run(tree, "suites")
-    assert "\nto run the skipped tests, type: tools/install-helm (3 of test_chart.py)\n" in done.stdout
+    assert done.returncode == 0
+    assert re.findall(r"(?m)^skipped: (.*)", done.stdout) == [
+        "6 tests in test_chart, test_values: helm is missing", "tests/system/test_root.py: test_a: it needs root"]
 
 
-def test_slow_tests_are_left_to_the_run_of_all(tree, monkeypatch):
+def add_tool(tree, name, script=""):
+    (tree / "tools" / name).write_text(f"#!/bin/sh\n{script}\n")
+    (tree / "tools" / name).chmod(0o755)
+
+
+@pytest.mark.parametrize("link_status", [0, 1])
+def test_the_default_run_always_builds_and_tests_the_release_but_no_other_artifact(tree, link_status):
+    add_tool(tree, "build-release", f"touch release-was-built; exit {link_status}")
+    for name in ("sim-digests", "run-fuzzers"):
+        add_tool(tree, name)
+    with open(tree / "meson.build", "a") as rules:
+        rules.write("test('unit', find_program('true'))\n"
+                    "configure_file(input: 'tools/sim-digests', output: 'serf-sim', copy: true)\n")
+    write(tree, "test_release.py", "import os\n\ndef test_it_runs():\n    os.remove('release-was-built')\n")
+    for name in ("test_packages.py", "test_compose.py", "test_real_cluster.py", "test_release_arm64.py"):
+        write(tree, name, "def test_belongs_to_test_all():\n    assert False\n")
+    for _ in range(2):  # The second run has no changed file.
+        done = run(tree)
+        assert done.returncode == link_status, done.stdout + done.stderr
+        assert re.findall(r"(?m)^failed: (.*)", done.stdout) == ["release"] * link_status
+        assert ("tests/system/test_release.py: 1 passed" in done.stdout) == (link_status == 0)
+
+
+def test_tests_find_programs_in_sbin_with_the_path_of_an_ordinary_user(tree, monkeypatch):
+    monkeypatch.setenv("PATH", "/usr/bin:/bin")
+    write(tree, "test_path.py", "import shutil\n\ndef test_chroot():\n    assert shutil.which('chroot')\n")
+    assert run(tree, "suites").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
+
+
+def test_slow_tests_run_only_in_test_all(tree, monkeypatch):
     write(tree, "test_two.py", "import pytest\n\ndef test_a():\n    pass\n\n"
                                "@pytest.mark.slow\ndef test_b():\n    pass\n")
     assert run(tree, "suites").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
@@ -144,6 +184,5 @@ def test_slow_tests_are_left_to_the_run_of_all(tree, monkeypatch):
 
 
 def test_a_stage_that_builds_nothing_ends_with_its_count(tree):
-    (tree / "tools/mutate").write_text("#!/bin/sh\n")
-    (tree / "tools/mutate").chmod(0o755)
+    add_tool(tree, "mutate")
     assert run(tree, "mutate").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")

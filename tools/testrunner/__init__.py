@@ -1,1 +1,1 @@
-"""What tools/run-tests is made of: stages, their jobs, and the schedule that runs jobs side by side."""
+"""The parts of tools/run-tests: the jobs of each stage, and the scheduler that runs them in parallel."""

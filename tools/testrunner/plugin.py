@@ -1,6 +1,6 @@
-"""A plugin of pytest for tests that run side by side: parts of long files, and tests without a CPU.
+"""A pytest plugin for parallel runs: it shards long files, and retries tests that failed during a stall.
 
-Tests of an earlier release run with it, too, so it needs nothing of the suites."""
+The tests of the last release also run with it, so it must not import anything from tests/."""
 
 import os
 import sys
@@ -12,14 +12,14 @@ from _pytest.runner import runtestprotocol
 from testrunner import stalls
 from testrunner.tally import ROOT
 
-# What the files of tests share is compiled once. Not beside its source, which tests and packages read meanwhile.
+# Shared test modules are compiled once. The bytecode stays out of the source tree, which other jobs read and copy.
 sys.pycache_prefix = os.path.join(ROOT, "build", "pycache")
 sys.dont_write_bytecode = False
 
 
-@pytest.hookimpl(trylast=True)  # type: ignore[misc] # after tests were left out
+@pytest.hookimpl(trylast=True)  # type: ignore[misc] # after other hooks have deselected tests
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """SHARD=2/5 runs every fifth test, from the second one on."""
+    """SHARD=2/5 runs every fifth test, starting with the second."""
     if shard := os.environ.get("SHARD"):
         number, count = map(int, shard.split("/"))
         items[:] = items[number - 1::count]
@@ -30,7 +30,7 @@ def pytest_sessionstart() -> None:
 
 
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool:
-    """A failure counts if the machine was there for the test; else the test runs again."""
+    """Runs a test, and runs it again if it failed while the machine stalled."""
     item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
     notes: list[tuple[str, object]] = []
     for tries in range(stalls.TRIES, 0, -1):
@@ -40,8 +40,8 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
         late = stalls.worst_since(began)
         if tries == 1 or late < stalls.STALLED_S or not any(report.failed for report in reports):
             break
-        notes.append(("repeated", f"failed while the machine stood still for {late:.1f} s"))
-        item._initrequest()  # type: ignore[attr-defined] # the fixtures are made anew
+        notes.append(("retried", f"failed while the machine stalled for {late:.1f} s"))
+        item._initrequest()  # type: ignore[attr-defined] # creates the fixtures again
     for report in reports:
         item.ihook.pytest_runtest_logreport(report=report)
     item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)

@@ -1,15 +1,15 @@
-"""Measures how late this process gets a CPU.
+"""Detects stalls: periods in which this process is not scheduled.
 
-An agent that gets it as late looks dead to the other members. So a test that failed meanwhile says nothing
-about the program, and runs again."""
+An agent that stalls for as long looks dead to the other members. A test that failed during a stall therefore says
+nothing about the program, and runs again."""
 
 import collections
 import threading
 import time
 
 STEP_S = 0.05
-NOTED_S = 0.05
-STALLED_S = 0.3  # of the 0.5 s in which a probe expects its answer
+NOTED_S = 0.05  # shorter delays are not recorded
+STALLED_S = 0.3  # most of the probe timeout, which is 0.5 s
 TRIES = 3
 
 _late: collections.deque[tuple[float, float]] = collections.deque(maxlen=10_000)  # (when, seconds)
@@ -29,5 +29,5 @@ def start() -> None:
 
 
 def worst_since(moment: float) -> float:
-    """The longest delay since then (time.monotonic()), in seconds."""
+    """Returns the longest delay, in seconds, since a value of time.monotonic()."""
     return max((late for when, late in list(_late) if when >= moment), default=0.0)

@@ -1,7 +1,7 @@
-"""The pytest suites as jobs: each file runs once, a long one in parts.
+"""Turns the pytest files into jobs: one per file, or one per shard of a long file.
 
-Agents run under the sanitizers where that is possible and tells something. Each process has a network of its
-own, so that tests side by side may use the same addresses."""
+Agents run under the sanitizers wherever that is possible and useful. Each job has its own network namespace, so
+parallel tests can use the same addresses."""
 
 import functools
 import glob
@@ -12,56 +12,57 @@ import xml.etree.ElementTree
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from testrunner.products import PRODUCTS
+from testrunner.artifacts import ARTIFACTS
 from testrunner.schedule import Job, known_durations
-from testrunner.tally import ALL, ROOT, Tally, run, say
+from testrunner.tally import ALL, ROOT, Tally, log, run
 from testrunner.unit import SANITIZED, SANITIZERS
 
 PYTEST = (sys.executable, "-m", "pytest")
-SUITES = ("tests/agent", "tests/faults", "tests/interop", "tests/kubernetes", "tests/lint", "tests/packaging",
-          "tests/situations", "tests/system")
 RESULTS = os.path.join(ROOT, "build", "test-results")
 FILE_TIMEOUT_S = 20 * 60
-PART_S = 75  # a file that takes longer runs in parts, side by side
-# Their tests share what is costly to make, or look at what the others of the file have seen.
+PART_S = 75  # A file that takes longer is split into shards of about this length.
+# These files are never sharded: their tests share an expensive fixture, or check what the others have covered.
 WHOLE = ("test_chart.py", "test_chart_values.py", "test_manifests.py", "test_packages.py", "test_real_cluster.py",
          *(("test_command_table.py",) if ALL else ()))
-# No agent of the project runs here, or only one from a package or an image.
-NO_AGENTS = ("test_chart.py", "test_image.py", "test_image_root.py", "test_library_install.py",
-             "test_linters.py", "test_manifests.py", "test_manuals.py", "test_packages.py",
-             "test_real_cluster.py", "test_release.py", "test_release_arm64.py", "test_source_rules.py",
-             "test_walkthrough.py")
-# A sanitizer would hinder them: they preload a library, or measure something.
+# These files run no agent, or only one from an artifact.
+NO_AGENTS = ("test_chart.py", "test_compose.py", "test_dependencies.py", "test_image.py", "test_image_root.py",
+             "test_library_install.py", "test_linters.py", "test_manifests.py", "test_manuals.py", "test_packages.py",
+             "test_real_cluster.py", "test_release.py", "test_release_arm64.py", "test_release_check.py",
+             "test_source_rules.py", "test_walkthrough.py")
+# These files cannot use sanitizers, because they preload a library or measure something.
 PLAIN_AGENTS = ("test_clock.py", "test_documents.py", "test_persistent_files.py", "test_key_rotation.py", "test_pods.py")
-# They mostly wait for the protocol, and lead the agent where other tests do under sanitizers.
-SLOW = ("test_testcluster.py", "test_cluster_isolation.py", "test_cluster_reaping.py", "test_cluster_node_failures.py", "test_cluster_restarts.py",
-        "test_cluster_rolling_update.py", "test_cluster_cold_start.py", "test_cluster_walkthrough.py", "test_crash.py",
-        "test_separate_clusters.py", "test_long_partition.py", "test_network.py", "test_new_address.py",
+# These files mostly wait for protocol timers, and other tests cover the same code under sanitizers.
+SLOW = ("test_testcluster.py", "test_cluster_isolation.py", "test_cluster_reaping.py", "test_cluster_node_failures.py",
+        "test_cluster_restarts.py", "test_cluster_rolling_update.py", "test_cluster_cold_start.py", "test_cluster_walkthrough.py",
+        "test_crash.py", "test_separate_clusters.py", "test_long_partition.py", "test_network.py", "test_new_address.py",
         "test_partition.py", "test_storm.py")
 
 
 def files(tree: str = ROOT) -> list[str]:
-    return [path for suite in SUITES for path in sorted(glob.glob(f"{suite}/test_*.py", root_dir=tree))]
+    return sorted(glob.glob("tests/*/test_*.py", root_dir=tree))
 
 
 def is_plain(path: str) -> bool:
-    """Beside Serf, an agent under sanitizers would be compared by its delays."""
+    """Whether a file runs without sanitizers. The situations compare timings with Serf, which sanitizers would skew."""
     return os.path.basename(path) in NO_AGENTS + PLAIN_AGENTS + SLOW or path.startswith("tests/situations/")
 
 
 def jobs(paths: Sequence[str], sanitized: bool | None = None, tree: str = ROOT) -> Iterator[Job]:
-    """Without `sanitized`, each file chooses its agents itself."""
+    """If `sanitized` is None, is_plain() decides for each file."""
     durations = known_durations()
     for path in paths:
         build = "build" if (is_plain(path) if sanitized is None else not sanitized) else SANITIZED
-        parts = 1 if os.path.basename(path) in WHOLE else max(1, round(durations.get(path, 0) / PART_S))
+        name = os.path.basename(path)
+        # A file of the last release may have moved since.
+        seconds = durations.get(path) or max((durations[key] for key in durations if key.endswith(f"/{name}")), default=0)
+        parts = 1 if name in WHOLE else max(1, round(seconds / PART_S))
         for part in range(1, parts + 1):
             yield job(path, build, part, parts, tree=tree)
 
 
 def job(path: str, build: str, part: int = 1, parts: int = 1, tests: Sequence[str] = (), tree: str = ROOT) -> Job:
-    """A file of the tests in `tree`, a part of it, or some of its tests (PATH::TEST)."""
-    needs = [name for name, product in PRODUCTS.items() if os.path.basename(path) in product.tests]
+    """Returns the job for a test file in `tree`, for one shard of it, or for some of its tests (PATH::TEST)."""
+    needs = [name for name, artifact in ARTIFACTS.items() if os.path.basename(path) in artifact.tests + artifact.users]
     shard = f"{part}/{parts}" if parts > 1 else ""
     return Job(f"{path} {shard}".rstrip(), partial(run_file, path, build, shard, tests, tree), after=(build, *needs),
                parts=parts)
@@ -69,7 +70,7 @@ def job(path: str, build: str, part: int = 1, parts: int = 1, tests: Sequence[st
 
 @functools.cache
 def own_network() -> list[str]:
-    """The words before a command that give it a network of its own; none if that is impossible here."""
+    """Returns the command prefix that creates a network namespace, or an empty list if none can be created."""
     shell = ["sh", "-c", 'ip link set lo up && exec "$0" "$@"']
     for launcher in (["unshare", "--net"], ["unshare", "--user", "--map-root-user", "--net"]):
         if run([*launcher, *shell, "true"]).returncode == 0:
@@ -90,40 +91,40 @@ def run_file(path: str, build: str, shard: str, tests: Sequence[str], tree: str)
                "-o", "junit_family=xunit1", f"--junitxml={stem}.xml", *([] if ALL or tests else ["-m", "not slow"]),
                *(tests or [path])]
     try:
-        result = run(command, environment, timeout=FILE_TIMEOUT_S, folder=tree)
+        result = run(command, environment, timeout=FILE_TIMEOUT_S, directory=tree)
         output, status = result.stdout, str(result.returncode)
-    except subprocess.TimeoutExpired as late:
-        output = (late.stdout or b"").decode(errors="replace")
-        status = f"no end after {FILE_TIMEOUT_S // 60} minutes"
+    except subprocess.TimeoutExpired as expired:
+        output = (expired.stdout or b"").decode(errors="replace")
+        status = f"a timeout after {FILE_TIMEOUT_S // 60} minutes"
     tally = Tally()
-    again = f"pytest {build} {path}"
+    rerun = f"pytest {build} {path}"
     if os.path.exists(f"{stem}.xml"):
-        read_junit(f"{stem}.xml", path, again, tally, output)
+        read_junit(f"{stem}.xml", path, rerun, tally, output)
     if status not in ("0", "1", "5") or status == "1" and not tally.failures:
-        tally.fail(f"{path}: pytest ended with {status}", again, output)
+        tally.fail(f"{path}: pytest exited with {status}", rerun, output)
     for report in sorted(glob.glob(f"{glob.escape(stem)}.[0-9]*")):
         with open(report, encoding="utf-8", errors="replace") as file:
-            tally.fail(f"{path}: a sanitizer's report", again, file.read())
+            tally.fail(f"{path}: sanitizer report", rerun, file.read())
     return tally
 
 
-def read_junit(report: str, path: str, again: str, tally: Tally, output: str) -> None:
-    """The output is kept with the first failure. Notes, such as measured times, are shown by `make test-all`."""
+def read_junit(report: str, path: str, rerun: str, tally: Tally, output: str) -> None:
+    """Only the first failure keeps the output. Only `make test-all` shows recorded properties, such as timings."""
     for case in xml.etree.ElementTree.parse(report).iter("testcase"):
         name = case.get("name", "")
         skipped = case.find("skipped")
         failed = next((found for kind in ("failure", "error") if (found := case.find(kind)) is not None), None)
         if failed is not None:
-            tally.fail(f"{path}: {name}", f"{again}::{name}", "" if tally.failures else output)
+            tally.fail(f"{path}: {name}", f"{rerun}::{name}", "" if tally.failures else output)
             tally.failures[-1].reason = " ".join(failed.get("message", "").split())
         elif skipped is not None:
             tally.skips.append((f"{path}: {name}", skipped.get("message") or "no reason given"))
         else:
             tally.passed += 1
         for note in case.iter("property"):
-            if note.get("name") == "repeated":
-                tally.repeated.append(f"{path}: {name} {note.get('value')}")
+            if note.get("name") == "retried":
+                tally.retried.append(f"{path}: {name} {note.get('value')}")
             elif note.get("name") == "table":
                 tally.tables.append(note.get("value", ""))
             elif ALL:
-                say(f"    {name}: {note.get('name')} {note.get('value')}")
+                log(f"    {name}: {note.get('name')} {note.get('value')}")

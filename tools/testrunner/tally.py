@@ -1,72 +1,77 @@
-"""Counts tests, and keeps the output of those that failed."""
+"""Counts test results and keeps the output of failures. It also has the helpers that all jobs use."""
 
 import os
-import re
 import subprocess
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 CPUS = os.cpu_count() or 1
-REMEDY = re.compile(r": ((?:tools/|make|apt-get )[^:]*)$")  # at the end of the reason why a test was skipped
-ALL = bool(os.environ.get("TEST_ALL"))  # tests that are marked as slow run, too
+ALL = bool(os.environ.get("TEST_ALL"))  # whether the tests that are marked `slow` also run
 
 
 @dataclass
 class Failure:
-    name: str    # as shown
-    again: str   # what `tools/run-tests failed` runs: a stage, "unit PROGRAM", "pytest BUILD PATH::TEST", "released PATH::TEST"
-    output: str  # empty where the failure before it has the same
-    reason: str  # a line
+    name: str
+    # What `tools/run-tests failed` runs: a stage, "unit BUILD PROGRAM", "pytest BUILD PATH::TEST" or
+    # "released PATH::TEST".
+    rerun: str
+    output: str  # empty if an earlier failure of the same job already has it
+    reason: str  # a one-line summary
 
 
 @dataclass
 class Tally:
     passed: int = 0
-    skips: list[tuple[str, str]] = field(default_factory=list)  # (test, reason)
+    skips: list[tuple[str, str]] = field(default_factory=list)  # ("FILE: TEST" or a job's name, reason)
     failures: list[Failure] = field(default_factory=list)
-    repeated: list[str] = field(default_factory=list)  # tests that ran again, with the reason
-    tables: list[str] = field(default_factory=list)  # in Markdown; those with the same head are parts of one
+    retried: list[str] = field(default_factory=list)  # tests that ran again, each with the reason
+    tables: list[str] = field(default_factory=list)  # Markdown tables that tests have reported
 
     def add(self, other: "Tally") -> None:
         self.passed += other.passed
         self.skips += other.skips
         self.failures += other.failures
-        self.repeated += other.repeated
+        self.retried += other.retried
         self.tables += other.tables
 
-    def fail(self, name: str, again: str, output: str) -> "Tally":
-        last = output.strip().rsplit("\n", 1)[-1]
-        self.failures.append(Failure(name, again, output, last))
+    def fail(self, name: str, rerun: str, output: str) -> "Tally":
+        last_line = output.strip().rsplit("\n", 1)[-1]
+        self.failures.append(Failure(name, rerun, output, last_line))
         return self
 
-    def left_out(self) -> str:
-        """The groups of tests that something would let run, which their reasons name at the end."""
+    def skipped_groups(self) -> list[str]:
+        """Returns one line per reason, with the number of tests that were skipped for it and their files."""
         groups: dict[str, list[str]] = {}
         for name, reason in self.skips:
-            if remedy := REMEDY.search(reason):
-                groups.setdefault(remedy[1], []).append(os.path.basename(name.split(": ")[0]))
-        return "; ".join(f"{remedy} ({len(names)} of {', '.join(sorted({*names}))})" for remedy, names in groups.items())
+            groups.setdefault(" ".join(reason.split()), []).append(name)
+        lines = []
+        for reason, names in sorted(groups.items()):
+            files = ", ".join(sorted({os.path.basename(name.rsplit(": ", 1)[0].split(".py: ")[0]).removesuffix(".py")
+                                      for name in names}))
+            lines.append(f"{names[0]}: {reason}" if len(names) == 1 else f"{len(names)} tests in {files}: {reason}")
+        return lines
 
-    def whole_tables(self) -> list[str]:
+    def merged_tables(self) -> list[str]:
+        """Joins the tables that have the same header."""
         rows: dict[str, list[str]] = {}
         for table in self.tables:
             lines = table.splitlines()
             rows.setdefault("\n".join(lines[:2]), []).extend(lines[2:])
-        return ["\n".join([head, *sorted(below)]) for head, below in rows.items()]
+        return ["\n".join([header, *sorted(body)]) for header, body in rows.items()]
 
     def __str__(self) -> str:
         return f"{self.passed} passed, {len(self.failures)} failed, {len(self.skips)} skipped"
 
 
-def say(text: str) -> None:
+def log(text: str) -> None:
     print(text, flush=True)
 
 
 def run(command: Sequence[str], environment: Mapping[str, str] | None = None,
-        timeout: float | None = None, folder: str = ROOT) -> subprocess.CompletedProcess[str]:
-    """The output has both streams."""
-    return subprocess.run(command, cwd=folder,
+        timeout: float | None = None, directory: str = ROOT) -> subprocess.CompletedProcess[str]:
+    """Runs a command without input. The result's stdout also has its stderr."""
+    return subprocess.run(command, cwd=directory,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                           errors="replace", check=False, timeout=timeout,
                           env={**os.environ, **(environment or {})})

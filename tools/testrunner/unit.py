@@ -1,4 +1,4 @@
-"""Builds with Meson, and counts the tests inside its test programs."""
+"""Builds with Meson, runs the unit test programs, and counts the tests inside them."""
 
 import json
 import os
@@ -12,54 +12,53 @@ from testrunner.tally import ROOT, Tally, run
 
 MESON = shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
 SANITIZED = "build-asan"
-# Under sanitizers, little optimization halves the time of the compiler. Their reports need lines, but no variables.
+# With sanitizers, -O1 halves the compile time. Their reports need line numbers but no variables, hence -g1.
 OPTIONS = {"build": ("-Dwerror=true",),
            SANITIZED: ("-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=1", "-Dc_args=-g1")}
 SANITIZERS = {
     "ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0:halt_on_error=1",
     "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
 }
-PATIENCE = "10"  # times the limit of each program, since the machine has other work
+TIMEOUT_MULTIPLIER = "10"  # Other jobs run at the same time.
 
 
-def build(folder: str, *targets: str) -> Tally:
-    """Counts nothing unless it fails."""
-    if not os.path.exists(os.path.join(ROOT, folder, "build.ninja")):
-        result = run([MESON, "setup", folder, *OPTIONS[folder]])
+def build(directory: str, *targets: str) -> Tally:
+    """Configures and builds a build directory. It counts as a test only if it fails."""
+    if not os.path.exists(os.path.join(ROOT, directory, "build.ninja")):
+        result = run([MESON, "setup", directory, *OPTIONS[directory]])
         if result.returncode != 0:
-            return Tally().fail(f"{folder}: the configuration", "build", result.stdout)
-    result = run(["ninja", "-C", folder, *targets])
-    return Tally() if result.returncode == 0 else Tally().fail(f"{folder}: the build", "build", result.stdout)
+            return Tally().fail(f"{directory}: the configuration", "build", result.stdout)
+    result = run(["ninja", "-C", directory, *targets])
+    return Tally() if result.returncode == 0 else Tally().fail(f"{directory}: the build", "build", result.stdout)
 
 
-def unit_tests(folder: str, only: Sequence[str] = ()) -> Tally:
-    """Those that are built there, or the named programs. Programs that fail run again if this process got its
-    CPU late meanwhile."""
+def unit_tests(directory: str, only: Sequence[str] = ()) -> Tally:
+    """Runs all test programs of a build, or the named ones. Those that fail during a stall run again."""
     tallies: dict[str, Tally] = {}
-    repeated: list[str] = []
+    retried: list[str] = []
     for tries in range(stalls.TRIES, 0, -1):
         began = time.monotonic()
-        programs, output = run_programs(folder, only)
+        programs, output = run_programs(directory, only)
         if not programs:
-            return Tally().fail(f"{folder}: no unit test ran", "unit", output)
-        tallies.update({program["name"]: read_program(folder, program) for program in programs})
+            return Tally().fail(f"{directory}: no unit test ran", "unit", output)
+        tallies.update({program["name"]: read_program(directory, program) for program in programs})
         only = [name.split()[-1] for name, tally in tallies.items() if tally.failures]
         late = stalls.worst_since(began)
         if not only or late < stalls.STALLED_S or tries == 1:
             break
-        repeated += [f"{folder}: {name} failed while the machine stood still for {late:.1f} s" for name in only]
-    total = Tally(repeated=repeated)
+        retried += [f"{directory}: {name} failed while the machine stalled for {late:.1f} s" for name in only]
+    total = Tally(retried=retried)
     for tally in tallies.values():
         total.add(tally)
     return total
 
 
-def run_programs(folder: str, only: Sequence[str]) -> tuple[list[dict[str, str]], str]:
-    """What Meson's log says about each program, and what Meson printed."""
-    log = os.path.join(ROOT, folder, "meson-logs", "testlog.json")
+def run_programs(directory: str, only: Sequence[str]) -> tuple[list[dict[str, str]], str]:
+    """Returns the entry of each program in Meson's log, and Meson's output."""
+    log = os.path.join(ROOT, directory, "meson-logs", "testlog.json")
     if os.path.exists(log):
         os.unlink(log)
-    result = run([MESON, "test", "-C", folder, "--no-rebuild", "--timeout-multiplier", PATIENCE, *only],
+    result = run([MESON, "test", "-C", directory, "--no-rebuild", "--timeout-multiplier", TIMEOUT_MULTIPLIER, *only],
                  {**SANITIZERS, "CMOCKA_MESSAGE_OUTPUT": "TAP"})
     try:
         with open(log, encoding="utf-8") as lines:
@@ -68,21 +67,20 @@ def run_programs(folder: str, only: Sequence[str]) -> tuple[list[dict[str, str]]
         return [], result.stdout
 
 
-def read_program(folder: str, program: dict[str, str]) -> Tally:
-    """Counts the tests inside one test program by their TAP lines; the program is one test where
-    there are none."""
-    name, again = f"{folder}: {program['name']}", f"unit {folder} {program['name'].split()[-1]}"
+def read_program(directory: str, program: dict[str, str]) -> Tally:
+    """Counts the tests in one program by its TAP output. A program without TAP output counts as one test."""
+    name, rerun = f"{directory}: {program['name']}", f"unit {directory} {program['name'].split()[-1]}"
     output = program.get("stdout", "") + program.get("stderr", "")
     tally = Tally()
     planned = None
     for line in output.splitlines():
         match = re.match(r"(not )?ok (?:\d+ )?-? ?(.*)$", line)
         if match and (skip := re.search(r"#\s*SKIP\s*(.*)$", line, re.IGNORECASE)):
-            title = match[2].split("#")[0].strip()  # cmocka puts it behind the word instead
+            title = match[2].split("#")[0].strip()  # cmocka puts the test's name after SKIP instead
             tally.skips.append((f"{name}: {title or skip[1].strip()}",
-                                skip[1].strip() if title else "its precondition does not hold"))
+                                skip[1].strip() if title else "a precondition, such as running as root, does not hold"))
         elif match and match[1]:
-            tally.fail(f"{name}: {match[2]}", again, output)
+            tally.fail(f"{name}: {match[2]}", rerun, output)
         elif match:
             tally.passed += 1
         elif plan := re.match(r"1\.\.(\d+)", line):
@@ -92,7 +90,7 @@ def read_program(folder: str, program: dict[str, str]) -> Tally:
     if program["result"] == "SKIP":
         tally.skips.append((name, output.strip().splitlines()[-1] if output.strip() else "skipped"))
     elif not good and not tally.failures or planned is not None and seen < planned:
-        tally.fail(f"{name} ended with {program['result']} ({program.get('returncode')})", again, output)
+        tally.fail(f"{name} exited with {program['result']} ({program.get('returncode')})", rerun, output)
     elif good and planned is None and not seen:
         tally.passed += 1
     return tally

@@ -1,0 +1,87 @@
+"""Tests of tools/release-check, on a small repository whose only commit is the last release."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+NOTES = """# Install
+
+An old sentence.
+
+## Upgrade notes
+
+### 1.1.0
+
+- The exit status is now 0
+  after an interrupt.
+
+### 1.0.0
+
+- An older change.
+"""
+
+
+def write(tree, files):
+    for name, text in files.items():
+        (tree / name).parent.mkdir(parents=True, exist_ok=True)
+        (tree / name).write_text(text, "utf-8")
+
+
+@pytest.fixture
+def check(tmp_path):
+    """Returns a function that runs the tool with an accepted difference and with changed files."""
+    def git(*arguments):
+        return subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.invalid", "-c", "commit.gpgsign=no",
+                               *arguments], cwd=tmp_path, capture_output=True, text=True, check=True).stdout.strip()
+    write(tmp_path, {"meson.build": "  version: '1.0.0',\n", "src/agent/config/config.c": '    KEY("old", 1),\n'})
+    git("init")
+    git("add", ".")
+    git("commit", "--message", "Release")
+    shutil.copytree(ROOT / "tools/testrunner", tmp_path / "tools/testrunner")
+    shutil.copy(ROOT / "tools/release-check", tmp_path / "tools")
+    write(tmp_path, {"meson.build": "  version: '1.1.0',\n", "debian/changelog": "cserf (1.1.0) unstable\n",
+                     "docs/install.md": NOTES, "debian/libcserf0.symbols": ""})
+
+    def run(difference="", files=None):
+        write(tmp_path, {"tests/accepted_differences.txt": f"release {git('rev-parse', 'HEAD')}\n{difference}\n",
+                         **(files or {})})
+        return subprocess.run([tmp_path / "tools/release-check"], capture_output=True, text=True, check=False)
+    return run
+
+
+@pytest.mark.parametrize("kind", ["correction", "security"])
+def test_a_difference_that_quotes_the_upgrade_notes_is_accepted(check, kind):
+    done = check(f"tests/a/test_b.py::test_c[d e]  {kind}: is now 0 after an interrupt")
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("reason, problem", [
+    ("correction: nobody was told", "do not say 'nobody was told'"),
+    ("correction: An older change", "upgrade notes for 1.1.0 do not say"),
+    ("correction: An old sentence", "upgrade notes for 1.1.0 do not say"),
+    ("nicer: The exit status is now 0", "any other difference is a bug"),
+    ("correction: ", "any other difference is a bug"),
+    ("", "any other difference is a bug")])
+def test_any_other_difference_is_rejected(check, reason, problem):
+    done = check(f"tests/a/test_b.py::test_c  {reason}")
+    assert done.returncode == 1 and problem in done.stderr
+
+
+@pytest.mark.parametrize("files, problem", [
+    ({"meson.build": "  version: '1.0.0',\n"}, "the last release is 1.0.0; raise it"),
+    ({"Containerfile": "# cserf:1.0.0\n"}, "Containerfile has a different version"),
+    ({"src/agent/config/keys.c": '    KEY("new", 1),\n'}, "does not say that 1.0.0 rejects new"),
+    ({"include/cserf/member.h": "int cserf_new(void);\n"}, "symbols is missing cserf_new")])
+def test_an_unfinished_release_is_reported(check, files, problem):
+    done = check(files=files)
+    assert done.returncode == 1 and problem in done.stderr
+
+
+def test_this_tree_passes():
+    done = subprocess.run([ROOT / "tools/release-check"], capture_output=True, text=True, check=False)
+    if "this clone does not have the last release" in done.stderr:
+        pytest.skip(done.stderr)
+    assert done.returncode == 0, done.stderr
