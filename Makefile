@@ -1,133 +1,155 @@
-# The front door. The build itself is Meson's (meson.build); everything here is one short command.
+# The entry point for everything. Meson does the build (meson.build) and tools/ does the rest, so each
+# target is a few short commands. `make help` prints the "##" comments under the "##@" headings.
 .DEFAULT_GOAL := build
-.PHONY: build install deb up scale logs members demo down check test test-all test-asan sim-search bed-search fuzz soak bench \
-    mutate release image manifests chart format lint clean help
+.PHONY: help build check test up demo down install clean scale members logs release deb image manifests chart \
+    format lint test-asan test-all release-check bench fuzz soak sim-search bed-search mutate proof
 
-# Debian's own come first: another Python in the PATH lacks the modules.
+# Debian's programs come first, because another Python in the PATH would lack the modules.
 MESON := $(or $(wildcard /usr/bin/meson),meson)
 PYTHON := $(or $(wildcard /usr/bin/python3),python3)
 N ?= 5
 T ?= 60
 ARCH ?= native
 c_files = $(shell git ls-files '*.c' '*.h')
+search_seconds = $(if $(filter command line,$(origin T)),$(T),600)
+test_packages = build cluster test fuzz lint
 
-help: ## this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' Makefile
+# When root works in another user's checkout, as in `sudo make image`, that user gets the new files.
+ifeq ($(shell [ "$$(id -u)" -eq 0 ] && [ "$$(stat -c %u .)" -ne 0 ] && echo yes),yes)
+SHELL := tools/restore-owner
+.SHELLFLAGS := /bin/sh -c
+endif
 
-build: ## the binary for development, build/serf (also plain `make`)
+##@ Everyday
+
+build: ## build the development binary, build/serf (the default target)
 	@tools/install-packages build
-	@mkdir -p build 2>/dev/null && test -w build || { echo "make: build/ can't be written here;" \
+	@mkdir -p build 2>/dev/null && test -w build || { echo "make: cannot write to build/;" \
 	    "copy the source, or run: meson setup DIRECTORY && ninja -C DIRECTORY product" >&2; exit 1; }
 	@grep -qs '"source": "$(CURDIR)"' build/meson-info/meson-info.json || \
 	    $(MESON) setup $(if $(wildcard build/build.ninja),--wipe) build
 	@ninja -C build product
 
-install: build ## install below PREFIX (/usr/local), staged in DESTDIR
-	@PREFIX="$(PREFIX)" SYSCONFDIR="$(SYSCONFDIR)" DESTDIR="$(DESTDIR)" tools/install-built
+check: ## quick tests that need no privileges: unit tests and simulations
+	@tools/install-packages build
+	@$(PYTHON) tools/run-tests unit sim
 
-deb: ## the Debian packages, in dist/
-	@tools/install-packages build package
-	@tools/build-deb
+test: ## the tests that CI runs, in about 15 minutes; installs what they need
+	@tools/install-packages $(test_packages)
+	@tools/install-kubernetes-tools --optional
+	@$(PYTHON) tools/run-tests
 
-up: ## a local cluster of five replicas behind one service address
-	@tools/install-packages cluster
+up: ## start a local cluster of five replicas behind one service address
+	@tools/install-packages build cluster
 	@$(MAKE) --no-print-directory build
 	@tools/cluster up
 
-scale: ## grow or shrink the local cluster: make scale N=8
-	@tools/cluster scale $(N)
-
-logs: ## the replicas' logs (followed when on a terminal)
-	@tools/cluster logs
-
-members: ## the members, as a replica sees them
-	@tools/cluster members
-
-demo: ## a tour on the local cluster: a member joins, an event, a crash, a partition
-	@tools/install-packages cluster
+demo: ## tour the local cluster: a join, an event, a crash and a network partition
+	@tools/install-packages build cluster
 	@$(MAKE) --no-print-directory build
 	@tools/cluster demo
 
 down: ## stop the local cluster
 	@tools/cluster down
 
-check: ## the tests that need no cluster and no root: about a minute
-	@tools/install-packages build
-	@$(PYTHON) tools/run-tests unit sim
+install: build ## install under PREFIX (/usr/local), staged in DESTDIR
+	@PREFIX="$(PREFIX)" SYSCONFDIR="$(SYSCONFDIR)" DESTDIR="$(DESTDIR)" tools/install-built
 
-test: ## the tests, under sanitizers, in a quarter of an hour; ends with a count
-	@tools/install-packages build package cluster test fuzz
-	@$(PYTHON) tools/run-tests
+clean: ## stop the local cluster and remove everything that was built
+	@if command -v python3 >/dev/null; then tools/cluster down; fi
+	@rm -rf build build-asan build-tsan build-fuzz build-release build-release-* build-deb dist
 
-test-all: ## everything there is, in up to 90 minutes: also packages, images, a real Kubernetes, the last release
-	@tools/install-packages build package cluster test fuzz lint container cross
-	@tools/install-kubernetes-tools
-	@tools/install-kubernetes
-	@TEST_ALL=1 $(PYTHON) tools/run-tests all
+help: ## show this list
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", headings++ ? "\n" : "", substr($$0, 5) } \
+	    /^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
 
-test-asan: ## only the unit tests under AddressSanitizer and UndefinedBehaviorSanitizer
-	@tools/install-packages build cluster
-	@$(PYTHON) tools/run-tests asan
+##@ Local cluster
 
-sim-search: ## simulate random scenarios for T seconds, 600 by default: make sim-search T=3600
-	@$(MAKE) --no-print-directory build
-	@build/serf-sim --seed $$(date +%s) --search $(if $(filter command line,$(origin T)),$(T),600)s --jobs $$(nproc)
+scale: ## change the number of replicas: make scale N=8
+	@tools/cluster scale $(N)
 
-bed-search: ## start 5 and 20 pods at once on the test bed, N times a flavour: make bed-search N=50
-	@tools/install-packages build cluster test
-	@$(MAKE) --no-print-directory build
-	@tests/kubernetes/testcluster/search.py --starts $(N)
+members: ## list the members, as one replica sees them
+	@tools/cluster members
 
-fuzz: ## each fuzzer for T seconds: make fuzz T=3600
-	@tools/install-packages build fuzz
-	@tools/run-fuzzers $(T)
+logs: ## print the logs of all replicas, and follow them on a terminal
+	@tools/cluster logs
 
-mutate: ## break a room in one place at a time, and list what no test notices: make mutate ROOM=swim T=600
-	@tools/install-packages build
-	@tools/mutate --seconds $(if $(filter command line,$(origin T)),$(T),600) --seed $(or $(SEED),1) $(or $(ROOM),swim)
+##@ Release artifacts
 
-.PHONY: proof
-proof: ## measure the failure detector again, and write the tables of its pages: make proof ONLY=--scale
-	@$(MAKE) --no-print-directory build
-	@for page in $$(grep -l -e '<!-- build/serf-sim.*$(ONLY)' docs/failure-detection.md bench/failure-detection.md); do \
-	    tools/write-tables $$page $(or $(ONLY),build/) || exit 1; done
-
-.PHONY: release-check
-release-check: ## what has to change since the last release; then its tests, with today's program
-	@tools/release-check
-	@$(PYTHON) tools/run-tests released
-
-soak: ## random clients, reloads, crashes and key changes for T seconds: make soak T=3600 SEED=7
-	@tools/install-packages build cluster test
-	@SOAK_SECONDS=$(or $(T),60) SOAK_SEED=$(or $(SEED),$$(date +%s)) $(PYTHON) tools/run-tests soak
-
-bench: ## measure against the reference, 20 minutes at most: make bench ROW=packets QUICK=1
-	@tools/install-packages build cluster test
-	@bench/run $(if $(QUICK),--quick) $(if $(OUTPUT),--output $(OUTPUT)) $(ROW)
-
-release: ## the static, stripped binary, dist/serf; dist/serf-arm64 with ARCH=arm64
+release: ## the static, stripped binary, dist/serf; cross-compile with ARCH=arm64 or ARCH=armhf
 	@tools/install-packages build $(if $(filter-out native,$(ARCH)),cross)
 	@tools/build-release $(ARCH)
 
-image: ## the container images, by podman without a registry; as root; also ARCH=arm64
+deb: ## the Debian packages, in dist/
+	@tools/install-packages build package
+	@tools/build-deb
+
+image: ## the container images, built by podman without a registry; needs root; also ARCH=arm64
 	@tools/install-packages container
 	@tools/build-image $(ARCH)
 
 manifests: ## dist/serf.yaml for `kubectl apply -f`: make manifests IMAGE=registry.example/cserf:1.0
-	@command -v kubectl >/dev/null || tools/install-kubernetes-tools
+	@command -v kubectl >/dev/null || tools/install-kubernetes-tools kubectl
 	@tools/build-manifests manifests "$(or $(IMAGE),cserf)" "$(OVERLAY)"
 
-chart: ## the Helm chart, packed, in dist/; also with IMAGE=
+chart: ## the packaged Helm chart, in dist/; also takes IMAGE=
 	@tools/build-manifests chart "$(or $(IMAGE),cserf)"
 
-format: ## lay out the C files with clang-format
+##@ Development
+
+format: ## format the C files with clang-format
 	@tools/install-packages lint
 	@clang-format -i $(c_files)
 
-lint: build ## formatting, the usual linters and the project's own rules
-	@tools/install-packages lint test
+lint: build ## check formatting, run the linters and check the project's own rules
+	@tools/install-packages lint
 	@$(PYTHON) -m pytest -q tests/lint/test_source_rules.py tests/lint/test_linters.py
 
-clean: ## stop the cluster and remove what was built
-	@if command -v python3 >/dev/null; then tools/cluster down; fi
-	@rm -rf build build-asan build-fuzz build-release build-release-arm64 build-deb dist
+test-asan: ## the unit tests under AddressSanitizer and UndefinedBehaviorSanitizer
+	@tools/install-packages build cluster
+	@$(PYTHON) tools/run-tests asan
+
+test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; up to 90 minutes
+	@tools/install-packages $(test_packages) package package-test image container cross
+	@tools/install-kubernetes-tools --optional
+	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."
+	@TEST_ALL=1 $(PYTHON) tools/run-tests all
+
+release-check: ## check versions and upgrade notes, then run the last release's tests on this build
+	@tools/install-packages build cluster test
+	@tools/release-check
+	@tools/install-kubernetes-tools --optional
+	@$(PYTHON) tools/run-tests released
+
+bench: ## benchmark against HashiCorp Serf, 20 minutes at most: make bench ROW=packets QUICK=1
+	@tools/install-packages build cluster bench
+	@bench/run $(if $(QUICK),--quick) $(if $(OUTPUT),--output $(OUTPUT)) $(ROW)
+
+##@ Long-running searches for bugs
+
+fuzz: ## run each fuzzer for T seconds: make fuzz T=3600
+	@tools/install-packages build fuzz
+	@tools/run-fuzzers $(T)
+
+soak: ## random clients, reloads, crashes and key changes for T seconds: make soak T=3600 SEED=7
+	@tools/install-packages build cluster bench
+	@SOAK_SECONDS=$(or $(T),60) SOAK_SEED=$(or $(SEED),$$(date +%s)) $(PYTHON) tools/run-tests soak
+
+sim-search: ## simulate random scenarios for T seconds (600): make sim-search T=3600
+	@$(MAKE) --no-print-directory build
+	@build/serf-sim --seed $$(date +%s) --search $(search_seconds)s --jobs $$(nproc)
+
+bed-search: ## start 5 and 20 pods at once, N times per discovery method: make bed-search N=50
+	@tools/install-packages build cluster test
+	@$(MAKE) --no-print-directory build
+	@tests/kubernetes/testcluster/search.py --starts $(N)
+
+# ROOM is the released name of MODULE.
+mutate: ## list mutations of a module that no test detects: make mutate MODULE=swim T=600
+	@tools/install-packages build cluster
+	@tools/mutate --seconds $(search_seconds) --seed $(or $(SEED),1) $(or $(MODULE),$(ROOM),swim)
+
+proof: ## measure the failure detector and rewrite its tables in the docs: make proof ONLY=--scale
+	@$(MAKE) --no-print-directory build
+	@for page in $$(grep -l -e '<!-- build/serf-sim.*$(ONLY)' docs/failure-detection.md bench/failure-detection.md); do \
+	    tools/write-tables $$page $(or $(ONLY),build/) || exit 1; done

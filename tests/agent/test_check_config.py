@@ -1,7 +1,6 @@
 """-check-config performs the steps of a real start, so it reports the same errors, but it has no side effects."""
 
 import json
-import os
 import re
 import socket
 import subprocess
@@ -10,6 +9,7 @@ import pytest
 
 import agents
 from agents import OURS, next_host
+from namespace import NEEDS_ROOT, can_switch_user
 
 KEY = "MDEyMzQ1Njc4OWFiY2RlZg=="
 
@@ -166,7 +166,7 @@ def test_the_container_s_entry_point_runs_other_commands(tmp_path, words):
     assert "Agent Protocol: 5" in done.stdout and "starting args" not in done.stdout
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
+@pytest.mark.skipif(not can_switch_user(), reason=NEEDS_ROOT)
 @pytest.mark.parametrize("flag", ["-bind={host}:80", "-http-addr={host}:80", "-snapshot={dir}/s", "-rpc-addr=unix:{dir}/s"])
 def test_check_config_detects_missing_permissions(tmp_path, flag):
     host = next_host()

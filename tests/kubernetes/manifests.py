@@ -18,11 +18,21 @@ TOOLS = REPOSITORY / "build/kubernetes-tools"
 NODE = shutil.which("node", path=f"{TOOLS}/node/bin:{os.environ['PATH']}")
 CHECK = Path(__file__).with_name("check_manifests.mjs")
 TOOL_SECONDS = 150
+MISSING = {
+    "kubectl": "the manifest tests need kubectl 1.27 or later; install it or micromamba, then run make test again",
+    "helm": "the chart tests need helm, which Debian does not package; install it or micromamba, then run make test again",
+    "promtool": "the alert tests need promtool; run: tools/install-kubernetes-tools promtool",
+    "schemas": "the Kubernetes schemas are not installed; run: tools/install-kubernetes-tools schemas",
+}
 
 
-def require_tools():
-    if not os.access(TOOLS / "bin/kubectl", os.X_OK) or not NODE:
-        pytest.skip("kubectl, helm and the schemas are not here: tools/install-kubernetes-tools")
+def require_tools(*names):
+    """Skips the test unless these tools of tools/install-kubernetes-tools are installed.
+
+    tool() and problems() call this themselves, so a test only needs it for a tool that it runs in another way."""
+    for name in names or ["kubectl"]:
+        if not (NODE and (TOOLS / "node_modules").is_dir() if name == "schemas" else os.access(TOOLS / "bin" / name, os.X_OK)):
+            pytest.skip(MISSING[name])
 
 
 def unpack(commit, directory, *paths):
@@ -57,6 +67,7 @@ def checker():
 
 def problems(objects):
     """What the published schemas, and the check for unknown fields, have against the objects."""
+    require_tools("schemas")
     print(json.dumps(objects), file=checker().stdin, flush=True)
     assert select.select([checker().stdout], [], [], TOOL_SECONDS)[0], f"{CHECK.name} is silent for {TOOL_SECONDS} s"
     answer = checker().stdout.readline()
@@ -65,6 +76,7 @@ def problems(objects):
 
 
 def tool(name, *words, **more):
+    require_tools(os.path.basename(name))
     return subprocess.run([str(TOOLS / "bin" / name), *map(str, words)], capture_output=True,
                           text=True, timeout=TOOL_SECONDS, check=False, stdin=subprocess.DEVNULL,
                           cwd=REPOSITORY, **more)

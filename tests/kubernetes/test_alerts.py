@@ -1,7 +1,6 @@
 """The alerts, as Prometheus's own promtool evaluates them over made-up series of time."""
 
 import json
-import os
 import subprocess
 
 import pytest
@@ -23,10 +22,8 @@ def series(name, value, pod, family, **labels):
 
 def alerts_at_the_end(tmp_path, inputs, name, expected):
     """promtool's complaint when the alert's labels are not the expected ones; else nothing."""
-    require_tools()
+    require_tools("promtool")
     promtool = TOOLS / "bin/promtool"
-    if not os.access(promtool, os.X_OK):
-        pytest.skip("promtool is not here: tools/install-kubernetes-tools")
     path = tmp_path / "alerts.json"
     path.write_text(json.dumps({
         "rule_files": [str(RULES)], "evaluation_interval": "1m",

@@ -161,7 +161,8 @@ def test_what_can_t_be_meant_is_refused_with_its_name(words, reason):
 # --- both versions of helm ---
 
 OLDER = "../older/bin/helm"
-needs_older = pytest.mark.skipif(not (TOOLS / "bin" / OLDER).exists(), reason="only one version of helm is here")
+needs_older = pytest.mark.skipif(not (TOOLS / "bin" / OLDER).exists(),
+                                 reason="the comparison of helm 3 and 4 needs micromamba, which installs both")
 
 
 @needs_older

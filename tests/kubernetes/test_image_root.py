@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from agents import REPOSITORY, wait_until
+from namespace import NEEDS_ROOT, can_switch_user
 
 APPLETS = (REPOSITORY / "image/applets").read_text("utf-8").split()
 
@@ -37,8 +38,8 @@ def default_root(layers):
 
 def inside(root, *words):
     """The command that runs words in that root, as the container's engine would."""
-    if os.geteuid() != 0:
-        pytest.skip("chroot needs root")
+    if not can_switch_user():
+        pytest.skip(NEEDS_ROOT)
     command = ["unshare", "--pid", "--fork", "--kill-child", "chroot", "--userspec=7946:7946",
                str(root), *words]
     probe = [*command[:command.index(str(root)) + 1], "/app/serf", "version"]

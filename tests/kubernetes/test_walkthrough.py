@@ -46,6 +46,8 @@ def directory(tmp_path_factory):
 @pytest.mark.parametrize("command", filter(WITHOUT_CLUSTER.match, COMMANDS))
 def test_a_command_that_needs_no_cluster_works(directory, command):
     """Of an agent that would run on, the configuration is checked."""
+    if "helm " in command:
+        require_tools("helm")
     if command.startswith("serf agent ") and "-check-config" not in command:
         command += " -check-config"
     path = f"{directory}/programs:{TOOLS}/bin:{os.environ['PATH']}"

@@ -15,6 +15,7 @@ import sys
 import pytest
 
 from agents import wait_until
+from namespace import can_switch_user
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 TAR = os.path.join(ROOT, "build", "debian-root.tar")
@@ -60,7 +61,7 @@ def contents(path):
 def test_lintian_has_neither_errors_nor_warnings():
     package("cserf")
     if not shutil.which("lintian"):
-        pytest.skip("lintian is not installed: tools/install-packages test")
+        pytest.skip("lintian is not installed: tools/install-packages package-test")
     as_root = ["--allow-root"] if os.geteuid() == 0 else []
     result = subprocess.run(["lintian", *as_root, "--fail-on", "error,warning", *packages()],
                             capture_output=True, text=True, check=False)
@@ -276,7 +277,7 @@ class UnitProcess:
 def unpacked(tmp_path_factory):
     """One copy of the root for the whole file: each test leaves it as it was."""
     package("cserf")
-    if os.geteuid() != 0:
+    if not can_switch_user():
         pytest.skip("only root may install packages in a root of its own")
     if not os.path.exists(TAR) or not os.path.exists(DEBIAN_SERF):
         pytest.skip("there is no Debian to install the packages in: tools/debian-root")

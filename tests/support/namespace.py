@@ -17,6 +17,8 @@ CLONE_NEWNET = 0x40000000
 SIOCGIFFLAGS = 0x8913
 SIOCSIFFLAGS = 0x8914
 IFF_UP = 0x1
+NOBODY = 65534
+NEEDS_ROOT = "only root can act as another user"  # the reason to skip a test unless can_switch_user()
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -55,6 +57,15 @@ def enter():
     except OSError as error:
         return f"no private network namespace can be made here: {error}"
     return None
+
+
+def can_switch_user():
+    """Whether this process can run commands as another user, or give files to one.
+
+    An ordinary user runs the tests as root of a user namespace in which no other ID is mapped, so geteuid() alone
+    does not tell."""
+    with open("/proc/self/uid_map", encoding="ascii") as ranges:
+        return os.geteuid() == 0 and sum(int(line.split()[2]) for line in ranges) > NOBODY
 
 
 def require_nft():

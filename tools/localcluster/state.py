@@ -53,6 +53,10 @@ class State:
         temporary = self.path("state.json.new")
         with open(temporary, "w", encoding="utf-8") as file:
             json.dump(content, file, indent=2)
+            # A supervisor that was started with sudo outlives make, which hands files to their owner.
+            with contextlib.suppress(OSError):
+                directory = os.stat(self.directory)
+                os.fchown(file.fileno(), directory.st_uid, directory.st_gid)
         os.replace(temporary, self.path("state.json"))
 
     def load(self):

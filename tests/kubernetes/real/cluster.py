@@ -1,7 +1,6 @@
 """Starts and ends the cluster: a control plane, and nodes that it schedules pods on."""
 
 import json
-import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -13,6 +12,7 @@ from containers import require_image, version
 from localcluster.namespaces import NamespaceNetwork, enter_command
 from localcluster.pods import Pod
 from manifests import TOOLS, require_tools
+from namespace import can_switch_user
 
 from real import configuration, control_groups, images
 
@@ -21,10 +21,10 @@ HERE = Path(__file__).parent
 
 
 def require():
-    require_tools()
+    require_tools("kubectl", "helm")
     if not (PROGRAMS / "packages").exists():
         pytest.skip("Kubernetes is not here: tools/install-kubernetes")
-    if os.geteuid() != 0:
+    if not can_switch_user():
         pytest.skip("the nodes of a cluster need root")
     if not control_groups.are_there():
         pytest.skip("the nodes of a cluster need control groups of version 1")

@@ -1,0 +1,214 @@
+"""Tests of what `make test` installs, and of the tools that install it. apt, sudo and npm are fakes here."""
+
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from testrunner import suites
+from testrunner.artifacts import ARTIFACTS
+
+ROOT = Path(__file__).resolve().parents[2]
+PACKAGES = [line.split()[:3] for line in (ROOT / "tools/packages.txt").read_text("utf-8").splitlines()
+            if not line.startswith("#")]
+BASIC_PROGRAMS = ("awk", "cat", "chmod", "cut", "dirname", "env", "grep", "head", "ln", "mkdir", "mktemp", "rm", "sed", "sh",
+                  "sleep", "tail", "tee", "true")
+APT_SUMMARY = """0 upgraded, 31 newly installed, 0 to remove and 2 not upgraded.
+Need to get 9,120 kB/12.5 MB of archives.
+After this operation, 48.0 MB of additional disk space will be used."""
+
+
+# --- The list of packages ---
+
+
+def packages_of_make_test():
+    """Returns {package: what it provides}."""
+    commands = subprocess.run(["make", "--dry-run", "test"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    groups = re.search(r"tools/install-packages (.*)", commands)[1].split()
+    return {name.partition("|")[0]: provides for name, group, provides in PACKAGES if group in groups}
+
+
+def test_ci_runs_make_test_and_nothing_else():
+    commands = [line for line in (ROOT / ".ci/run").read_text("utf-8").splitlines() if not line.startswith("#")]
+    assert commands == ['cd "$(dirname "$0")/.." && exec make test']
+
+
+def test_make_test_installs_every_listed_program_that_its_tests_look_for():
+    installed = set(packages_of_make_test().values())
+    not_installed = {provides for _, _, provides in PACKAGES} - installed
+    of_test_all = {test for name, artifact in ARTIFACTS.items() if name != "release" for test in artifact.tests}
+    files = [path for path in suites.files() if os.path.basename(path) not in of_test_all]
+    wanted = {(path, name) for path in files for name in re.findall(r'which\("([\w-]+)"', (ROOT / path).read_text("utf-8"))}
+    assert len(wanted) > 5 and {"clang-tidy", "clang-format", "flake8", "mypy", "shellcheck"} <= installed
+    assert not [(path, name) for path, name in wanted if name in not_installed]
+
+
+def test_make_test_pulls_in_no_init_system_desktop_or_packaging_tool():
+    """apt resolves the dependencies for a machine on which nothing is installed yet."""
+    if not shutil.which("apt-get"):
+        pytest.skip("this machine has no apt")
+    plan = subprocess.run(["apt-get", "--simulate", "-o", "Dir::State::status=/dev/null", "-o", "Dir::Cache::pkgcache=",
+                           "install", "--no-install-recommends", *packages_of_make_test()],
+                          capture_output=True, text=True, check=False, env={**os.environ, "LC_ALL": "C"})
+    if "Unable to locate package" in plan.stderr:
+        pytest.skip("apt has no package lists; run: apt-get update")
+    names = re.findall(r"(?m)^Inst (\S+)", plan.stdout)
+    assert "meson" in names, plan.stderr
+    assert not [name for name in names if re.fullmatch(r"systemd(-sysv)?|dbus|libgtk.*|podman|lintian|debhelper|npm", name)]
+
+
+# --- tools/install-packages ---
+
+
+@pytest.fixture
+def programs(tmp_path):
+    """A directory for the PATH with only basic programs, and a function that adds a fake one. The user is root."""
+    path = tmp_path / "bin"
+    path.mkdir()
+    for name in BASIC_PROGRAMS:
+        (path / name).symlink_to(shutil.which(name))
+
+    def add(name, script=""):
+        (path / name).write_text(f"#!/bin/sh\n{script}\n", "utf-8")
+        (path / name).chmod(0o755)
+    add("id", "echo 0")
+    add.path = str(path)
+    return add
+
+
+def install_packages(programs, *groups):
+    return subprocess.run([ROOT / "tools/install-packages", *groups], stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                          check=False, env={"PATH": programs.path})
+
+
+def test_a_system_without_dpkg_needs_only_the_programs_and_libraries(programs):
+    for name in ("make", "cc", "meson", "ninja"):
+        programs(name)
+    programs("pkg-config", 'test "$2" != libcares')
+    done = install_packages(programs, "build")
+    assert done.returncode == 1 and "make again: libcares (Debian's libc-ares-dev)\n" in done.stderr
+    programs("pkg-config")
+    assert install_packages(programs, "build").returncode == 0
+
+
+def test_the_packages_and_their_size_are_announced_before_an_unattended_installation(programs, tmp_path):
+    programs("id", "echo 1000")
+    programs("sudo", '[ "$1" != -n ] || shift; exec "$@"')
+    programs("dpkg-query")
+    programs("apt-get", f'''case "$*" in
+        *--assume-no*) echo "{APT_SUMMARY}"; exit 1 ;;
+        *" -y "*) cat {tmp_path}/output >{tmp_path}/announced; echo "$DEBIAN_FRONTEND $*" >{tmp_path}/call ;;
+        esac''')
+    with open(tmp_path / "output", "wb") as output:
+        subprocess.run([ROOT / "tools/install-packages", "package-test", "container"], stdin=subprocess.DEVNULL, stdout=output,
+                       check=True, env={"PATH": programs.path})
+    assert (tmp_path / "announced").read_text("utf-8") == (
+        "Missing Debian packages, which sudo apt-get will install: lintian mmdebstrap podman runc\n"
+        "With dependencies: 31 packages, 9,120 kB to download, 48.0 MB on disk.\n")
+    call = (tmp_path / "call").read_text("utf-8").split()
+    assert call[0] == "noninteractive" and {"--no-remove", "Dpkg::Options::=--force-confold"} <= set(call)
+
+
+@pytest.mark.parametrize("has_sudo, reason", [(True, "sudo needs a password and there is no terminal"),
+                                              (False, "sudo is not installed")])
+def test_a_user_who_cannot_become_root_gets_the_command_instead_of_a_prompt(programs, tmp_path, has_sudo, reason):
+    programs("id", "echo 1000")
+    programs("dpkg-query")
+    if has_sudo:
+        programs("sudo", f'[ "$1" = -n ] || : >{tmp_path}/prompted; exit 1')
+    done = install_packages(programs, "package")
+    assert done.returncode == 1 and reason in done.stderr and "--no-install-recommends debhelper\n" in done.stderr
+    assert not (tmp_path / "prompted").exists()
+
+
+def test_an_installed_alternative_is_enough(programs):
+    programs("dpkg-query", '[ "$4" = chromium-headless-shell ] || echo installed')
+    done = install_packages(programs, "test")
+    assert (done.returncode, done.stdout) == (0, "")
+
+
+def test_the_installation_waits_for_the_lock_of_another_apt(programs, tmp_path):
+    programs("dpkg-query")
+    programs("apt-get", f'echo "$@" >>{tmp_path}/calls\n'
+             f'[ "$(grep -c update {tmp_path}/calls)" -gt 2 ] && exit 0\n'
+             'echo "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 7 (apt-get)"; exit 100')
+    done = install_packages(programs, "package")
+    assert done.returncode == 0, done.stderr
+    assert done.stdout.count("another apt, which has the lock /var/lib/apt/lists/lock. It is held by process 7") == 1
+
+
+def install_servers(programs, calls):
+    """Installs the test group with `programs` as /usr/sbin. Returns the process, and the calls of update-rc.d."""
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("this machine cannot create mount namespaces")
+    programs("update-rc.d", f'echo "$@" >>{calls}')
+    calls.touch()
+    script = 'mount --bind "$1" /usr/sbin && PATH=$1 exec "$0" test'
+    done = subprocess.run(["unshare", "--mount", "sh", "-c", script, ROOT / "tools/install-packages", programs.path],
+                          capture_output=True, text=True, check=False)
+    assert not os.path.exists(f"{programs.path}/policy-rc.d")
+    return done, calls.read_text("utf-8").splitlines()
+
+
+@pytest.mark.parametrize("had, disabled", [("", ["serf", "haproxy", "nginx"]), ("serf", ["haproxy", "nginx"]),
+                                           ("nginx", ["serf", "haproxy"])])
+def test_new_servers_never_start_and_existing_ones_are_left_alone(programs, tmp_path, had, disabled):
+    programs("dpkg-query", f'[ "$4" = "{had}" ] && echo installed')
+    programs("apt-get", "/usr/sbin/policy-rc.d; [ $? = 101 ]")
+    done, calls = install_servers(programs, tmp_path / "calls")
+    assert done.returncode == 0, done.stderr
+    assert calls == [f"{name} disable" for name in disabled]
+
+
+def test_a_server_that_was_installed_before_apt_failed_is_disabled(programs, tmp_path):
+    programs("dpkg-query", f'[ "$4" = haproxy ] && [ -e {tmp_path}/came ] && echo installed')
+    programs("apt-get", f'[ "$4" = update ] || {{ : >{tmp_path}/came; echo "E: No space left on device"; exit 100; }}')
+    done, calls = install_servers(programs, tmp_path / "calls")
+    assert done.returncode == 1 and "E: No space left on device" in done.stderr
+    assert calls == ["haproxy disable"]
+
+
+# --- tools/install-kubernetes-tools ---
+
+
+@pytest.fixture
+def install_tools(programs, tmp_path):
+    """Runs the tool in an empty tree, on a machine whose apt knows no package. Returns the process and the tools."""
+    (tmp_path / "tools").mkdir()
+    shutil.copy(ROOT / "tools/install-kubernetes-tools", tmp_path / "tools")
+    programs("apt-cache", "exit 100")
+
+    def run(*arguments):
+        done = subprocess.run([tmp_path / "tools/install-kubernetes-tools", *arguments], capture_output=True, text=True,
+                              check=False, env={"PATH": programs.path})
+        directory = tmp_path / "build/kubernetes-tools"
+        return done, {path.name for path in (*directory.glob("bin/*"), directory / "node_modules") if path.exists()}
+    return run
+
+
+def test_a_missing_tool_is_an_error_unless_it_is_optional(install_tools):
+    assert install_tools("helm")[0].returncode == 1
+    done, tools = install_tools("--optional")
+    assert done.returncode == 0 and not tools
+    assert re.findall(r"(?m)cannot install (\w+): .+$", done.stderr) == ["kubectl", "helm", "promtool", "schemas"]
+
+
+@pytest.mark.parametrize("kustomize, expected", [("v5.4.2", {"kubectl", "node_modules"}), ("v4.5.7", set())])
+def test_the_manifest_tools_are_installed_without_helm_if_kubectl_is_recent(install_tools, programs, kustomize, expected):
+    programs("kubectl", f"echo Kustomize Version: {kustomize}")
+    programs("npm", 'mkdir "$3/node_modules"')
+    assert install_tools("--optional")[1] == expected
+
+
+def test_a_failed_download_is_tried_again_and_a_finished_one_is_not(install_tools, programs):
+    programs("kubectl", "echo Kustomize Version: v5.4.2")
+    programs("npm", 'mkdir "$3/node_modules"; echo no network; exit 1')
+    done, tools = install_tools("kubectl", "schemas")
+    assert done.returncode == 1 and "no network" in done.stderr and tools == {"kubectl"}
+    programs("npm", 'mkdir "$3/node_modules"')
+    assert "Installing the Kubernetes schemas" in install_tools("kubectl", "schemas")[0].stdout
+    done, tools = install_tools("kubectl", "schemas")
+    assert (done.returncode, done.stdout, tools) == (0, "", {"kubectl", "node_modules"})
