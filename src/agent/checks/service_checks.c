@@ -1,7 +1,7 @@
 #include "service_checks.h"
 
 #include "agent_state.h"
-#include "handler_event.h"
+#include "handler_environment.h"
 #include "invoke.h"
 #include "log_redact.h"
 #include "tcp.h"

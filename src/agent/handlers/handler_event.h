@@ -43,10 +43,4 @@ size_t handler_event_size(const struct handler_event *event);
 /* "member-join", "user" or "query": SERF_EVENT, and what the log calls the event. */
 const char *handler_event_type_name(const struct handler_event *event);
 
-/* This process's environment without the agent's own secrets, and what describes the event and this
- * member. `event` may be NULL: nothing is added. One block, NULL last, freed with free(). NULL with
- * the reason in `error`. */
-char **handler_environment(const struct handler_event *event, const char *self_name,
-                           const struct text_map *tags, struct buffer *error);
-
 #endif

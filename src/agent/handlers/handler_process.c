@@ -1,6 +1,7 @@
 #include "handler_process.h"
 
 #include "duration.h"
+#include "handler_environment.h"
 #include "metrics.h"
 
 #include <errno.h>

@@ -1,6 +1,7 @@
 #include "support.h"
 
 #include "config_internal.h"
+#include "handler_environment.h"
 #include "handler_event.h"
 
 static struct agent_config config;

@@ -2,6 +2,7 @@
 #include "cluster_events.h"
 #include "support.h"
 
+#include "handler_environment.h"
 #include "handler_event.h"
 
 static struct buffer error;
