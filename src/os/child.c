@@ -1,27 +1,37 @@
 /* Starts child processes.
  *
- * posix_spawn shares the parent's memory until the program is loaded, so that an agent that knows
- * many thousands of members starts a handler quickly. It also reports a failed load. */
+ * Handlers are started with vfork(2), which shares the parent's memory until the exec. Unlike fork,
+ * it does not copy page tables, so it stays fast in an agent that knows many thousands of members.
+ * posix_spawn works the same way, but cannot set a resource limit in the child.
+ *
+ * Everything that the child needs is set up in the child. The descriptor limit, descriptor flags
+ * and signal dispositions belong to the whole process, so changing them in the parent, however
+ * briefly, would race with the threads that write files. */
 #include "child.h"
 
 #include "files.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/close_range.h>
+#include <pthread.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { FIRST_BEYOND_STANDARD = STDERR_FILENO + 1 };
+enum {
+    FIRST_BEYOND_STANDARD = STDERR_FILENO + 1,
+    STATUS_NOT_EXECUTED = 127, /* as in a shell */
+};
 
 /* --- the limit of descriptors --- */
 
-/* posix_spawn can set no limits, so the parent's is lowered while it runs. What is open stays open. */
-static rlim_t inherited; /* 0: the limit was not raised */
+static rlim_t inherited; /* the original soft limit, or 0 if it was never raised */
 
 void descriptor_limit_raise(void)
 {
@@ -34,15 +44,67 @@ void descriptor_limit_raise(void)
         inherited = before;
 }
 
-static void lower_limit(struct rlimit *ours)
+/* --- in the child, between vfork and exec ---
+ *
+ * These functions share memory with the parent's other threads. They must not allocate, take a
+ * lock, or write to anything but their own stack and errno. */
+
+/* Our own descriptors are close-on-exec, but those that we inherited may not be. */
+static void close_all_on_exec(void)
 {
-    if (inherited == 0 || getrlimit(RLIMIT_NOFILE, ours) != 0)
+    if (syscall(SYS_close_range, FIRST_BEYOND_STANDARD, ~0U, CLOSE_RANGE_CLOEXEC) == 0)
         return;
-    const struct rlimit childs = {.rlim_cur = inherited, .rlim_max = ours->rlim_max};
-    setrlimit(RLIMIT_NOFILE, &childs);
+    /* That needs Linux 5.11. The directory is read without opendir, which allocates. */
+    int directory = open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    _Alignas(struct dirent64) char entries[4096];
+    for (ssize_t size;
+         directory >= 0 && (size = getdents64(directory, entries, sizeof entries)) > 0;)
+        for (ssize_t offset = 0; offset < size;) {
+            const struct dirent64 *entry = (const struct dirent64 *)(entries + offset);
+            int descriptor = (int)strtol(entry->d_name, NULL, 10);
+            if (descriptor >= FIRST_BEYOND_STANDARD)
+                fcntl(descriptor, F_SETFD, FD_CLOEXEC);
+            offset += entry->d_reclen;
+        }
 }
 
-/* --- starting --- */
+static void restore_descriptor_limit(void)
+{
+    struct rlimit limit;
+    if (inherited == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return;
+    limit.rlim_cur = inherited;
+    setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+/* Dispositions come first, so that none of the parent's handlers can run on the shared memory. */
+static void reset_signals(void)
+{
+    const struct sigaction standard = {.sa_handler = SIG_DFL};
+    sigset_t none;
+    for (int number = 1; number < NSIG; number++)
+        sigaction(number, &standard, NULL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
+/* Executes the program. If that fails, writes errno to `report` and exits. */
+__attribute__((noinline)) static _Noreturn void execute(const struct child_program *program,
+                                                        int input, int output, int report)
+{
+    if (setpgid(0, 0) == 0 && dup2(input, STDIN_FILENO) >= 0 && dup2(output, STDOUT_FILENO) >= 0 &&
+        dup2(output, STDERR_FILENO) >= 0) {
+        close_all_on_exec();
+        restore_descriptor_limit();
+        reset_signals();
+        execve(program->path, (char *const *)(uintptr_t)program->arguments, program->environment);
+    }
+    int error = errno;
+    (void)!write(report, &error, sizeof error);
+    _exit(STATUS_NOT_EXECUTED);
+}
+
+/* --- starting a program --- */
 
 static void close_both(const int ends[2])
 {
@@ -63,12 +125,13 @@ static bool move_beyond_standard(int *end)
     return true;
 }
 
-static bool open_pipe(int ends[2], int ours)
+/* Opens a close-on-exec pipe, and makes `ends[nonblocking]` non-blocking. */
+static bool open_pipe(int ends[2], int nonblocking)
 {
     if (pipe2(ends, O_CLOEXEC) != 0)
         return false;
     if (move_beyond_standard(&ends[0]) && move_beyond_standard(&ends[1]) &&
-        fcntl(ends[ours], F_SETFL, O_NONBLOCK) == 0)
+        fcntl(ends[nonblocking], F_SETFL, O_NONBLOCK) == 0)
         return true;
     int error = errno;
     close_both(ends);
@@ -76,68 +139,35 @@ static bool open_pipe(int ends[2], int ours)
     return false;
 }
 
-static void close_all_on_exec(void)
+/* Returns the child's PID, or -1 with errno. It is a function of its own so that no variable of the
+ * caller is live in a frame that the child runs in. */
+__attribute__((noinline)) static pid_t fork_and_execute(const struct child_program *program,
+                                                        int input, int output, int report)
 {
-    DIR *directory = opendir("/proc/self/fd");
-    for (const struct dirent *entry; directory && (entry = readdir(directory));) {
-        int descriptor = (int)strtol(entry->d_name, NULL, 10);
-        if (descriptor >= FIRST_BEYOND_STANDARD)
-            fcntl(descriptor, F_SETFD, FD_CLOEXEC);
-    }
-    if (directory)
-        closedir(directory);
+    pid_t pid = vfork(); /* NOLINT(clang-analyzer-security.insecureAPI.vfork) */
+    if (pid == 0)
+        execute(program, input, output, report); /* NOLINT(clang-analyzer-unix.Vfork) */
+    return pid;
 }
 
-static int set_descriptors(posix_spawn_file_actions_t *actions, int input, int output)
-{
-    int error = posix_spawn_file_actions_adddup2(actions, input, STDIN_FILENO);
-    if (!error)
-        error = posix_spawn_file_actions_adddup2(actions, output, STDOUT_FILENO);
-    if (!error)
-        error = posix_spawn_file_actions_adddup2(actions, output, STDERR_FILENO);
-    return error;
-}
-
-static int set_attributes(posix_spawnattr_t *attributes)
-{
-    sigset_t none, all;
-    sigemptyset(&none);
-    sigfillset(&all);
-    int error = posix_spawnattr_setflags(
-        attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    if (!error)
-        error = posix_spawnattr_setpgroup(attributes, 0);
-    if (!error)
-        error = posix_spawnattr_setsigmask(attributes, &none);
-    if (!error)
-        error = posix_spawnattr_setsigdefault(attributes, &all);
-    return error;
-}
-
-/* An error number, or 0. */
+/* Returns 0, or the error number that kept the program from starting. A failed exec is reported
+ * through a pipe and not through the shared memory, because qemu, Valgrind and ThreadSanitizer all
+ * turn vfork into fork. A successful exec closes the pipe. */
 static int spawn(const struct child_program *program, int input, int output, pid_t *pid)
 {
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    int error = posix_spawn_file_actions_init(&actions);
-    if (error)
-        return error;
-    error = posix_spawnattr_init(&attributes);
-    if (!error) {
-        error = set_descriptors(&actions, input, output);
-        if (!error)
-            error = set_attributes(&attributes);
-        struct rlimit limit;
-        lower_limit(&limit);
-        close_all_on_exec();
-        if (!error)
-            error = posix_spawn(pid, program->path, &actions, &attributes,
-                                (char *const *)(uintptr_t)program->arguments, program->environment);
-        if (inherited > 0)
-            setrlimit(RLIMIT_NOFILE, &limit);
-        posix_spawnattr_destroy(&attributes);
-    }
-    posix_spawn_file_actions_destroy(&actions);
+    int report[2];
+    if (!open_pipe(report, 1))
+        return errno;
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before); /* affects only this thread and the child */
+    *pid = fork_and_execute(program, input, output, report[1]);
+    int error = *pid < 0 ? errno : 0;
+    close(report[1]);
+    if (*pid > 0 && read(report[0], &error, sizeof error) == sizeof error)
+        waitpid(*pid, NULL, 0);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    close(report[0]);
     return error;
 }
 
@@ -166,6 +196,7 @@ static size_t fill_pipe(int end, struct span input)
 
 pid_t child_start(const struct child_program *program, struct child_pipes *pipes)
 {
+    assert(program->path && program->arguments && program->environment);
     int input[2], output[2];
     if (!open_pipe(input, 1))
         return -1;
@@ -204,7 +235,7 @@ int child_run_shell(const char *command, const char *argument, const struct span
         dup2(output, STDOUT_FILENO);
         signal(SIGPIPE, SIG_DFL);
         execl("/bin/sh", "sh", "-c", command, "sh", argument, (char *)NULL);
-        _exit(127);
+        _exit(STATUS_NOT_EXECUTED);
     }
     int error = errno;
     if (input) {
