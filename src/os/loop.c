@@ -96,15 +96,16 @@ struct loop *loop_new(void)
     return loop;
 }
 
+/* Runs the tasks in the order in which they were queued. They first move to a local list, so that
+ * tasks queued meanwhile wait for the next turn. The move also reverses the list, which is newest
+ * first. */
 static void run_tasks(struct loop_task **list)
 {
-    struct loop_task *task = *list;
-    if (!task)
-        return;
-    /* A list of its own: what is deferred meanwhile waits for the next turn. */
-    struct loop_task *batch = task;
-    batch->link = &batch;
-    *list = NULL;
+    struct loop_task *batch = NULL, *task;
+    while ((task = *list)) {
+        LIST_REMOVE(task);
+        LIST_ADD(batch, task);
+    }
     while ((task = batch)) {
         loop_task_cancel(task);
         task->callback(task->context);
@@ -307,30 +308,25 @@ void loop_task_cancel(struct loop_task *task)
     task->link = NULL;
 }
 
-/* At the end: tasks run in the order in which they were put off. The lists are short. */
-static void append(struct loop_task **list, struct loop_task *task)
+static void enqueue(struct loop_task **list, struct loop_task *task)
 {
-    if (task->link)
-        return;
-    while (*list)
-        list = &(*list)->next;
-    *list = task;
-    task->link = list;
+    if (!task->link)
+        LIST_ADD(*list, task);
 }
 
 void loop_defer(struct loop_task *task)
 {
-    append(&task->loop->deferred, task);
+    enqueue(&task->loop->deferred, task);
 }
 
 void loop_finish_turn(struct loop_task *task)
 {
-    append(&task->loop->finishing, task);
+    enqueue(&task->loop->finishing, task);
 }
 
 void loop_on_free(struct loop_task *task)
 {
-    append(&task->loop->on_free, task);
+    enqueue(&task->loop->on_free, task);
 }
 
 /* --- descriptors --- */

@@ -1,4 +1,7 @@
-/* Builds the environment of a handler. */
+/* Builds the environment of a handler.
+ *
+ * This runs on the event loop for every handler, and a Kubernetes pod can inherit 10,000 variables
+ * from service links. So variables are only appended, and one sort at the end finds duplicates. */
 #include "handler_environment.h"
 
 #include "array.h"
@@ -10,17 +13,36 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { TAG_NAME_SIZE_MAX = 64 * 1024 };
+enum {
+    TAG_NAME_SIZE_MAX = 64 * 1024,
+    ENVIRONMENT_SIZE_MAX = 64 * 1024 * 1024, /* far more than execve(2) accepts */
+};
+
+/* One "NAME=value" in the text of struct variables. */
+struct variable {
+    size_t offset, name_size;
+    size_t size; /* with the terminating NUL */
+};
 
 /* A later variable replaces an earlier one of the same name. */
 struct variables {
-    struct text_map map;
-    bool failed; /* memory was out */
+    struct buffer text;     /* all of them, in the order in which they were added */
+    struct variable *items; /* owned */
+    size_t count;
+    bool failed; /* memory ran out */
 };
 
 static void add(struct variables *variables, struct span name, struct span value)
 {
-    variables->failed |= !text_map_set(&variables->map, name, value);
+    struct variable added = {.offset = variables->text.size,
+                             .name_size = name.size,
+                             .size = name.size + value.size + sizeof "="};
+    buffer_append_span(&variables->text, name);
+    buffer_append_u8(&variables->text, '=');
+    buffer_append_span(&variables->text, value);
+    buffer_append_u8(&variables->text, '\0');
+    variables->failed |= variables->text.failed ||
+                         !array_append(&variables->items, &variables->count, &added, sizeof added);
 }
 
 static void add_text(struct variables *variables, const char *name, const char *value)
@@ -103,43 +125,54 @@ static void fill(struct variables *variables, const struct handler_event *event,
     }
 }
 
-static char *append(char *place, const char *text, char end)
+static int compare_names(const struct variable *a, const struct variable *b, const uint8_t *text)
 {
-    size_t size = strlen(text);
-    memcpy(place, text, size);
-    place[size] = end;
-    return place + size + 1;
+    return span_compare(span_make(text + a->offset, a->name_size),
+                        span_make(text + b->offset, b->name_size));
 }
 
-/* The pointers, and behind them what they point to. */
-static char **pack(const struct text_map *map)
+/* Orders by name, and variables of the same name by when they were added. */
+static int compare_variables(const void *left, const void *right, void *text)
 {
-    size_t size = (map->count + 1) * sizeof(char *);
-    for (size_t i = 0; i < map->count; i++)
-        size += strlen(map->pairs[i].key) + strlen(map->pairs[i].value) + sizeof("=");
-    char **packed = malloc(size);
-    char *text = packed ? (char *)(packed + map->count + 1) : NULL;
-    for (size_t i = 0; packed && i < map->count; i++) {
-        packed[i] = text;
-        text = append(text, map->pairs[i].key, '=');
-        text = append(text, map->pairs[i].value, '\0');
+    const struct variable *a = left, *b = right;
+    int order = compare_names(a, b, text);
+    return order != 0 ? order : (a->offset > b->offset) - (a->offset < b->offset);
+}
+
+/* Returns one block with the array of pointers followed by the strings, or NULL. */
+static char **pack(struct variables *variables)
+{
+    size_t count = variables->count, packed_count = 0;
+    uint8_t *text = variables->text.data;
+    char **packed = malloc((count + 1) * sizeof *packed + variables->text.size);
+    if (!packed)
+        return NULL;
+    if (count > 0)
+        qsort_r(variables->items, count, sizeof *variables->items, compare_variables, text);
+    char *place = (char *)(packed + count + 1);
+    for (size_t i = 0; i < count; i++) {
+        const struct variable *variable = &variables->items[i];
+        if (i + 1 < count && compare_names(variable, variable + 1, text) == 0)
+            continue;
+        packed[packed_count++] = memcpy(place, text + variable->offset, variable->size);
+        place += variable->size;
     }
-    if (packed)
-        packed[map->count] = NULL;
+    packed[packed_count] = NULL;
     return packed;
 }
 
 char **handler_environment(const struct handler_event *event, const char *self_name,
                            const struct text_map *tags, struct buffer *error)
 {
-    struct variables variables = {0};
+    struct variables variables = {.text.maximum = ENVIRONMENT_SIZE_MAX};
     if (event && event->name.size > 0 && memchr(event->name.data, '\0', event->name.size)) {
         buffer_append_text(error, "exec: environment variable contains NUL");
         return NULL;
     }
     fill(&variables, event, self_name, tags);
-    char **packed = variables.failed ? NULL : pack(&variables.map);
-    text_map_fini(&variables.map);
+    char **packed = variables.failed ? NULL : pack(&variables);
+    buffer_fini(&variables.text);
+    free(variables.items);
     if (!packed)
         buffer_append_text(error, "out of memory");
     return packed;

@@ -4,16 +4,15 @@
 
 #include "array.h"
 #include "msgpack.h"
+#include "pending_events.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 struct handler {
     struct handler_spec spec;
-    struct handler_event **events; /* owned, the oldest first */
-    size_t count;
-    size_t bytes;
-    size_t member_events; /* among the events */
+    struct pending_events events;
+    size_t folded_members; /* how many the last fold left in the queue */
     bool running;
     bool retired;  /* replaced: gets no more events */
     bool given_up; /* its script does not end in time for what waits */
@@ -28,77 +27,20 @@ struct handler_queue {
 
 /* --- a handler's events --- */
 
-/* Takes the reference over; there is room. */
-static void put(struct handler *handler, size_t place, struct handler_event *event)
-{
-    struct handler_event **at = &handler->events[place];
-    memmove(at + 1, at, (handler->count++ - place) * sizeof(*at));
-    *at = event;
-    handler->bytes += handler_event_size(event);
-    handler->member_events += event->key.subject == EVENT_MEMBER;
-}
-
-static bool append(struct handler *handler, struct handler_event *event)
-{
-    struct handler_event **events =
-        array_extend(handler->events, handler->count, sizeof(struct handler_event *));
-    if (!events)
-        return false;
-    handler->events = events;
-    put(handler, handler->count, handler_event_hold(event));
-    return true;
-}
-
-/* The reference becomes the caller's. */
-static struct handler_event *take(struct handler *handler, size_t place)
-{
-    struct handler_event **at = &handler->events[place], *event = *at;
-    memmove(at, at + 1, (--handler->count - place) * sizeof(*at));
-    handler->bytes -= handler_event_size(event);
-    handler->member_events -= event->key.subject == EVENT_MEMBER;
-    return event;
-}
-
 static bool is_late(const struct handler_event *event, uint64_t now)
 {
     return event->key.subject == EVENT_QUERY && now >= event->deadline;
 }
 
-enum kind { LATE_QUERIES, USER_EVENTS, QUERIES, MEMBER_EVENTS, UNSTARTED };
-
-static bool is_of(const struct handler_event *event, enum kind kind, uint64_t now)
-{
-    static const enum event_subject subjects[] = {
-        [USER_EVENTS] = EVENT_USER, [QUERIES] = EVENT_QUERY, [MEMBER_EVENTS] = EVENT_MEMBER};
-    return kind == UNSTARTED      ? !event->started
-           : kind == LATE_QUERIES ? is_late(event, now)
-                                  : event->key.subject == subjects[kind];
-}
-
-/* Drops at most `limit` events of a kind, the oldest first. Returns how many. */
-static size_t drop(struct handler *handler, enum kind kind, uint64_t now, size_t limit)
-{
-    size_t dropped = 0;
-    for (size_t i = 0; i < handler->count && dropped < limit;)
-        if (is_of(handler->events[i], kind, now)) {
-            handler_event_release(take(handler, i));
-            dropped++;
-        } else {
-            i++;
-        }
-    return dropped;
-}
-
 static bool is_full(const struct handler *handler)
 {
-    return handler->count > HANDLER_QUEUE_EVENTS_MAX || handler->bytes > HANDLER_QUEUE_BYTES_MAX;
+    return handler->events.count > HANDLER_QUEUE_EVENTS_MAX ||
+           handler->events.bytes > HANDLER_QUEUE_BYTES_MAX;
 }
 
 static void handler_free(struct handler *handler)
 {
-    while (handler->count > 0)
-        handler_event_release(take(handler, handler->count - 1));
-    free(handler->events);
+    pending_events_fini(&handler->events);
     handler_spec_fini(&handler->spec);
     free(handler);
 }
@@ -121,6 +63,7 @@ struct member_change {
 struct member_changes {
     struct member_change *items; /* owned */
     size_t count;
+    size_t members; /* distinct ones, after member_changes_fold */
 };
 
 static int compare_changes(const void *x, const void *y)
@@ -172,6 +115,7 @@ static bool member_changes_fold(struct member_changes *changes,
             return false;
         (*event)->started = change->started;
         (*event)->folded = true;
+        changes->members++;
     }
     return true;
 }
@@ -182,9 +126,10 @@ static bool collect_changes(struct member_changes *changes, const struct handler
 {
     const struct handler_event *before = NULL;
     bool good = true;
-    for (size_t i = 0; good && i < handler->count; i++) {
-        const struct handler_event *event = handler->events[i];
-        if (event->key.subject != EVENT_MEMBER || event == before) /* it may wait twice in a row */
+    for (const struct pending_event *entry = handler->events.lists[EVENT_MEMBER].first;
+         good && entry; entry = entry->next) {
+        const struct handler_event *event = entry->event;
+        if (event == before) /* it may wait twice in a row */
             continue;
         good = member_changes_add(changes, event);
         before = event;
@@ -204,7 +149,9 @@ static bool fold(struct handler_queue *queue, struct handler *handler)
     struct handler_event *events[FOLDED_EVENTS_MAX] = {NULL};
     bool good = collect_changes(&changes, handler) && member_changes_fold(&changes, events);
     if (good) {
-        drop(handler, MEMBER_EVENTS, 0, SIZE_MAX);
+        while (pending_events_drop_oldest(&handler->events, EVENT_MEMBER)) {
+        }
+        handler->folded_members = changes.members;
         queue->counts.coalesced++;
     }
     for (size_t k = 0; k < FOLDED_EVENTS_MAX; k++) {
@@ -212,7 +159,7 @@ static bool fold(struct handler_queue *queue, struct handler *handler)
             continue;
         events[k]->sequence = queue->next_sequence++;
         for (size_t i = good ? matches(handler, events[k]) : 0; i > 0; i--)
-            if (!append(handler, events[k]))
+            if (!pending_events_append(&handler->events, events[k]))
                 queue->counts.lost++;
         handler_event_release(events[k]);
     }
@@ -220,20 +167,26 @@ static bool fold(struct handler_queue *queue, struct handler *handler)
     return good;
 }
 
+/* A fold sorts every member in the queue again. It therefore waits until it frees a number of
+ * places in proportion to that work; otherwise a queue that stays full would take quadratic time. */
+static bool is_worth_folding(const struct handler *handler)
+{
+    enum { MEMBERS_PER_FREED_PLACE = 64 };
+    return handler->events.lists[EVENT_MEMBER].count >
+           FOLDED_EVENTS_MAX * handler->spec.filters.count +
+               handler->folded_members / MEMBERS_PER_FREED_PLACE;
+}
+
 static void make_room(struct handler_queue *queue, struct handler *handler, uint64_t now)
 {
-    if (handler->member_events > FOLDED_EVENTS_MAX * handler->spec.filters.count)
+    if (is_worth_folding(handler))
         fold(queue, handler);
     if (is_full(handler))
-        queue->counts.late_queries += drop(handler, LATE_QUERIES, now, SIZE_MAX);
-    while (is_full(handler)) {
-        size_t user = drop(handler, USER_EVENTS, now, 1);
-        size_t queries = user ? 0 : drop(handler, QUERIES, now, 1);
-        queue->counts.dropped_user_events += user;
-        queue->counts.dropped_queries += queries;
-        if (user + queries == 0)
-            break;
-    }
+        queue->counts.late_queries += pending_events_drop_expired(&handler->events, now);
+    while (is_full(handler) && pending_events_drop_oldest(&handler->events, EVENT_USER))
+        queue->counts.dropped_user_events++;
+    while (is_full(handler) && pending_events_drop_oldest(&handler->events, EVENT_QUERY))
+        queue->counts.dropped_queries++;
 }
 
 /* --- the list of handlers --- */
@@ -282,9 +235,12 @@ struct handler_event **handler_queue_take_unstarted(struct handler_queue *queue,
         return NULL;
     size_t taken = 0;
     for (size_t i = 0; i < queue->count; i++)
-        for (size_t k = 0; k < queue->handlers[i]->count; k++)
-            if (!queue->handlers[i]->events[k]->started)
-                events[taken++] = queue->handlers[i]->events[k];
+        for (enum event_subject subject = EVENT_MEMBER; subject <= EVENT_QUERY; subject++)
+            for (const struct pending_event *entry =
+                     queue->handlers[i]->events.lists[subject].first;
+                 entry; entry = entry->next)
+                if (!entry->event->started)
+                    events[taken++] = entry->event;
     if (taken > 0)
         qsort(events, taken, sizeof(struct handler_event *), compare_sequences);
     *count = 0;
@@ -292,7 +248,7 @@ struct handler_event **handler_queue_take_unstarted(struct handler_queue *queue,
         if (*count == 0 || events[*count - 1] != events[i])
             events[(*count)++] = handler_event_hold(events[i]);
     for (size_t i = 0; i < queue->count; i++)
-        drop(queue->handlers[i], UNSTARTED, 0, SIZE_MAX);
+        pending_events_drop_unstarted(&queue->handlers[i]->events);
     return events;
 }
 
@@ -301,8 +257,10 @@ static void deliver(struct handler_queue *queue, struct handler_event *event, ui
     for (size_t i = 0; i < queue->count; i++) {
         struct handler *handler = queue->handlers[i];
         size_t times = handler->retired ? 0 : matches(handler, event);
+        if (handler->events.lists[EVENT_MEMBER].count == 0)
+            handler->folded_members = 0;
         for (size_t k = 0; k < times; k++)
-            if (!append(handler, event))
+            if (!pending_events_append(&handler->events, event))
                 queue->counts.lost++;
         if (is_full(handler))
             make_room(queue, handler, now);
@@ -315,7 +273,7 @@ static void sweep(struct handler_queue *queue)
     size_t kept = 0;
     for (size_t i = 0; i < queue->count; i++) {
         struct handler *handler = queue->handlers[i];
-        if (handler->retired && !handler->running && handler->count == 0)
+        if (handler->retired && !handler->running && handler->events.count == 0)
             handler_free(handler);
         else
             queue->handlers[kept++] = handler;
@@ -363,7 +321,8 @@ bool handler_queue_set(struct handler_queue *queue, const struct text_list *text
     }
     /* Several queues may have folded the same changes, each for itself. */
     for (size_t i = 0; folded && i < queue->count; i++)
-        if (!queue->handlers[i]->retired && queue->handlers[i]->member_events > 0)
+        if (!queue->handlers[i]->retired &&
+            queue->handlers[i]->events.lists[EVENT_MEMBER].count > 0)
             fold(queue, queue->handlers[i]);
     free(events);
     sweep(queue);
@@ -386,9 +345,9 @@ void handler_queue_push(struct handler_queue *queue, struct handler_event *event
 /* A handler with the same text, from an earlier list, is not done yet. */
 static bool waits_for_predecessor(const struct handler_queue *queue, const struct handler *handler)
 {
-    for (size_t i = 0; i < queue->count && queue->handlers[i] != handler; i++) {
+    for (size_t i = 0; queue->handlers[i] != handler && queue->handlers[i]->retired; i++) {
         const struct handler *earlier = queue->handlers[i];
-        if (earlier->retired && (earlier->running || earlier->count > 0) &&
+        if ((earlier->running || earlier->events.count > 0) &&
             strcmp(earlier->spec.text, handler->spec.text) == 0)
             return true;
     }
@@ -397,8 +356,8 @@ static bool waits_for_predecessor(const struct handler_queue *queue, const struc
 
 static void skip_late(struct handler_queue *queue, struct handler *handler, uint64_t now)
 {
-    while (handler->count > 0 && is_late(handler->events[0], now)) {
-        handler_event_release(take(handler, 0));
+    while (handler->events.count > 0 && is_late(pending_events_first(&handler->events), now)) {
+        handler_event_release(pending_events_take(&handler->events));
         queue->counts.late_queries++;
     }
 }
@@ -409,9 +368,10 @@ bool handler_queue_next(struct handler_queue *queue, uint64_t now, struct handle
     for (size_t i = 0; i < queue->count; i++) {
         struct handler *handler = queue->handlers[i];
         skip_late(queue, handler, now);
-        if (handler->running || handler->count == 0 || waits_for_predecessor(queue, handler))
+        if (handler->running || handler->events.count == 0 || waits_for_predecessor(queue, handler))
             continue;
-        if (!next || handler->events[0]->sequence < next->events[0]->sequence)
+        if (!next || pending_events_first(&handler->events)->sequence <
+                         pending_events_first(&next->events)->sequence)
             next = handler;
     }
     if (!next) {
@@ -419,7 +379,7 @@ bool handler_queue_next(struct handler_queue *queue, uint64_t now, struct handle
         return false;
     }
     next->running = true;
-    struct handler_event *event = take(next, 0);
+    struct handler_event *event = pending_events_take(&next->events);
     *run = (struct handler_run){next, next->spec.script, event, !event->started};
     run->event->started = true;
     return true;
@@ -437,7 +397,7 @@ void handler_queue_put_back(const struct handler_run *run)
     assert(handler->running);
     handler->running = false;
     run->event->started = !run->is_first;
-    put(handler, 0, run->event); /* which left room */
+    pending_events_put_back(&handler->events, run->event);
 }
 
 void handler_queue_give_up(struct handler *handler)
@@ -449,14 +409,14 @@ size_t handler_queue_waiting(const struct handler_queue *queue)
 {
     size_t waiting = 0;
     for (size_t i = 0; i < queue->count; i++)
-        waiting += queue->handlers[i]->count;
+        waiting += queue->handlers[i]->events.count;
     return waiting;
 }
 
 bool handler_queue_empty(const struct handler_queue *queue)
 {
     for (size_t i = 0; i < queue->count; i++)
-        if (queue->handlers[i]->count > 0 && !queue->handlers[i]->given_up)
+        if (queue->handlers[i]->events.count > 0 && !queue->handlers[i]->given_up)
             return false;
     return true;
 }

@@ -5,6 +5,7 @@ handlers_sources = files(
   'handler_process.c',
   'handler_queue.c',
   'invoke.c',
+  'pending_events.c',
 )
 handlers_includes = include_directories('.')
 handlers_library = static_library('handlers', handlers_sources, include_directories: handlers_includes,
