@@ -23,6 +23,18 @@ enum error_code {
     /* Starting a member. */
     ERROR_NO_PRIVATE_ADDRESS,
     ERROR_SNAPSHOT_UNUSABLE,
+
+    /* Calling an agent. Except for the timeout, these come from rpc_error.h. */
+    ERROR_AGENT_TIMED_OUT,
+    ERROR_AUTH_REQUIRED,
+    ERROR_AUTH_INVALID,
+    ERROR_KEY_NOT_BASE64,
+    ERROR_QUERIES_UNSUPPORTED, /* the agent's protocol version is too low */
+    ERROR_UNKNOWN_LOG_LEVEL,
+    ERROR_ENCRYPTION_DISABLED,
+    ERROR_KEY_IS_PRIMARY,
+    ERROR_KEY_NOT_INSTALLED,
+    ERROR_CONNECTION_REFUSED,
 };
 
 #endif

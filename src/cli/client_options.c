@@ -3,6 +3,7 @@
 #include "loop.h"
 #include "rpc_client.h"
 #include "text_map.h"
+#include "time_units.h"
 
 #include <assert.h>
 #include <poll.h>
@@ -11,9 +12,9 @@
 #include <unistd.h>
 
 /* For an agent that has just been started: how long a command waits until it listens. */
-#define START_PATIENCE_NS UINT64_C(1000000000)
+#define STARTUP_GRACE_NS NANOSECONDS_PER_S
 
-enum { DIAL_AGAIN_MS = 20 };
+enum { REDIAL_INTERVAL_MS = 20 };
 
 static const char *environment(const char *name, const char *otherwise)
 {
@@ -91,14 +92,14 @@ static void advise_about_arguments(const struct client_options *options)
         advise_about_late(options->late);
 }
 
-static void advise_about_connection(const struct client_options *options, struct span error,
+static void advise_about_connection(const struct client_options *options, enum error_code code,
                                     struct buffer *advice)
 {
     const char *source = options->from_variable ? " (the address is that of SERF_RPC_ADDR)" : "";
     if (advice->size > 0)
         advise("%s%s", buffer_text(advice), source);
     else
-        advise_about_error(error, source);
+        advise_about_error(code, source);
 }
 
 static void print_error(const struct client_options *options, const char *prefix,
@@ -110,35 +111,35 @@ static void print_error(const struct client_options *options, const char *prefix
     fputc('\n', out);
 }
 
-/* No agent listens at a local address, perhaps because it has only just been started. */
-static bool may_be_starting(struct buffer *error)
+/* Nothing listens at a local address, perhaps because the agent has only just been started. */
+static bool may_be_starting(const struct rpc_open_failure *failure)
 {
-    static const char *const local[] = {"dial tcp 127.",
-                                        "dial tcp [::1]:", "dial tcp :", "dial unix "};
-    const char *text = buffer_text(error);
-    bool is_local = false;
-    for (size_t i = 0; i < sizeof local / sizeof local[0]; i++)
-        is_local = is_local || strncmp(text, local[i], strlen(local[i])) == 0;
-    return is_local && (strstr(text, "connection refused") || strstr(text, "no agent listens"));
+    return failure->local &&
+           (failure->code == RPC_OPEN_CONNECTION_REFUSED || failure->code == RPC_OPEN_NO_SOCKET);
 }
 
 struct rpc_client *client_options_connect(const struct client_options *options)
 {
-    struct rpc_client *client;
-    uint64_t end = loop_now() + START_PATIENCE_NS;
-    advise_about_arguments(options);
+    struct rpc_open_failure failure;
+    uint64_t deadline = loop_now() + STARTUP_GRACE_NS;
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     BUFFER(advice, CLI_ERROR_SIZE_MAX);
-    while (!(client = rpc_client_open(options->address, options->auth_key, &error, &advice)) &&
-           may_be_starting(&error) && loop_now() < end) {
+    advise_about_arguments(options);
+    for (;;) {
+        struct rpc_client *client = rpc_client_open_until(options->address, options->auth_key,
+                                                          RPC_WAIT, &failure, &error, &advice);
+        if (client)
+            return client;
+        if (!may_be_starting(&failure) || loop_now() >= deadline)
+            break;
         buffer_reset(&error);
-        poll(NULL, 0, DIAL_AGAIN_MS);
+        poll(NULL, 0, REDIAL_INTERVAL_MS);
     }
-    if (!client) {
-        print_error(options, "Error connecting to Serf agent", &error);
-        advise_about_connection(options, buffer_span(&error), &advice);
-    }
-    return client;
+    if (failure.code == RPC_OPEN_CONNECTION_REFUSED)
+        error.code = ERROR_CONNECTION_REFUSED;
+    print_error(options, "Error connecting to Serf agent", &error);
+    advise_about_connection(options, error.code, &advice);
+    return NULL;
 }
 
 void client_close(struct rpc_client **client)
@@ -149,7 +150,7 @@ void client_close(struct rpc_client **client)
 int client_error(const struct client_options *options, const char *prefix, struct buffer *message)
 {
     print_error(options, prefix, message);
-    advise_about_error(buffer_span(message), "");
+    advise_about_error(message->code, "");
     return 1;
 }
 

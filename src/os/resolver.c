@@ -14,6 +14,7 @@
 
 #include "address_text.h"
 #include "array.h"
+#include "error_text.h"
 #include "resolver_channel.h"
 #include "sockets.h"
 #include "words.h"
@@ -208,10 +209,11 @@ static void write_error(const struct lookup *lookup, struct buffer *error)
     while (lost && lost < lookup->targets + lookup->target_count && lost->count > 0)
         lost++;
     if (lost && lost < lookup->targets + lookup->target_count)
-        buffer_printf(error, "lookup %s: %s", lost->host,
+        buffer_printf(error, ERROR_TEXT_LOOKUP "%s: %s", lost->host,
                       failure_of(lost->lookup ? TIMED_OUT : lost->status).text);
     else if (lookup->count == 0)
-        buffer_printf(error, "lookup %s: %s", lookup->host, failure_of(lookup->status).text);
+        buffer_printf(error, ERROR_TEXT_LOOKUP "%s: %s", lookup->host,
+                      failure_of(lookup->status).text);
 }
 
 static void warn_of_limits(const struct lookup *lookup)

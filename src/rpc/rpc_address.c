@@ -52,6 +52,8 @@ static bool parse_host_and_port(struct rpc_address *address, const char *text, s
         return false;
     bool is_v6 = parts.host.size > 0 && memchr(parts.host.data, ':', parts.host.size);
     address->lacks_port = !parts.has_port && !is_v6;
+    if (address->lacks_port)
+        error->code = ERROR_MISSING_PORT;
     const char *reason = address->lacks_port                ? "missing port in address"
                          : parts.host.size >= RPC_HOST_SIZE ? "host name longer than 255 bytes"
                                                             : NULL;

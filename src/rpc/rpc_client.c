@@ -3,6 +3,7 @@
 
 #include "foreign_protocol.h"
 #include "loop.h"
+#include "rpc_error.h"
 #include "rpc_request.h"
 #include "readable_text.h"
 
@@ -158,6 +159,7 @@ static bool read_object(struct rpc_client *client, uint64_t deadline, const char
     if (failure == 0)
         return true;
     client->failure = failure == ETIME ? RPC_CLIENT_TIMED_OUT : RPC_CLIENT_LOST;
+    error->code = failure == ETIME ? ERROR_AGENT_TIMED_OUT : ERROR_UNSPECIFIED;
     if (failure == ETIME)
         buffer_printf(error, "no answer from %s within %g s", client->address,
                       round((double)client->patience / 1e7) / 100);
@@ -235,12 +237,16 @@ static bool read_answer(struct rpc_client *client, enum rpc_command command,
     if (refused)
         client->failure = RPC_CLIENT_REFUSED;
     buffer_append_span(error, header->error);
-    if (!has_body || span_equal_text(header->error, "Authentication required"))
+    if (refused)
+        error->code = rpc_error_classify(header->error);
+    if (!has_body || (refused && error->code == ERROR_AUTH_REQUIRED))
         return !refused;
     BUFFER(reason, 1024);
     bool read = read_object(client, deadline, "EOF", answer, &reason);
-    if (!refused)
+    if (!refused && !read) {
         buffer_append_span(error, buffer_span(&reason));
+        error->code = reason.code;
+    }
     if (refused)
         client->failure = RPC_CLIENT_REFUSED;
     return read && !refused;

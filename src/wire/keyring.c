@@ -4,6 +4,7 @@
 #include "keyring.h"
 
 #include "base64.h"
+#include "error_text.h"
 
 #include <assert.h>
 #include <limits.h>
@@ -65,9 +66,9 @@ const char *keyring_status_text(enum keyring_status status)
     case KEYRING_FULL:
         return "the keyring is full (128 keys); remove a key that is no longer used";
     case KEYRING_UNKNOWN_KEY:
-        return "requested key is not in the keyring";
+        return ERROR_TEXT_KEY_NOT_INSTALLED;
     case KEYRING_PRIMARY_KEY:
-        return "removing the primary key is not allowed";
+        return ERROR_TEXT_KEY_IS_PRIMARY;
     case KEYRING_OUT_OF_MEMORY:
         return "out of memory";
     }

@@ -1,6 +1,7 @@
 /* Dispatches RPC requests, and implements the commands for events, membership, tags and keys. A
  * rejected request still has its body consumed and gets a response, so the connection stays
  * usable. */
+#include "error_text.h"
 #include "rpc_session.h"
 
 #include "base64.h"
@@ -137,7 +138,7 @@ static void run_keys(struct rpc_session *session, const struct rpc_request *requ
     SECRET_BUFFER(key, RPC_STRING_SIZE_MAX);
     log_initiation(server, operation);
     if (operation != KEY_LIST && !base64_decode(secret_text(request->key.key), &key, &offset)) {
-        snprintf(reason, sizeof reason, "illegal base64 data at input byte %zu", offset);
+        snprintf(reason, sizeof reason, ERROR_TEXT_KEY_NOT_BASE64 " at input byte %zu", offset);
         refuse_key(session, request, reason);
     } else {
         struct rpc_pending *pending = begin_waiting(session, request);
@@ -388,7 +389,7 @@ static bool token_matches(const struct rpc_server *server, struct span token)
 static void run_auth(struct rpc_session *session, const struct rpc_request *request)
 {
     if (!token_matches(session->server, secret_text(request->auth.auth_key))) {
-        rpc_respond_error(session, request, "Invalid authentication token");
+        rpc_respond_error(session, request, ERROR_TEXT_AUTH_INVALID);
         return;
     }
     session->authenticated = true;
@@ -452,7 +453,7 @@ void rpc_command_run(struct rpc_session *session, const struct rpc_request *requ
     if (!open) {
         rpc_log_limited(&session->server->error_log, LOG_LEVEL_WARN,
                         "agent.ipc: Client sending commands before auth");
-        rpc_respond_error(session, request, "Authentication required");
+        rpc_respond_error(session, request, ERROR_TEXT_AUTH_REQUIRED);
         session->closing = session->closing || request->command == RPC_COMMAND_COUNT;
         return;
     }

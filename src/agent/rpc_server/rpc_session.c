@@ -6,6 +6,7 @@
  * that reads nothing for a minute is disconnected. */
 #include "rpc_session.h"
 
+#include "error_text.h"
 #include "foreign_protocol.h"
 #include "array.h"
 
@@ -200,7 +201,7 @@ static void refuse_log_level(struct rpc_session *session, const struct rpc_reque
 {
     struct span level = request->monitor.log_level;
     BUFFER(error, 256);
-    buffer_append_text(&error, "Unknown log level: ");
+    buffer_append_text(&error, ERROR_TEXT_UNKNOWN_LOG_LEVEL ": ");
     for (size_t i = 0; i < level.size; i++) {
         uint8_t c = level.data[i];
         buffer_append_u8(&error, c >= 'a' && c <= 'z' ? (uint8_t)(c - 'a' + 'A') : c);

@@ -1,4 +1,5 @@
 #include "client_options.h"
+#include "rpc_error.h"
 
 #include <inttypes.h>
 
@@ -25,10 +26,10 @@ static int join(const struct client_options *options, struct span existing, bool
         return 0;
     }
     client_error(options, "Error joining the cluster", &error);
-    if (strstr(buffer_text(&error), "connection refused"))
+    if (rpc_error_includes(buffer_span(&error), ERROR_CONNECTION_REFUSED))
         advise("no agent listens there: compare the address with the \"Bind addr\" that the other "
                "agent prints at its start");
-    if (strstr(buffer_text(&error), ": lookup "))
+    if (rpc_error_includes(buffer_span(&error), ERROR_HOST_NOT_FOUND))
         advise("join takes addresses, not names of members: a host name that resolves where the "
                "agent runs, or an IP address");
     return 1;

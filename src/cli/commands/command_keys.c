@@ -1,5 +1,6 @@
 #include "cluster_keys.h"
 #include "readable_text.h"
+#include "rpc_error.h"
 #include "table.h"
 
 #include <inttypes.h>
@@ -89,17 +90,11 @@ static bool would_lock_out(const struct client_options *options, const struct ke
 
 static void advise_about_messages(struct span messages)
 {
-    static const char *const remedies[][2] = {
-        {"not enabled", "members without a key can't change it: give their agents encrypt_key or "
-                        "keyring_file first"},
-        {"removing the primary key", "members encrypt with this key: let them use another one "
-                                     "first, by \"serf keys -use\""},
-        {"requested key is not in the keyring",
-         "these members lack the key: install it first, by \"serf keys -install\""},
-    };
-    for (size_t i = 0; i < sizeof remedies / sizeof remedies[0] && messages.size > 0; i++)
-        if (span_contains(messages, remedies[i][0]))
-            advise("%s", remedies[i][1]);
+    static const enum error_code codes[] = {ERROR_ENCRYPTION_DISABLED, ERROR_KEY_IS_PRIMARY,
+                                            ERROR_KEY_NOT_INSTALLED};
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
+        if (rpc_error_includes(messages, codes[i]))
+            advise_about_error(codes[i], "");
 }
 
 static int perform(const struct client_options *options, struct rpc_client *client,

@@ -4,7 +4,9 @@
 #ifndef CLI_ADVICE_H
 #define CLI_ADVICE_H
 
-#include "span.h"
+#include "error_code.h"
+
+#include <stdbool.h>
 
 /* Prints "serf: " and the text as a line on standard error, after everything that was printed
  * before. Standard output keeps the words that scripts know from Serf. */
@@ -16,7 +18,7 @@ bool advice_is_read(void);
 
 /* Prints what helps against an error of an agent or of the connection, if there is anything beyond
  * the error itself, and `source` after it. */
-void advise_about_error(struct span error, const char *source);
+void advise_about_error(enum error_code code, const char *suffix);
 
 /* Unless `name` is "text" or "json", says that those are the formats. */
 void advise_about_format(const char *name);

@@ -2,6 +2,7 @@
  * remove or list keys, and sums up what they answer. Those that change keys run one at a time, or
  * two of them could leave members with different primary keys. */
 #include "base64.h"
+#include "error_text.h"
 #include "serf_internal.h"
 
 #include <stdio.h>
@@ -333,7 +334,7 @@ void key_query_change(struct serf *serf, struct open_query *query, enum key_oper
                       struct span payload)
 {
     static const char *const names[] = {"install-key", "use-key", "remove-key"};
-    static const char disabled[] = "No keyring to modify (encryption not enabled)";
+    static const char disabled[] = "No keyring to modify (" ERROR_TEXT_ENCRYPTION_DISABLED ")";
     struct key_request request;
     const char *problem = "";
     if (payload.size < 2 ||
@@ -382,7 +383,7 @@ static void write_keys(const struct serf *serf, size_t count, struct buffer *pay
 
 void key_query_list(struct serf *serf, struct open_query *query)
 {
-    static const char disabled[] = "Keyring is empty (encryption not enabled)";
+    static const char disabled[] = "Keyring is empty (" ERROR_TEXT_ENCRYPTION_DISABLED ")";
     if (!serf->config.swim.keyring) {
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR, "serf: %s", disabled);
         answer_key(serf, query, false, disabled);

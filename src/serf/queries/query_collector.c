@@ -1,6 +1,7 @@
 /* Queries of our own: asking, and gathering the answers until the time is up (Serf specification,
  * 5.1 and 5.4). The application asks some; the vote on a name and the commands about keys are
  * others. Each sender counts once, however many copies relays bring. */
+#include "error_text.h"
 #include "serf_internal.h"
 
 #include "logarithm.h"
@@ -249,7 +250,7 @@ struct collector *query_ask(struct serf *serf, enum query_purpose purpose,
     };
     serf_message_write(&message, SERF_QUERY, &query_structure, &query);
     if (serf->config.protocol_version < 4)
-        buffer_append_text(error, "Feature not supported");
+        buffer_append_text(error, ERROR_TEXT_QUERIES_UNSUPPORTED);
     else if (filters.failed || message.failed)
         buffer_append_text(error, "out of memory");
     else if (message.size > serf->config.query_size_limit)

@@ -24,8 +24,8 @@ static int note(const char *name, int argc, char **argv)
 
 static int run_members(int argc, char **argv)
 {
-    if (argc == 3 && strcmp(argv[1], "-error") == 0)
-        advise_about_error(span_text(argv[2]), "");
+    if (argc == 2 && strcmp(argv[1], "-timed-out") == 0)
+        advise_about_error(ERROR_AGENT_TIMED_OUT, "");
     if (argc == 2 && strcmp(argv[1], "-long") == 0) {
         struct buffer out;
         buffer_init(&out, 4);
@@ -168,7 +168,7 @@ TEST(a_command_gets_the_words_behind_its_name)
 
 TEST(an_agent_that_does_not_answer_is_to_be_looked_at)
 {
-    DISPATCH("members", "-error", "no answer from 127.0.0.1:7373 within 30 s");
+    DISPATCH("members", "-timed-out");
     assert_string_equal(printed, "serf: the agent is stopped, or has no CPU time: look at its "
                                  "process, and at the load of its machine\n");
 }
