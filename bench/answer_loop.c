@@ -1,10 +1,11 @@
-/* The floor that an agent's RPC server is held against: a loop that waits for a request as a server of
- * many clients has to, reads it, and sends an answer as long as the agent's. It knows no protocol but
- * what rpc_calls asks for: answers begin as an agent's do, and hold one text.
+/* A minimal server that gives the baseline for the agent's RPC server. Like any server with many
+ * clients, it waits in epoll, reads a request, and sends a response, here one of SIZE bytes. It
+ * knows only as much of the protocol as rpc_calls needs: each response has the agent's header and
+ * one string as its body.
  *
  *     answer_loop PORT SIZE
  *
- * Listens on 127.0.0.1, and ends with its client. */
+ * It listens on 127.0.0.1, and exits when its client disconnects. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -18,7 +19,7 @@
 
 enum { REQUEST_SIZE_MAX = 4096, ANSWER_SIZE_MAX = 256 * 1024 * 1024 };
 
-/* {"Error": "", "Seq": 7}, and the beginning of a text. */
+/* {"Error": "", "Seq": 7}, followed by the type byte of a string. */
 static const uint8_t start[] = {0x82, 0xa5, 'E', 'r', 'r', 'o', 'r',
                                 0xa0, 0xa3, 'S', 'e', 'q', 7,   0xdb};
 enum { HEADER_SIZE = sizeof start - 1, START_SIZE = sizeof start + 4 };
@@ -90,7 +91,7 @@ int main(int count, char **words)
     int client = accept_client(number_of(words[1], UINT16_MAX));
     int set = watch(client);
     struct epoll_event event;
-    size_t answer_size = HEADER_SIZE; /* of the handshake */
+    size_t answer_size = HEADER_SIZE; /* The handshake's response has no body. */
     while (epoll_wait(set, &event, 1, -1) == 1 && recv(client, request, sizeof request, 0) > 0) {
         answer(client, bytes, answer_size);
         answer_size = size;

@@ -1,13 +1,14 @@
-/* The benchmark's RPC client: one connection that asks the same again and again, and takes the
- * answers without reading more of them than it must, so that the agent is what is measured.
+/* The benchmark's RPC client. It repeats one request on one connection, and decodes as little of
+ * the responses as possible, so that the measurement is dominated by the agent.
  *
  *     rpc_calls HOST PORT stats|members|events COUNT WAITING
  *
- * COUNT requests are sent, of which at most WAITING are unanswered at any time; 1 is a client that
- * asks when it has its answer. The first answer is decoded to learn its size. The others are the
- * same but for their contents, since all requests have one sequence number and nobody else speaks
- * with the agent; an answer that starts anywhere else, or reports an error, ends the program with
- * status 1. It prints "calls COUNT size BYTES seconds SECONDS". */
+ * It sends COUNT requests, with at most WAITING in flight; 1 means no pipelining. Only the first
+ * response is decoded, to learn its size. The others must have the same size, because all requests
+ * use one sequence number and the agent has no other client. The exit status is 1 if a response
+ * starts at any other offset or reports an error.
+ *
+ * It prints "calls COUNT size BYTES seconds SECONDS". */
 #include "endpoint.h"
 #include "msgpack.h"
 #include "rpc_message.h"
@@ -25,10 +26,10 @@ enum {
     REQUESTS_SIZE_MAX = 256 * 1024 * 1024,
     READ_SIZE = 1024 * 1024,
     SEQUENCE = 7,
-    IDLE_END_MS = 30000, /* an agent that says nothing for so long has failed */
+    IDLE_TIMEOUT_MS = 30000, /* The run fails if the agent is silent for this long. */
 };
 
-/* What every answer starts with: no error, and the sequence number. */
+/* The header of every response: an empty error and the sequence number. */
 static const uint8_t accepted[] = {0x82, 0xa5, 'E', 'r', 'r', 'o',     'r',
                                    0xa0, 0xa3, 'S', 'e', 'q', SEQUENCE};
 
@@ -36,11 +37,11 @@ struct calls {
     int descriptor;
     uint32_t count, waiting;
     uint32_t answered;
-    struct buffer requests; /* all of them; `ends` says where each ends */
+    struct buffer requests; /* all requests, encoded; `ends` has the end offset of each */
     size_t *ends;
     size_t sent;
     size_t answer_size;
-    size_t answer_at; /* how much of the present answer has come */
+    size_t answer_at; /* bytes received of the current response */
 };
 
 static void die(const char *what)
@@ -102,7 +103,7 @@ static void prepare(struct calls *calls, const char *kind)
         die("out of memory, or too many requests");
 }
 
-/* --- answers --- */
+/* --- responses --- */
 
 static size_t receive(struct calls *calls, uint8_t *bytes, size_t size)
 {
@@ -119,7 +120,7 @@ static void check_start(const uint8_t *bytes, size_t size, size_t at)
         die("an answer is an error, or not as long as the first");
 }
 
-/* Reads until `values` have come whole; returns their size. */
+/* Reads `values` complete msgpack values and returns their total size in bytes. */
 static size_t receive_values(struct calls *calls, unsigned values)
 {
     struct buffer answer;
@@ -204,7 +205,7 @@ static void run(struct calls *calls)
         uint32_t last = calls->answered + calls->waiting;
         if (calls->sent < calls->ends[(last < calls->count ? last : calls->count) - 1]) {
             ready.events = POLLIN | POLLOUT;
-            if (poll(&ready, 1, IDLE_END_MS) <= 0)
+            if (poll(&ready, 1, IDLE_TIMEOUT_MS) <= 0)
                 die("the agent says nothing");
             if (!(ready.revents & ~POLLOUT))
                 continue;
@@ -238,7 +239,7 @@ int main(int count, char **words)
     calls.waiting = number_of(words[5]);
     prepare(&calls, words[3]);
     connect_to(&calls, words[1], number_of(words[2]));
-    struct timeval idle = {IDLE_END_MS / 1000, 0};
+    struct timeval idle = {IDLE_TIMEOUT_MS / 1000, 0};
     (void)setsockopt(calls.descriptor, SOL_SOCKET, SO_RCVTIMEO, &idle, sizeof idle);
     greet(&calls);
     learn_size(&calls, strcmp(words[3], "events") == 0);

@@ -1,11 +1,11 @@
-/* Laid over the linker's own script: what a run touches goes to the front of the file, constants
- * and code, what it seldom touches to the back.
+/* Additions to the default linker script. They move the constants and code that every run uses to
+ * the front of the file, and rarely used code to the back, which reduces the resident size.
  *
- * Kernels map a file in pieces of up to two megabytes, so whatever lies between pages in use is in
- * memory as well. libcrypto, most of the binary, is not used until a key is configured (but for
- * two files that look at the processor before main), libssl not until an address is a provider's,
- * PCRE2 not until somebody filters; the linker's own order has them between our code and the C
- * library's. */
+ * Linux maps a file in chunks of up to 2 MB, so unused pages that lie between used ones also count
+ * as resident. libcrypto, which is most of the binary, is unused until a key is configured (except
+ * for two files that detect CPU features before main). libssl is unused without Kubernetes
+ * discovery, and PCRE2 without a filter. By default, the linker would put all three between our
+ * code and the C library. */
 SECTIONS
 {
   .rodata.often : {

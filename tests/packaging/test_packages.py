@@ -1,6 +1,6 @@
-"""The Debian packages of `make deb`, installed in a minimal Debian of their own, and `make install`.
+"""Tests of `make install`, and of the packages from `make deb`, which are installed in a minimal Debian chroot.
 
-tools/debian-root prepares that Debian; these tests need no network."""
+tools/debian-root prepares the chroot, so these tests need no network."""
 
 import glob
 import os
@@ -25,16 +25,16 @@ HAS_LIBRARY = os.path.isdir(os.path.join(ROOT, "include", "cserf"))
 UNIT = "lib/systemd/system/serf.service"
 WANTS = "etc/systemd/system/multi-user.target.wants/serf.service"
 DROP_IN = "etc/systemd/system/serf.service.d/as-before.conf"
-PATIENCE_S = 70
-# What any package leaves behind.
+TIMEOUT_S = 70
+# Files that installing any package changes.
 NOT_OURS = re.compile(r"(dev|proc|sys|tmp|run)(/|$)|var/(lib/dpkg|log|cache)/|"
                       r"etc/(passwd|group|shadow|gshadow|subuid|subgid)-?$|var/lib/systemd")
 
 
 def packages():
-    folder = os.path.join(ROOT, "dist")
-    names = sorted(os.listdir(folder)) if os.path.isdir(folder) else []
-    return [os.path.join(folder, name) for name in names if name.endswith(".deb")]
+    directory = os.path.join(ROOT, "dist")
+    names = sorted(os.listdir(directory)) if os.path.isdir(directory) else []
+    return [os.path.join(directory, name) for name in names if name.endswith(".deb")]
 
 
 def package(name):
@@ -106,10 +106,10 @@ def test_the_library_comes_apart_from_the_program():
 def installed(tmp_path_factory):
     if not os.path.exists(os.path.join(ROOT, "build", "serf")):
         pytest.skip("build/serf is not there: make")
-    folder = tmp_path_factory.mktemp("install")
-    subprocess.run(["make", "-C", ROOT, "--no-print-directory", "install", f"DESTDIR={folder}"],
+    directory = tmp_path_factory.mktemp("install")
+    subprocess.run(["make", "-C", ROOT, "--no-print-directory", "install", f"DESTDIR={directory}"],
                    capture_output=True, check=True)
-    return folder
+    return directory
 
 
 def test_make_install_stages_everything_below_destdir(installed):
@@ -156,7 +156,7 @@ def test_the_init_script_checks_and_starts_as_the_user_of_etc_default(tmp_path, 
 
 
 def read_unit(*texts):
-    """{key: its values}; a later file's value takes the place of an earlier one's."""
+    """Returns {key: values}. As with drop-ins, a later file overrides an earlier one."""
     unit = {}
     for text in texts:
         here = {}
@@ -195,7 +195,7 @@ class Debian:
         return result.stdout
 
     def install(self, *paths):
-        """As dpkg does it, which asks nobody: a question about a configuration file fails."""
+        """Installs without a terminal, so any question about a configuration file is an error."""
         for path in paths:
             shutil.copy(path, self.path / "var" / "cache" / "apt")
         return self.must("dpkg", "--install", *(
@@ -222,7 +222,7 @@ class Debian:
 
 
 class UnitProcess:
-    """What systemd would make of the unit: its command as its user, and a socket to tell it is up."""
+    """Stands in for systemd: runs the unit's command as the unit's user, with a notification socket."""
 
     def __init__(self, debian):
         self.debian = debian
@@ -237,7 +237,7 @@ class UnitProcess:
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                 text=True, env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
                                 "NOTIFY_SOCKET": "@" + name})
-            notify.settimeout(PATIENCE_S)
+            notify.settimeout(TIMEOUT_S)
             try:
                 while not notify.recv(4096).startswith(b"READY=1"):
                     pass
@@ -249,7 +249,7 @@ class UnitProcess:
         return os.stat(f"/proc/{self.process.pid}").st_uid
 
     def sockets(self):
-        """The local addresses of the process, hexadecimal as the kernel shows them."""
+        """Returns the local addresses of the process, in the hexadecimal form of /proc/net."""
         mine = set()
         for name in os.listdir(f"/proc/{self.process.pid}/fd"):
             mine.update(re.findall(r"socket:\[(\d+)\]",
@@ -262,10 +262,10 @@ class UnitProcess:
         return found
 
     def stop(self):
-        """As the unit says. Returns the exit status."""
+        """Stops the agent with the unit's signal and returns its exit status."""
         self.process.send_signal(signal.Signals[self.unit["KillSignal"][0]])
         try:
-            log = self.process.communicate(timeout=PATIENCE_S)[0]
+            log = self.process.communicate(timeout=TIMEOUT_S)[0]
         except subprocess.TimeoutExpired:
             self.process.kill()
             raise AssertionError("the agent does not stop") from None
@@ -275,10 +275,10 @@ class UnitProcess:
 
 @pytest.fixture(scope="module")
 def unpacked(tmp_path_factory):
-    """One copy of the root for the whole file: each test leaves it as it was."""
+    """The chroot that all tests of this file share. Each test restores it."""
     package("cserf")
     if not can_switch_user():
-        pytest.skip("only root may install packages in a root of its own")
+        pytest.skip("only root may install packages in a chroot")
     if not os.path.exists(TAR) or not os.path.exists(DEBIAN_SERF):
         pytest.skip("there is no Debian to install the packages in: tools/debian-root")
     path = tmp_path_factory.mktemp("debian")
@@ -287,7 +287,7 @@ def unpacked(tmp_path_factory):
     debian = Debian(path)
     result = debian.run("true")
     if result.returncode != 0:
-        pytest.skip(f"a root of its own can't be had here: {result.stderr.strip()}")
+        pytest.skip(f"this machine cannot enter a chroot: {result.stderr.strip()}")
     policy = path / "usr/sbin/policy-rc.d"  # services are started by the tests
     policy.write_text("#!/bin/sh\nexit 101\n")
     policy.chmod(0o755)
@@ -304,7 +304,7 @@ def debian(unpacked):
         agent.process.wait()
     unpacked.running = []
     unpacked.run("dpkg", "--purge", "cserf", "serf", "libcserf0", "libcserf-dev")
-    for name in sorted(unpacked.files() - before, reverse=True):  # what a failed test left
+    for name in sorted(unpacked.files() - before, reverse=True):  # left behind by a failed test
         path = unpacked.path / name
         shutil.rmtree(path, True) if path.is_dir() and not path.is_symlink() else path.unlink()
 
@@ -340,8 +340,8 @@ def test_an_install_after_a_remove_is_a_fresh_one(debian):
 
 
 @pytest.mark.slow
-def test_the_last_release_is_upgraded_and_comes_back_without_a_failure(debian, tmp_path):
-    """Another member sees this one leave and return with each package. systemd is played by the test."""
+def test_upgrade_and_rollback_are_not_seen_as_failures(debian, tmp_path):
+    """Another member sees this one leave and return with each package. The test stands in for systemd."""
     released = glob.glob(f"{RELEASED}/cserf_*.deb")
     if not released:
         pytest.skip("the package of the last release is not there: tools/build-released packages")
@@ -402,20 +402,20 @@ def test_a_purge_leaves_nothing(debian):
     assert "_cserf" not in debian.read("etc/passwd") + debian.read("etc/group")
 
 
-def test_a_configuration_that_was_there_is_not_touched(debian):
-    folder = debian.path / "etc/serf"
-    folder.mkdir()
-    (folder / "mine.json").write_text('{"node_name": "mine", "bind": "127.0.0.9"}')
+def test_an_existing_configuration_is_not_touched(debian):
+    directory = debian.path / "etc/serf"
+    directory.mkdir()
+    (directory / "mine.json").write_text('{"node_name": "mine", "bind": "127.0.0.9"}')
     debian.install(package("cserf"))
-    assert sorted(os.listdir(folder)) == ["mine.json", "serf.json.example"]
+    assert sorted(os.listdir(directory)) == ["mine.json", "serf.json.example"]
     agent = debian.start()
     assert "mine" in debian.must("serf", "members")
     agent.stop()
     debian.must("dpkg", "--purge", "cserf")
-    assert os.listdir(folder) == ["mine.json"]
+    assert os.listdir(directory) == ["mine.json"]
 
 
-def test_it_replaces_debians_serf_and_gives_way_to_it_again(debian):
+def test_it_replaces_debians_serf_and_can_be_replaced_by_it(debian):
     debian.install(DEBIAN_SERF)
     mine = debian.path / "etc/serf/mine.json"
     mine.write_text('{"node_name": "mine", "bind": "127.0.0.9"}')
@@ -459,8 +459,8 @@ def test_it_runs_as_root_after_debians_serf_even_if_it_was_there_before(debian):
     assert agent.stop() == 0
 
 
-# Within one command, since start-stop-daemon knows a process by its program's path, which is not to
-# be seen from another mount namespace.
+# This is one script, because start-stop-daemon identifies a process by the path of its executable,
+# which is not visible from another mount namespace.
 INIT_SCRIPT = """
 set -e
 /etc/init.d/serf start
@@ -479,10 +479,10 @@ if /etc/init.d/serf status || serf members; then exit 1; fi
 
 
 def test_the_init_script_starts_reloads_and_stops_the_agent(debian):
-    """What there is for machines that systemd does not run."""
+    """The init script is for machines without systemd."""
     debian.install(package("cserf"))
     result = debian.run("sh", "-c", INIT_SCRIPT)
-    if result.returncode != 0:  # the agent may run still
+    if result.returncode != 0:  # The agent may still be running.
         debian.run("start-stop-daemon", "--stop", "--signal", "KILL", "--pidfile", "/run/serf.pid")
     assert result.returncode == 0, result.stdout + result.stderr
 

@@ -1,4 +1,4 @@
-"""The release binary needs nothing but a kernel."""
+"""Tests of the static release binary, which must need nothing but a kernel."""
 
 import os
 import re
@@ -38,8 +38,8 @@ def test_it_is_stripped():
     assert ".symtab" not in readelf("--sections")
 
 
-def test_what_is_seldom_used_lies_behind_what_is_not():
-    """tools/release.ld matches files of static libraries by name; it must not do so in vain."""
+def test_rarely_used_code_has_its_own_section():
+    """tools/release.ld matches static libraries by name, and would silently do nothing if one were renamed."""
     sections = {name: int(size, 16) for name, size in re.findall(
         r"\] (\.[\w.]+)\s+\w+\s+\w+ \w+ (\w+)", readelf("--sections"))}
     assert sections[".text.seldom"] > sections[".text"]
@@ -48,20 +48,20 @@ def test_what_is_seldom_used_lies_behind_what_is_not():
 
 @pytest.fixture
 def inside(tmp_path):
-    """The command in front of another that runs it in an empty root and a network of its own."""
+    """A command prefix that runs a program in an empty root directory and a private network namespace."""
     root = tmp_path / "root"
     root.mkdir()
     shutil.copy(RELEASE, root / "serf")
     user = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
     command = ["unshare", *user, "--net", "sh", "-c",
                'ip link set lo up && exec chroot "$0" "$@"', str(root)]
-    if subprocess.run([*command, "/serf", "version"], capture_output=True,
-                      check=False).returncode == 125:
-        pytest.skip("neither namespaces nor chroot are to be had here")
+    probe = subprocess.run([*command, "/serf", "version"], capture_output=True, check=False)
+    if probe.returncode == 125 or probe.stderr.startswith(b"unshare:"):
+        pytest.skip("this machine cannot enter a chroot")
     return command
 
 
-def test_it_tells_its_version_in_an_empty_root(inside):
+def test_it_prints_its_version_in_an_empty_root(inside):
     result = subprocess.run([*inside, "/serf", "version"], capture_output=True, text=True,
                             check=False, timeout=20)
     assert result.returncode == 0, result.stderr
@@ -69,7 +69,7 @@ def test_it_tells_its_version_in_an_empty_root(inside):
 
 
 def test_an_agent_runs_resolves_and_leaves_in_an_empty_root(inside):
-    """No name service library, no /etc, no /proc: what the static C library lacks is not missed."""
+    """The agent needs no NSS module, no /etc and no /proc."""
     agent = subprocess.Popen(
         [*inside, "/serf", "agent", "-node", "lonely", "-bind", "127.0.0.1",
          "-retry-join", "nowhere.invalid"],

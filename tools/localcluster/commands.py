@@ -8,7 +8,7 @@ import subprocess
 import sys
 import time
 
-from . import door, loopback, namespaces, pods, supervisor
+from . import loopback, namespaces, pods, port_forward, supervisor
 from .state import State, Unreachable
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
@@ -46,7 +46,7 @@ def start_supervisor(state, mode):
 def try_supervisor(state, mode):
     ready, tell_ready = os.pipe()
     launcher = namespaces.launcher() if mode == "namespaces" else []
-    listener = door.listen() if mode == "namespaces" else None
+    listener = port_forward.listen() if mode == "namespaces" else None
     descriptors = [tell_ready, *([listener.fileno()] if listener else [])]
     command = [*launcher, sys.executable, os.path.realpath(sys.argv[0]), "--state", state.directory,
                "supervise", mode, *map(str, descriptors)]
@@ -418,7 +418,7 @@ def command_demo(state, options):
     from . import tour  # pylint: disable=import-outside-toplevel  # it uses these commands
     if not state.is_running():
         main(["--state", state.directory, "up", "--binary", options.binary])
-    return tour.play(state, options.pause)
+    return tour.run(state, options.pause)
 
 
 # --- what the supervisor and its helpers are started with ---

@@ -1,7 +1,8 @@
-"""The way from a browser on this machine to the HTTP port of a replica.
+"""Forwards a port on this machine to the HTTP port of a replica, so that a browser can open the web UI.
 
-Replicas in network namespaces can't be reached from outside. But a socket stays in the namespace
-where it was made: the door listens where the user is, and connects from the replicas' router.
+Replicas in network namespaces are unreachable from outside. A socket, however, stays in the namespace in which it
+was created. The listener is therefore created in the user's namespace and passed to a forwarder that runs in the
+namespace of the replicas' router.
 """
 
 import json
@@ -13,7 +14,7 @@ from . import kernel, pods
 
 
 def listen():
-    """At the agent's own port, if it is free; made before the supervisor has its namespace."""
+    """Listens on the agent's default HTTP port, or on any free one. Call it before entering the namespace."""
     for port in (pods.HTTP_PORT, 0):
         listener = socket.socket()
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -23,10 +24,10 @@ def listen():
             return listener
         except OSError:
             listener.close()
-    raise OSError("no port on 127.0.0.1 is free for the page")
+    raise OSError("no port on 127.0.0.1 is free for the web UI")
 
 
-class Door:
+class PortForward:
     def __init__(self, listener_fd):
         with socket.socket(fileno=listener_fd) as listener:
             self.address = "127.0.0.1:%d" % listener.getsockname()[1]
@@ -35,6 +36,6 @@ class Door:
                 pass_fds=[listener_fd], start_new_session=True, text=True,
                 preexec_fn=kernel.die_with_parent)
 
-    def lead_to(self, pod_address):
+    def forward_to(self, pod_address):
         self._forwarder.stdin.write(json.dumps([pod_address]) + "\n")
         self._forwarder.stdin.flush()

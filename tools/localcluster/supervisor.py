@@ -14,7 +14,7 @@ import subprocess
 import time
 
 from . import loopback, namespaces, pods
-from .door import Door
+from .port_forward import PortForward
 
 ENDPOINT_DELAY_S = 0.5  # from a container's start until the service sends it connections
 LEAVE_TIMEOUT_S = 20
@@ -201,7 +201,7 @@ class Supervisor:
         """The page is that of the oldest replica."""
         oldest = next((pod.address for pod in self._replicas()), None)
         if oldest and oldest != self._shown and self._door:
-            self._door.lead_to(oldest)
+            self._door.forward_to(oldest)
         self._shown = oldest
 
     def _forget(self, pod):
@@ -310,7 +310,7 @@ def run(state, mode, ready_fd, door_fd):
         try:
             network = (namespaces.NamespaceNetwork() if mode == "namespaces" else
                        loopback.LoopbackNetwork())
-            supervisor = Supervisor(state, network, None if door_fd < 0 else Door(door_fd))
+            supervisor = Supervisor(state, network, None if door_fd < 0 else PortForward(door_fd))
             listener = state.listen()
         except (namespaces.NamespacesImpossible, OSError) as error:
             ready.write(f"impossible: {error}")

@@ -1,4 +1,4 @@
-"""A short tour through the life of a cluster, to be watched on the page of a replica."""
+"""`make demo`: a short tour of joins, events, crashes and partitions, to be watched in the web UI."""
 
 import sys
 import time
@@ -10,7 +10,7 @@ SEEN_TIMEOUT_S = 120
 
 
 def wait_until_seen(state, wanted, observers):
-    """Until each of `observers` sees the members with these statuses, {name: status}."""
+    """Waits until every observer sees the wanted statuses, given as {name: status}."""
     content = running(state)
     deadline = time.monotonic() + SEEN_TIMEOUT_S
     for pod in [pod for pod in replicas_of(content) if pod["name"] in observers]:
@@ -70,8 +70,8 @@ STEPS = [("A member joins", join), ("An event goes to all members", send_event),
          ("A member crashes", crash), ("The network splits", split), ("The network heals", heal)]
 
 
-def play(state, pause_s):
-    """The cluster has as many replicas afterwards as before."""
+def run(state, pause_s):
+    """Runs all steps. One member joins and one crashes, so the number of replicas stays the same."""
     content = running(state)
     if len(replicas_of(content)) < 4:
         raise Failure("the tour needs four replicas; "
