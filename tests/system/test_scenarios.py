@@ -247,9 +247,9 @@ def test_slow_members_get_answers_from_the_name_service(play):
 def test_the_length_of_suspicions_is_measured(monkeypatch):
     monkeypatch.setattr(engine, "PROGRAM", SIMULATOR.with_name("sim-engine"))
     monkeypatch.setattr(measurements, "SUSPICIONS", (250, 8000))
-    monkeypatch.setattr(measurements, "SILENCES", {30: 1})
-    monkeypatch.setattr(measurements, "WEATHER", {"rain": "link delay 300ms..1200ms"})
-    monkeypatch.setattr(measurements, "WEATHER_SECONDS", 8)
+    monkeypatch.setattr(measurements, "CRASH_RUNS", {30: 1})
+    monkeypatch.setattr(measurements, "NETWORK_FAULTS", {"rain": "link delay 300ms..1200ms"})
+    monkeypatch.setattr(measurements, "NETWORK_FAULTS_SECONDS", 8)
     monkeypatch.setattr(measurements, "STALLS", {})
     soon, late = re.search(r"\| 30 \| ([\d.]+) s \| ([\d.]+) s \|", text := measurements.suspicions(1, 1)).groups()
     many, few = re.search(r"\| rain \| (\d+) \| (\d+) \|", text).groups()

@@ -1,1 +1,1 @@
-"""The Python half of build/serf-sim: how simulations are played side by side, and what is reported."""
+"""The Python half of build/serf-sim: it parses scenarios, runs them in parallel, and formats reports."""

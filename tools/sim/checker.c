@@ -1,3 +1,5 @@
+/* The checker (checker.h). Violations that are visible at once are caught as events are reported.
+ * Properties with a time bound are checked once, when the bound has passed. */
 #include "checker.h"
 
 #include "logarithm.h"
@@ -7,8 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Time that a member may need to join. It does not receive events from before its join. */
-static const uint64_t joining_time = 10 * NANOSECONDS_PER_S;
+/* The time that a member is given to join. It is not expected to receive earlier events. */
+static const uint64_t join_allowance = 10 * NANOSECONDS_PER_S;
 
 static const char *const clock_names[] = {"incarnation", "member clock", "event clock",
                                           "query clock"};
@@ -28,10 +30,10 @@ struct checker *checker_new(uint32_t member_count, const struct bounds *bounds,
     checker->member_count = member_count;
     checker->bounds = *bounds;
     checker->limits = *limits;
-    checker->lives = sim_allocate(member_count, sizeof *checker->lives);
+    checker->instances = sim_allocate(member_count, sizeof *checker->instances);
     view_table_init(&checker->views, member_count);
     deliveries_init(&checker->deliveries, member_count);
-    checker->peace = checker->agrees = true;
+    checker->healthy = checker->agrees = true;
     memset(checker->checked, true, sizeof checker->checked);
     return checker;
 }
@@ -42,7 +44,7 @@ void checker_free(struct checker *checker)
         return;
     view_table_fini(&checker->views);
     deliveries_fini(&checker->deliveries);
-    free(checker->lives);
+    free(checker->instances);
     free(checker);
 }
 
@@ -76,7 +78,7 @@ static uint64_t later(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* --- when what is due --- */
+/* --- deadlines --- */
 
 uint64_t checker_healing_bound(const struct checker *checker)
 {
@@ -95,13 +97,13 @@ static uint64_t due(const struct checker *checker, enum check check)
     const uint64_t changes[] = {checker->last_crash, checker->last_start, checker->last_change};
     const uint64_t bounds[] = {checker->bounds.crash, checker_healing_bound(checker),
                                checker_settle_bound(checker)};
-    return later(changes[check], checker->peace_since) + bounds[check];
+    return later(changes[check], checker->healthy_since) + bounds[check];
 }
 
 uint64_t checker_next(const struct checker *checker)
 {
     uint64_t next = UINT64_MAX;
-    for (enum check i = 0; i < CHECKS && checker->peace; i++)
+    for (enum check i = 0; i < CHECKS && checker->healthy; i++)
         if (!checker->checked[i] && due(checker, i) < next)
             next = due(checker, i);
     return next;
@@ -109,34 +111,35 @@ uint64_t checker_next(const struct checker *checker)
 
 bool checker_is_settled(const struct checker *checker)
 {
-    return checker->peace && checker_next(checker) == UINT64_MAX;
+    return checker->healthy && checker_next(checker) == UINT64_MAX;
 }
 
-/* --- what is true --- */
+/* --- ground truth --- */
 
 static enum truth truth_of(const struct checker *checker, uint32_t member)
 {
     return checker->views.subjects[member].truth;
 }
 
-/* Notes when no member lists a dead member as alive any more. */
+/* Records the detection time of a crash once no member lists the crashed one as alive. */
 static void note_detection(struct checker *checker, uint64_t now, uint32_t member)
 {
-    struct checker_life *life = &checker->lives[member];
+    struct checker_instance *instance = &checker->instances[member];
     const struct view_subject *subject = &checker->views.subjects[member];
-    if (subject->truth != TRUTH_CRASHED || life->detected || subject->views[STATUS_ALIVE] > 0)
+    if (subject->truth != TRUTH_CRASHED || instance->detected || subject->views[STATUS_ALIVE] > 0)
         return;
-    uint64_t took = now - life->ended;
-    life->detected = true;
+    uint64_t took = now - instance->ended;
+    instance->detected = true;
     checker->totals.crashes_known++;
     checker->totals.worst_crash = later(checker->totals.worst_crash, took);
-    if (checker->peace && now > later(life->ended, checker->peace_since) + checker->bounds.crash)
-        violate(checker, INVARIANT_CRASH_KNOWN, now, CHECKER_NOBODY, member,
-                "its crash was known everywhere only after %.1f s; the bound is %.1f s",
+    if (checker->healthy &&
+        now > later(instance->ended, checker->healthy_since) + checker->bounds.crash)
+        violate(checker, INVARIANT_CRASH_KNOWN, now, CHECKER_NO_MEMBER, member,
+                "its crash was detected everywhere only after %.1f s; the bound is %.1f s",
                 seconds(took), seconds(checker->bounds.crash));
 }
 
-/* Ends the views of a member. It may have been the last one that listed a dead member as alive. */
+/* Discards a member's views. It may have been the last one to list a crashed member as alive. */
 static void end_views(struct checker *checker, uint64_t now, uint32_t member)
 {
     view_table_end_row(&checker->views, member);
@@ -156,22 +159,22 @@ void checker_started(struct checker *checker, uint64_t now, uint32_t member, uin
 {
     view_table_begin_row(&checker->views, member);
     view_table_set_truth(&checker->views, member, TRUTH_RUNNING);
-    deliveries_forget(&checker->deliveries, member);
-    memset(checker->lives[member].clocks, 0, sizeof checker->lives[member].clocks);
-    checker->lives[member].started = now;
+    deliveries_reset(&checker->deliveries, member);
+    memset(checker->instances[member].clocks, 0, sizeof checker->instances[member].clocks);
+    checker->instances[member].started = now;
     checker->moved = checker->moved || moved;
     checker->last_start = now;
     checker->checked[CHECK_FAILURES] = false;
     checker_tags_changed(checker, now, member, tag_version);
 }
 
-static void end_life(struct checker *checker, uint64_t now, uint32_t member, enum truth truth)
+static void end_instance(struct checker *checker, uint64_t now, uint32_t member, enum truth truth)
 {
     if (truth_of(checker, member) == TRUTH_RUNNING)
         end_views(checker, now, member);
     view_table_set_truth(&checker->views, member, truth);
-    checker->lives[member].ended = now;
-    checker->lives[member].detected = false;
+    checker->instances[member].ended = now;
+    checker->instances[member].detected = false;
     checker->last_crash = now;
     checker->checked[CHECK_CRASHES] = false;
     change(checker, now);
@@ -179,7 +182,7 @@ static void end_life(struct checker *checker, uint64_t now, uint32_t member, enu
 
 void checker_crashed(struct checker *checker, uint64_t now, uint32_t member)
 {
-    end_life(checker, now, member, TRUTH_CRASHED);
+    end_instance(checker, now, member, TRUTH_CRASHED);
     checker->totals.crashes++;
     note_detection(checker, now, member);
 }
@@ -193,7 +196,7 @@ void checker_leaving(struct checker *checker, uint64_t now, uint32_t member)
 
 void checker_left(struct checker *checker, uint64_t now, uint32_t member)
 {
-    end_life(checker, now, member, TRUTH_LEFT);
+    end_instance(checker, now, member, TRUTH_LEFT);
 }
 
 void checker_tags_changed(struct checker *checker, uint64_t now, uint32_t member,
@@ -203,15 +206,15 @@ void checker_tags_changed(struct checker *checker, uint64_t now, uint32_t member
     change(checker, now);
 }
 
-void checker_disturbed(struct checker *checker)
+void checker_fault_began(struct checker *checker)
 {
-    checker->peace = false;
+    checker->healthy = false;
 }
 
-void checker_peace(struct checker *checker, uint64_t now)
+void checker_faults_ended(struct checker *checker, uint64_t now)
 {
-    checker->peace = true;
-    checker->peace_since = now;
+    checker->healthy = true;
+    checker->healthy_since = now;
     memset(checker->checked, false, sizeof checker->checked);
     checker->agrees = view_table_agrees(&checker->views);
     if (checker->agrees)
@@ -220,19 +223,19 @@ void checker_peace(struct checker *checker, uint64_t now)
 
 void checker_forced_left(struct checker *checker, uint64_t now, uint32_t member)
 {
-    if (truth_of(checker, member) == TRUTH_CRASHED && checker->lives[member].detected)
+    if (truth_of(checker, member) == TRUTH_CRASHED && checker->instances[member].detected)
         view_table_set_truth(&checker->views, member, TRUTH_LEFT);
     change(checker, now);
 }
 
-/* --- what the members believe --- */
+/* --- members' views --- */
 
 static void note_agreement(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t subject)
 {
     bool agrees = view_table_agrees(&checker->views);
     if (agrees && !checker->agrees)
         checker->agrees_since = now;
-    if (!agrees && checker->agrees && checker->peace && checker->checked[CHECK_AGREEMENT] &&
+    if (!agrees && checker->agrees && checker->healthy && checker->checked[CHECK_AGREEMENT] &&
         now > due(checker, CHECK_AGREEMENT))
         violate(checker, INVARIANT_AGREEMENT, now, viewer, subject,
                 "the views had agreed and nothing has happened since, but one has changed");
@@ -247,7 +250,7 @@ static void count_event(struct checker *checker, enum member_event_type type)
     checker->totals.updates += type == MEMBER_EVENT_UPDATE;
 }
 
-/* A scenario may expect that failures are declared only of those that crash. */
+/* Enforces `expect no failures`: only crashed members may be declared failed. */
 static void check_expectation(struct checker *checker, uint64_t now, uint32_t viewer,
                               uint32_t member)
 {
@@ -256,36 +259,36 @@ static void check_expectation(struct checker *checker, uint64_t now, uint32_t vi
         return;
     violate(checker, INVARIANT_EXPECTATION, now, viewer, member,
             "a member that %s was declared failed, which the scenario expects never to happen",
-            truth_of(checker, member) == TRUTH_RUNNING ? "runs" : "said goodbye");
+            truth_of(checker, member) == TRUTH_RUNNING ? "is running" : "left gracefully");
 }
 
-/* A member has just reported another one as gone. */
+/* Checks a report that `member` has failed or left. */
 static void check_false_failure(struct checker *checker, uint64_t now, uint32_t viewer,
                                 uint32_t member)
 {
     if (truth_of(checker, member) != TRUTH_RUNNING || truth_of(checker, viewer) != TRUTH_RUNNING)
         return;
     checker->totals.false_failures++;
-    uint64_t excused = later(checker->peace_since, checker->lives[member].started) +
-                       checker_healing_bound(checker);
-    if (checker->peace && now > excused)
+    uint64_t deadline = later(checker->healthy_since, checker->instances[member].started) +
+                        checker_healing_bound(checker);
+    if (checker->healthy && now > deadline)
         violate(checker, INVARIANT_FALSE_FAILURE, now, viewer, member,
-                "a member that runs was declared gone, with the network at peace for %.1f s; "
+                "a running member was declared failed or left on a network healthy for %.1f s; "
                 "the healing bound is %.1f s",
-                seconds(now - checker->peace_since), seconds(checker_healing_bound(checker)));
+                seconds(now - checker->healthy_since), seconds(checker_healing_bound(checker)));
 }
 
 static void check_resurrection(struct checker *checker, uint64_t now, uint32_t viewer,
                                uint32_t member)
 {
     enum truth truth = truth_of(checker, member);
-    uint64_t ended = checker->lives[member].ended;
+    uint64_t ended = checker->instances[member].ended;
     if (truth != TRUTH_CRASHED && truth != TRUTH_LEFT)
         return;
-    if (checker->peace && now > later(ended, checker->peace_since) + checker->bounds.crash)
+    if (checker->healthy && now > later(ended, checker->healthy_since) + checker->bounds.crash)
         violate(checker, INVARIANT_CRASH_KNOWN, now, viewer, member,
-                "a dead member was declared alive %.1f s after its death; the bound for all to "
-                "know of it is %.1f s",
+                "a dead member was declared alive %.1f s after its death; the crash "
+                "bound is %.1f s",
                 seconds(now - ended), seconds(checker->bounds.crash));
 }
 
@@ -298,7 +301,7 @@ void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer
     count_event(checker, type);
     if (!view_table_report(&checker->views, viewer, type, subject, tag_version))
         violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, subject,
-                "%s was told of a member that was held %s", member_event_name(type),
+                "%s was delivered for a member that was listed as %s", member_event_name(type),
                 member_status_name(before));
     if (type == MEMBER_EVENT_FAILED)
         check_expectation(checker, now, viewer, subject);
@@ -312,23 +315,23 @@ void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer
 
 void checker_user_event(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t event)
 {
-    if (!deliveries_event_came(&checker->deliveries, viewer, event))
-        violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, CHECKER_NOBODY,
-                "user event %" PRIu32 " was delivered twice in one life of the process", event);
+    if (!deliveries_record_event(&checker->deliveries, viewer, event))
+        violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, CHECKER_NO_MEMBER,
+                "user event %" PRIu32 " was delivered twice to the same instance", event);
 }
 
 void checker_query(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t query)
 {
-    if (!deliveries_query_came(&checker->deliveries, viewer, query))
-        violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, CHECKER_NOBODY,
-                "query %" PRIu32 " was delivered twice in one life of the process", query);
+    if (!deliveries_record_query(&checker->deliveries, viewer, query))
+        violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, CHECKER_NO_MEMBER,
+                "query %" PRIu32 " was delivered twice to the same instance", query);
 }
 
 static void check_limit(struct checker *checker, uint64_t now, uint32_t viewer, const char *what,
                         uint32_t depth, uint32_t limit)
 {
     if (depth > limit)
-        violate(checker, INVARIANT_QUEUE_LIMIT, now, viewer, CHECKER_NOBODY,
+        violate(checker, INVARIANT_QUEUE_LIMIT, now, viewer, CHECKER_NO_MEMBER,
                 "its %s holds %" PRIu32 "; the limit is %" PRIu32, what, depth, limit);
 }
 
@@ -338,10 +341,10 @@ void checker_stats(struct checker *checker, uint64_t now, uint32_t viewer,
     const struct checker_limits *limits = &checker->limits;
     const uint64_t clocks[] = {stats->incarnation, stats->member_time, stats->event_time,
                                stats->query_time};
-    uint64_t *seen = checker->lives[viewer].clocks;
+    uint64_t *seen = checker->instances[viewer].clocks;
     for (size_t i = 0; i < sizeof clocks / sizeof *clocks; i++) {
         if (clocks[i] < seen[i])
-            violate(checker, INVARIANT_GOING_BACK, now, viewer, CHECKER_NOBODY,
+            violate(checker, INVARIANT_MONOTONIC_CLOCKS, now, viewer, CHECKER_NO_MEMBER,
                     "its %s went back from %" PRIu64 " to %" PRIu64, clock_names[i], seen[i],
                     clocks[i]);
         seen[i] = clocks[i];
@@ -359,28 +362,29 @@ void checker_stats(struct checker *checker, uint64_t now, uint32_t viewer,
 void checker_compare(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t subject,
                      enum member_status status)
 {
-    enum member_status told = view_table_status(&checker->views, viewer, subject);
-    /* There is no event for a member that is leaving, which counts as alive until it has left. */
+    enum member_status reported = view_table_status(&checker->views, viewer, subject);
+    /* The status "leaving" has no event, so it counts as alive. */
     if (status == STATUS_LEAVING)
         status = STATUS_ALIVE;
-    /* Nor for one that had failed before this process joined (serf/exchange.c). */
-    bool had_failed = status == STATUS_FAILED && told == STATUS_NONE;
-    if (status != told && !had_failed)
+    /* Neither is there an event for a member that failed before this process joined. */
+    bool had_failed = status == STATUS_FAILED && reported == STATUS_NONE;
+    if (status != reported && !had_failed)
         violate(checker, INVARIANT_CROSS_CHECK, now, viewer, subject,
-                "it answers %s, but its events said %s", member_status_name(status),
-                member_status_name(told));
+                "its member list says %s, but its events said %s", member_status_name(status),
+                member_status_name(reported));
 }
 
 /* --- verdicts --- */
 
-/* A member that lists `subject` with this status, or CHECKER_NOBODY. */
-static int64_t who_holds(const struct checker *checker, uint32_t subject, enum member_status status)
+/* Returns a running member that lists `subject` with this status, or CHECKER_NO_MEMBER. */
+static int64_t find_viewer(const struct checker *checker, uint32_t subject,
+                           enum member_status status)
 {
     for (uint32_t i = 0; i < checker->member_count; i++)
         if (truth_of(checker, i) == TRUTH_RUNNING &&
             view_table_status(&checker->views, i, subject) == status)
             return i;
-    return CHECKER_NOBODY;
+    return CHECKER_NO_MEMBER;
 }
 
 static void check_crashes(struct checker *checker, uint64_t now)
@@ -389,9 +393,10 @@ static void check_crashes(struct checker *checker, uint64_t now)
         const struct view_subject *subject = &checker->views.subjects[i];
         bool dead = subject->truth == TRUTH_CRASHED || subject->truth == TRUTH_LEFT;
         if (dead && subject->views[STATUS_ALIVE] > 0)
-            violate(checker, INVARIANT_CRASH_KNOWN, now, who_holds(checker, i, STATUS_ALIVE), i,
-                    "%" PRIu32 " members hold it alive %.1f s after its end; the bound is %.1f s",
-                    subject->views[STATUS_ALIVE], seconds(now - checker->lives[i].ended),
+            violate(checker, INVARIANT_CRASH_KNOWN, now, find_viewer(checker, i, STATUS_ALIVE), i,
+                    "%" PRIu32
+                    " members list it as alive %.1f s after it exited; the bound is %.1f s",
+                    subject->views[STATUS_ALIVE], seconds(now - checker->instances[i].ended),
                     seconds(checker->bounds.crash));
     }
 }
@@ -405,19 +410,20 @@ static void check_failures(struct checker *checker, uint64_t now)
         for (unsigned status = STATUS_LEFT; status <= STATUS_FAILED; status++)
             if (subject->views[status] > 0)
                 violate(checker, INVARIANT_FALSE_FAILURE, now,
-                        who_holds(checker, i, (enum member_status)status), i,
-                        "%" PRIu32 " members hold it %s although it runs; the healing bound of "
+                        find_viewer(checker, i, (enum member_status)status), i,
+                        "%" PRIu32
+                        " members list it as %s although it is running; the healing bound of "
                         "%.1f s has passed",
                         subject->views[status], member_status_name((enum member_status)status),
                         seconds(checker_healing_bound(checker)));
     }
 }
 
-/* Finds one pair that is wrong, for the report. */
+/* Reports the first wrong view, if there is one. */
 static void check_agreement(struct checker *checker, uint64_t now, const char *when)
 {
-    static const char *const truths[] = {"was never started", "runs", "is leaving", "has left",
-                                         "has crashed"};
+    static const char *const truths[] = {"was never started", "is running", "is leaving",
+                                         "has left", "has crashed"};
     if (view_table_agrees(&checker->views))
         return;
     for (uint32_t viewer = 0; viewer < checker->member_count; viewer++) {
@@ -428,10 +434,8 @@ static void check_agreement(struct checker *checker, uint64_t now, const char *w
             enum truth truth = truth_of(checker, i);
             if (!view_table_is_right(&checker->views, viewer, i))
                 violate(checker, INVARIANT_AGREEMENT, now, viewer, i,
-                        "%s it is held %s%s, although it %s", when, member_status_name(status),
-                        status == STATUS_ALIVE && truth == TRUTH_RUNNING
-                            ? " with tags that are no longer its own"
-                            : "",
+                        "%s it is listed as %s%s, although it %s", when, member_status_name(status),
+                        status == STATUS_ALIVE && truth == TRUTH_RUNNING ? " with stale tags" : "",
                         truths[truth]);
         }
     }
@@ -440,7 +444,7 @@ static void check_agreement(struct checker *checker, uint64_t now, const char *w
 static void check_settled(struct checker *checker, uint64_t now)
 {
     char when[80];
-    snprintf(when, sizeof when, "%.1f s after the last change, the bound,",
+    snprintf(when, sizeof when, "%.1f s (the bound) after the last change",
              seconds(checker_settle_bound(checker)));
     check_agreement(checker, now, when);
 }
@@ -449,7 +453,7 @@ void checker_due(struct checker *checker, uint64_t now)
 {
     static void (*const checks[])(struct checker * checker,
                                   uint64_t now) = {check_crashes, check_failures, check_settled};
-    for (enum check i = 0; i < CHECKS && checker->peace; i++)
+    for (enum check i = 0; i < CHECKS && checker->healthy; i++)
         if (!checker->checked[i] && now >= due(checker, i)) {
             checker->checked[i] = true;
             checks[i](checker, now);
@@ -465,17 +469,18 @@ void checker_finish(struct checker *checker, uint64_t now)
 void checker_coverage(const struct checker *checker, struct coverage *events,
                       struct coverage *answers)
 {
-    /* Since when each member that runs has had the time to join. */
+    /* For each running member, the time from which it is expected to receive messages. */
     uint64_t *times = sim_allocate(checker->member_count, sizeof *times);
     for (uint32_t i = 0; i < checker->member_count; i++)
-        times[i] = truth_of(checker, i) == TRUTH_RUNNING ? checker->lives[i].started + joining_time
-                                                         : UINT64_MAX;
+        times[i] = truth_of(checker, i) == TRUTH_RUNNING
+                       ? checker->instances[i].started + join_allowance
+                       : UINT64_MAX;
     *events = deliveries_of_events(&checker->deliveries, times);
     *answers = deliveries_of_answers(&checker->deliveries, times);
     free(times);
 }
 
-/* --- how long the protocol may take --- */
+/* --- time bounds --- */
 
 static uint64_t spread_bound(const struct swim_config *swim, uint32_t members, uint64_t delay)
 {

@@ -1,4 +1,5 @@
-/* Performs effects: datagrams, streams and names by the network, reports by the checker. */
+/* Performs the core's effects. Datagrams, streams and DNS lookups go to the virtual network, and
+ * events go to the checker. */
 #include "simulation_internal.h"
 
 #include "serf_message.h"
@@ -40,7 +41,7 @@ void machine_send(struct simulation *simulation, const struct machine *machine, 
         copies = links_send(&simulation->links, &simulation->random, machine->number,
                             simulation->owner_of[address], delays);
     for (uint32_t i = 0; i < copies; i++)
-        simulation_push(simulation, simulation->now + delays[i], HAPPENS_DATAGRAM,
+        simulation_push(simulation, simulation->now + delays[i], SIM_EVENT_DATAGRAM,
                         datagram_new(machine->address, address, bytes));
     simulation->counts.datagrams++;
     simulation->counts.datagram_bytes += bytes.size;
@@ -72,14 +73,14 @@ static void resolve(struct simulation *simulation, struct machine *machine,
 {
     struct resolution *resolution = sim_allocate(1, sizeof *resolution);
     *resolution = (struct resolution){.machine = machine->number,
-                                      .life = machine->life,
+                                      .instance = machine->instance,
                                       .request = effect->resolve.request,
                                       .port = effect->resolve.port};
     snprintf(resolution->host, sizeof resolution->host, "%.*s", SPAN_PRINT(effect->resolve.name));
-    simulation_push(simulation, simulation->now + NAME_DELAY, HAPPENS_RESOLVED, resolution);
+    simulation_push(simulation, simulation->now + NAME_DELAY, SIM_EVENT_RESOLVED, resolution);
 }
 
-/* The version that a member's tags carry: the number in its tag "v", 0 without one. */
+/* Returns the number in a member's tag "v", or 0 without that tag. */
 static uint32_t tag_version_of(struct span meta)
 {
     struct tag_reader reader;
@@ -124,7 +125,7 @@ static void note_user_event(struct simulation *simulation, struct machine *machi
         simulation->reported(simulation->context, machine->number, event, REPORT_USER_EVENT);
 }
 
-/* Everybody answers with the number that it was asked. */
+/* Every member responds to a query by echoing its payload, which is the query's number. */
 static void note_query(struct simulation *simulation, struct machine *machine,
                        const struct effect *effect)
 {
@@ -145,8 +146,8 @@ static void note_answer(struct simulation *simulation, struct machine *machine,
     uint32_t from = machine_number(effect->answer.from);
     sim_trace_mix(&simulation->trace, machine->number, from);
     if (effect->answer.payload.size == 4)
-        deliveries_answer_came(&simulation->checker->deliveries,
-                               read_u32(effect->answer.payload.data), from);
+        deliveries_record_answer(&simulation->checker->deliveries,
+                                 read_u32(effect->answer.payload.data), from);
 }
 
 static void note_command(struct simulation *simulation, struct machine *machine,
@@ -164,7 +165,7 @@ static void note_log(struct simulation *simulation, struct machine *machine,
     sim_trace_line(simulation, machine->number, "log %.*s", SPAN_PRINT(effect->log.text));
 }
 
-/* Scenarios never cause the other effects, such as the end of a join policy. */
+/* The other effects, such as snapshot records, do not matter to a scenario and are ignored. */
 static void (*const performers[EFFECT_STOP + 1])(struct simulation *simulation,
                                                  struct machine *machine,
                                                  const struct effect *effect) = {
@@ -186,10 +187,10 @@ void machine_set_wake(struct simulation *simulation, struct machine *machine)
     if (time >= machine->wake_at)
         return;
     machine->wake_at = time;
-    simulation_push_number(simulation, time, HAPPENS_WAKE, machine->number, 0);
+    simulation_push_number(simulation, time, SIM_EVENT_WAKE, machine->number, 0);
 }
 
-void machine_settle(struct simulation *simulation, struct machine *machine)
+void machine_drain(struct simulation *simulation, struct machine *machine)
 {
     struct effect effect;
     struct serf_stats stats;

@@ -1,11 +1,12 @@
-/* build/sim-engine plays simulations for build/serf-sim. Each line that it reads is a request
- * (scenario.py), and each line that it writes a result or the progress of a long run. */
+/* The main function of build/sim-engine, which runs simulations for build/serf-sim. Each input line
+ * is a JSON request (scenario.py). Each output line is a result, or a progress report during a long
+ * run. */
 #include "scenario.h"
 
 #include <stdlib.h>
 #include <time.h>
 
-/* Releases the object. Without a reader there is nothing left to do. */
+/* Writes the object as one line and releases it. Exits if the reader is gone. */
 static void write_line(json_t *object)
 {
     if (!object || json_dumpf(object, stdout, JSON_COMPACT) != 0 || putchar('\n') == EOF ||
@@ -14,7 +15,7 @@ static void write_line(json_t *object)
     json_decref(object);
 }
 
-/* Once a second. */
+/* Reports progress, at most once a second. */
 static void write_progress(const struct simulation *simulation)
 {
     static time_t last;
@@ -38,7 +39,7 @@ int main(void)
         json_t *request = json_loads(line, JSON_ALLOW_NUL, NULL);
         const json_t *descriptor = json_object_get(request, "trace");
         FILE *trace = descriptor ? fdopen((int)json_integer_value(descriptor), "w") : NULL;
-        json_t *result = play(request, trace, write_progress);
+        json_t *result = run_request(request, trace, write_progress);
         if (trace && (ferror(trace) | fclose(trace)))
             json_object_set_new(result, "trace_failed", json_true());
         write_line(result);

@@ -1,4 +1,4 @@
-"""Plays simulations in processes of their own (engine.c): a request and its result are a line of JSON each."""
+"""Runs simulations in child processes (engine.c). Each request and each result is one line of JSON."""
 
 import json
 import os
@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 PROGRAM = Path(sys.argv[0]).with_name("sim-engine")
-# Tables of thousands of members need many pages; with large ones, a run takes a tenth less time.
+# Huge pages make a run with thousands of members about 10% faster.
 ENVIRONMENT = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1", **os.environ}
 
 Request = dict[str, Any]
@@ -20,11 +20,11 @@ Result = dict[str, Any]
 
 
 class Failure(Exception):
-    """What ends the program with status 2, in words for its user."""
+    """An error that makes the program print its message and exit with status 2."""
 
 
 class Progress:
-    """Shows on standard error how far a long run is: on a terminal in a line that changes, else every ten seconds."""
+    """Shows progress on standard error: in one updated line on a terminal, and otherwise every ten seconds."""
 
     def __init__(self) -> None:
         self.terminal = sys.stderr.isatty()
@@ -45,14 +45,14 @@ class Progress:
 
 
 class Engine:
-    """One process, which plays one simulation after the other. `descriptors` are open files that it may write."""
+    """One child process, which runs simulations in sequence. It inherits the open files in `descriptors`."""
 
     def __init__(self, descriptors: tuple[int, ...] = ()) -> None:
         try:
             self.process = subprocess.Popen([PROGRAM], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                                             pass_fds=descriptors, env=ENVIRONMENT)
         except FileNotFoundError:
-            raise Failure(f"{PROGRAM} is missing: type make, and start build/serf-sim") from None
+            raise Failure(f"{PROGRAM} is missing: run make, and then build/serf-sim") from None
 
     def __enter__(self) -> "Engine":
         return self
@@ -60,45 +60,45 @@ class Engine:
     def __exit__(self, *_: object) -> None:
         self.process.communicate()
 
-    def ask(self, request: Request, progress: Callable[[Result], None] = lambda _: None) -> Result:
+    def run(self, request: Request, progress: Callable[[Result], None] = lambda _: None) -> Result:
         assert self.process.stdin and self.process.stdout
         try:
             print(json.dumps(request), file=self.process.stdin, flush=True)
         except BrokenPipeError:
-            pass  # nothing can be read either
+            pass  # reported below, when no result arrives
         for line in self.process.stdout:
             result: Result = json.loads(line)
             if "progress" not in result:
                 return result | {"peak_bytes": self.peak_bytes()}
             progress(result["progress"])
-        raise Failure("the process that simulates has died")
+        raise Failure("the simulation process died")
 
     def peak_bytes(self) -> int:
-        """Resident memory, of all simulations so far."""
+        """Returns the peak resident memory over all simulations so far."""
         status = Path(f"/proc/{self.process.pid}/status").read_text("utf-8")
         return int(status.partition("VmHWM:")[2].split()[0]) * 1024
 
 
-def play_all(requests: Iterator[Request], jobs: int, take: Callable[[Request, Result], bool]) -> None:
-    """Plays requests on `jobs` processes until there are no more, or `take` returns False for a result. Those that
-    have begun are played to their end."""
+def run_all(requests: Iterator[Request], jobs: int, take: Callable[[Request, Result], bool]) -> None:
+    """Runs requests in `jobs` processes until none are left, or until `take` returns False for a result. Runs that have
+    already started are completed."""
     lock = threading.Lock()
-    over = threading.Event()
+    done = threading.Event()
 
     def work() -> None:
         with Engine() as engine:
-            while not over.is_set():
+            while not done.is_set():
                 with lock:
                     request = next(requests, None)
                 if request is None:
                     return
                 try:
-                    result = engine.ask(request)
+                    result = engine.run(request)
                     with lock:
                         if not take(request, result):
-                            over.set()
+                            done.set()
                 except Failure:
-                    over.set()
+                    done.set()
                     raise
 
     with ThreadPoolExecutor(jobs) as pool:

@@ -1,3 +1,5 @@
+/* The model of the network links: latency, loss, duplication, reordering, partitions and one-way
+ * blocks. */
 #include "simulation.h"
 
 #include "sim_memory.h"
@@ -9,7 +11,7 @@
 static const uint64_t retransmit_first = 200 * NANOSECONDS_PER_MS;
 static const uint64_t connect_first = 1 * NANOSECONDS_PER_S;
 static const uint64_t retransmit_longest = 30 * NANOSECONDS_PER_S;
-/* A link without delay would let a reordered datagram arrive at once. */
+/* The minimum reordering window. Without it, a link with no latency could not reorder. */
 static const uint64_t reorder_least = 5 * NANOSECONDS_PER_MS;
 
 void links_init(struct links *links, uint32_t member_count, const struct link *normal)
@@ -45,7 +47,7 @@ void links_place(struct links *links, struct random *random, uint64_t side)
             (struct link_place){random_below(random, side / 2), random_below(random, side / 2)};
 }
 
-/* Nanoseconds one way, on top of a link's delay. */
+/* Returns the one-way latency that the distance between two members adds, in nanoseconds. */
 static uint64_t links_distance(const struct links *links, uint32_t from, uint32_t to)
 {
     if (!links->places)
@@ -128,7 +130,7 @@ static const struct link *link_between(const struct links *links, uint32_t from,
     return links->is_special[from] || links->is_special[to] ? &links->special : &links->present;
 }
 
-static bool happens(struct random *random, uint32_t chance)
+static bool on_scheduled(struct random *random, uint32_t chance)
 {
     return chance > 0 && random_below(random, CHANCE_CERTAIN) < chance;
 }
@@ -141,7 +143,7 @@ static uint64_t draw_delay(struct random *random, const struct link *link)
 static uint64_t datagram_delay(struct random *random, const struct link *link)
 {
     uint64_t delay = draw_delay(random, link);
-    if (happens(random, link->reorder))
+    if (on_scheduled(random, link->reorder))
         delay += random_below(random, link->delay_max * LINK_REORDER_STRETCH + reorder_least);
     return delay;
 }
@@ -152,11 +154,11 @@ uint32_t links_send(const struct links *links, struct random *random, uint32_t f
     if (links_blocked(links, from, to))
         return 0;
     const struct link *link = link_between(links, from, to);
-    if (happens(random, link->loss))
+    if (on_scheduled(random, link->loss))
         return 0;
     uint64_t distance = links_distance(links, from, to);
     delays[0] = distance + datagram_delay(random, link);
-    if (!happens(random, link->duplicate))
+    if (!on_scheduled(random, link->duplicate))
         return 1;
     delays[1] = distance + datagram_delay(random, link);
     return 2;
@@ -175,7 +177,7 @@ uint64_t links_stream_delay(const struct links *links, struct random *random, ui
 {
     const struct link *link = link_between(links, from, to);
     uint64_t delay = links_distance(links, from, to) + draw_delay(random, link);
-    for (uint32_t losses = 0; losses < LINK_RETRANSMITS_MAX && happens(random, link->loss);
+    for (uint32_t losses = 0; losses < LINK_RETRANSMITS_MAX && on_scheduled(random, link->loss);
          losses++)
         delay += links_retransmit_wait(losses, false);
     return delay;

@@ -1,4 +1,5 @@
-/* Machines and their processes: names, addresses, starts, ends, pauses, slowness, clock jumps. */
+/* Simulated machines: their names and addresses, and starting, stopping, pausing and throttling
+ * their processes. */
 #include "simulation_internal.h"
 
 #include "snapshot.h"
@@ -91,18 +92,18 @@ void simulation_start(struct simulation *simulation, uint32_t member, bool new_a
         return;
     if (new_address_wanted)
         machine->address = simulation_new_address(simulation, member);
-    machine->silent = machine->leaving = false;
-    machine->life++;
+    machine->powered_off = machine->leaving = false;
+    machine->instance++;
     machine->wake_at = TIME_NEVER;
     machine->serf = new_process(simulation, machine);
     simulation_came_up(simulation, member);
     sim_trace_line(simulation, member, "starts");
     checker_started(simulation->checker, simulation->now, member, machine->tag_version,
                     new_address_wanted);
-    machine_settle(simulation, machine);
+    machine_drain(simulation, machine);
 }
 
-void simulation_remember(struct simulation *simulation, uint32_t member)
+void simulation_save_snapshot(struct simulation *simulation, uint32_t member)
 {
     struct machine *machine = &simulation->machines[member];
     buffer_reset(&machine->snapshot);
@@ -112,30 +113,30 @@ void simulation_remember(struct simulation *simulation, uint32_t member)
 
 static void end_process(struct simulation *simulation, struct machine *machine)
 {
-    streams_end_life(simulation, machine);
-    stall_end(simulation, machine);
+    streams_reset_all(simulation, machine);
+    stall_reset(simulation, machine);
     machine->waiting_bytes = 0;
     for (struct datagram *datagram; (datagram = datagrams_take(&machine->waiting)) ||
                                     (datagram = datagrams_take(&machine->held));)
         free(datagram);
     serf_free(machine->serf);
     machine->serf = NULL;
-    machine->life++;
+    machine->instance++;
     simulation->paused_count -= machine->paused;
     machine->paused = false;
     simulation_went_down(simulation, machine->number);
 }
 
-void simulation_crash(struct simulation *simulation, uint32_t member, bool silent)
+void simulation_crash(struct simulation *simulation, uint32_t member, bool powered_off)
 {
     struct machine *machine = &simulation->machines[member];
     if (!machine->serf)
         return;
-    machine->silent = silent;
+    machine->powered_off = powered_off;
     end_process(simulation, machine);
-    sim_trace_line(simulation, member, silent ? "vanishes" : "crashes");
+    sim_trace_line(simulation, member, powered_off ? "vanishes" : "crashes");
     checker_crashed(simulation->checker, simulation->now, member);
-    simulation_update_peace(simulation);
+    simulation_update_health(simulation);
 }
 
 bool simulation_leave(struct simulation *simulation, uint32_t member)
@@ -147,7 +148,7 @@ bool simulation_leave(struct simulation *simulation, uint32_t member)
     sim_trace_line(simulation, member, "leaves");
     checker_leaving(simulation->checker, simulation->now, member);
     machine->leave_command = serf_leave(machine->serf, machine_now(simulation, machine));
-    machine_settle(simulation, machine);
+    machine_drain(simulation, machine);
     return true;
 }
 
@@ -159,7 +160,7 @@ void simulation_stop(struct simulation *simulation, uint32_t member)
     end_process(simulation, machine);
     sim_trace_line(simulation, member, "stops");
     checker_left(simulation->checker, simulation->now, member);
-    simulation_update_peace(simulation);
+    simulation_update_health(simulation);
 }
 
 void machine_resume(struct simulation *simulation, struct machine *machine)
@@ -169,7 +170,7 @@ void machine_resume(struct simulation *simulation, struct machine *machine)
     machine->paused = false;
     simulation->paused_count--;
     sim_trace_line(simulation, machine->number, "resumes");
-    simulation_update_peace(simulation);
+    simulation_update_health(simulation);
     if (machine->slow > 0)
         machine_want_turn(simulation, machine);
     else if (machine->serf && !machine->stalled)
@@ -182,7 +183,7 @@ void machine_become_fast(struct simulation *simulation, struct machine *machine)
         return;
     simulation->slowed_count -= machine->slow_until > 0;
     machine->slow = machine->slow_until = 0;
-    simulation_update_peace(simulation);
+    simulation_update_health(simulation);
     if (machine->serf && !machine->paused && !machine->stalled)
         machine_take_turn(simulation, machine);
 }
@@ -198,8 +199,8 @@ void simulation_pause(struct simulation *simulation, uint32_t member, uint64_t d
     machine->paused = true;
     machine->pause_until = until > machine->pause_until ? until : machine->pause_until;
     sim_trace_line(simulation, member, "is stopped");
-    simulation_push_number(simulation, until, HAPPENS_RESUME, member, machine->life);
-    simulation_update_peace(simulation);
+    simulation_push_number(simulation, until, SIM_EVENT_RESUME, member, machine->instance);
+    simulation_update_health(simulation);
 }
 
 void simulation_slow(struct simulation *simulation, uint32_t member, uint64_t turn,
@@ -214,19 +215,19 @@ void simulation_slow(struct simulation *simulation, uint32_t member, uint64_t tu
     sim_trace_line(simulation, member, "is slow");
     if (duration > 0) {
         simulation->slowed_count++;
-        simulation_push_number(simulation, machine->slow_until, HAPPENS_FAST, member, 0);
+        simulation_push_number(simulation, machine->slow_until, SIM_EVENT_FAST, member, 0);
     }
-    simulation_update_peace(simulation);
+    simulation_update_health(simulation);
 }
 
 void simulation_jump(struct simulation *simulation, uint32_t member, uint64_t by)
 {
     struct machine *machine = &simulation->machines[member];
     machine->clock_offset += by;
-    sim_trace_line(simulation, member, "clock leaps");
-    if (simulation->checker->peace) {
-        checker_disturbed(simulation->checker);
-        checker_peace(simulation->checker, simulation->now);
+    sim_trace_line(simulation, member, "clock jumps");
+    if (simulation->checker->healthy) {
+        checker_fault_began(simulation->checker);
+        checker_faults_ended(simulation->checker, simulation->now);
     }
     if (machine->serf && !machine->paused)
         machine_set_wake(simulation, machine);

@@ -1,5 +1,5 @@
-"""The tables of `serf-sim --lifeguard`, `--suspicions` and `--scale`, in Markdown. Each figure comes from what members
-report in a scenario."""
+"""Produces the Markdown tables of `serf-sim --lifeguard`, `--suspicions` and `--scale`. Every figure is derived from the
+events that members deliver in a scenario."""
 
 import itertools
 import math
@@ -8,17 +8,17 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from random import Random
 
-from sim.engine import Progress, Request, Result, play_all
+from sim.engine import Progress, Request, Result, run_all
 from sim.plots import plot_times
 from sim.scenario import request_for
 
-JOINED, FAILED, USER_EVENT = 0, 2, 100  # kinds of reports: enum member_event_type, and one more (simulation.h)
+JOINED, FAILED, USER_EVENT = 0, 2, 100  # enum member_event_type and REPORT_USER_EVENT (simulation.h)
 MS = 10**6
 SECOND = 10**9
 
 
 def table(*rows: Iterable[str]) -> str:
-    """The first row has the titles."""
+    """Formats a Markdown table whose first row is the header."""
     lines = ["| " + " | ".join(row) + " |" for row in rows]
     lines.insert(1, "| " + " | ".join("---" for _ in rows[0]) + " |")
     return "\n".join(lines)
@@ -32,7 +32,7 @@ def measure(requests: list[Request], jobs: int) -> list[tuple[Request, Result]]:
         results.append((request, result))
         progress.show(f"{len(results)} of {len(requests)} runs")
         return True
-    play_all(iter(requests), jobs, take)
+    run_all(iter(requests), jobs, take)
     progress.clear()
     return results
 
@@ -40,26 +40,26 @@ def measure(requests: list[Request], jobs: int) -> list[tuple[Request, Result]]:
 # --- the evaluation of Lifeguard ---
 
 
-# The paper ran Consul, whose process has threads. So each part of Lifeguard is measured in a process like that, without
-# the rules that cserf has beyond it: enum swim_rule.
+# The paper measured Consul, which is multithreaded. Each component of Lifeguard is therefore measured with the multithreaded
+# stall model, and with cserf's own additions disabled. The values are those of enum swim_rule.
 BUDDY, NACKS, CONFIRMATIONS = 1, 2, 4
 OWN_RULES = 8 | 32 | 64 | 128
 EVERY_RULE = OWN_RULES | BUDDY | NACKS | CONFIRMATIONS
 
 
 def settings(alpha: int, beta: int, health: int, left_out: int) -> dict[str, int]:
-    """As in the paper. A suspicion lasts alpha * log10(128) probe intervals, and up to beta times as long."""
+    """Returns the settings of the paper: a suspicion lasts alpha * log10(128) probe intervals, and up to beta times as long."""
     return {"suspicion_time": alpha * 2107 * MS, "suspicion_confirmations": alpha - 2, "suspicion_max_timeout_mult": beta,
             "awareness_max_multiplier": health, "left_out": left_out}
 
 
 @dataclass
 class Detector:
-    """With what the paper prints in tables IV to VI, or for alpha 4 in table VII."""
+    """A failure detector, with the results from tables IV to VI of the paper (table VII for alpha 4)."""
     name: str
     title: str
-    swim: dict[str, int] = field(default_factory=dict)  # settings in place of cserf's
-    threads: bool = True  # the process is like an agent of Serf (simulation_stall)
+    swim: dict[str, int] = field(default_factory=dict)  # overrides of cserf's settings
+    threads: bool = True  # the stall model of a Serf agent; see simulation_stall
     first: tuple[str, ...] = ("–",) * 3  # seconds: median, 99 %, 99.9 %
     all: tuple[str, ...] = ("–",) * 3
     false_positives: str = "–"
@@ -89,7 +89,7 @@ DETECTORS = (
     Detector("cserf", "**cserf**", threads=False),
 )
 
-# Members that are stalled, for how many milliseconds, and how long until the next stall: the paper's table III.
+# Table III of the paper: the number of stalled members, the stall duration (ms), and the interval between stalls (ms).
 WHOLE_GRID = ((1, 4, 8, 12, 16, 20, 24, 28, 32), (128, 512, 2048, 8192, 16384, 32768),
               (1, 4, 16, 64, 256, 1024, 4096, 16384))
 SMALL_GRID = ((8, 16, 32), (8192, 32768), (4, 4096))
@@ -102,21 +102,21 @@ MEMBERS = 128
 
 @dataclass
 class Anomaly:
-    """`c` members are stalled for a time, and then again after a pause, for two minutes; or once, if that is 0."""
+    """`c` members stall for `d_ms`, repeatedly at intervals of `i_ms` for two minutes, or only once if `i_ms` is 0."""
     seed: int
     c: int
     d_ms: int
     i_ms: int
 
     def request(self, detector: Detector, suspicion: int = 0) -> Request:
-        """Members start 10 ms apart, join the first one, and are left alone for 15 s, as in the paper; then for a moment
-        more, so that runs differ in who is about to probe."""
+        """As in the paper, members start 10 ms apart, join the first one and settle for 15 s. A random extra delay varies
+        the phase of the probes between runs."""
         random = Random(self.seed)
         stalled = random.sample(range(MEMBERS), self.c)
         began = 16280 + random.randrange(1000)
         period = self.d_ms + self.i_ms
         times = math.ceil(120000 / period) if self.i_ms else 1
-        end = began + times * period - self.i_ms + (3000 if times == 1 else 0)  # reports that are under way
+        end = began + times * period - self.i_ms + (3000 if times == 1 else 0)  # allows for reports in flight
         request = request_for("anomaly", f"members {MEMBERS}\nlink delay 100us..500us\nat 0s start 1 join nobody\n"
                               f"at 10ms start 2..{MEMBERS} over 1260ms join once 1\nat {began}ms every {period}ms {times} times "
                               f"stall {','.join(str(member + 1) for member in stalled)} for {self.d_ms}ms\nrun {end}ms\n",
@@ -136,7 +136,7 @@ class Sums:
     all_ms: list[int] = field(default_factory=list)
 
     def add(self, request: Request, result: Result) -> None:
-        """What healthy members report of stalled ones counts if they were stalled once, and all else if again and again."""
+        """Adds a run. A single stall yields detection times, and repeated stalls yield false positives and traffic."""
         stalled = request["stalled"]
         began, _, *before = result["marks"][2]
         failures = [report for report in result["reports"] if report[3] == FAILED]
@@ -155,7 +155,7 @@ class Sums:
 
 
 def anomalies(seed: int, repetitions: int, whole: bool) -> Iterator[Anomaly]:
-    """The same for each detector."""
+    """Yields the anomalies to run. Every detector gets the same ones."""
     members, durations, pauses = WHOLE_GRID if whole else SMALL_GRID
     for repetition, c in itertools.product(range(repetitions), members):
         for d_ms, i_ms in [*((d, 0) for d in THRESHOLD_MS), *itertools.product(durations, pauses)]:
@@ -164,7 +164,7 @@ def anomalies(seed: int, repetitions: int, whole: bool) -> Iterator[Anomaly]:
 
 
 def time_text(times: list[int], thousandths: int, paper: str) -> str:
-    """The value that this share of all do not exceed; none where a single one would decide."""
+    """Formats a percentile next to the value from the paper, or a dash if there are too few samples for it."""
     place = math.ceil(len(times) * thousandths / 1000)
     known = len(times) * (1000 - thousandths) >= 1000
     return f"{sorted(times)[place - 1] / 1e3:.2f} / {paper}" if known else f"– / {paper}"
@@ -177,21 +177,21 @@ def with_share(text: str, value: int, of: int) -> str:
 
 def lifeguard(seed: int, jobs: int, repetitions: int, whole: bool, only: str | None) -> str:
     detectors = [detector for detector in DETECTORS if only in (None, detector.name)]
-    happenings = list(anomalies(seed, repetitions, whole))
+    cases = list(anomalies(seed, repetitions, whole))
     sums = {detector.name: Sums() for detector in DETECTORS}
-    requests = [happening.request(detector) | {"detector": detector.name} for happening in happenings for detector in detectors]
+    requests = [anomaly.request(detector) | {"detector": detector.name} for anomaly in cases for detector in detectors]
     for request, result in measure(requests, jobs):
         sums[request["detector"]].add(request, result)
     swim = sums["swim"]
     rows = [(detector, sums[detector.name]) for detector in detectors]
-    once = [happening.c for happening in happenings if happening.i_ms == 0]
+    once = [anomaly.c for anomaly in cases if anomaly.i_ms == 0]
     shares = (500, 990, 999)
     return "\n\n".join((
         f"{sum(once)} members were stalled for 16 or 32 s. Until others reported it:",
         table(("seconds, here / in the paper", "first: median", "99 %", "99.9 %", "all: median", "99 %", "99.9 %"),
               *((detector.title, *map(time_text, [of.first_ms] * 3, shares, detector.first),
                  *map(time_text, [of.all_ms] * 3, shares, detector.all)) for detector, of in rows)),
-        f"In {len(happenings) - len(once)} runs of two minutes (the paper: 4,320), up to 32 members were stalled again "
+        f"In {len(cases) - len(once)} runs of two minutes (the paper: 4,320), up to 32 members were stalled again "
         f"and again. Seeds {seed} on.",
         table(("false positives", "here", "in the paper", "at healthy members", "in the paper"),
               *((detector.title, with_share(str(of.false_positives), of.false_positives, swim.false_positives),
@@ -207,9 +207,9 @@ def lifeguard(seed: int, jobs: int, repetitions: int, whole: bool, only: str | N
 
 
 SUSPICIONS = (250, 1000, 2000, 3000, 4000, 6000, 8000)  # milliseconds
-SILENCES = {30: 15, 100: 15, 300: 9, 1000: 1}  # runs, by members
-WEATHER_SECONDS = 180  # in each of two runs
-WEATHER = {
+CRASH_RUNS = {30: 15, 100: 15, 300: 9, 1000: 1}  # number of runs by cluster size
+NETWORK_FAULTS_SECONDS = 180  # in each of two runs
+NETWORK_FAULTS = {
     "5 % of all datagrams lost": "link loss 5%",
     "20 % lost": "link loss 20%",
     "30 % lost": "link loss 30%",
@@ -221,7 +221,7 @@ WEATHER = {
     "a fifth gets it every second": "slow 0%..20% by 1s",
     "half get it every two seconds": "slow 0%..50% by 2s",
 }
-# As in the evaluation of Lifeguard: members that are stalled, for how many milliseconds, and until the next stall.
+# As in the Lifeguard paper: the number of stalled members, the stall duration (ms), and the interval between stalls (ms).
 STALLS = {
     "32 of 128 stalled for 2 s, again and again": (32, 2048, 1024),
     "for 8 s": (32, 8192, 4096),
@@ -230,99 +230,99 @@ STALLS = {
 }
 
 
-def weather_request(weather: str, suspicion: int, seed: int) -> Request:
-    return request_for("weather", f"members 100\nsuspicion {suspicion}ms\nat 0s start all over 5s join service\n"
-                       f"at 30s {weather}\nrun {30 + WEATHER_SECONDS}s\n", seed)
+def fault_request(fault: str, suspicion: int, seed: int) -> Request:
+    return request_for("fault", f"members 100\nsuspicion {suspicion}ms\nat 0s start all over 5s join service\n"
+                       f"at 30s {fault}\nrun {30 + NETWORK_FAULTS_SECONDS}s\n", seed)
 
 
-def silence_request(members: int, suspicion: int, seed: int) -> Request:
-    return request_for("silence", f"members {members}\nsuspicion {suspicion}ms\nat 0s start all over 5s join service\n"
+def crash_request(members: int, suspicion: int, seed: int) -> Request:
+    return request_for("crash", f"members {members}\nsuspicion {suspicion}ms\nat 0s start all over 5s join service\n"
                        f"at {20000 + seed * 70}ms vanish any 1\nrun 40s\n", seed)
 
 
 def suspicions(seed: int, jobs: int) -> str:
-    """How soon a silent machine is known everywhere, and how many running members were reported as failed."""
-    requests = [silence_request(members, suspicion, seed + run) | {"row": members, "suspicion": suspicion}
-                for suspicion in SUSPICIONS for members, runs in SILENCES.items() for run in range(runs)]
-    requests += [weather_request(weather, suspicion, seed + run) | {"row": title, "suspicion": suspicion}
-                 for suspicion in SUSPICIONS for title, weather in WEATHER.items() for run in range(2)]
+    """Measures, for each suspicion timeout, the time to detect a crash and the number of false positives."""
+    requests = [crash_request(members, suspicion, seed + run) | {"row": members, "suspicion": suspicion}
+                for suspicion in SUSPICIONS for members, runs in CRASH_RUNS.items() for run in range(runs)]
+    requests += [fault_request(fault, suspicion, seed + run) | {"row": title, "suspicion": suspicion}
+                 for suspicion in SUSPICIONS for title, fault in NETWORK_FAULTS.items() for run in range(2)]
     requests += [Anomaly(seed + run, *stall).request(DETECTORS[-1], suspicion) | {"row": title, "suspicion": suspicion}
                  for suspicion in SUSPICIONS for title, stall in STALLS.items() for run in range(2)]
     found: dict[tuple[int | str, int], list[float]] = {}
     for request, result in measure(requests, jobs):
         if isinstance(request["row"], int):
             value = result["worst_crash_seconds"]
-        else:  # each is reported by nearly all others
+        else:  # nearly every other member reports each false positive
             of = Sums()
             if "stalled" in request:
                 of.add(request, result)
             value = of.false_positives / (MEMBERS - 1) if "stalled" in request else result["false_failures"] / 99
         found.setdefault((request["row"], request["suspicion"]), []).append(value)
     titles = [f"{suspicion / 1e3:g} s" for suspicion in SUSPICIONS]
-    silences = [(str(size), *(f"{statistics.median(found[size, suspicion]):.1f} s" for suspicion in SUSPICIONS))
-                for size in SILENCES]
+    crashes = [(str(size), *(f"{statistics.median(found[size, suspicion]):.1f} s" for suspicion in SUSPICIONS))
+               for size in CRASH_RUNS]
     alarms = [(title, *(str(math.ceil(sum(found[title, suspicion]))) for suspicion in SUSPICIONS))
-              for title in (*WEATHER, *STALLS)]
-    return "\n\n".join((table(("members", *titles), *silences), table(("false alarms in six minutes", *titles), *alarms)))
+              for title in (*NETWORK_FAULTS, *STALLS)]
+    return "\n\n".join((table(("members", *titles), *crashes), table(("false alarms in six minutes", *titles), *alarms)))
 
 
-# --- how fast news spreads ---
+# --- dissemination latency ---
 
 
 SIZES = (30, 100, 300, 1000, 3000, 10000)
 
 
 def formula(members: int) -> float:
-    """Seconds until 99.99 % have a message, by _simulator.js of serf.io: 1 / (1 + (n + 1) * e^(-3/2 x)) of all have it
-    after x rounds of 0.2 s."""
+    """Returns the seconds until 99.99 % of the members have a message, by the model in _simulator.js of serf.io: after x
+    rounds of 0.2 s, the fraction is 1 / (1 + (n + 1) * e^(-3/2 x))."""
     rounds = itertools.count()
     return next(x for x in rounds if 1 / (1 + (members + 1) * math.exp(-1.5 * x)) >= 0.9999) * 0.2
 
 
-NEWS = ("event", "join", "failure")
+UPDATES = ("event", "join", "failure")
 SAMPLES = 5  # of each
 SPACING = {"event": 2, "join": 5, "failure": 10}  # seconds
-REST = 20  # seconds in which nothing happens
+REST = 20  # idle seconds
 
 
 def scale_request(members: int, seed: int) -> Request:
-    """A cluster that has formed, and is at rest for a while; then events, newcomers and machines that vanish."""
+    """Returns a run in which a cluster forms and idles, followed by user events, joins and machines that vanish."""
     rest = 30 + members // 100
     lost = Random(seed).sample(range(1, members + 1), SAMPLES)
     actions = {"event": ["event any 1"] * SAMPLES, "failure": [f"vanish {member}" for member in lost],
                "join": [f"start {members + 1 + i} join once random" for i in range(SAMPLES)]}
     lines = [f"members {members + SAMPLES}", f"at 0s start 1..{members} over 5s join service", f"at {rest}s heal"]
     time = rest + REST
-    for news in NEWS:
-        for action in actions[news]:
+    for update in UPDATES:
+        for action in actions[update]:
             lines.append(f"at {time}s {action}")
-            time += SPACING[news]
+            time += SPACING[update]
     request = request_for("scale", "\n".join([*lines, f"run {time + 10}s", ""]), seed)
     return request | {"scale": members, "lost": lost, "reports_from": (rest + REST) * SECOND}
 
 
 def spreads(request: Request, result: Result) -> dict[str, list[list[int]]]:
-    """Of each sample, the milliseconds until the first, half and all members knew. 0 stands for never."""
+    """Returns, per sample, the milliseconds until the first, half and all of the members knew. 0 means never."""
     members = request["scale"]
-    told: dict[tuple[int, int], list[int]] = {}
+    times_of: dict[tuple[int, int], list[int]] = {}
     for time, viewer, subject, kind in result["reports"]:
         if kind == USER_EVENT or viewer != subject:
-            told.setdefault((kind, subject), []).append(time)
+            times_of.setdefault((kind, subject), []).append(time)
     subjects = {"event": [(USER_EVENT, i, members) for i in range(SAMPLES)],
                 "join": [(JOINED, members + i, members + i) for i in range(SAMPLES)],
                 "failure": [(FAILED, member - 1, members + SAMPLES - 1 - i) for i, member in enumerate(request["lost"])]}
     starts = iter(mark[0] for mark in result["marks"][2:])
     found: dict[str, list[list[int]]] = {}
-    for news in NEWS:
-        for kind, subject, wanted in subjects[news]:
-            start, times = next(starts), told.get((kind, subject), [])
-            found.setdefault(news, []).append(
+    for update in UPDATES:
+        for kind, subject, wanted in subjects[update]:
+            start, times = next(starts), times_of.get((kind, subject), [])
+            found.setdefault(update, []).append(
                 [(times[count - 1] - start) // MS + 1 if len(times) >= count else 0 for count in (1, (wanted + 1) // 2, wanted)])
     return found
 
 
 def medians(samples: list[list[int]]) -> dict[str, int]:
-    """Of the times until the first, half and all members knew. 0 counts as the longest."""
+    """Returns the medians of the times from spreads(), counting 0 as the longest."""
     columns = [sorted(times, key=lambda time: time or math.inf) for times in zip(*samples)]
     return {name: column[len(column) // 2] for name, column in zip(("first", "half", "all"), columns)}
 
@@ -334,25 +334,25 @@ def spread_text(milliseconds: int) -> str:
 
 
 def scale(seed: int, jobs: int, largest: int) -> tuple[str, str]:
-    """The table, and the same as a plot."""
+    """Returns the table, and the same data as an SVG plot."""
     results: dict[int, Result] = {}
     for request, result in measure([scale_request(size, seed) for size in SIZES if size <= largest], jobs):
-        results[request["scale"]] = result | {news: medians(samples) for news, samples in spreads(request, result).items()}
+        results[request["scale"]] = result | {update: medians(samples) for update, samples in spreads(request, result).items()}
     rows = [(str(size), *map(spread_text, (result["event"]["half"], result["event"]["all"])), f"{formula(size):.2f} s",
              *map(spread_text, (result["join"]["half"], result["join"]["all"], result["failure"]["first"],
                                 result["failure"]["all"])))
             for size, result in sorted(results.items())]
     last = max(results)
-    # The smallest cluster is at rest first: a large one goes on to gossip who has joined for minutes.
+    # Idle traffic is measured in the smallest cluster, because a large one keeps gossiping its joins for minutes.
     (_, _, *before), (_, _, *after) = results[SIZES[0]]["marks"][1:3]
     datagrams, sent, _ = ((new - old) / REST / SIZES[0] for old, new in zip(before, after))
     text = table(("members", "an event: half", "all", "the formula", "a join: half", "all", "a failure: first", "all"), *rows)
     text += (f"\n\nA member at rest sends {datagrams:.1f} datagrams and {sent:.0f} bytes a "
              f"second. The simulation of {last} members took {results[last]['cpu_seconds']:.0f} s of CPU and "
              f"{results[last]['peak_bytes'] / 1e6:.0f} MB.")
-    curves = [(f"a{'n' * (news == 'event')} {news}", style,
-               {size: result[news]["all"] / 1e3 for size, result in sorted(results.items())})
-              for news, style in (("join", 'stroke="#2a7"'), ("event", 'stroke="#06c" stroke-width="2"'),
-                                  ("failure", 'stroke="#c33"'))]
+    curves = [(f"a{'n' * (update == 'event')} {update}", style,
+               {size: result[update]["all"] / 1e3 for size, result in sorted(results.items())})
+              for update, style in (("join", 'stroke="#2a7"'), ("event", 'stroke="#06c" stroke-width="2"'),
+                                    ("failure", 'stroke="#c33"'))]
     curves.append(("the formula", 'stroke="#999" stroke-dasharray="6,3"', {size: formula(size) for size in sorted(results)}))
     return text, plot_times(curves)

@@ -1,4 +1,4 @@
-"""Plots as SVG. Places are whole tenths of a pixel, so a plot is the same text on every machine."""
+"""Draws SVG plots. Coordinates are whole tenths of a pixel, so the output is identical on every machine."""
 
 import math
 from collections.abc import Iterable
@@ -15,7 +15,7 @@ def number(tenths: int) -> str:
 
 
 class Drawing:
-    """Sizes are in pixels, places in tenths of one."""
+    """An SVG image. Its size is in pixels, and coordinates are in tenths of a pixel."""
 
     def __init__(self, width: int, height: int) -> None:
         self.lines = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
@@ -40,7 +40,7 @@ class Drawing:
 
 
 def plot_run(name: str, result: dict[str, Any]) -> str:
-    """How many members the members know, over time, with the scenario's actions as marks."""
+    """Plots the size of the member lists over time, with a mark for each action of the scenario."""
     width, height, left, right, top, bottom = 960, 420, 60, 20, 40, 50
     duration: int = round(result["virtual_seconds"] * SECOND)
     members: int = result["members"]
@@ -64,7 +64,7 @@ def plot_run(name: str, result: dict[str, Any]) -> str:
     for time, words in result["marks"]:
         x = x_of(time)
         drawing.line((x, top * 10), (x, (height - bottom) * 10), 'stroke="#c33" stroke-dasharray="2,3"')
-        row = (row + 1) % 3 if last and x < last + 600 else 0  # texts that would overlap
+        row = (row + 1) % 3 if last and x < last + 600 else 0  # stagger labels that would overlap
         last = x
         drawing.text((x + 20, (top - 4) * 10 - row * 110), 'fill="#c33"', words)
     curves = (("running", 'stroke="#999" stroke-dasharray="6,3"'), ("most known", 'stroke="#2a7"'),
@@ -76,7 +76,7 @@ def plot_run(name: str, result: dict[str, Any]) -> str:
 
 
 def plot_times(curves: Iterable[tuple[str, str, dict[int, float]]]) -> str:
-    """Seconds (1 ms to 100 s) over members (10 to 10,000), both on a logarithmic scale."""
+    """Plots seconds (1 ms to 100 s) against members (10 to 10,000), with both axes logarithmic."""
     width, height, left, right, top, bottom = 720, 400, 70, 20, 20, 60
 
     def x_of(members: int) -> int:

@@ -1,15 +1,15 @@
-"""Scenarios drawn from a seed: a cluster that forms, faults of all kinds at random times that all heal, and the rest until
-everybody agrees. The scenario is text, so that one which fails can be kept in a file, cut down by hand, and played again."""
+"""Generates a random scenario from a seed: a cluster forms, suffers faults that all heal, and runs until it converges.
+The scenario is text, so a failing one can be saved to a file, reduced by hand and run again."""
 
 from collections.abc import Iterator
 
 FORMING_S = 15  # seconds before the first fault
 FAULTS_S = 90  # seconds in which faults begin
-DURATION_S = 75  # seconds that a fault lasts at most
+DURATION_S = 75  # maximum duration of a fault
 
 
 def numbers(seed: bytes) -> Iterator[int]:
-    """Those of src/base/random.c, which is ChaCha20: a seed has meant the same scenario since there are seeds."""
+    """Yields the ChaCha20 stream of src/base/random.c, so that a seed gives the same scenario with every Python version."""
     def rotate(x: int, bits: int) -> int:
         return (x << bits | x >> 32 - bits) & 0xffffffff
 
@@ -38,7 +38,7 @@ class Dice:
     def draw(self, first: int, last: int) -> int:
         bound = last - first + 1
         while (product := next(self.numbers) * bound) & 0xffffffff < 2**32 % bound:
-            pass  # else some numbers would be likelier than others
+            pass  # rejection sampling avoids bias
         return first + (product >> 32)
 
 
@@ -52,7 +52,7 @@ def links(dice: Dice) -> str:
 
 
 def link_fault(dice: Dice, members: int, at: int) -> list[str]:
-    """Something that lasts, and heals: only these need a line of their own for the healing."""
+    """Returns a link fault and the statement that heals it. Other faults end by themselves."""
     cut, kind = dice.draw(1, members - 1), dice.draw(0, 3)
     if kind == 0:
         fault = f"partition 1..{cut} | {cut + 1}..{members}"
@@ -86,7 +86,7 @@ def member_fault(dice: Dice, members: int) -> str:
     return "leave any 1"
 
 
-def harmless(dice: Dice) -> str:
+def workload(dice: Dice) -> str:
     return f"every {dice.draw(100, 3000)}ms {dice.draw(1, 10)} times {('event', 'tags', 'query')[dice.draw(0, 2)]} any 1"
 
 
@@ -98,13 +98,13 @@ def random_scenario(seed: int) -> str:
     if choice < 4:
         lines.append(f"profile {('local', 'wan')[choice % 2]}{f' of 1..{(members + 1) // 2}' if choice > 1 else ''}")
     lines += [links(dice), f"at 0s start all over {dice.draw(0, 5000)}ms join service"]
-    linked = False  # at most one fault of the links: healing heals them all
+    linked = False  # at most one link fault, because `heal` ends all of them
     for _ in range(dice.draw(1, 8)):
         at, kind = dice.draw(FORMING_S, FORMING_S + FAULTS_S), dice.draw(0, 9)
         if kind < 3 and not linked:
             lines += link_fault(dice, members, at)
         else:
-            lines.append(f"at {at}s {member_fault(dice, members) if kind < 8 else harmless(dice)}")
+            lines.append(f"at {at}s {member_fault(dice, members) if kind < 8 else workload(dice)}")
         linked = linked or kind < 3
-    # Mostly it is over when all agree; now and then it is seen that they stay so.
+    # Most runs end soon after convergence. One in eight checks that the views then stay stable.
     return "\n".join([*lines, "run until settled" if seed % 8 == 0 else "run until agreed for 60s", ""])

@@ -1,3 +1,4 @@
+/* Builds the JSON result of a run: samples and reports while it runs, and totals at its end. */
 #include "scenario.h"
 
 #include "coordinate.h"
@@ -8,7 +9,7 @@
 
 static const uint64_t sample_interval = 100 * NANOSECONDS_PER_MS;
 
-/* --- while the run goes on --- */
+/* --- during the run --- */
 
 static json_t *add_list(json_t *result, const char *key)
 {
@@ -74,7 +75,7 @@ void record_report(struct record *record, const struct simulation *simulation, u
                                                          viewer, subject, kind));
 }
 
-/* --- at its end --- */
+/* --- at the end of the run --- */
 
 static void put(json_t *object, const char *key, uint64_t number)
 {
@@ -109,18 +110,18 @@ static void put_deliveries(json_t *result, const struct checker *checker)
     struct coverage events, answers;
     checker_coverage(checker, &events, &answers);
     put(result, "user_events", checker->deliveries.event_count);
-    put(result, "user_deliveries", events.came);
+    put(result, "user_deliveries", events.delivered);
     put(result, "user_deliveries_expected", events.expected);
     put(result, "queries", checker->deliveries.query_count);
-    put(result, "answers", answers.came);
+    put(result, "answers", answers.delivered);
     put(result, "answers_expected", answers.expected);
 }
 
 static void put_agreement(json_t *result, const struct checker *checker)
 {
-    uint64_t changed =
-        checker->last_change > checker->peace_since ? checker->last_change : checker->peace_since;
-    json_object_set_new(result, "agreed", json_boolean(checker->agrees && checker->peace));
+    uint64_t changed = checker->last_change > checker->healthy_since ? checker->last_change
+                                                                     : checker->healthy_since;
+    json_object_set_new(result, "agreed", json_boolean(checker->agrees && checker->healthy));
     put_seconds(result, "agreement_seconds",
                 checker->agrees_since > changed ? checker->agrees_since - changed : 0);
     put_seconds(result, "settle_bound_seconds", checker_settle_bound(checker));
@@ -131,7 +132,7 @@ static void put_agreement(json_t *result, const struct checker *checker)
 static json_t *member_json(int64_t member)
 {
     char name[MEMBER_NAME_SIZE] = "-";
-    if (member != CHECKER_NOBODY)
+    if (member != CHECKER_NO_MEMBER)
         machine_name((uint32_t)member, name);
     return json_string(name);
 }
@@ -151,8 +152,8 @@ static json_t *violation_json(const struct violation *violation)
 /* --- coordinates --- */
 
 enum {
-    COORDINATES_MAX = 512,  /* of more members, only so many are compared */
-    ERROR_MAX = 1000000000, /* millionths: a thousand times the truth, and beyond */
+    COORDINATES_MAX = 512,  /* At most this many members are compared. */
+    ERROR_MAX = 1000000000, /* cap on a relative error, in millionths */
 };
 
 static bool own_coordinate(const struct machine *machine, struct coordinate *coordinate)
@@ -162,8 +163,9 @@ static bool own_coordinate(const struct machine *machine, struct coordinate *coo
     return machine->serf && serf_coordinate(machine->serf, span_text(name), coordinate);
 }
 
-/* How well the members' network coordinates predict round-trip times, which are known where members
- * are points in a plane: the median error of all pairs, and what 95 % do not exceed. */
+/* Adds the relative error of the round-trip times that network coordinates predict: the median and
+ * the 95th percentile over all pairs. The true times are known only if members are placed on a
+ * plane. */
 static void put_coordinates(json_t *result, const struct simulation *simulation)
 {
     struct coordinate *places = sim_allocate(COORDINATES_MAX, sizeof *places);

@@ -1,10 +1,13 @@
+/* Reads a scenario from JSON, resolves its member sets, and derives the simulation's configuration
+ * from it. */
 #include "scenario.h"
 
 #include <stdlib.h>
 
 /* --- reading --- */
 
-/* A number or a bool of a structure, under the same name in the object. */
+/* Describes an integer or boolean field that has the same name in the struct and in the JSON
+ * object. */
 struct value {
     const char *name;
     size_t offset, size;
@@ -59,7 +62,7 @@ static const struct value swim_values[] = {
     {0},
 };
 
-/* What the object lacks stays as it is. */
+/* Reads the fields that the object has, and leaves the others unchanged. */
 static void read_values(const json_t *object, const struct value *values, void *structure)
 {
     for (; values->name; values++) {
@@ -120,7 +123,7 @@ void scenario_read(struct scenario *scenario, const json_t *object)
 
 /* --- sets of members --- */
 
-/* Draws `wanted` distinct ones of those that run. */
+/* Marks `wanted` distinct random running members. */
 static void draw(uint32_t wanted, const uint32_t *up, uint32_t up_count, struct random *random,
                  uint8_t *members)
 {
@@ -155,8 +158,8 @@ void member_set_resolve(const struct member_set *set, uint32_t count, const uint
 
 /* --- settings --- */
 
-/* Room is made for everybody at once: tables that thousands of members grow in step leave holes
- * that none of them can use. */
+/* Member tables are allocated at full size up front. If thousands of them grew in lockstep, they
+ * would fragment the heap with holes too small to reuse. */
 static void profile_init(struct serf_config *config, enum profile profile, uint32_t members)
 {
     static void (*const profiles[])(struct swim_config *) = {
@@ -198,7 +201,7 @@ static struct bounds widest_bounds(const struct simulation_config *config, const
 
 static uint64_t longest_delay(const struct scenario *scenario)
 {
-    /* The diagonal of the plane, one way. */
+    /* Adds the one-way latency along the diagonal of the plane. */
     uint64_t longest = scenario->link.delay_max + scenario->plane * 3 / 4;
     for (uint32_t i = 0; i < scenario->action_count; i++)
         if (scenario->actions[i].kind == ACTION_SLOW)

@@ -1,5 +1,6 @@
-/* A scenario: the number of members, their links, and what happens to them at which time. README.md
- * explains the language, and scenario.py reads it. */
+/* A parsed scenario: the members, their links, and the actions with their times. README.md
+ * describes the language, and scenario.py parses it into the JSON that is read here. This header
+ * also declares the runner (runner.c) and the recorder of results (record.c). */
 #ifndef SIM_SCENARIO_H
 #define SIM_SCENARIO_H
 
@@ -8,15 +9,15 @@
 #include <jansson.h>
 
 enum {
-    SET_ITEMS_MAX = 32, /* these limits are checked in scenario.py */
+    SET_ITEMS_MAX = 32, /* scenario.py enforces these limits. */
     SIDES_MAX = 6,
     PROFILE_RULES_MAX = 8,
 };
 
 enum set_kind {
-    SET_RANGE,        /* members `from` to `to`, without the latter */
-    SET_RANDOM_COUNT, /* `from` of those that run, drawn at random */
-    SET_RANDOM_SHARE, /* `from` millionths of those that run, rounded up */
+    SET_RANGE,        /* members `from` to `to`, excluding `to` */
+    SET_RANDOM_COUNT, /* `from` random running members */
+    SET_RANDOM_SHARE, /* `from` millionths of the running members, rounded up */
 };
 
 struct set_item {
@@ -30,16 +31,16 @@ struct member_set {
 };
 
 enum join_kind {
-    JOIN_NOBODY,
-    JOIN_SERVICE,  /* the service address, by the retrying policy */
-    JOIN_HEADLESS, /* a name that resolves to all that run, likewise */
-    JOIN_RANDOM,   /* a member that runs at that time */
+    JOIN_NONE,
+    JOIN_SERVICE,  /* the service address */
+    JOIN_HEADLESS, /* a DNS name for all running members */
+    JOIN_RANDOM,   /* a random running member */
     JOIN_SEEDS,    /* the addresses of a set */
 };
 
 struct join_target {
     enum join_kind kind;
-    bool once; /* one join, in place of the policy */
+    bool once; /* a single attempt, without retries */
     struct member_set seeds;
 };
 
@@ -69,14 +70,16 @@ struct action {
     uint32_t line;
     uint64_t at, every;
     uint32_t times;
-    struct member_set sets[SIDES_MAX]; /* whom; of a partition its sides; of a block from and to */
+    /* The affected members; for a partition its sides, and for a block the source and
+     * destination. */
+    struct member_set sets[SIDES_MAX];
     uint32_t set_count;
-    uint64_t over;     /* spread evenly over that time */
-    uint64_t duration; /* of a pause, a stall or a slowness */
-    uint64_t amount;   /* of a jump; a turn of the slow */
-    uint64_t pause;    /* of a restart: between the end and the start */
+    uint64_t over;     /* The members act one by one over this time. */
+    uint64_t duration; /* of a pause, stall or slowdown */
+    uint64_t amount;   /* size of a clock jump, or interval of a slowdown */
+    uint64_t pause;    /* downtime of a restart */
     bool new_address, without_memory, gracefully;
-    bool threads; /* of a stall: see simulation_stall */
+    bool threads; /* for a stall; see simulation_stall */
     struct join_target join;
     struct link link;
 };
@@ -85,7 +88,7 @@ enum profile {
     PROFILE_LAN,
     PROFILE_WAN,
     PROFILE_LOCAL,
-    PROFILE_SERF, /* lan, and events by gossip only, as with members of Serf */
+    PROFILE_SERF, /* lan without the overlay, like HashiCorp Serf */
 };
 
 struct profile_rule {
@@ -96,55 +99,60 @@ struct profile_rule {
 struct scenario {
     const char *name; /* borrowed */
     uint32_t member_count;
-    struct profile_rule profiles[PROFILE_RULES_MAX]; /* the last that holds a member counts */
+    struct profile_rule profiles[PROFILE_RULES_MAX]; /* The last matching rule wins. */
     uint32_t profile_count;
     struct link link;
-    uint64_t crash_bound, healing_bound, settle_bound; /* 0: the protocol's (checker.h) */
-    const json_t *swim; /* borrowed: settings in place of the profile's; may be NULL */
+    uint64_t crash_bound, healing_bound, settle_bound; /* 0 for the computed bound */
+    const json_t *swim; /* borrowed; overrides of the profile, or NULL */
     bool expect_no_failures;
-    uint64_t plane; /* members are points in a square with this round trip along its side; 0: no */
-    uint64_t names_lag;     /* "headless" names who ran that long ago; 0: who runs now */
-    uint64_t run;           /* how long; 0: until the bounds have passed, or all agree */
-    bool run_until_settled; /* until every bound has passed after the last change (the default) */
-    uint64_t agreed_for;    /* else: until all agree, and that for so long */
+    uint64_t plane;         /* see links_place; 0 disables it */
+    uint64_t names_lag;     /* how far the DNS records of "headless" lag behind */
+    uint64_t run;           /* fixed duration, or 0 to use the two fields below */
+    bool run_until_settled; /* Run until every bound has passed (the default). */
+    uint64_t agreed_for;    /* Otherwise, until all views have agreed this long. */
     struct action *actions; /* owned */
     uint32_t action_count;
 };
 
-/* Reads what scenario.py makes of a text. The object must live as long as the scenario. */
+/* Reads the output of scenario.py, which is trusted. `object` must outlive the scenario. */
 void scenario_read(struct scenario *scenario, const json_t *object);
 
-/* Marks the members of a set in `members` (a byte for each of `count`, zeroed here). `up` are those
- * that run, for random draws; `random` may be NULL for a set without any. */
+/* Sets a flag in `members`, an array of `count` bytes, for each member of the set, and clears the
+ * others. Random picks come from the running members in `up`. `random` may be NULL if the set has
+ * no random part. */
 void member_set_resolve(const struct member_set *set, uint32_t count, const uint32_t *up,
                         uint32_t up_count, struct random *random, uint8_t *members);
 
-/* The cluster that a scenario begins with: fills in all but the seed and the number of members, which
- * must be there. `profile_of` has a byte for each member, all zero, and is lent to the configuration. */
+/* Fills in the simulation's configuration, whose seed and member count must already be set.
+ * `profile_of` has one zeroed byte per member, and must outlive the configuration. */
 void scenario_setup(const struct scenario *scenario, struct simulation_config *config,
                     uint8_t *profile_of);
 
-/* --- player.c --- */
+/* --- runner.c --- */
 
-/* Returns the result of a request. `trace` (or NULL) gets a line for each thing that happens. */
-json_t *play(const json_t *request, FILE *trace,
-             void (*progress)(const struct simulation *simulation));
+/* Runs a request from serf-sim and returns the result, which the caller owns. If `trace` is not
+ * NULL, it receives a line for each step. `progress` is called periodically. */
+json_t *run_request(const json_t *request, FILE *trace,
+                    void (*progress)(const struct simulation *simulation));
 
-/* --- record.c: what is written down of a run, as JSON --- */
+/* --- record.c: the result of a run, as JSON --- */
 
 struct record {
     json_t *result; /* owned */
     /* Borrowed from the result. Times are in nanoseconds. */
-    json_t *
-        marks; /* [time, enum action_kind, datagrams, their bytes and those of streams until then] */
-    json_t *samples; /* [time, members that run, most, fewest and median that they hold alive];
-                        NULL: not wanted, likewise below */
-    json_t *reports; /* [time, viewer, subject, kind], as simulation->reported gets them */
-    uint64_t reports_from; /* reports before that time are left out */
+    /* One entry per action: [time, enum action_kind, datagrams, datagram bytes, stream bytes],
+     * where the counts are totals up to that time. */
+    json_t *marks;
+    /* [time, running members, and the maximum, minimum and median number of members that they list
+     * as alive]. NULL unless requested. */
+    json_t *samples;
+    /* [time, viewer, subject, kind], as passed to simulation->reported. NULL unless requested. */
+    json_t *reports;
+    uint64_t reports_from; /* Earlier reports are omitted. */
     uint64_t next_sample;
 };
 
-/* `request` has what is wanted: "plot" and "reports_from". */
+/* Starts a result. The keys "plot" and "reports_from" of `request` enable samples and reports. */
 void record_begin(struct record *record, const json_t *request);
 
 /* Takes a sample if one is due. */
@@ -153,7 +161,7 @@ void record_mark(struct record *record, const struct simulation *simulation, uin
 void record_report(struct record *record, const struct simulation *simulation, uint32_t viewer,
                    uint32_t subject, unsigned kind);
 
-/* Adds all counts, and what the checker found. */
+/* Adds the final counters and the checker's verdict to the result. */
 void record_end(struct record *record, const struct simulation *simulation);
 
 #endif

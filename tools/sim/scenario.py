@@ -1,7 +1,7 @@
-"""The language of scenarios, as README.md explains it: one statement a line, words between blanks, "#" begins a comment.
+"""Parses the scenario language (README.md): one statement per line, words separated by spaces, and "#" for comments.
 
-What a scenario says goes to the engine as an object, whose members are those of `struct scenario` (scenario.h). Durations
-are nanoseconds, and shares millionths."""
+The result is the object that the engine reads into `struct scenario` (scenario.h). Durations are nanoseconds, and
+percentages are parts per million."""
 
 import json
 import re
@@ -20,7 +20,7 @@ PROFILES = ("lan", "wan", "local", "serf")
 JOINS = ("nobody", "service", "headless", "random")  # or addresses of members
 RANGE, RANDOM_COUNT, RANDOM_SHARE, SHARE, ALL = range(5)  # enum set_kind, and two that fit() replaces
 SET = ("members such as 7, 1..50, 1,5,9, 0%..50% (of all, in order), 5% (of those that run, at random), any 3, or all")
-# What follows the word of an action. Their order is that of enum action_kind.
+# The arguments of each action, in the order of enum action_kind.
 ACTIONS = {"start": "set over join", "crash": "set over", "vanish": "set over", "restart": "set over join again",
            "leave": "set over", "pause": "set for over", "stall": "set for over", "slow": "set by while", "jump": "set by over",
            "partition": "sides", "block": "set to", "heal": "", "link": "link", "event": "set over", "tags": "set over",
@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 
 def nanoseconds(text: str) -> int | None:
-    """Of a duration such as 1m30s."""
+    """Parses a duration such as 1m30s. Returns None if it is invalid."""
     parts = re.findall(r"(\d+)(?:\.(\d+))?(ns|us|µs|ms|s|m|h)", text)
     if text == "0":
         return 0
@@ -41,7 +41,7 @@ def nanoseconds(text: str) -> int | None:
 
 
 def millionths(text: str) -> int | None:
-    """Of a share such as 0.5%."""
+    """Parses a percentage such as 0.5%. Returns None if it is invalid."""
     match = re.fullmatch(r"(\d+)(?:\.(\d{1,4}))?%", text, re.ASCII)
     share = int(match[1]) * 10000 + int((match[2] or "").ljust(4, "0")) if match else 10**6 + 1
     return share if share <= 10**6 else None
@@ -62,7 +62,7 @@ def item(text: str) -> Item | None:
 
 
 class Reader:
-    """Takes the words of one line after the other."""
+    """A recursive descent parser that consumes the words of one line at a time."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -77,7 +77,7 @@ class Reader:
         raise Failure(f"{self.name}:{self.line}: {found}: expected {what}")
 
     def take(self, *words: str) -> str | None:
-        """The next word, if it is one of these."""
+        """Consumes and returns the next word if it is one of these."""
         return self.words.pop(0) if self.words and self.words[0] in words else None
 
     def want(self, *words: str) -> bool:
@@ -133,7 +133,7 @@ class Reader:
         return join | {"kind": JOINS.index(word) if word else len(JOINS), "seeds": [] if word else self.set()}
 
     def options(self, action: dict[str, Any], allowed: list[str]) -> None:
-        """What may follow the set of an action, in any order."""
+        """Parses the options after the member set of an action, in any order."""
         while self.words:
             if "over" in allowed and self.take("over"):
                 action["over"] = self.duration()
@@ -192,12 +192,12 @@ class Reader:
         return {"expect_no_failures": self.want("failures")}
 
     def run(self) -> dict[str, Any]:
-        whole: dict[str, Any] = {"run": 0, "agreed_for": 0, "run_until_settled": False}
+        fields: dict[str, Any] = {"run": 0, "agreed_for": 0, "run_until_settled": False}
         if not self.take("until"):
-            return whole | {"run": self.duration() or self.expected("a duration above 0")}
+            return fields | {"run": self.duration() or self.expected("a duration above 0")}
         word = self.take("settled", "agreed") or self.expected('"settled" or "agreed"')
-        return whole | {"run_until_settled": word == "settled",
-                        "agreed_for": self.duration() if word == "agreed" and self.take("for") else 0}
+        return fields | {"run_until_settled": word == "settled",
+                         "agreed_for": self.duration() if word == "agreed" and self.take("for") else 0}
 
     def statement(self) -> None:
         scenario = self.scenario
@@ -207,10 +207,10 @@ class Reader:
             scenario["member_count"] = self.number(MEMBERS_MAX)
         elif self.take("profile"):
             word = self.take(*PROFILES) or self.expected("lan, wan, local or serf")
-            whom = self.set() if self.take("of") else [[ALL, 0, 0]]
+            members = self.set() if self.take("of") else [[ALL, 0, 0]]
             if len(scenario["profiles"]) == PROFILE_RULES_MAX:
                 self.expected(f"no more profiles than {PROFILE_RULES_MAX}")
-            scenario["profiles"].append({"profile": PROFILES.index(word), "set": whom})
+            scenario["profiles"].append({"profile": PROFILES.index(word), "set": members})
         elif self.take("link"):
             scenario["link"] = self.link(scenario["link"])
         elif what := self.take(*durations):
@@ -236,7 +236,7 @@ class Reader:
 
 
 def fit(items: list[Item], members: int, what: str) -> None:
-    """Makes them what the engine takes: members are numbers from 0, and those of a range end before `to`."""
+    """Converts set items in place to the form of the engine: members are numbered from 0, and a range excludes its end."""
     for item in items:
         kind, first, last = item
         if kind == RANGE and last > members:
@@ -247,7 +247,7 @@ def fit(items: list[Item], members: int, what: str) -> None:
 
 
 def scenario_of(name: str, text: str, members: int = 0) -> dict[str, Any]:
-    """What the engine plays. `name` is that of the file, and begins each error. `members`: 0 for those of the text."""
+    """Parses a scenario. `name` is the file name, used in errors. If `members` is not 0, it overrides the member count."""
     if len(text.encode()) > BYTES_MAX or "\0" in text:
         raise Failure(f"{name}: a scenario is text of at most {BYTES_MAX} bytes")
     reader = Reader(name)
@@ -268,17 +268,17 @@ def scenario_of(name: str, text: str, members: int = 0) -> dict[str, Any]:
 
 
 def request_for(name: str, text: str, seed: int, members: int = 0) -> Request:
-    """`members`: 0 for those of the scenario."""
+    """Returns the engine request for one run. If `members` is not 0, it overrides the member count."""
     return {"scenario": scenario_of(name, text, members), "seed": seed}
 
 
-def disappointment(scenario: dict[str, Any], result: dict[str, Any]) -> str | None:
-    """What the scenario expects of the whole run, and did not come true."""
-    for what, came, expected, least in (
+def unmet_expectation(scenario: dict[str, Any], result: dict[str, Any]) -> str | None:
+    """Describes the first `expect` statement about totals that the result violates, or returns None."""
+    for what, delivered, expected, least in (
             ("deliveries of user events", result["user_deliveries"], result["user_deliveries_expected"], "expect_events"),
             ("answers", result["answers"], result["answers_expected"], "expect_answers")):
-        if came * 10**6 < expected * scenario.get(least, 0):
-            return f"{came} of {expected} {what} came; the scenario expects {scenario[least] / 1e4:g} %"
+        if delivered * 10**6 < expected * scenario.get(least, 0):
+            return f"{delivered} of {expected} {what} came; the scenario expects {scenario[least] / 1e4:g} %"
     for what, error, limit in (("in the middle", result["coordinate_error_median"], scenario.get("expect_median")),
                                ("for 95 % of all pairs", result["coordinate_error_most"], scenario.get("expect_most"))):
         if limit and error * 1e6 > limit:

@@ -1,6 +1,6 @@
-/* Memory of a simulation. None of these calls fails: a simulation without memory ends with a message,
- * since a run that lost something would prove nothing. (The members' own allocations fail and are
- * handled as in an agent.) */
+/* Allocation for the simulator itself. These functions exit with a message when memory runs out,
+ * because a run that silently lost an event would prove nothing. Allocations inside the core can
+ * still fail, and are handled as in the agent. */
 #ifndef SIM_MEMORY_H
 #define SIM_MEMORY_H
 
@@ -18,13 +18,13 @@ static inline void *sim_checked(void *memory, size_t count, size_t size)
     exit(2);
 }
 
-/* Zeroed; also for a count of 0. */
+/* Returns zeroed memory, never NULL, even for a count of 0. */
 static inline void *sim_allocate(size_t count, size_t size)
 {
     return sim_checked(calloc(count ? count : 1, size), count, size);
 }
 
-/* array_extend. */
+/* Like array_extend, but never returns NULL. */
 static inline void *sim_extend(void *array, size_t count, size_t size)
 {
     return sim_checked(array_extend(array, count, size), count + 1, size);

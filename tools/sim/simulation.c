@@ -1,8 +1,11 @@
-/* The virtual host. Only one wake-up of each process in the queue counts: an earlier deadline adds
- * a new one; for a later one, the old wake-up sets the next.
+/* The event loop of the simulation.
  *
- * For a process that is stopped, or slow, datagrams wait in the socket's buffer, and streams in the
- * system. At its next turn it reads everything before it looks at its timers, as the agent does. */
+ * Wake-up events are never removed from the queue; only the one at `wake_at` is valid. An earlier
+ * deadline queues a new event. For a later deadline, the existing event fires early and queues the
+ * next one.
+ *
+ * While a process is paused or slow, its input waits in the socket buffers. On its next turn it
+ * reads all of it before it fires timers, as the agent does. */
 #include "simulation_internal.h"
 
 #include "snapshot.h"
@@ -11,7 +14,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-static const uint64_t clock_origin = 1000 * NANOSECONDS_PER_S; /* of every machine's clock */
+/* Initial value of every machine's clock. */
+static const uint64_t clock_origin = 1000 * NANOSECONDS_PER_S;
 
 enum { SNAPSHOT_BYTES_MAX = 64 * 1024 * 1024 };
 
@@ -58,7 +62,7 @@ struct simulation *simulation_new(const struct simulation_config *config)
     simulation->machines = sim_allocate(config->member_count, sizeof *simulation->machines);
     simulation->up = sim_allocate(config->member_count, sizeof *simulation->up);
     simulation->up_position = sim_allocate(config->member_count, sizeof *simulation->up_position);
-    simulation_new_address(simulation, UINT32_MAX - 1); /* 10.0.0.0 is nobody's */
+    simulation_new_address(simulation, UINT32_MAX - 1); /* 10.0.0.0 is unused */
     for (uint32_t i = 0; i < config->member_count; i++) {
         struct machine *machine = &simulation->machines[i];
         machine->number = i;
@@ -72,10 +76,10 @@ struct simulation *simulation_new(const struct simulation_config *config)
     return simulation;
 }
 
-/* --- what will happen --- */
+/* --- the event queue --- */
 
 struct event {
-    struct timer timer; /* its kind: enum happening */
+    struct timer timer; /* Its kind is an enum sim_event_kind. */
     void *pointer;
     uint32_t number, detail;
 };
@@ -84,8 +88,9 @@ static struct event *add_event(struct simulation *simulation, uint64_t time, uin
 {
     struct event *event = sim_allocate(1, sizeof *event);
     event->timer.kind = kind;
+    /* Out of memory. A run that lost an event would prove nothing. */
     if (!timer_set(&simulation->queue, &event->timer, time))
-        abort(); /* memory is out: a simulation that forgot something would prove nothing */
+        abort();
     return event;
 }
 
@@ -102,7 +107,7 @@ void simulation_push_number(struct simulation *simulation, uint64_t time, uint32
     event->detail = detail;
 }
 
-/* Takes the earliest event out; the caller frees it. */
+/* Removes and returns the earliest event, which the caller frees. */
 static struct event *next_event(struct simulation *simulation)
 {
     return (struct event *)(void *)timer_heap_expire(&simulation->queue, TIME_NEVER);
@@ -111,11 +116,11 @@ static struct event *next_event(struct simulation *simulation)
 static void drop_event(struct event *event)
 {
     switch (event->timer.kind) {
-    case HAPPENS_DATAGRAM:
-    case HAPPENS_RESOLVED:
+    case SIM_EVENT_DATAGRAM:
+    case SIM_EVENT_RESOLVED:
         free(event->pointer);
         break;
-    case HAPPENS_STREAM:
+    case SIM_EVENT_STREAM:
         stream_abandon(event->pointer);
         break;
     default:
@@ -147,7 +152,7 @@ void simulation_free(struct simulation *simulation)
     free(simulation);
 }
 
-/* --- who is up --- */
+/* --- running members and DNS --- */
 
 uint32_t simulation_any_up(struct simulation *simulation)
 {
@@ -156,15 +161,15 @@ uint32_t simulation_any_up(struct simulation *simulation)
     return simulation->up[random_below(&simulation->random, simulation->up_count)];
 }
 
-/* The name service hears of it, late. */
-static void list_later(struct simulation *simulation, uint32_t member, bool runs)
+/* Schedules the delayed update of the member's DNS record. */
+static void schedule_dns_update(struct simulation *simulation, uint32_t member, bool runs)
 {
     if (simulation->names_lag > 0)
-        simulation_push_number(simulation, simulation->now + simulation->names_lag, HAPPENS_LISTED,
-                               simulation->machines[member].address, runs);
+        simulation_push_number(simulation, simulation->now + simulation->names_lag,
+                               SIM_EVENT_LISTED, simulation->machines[member].address, runs);
 }
 
-static void list(struct simulation *simulation, uint32_t address, bool runs)
+static void update_dns(struct simulation *simulation, uint32_t address, bool runs)
 {
     if (runs) {
         simulation->listed =
@@ -181,14 +186,14 @@ static void list(struct simulation *simulation, uint32_t address, bool runs)
 
 void simulation_came_up(struct simulation *simulation, uint32_t member)
 {
-    list_later(simulation, member, true);
+    schedule_dns_update(simulation, member, true);
     simulation->up_position[member] = simulation->up_count;
     simulation->up[simulation->up_count++] = member;
 }
 
 void simulation_went_down(struct simulation *simulation, uint32_t member)
 {
-    list_later(simulation, member, false);
+    schedule_dns_update(simulation, member, false);
     uint32_t position = simulation->up_position[member];
     uint32_t last = simulation->up[--simulation->up_count];
     simulation->up[position] = last;
@@ -232,7 +237,7 @@ struct datagram *datagrams_take(struct datagram_list *list)
     return first;
 }
 
-/* --- turns of a process --- */
+/* --- running a process --- */
 
 void machine_want_turn(struct simulation *simulation, struct machine *machine)
 {
@@ -240,7 +245,7 @@ void machine_want_turn(struct simulation *simulation, struct machine *machine)
         return;
     machine->turn_queued = true;
     uint64_t turn = (simulation->now / machine->slow + 1) * machine->slow;
-    simulation_push_number(simulation, turn, HAPPENS_TURN, machine->number, machine->life);
+    simulation_push_number(simulation, turn, SIM_EVENT_TURN, machine->number, machine->instance);
 }
 
 static void read_datagram(struct simulation *simulation, struct machine *machine,
@@ -254,7 +259,7 @@ static void read_datagram(struct simulation *simulation, struct machine *machine
     serf_packet(machine->serf, machine_now(simulation, machine), &from,
                 span_make(datagram->bytes, datagram->size));
     free(datagram);
-    machine_settle(simulation, machine);
+    machine_drain(simulation, machine);
 }
 
 void machine_advance(struct simulation *simulation, struct machine *machine, uint64_t now)
@@ -262,10 +267,10 @@ void machine_advance(struct simulation *simulation, struct machine *machine, uin
     simulation->counts.steps++;
     sim_trace_mix(&simulation->trace, simulation->now, machine->number);
     serf_advance(machine->serf, now);
-    machine_settle(simulation, machine);
+    machine_drain(simulation, machine);
 }
 
-/* Sockets first, then timers. */
+/* Reads the sockets before firing timers, so that pending acks are seen in time. */
 void machine_take_turn(struct simulation *simulation, struct machine *machine)
 {
     machine->waiting_bytes = 0;
@@ -275,10 +280,10 @@ void machine_take_turn(struct simulation *simulation, struct machine *machine)
     machine_advance(simulation, machine, machine_now(simulation, machine));
 }
 
-/* --- what is due --- */
+/* --- event handlers --- */
 
-static void keep_datagram(struct simulation *simulation, struct machine *machine,
-                          struct datagram *datagram)
+static void buffer_datagram(struct simulation *simulation, struct machine *machine,
+                            struct datagram *datagram)
 {
     size_t charged = datagram->size + SOCKET_BUFFER_OVERHEAD;
     if (machine->waiting_bytes + charged > SOCKET_BUFFER_BYTES) {
@@ -300,7 +305,7 @@ static void datagram_arrives(struct simulation *simulation, struct datagram *dat
         free(datagram);
     } else if (machine_waits(machine)) {
         stall_receives(machine);
-        keep_datagram(simulation, machine, datagram);
+        buffer_datagram(simulation, machine, datagram);
     } else {
         read_datagram(simulation, machine, datagram);
     }
@@ -321,7 +326,7 @@ static void wake(struct simulation *simulation, struct machine *machine)
         machine_advance(simulation, machine, machine_now(simulation, machine));
 }
 
-static uint32_t named_addresses(struct simulation *simulation, struct endpoint *endpoints)
+static uint32_t headless_addresses(struct simulation *simulation, struct endpoint *endpoints)
 {
     uint32_t count = 0;
     if (simulation->names_lag > 0) {
@@ -334,58 +339,59 @@ static uint32_t named_addresses(struct simulation *simulation, struct endpoint *
     return count;
 }
 
-static void answer_name(struct simulation *simulation, struct resolution *resolution)
+static void complete_lookup(struct simulation *simulation, struct resolution *resolution)
 {
     struct machine *machine = &simulation->machines[resolution->machine];
     struct endpoint endpoints[RESOLVED_ADDRESSES_MAX];
     uint32_t count = 0;
     char error[128];
-    if (machine->serf && machine->life == resolution->life) {
-        if (machine->paused || machine->stalled) { /* it asks again when it runs */
-            simulation_push(simulation, simulation->now + 10 * NAME_DELAY, HAPPENS_RESOLVED,
+    if (machine->serf && machine->instance == resolution->instance) {
+        if (machine->paused || machine->stalled) { /* retried until the process runs */
+            simulation_push(simulation, simulation->now + 10 * NAME_DELAY, SIM_EVENT_RESOLVED,
                             resolution);
             return;
         }
         if (strcmp(resolution->host, "serf") == 0)
             address_endpoint(ADDRESS_SERVICE, &endpoints[count++]);
         else if (strcmp(resolution->host, "headless") == 0)
-            count = named_addresses(simulation, endpoints);
+            count = headless_addresses(simulation, endpoints);
         snprintf(error, sizeof error, "lookup %s: no such host", resolution->host);
         serf_resolved(machine->serf, machine_now(simulation, machine), resolution->request,
                       endpoints, count, error);
-        machine_settle(simulation, machine);
+        machine_drain(simulation, machine);
     }
     free(resolution);
 }
 
-void simulation_update_peace(struct simulation *simulation)
+void simulation_update_health(struct simulation *simulation)
 {
-    bool peace = links_are_healthy(&simulation->links) && simulation->paused_count == 0 &&
-                 simulation->slowed_count == 0 && simulation->stalled_count == 0;
-    if (!peace && simulation->checker->peace)
-        checker_disturbed(simulation->checker);
-    else if (peace && !simulation->checker->peace)
-        checker_peace(simulation->checker, simulation->now);
+    bool healthy = links_are_healthy(&simulation->links) && simulation->paused_count == 0 &&
+                   simulation->slowed_count == 0 && simulation->stalled_count == 0;
+    if (!healthy && simulation->checker->healthy)
+        checker_fault_began(simulation->checker);
+    else if (healthy && !simulation->checker->healthy)
+        checker_faults_ended(simulation->checker, simulation->now);
 }
 
-static void happen_to(struct simulation *simulation, struct machine *machine, enum happening kind)
+static void dispatch_to_machine(struct simulation *simulation, struct machine *machine,
+                                enum sim_event_kind kind)
 {
     switch (kind) {
-    case HAPPENS_WAKE:
+    case SIM_EVENT_WAKE:
         wake(simulation, machine);
         break;
-    case HAPPENS_TURN:
+    case SIM_EVENT_TURN:
         machine->turn_queued = false;
         if (machine->serf && !machine->paused && !machine->stalled)
             machine_take_turn(simulation, machine);
         break;
-    case HAPPENS_RESUME:
+    case SIM_EVENT_RESUME:
         machine_resume(simulation, machine);
         break;
-    case HAPPENS_UNBLOCKED:
-        stall_ends(simulation, machine);
+    case SIM_EVENT_UNBLOCKED:
+        stall_expire(simulation, machine);
         break;
-    case HAPPENS_FAST:
+    case SIM_EVENT_FAST:
         if (machine->slow_until > 0 && simulation->now >= machine->slow_until)
             machine_become_fast(simulation, machine);
         break;
@@ -394,27 +400,27 @@ static void happen_to(struct simulation *simulation, struct machine *machine, en
     }
 }
 
-static void happen(struct simulation *simulation, const struct event *event)
+static void dispatch(struct simulation *simulation, const struct event *event)
 {
-    enum happening kind = (enum happening)event->timer.kind;
+    enum sim_event_kind kind = (enum sim_event_kind)event->timer.kind;
     switch (kind) {
-    case HAPPENS_DATAGRAM:
+    case SIM_EVENT_DATAGRAM:
         datagram_arrives(simulation, event->pointer);
         break;
-    case HAPPENS_STREAM:
+    case SIM_EVENT_STREAM:
         stream_arrives(simulation, event->pointer);
         break;
-    case HAPPENS_RESOLVED:
-        answer_name(simulation, event->pointer);
+    case SIM_EVENT_RESOLVED:
+        complete_lookup(simulation, event->pointer);
         break;
-    case HAPPENS_SCHEDULED:
-        simulation->happens(simulation->context, event->number, event->detail);
+    case SIM_EVENT_SCHEDULED:
+        simulation->on_scheduled(simulation->context, event->number, event->detail);
         break;
-    case HAPPENS_LISTED:
-        list(simulation, event->number, event->detail);
+    case SIM_EVENT_LISTED:
+        update_dns(simulation, event->number, event->detail);
         break;
     default:
-        happen_to(simulation, &simulation->machines[event->number], kind);
+        dispatch_to_machine(simulation, &simulation->machines[event->number], kind);
     }
 }
 
@@ -433,7 +439,7 @@ bool simulation_step(struct simulation *simulation, uint64_t end)
     }
     struct event *event = next_event(simulation);
     simulation->now = event->timer.deadline;
-    happen(simulation, event);
+    dispatch(simulation, event);
     free(event);
     return true;
 }

@@ -1,10 +1,10 @@
-/* A process whose network calls block for a while: the anomaly of the evaluation of Lifeguard. It
- * runs on until it sends or receives something. What it sends then leaves late, which is how it
- * differs from a process that is paused.
+/* Stalled processes, whose network calls block for a while. This is the anomaly that the Lifeguard
+ * paper evaluates. Unlike a paused process, a stalled one keeps running until it sends or receives,
+ * and what it was sending leaves late.
  *
- * An agent has one thread, which stands still at the first such call. An agent of Serf has several:
- * the one that probes and the one that gossips each come to a send of their own, and suspicions end
- * meanwhile. That model puts off all other timers until the calls return. */
+ * A cserf agent has one thread, which stops at the first such call. A Serf agent has several: its
+ * probe and gossip threads each block on their own send, while suspicion timers keep expiring. The
+ * multithreaded model postpones all other timers until the stall ends. */
 #include "simulation_internal.h"
 
 #include "swim_internal.h"
@@ -24,8 +24,8 @@ void simulation_stall(struct simulation *simulation, uint32_t member, uint64_t d
     machine->threads = threads;
     machine->stall_until = until > machine->stall_until ? until : machine->stall_until;
     sim_trace_line(simulation, member, "is stalled");
-    simulation_push_number(simulation, until, HAPPENS_UNBLOCKED, member, machine->life);
-    simulation_update_peace(simulation);
+    simulation_push_number(simulation, until, SIM_EVENT_UNBLOCKED, member, machine->instance);
+    simulation_update_health(simulation);
 }
 
 void stall_hold(struct machine *machine, uint32_t address, struct span bytes)
@@ -34,10 +34,10 @@ void stall_hold(struct machine *machine, uint32_t address, struct span bytes)
     machine->blocked = true;
 }
 
-/* Whether this timer's thread is not blocked yet, and does its work. */
+/* Returns whether the thread that owns this timer is still running, so that the timer fires. */
 static bool thread_runs(struct machine *machine, const struct timer *timer)
 {
-    if (timer->kind == TIMER_SUSPICION) /* the warning before its end would be a send */
+    if (timer->kind == TIMER_SUSPICION) /* The final ping would block. */
         return ((const struct suspicion *)(const void *)timer)->asked;
     if (timer->kind != TIMER_PROBE_TICK && timer->kind != TIMER_GOSSIP)
         return false;
@@ -47,7 +47,8 @@ static bool thread_runs(struct machine *machine, const struct timer *timer)
     return runs;
 }
 
-/* The timers that run are set a nanosecond ahead, behind all that are put off. */
+/* Fires only the timers of running threads. They are moved one nanosecond ahead, and all others to
+ * the end of the stall. */
 static void advance_threads(struct simulation *simulation, struct machine *machine)
 {
     struct timer_heap *timers = &serf_core(machine->serf)->timers;
@@ -67,7 +68,7 @@ void stall_wake(struct simulation *simulation, struct machine *machine)
         machine_advance(simulation, machine, machine_now(simulation, machine));
 }
 
-void stall_end(struct simulation *simulation, struct machine *machine)
+void stall_reset(struct simulation *simulation, struct machine *machine)
 {
     simulation->stalled_count -= machine->stalled;
     machine->stalled = machine->blocked = false;
@@ -75,18 +76,18 @@ void stall_end(struct simulation *simulation, struct machine *machine)
     machine->stall_until = 0;
 }
 
-void stall_ends(struct simulation *simulation, struct machine *machine)
+void stall_expire(struct simulation *simulation, struct machine *machine)
 {
     if (!machine->stalled || simulation->now < machine->stall_until)
         return;
-    if (machine->paused) { /* the call returns, but nothing runs that would notice */
+    if (machine->paused) { /* The process is also paused, so the stall lasts until it resumes. */
         simulation_stall(simulation, machine->number, machine->pause_until - simulation->now,
                          machine->threads);
         return;
     }
-    stall_end(simulation, machine);
-    sim_trace_line(simulation, machine->number, "goes on");
-    simulation_update_peace(simulation);
+    stall_reset(simulation, machine);
+    sim_trace_line(simulation, machine->number, "is no longer stalled");
+    simulation_update_health(simulation);
     for (struct datagram *datagram; (datagram = datagrams_take(&machine->held));) {
         machine_send(simulation, machine, datagram->to_address,
                      span_make(datagram->bytes, datagram->size));

@@ -1,8 +1,8 @@
-/* Streams between machines: ordered bytes, as TCP carries them.
+/* Simulated TCP connections between machines.
  *
- * What travels towards an end is a list of segments with their times of arrival; only the first is
- * in the queue of events, so nothing overtakes. A segment on a blocked path is sent again later and
- * later, as in TCP. A machine accepts connects and bytes while its process is stopped. */
+ * The traffic toward each end is a list of segments with arrival times. Only the first segment is
+ * in the event queue, which keeps them in order. On a blocked path, a segment is retransmitted with
+ * exponential backoff. The kernel accepts connections and data even while its process is paused. */
 #include "simulation_internal.h"
 
 #include "array.h"
@@ -30,21 +30,21 @@ struct stream;
 
 struct stream_end {
     struct stream *stream;
-    uint32_t machine, life;
-    uint32_t id;     /* the core's number; 0: not accepted by the process, or it is done with it */
-    bool closed;     /* the process is done with it, or gone, or refused it */
-    bool queued;     /* its first segment has an event in the queue */
-    bool ready;      /* it stands in its machine's list of ends to be read */
-    bool accepted;   /* the system has taken the connection in */
-    uint32_t losses; /* of the first segment, in a row */
-    struct segment *first, *last; /* on their way to this end */
+    uint32_t machine, instance;
+    uint32_t id;                  /* the core's stream id; 0 before accept and after close */
+    bool closed;                  /* The process closed or refused it, or has exited. */
+    bool queued;                  /* The first segment has an event in the queue. */
+    bool ready;                   /* It is in its machine's queue of readable ends. */
+    bool accepted;                /* The kernel has accepted the connection. */
+    uint32_t losses;              /* consecutive losses of the first segment */
+    struct segment *first, *last; /* in flight toward this end */
     struct stream_end *next_ready;
     struct stream_end *next, **link; /* in the machine's list of open ends */
 };
 
 struct stream {
-    struct stream_end ends[2]; /* the caller's and the called one's */
-    uint32_t caller_address;
+    struct stream_end ends[2]; /* client and server */
+    uint32_t client_address;
 };
 
 static struct stream_end *other_end(struct stream_end *end)
@@ -80,11 +80,11 @@ static void queue_first(struct simulation *simulation, struct stream_end *end)
         return;
     end->queued = true;
     uint64_t time = end->first->arrival;
-    simulation_push(simulation, time > simulation->now ? time : simulation->now, HAPPENS_STREAM,
+    simulation_push(simulation, time > simulation->now ? time : simulation->now, SIM_EVENT_STREAM,
                     end);
 }
 
-/* Sends a segment towards an end. */
+/* Sends a segment toward an end. */
 static void send_segment(struct simulation *simulation, struct stream_end *to,
                          enum segment_kind kind, struct span bytes)
 {
@@ -131,10 +131,10 @@ static void unregister_end(struct machine *machine, struct stream_end *end)
     end->id = 0;
 }
 
-/* --- what the core wants --- */
+/* --- stream effects --- */
 
-/* The machine that a connection leads to; UINT32_MAX if no machine has that address now. */
-static uint32_t called_machine(struct simulation *simulation, const struct endpoint *to)
+/* Returns the machine that a connection reaches, or UINT32_MAX if none has that address now. */
+static uint32_t destination_machine(struct simulation *simulation, const struct endpoint *to)
 {
     uint32_t address = address_number(to);
     if (address == ADDRESS_SERVICE)
@@ -148,26 +148,27 @@ static uint32_t called_machine(struct simulation *simulation, const struct endpo
 void stream_open(struct simulation *simulation, struct machine *machine,
                  const struct effect *effect)
 {
-    uint32_t called = called_machine(simulation, &effect->open.to);
+    uint32_t destination = destination_machine(simulation, &effect->open.to);
     simulation->counts.streams++;
-    sim_trace_mix(&simulation->trace, machine->number, called);
+    sim_trace_mix(&simulation->trace, machine->number, destination);
     struct stream *stream = sim_allocate(1, sizeof *stream);
-    *stream = (struct stream){.caller_address = machine->address};
-    struct stream_end *caller = &stream->ends[0], *answerer = &stream->ends[1];
-    caller->stream = answerer->stream = stream;
-    caller->machine = machine->number;
-    caller->life = machine->life;
-    register_end(machine, caller, effect->open.stream);
-    answerer->machine = called;
-    if (called == UINT32_MAX) {
-        /* Nobody is there: the core's deadline ends it. A service's address always refuses. */
-        answerer->closed = true;
-        answerer->machine = machine->number;
+    *stream = (struct stream){.client_address = machine->address};
+    struct stream_end *client = &stream->ends[0], *server = &stream->ends[1];
+    client->stream = server->stream = stream;
+    client->machine = machine->number;
+    client->instance = machine->instance;
+    register_end(machine, client, effect->open.stream);
+    server->machine = destination;
+    if (destination == UINT32_MAX) {
+        /* An unused address drops the SYN, so the core times out. A service without backends
+         * refuses the connection. */
+        server->closed = true;
+        server->machine = machine->number;
         if (address_number(&effect->open.to) == ADDRESS_SERVICE)
-            send_segment(simulation, caller, SEGMENT_REFUSED, SPAN_EMPTY);
+            send_segment(simulation, client, SEGMENT_REFUSED, SPAN_EMPTY);
         return;
     }
-    send_segment(simulation, answerer, SEGMENT_CONNECT, SPAN_EMPTY);
+    send_segment(simulation, server, SEGMENT_CONNECT, SPAN_EMPTY);
 }
 
 void stream_write(struct simulation *simulation, struct machine *machine,
@@ -190,29 +191,29 @@ void stream_close(struct simulation *simulation, struct machine *machine,
     release(end->stream);
 }
 
-static void reset_by_system(struct simulation *simulation, struct stream_end *end)
+static void reset_by_kernel(struct simulation *simulation, struct stream_end *end)
 {
     end->closed = true;
-    if (!simulation->machines[end->machine].silent)
+    if (!simulation->machines[end->machine].powered_off)
         send_segment(simulation, other_end(end), SEGMENT_RESET, SPAN_EMPTY);
 }
 
-void streams_end_life(struct simulation *simulation, struct machine *machine)
+void streams_reset_all(struct simulation *simulation, struct machine *machine)
 {
     while (machine->ends) {
         struct stream_end *end = machine->ends;
         unregister_end(machine, end);
-        reset_by_system(simulation, end);
+        reset_by_kernel(simulation, end);
         release(end->stream);
     }
     number_map_fini(&machine->streams);
     machine->streams = (struct number_map){0};
-    while (machine->ready) { /* also those that the process never accepted */
+    while (machine->ready) { /* includes connections that were never accepted */
         struct stream_end *end = machine->ready;
         machine->ready = end->next_ready;
         end->ready = false;
         if (!end->closed)
-            reset_by_system(simulation, end);
+            reset_by_kernel(simulation, end);
         release(end->stream);
     }
     machine->ready_end = &machine->ready;
@@ -226,14 +227,14 @@ void stream_abandon(struct stream_end *end)
     release(end->stream);
 }
 
-/* --- arriving --- */
+/* --- arrival of segments --- */
 
-/* The system at the called address answers a connect. True when it takes it in. */
-static bool system_accepts(struct simulation *simulation, struct stream_end *end)
+/* Lets the destination's kernel answer a SYN. Returns true if it accepts the connection. */
+static bool kernel_accepts(struct simulation *simulation, struct stream_end *end)
 {
     struct machine *machine = &simulation->machines[end->machine];
-    if (other_end(end)->closed || machine->silent) {
-        end->closed = true; /* nobody waits, or nobody answers */
+    if (other_end(end)->closed || machine->powered_off) {
+        end->closed = true; /* The client gave up, or the machine is off. */
     } else if (!machine->serf) {
         end->closed = true;
         send_segment(simulation, other_end(end), SEGMENT_REFUSED, SPAN_EMPTY);
@@ -242,7 +243,7 @@ static bool system_accepts(struct simulation *simulation, struct stream_end *end
     } else {
         machine->unaccepted++;
         end->accepted = true;
-        end->life = machine->life;
+        end->instance = machine->instance;
         send_segment(simulation, other_end(end), SEGMENT_ACCEPTED, SPAN_EMPTY);
     }
     return end->accepted;
@@ -252,7 +253,7 @@ static void accept_by_process(struct simulation *simulation, struct machine *mac
                               struct stream_end *end)
 {
     struct endpoint from;
-    address_endpoint(end->stream->caller_address, &from);
+    address_endpoint(end->stream->client_address, &from);
     machine->unaccepted--;
     uint32_t id = serf_stream_accepted(machine->serf, machine_now(simulation, machine), &from);
     if (id != 0) {
@@ -263,7 +264,7 @@ static void accept_by_process(struct simulation *simulation, struct machine *mac
     send_segment(simulation, other_end(end), SEGMENT_END, SPAN_EMPTY);
 }
 
-/* The process takes the first segment. */
+/* Passes the first segment to the core. */
 static void read_first(struct simulation *simulation, struct machine *machine,
                        struct stream_end *end)
 {
@@ -296,8 +297,8 @@ static void read_first(struct simulation *simulation, struct machine *machine,
         break;
     }
     drop_first(end);
-    /* The effects of this call may close the end; it lives on until this has been read. */
-    machine_settle(simulation, machine);
+    /* These effects may close the end, but its `ready` flag keeps it allocated. */
+    machine_drain(simulation, machine);
 }
 
 static void become_ready(struct machine *machine, struct stream_end *end)
@@ -315,13 +316,14 @@ static bool is_blocked(struct simulation *simulation, struct stream_end *end)
     return links_blocked(&simulation->links, other_end(end)->machine, end->machine);
 }
 
-/* The system took the connection in for a process that is gone by now. */
+/* Returns whether the connection was accepted for an instance that has exited since. */
 static bool has_no_process(const struct machine *machine, const struct stream_end *end)
 {
-    return end->accepted && end->life != machine->life;
+    return end->accepted && end->instance != machine->instance;
 }
 
-/* Whether the first segment has reached the machine; if not, it is sent again, or given up. */
+/* Returns whether the first segment has reached the machine. If not, schedules its retransmission
+ * or gives up. */
 static bool gets_through(struct simulation *simulation, struct stream_end *end)
 {
     if (end->first->arrival > simulation->now)
@@ -329,11 +331,12 @@ static bool gets_through(struct simulation *simulation, struct stream_end *end)
     bool connect = end->first->kind == SEGMENT_CONNECT && !end->accepted;
     if (!is_blocked(simulation, end)) {
         end->losses = connect ? end->losses : 0;
-        return !connect || system_accepts(simulation, end);
+        return !connect || kernel_accepts(simulation, end);
     }
     end->first->arrival = simulation->now + links_retransmit_wait(end->losses++, connect);
+    /* The client has given up. */
     if (connect && other_end(end)->closed)
-        end->closed = true; /* the caller has given up */
+        end->closed = true;
     return false;
 }
 
@@ -342,14 +345,14 @@ void stream_arrives(struct simulation *simulation, struct stream_end *end)
     struct machine *machine = &simulation->machines[end->machine];
     end->queued = false;
     if (!end->closed && has_no_process(machine, end))
-        reset_by_system(simulation, end);
+        reset_by_kernel(simulation, end);
     if (!end->closed && gets_through(simulation, end)) {
         if (machine_waits(machine)) {
             stall_receives(machine);
             become_ready(machine, end);
             machine_want_turn(simulation, machine);
         } else {
-            end->ready = true; /* it must outlive the call */
+            end->ready = true; /* keeps the end allocated during the call */
             read_first(simulation, machine, end);
             end->ready = false;
         }

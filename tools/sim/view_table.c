@@ -1,6 +1,8 @@
-/* The sums. Wrong views of members that run are not counted one by one, since a member that starts
- * would make everybody wrong at once: right views are summed, and there must be one for each pair
- * of members that run. Wrong views of all others are counted. */
+/* The view table (checker.h) and its running totals.
+ *
+ * For running members, the correct views are counted, and agreement requires one for each pair.
+ * Counting wrong views would be expensive, because a member that starts makes every other view
+ * wrong at once. For all other members, the wrong views are counted. */
 #include "checker.h"
 
 #include "sim_memory.h"
@@ -27,7 +29,7 @@ void view_table_fini(struct view_table *table)
     free(table->rows);
 }
 
-/* Wrong views of a member that does not run. */
+/* Returns the number of wrong views of a member that is not running. */
 static uint32_t wrong_views(const struct view_subject *subject)
 {
     const uint32_t *views = subject->views;
@@ -50,7 +52,8 @@ bool view_table_agrees(const struct view_table *table)
            table->current_sum == (uint64_t)table->running * table->running;
 }
 
-/* Takes a member out of the sums before its truth or the views of it change, and puts it back. */
+/* Removes a member from the totals. Every change of its truth or of a view of it is wrapped between
+ * this and the next function. */
 static void take_out(struct view_table *table, const struct view_subject *subject)
 {
     if (subject->truth == TRUTH_RUNNING)
@@ -80,7 +83,7 @@ static void count_cell(struct view_subject *subject, uint16_t cell, int32_t chan
     subject->current += is_current(subject, cell) ? (uint32_t)change : 0;
 }
 
-/* --- what is true --- */
+/* --- ground truth --- */
 
 void view_table_set_truth(struct view_table *table, uint32_t member, enum truth truth)
 {
@@ -131,7 +134,7 @@ void view_table_end_row(struct view_table *table, uint32_t member)
     row->alive = 0;
 }
 
-/* --- what the members believe --- */
+/* --- members' views --- */
 
 enum member_status view_table_status(const struct view_table *table, uint32_t viewer,
                                      uint32_t subject)
@@ -157,9 +160,9 @@ static void set_cell(struct view_table *table, uint32_t viewer, uint32_t member,
     put_back(table, subject);
 }
 
-/* False for an event that repeats an earlier one, or that nothing can have caused. A member without an
- * earlier event may leave, or be forgotten: it had failed before the viewer joined. */
-static bool is_news(enum member_event_type type, uint16_t cell, uint16_t next)
+/* Returns false for an event that is redundant or impossible. A leave or reap is possible without
+ * an earlier event, because the member may have failed before the viewer joined. */
+static bool is_valid_change(enum member_event_type type, uint16_t cell, uint16_t next)
 {
     unsigned status = cell & STATUS_MASK;
     switch (type) {
@@ -198,7 +201,7 @@ bool view_table_report(struct view_table *table, uint32_t viewer, enum member_ev
     uint16_t cell = table->rows[viewer].cells[subject];
     uint16_t next = next_cell(type, cell, tag_version);
     set_cell(table, viewer, subject, next);
-    return is_news(type, cell, next);
+    return is_valid_change(type, cell, next);
 }
 
 bool view_table_is_right(const struct view_table *table, uint32_t viewer, uint32_t subject)

@@ -1,3 +1,5 @@
+/* The single-node fixture of the Serf layer. The node is the only host of a virtual network, whose
+ * datagrams are decoded into flat records. */
 #include "unit_test.h"
 
 #include "serf_node.h"
@@ -116,7 +118,7 @@ void serf_node_add_peers(struct serf_node *node, uint32_t last)
     buffer_reset(&node->host->events);
 }
 
-/* --- what the others say --- */
+/* --- incoming messages --- */
 
 static void deliver(struct serf_node *node, enum message_type type,
                     const struct msgpack_structure *structure, const void *message)
@@ -223,7 +225,7 @@ static void write_events(struct buffer *out, const struct remote_state *state)
     msgpack_write_array(out, state->event ? 2 : 0);
     if (!state->event)
         return;
-    msgpack_write_nil(out); /* a time of which nothing is known */
+    msgpack_write_nil(out); /* an empty slot of the event buffer */
     msgpack_write_map(out, 2);
     msgpack_write_raw_text(out, "Events");
     msgpack_write_array(out, 1);
@@ -283,7 +285,7 @@ void serf_node_receive_state(struct serf_node *node, const struct remote_state *
     buffer_fini(&state);
 }
 
-/* --- what the member has done --- */
+/* --- inspection --- */
 
 uint32_t serf_node_count_sent(const struct serf_node *node, enum serf_message_type type,
                               const char *name)

@@ -1,5 +1,6 @@
-/* One member of the Serf layer by itself. The test is all others: it says what they say, and sees
- * each message of this layer that the member sends. swim_node.h does the same one layer below. */
+/* A fixture with a single instance of the whole core. The test plays all peers: it delivers their
+ * messages and inspects every Serf message that the node sends. swim_node.h does the same for the
+ * SWIM layer alone. */
 #ifndef TESTS_SERF_NODE_H
 #define TESTS_SERF_NODE_H
 
@@ -12,17 +13,16 @@ enum { SERF_NODE_SENT_MAX = 8192 };
 struct sent_serf_message {
     enum serf_message_type type;
     uint64_t at;
-    uint32_t datagram; /* counted from 1: what went together has the same number */
-    uint8_t to;        /* the last byte of the address: the number of the member */
+    uint32_t datagram; /* numbered from 1; equal for messages sent together */
+    uint8_t to;        /* last byte of the address, which is the member's number */
     uint64_t ltime;
-    uint32_t id, flags; /* of a query or an answer to one */
-    char name[32];      /* whom an intent is about; who answers; the name of an event or a query */
-    uint8_t payload[256]; /* of an answer */
+    uint32_t id, flags;   /* of a query or a response */
+    char name[32];        /* subject of an intent, responder, or event or query name */
+    uint8_t payload[256]; /* of a response */
     size_t payload_size;
 };
 
-/* The member is "m1" at 10.0.0.1, the others "mN" at 10.0.0.N. It probes nobody and exchanges
- * states with nobody. */
+/* The node is "m1" at 10.0.0.1, and its peers are "mN" at 10.0.0.N. */
 struct serf_node {
     struct network *network;
     struct host *host;
@@ -31,24 +31,24 @@ struct serf_node {
     struct wire_codec codec;
     struct sent_serf_message sent[SERF_NODE_SENT_MAX];
     uint32_t sent_count, datagrams;
-    bool peers_in_overlay; /* who comes to life from now on is a member of cserf, not of Serf */
+    bool peers_in_overlay; /* Peers added from now on are overlay members, not legacy peers. */
 };
 
-/* For serf_node_new, to be changed by the test. Events are delivered without a delay. */
+/* Returns the default settings of the fixture: no probes, push/pull, coalescing or compression. */
 struct serf_config serf_node_config(void);
-/* `config` may be NULL. */
+/* Creates a node. A NULL `config` selects serf_node_config(). */
 struct serf_node *serf_node_new(const struct serf_config *config);
 void serf_node_free(struct serf_node *node);
 
 void serf_node_run(struct serf_node *node, uint64_t duration);
-/* Members m2 to m`last` are alive, and nothing more is to be said of it. */
+/* Adds members m2 to m`last`, runs until their broadcasts have finished, and clears the records. */
 void serf_node_add_peers(struct serf_node *node, uint32_t last);
 
 void serf_node_receive_alive(struct serf_node *node, uint32_t member, uint32_t incarnation);
-/* The same with metadata, which is what the tags of a member become. */
+/* Like serf_node_receive_alive, with metadata (the encoded tags). */
 void serf_node_receive_alive_with(struct serf_node *node, uint32_t member, uint32_t incarnation,
                                   const char *meta);
-/* If the member itself says so, it has left. */
+/* Delivers a dead message. If `from` equals `member`, it means that the member left. */
 void serf_node_receive_dead(struct serf_node *node, uint32_t member, uint32_t incarnation,
                             uint32_t from);
 void serf_node_receive_suspect(struct serf_node *node, uint32_t member, uint32_t incarnation,
@@ -57,30 +57,30 @@ void serf_node_receive_join(struct serf_node *node, const char *name, uint64_t l
 void serf_node_receive_leave(struct serf_node *node, const char *name, uint64_t ltime, bool prune);
 void serf_node_receive_event(struct serf_node *node, const char *name, const char *payload,
                              uint64_t ltime);
-/* Named "q", from m9. */
+/* Delivers a query named "q" from m9. */
 void serf_node_receive_query(struct serf_node *node, uint32_t id, uint64_t ltime);
-/* Any message of this layer. */
+/* Delivers any message of the Serf layer. */
 void serf_node_receive(struct serf_node *node, enum serf_message_type type,
                        const struct msgpack_structure *structure, const void *message);
 
 struct remote_state {
     uint64_t clock, event_clock, query_clock;
-    const char *member, *left, *event; /* one of each, or NULL */
+    const char *member, *left, *event; /* at most one of each; may be NULL */
     uint64_t member_ltime, left_ltime, event_ltime;
     bool join;
 };
-/* The Serf layer's part of a state exchange. */
+/* Delivers a push/pull with this Serf state and an empty member list. */
 void serf_node_receive_state(struct serf_node *node, const struct remote_state *state);
-/* The same as bytes, right or wrong. */
+/* Like serf_node_receive_state, from raw bytes that may be malformed. */
 void serf_node_receive_encoded_state(struct serf_node *node, struct span state, bool join);
 
-/* Messages of this type that were sent so far; `name` NULL: about anybody. */
+/* Counts the sent messages of this type that have `name`, or any name if that is NULL. */
 uint32_t serf_node_count_sent(const struct serf_node *node, enum serf_message_type type,
                               const char *name);
-/* The last of them; there must be one. */
+/* Returns the most recent message of this type. Fails the test if there is none. */
 const struct sent_serf_message *serf_node_last_sent(const struct serf_node *node,
                                                     enum serf_message_type type);
-/* How often the application saw this line (as struct host has them). */
+/* Counts the delivered events that equal `line`, in the format of `events` in struct host. */
 uint32_t serf_node_count_events(struct serf_node *node, const char *line);
 
 #endif

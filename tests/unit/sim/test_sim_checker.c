@@ -89,10 +89,10 @@ TEST_F(crash_detected_in_time_violates_nothing, begin, end)
 
 TEST_F(false_failure_that_heals_in_time_violates_nothing, begin, end)
 {
-    checker_disturbed(checker);
+    checker_fault_began(checker);
     event(0, MEMBER_EVENT_FAILED, 1);
     advance(SECONDS(500));
-    checker_peace(checker, now);
+    checker_faults_ended(checker, now);
     advance(SECONDS(39));
     event(0, MEMBER_EVENT_JOIN, 1);
     assert_healthy();
@@ -111,10 +111,10 @@ TEST_F(leave_that_no_running_member_received_may_count_as_a_failure, begin, end)
 
 TEST_F(running_member_listed_as_failed_after_the_healing_bound_is_caught, begin, end)
 {
-    checker_disturbed(checker);
+    checker_fault_began(checker);
     event(0, MEMBER_EVENT_FAILED, 1);
     advance(SECONDS(5));
-    checker_peace(checker, now);
+    checker_faults_ended(checker, now);
     advance(SECONDS(39));
     assert_false(checker->violation.found);
     advance(SECONDS(1));
@@ -154,9 +154,9 @@ TEST_F(crash_that_one_member_misses_is_caught, begin, end)
 TEST_F(network_fault_extends_the_crash_bound, begin, end)
 {
     checker_crashed(checker, now, 4);
-    checker_disturbed(checker);
+    checker_fault_began(checker);
     advance(SECONDS(100));
-    checker_peace(checker, now);
+    checker_faults_ended(checker, now);
     advance(SECONDS(19));
     assert_false(checker->violation.found);
     advance(SECONDS(1));
@@ -206,7 +206,7 @@ TEST_F(each_clock_that_decreases_is_caught, begin, end)
         stats.query_time -= which == 3;
         assert_false(checker->violation.found);
         checker_stats(checker, now, 2, &stats);
-        assert_violated(INVARIANT_GOING_BACK, 2, CHECKER_NOBODY);
+        assert_violated(INVARIANT_MONOTONIC_CLOCKS, 2, CHECKER_NO_MEMBER);
         end(state);
         begin(state);
     }
@@ -234,7 +234,7 @@ TEST_F(user_event_delivered_twice_to_one_instance_is_caught, begin, end)
     checker_user_event(checker, now, 2, first);
     assert_false(checker->violation.found);
     checker_user_event(checker, now, 1, first);
-    assert_violated(INVARIANT_DELIVERED_TWICE, 1, CHECKER_NOBODY);
+    assert_violated(INVARIANT_DELIVERED_TWICE, 1, CHECKER_NO_MEMBER);
 }
 
 TEST_F(each_redundant_member_event_is_caught, begin, end)
@@ -278,7 +278,7 @@ TEST_F(each_queue_beyond_its_limit_is_caught, begin, end)
         checker->violation.found = false;
         ++*depths[i];
         checker_stats(checker, now, 3, &full);
-        assert_violated(INVARIANT_QUEUE_LIMIT, 3, CHECKER_NOBODY);
+        assert_violated(INVARIANT_QUEUE_LIMIT, 3, CHECKER_NO_MEMBER);
         --*depths[i];
     }
 }
@@ -424,20 +424,20 @@ TEST_F(query_delivered_twice_is_caught, begin, end)
     checker_query(checker, now, 2, 0);
     assert_false(checker->violation.found);
     checker_query(checker, now, 1, 0);
-    assert_violated(INVARIANT_DELIVERED_TWICE, 1, CHECKER_NOBODY);
+    assert_violated(INVARIANT_DELIVERED_TWICE, 1, CHECKER_NO_MEMBER);
 }
 
 TEST_F(responses_are_expected_only_from_members_that_ran_throughout, begin, end)
 {
     advance(SECONDS(60));
     uint32_t query = deliveries_add_query(&checker->deliveries, now, 0);
-    deliveries_answer_came(&checker->deliveries, query, 0);
-    deliveries_answer_came(&checker->deliveries, query, 1);
-    deliveries_answer_came(&checker->deliveries, query, 1);
+    deliveries_record_answer(&checker->deliveries, query, 0);
+    deliveries_record_answer(&checker->deliveries, query, 1);
+    deliveries_record_answer(&checker->deliveries, query, 1);
     checker_crashed(checker, now, 2);
     struct coverage events, answers;
     checker_coverage(checker, &events, &answers);
-    assert_int_equal(answers.came, 2);
+    assert_int_equal(answers.delivered, 2);
     assert_int_equal(answers.expected, 4);
     checker_crashed(checker, now, 0); /* The originator is gone. */
     checker_coverage(checker, &events, &answers);

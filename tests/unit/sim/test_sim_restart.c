@@ -47,7 +47,7 @@ TEST(process_restarted_within_a_second_is_not_declared_failed)
     simulation->context = &failures;
     for (uint32_t i = 0; i < CRASHES; i++) {
         uint32_t member = simulation_any_up(simulation);
-        simulation_remember(simulation, member);
+        simulation_save_snapshot(simulation, member);
         simulation_crash(simulation, member, false);
         run_for(simulation, NANOSECONDS_PER_S);
         simulation_start(simulation, member, false);

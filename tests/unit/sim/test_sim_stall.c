@@ -61,8 +61,7 @@ TEST(datagrams_of_a_stalled_process_are_sent_when_the_stall_ends)
 TEST(single_threaded_process_declares_no_failure_while_stalled)
 {
     /* The peer is suspect by then. */
-    struct simulation *simulation =
-        pair_with_vanished_peer(3 * second, 0);
+    struct simulation *simulation = pair_with_vanished_peer(3 * second, 0);
     simulation->reported = on_reported;
     simulation->context = &simulation;
     simulation_stall(simulation, 0, 40 * second, false);

@@ -1,3 +1,5 @@
+/* The single-node fixture of the SWIM layer. It decodes everything that the node sends into flat
+ * records, so that tests can assert on fields. */
 #include "unit_test.h"
 
 #include "swim_node.h"
@@ -73,7 +75,7 @@ void swim_node_free(struct swim_node *node)
     free(node);
 }
 
-/* --- what the member says --- */
+/* --- outgoing messages --- */
 
 static void copy_name(char out[16], struct span name)
 {
@@ -273,7 +275,7 @@ const struct sent_message *swim_node_next_sent(struct swim_node *node, enum mess
     return swim_node_last_sent(node, type, 0);
 }
 
-/* --- what the others say --- */
+/* --- incoming messages --- */
 
 static struct endpoint endpoint_of(uint32_t member)
 {

@@ -1,4 +1,4 @@
-/* Carries out orders to members: events, queries, tags, joins. */
+/* Actions that call the core's API on a member: events, queries, tags, force-leave and joins. */
 #include "simulation_internal.h"
 
 #include "serf_message.h"
@@ -19,7 +19,7 @@ void simulation_change_tags(struct simulation *simulation, uint32_t member)
     sim_trace_line(simulation, member, "tags v=%u", machine->tag_version);
     checker_tags_changed(simulation->checker, simulation->now, member, machine->tag_version);
     serf_set_tags(machine->serf, machine_now(simulation, machine), &tag, 1);
-    machine_settle(simulation, machine);
+    machine_drain(simulation, machine);
 }
 
 void simulation_user_event(struct simulation *simulation, uint32_t member)
@@ -36,14 +36,14 @@ void simulation_user_event(struct simulation *simulation, uint32_t member)
     buffer_append_u32(&number, event);
     struct user_event_message message = {
         .ltime = stats.event_time, .name = span_text("simulated"), .payload = buffer_span(&number)};
-    struct endpoint stranger;
-    endpoint_from_text(&stranger, "10.255.0.1", MEMBER_PORT);
+    struct endpoint outsider;
+    endpoint_from_text(&outsider, "10.255.0.1", MEMBER_PORT);
     BUFFER(datagram, EVENT_DATAGRAM_SIZE);
     buffer_append_u8(&datagram, MESSAGE_USER);
     serf_message_write(&datagram, SERF_USER_EVENT, &user_event_structure, &message);
     sim_trace_line(simulation, member, "is handed user event %u", event);
-    serf_packet(machine->serf, machine_now(simulation, machine), &stranger, buffer_span(&datagram));
-    machine_settle(simulation, machine);
+    serf_packet(machine->serf, machine_now(simulation, machine), &outsider, buffer_span(&datagram));
+    machine_drain(simulation, machine);
 }
 
 void simulation_query(struct simulation *simulation, uint32_t member)
@@ -61,7 +61,7 @@ void simulation_query(struct simulation *simulation, uint32_t member)
         .name = span_text("simulated"), .payload = buffer_span(&number), .acknowledge = true};
     sim_trace_line(simulation, member, "asks query %u", query);
     serf_query(machine->serf, machine_now(simulation, machine), &parameters, IGNORED_ERROR);
-    machine_settle(simulation, machine);
+    machine_drain(simulation, machine);
 }
 
 void simulation_force_leave(struct simulation *simulation, uint32_t member, uint32_t other)
@@ -74,7 +74,7 @@ void simulation_force_leave(struct simulation *simulation, uint32_t member, uint
     sim_trace_line(simulation, member, "forces %s to leave", name);
     checker_forced_left(simulation->checker, simulation->now, other);
     serf_force_leave(machine->serf, machine_now(simulation, machine), span_text(name), false);
-    machine_settle(simulation, machine);
+    machine_drain(simulation, machine);
 }
 
 void simulation_join(struct simulation *simulation, uint32_t member, const struct span *addresses,
@@ -84,13 +84,14 @@ void simulation_join(struct simulation *simulation, uint32_t member, const struc
     if (!machine->serf || machine->leaving)
         return;
     uint64_t now = machine_now(simulation, machine);
-    /* All addresses are of one cluster here, as in an image's Service. */
+    /* All addresses belong to one cluster, so the member watches them, as in the container
+     * image. */
     static const struct retry_join options = {.interval = retry_interval, .watch = true};
     if (once)
         serf_join(machine->serf, now, addresses, count, false);
     else
         serf_retry_join(machine->serf, now, addresses, count, &options);
-    machine_settle(simulation, machine);
+    machine_drain(simulation, machine);
 }
 
 void simulation_cross_check(struct simulation *simulation)
