@@ -211,12 +211,12 @@ def test_a_limit_of_the_source_is_the_one_that_its_page_gives():
     assert shown == {name: value_of(name, text) if name.isupper() else int(settings[name]) for name in shown}
 
 
-FIGURES = {"program, stripped": "binary, stripped", "memory of a new agent": "PSS of a fresh agent, alone, its file just written",
+FIGURES = {"binary size, stripped": "binary, stripped", "memory after startup": "PSS of a fresh agent, alone, its file just written",
            "CPU per minute, idle, 50 members": "CPU per minute of an agent in an idle 50-node cluster",
-           "100 agents start and know each other": "100 agents until all know all",
-           "a crash is known to 50 members": "killed agent until 50 nodes know, median of 7",
-           "an event is known to 50 members": "event to 50 nodes, idle: last",
-           "a leave is known to 50 members, worst of ten": "worst of 10 leaves in 50 nodes, lan"}
+           "cold start until 100 agents converge": "100 agents until all know all",
+           "time to detect a crash (50 members)": "killed agent until 50 nodes know, median of 7",
+           "time to deliver an event (50 members)": "event to 50 nodes, idle: last",
+           "time to spread a leave (50 members, worst of ten)": "worst of 10 leaves in 50 nodes, lan"}
 
 
 def figures(page, row):
