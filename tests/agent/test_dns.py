@@ -142,20 +142,21 @@ def test_a_large_answer_is_truncated_over_udp_and_complete_over_tcp(first):
 
 
 @pytest.mark.parametrize("program, settings", [
-    ("dnsmasq", "port=53\nlisten-address=127.0.0.1\nbind-interfaces\nno-resolv\nno-hosts\nkeep-in-foreground\nuser=root\n"),
+    ("dnsmasq", "port=53\nlisten-address=127.0.0.1\nbind-interfaces\nno-resolv\nno-hosts\n"),
     ("unbound", 'server:\n  interface: 127.0.0.1\n  port: 53\n  chroot: ""\n  username: ""\n  pidfile: ""\n'
                 '  directory: ""\n  do-daemonize: no\n  use-syslog: no\n'),
     ("coredns", "")], ids=["dnsmasq", "unbound", "coredns"])
 def test_a_local_resolver_forwards_to_the_agent(cluster, tmp_path, program, settings):
     """Uses the configuration from the manual."""
-    path = shutil.which(program, path=f"{os.environ['PATH']}:/usr/sbin:{REPOSITORY}/build/kubernetes/bin")
+    path = shutil.which(program, path=f"{os.environ['PATH']}:{REPOSITORY}/build/kubernetes/bin")
     if not path:
         pytest.skip(f"{program} is not installed")
     agent = cluster.agent(OURS, "db-1", "-dns-addr=127.0.0.1", "-tag=role=db", profile="local")
     page = (REPOSITORY / "docs/dns.md").read_text("utf-8").replace("10.0.0.5:7375", "127.0.0.1:7375")
     config = tmp_path / "config"
     config.write_text(settings + re.search(rf"(?msi)^# {program}\n(.*?)\n(\n|```)", page)[1] + "\n", "utf-8")
-    options = {"dnsmasq": [f"--conf-file={config}"], "unbound": ["-d", "-c", config],
+    # With --no-daemon, dnsmasq neither writes a PID file nor drops privileges, which fails in a user namespace.
+    options = {"dnsmasq": ["--no-daemon", f"--conf-file={config}"], "unbound": ["-d", "-c", config],
                "coredns": ["-conf", config]}
     with open(tmp_path / "log", "wb") as log, \
             subprocess.Popen([path, *options[program]], stdout=log, stderr=log) as server:

@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from agents import OURS, REPOSITORY, environment, run, wait_until
+from nginx import without_privileges
 
 EXAMPLES = dict(re.findall(r"(?ms)^`([\w.-]+\.tmpl)`:\n\n```\n(.*?)^```$",
                            (REPOSITORY / "docs/render.md").read_text("utf-8")))
@@ -150,6 +151,7 @@ def test_nginx_accepts_its_example_and_never_gets_an_invalid_file(hostile, tmp_p
     page = (REPOSITORY / "docs/render.md").read_text("utf-8")
     check = re.search("-check='(echo .*nginx.*)'", page)[1].replace("/run/", f"{tmp_path}/")
     check = check.replace("events {}", f"pid {tmp_path}/pid; error_log {tmp_path}/log; events {{}}")
+    check = without_privileges(check, tmp_path)
     path = render_once(hostile, tmp_path, "upstream.conf", f"-check={check}")
     good = path.read_text("utf-8")
     assert f"server {hostile.host}:80;" in good
