@@ -1,6 +1,6 @@
-"""Fixtures of all folders, and the logs of every agent when a test fails.
+"""Fixtures for all test directories, and a hook that shows every agent's log when a test fails.
 
-A folder's own conftest.py may replace one, such as `cluster`, by its own kind."""
+A directory's own conftest.py may override a fixture such as `cluster`."""
 
 import os
 
@@ -22,14 +22,14 @@ def private_network():
 
 @pytest.fixture(scope="session")
 def built():
-    """The program under test is there."""
+    """Fails the test if the program has not been built."""
     if not os.access(OURS.path, os.X_OK):
         pytest.fail(f"{OURS.path} does not exist: build it first, or set CSERF_BINARY")
 
 
 @pytest.fixture
 def hashicorp_serf():
-    """HashiCorp's Serf is there, too."""
+    """Skips the test if HashiCorp Serf is not installed."""
     if not os.access(SERF.path, os.X_OK):
         pytest.skip(f"{SERF.path} is not here: apt-get install serf")
 
@@ -44,7 +44,7 @@ def cluster(tmp_path, private_network, built):
 
 @pytest.fixture(scope="module")
 def shared_cluster(tmp_path_factory, private_network, built):
-    """An empty cluster for all tests of a file that only look at it, and leave it as it was."""
+    """A module-scoped cluster, for tests that do not change it."""
     started = Cluster(tmp_path_factory.mktemp("shared"))
     yield started
     started.dispose()

@@ -1,5 +1,5 @@
-"""Fixtures of the fault tests. Agents, and the private namespace that becomes the router, are those
-of the interoperability tests; the wires are those of the local cluster."""
+"""Fixtures of the fault tests. The test's private network namespace becomes the router, with links built as in the
+local cluster."""
 
 import pytest
 
@@ -38,14 +38,14 @@ def cluster(tmp_path, network, record_property):
 
 @pytest.fixture(params=KINDS)
 def kind(request):
-    """Of what programs a cluster is, in turn: a key of KINDS."""
+    """Runs a test once for each mix of programs in KINDS."""
     if request.param != "ours":
         request.getfixturevalue("hashicorp_serf")
     return request.param
 
 
 def is_control(item):
-    """Whether all agents of this test are the reference's."""
+    """Whether all agents of this test are Serf agents."""
     return item.callspec.params.get("kind") == "serf" if hasattr(item, "callspec") \
         else item.get_closest_marker("control") is not None
 
@@ -58,8 +58,8 @@ def pytest_collection_modifyitems(items):
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
-    """What reference agents do among themselves is the control of an experiment: it shows what the
-    fault does, and is told as a skip with its reason where they do not get over it this time."""
+    """A cluster of only Serf agents is the control: it shows what the fault does. If it does not recover, the test is
+    reported as skipped, with the reason."""
     outcome = yield
     report = outcome.get_result()
     if report.failed and call.when == "call" and is_control(item):

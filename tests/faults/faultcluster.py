@@ -1,4 +1,4 @@
-"""A cluster on the faulty network, and the one assertion that ends every test of it."""
+"""A cluster on the faulty network, and the health assertion that ends every fault test."""
 
 import signal
 import time
@@ -6,15 +6,15 @@ import time
 from agents import OURS, SERF, Agent, Cluster, wait_until
 
 RPC_ADDRESS = "127.0.0.1:7373"
-# Bounds, not expectations: agents get there in seconds, but a reference agent that gossip missed
-# waits for two push/pulls (30 s apart), or for a reconnect (30 s apart), on a machine that is busy.
+# Timeouts, not expected times. Agents usually converge in seconds, but a Serf agent that gossip missed needs two
+# push/pulls or a reconnect (each 30 s apart), possibly on a busy machine.
 HEALED_SECONDS = 150
 KINDS = {"ours": [OURS] * 4, "serf": [SERF] * 4,
          "mixed": [OURS, SERF, OURS, SERF]}
 
 
 class HostedAgent(Agent):
-    """An agent on a host of its own; `host` is the address of one that there is already."""
+    """An agent on a machine of its own. Pass `host` to reuse an existing machine."""
 
     def __init__(self, cluster, program, name, *extra, host=None, **options):
         host = host or cluster.network.new_address()
@@ -39,7 +39,7 @@ class HostedAgent(Agent):
 
     def dispose(self):
         if self.running and self.stopped:
-            self.resume()  # to hear the SIGTERM
+            self.resume()  # so that it can handle the SIGTERM
         super().dispose()
 
 
@@ -67,10 +67,9 @@ class FaultCluster(Cluster):
         assert not dead, dead
 
     def healthy_after(self, agents=None, gone=None, seconds=HEALED_SECONDS):
-        """Within that time nothing is lost and no false failure left: every agent that no test
-        has ended (or every one of `agents`, where they are not one cluster) runs, answers, and
-        lists all of them as alive at their addresses, those in `gone` as what they are, and
-        nobody else. Where it took long, how long is shown with the result."""
+        """Waits until the cluster is healthy. Every agent that the test has not stopped (or each of `agents`) must run
+        and respond. It must list all of them as alive at their addresses, those in `gone` with the given status, and no
+        others. A long wait is shown with the test's result."""
         began = time.monotonic()
         agents = self.should_run() if agents is None else agents
         gone = self.gone if gone is None else gone

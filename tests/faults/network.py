@@ -1,9 +1,8 @@
-"""The network that faults happen on: every agent in a network namespace of its own, and one router
-between them whose rules a test changes. The router is this process's namespace, so all of it is
-gone when the process is, however it ends.
+"""The network for fault tests: each agent has its own network namespace, and a test changes the rules of the router
+between them. The router is the test process's namespace, so everything disappears when the process exits.
 
-Gossip and nothing else passes the router: an agent's RPC is on its own loopback address, where
-clients are started by nsenter."""
+Only gossip passes the router. An agent's RPC port is on its own loopback interface, where clients are started with
+nsenter."""
 
 import errno
 import itertools
@@ -15,7 +14,7 @@ from localcluster.namespaces import NamespaceNetwork
 from localcluster.pods import Pod, gateway_of
 from network_faults import Detour, Netem, has_netem
 
-DISCARD_PORT = 9  # nobody listens there
+DISCARD_PORT = 9  # nothing listens there
 RULES = """
 add table ip faults
 delete table ip faults
@@ -33,7 +32,7 @@ table ip faults {
 
 
 def _answers(address):
-    """A wire drops what it is given in its first moments: an agent's first try would be that."""
+    """Checks that a new link works. It drops packets for a moment, which would hit an agent's first join."""
     with socket.socket() as probe:
         probe.settimeout(0.1)
         return probe.connect_ex((address, DISCARD_PORT)) == errno.ECONNREFUSED
@@ -46,14 +45,14 @@ class FaultyNetwork(NamespaceNetwork):
     def __init__(self):
         super().__init__()
         self._serial = itertools.count(1)
-        self.hosts = {}  # address: the wire's far end
+        self.hosts = {}  # by address: the far end of the link
         self.network_faults = None
         self._run(["nft", "-f", "-"], RULES)
 
     # --- hosts ---
 
     def new_address(self):
-        """The address of a new host, for ever: none is given twice."""
+        """Adds a machine and returns its address. Addresses are never reused."""
         number = next(self._serial)
         address = f"{self.pod_prefix}.{number // 250}.{number % 250 + 2}"
         self.hosts[address] = Pod(number, address, address)
@@ -62,7 +61,7 @@ class FaultyNetwork(NamespaceNetwork):
         return address
 
     def remove_host(self, address):
-        """As when a pod is deleted: its address leads nowhere. What runs there goes on, alone."""
+        """Disconnects a machine for good, as when a pod is deleted. Its processes keep running."""
         self.remove(self.hosts.pop(address))
 
     # --- faults ---
@@ -71,7 +70,7 @@ class FaultyNetwork(NamespaceNetwork):
         self._run(["nft", "-f", "-"], "\n".join(lines) + "\n")
 
     def cut(self, sources, targets, what="cut"):
-        """Nothing (or no datagram) that one of these agents sends reaches one of those."""
+        """Drops all packets, or all datagrams, from one group of agents to the other."""
         pairs = ", ".join(f"{source.host} . {target.host}"
                           for source in sources for target in targets)
         self._nft(f"add element ip faults {what} {{ {pairs} }}")
@@ -84,7 +83,7 @@ class FaultyNetwork(NamespaceNetwork):
         self.cut(others, some)
 
     def lost_packets(self):
-        """How many packets the cuts have swallowed since the last healing."""
+        """Returns the number of packets dropped since the last `heal`."""
         listing = subprocess.run(["nft", "list", "counter", "ip", "faults", "lost"], text=True,
                                  capture_output=True, check=True).stdout
         return int(listing.split("packets")[1].split()[0])
@@ -97,14 +96,14 @@ class FaultyNetwork(NamespaceNetwork):
             self.network_faults = None
 
     def storm(self, **strength):
-        """From now on packets between hosts are lost, doubled and overtaken (weather.py)."""
+        """Starts losing, duplicating and reordering packets between machines (network_faults.py)."""
         wires = [f"pod{host.index}" for host in self.hosts.values()]
         self.network_faults = Netem(wires) if has_netem() else Detour(f"{self.pod_prefix}.0.0/16")
         self.network_faults.begin(**strength)
         return self.network_faults
 
     def clear(self):
-        """The end of a test."""
+        """Resets the network at the end of a test."""
         self.heal()
         for address in list(self.hosts):
             self.remove_host(address)

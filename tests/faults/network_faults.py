@@ -1,9 +1,8 @@
-"""Loss, duplication and reordering, in one of two ways.
+"""Packet loss, duplication and reordering.
 
-Netem does it in the kernel, on the router's wires. Not every kernel has it: then packets take a
-detour through this process, which reads them from a TUN interface and writes them back late, twice
-or not at all. (nftables alone can lose and double packets, but let none overtake another.)
-test_network.py measures whichever is used."""
+netem does this in the kernel, on the router's links. On kernels without it, packets take a detour through this process,
+which reads them from a TUN interface and writes them back late, twice or not at all. nftables alone can drop and
+duplicate packets, but not reorder them. test_network.py measures whichever method is in use."""
 
 import fcntl
 import functools
@@ -32,7 +31,7 @@ def _sh(*words, text=None):
 
 @functools.cache
 def has_netem():
-    """Asked of the router's loopback interface, which carries nothing."""
+    """Tries netem on the router's loopback interface, which carries no traffic."""
     try:
         done = subprocess.run(["tc", "qdisc", "add", "dev", "lo", "root", "netem", "loss", "1%"],
                               capture_output=True, check=False)
@@ -48,7 +47,7 @@ class Netem:
         self.wires = wires
 
     def begin(self, loss, duplication):
-        for wire in self.wires:  # with a jitter above the time between packets they overtake
+        for wire in self.wires:  # jitter above the interval between packets reorders them
             _sh("tc", "qdisc", "add", "dev", wire, "root", "netem", "limit", "10000", "delay",
                 f"{DELAY_S * 1000}ms", f"{JITTER_S * 1000}ms", "loss", f"{loss}%", "duplicate",
                 f"{duplication}%")
@@ -60,8 +59,8 @@ class Netem:
 
 
 class Detour:
-    """What comes over a wire for another host is marked, and a mark leads to the detour. What comes
-    out of the detour is not marked and goes on to its host."""
+    """Packets that arrive for another machine get a firewall mark, which routes them into the TUN interface. Packets
+    that come out of it are unmarked and go on to their destination."""
 
     def __init__(self, hosts):
         self.hosts, self.device, self.thread, self.over = hosts, None, None, threading.Event()
@@ -92,7 +91,7 @@ table ip detour {{
 
     def end(self):
         _sh("nft", "delete", "table", "ip", "detour")
-        time.sleep(2 * (DELAY_S + JITTER_S))  # what is still under way arrives
+        time.sleep(2 * (DELAY_S + JITTER_S))  # deliver what is still in flight
         self.over.set()
         self.thread.join()
         os.close(self.device)
@@ -126,4 +125,4 @@ table ip detour {{
         try:
             os.write(self.device, packet)
         except OSError:
-            pass  # a host that is gone: one more loss
+            pass  # the machine is gone, so the packet is lost

@@ -1,5 +1,5 @@
-"""Clocks that are set, forth and back, under a running agent. (HashiCorp Serf asks the kernel itself
-and can't be lied to this way; it is a witness here.)"""
+"""Steps the system clock forward and back under a running agent. HashiCorp Serf makes its system calls directly and
+cannot be fooled this way, so it acts as an observer."""
 
 import time
 
@@ -13,7 +13,7 @@ HOUR = 3600
 
 
 @pytest.mark.parametrize("kind", ["ours", "mixed"], indirect=True)
-def test_nobody_minds_a_clock_that_is_set(cluster, kind, tmp_path):
+def test_stepping_the_clock_causes_no_failure(cluster, kind, tmp_path):
     if OURS.is_sanitized:
         pytest.skip("a sanitized program must load its sanitizer first")
     clock = MovedClock(tmp_path)

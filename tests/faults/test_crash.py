@@ -17,7 +17,7 @@ def test_a_killed_agent_is_failed_everywhere(cluster, kind):
         assert agent.log_lines(rf"serf: EventMemberFailed: {victim.name} {victim.host}$")
 
 
-def test_nobody_notices_a_restart_at_once(cluster, kind):
+def test_an_immediate_restart_causes_no_failure(cluster, kind):
     first, *_, victim = cluster.four(kind)
     victim.kill()
     cluster.agent(victim.program, victim.name, join=[first], host=victim.host)

@@ -1,4 +1,4 @@
-"""An agent that may open no more files: connections wait, and gossip, which needs none, goes on."""
+"""An agent that has run out of file descriptors: new connections wait, and UDP gossip continues."""
 
 import re
 import subprocess
@@ -25,7 +25,7 @@ sys.stdin.read()
 
 
 class Holder:
-    """Opens many connections to an agent, says nothing on them, and closes all of them at once."""
+    """Opens many idle connections to an agent, and later closes them all at once."""
 
     def __init__(self, agent, *places):
         self.process = subprocess.Popen(
@@ -52,7 +52,7 @@ def refusals_at(agent, place, since):
 
 
 def test_an_agent_without_descriptors_stays_in_its_cluster(cluster, hashicorp_serf):
-    """No control: the reference fills its log with thousands of lines a second."""
+    """There is no control run, because Serf logs thousands of lines a second in this state."""
     first = cluster.agent(OURS, "first")
     cluster.grow(SERF, "second", join=[first])
     poor = cluster.prepare(OURS, "poor", join=[first])
@@ -67,7 +67,7 @@ def test_an_agent_without_descriptors_stays_in_its_cluster(cluster, hashicorp_se
         told = [len(refusals_at(poor, place, mark)) for place in (poor.address, poor.rpc_address)]
     cluster.healthy_after()
     assert cluster.failures_logged() == []
-    # A new connection is taken again.
+    # New connections are accepted again.
     cluster.agent(OURS, "late", join=[poor])
     cluster.healthy_after()
     limit = 10 * (1 + int(took / 10))

@@ -1,4 +1,4 @@
-"""A disk with no room left, under the tags file, the keyring file, the snapshot and the log."""
+"""A full disk under the tags file, the keyring file, the snapshot and the log."""
 
 import base64
 import json
@@ -22,7 +22,7 @@ class Disk:
         self.ballast = directory / "ballast"
 
     def fill(self):
-        """To the last byte."""
+        """Fills the disk to the last byte."""
         with open(self.ballast, "ab", buffering=0) as file:
             for size in (4096, 1):
                 try:
@@ -54,7 +54,7 @@ def disk(private_mounts, tmp_path):
     subprocess.run(["umount", "--lazy", directory], check=True)
 
 
-def test_tags_that_find_no_room_are_refused_and_the_old_ones_stay(cluster, disk):
+def test_tags_that_cannot_be_saved_are_rejected_and_the_old_ones_stay(cluster, disk):
     path = disk.directory / "tags.json"
     peer = cluster.agent(OURS, "peer")
     agent = cluster.agent(OURS, "tagged", f"-tags-file={path}", join=[peer])
@@ -76,7 +76,7 @@ def test_tags_that_find_no_room_are_refused_and_the_old_ones_stay(cluster, disk)
     cluster.healthy_after()
 
 
-def test_keys_that_find_no_room_are_reported_and_the_old_file_stays(cluster, disk):
+def test_keys_that_cannot_be_saved_are_reported_and_the_old_file_stays(cluster, disk):
     old, new = KEYS
     paths = [disk.directory / "keys.json", cluster.new_path("peer", ".keys")]
     for path in paths:
@@ -100,8 +100,8 @@ def test_keys_that_find_no_room_are_reported_and_the_old_file_stays(cluster, dis
     cluster.healthy_after()
 
 
-def test_a_key_that_is_rotated_on_a_full_disk_is_saved_when_there_is_room(cluster, disk):
-    """Else the member would be locked out after its next start."""
+def test_a_key_rotated_on_a_full_disk_is_saved_when_space_is_freed(cluster, disk):
+    """Otherwise the member would be locked out after its next restart."""
     old, new = KEYS
     path = disk.directory / "keys.json"
     path.write_text(json.dumps([old]), encoding="ascii")
@@ -120,8 +120,8 @@ def test_a_key_that_is_rotated_on_a_full_disk_is_saved_when_there_is_room(cluste
     cluster.healthy_after(agents=[peer, again])
 
 
-def test_a_full_disk_under_both_files_costs_the_tags_and_delays_the_keys(cluster, disk):
-    """Refused tags stay refused. A key counts immediately, so its file follows when there is room."""
+def test_a_full_disk_rejects_tag_changes_and_delays_saving_keys(cluster, disk):
+    """Rejected tags stay rejected. A key takes effect immediately, so its file is saved later."""
     old, new = KEYS
     paths = {name: disk.directory / f"{name}.json" for name in ("keyring", "tags")}
     paths["keyring"].write_text(json.dumps([old]), encoding="ascii")
@@ -147,8 +147,8 @@ def test_a_full_disk_under_both_files_costs_the_tags_and_delays_the_keys(cluster
     cluster.healthy_after(agents=[peer, again])
 
 
-def test_files_that_are_mounted_by_themselves_are_kept(cluster, disk, tmp_path):
-    """As into a container. No other file can take their place, so they are written as they are."""
+def test_bind_mounted_files_are_saved(cluster, disk, tmp_path):
+    """A file that is mounted into a container cannot be replaced by a rename, so it is written in place."""
     old, new = KEYS
     files = {name: disk.directory / name for name in ("keyring", "tags", "snapshot")}
     mounted = {name: tmp_path / f"{name}.mounted" for name in files}
@@ -185,7 +185,7 @@ def test_a_file_that_is_mounted_read_only_is_reported_as_such(cluster, tmp_path,
     assert json.loads(path.read_text()) == contents
 
 
-def test_a_snapshot_without_room_is_a_warning_and_is_whole_again_later(cluster, disk):
+def test_a_snapshot_on_a_full_disk_causes_a_warning_and_is_complete_later(cluster, disk):
     path = disk.directory / "snapshot"
     agent = cluster.agent(OURS, "keeper", f"-snapshot={path}")
     peer = cluster.agent(OURS, "peer", join=[agent])
@@ -226,7 +226,7 @@ def test_a_leave_is_recorded_although_the_disk_was_full_before(cluster, disk):
     assert "alive: " not in path.read_text().rpartition("leave\n")[2]
 
 
-def test_a_log_without_room_stops_nothing_and_is_complete_later(cluster, disk):
+def test_a_log_on_a_full_disk_blocks_nothing_and_is_complete_later(cluster, disk):
     peer = cluster.agent(OURS, "peer")
     agent = cluster.prepare(OURS, "logger", join=[peer])
     agent.log_path = disk.directory / "agent.log"

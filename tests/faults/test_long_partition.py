@@ -1,5 +1,4 @@
-"""A partition that lasts until no gossip about it is under way and no dead member is gossiped to:
-what heals it is reconnecting alone."""
+"""A partition that outlasts all gossip about it, including gossip to dead members. Only reconnecting can heal it."""
 
 import time
 
@@ -9,7 +8,7 @@ from test_partition import GOSSIP_TO_THE_DEAD_SECONDS, halves, wait_until_each_h
 
 
 @pytest.mark.parametrize("kind", ["ours", "mixed"], indirect=True)
-def test_a_partition_that_everybody_has_got_used_to_heals(cluster, kind):
+def test_a_long_partition_heals_by_reconnecting(cluster, kind):
     left, right = halves(cluster, kind)
     cluster.network.cut_both_ways(left, right)
     wait_until_each_half_is_alone(cluster, left, right)

@@ -1,4 +1,4 @@
-"""The faults are what they say: measured with plain sockets between two hosts."""
+"""Verifies the injected faults themselves, with plain sockets between two machines."""
 
 import subprocess
 import sys
@@ -10,8 +10,8 @@ from agents import TIMEOUT_S, wait_until
 from network_faults import has_netem
 
 COUNT = 1000
-# Receives until its input ends, which says that all has been sent, and nothing more is under way. Its
-# socket has room for everything, since it may get no CPU for a while; only root can have that much.
+# Receives until its standard input closes and nothing is in flight. Its socket buffer must hold everything, because it
+# may get no CPU for a while. Only root can set a buffer that large.
 RECEIVER = """
 import select, socket, sys
 SO_RCVBUFFORCE = 33
@@ -44,7 +44,7 @@ def pair(network):
 
 
 def send(network, source, target):
-    """The numbers of the datagrams that came, as they came."""
+    """Returns the sequence numbers of the datagrams that arrived, in order of arrival."""
     receiver = subprocess.Popen(
         [*network.launcher(target.host), sys.executable, "-c", RECEIVER, target.host],
         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -72,7 +72,7 @@ def test_a_cut_is_one_way_and_ends(network, pair):
     assert send(network, there, back) == list(range(COUNT))
 
 
-def test_a_storm_loses_doubles_and_reorders_and_ends(network, pair, record_property):
+def test_packet_faults_lose_duplicate_and_reorder_until_healed(network, pair, record_property):
     record_property("by", "netem" if has_netem() else "the detour")
     network.storm(loss=30, duplication=10)
     came = send(network, *pair)
@@ -86,7 +86,7 @@ def test_a_storm_loses_doubles_and_reorders_and_ends(network, pair, record_prope
     assert send(network, *pair) == list(range(COUNT))
 
 
-def test_a_removed_host_is_gone_with_its_wire(network, pair):
+def test_a_removed_machine_loses_its_link(network, pair):
     network.remove_host(pair[1].host)
 
     def wires():

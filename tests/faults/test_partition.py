@@ -1,7 +1,7 @@
-"""Half of a cluster that does not hear the other half, or neither the other, and then does again.
-How long healing takes depends on the reconnect interval, of which it takes up to two once the
-gossip to the dead is over: the first exchange tells both sides that they are held failed, and
-the next brings their refutations. Here it is 5 s instead of 30."""
+"""One-way and two-way network partitions between the halves of a cluster, and how they heal.
+
+Once gossip to dead members has stopped, healing takes up to two reconnect intervals: the first push/pull tells each
+side that it is considered failed, and the second carries the refutations. The interval is 5 s here instead of 30."""
 
 OPTIONS = {"profile": "local", "config": {"reconnect_interval": "5s"}}
 GOSSIP_TO_THE_DEAD_SECONDS = 15
@@ -34,7 +34,7 @@ def test_a_one_way_partition_heals(cluster, kind):
     cluster.healthy_after()
 
 
-def test_datagrams_lost_one_way_are_made_up_for_by_streams(cluster, kind):
+def test_tcp_fallback_covers_one_way_udp_loss(cluster, kind):
     left, right = halves(cluster, kind)
     cluster.network.cut_datagrams(left, right)
     for agent in cluster.agents:

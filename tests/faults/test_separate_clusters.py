@@ -1,5 +1,5 @@
-"""Two clusters that must not mix although they share addresses: one's members take over addresses
-that the other still tries to reach, and each is told to join the other."""
+"""Two clusters must stay separate even if one takes over addresses that the other still tries to reach, and each is
+told to join the other."""
 
 import base64
 import time
@@ -59,8 +59,8 @@ def test_clusters_with_other_keys_never_mix_though_an_address_changes_hands(clus
     ids=["label-one-key", "none-plain", "reference-one-key"])
 def test_clusters_with_other_labels_never_mix_though_an_address_changes_hands(
         cluster, request, neighbours, encrypted):
-    """A cluster of ours with a label, and beside it one with another label, with none, or of the
-    reference, which knows none."""
+    """A cserf cluster with a label runs next to one with another label, one without a label, or one of Serf agents,
+    which have no labels."""
     if neighbours == "serf":
         request.getfixturevalue("hashicorp_serf")
     key = [f"-encrypt={RED}"] if encrypted else []
@@ -74,9 +74,9 @@ def test_clusters_with_other_labels_never_mix_though_an_address_changes_hands(
 
 
 @pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
-def test_nothing_with_a_label_comes_into_a_cluster_without_one(cluster, program):
-    """The labelled cluster is played: its member, at the router's address, gossips to an agent that
-    has no label, and asks it for an exchange."""
+def test_labeled_traffic_is_rejected_by_a_cluster_without_a_label(cluster, program):
+    """The test plays the labeled cluster: from the router's address, it gossips to an agent without a label and starts
+    a push/pull."""
     agent = cluster.agent(program, None, "-disable-compression")
     foreign = protocol.node_state("stranger", cluster.network.gateway)
     request = protocol.push_pull([foreign], protocol.serf_state(statuses={"stranger": 1}), True)

@@ -1,5 +1,5 @@
-"""Processes that stand still for longer than a suspicion lasts, and go on: as on a machine that is
-suspended, or moved, or out of processor time."""
+"""Processes that stall for longer than a suspicion timeout and then resume, as on a suspended, migrated or overloaded
+machine."""
 
 import pytest
 
@@ -30,9 +30,9 @@ def test_a_stopped_agent_wakes_up_among_peers_of_the_other_kind(cluster):
 
 
 @PROGRAMS
-def test_what_came_while_it_stood_still_counts_before_what_ran_out(cluster, program):
-    """The sleeper suspects its peer, which refutes while the sleeper stands still. The suspicion
-    has run out when it wakes, but the refutation is there too, and has to be read first."""
+def test_packets_received_during_a_stall_are_handled_before_expired_timers(cluster, program):
+    """The stalled agent suspects its peer, which refutes during the stall. On resuming, the suspicion has expired, but
+    the refutation is waiting and must be read first."""
     sleeper = cluster.agent(OURS, "sleeper", profile="local")
     peer = cluster.grow(program, "peer", join=[sleeper], profile="local")
     peer.stop()
@@ -40,8 +40,7 @@ def test_what_came_while_it_stood_still_counts_before_what_ran_out(cluster, prog
     sleeper.stop()
     peer.resume()
     peer.wait_log("memberlist: Refuting a suspect message", 20)
-    # The peer's suspicion lasts as long as the sleeper's (3 s: nobody else could confirm it), and
-    # has begun later.
+    # Both suspicions last 3 s, because no other member can confirm them, and the peer's started later.
     cluster.wait_failed([sleeper], [peer])
     sleeper.resume()
     cluster.healthy_after()

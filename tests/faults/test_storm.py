@@ -1,4 +1,4 @@
-"""30 % of all packets lost, every tenth doubled, many overtaken (weather.py)."""
+"""30% packet loss, 10% duplication, and heavy reordering (network_faults.py)."""
 
 import time
 
@@ -9,18 +9,18 @@ STORM_SECONDS = 15
 OPTIONS = {"config": {"reconnect_interval": "5s"}}
 
 
-def test_a_cluster_gets_through_a_storm(cluster, kind):
+def test_a_cluster_survives_heavy_packet_loss(cluster, kind):
     cluster.four(kind, **OPTIONS)
     cluster.network.storm(**STORM)
     time.sleep(STORM_SECONDS)
     cluster.network.heal()
-    for agent in cluster.agents:  # it rained on everybody
+    for agent in cluster.agents:  # every agent was affected
         assert agent.log_lines(r"memberlist: Failed (UDP )?ping: ")
     cluster.healthy_after()
 
 
 @pytest.mark.parametrize("kind", ["ours", "mixed"], indirect=True)
-def test_who_leaves_in_a_storm_has_left_and_not_failed(cluster, kind):
+def test_a_leave_during_heavy_packet_loss_is_not_a_failure(cluster, kind):
     first, *_ = cluster.four(kind, **OPTIONS)
     leaver = cluster.grow(first.program, "leaver", join=[first], **OPTIONS)
     cluster.network.storm(**STORM)

@@ -1,5 +1,5 @@
-"""The masks of the command table: they make equal what the specification leaves open, and what
-differences.md says to differ everywhere."""
+"""Masks for the command table. They normalize output that the specification leaves open, and differences that
+differences.md documents for all commands."""
 
 import re
 
@@ -16,7 +16,7 @@ CHANGED_WORDS = ((r"[Ff]ailed to join \S+:(?= )", "failed to join ADDRESS:"),
 
 
 def names(text, command):
-    """The command's own agent and the other one."""
+    """Masks the names of the command's own agent and of its peer."""
     for agent, name in ((command.agent, "SELF"), (command.peer, "PEER")):
         if agent:
             text = one_name(text, agent.name, agent.host, name)
@@ -80,7 +80,7 @@ def resolver(text, _):
 
 
 def advice(text, _):
-    """Without the lines for people, and without the place that a value of the agent comes from."""
+    """Removes cserf's hint lines, and the note on where a setting came from."""
     text = re.sub(r"(?m)^serf: .*\n", "", text)
     text = re.sub(r"(?m)^(==> .*?); from: .*$", r"\1", text)
     return re.sub(r"(?m)^((?:flag provided|invalid value) .*?); (?:did you mean|write) .*$", r"\1", text)
@@ -97,13 +97,13 @@ def changed_words(text, _):
 
 
 def no_log(text, _):
-    """The output of an agent up to its log."""
+    """Keeps only the output that precedes the agent's log."""
     return re.sub(r"(?s)(?<=as it occurs:\n).*", "", text)
 
 
 def log(text, _):
-    """Each kind of line of the log once, in order, without those that only tell when other members
-    or timers happened to act."""
+    """Reduces the log to one line of each kind, in order, without lines that depend on the timing of peers or
+    timers."""
     text = re.sub(rf"(?m)^    {STAMP} ", "    ", text)
     before, mark, after = text.partition("as it occurs:\n")
     kept = {line for line in after.splitlines()
@@ -126,7 +126,7 @@ MASKS = {
 
 
 def masked(command, outcome, without=None):
-    """The outcome of a command behind the masks of its row, all or without one."""
+    """Applies the row's masks to a command's outcome: all of them, or all but one."""
     changed = type(outcome)(outcome.status, outcome.stdout, outcome.stderr)
     for stream in ("stdout", "stderr"):
         text = directory(getattr(outcome, stream), command)

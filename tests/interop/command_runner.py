@@ -1,4 +1,4 @@
-"""Runs the rows of the command table: the agents they need, the processes, the masks."""
+"""Runs the rows of the command table: starts the agents they need, runs the commands and applies the masks."""
 
 import itertools
 import os
@@ -17,10 +17,10 @@ from agents import (AGREE_SECONDS, BOTH, OURS, POLL_INTERVAL, SERF, Cluster, env
 KEYS = {"key_1": "AAECAwQFBgcICQoLDA0ODw==", "key_2": "EBESExQVFhcYGRobHB0eHw==",
         "key_3": "ICEiIyQlJicoKSorLC0uLw=="}
 FINISH_SECONDS = 60
-TIMEOUT_S = ("300ms", "1s", "3s")  # for answers to a query, at the first, the second, a later try
+TIMEOUT_S = ("300ms", "1s", "3s")  # query timeouts for the first, second and later attempts
 RUNNING = "Log data will now stream in"
 RUNS = "it runs, although it should not"
-STARTED = "Received event: member-join"  # by then a reference agent minds its signals
+STARTED = "Received event: member-join"  # by then a Serf agent has installed its signal handlers
 
 
 def substitute(word, values):
@@ -28,7 +28,7 @@ def substitute(word, values):
 
 
 class Outcome:
-    """What a command showed and how it ended."""
+    """A command's output and exit status."""
 
     def __init__(self, status, stdout, stderr):
         self.status, self.stdout, self.stderr = status, stdout, stderr
@@ -44,7 +44,7 @@ class Outcome:
 
 
 class Answering:
-    """A TCP server that says the same to everybody, or nothing, and closes."""
+    """A TCP server that sends every client the same bytes, or nothing, and closes."""
 
     def __init__(self, text):
         self.socket = socket.create_server((next_host(), 7373))
@@ -74,7 +74,7 @@ class Answering:
 
 
 class Stage:
-    """The agents of all rows, started when the first row needs them."""
+    """The agents shared by all rows, each started on first use."""
 
     def __init__(self, directory):
         self.directory, self.clusters, self.states = directory, [], {}
@@ -125,7 +125,7 @@ class Stage:
                 for program, name in ((OURS, "node-a"), (SERF, "node-b"))}
 
     def target(self):
-        """An agent for another to join, until the row is over."""
+        """Starts an agent to be joined, which lives until the row ends."""
         return self.passing(SERF, "target")
 
     def passing(self, program, name):
@@ -169,7 +169,7 @@ class Stage:
 
 
 class Command:
-    """One command line of one kind at one agent."""
+    """One program's command line, run against one agent."""
 
     def __init__(self, stage, row, program, agents=None, of=None, directory=None):
         self.row, self.stage, self.program = row, stage, program
@@ -183,7 +183,7 @@ class Command:
     def words(self, words):
         values = {**KEYS, "nobody": self.stage.nobody, "closer": self.stage.closer.address,
                   "noise": self.stage.noise.address, "dir": self.directory, "host": self.host,
-                  "taken": self.stage.closer.address, "patience": self.stage.timeout}
+                  "taken": self.stage.closer.address, "timeout": self.stage.timeout}
         if self.agent:
             values.update(self=self.agent.name, self_host=self.agent.host)
         if self.peer:
@@ -207,8 +207,8 @@ class Command:
         return self
 
     def read_until(self, pattern, deadline):
-        """The output so far, once it has the pattern, or the command has ended. The rest is
-        communicate()'s."""
+        """Returns the output so far, once it matches the pattern or the command has exited. communicate() reads the
+        rest."""
         seen = b""
         while not re.search(pattern.encode(), seen):
             if time.monotonic() >= deadline:
@@ -224,7 +224,7 @@ class Command:
         return seen
 
     def interrupt(self):
-        """Stops the command when it has got as far as the row says; what it showed until then."""
+        """Stops the command at the point that the row specifies, and returns its output so far."""
         seen, deadline = b"", time.monotonic() + AGREE_SECONDS
         if self.row.state == table.START:
             seen = self.read_until(RUNNING, deadline)
@@ -269,7 +269,7 @@ class Command:
 
 
 def combinations(row):
-    """(command line, agent): each kind's own first."""
+    """Returns the (command line, agent) pairs, with each program against its own agent first."""
     pure = [(program, program) for program in BOTH]
     if row.state in (table.NONE, table.START, table.RUN):
         return pure
@@ -277,7 +277,7 @@ def combinations(row):
 
 
 def run_row(stage, row, attempt=0):
-    """What became of a row: (command, outcome) by (command line, agent)."""
+    """Runs a row. Returns {(command line, agent): (command, outcome)}."""
     stage.timeout = TIMEOUT_S[min(attempt, len(TIMEOUT_S) - 1)]
     try:
         return run_all(stage, row)

@@ -1,15 +1,12 @@
-"""Every command of `serf` and every option of each, as rows: what is typed, what the agent is like
-that it is typed at, and whether ours must answer as the reference does. test_command_table.py runs
-them.
+"""A table of every `serf` command and option. Each row has the command line, the state of the agent that it runs
+against, and whether cserf must answer exactly as HashiCorp Serf does. test_command_table.py runs the rows. A row that
+differs names its entry in differences.md by that entry's first cell.
 
-In the words of a row {self} is the name of the agent that is asked, {peer} the other one's,
-{self_host} and {peer_host} are their addresses, {nobody} is an address where nothing listens,
-{noise} one that talks nonsense, {closer} one that closes each connection, {dir} a folder with the
-row's files, {host} the address of an agent that the row itself starts, {target} that of one to
-join, {taken} one whose port is in use, {patience} a time for answers that grows when a row is run
-again.
-
-A row that differs names what differences.md says about it: the first cell of a line there."""
+Placeholders: {self} and {peer} are the names of the agent and of its peer, and {self_host} and {peer_host} their
+addresses. {nobody} is an address where nothing listens, {noise} one that sends garbage, and {closer} one that closes
+each connection. {dir} is a directory with the row's files. {host} is the address of an agent that the row itself
+starts, {target} that of an agent to join, and {taken} an address whose port is in use. {timeout} is a query timeout
+that grows when a row is retried."""
 
 import shlex
 import signal
@@ -79,7 +76,7 @@ BARE_ADDRESS = "`-bind=::1` is rejected: too many colons"
 IGNORED = "ignored arguments, and text after the configuration, are not mentioned"
 NOBODY_NAMED = "joining an empty address looks it up"
 
-# A mask that hides a difference, and what is said about it.
+# Masks that hide a difference, and the entries of differences.md that document it.
 DOCUMENTED_MASKS = {HELP: OWN_HELP, ADVICE: ADVICE_LINES, HELD: HELD_LINES, WORDS: NEWEST_WORDS, ROWS: SORTED}
 
 
@@ -90,17 +87,17 @@ class Row:
     masks: tuple = ()
     differs: str = None
     same_status: bool = True
-    hints: bool = False    # of each line, ours begins with what the reference's is
+    hints: bool = False    # each line of cserf starts with the line of Serf
     before: tuple = ()     # commands that must succeed first
     files: tuple = ()      # (name, content) in {dir}
     variables: tuple = ()  # (name, value) in the environment
-    slow: bool = False     # all agents are asked at the same time
-    until: str = None      # a pattern of the output, after which the command is interrupted
-    until_log: str = None  # the same of the agent's log
+    slow: bool = False     # the command runs against all agents concurrently
+    until: str = None      # the command is interrupted once its output matches this
+    until_log: str = None  # or once the agent's log matches this
     meanwhile: str = None  # a command that is repeated until then
-    signal: int = signal.SIGTERM  # what stops an agent that runs
+    signal: int = signal.SIGTERM  # the signal that stops a running agent
     crosswise: bool = True
-    again: bool = False    # other rows have each of its parts, so `make test` leaves it to `make test-all`
+    again: bool = False    # other rows cover each of its parts, so only `make test-all` runs it
 
     @property
     def all_masks(self):
@@ -132,7 +129,7 @@ def hints(words, state, *masks, why=REMEDY, **more):
 
 
 def combined(commands, flags):
-    """(command, flag, whether earlier pairs have both): of all pairs, enough have each command and each flag."""
+    """Returns (command, flag, redundant) for all pairs. A pair is redundant if earlier ones cover both of its parts."""
     size = max(len(commands), len(flags))
     needed = {(commands[n % len(commands)], flags[n % len(flags)]) for n in range(size)}
     return [(command, flag, (command, flag) not in needed) for command in commands for flag in flags]
@@ -142,7 +139,7 @@ COMMANDS = ("agent", "event", "force-leave", "info", "join", "keygen", "keys", "
             "monitor", "query", "reachability", "rtt", "tags", "version")
 CLIENTS = tuple(name for name in COMMANDS if name not in ("agent", "keygen", "version"))
 PING = "event -coalesce=false ping"
-# A command line of each client that gets as far as its agent.
+# For each client command, arguments that get as far as connecting to the agent.
 CALLS = {"event": "event x", "force-leave": "force-leave x", "info": "info",
          "join": "join {nobody}", "keys": "keys -list", "leave": "leave",
          "members": "members", "monitor": "monitor", "query": "query x",
@@ -151,14 +148,14 @@ CALLS = {"event": "event x", "force-leave": "force-leave x", "info": "info",
 
 
 def call(name, to, *flags):
-    """The command line of a client, at an address."""
+    """Returns the command line of a client that connects to an address."""
     words = CALLS[name].split(" ")
     return " ".join([words[0], f"-rpc-addr={to}", *flags, *words[1:]])
 
 
 ROWS_OF_THE_TABLE = [
     # --- the front door ---
-    # The list of commands is the answer to all of these, and ours has one more.
+    # All of these print the list of commands, which is longer in cserf.
     *[differs(NO_HTTP, words, NONE) for words in
       ("", "help", "help members", "-h", "-help", "--help", "bogus", "bogus -h", "-bogus",
        "-version", "MEMBERS", "member", "''", "--", "-- members")],
@@ -282,7 +279,7 @@ ROWS_OF_THE_TABLE = [
        "-tag=nosuch=", "-tag=nosuch=.*", "-tag=nosuch=x", "-tag=dc=east -tag=role=web",
        "-tag=dc=east -tag=role=db", "-tag=role=web -tag=role=db", "-tag=k=v=w",
        "-tag=dc='ea[a-z]+'", "-name=.* -status=alive -tag=role=db")],
-    # The language of the expressions is the same, with its surprises: "^" and "$" are put around.
+    # The regular expression syntax is the same, including the quirk that "^" and "$" are added without a group.
     *[same(f"members -name='{pattern}'", PAIR, *TABLE) for pattern in
       ("node-a\\", "a]", "*node-a", r"\Qnode-a", "$?.*", "[[:alpha:]]+-a", "node{1}-a",
        "node{,1}-a", r"nod\x65-a", "(?P<x>node-a)", r"\bnode-a", r"\b+node-a", "(?i:NODE-A)")],
@@ -330,39 +327,39 @@ ROWS_OF_THE_TABLE = [
     same(f"event {'n' * 513}", PAIR),
 
     # --- query ---
-    same("query -timeout={patience} load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} load now", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -format=json load", PAIR, LISTS, slow=True),
-    same("query -timeout={patience} -format=text load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} load now", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -format=json load", PAIR, LISTS, slow=True),
+    same("query -timeout={timeout} -format=text load", PAIR, ROWS, slow=True),
     same("query -format=xml load", PAIR),
     same("query -format= load", PAIR),
-    same("query -timeout={patience} unknown", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -format=json unknown", PAIR, LISTS, slow=True),
-    same("query -timeout={patience} -no-ack load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -no-ack=false load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -no-ack -format=json load", PAIR, LISTS, slow=True),
-    same("query -timeout={patience} -node=node-a load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -node=node-b load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -node=node-a -node=node-b load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -node=nobody load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -node='' load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -node=nobody -format=json load", PAIR, LISTS, slow=True),
-    same("query -timeout={patience} -tag=role=web load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -tag=role=w load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -tag=nosuch= load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -tag=nosuch=x load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -tag=role=web -tag=dc=east load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -tag=role=web -node=node-b load", PAIR, ROWS, slow=True),
-    differs(BAD_TAG_FILTER, "query -timeout={patience} -tag=role=[ load", PAIR, ROWS,
+    same("query -timeout={timeout} unknown", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -format=json unknown", PAIR, LISTS, slow=True),
+    same("query -timeout={timeout} -no-ack load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -no-ack=false load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -no-ack -format=json load", PAIR, LISTS, slow=True),
+    same("query -timeout={timeout} -node=node-a load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -node=node-b load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -node=node-a -node=node-b load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -node=nobody load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -node='' load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -node=nobody -format=json load", PAIR, LISTS, slow=True),
+    same("query -timeout={timeout} -tag=role=web load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -tag=role=w load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -tag=nosuch= load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -tag=nosuch=x load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -tag=role=web -tag=dc=east load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -tag=role=web -node=node-b load", PAIR, ROWS, slow=True),
+    differs(BAD_TAG_FILTER, "query -timeout={timeout} -tag=role=[ load", PAIR, ROWS,
             same_status=False),
-    same("query -timeout={patience} -relay-factor=2 load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -relay-factor=255 load", PAIR, ROWS, slow=True),
-    same("query -timeout={patience} -relay-factor=0x1 load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -relay-factor=2 load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -relay-factor=255 load", PAIR, ROWS, slow=True),
+    same("query -timeout={timeout} -relay-factor=0x1 load", PAIR, ROWS, slow=True),
     same("query -timeout=-1s load", PAIR, slow=True),
     same("query -timeout=0 -node=nobody load", PAIR, slow=True),
-    same("query load -timeout={patience}", PAIR, ROWS, slow=True),
-    same(f"query -timeout={{patience}} x {'p' * 915}", PAIR, NAMES, ROWS, slow=True),
-    same(f"query -timeout={{patience}} x {'p' * 916}", PAIR),
+    same("query load -timeout={timeout}", PAIR, ROWS, slow=True),
+    same(f"query -timeout={{timeout}} x {'p' * 915}", PAIR, NAMES, ROWS, slow=True),
+    same(f"query -timeout={{timeout}} x {'p' * 916}", PAIR),
     same("query -timeout=1h load", PAIR, ANSWERS, until="dispatched"),
     same("query -timeout=1h -format=json load", PAIR, until_log="Requesting query send: load"),
     differs(UNTIL, "query -timeout=3s -until-complete load", PAIR, ANSWERS, HELP, same_status=False,
@@ -474,7 +471,7 @@ ROWS_OF_THE_TABLE = [
 
 
 def refused(words, *masks, **more):
-    """An agent that must end by itself. With `why`, ours says something else."""
+    """A row for an agent that must exit by itself. With `why`, cserf prints a different message."""
     masks = (NAMES, HELD, WORDS, *masks)
     return Row(f"agent {words}", START, masks, **more)
 
@@ -492,8 +489,8 @@ def remedied_file(content, *masks, **more):
 
 
 def runs(words, *masks, **more):
-    """An agent that runs. With LOG it is stopped by a signal when its own join is an event, else
-    killed when its banner is out."""
+    """A row for an agent that starts. With LOG, it is stopped by a signal after its own join event. Otherwise it is
+    killed once its banner is printed."""
     return Row(f"agent {words}", RUN, (NAMES, *(masks or (NO_LOG,))), slow=LOG in masks, **more)
 
 

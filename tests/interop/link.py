@@ -1,5 +1,4 @@
-"""One link, as in an office: hosts in network namespaces of their own on a bridge, so that multicast
-reaches all of them."""
+"""A LAN segment for multicast tests: machines in separate network namespaces, connected by a bridge."""
 
 import errno
 import itertools
@@ -11,19 +10,19 @@ from agents import wait_until
 from localcluster import kernel
 
 PREFIX = "10.9.0"
-DISCARD_PORT = 9  # nobody listens there
+DISCARD_PORT = 9  # nothing listens there
 DAD = "/proc/sys/net/ipv6/conf/default/accept_dad"
 HAS_IPV6 = os.path.exists(DAD)
 
 
 class Link:
-    """Make it in a namespace of the test's own, which becomes the bridge's."""
+    """Create it inside the test's private namespace, which will hold the bridge."""
 
     def __init__(self):
         self._home = os.open("/proc/self/ns/net", os.O_RDONLY)
         self._serial = itertools.count(2)
         self._hosts, self._wires = [], []
-        # Without an address of its own, the bridge would change it when hosts come.
+        # Without a fixed MAC address, the bridge would change its address whenever a machine is added.
         self._ip("link add lan0 address 02:00:00:00:00:01 type bridge", "link set lan0 up",
                  f"addr add {PREFIX}.1/24 dev lan0")
 
@@ -34,13 +33,13 @@ class Link:
             raise OSError(f"ip: {done.stderr.strip()}")
 
     def new_host(self):
-        """(address, launcher): a host, and the words that run the words behind them on it."""
+        """Adds a machine. Returns its address, and the command prefix that runs a program on it."""
         number = next(self._serial)
         address, wire = f"{PREFIX}.{number}", f"wire{number}"
         kernel.unshare(kernel.CLONE_NEWNET)
         try:
             namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
-            # An IPv6 address is usable at once, and not only when nobody has objected to it.
+            # Skip duplicate address detection, so that an IPv6 address is usable at once.
             if HAS_IPV6:
                 with open(DAD, "w", encoding="ascii") as file:
                     file.write("0")

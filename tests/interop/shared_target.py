@@ -1,11 +1,11 @@
-"""An agent for several tests that send it what must not change it."""
+"""An agent shared by tests that send it input which must not change its state."""
 
 USES = 5
 
 
 class SharedTarget:
-    """Is started anew now and then, since an agent logs ten lines of a kind in ten seconds at most, and
-    each test looks for its own. `start` takes the cluster and returns the agent."""
+    """The agent is restarted now and then, because it logs at most ten lines of a kind in ten seconds, and each test
+    looks for its own line. `start` takes the cluster and returns the agent."""
 
     def __init__(self, cluster, start):
         self.cluster, self.start, self.uses, self.agent = cluster, start, 0, None

@@ -1,7 +1,6 @@
-"""What strangers and broken peers may send to a running agent: every weakness that the
-specifications list as a pitfall (memberlist 11.2, Serf 14) and that needs a network. The
-agent stays alive, knows who is a member, says what it refused, and neither its memory nor its log
-grows with what was sent."""
+"""Malformed and hostile input from the network, covering the pitfalls that the protocol pages list (memberlist 11.2,
+Serf 14). The agent must stay alive, keep its member list, and log what it rejected. Neither its memory nor its log may
+grow with the input."""
 
 import random
 import socket
@@ -18,7 +17,7 @@ MEMORY_KIB = 24 * 1024 * (8 if OURS.is_sanitized else 1)
 
 
 def two_agents(cluster):
-    """The second one's state is known to the first, which is returned."""
+    """Starts two agents, and returns the first once it knows the second."""
     target = cluster.agent(OURS, "target", "-disable-compression", profile="local")
     cluster.agent(OURS, "friend", "-disable-compression", profile="local").keep_joining(target)
     cluster.wait_all_alive()
@@ -27,7 +26,7 @@ def two_agents(cluster):
 
 @pytest.fixture
 def pair(cluster):
-    """An agent of ours that knows another one, and a stranger."""
+    """A cserf agent with one peer, and a socket that is not a member."""
     target = two_agents(cluster)
     foreign = p.DatagramPeer(target, next_host())
     yield target, foreign
@@ -41,7 +40,7 @@ def shared_target(shared_cluster):
 
 @pytest.fixture
 def shared_pair(shared_cluster, shared_target):
-    """The same for tests that each send one thing, which changes nothing."""
+    """A shared `pair`, for tests whose input changes nothing."""
     target = shared_target.take()
     foreign = p.DatagramPeer(target, next_host())
     yield target, foreign
@@ -49,7 +48,7 @@ def shared_pair(shared_cluster, shared_target):
 
 
 def survives(target, foreign, memory_before=None):
-    """Alive, answering, and of the same opinion about who is a member."""
+    """Asserts that the agent is alive and responsive, with an unchanged member list."""
     foreign.wait_handled()
     assert target.running
     assert target.statuses() == {"target": "alive", "friend": "alive"}
@@ -96,7 +95,7 @@ def test_a_malformed_datagram_changes_nothing(shared_pair, datagram):
         target.wait_log(r"\[(ERR|WARN)\] memberlist: .*from=", since=mark)
 
 
-def test_a_part_that_is_cut_off_costs_only_itself(pair):
+def test_a_truncated_part_of_a_compound_does_not_affect_the_others(pair):
     target, foreign = pair
     good = p.alive("newcomer", next_host())
     foreign.send(p.compound(good, b"cut", lengths=[len(good), 500]))
@@ -127,7 +126,7 @@ BOMBS = {
 
 
 @pytest.mark.parametrize("datagram", BOMBS.values(), ids=BOMBS.keys())
-def test_a_bomb_is_not_unpacked(pair, datagram):
+def test_a_compression_bomb_is_not_expanded(pair, datagram):
     target, foreign = pair
     before = target.resident_kib()
     for _ in range(50):
@@ -163,7 +162,7 @@ PHANTOMS = {
 
 
 @pytest.mark.parametrize("datagram", PHANTOMS.values(), ids=PHANTOMS.keys())
-def test_a_member_that_cannot_be_is_refused(shared_pair, datagram):
+def test_an_invalid_member_is_rejected(shared_pair, datagram):
     target, foreign = shared_pair
     mark = target.log_mark()
     foreign.send(datagram)
@@ -176,7 +175,7 @@ SENSELESS_VERSIONS = [[255] * 6, [5, 1, 2, 2, 5, 5], [1, 5, 2, 5, 2, 5], [1, 5, 
 
 
 @pytest.mark.parametrize("program", BOTH)
-def test_a_stranger_with_senseless_versions_keeps_nobody_out(pair, cluster, hashicorp_serf, program):
+def test_a_foreign_node_with_invalid_versions_does_not_block_joins(pair, cluster, hashicorp_serf, program):
     target, foreign = pair
     for number, versions in enumerate(SENSELESS_VERSIONS):
         nodes = [p.node_state(f"listed-{number}", next_host(), versions=bytes(versions)),
@@ -200,7 +199,7 @@ def test_a_name_with_control_characters_stays_on_its_line(pair):
     assert not target.log_lines(r"^2026/01/01|^ *2026/01/01|\x1b")
 
 
-def test_an_accusation_that_could_not_be_refuted_is_ignored(pair):
+def test_a_suspect_message_that_could_not_be_refuted_is_ignored(pair):
     target, foreign = pair
     for victim in ("target", "friend"):
         foreign.send(p.suspect(victim, p.U32_MAX), p.dead(victim, p.U32_MAX))
@@ -209,7 +208,7 @@ def test_an_accusation_that_could_not_be_refuted_is_ignored(pair):
     assert not target.log_lines("EventMemberFailed")
 
 
-def test_the_accused_refutes(pair):
+def test_a_suspected_member_refutes(pair):
     target, foreign = pair
     foreign.send(p.suspect("target", 1))
     target.wait_log(r"Refuting a suspect message \(from: liar\)")
@@ -242,7 +241,7 @@ SERF_MESSAGES = {
 
 
 @pytest.mark.parametrize("datagram", SERF_MESSAGES.values(), ids=SERF_MESSAGES.keys())
-def test_a_serf_message_that_makes_no_sense_changes_nothing(shared_pair, datagram):
+def test_a_meaningless_serf_message_changes_nothing(shared_pair, datagram):
     target, foreign = shared_pair
     times, mark = target.info()["serf"], target.log_mark()
     foreign.send(datagram)
@@ -253,7 +252,7 @@ def test_a_serf_message_that_makes_no_sense_changes_nothing(shared_pair, datagra
         assert int(after[clock]) <= int(times[clock]) + 3
 
 
-def test_queries_with_empty_filters_hurt_nobody(pair):
+def test_queries_with_empty_filters_are_harmless(pair):
     target, foreign = pair
     foreign.send(p.query("q", 5, "127.0.0.1", 7946, filters=[b""]),
                  p.query("q", 6, "127.0.0.1", 7946, filters=[b"\x00", b"\x01", b"\x63"]))
@@ -261,7 +260,7 @@ def test_queries_with_empty_filters_hurt_nobody(pair):
 
 
 def test_a_relay_forwards_responses_only(pair):
-    """Otherwise a stranger could send what he likes from our address."""
+    """Otherwise anyone could use the agent to send arbitrary packets from its address."""
     target, foreign = pair
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as victim:
         host = next_host()
@@ -295,7 +294,7 @@ def test_a_flood_of_events_and_intents_is_bounded(pair):
 # --- streams ---
 
 def closes(stream, seconds=9):
-    """Before the ten seconds after which any silent stream is closed."""
+    """Whether the agent closes the stream before the ten-second idle timeout."""
     return stream.read_to_end(seconds) is not None
 
 
@@ -318,7 +317,7 @@ STREAMS = {
 
 
 @pytest.mark.parametrize("data", STREAMS.values(), ids=STREAMS.keys())
-def test_a_stream_that_makes_no_sense_is_closed(shared_pair, data):
+def test_a_malformed_stream_is_closed(shared_pair, data):
     target, foreign = shared_pair
     before, mark = target.resident_kib(), target.log_mark()
     with p.StreamPeer(target) as stream:
@@ -344,11 +343,11 @@ def test_a_load_balancer_that_checks_a_port_is_no_error(pair, cluster, port):
         with socket.create_connection((target.host, getattr(target, port))) as check:
             check.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", reset, 0))
     survives(target, foreign)
-    assert target.join(target.address)  # the agent has taken the connections before this one
+    assert target.join(target.address)  # the agent has accepted the earlier connections by now
     assert cluster.complaints() == []
 
 
-def test_two_hundred_idle_connections_lock_nobody_out(pair):
+def test_two_hundred_idle_connections_do_not_block_joins(pair):
     target, foreign = pair
     before = target.resident_kib()
     idle = [p.StreamPeer(target) for _ in range(200)]
@@ -373,9 +372,9 @@ class Trickle:
 
 
 @pytest.mark.parametrize("program", BOTH)
-def test_streams_that_never_end_keep_nobody_out(pair, cluster, hashicorp_serf, program):
-    """There are more of them than places, and each is opened again when it is closed. The newcomers
-    share their address."""
+def test_streams_that_never_end_do_not_block_joins(pair, cluster, hashicorp_serf, program):
+    """There are more streams than slots, and each is reopened when it is closed. The joining members share their source
+    address."""
     target, _ = pair
     message = p.push_pull([p.node_state("slow", next_host())] * 20, join=True)
     ended = threading.Event()
@@ -402,7 +401,7 @@ def test_streams_that_never_end_keep_nobody_out(pair, cluster, hashicorp_serf, p
         thread.join()
 
 
-def test_a_state_teaches_the_good_members_only(pair):
+def test_only_the_valid_members_of_a_push_pull_are_merged(pair):
     target, foreign = pair
     nodes = [p.node_state("good", next_host()), p.node_state("bad", b"\x01\x02"),
              p.node_state("odd", "127.9.9.9", state=17),
@@ -415,7 +414,7 @@ def test_a_state_teaches_the_good_members_only(pair):
     assert set(target.statuses()) == {"target", "friend", "good"}
 
 
-def test_members_of_another_time_are_not_merged(pair):
+def test_members_with_incompatible_versions_are_not_merged(pair):
     target, foreign = pair
     node = p.node_state("old", next_host(), versions=bytes([1, 5, 2, 2, 4, 4]))
     with p.StreamPeer(target) as stream:
@@ -439,7 +438,7 @@ RPC_GARBAGE = {
 
 
 @pytest.mark.parametrize("data", RPC_GARBAGE.values(), ids=RPC_GARBAGE.keys())
-def test_an_rpc_client_that_talks_nonsense_is_disconnected(shared_pair, data):
+def test_an_rpc_client_that_sends_garbage_is_disconnected(shared_pair, data):
     target, foreign = shared_pair
     before, mark = target.resident_kib(), target.log_mark()
     with p.StreamPeer(target, target.rpc_port) as client:

@@ -1,5 +1,4 @@
-"""Bad input to an agent that has a key: from those without it, and from those who hold it and
-still send what no peer would."""
+"""Bad input to an agent with encryption, from senders without the key and from senders that have it."""
 
 import os
 import struct
@@ -24,7 +23,7 @@ def seal(plain, version=1, key=KEY, additional=b""):
 
 
 def padded(plain, last=None):
-    """As version 0 pads; `last` puts another number where the length of the padding stands."""
+    """Pads as encryption version 0 does. `last` overrides the byte that holds the padding length."""
     count = 16 - len(plain) % 16
     return plain + bytes([count]) * (count - 1) + bytes([count if last is None else last])
 
@@ -59,7 +58,8 @@ def encrypted(shared_mixed_cluster, shared_target):
 
 
 def is_well(cluster, target, foreign):
-    """Alive, of the same opinion, and answering a key holder, who tells that all was handled."""
+    """Asserts that the agent is alive with an unchanged member list. Its answer to a ping shows that it has handled all
+    input."""
     foreign.send(seal(p.ping("target", 4242)))
     answered = False
     while not answered:
@@ -146,7 +146,7 @@ def test_a_stream_that_does_not_decrypt_to_a_message_is_closed(encrypted, data):
     assert target.resident_kib() - before < 24 * 1024 * (8 if OURS.is_sanitized else 1)
 
 
-def test_a_plain_stream_is_told_why_in_our_own_key(encrypted):
+def test_a_plaintext_stream_gets_an_encrypted_error(encrypted):
     _, target, _ = encrypted
     with p.StreamPeer(target) as stream:
         stream.send(p.push_pull([]))

@@ -1,5 +1,5 @@
-"""Bad input whose harm would show only later or elsewhere: in a reference agent's table, at the
-next leave, for the next peer that joins."""
+"""Bad input whose damage would show only later or elsewhere: in a Serf agent's member list, at the next leave, or when
+the next peer joins."""
 
 import os
 import threading
@@ -13,7 +13,7 @@ from agents import OURS, SERF, next_host, wait_until
 
 @pytest.fixture
 def pair(mixed_cluster):
-    """Ours, a reference agent that watches it, and a stranger."""
+    """A cserf agent, a Serf agent that observes it, and a socket that is not a member."""
     target = mixed_cluster.agent(OURS, "target", "-disable-compression", profile="local")
     watcher = mixed_cluster.agent(SERF, "watcher", "-disable-compression", profile="local")
     watcher.keep_joining(target)
@@ -24,7 +24,7 @@ def pair(mixed_cluster):
 
 
 def test_a_leave_after_forged_lamport_times_is_still_a_leave(pair):
-    """A clock that wraps or is dragged to its end would make every later intent an old one."""
+    """A Lamport clock that wraps or saturates would make every later intent look old."""
     cluster, target, foreign = pair
     foreign.send(p.join_intent("watcher", p.U64_MAX), p.leave_intent("nobody", p.U64_MAX),
                  p.leave_intent("watcher", p.U64_MAX - 1), p.user_event("x", p.U64_MAX),
@@ -58,10 +58,10 @@ def test_our_own_name_in_a_list_of_those_who_left_is_refuted(pair):
 
 
 @pytest.mark.parametrize("incarnation", [p.U32_MAX, p.U32_MAX - 1, p.U32_MAX - 2])
-def test_accusations_near_the_last_incarnation_leave_numbers_to_refute_and_update_with(
+def test_suspect_messages_near_the_maximum_incarnation_leave_numbers_for_refuting(
         pair, incarnation):
-    """Who is driven to the last incarnation can neither refute the next accusation nor change its
-    tags; who passes it is at 0, where no one listens."""
+    """A member pushed to the maximum incarnation could neither refute nor change its tags. One that wraps to 0 is
+    ignored."""
     cluster, target, foreign = pair
     watcher = cluster.agents[1]
     for _ in range(3):
@@ -82,7 +82,7 @@ def test_accusations_near_the_last_incarnation_leave_numbers_to_refute_and_updat
 
 @pytest.mark.parametrize("size", [127, 128, 200, 255])
 def test_every_part_of_a_large_compound_is_handled(pair, size):
-    """A count of 128 and more was once read as a negative or a short one."""
+    """A part count of 128 or more must not be read as a signed byte."""
     _, target, foreign = pair
     foreign.send(p.compound(*[p.ping("target", number) for number in range(size)]))
     answered = set()
@@ -114,7 +114,7 @@ def test_a_ping_for_another_name_is_not_answered(pair):
         assert p.Reader(stream.read).value() == {"Payload": None, "SeqNo": 78}
 
 
-def test_answers_that_nobody_asked_for_are_ignored(pair):
+def test_unsolicited_responses_are_ignored(pair):
     cluster, target, foreign = pair
     for number in range(200):
         foreign.send(p.message(p.ACK, {"Payload": b"\x01\xc1\xff", "SeqNo": number}),
@@ -124,7 +124,7 @@ def test_answers_that_nobody_asked_for_are_ignored(pair):
 
 
 class Trickle(threading.Thread):
-    """Streams that each deliver a byte now and then, for as long as they are let."""
+    """Streams that each send a byte now and then, until they are closed."""
 
     def __init__(self, target, count, data):
         super().__init__(daemon=True)
@@ -145,7 +145,7 @@ class Trickle(threading.Thread):
             stream.close()
 
 
-def test_streams_that_trickle_keep_no_reference_agent_from_joining(pair):
+def test_slow_streams_do_not_keep_a_serf_agent_from_joining(pair):
     cluster, target, _ = pair
     before = target.resident_kib()
     nodes = [p.node_state(f"never-{number}", next_host()) for number in range(20)]
@@ -163,7 +163,7 @@ def test_streams_that_trickle_keep_no_reference_agent_from_joining(pair):
     cluster.wait_all_alive(5)
 
 
-def test_a_state_cut_off_in_its_middle_teaches_nothing(pair):
+def test_a_truncated_push_pull_is_not_merged(pair):
     cluster, target, _ = pair
     whole = p.push_pull([p.node_state("half", next_host())], p.serf_state(5, {"half": 3}))
     for length in (1, 5, 30, len(whole) // 2, len(whole) - 1):
@@ -174,8 +174,8 @@ def test_a_state_cut_off_in_its_middle_teaches_nothing(pair):
     assert set(target.statuses()) == {"target", "watcher"}
 
 
-def test_sixty_thousand_invented_members_do_not_take_the_memory(pair):
-    """One stream may name many members; what is kept of it has a limit."""
+def test_sixty_thousand_fake_members_do_not_exhaust_memory(pair):
+    """One stream can list many members, but the number that is kept is limited."""
     _, target, foreign = pair
     before = target.resident_kib()
     nodes = [p.Raw(p.pack(p.node_state(f"fake-{number}", b"\x7f\xfe" + number.to_bytes(2, "big"),

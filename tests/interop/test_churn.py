@@ -9,7 +9,7 @@ import pytest
 
 from agents import BOTH, OURS, SERF, next_host, other
 
-PATIENT = "wan"  # nobody fails who gets no CPU for a while
+PATIENT = "wan"  # so that a member that briefly gets no CPU does not fail
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 KEYS = {name: base64.b64encode(bytes([number]) * 32).decode()
         for number, name in enumerate(("red", "blue"))}
@@ -34,7 +34,7 @@ def test_a_left_member_comes_back_at_a_new_address(mixed_cluster, program):
 
 @KINDS
 def test_an_alive_members_name_cannot_be_taken_by_another_address(mixed_cluster, program):
-    """The kinds are mixed so that the holder of the name and its defender are of either one."""
+    """Both implementations take turns as the owner of the name and as the member that defends it."""
     holder = mixed_cluster.grow(program, "holder")
     friend = mixed_cluster.grow(other(program), "friend", join=[holder])
     third = mixed_cluster.grow(SERF, "third", join=[holder])
@@ -48,7 +48,7 @@ def test_an_alive_members_name_cannot_be_taken_by_another_address(mixed_cluster,
 
 @KINDS
 def test_a_killed_member_fails_once_for_each_kind(mixed_cluster, program):
-    """Members of cserf give it up sooner than those of Serf, which then hear of it."""
+    """cserf members declare the failure sooner, and Serf members then learn it from them."""
     first = mixed_cluster.grow(OURS, "first")
     for _ in range(3):
         mixed_cluster.grow(OURS, join=[first])
@@ -81,11 +81,11 @@ def test_a_failed_member_is_forced_to_left_and_pruned_for_both_kinds(mixed_clust
 def test_a_live_member_refutes_its_forced_leave(mixed_cluster, program):
     commander = mixed_cluster.grow(other(program), "commander", profile=PATIENT)
     target = mixed_cluster.grow(program, "target", join=[commander], profile=PATIENT)
-    # The reference says nothing when the target is the only one who could hear it.
+    # Serf sends nothing when the target is the only other member.
     mixed_cluster.grow(program, "watcher", join=[commander], profile=PATIENT)
-    # The join intent must have come first, or the two would bear the same Lamport time.
+    # The join intent must arrive first, or the two would have the same Lamport time.
     commander.wait_log(r"\[DEBUG\] serf: messageJoinType: target$")
-    # A state that overtakes it, from a member of the reference, tells it as if it were a join's.
+    # A push/pull from a Serf member can overtake it, and then presents it as a join.
     mixed_cluster.wait_caught_up()
     commander.cli("force-leave", "target")
     target.wait_log(r"\[DEBUG\] serf: Refuting an older leave intent")
@@ -96,8 +96,8 @@ def test_a_live_member_refutes_its_forced_leave(mixed_cluster, program):
 
 @KINDS
 def test_a_failed_name_is_free_for_a_member_at_another_address(mixed_cluster, program):
-    """A pod that was killed comes back elsewhere. Members of Serf free no name that has not left: one of cserf
-    tells them that it has."""
+    """A killed pod comes back at a new address. Serf members only release a name that has left, so cserf sends a leave
+    for it."""
     ours = mixed_cluster.grow(OURS, "ours")
     ref = mixed_cluster.grow(SERF, "ref", join=[ours])
     old = mixed_cluster.grow(program, "moved", join=[ref])
@@ -139,7 +139,7 @@ def test_a_join_with_the_wrong_key_is_refused_with_a_reason(mixed_cluster, progr
 
 
 @KINDS
-def test_a_start_join_with_the_wrong_key_ends_the_agent_with_1(mixed_cluster, program):
+def test_a_start_join_with_the_wrong_key_exits_with_1(mixed_cluster, program):
     contact = mixed_cluster.agent(other(program), "contact", f"-encrypt={KEYS['red']}")
     joiner = mixed_cluster.prepare(program, "joiner", f"-encrypt={KEYS['blue']}", join=[contact])
     joiner.spawn()
@@ -181,7 +181,7 @@ def test_a_node_that_lost_its_peer_finds_it_again_by_reconnecting(mixed_cluster,
 
 @KINDS
 def test_failed_and_left_members_are_reaped_after_their_time(mixed_cluster, program):
-    """Reaping has a period of 15 s of its own, so one agent with short times reaps both."""
+    """Reaping runs every 15 s, so a single agent with short timeouts covers both cases."""
     config = {"reconnect_timeout": "1s", "tombstone_timeout": "1s", "reconnect_interval": "60s"}
     reaper = mixed_cluster.agent(program, "reaper", config=config)
     leaver = mixed_cluster.grow(other(program), "leaver", join=[reaper])
@@ -195,8 +195,8 @@ def test_failed_and_left_members_are_reaped_after_their_time(mixed_cluster, prog
         assert reaper.log_lines(rf"\[INFO\] serf: EventMemberReap: {name}$")
 
 
-def test_an_agent_whose_contact_never_answers_gives_up_in_its_time(mixed_cluster):
-    """A listener that takes connections and says nothing, for either kind: local profile, 1 s."""
+def test_a_join_to_a_silent_address_times_out(mixed_cluster):
+    """The listener accepts connections and never answers. With the local profile the timeout is 1 s."""
     with socket.create_server((next_host(), 7946)) as silent:
         host = silent.getsockname()[0]
         for program in BOTH:

@@ -1,7 +1,5 @@
-"""Either command line talks to either agent: same words, same tables, same exit status.
-
-Outputs are compared after masking what the specification leaves open: the order of rows and of
-tags, and numbers that describe the process."""
+"""Each program's CLI works with either agent, with the same messages, tables and exit statuses. Outputs are compared
+after masking what the specification leaves open: the order of rows and of tags, and process statistics."""
 
 import itertools
 import json
@@ -39,7 +37,7 @@ def masked_json(text):
 
 @pytest.fixture(scope="module")
 def trio(shared_mixed_cluster):
-    """One agent of each kind and a third that left; both live ones have tags. Tests share them."""
+    """One agent of each implementation, both with tags, and a third that has left. Shared by the tests."""
     ours = shared_mixed_cluster.grow(OURS, "n-ours", "-tag=role=web", "-tag=dc=east")
     ref = shared_mixed_cluster.grow(SERF, "n-ref", "-tag=role=db", join=[ours])
     third = shared_mixed_cluster.grow(SERF, "x-left", join=[ref])
@@ -80,7 +78,7 @@ def test_filters_of_either_agent_choose_the_same_members(trio, arguments, names)
             assert set(agent.members(*arguments, program=command_line)) == names
 
 
-def test_the_layout_of_the_members_table_is_the_references(trio):
+def test_the_members_table_has_the_same_layout_as_serfs(trio):
     ours, ref = trio
     for agent in trio:
         text = agent.cli("members", "-status=alive", "-name=n-ref", program=OURS)
@@ -157,7 +155,7 @@ def test_info_as_text_is_laid_out_alike(trio):
 
 
 @MATRIX
-def test_join_is_told_in_the_same_words(mixed_cluster, agent_kind, command_line):
+def test_join_prints_the_same_messages(mixed_cluster, agent_kind, command_line):
     agent = mixed_cluster.agent(agent_kind, "joiner")
     peers = [mixed_cluster.agent(other(agent_kind), f"peer-{i}") for i in range(2)]
     assert agent.join(*peers, program=command_line) == (
@@ -172,7 +170,7 @@ def test_join_is_told_in_the_same_words(mixed_cluster, agent_kind, command_line)
 
 
 @MATRIX
-def test_a_join_that_reaches_nobody_says_whom_and_why(mixed_cluster, agent_kind, command_line):
+def test_a_failed_join_lists_each_address_and_its_error(mixed_cluster, agent_kind, command_line):
     agent = mixed_cluster.agent(agent_kind)
     one, two = next_host(), next_host()
     done = agent.run("join", one, f"{two}:17946", program=command_line)
@@ -189,7 +187,7 @@ def test_a_join_that_reaches_nobody_says_whom_and_why(mixed_cluster, agent_kind,
 
 
 @MATRIX
-def test_joining_itself_counts_as_in_the_reference(mixed_cluster, agent_kind, command_line):
+def test_joining_itself_counts_as_in_serf(mixed_cluster, agent_kind, command_line):
     agent = mixed_cluster.agent(agent_kind)
     assert agent.join(agent, program=command_line) == (
         "Successfully joined cluster by contacting 1 nodes.\n")
@@ -197,7 +195,7 @@ def test_joining_itself_counts_as_in_the_reference(mixed_cluster, agent_kind, co
 
 
 @MATRIX
-def test_leave_waits_for_the_agent_and_the_agent_ends_with_0(mixed_cluster, agent_kind,
+def test_leave_waits_and_the_agent_exits_with_0(mixed_cluster, agent_kind,
                                                              command_line):
     peer = mixed_cluster.agent(other(agent_kind), "peer")
     agent = mixed_cluster.agent(agent_kind, "leaver", join=[peer])
@@ -302,7 +300,7 @@ def test_an_rpc_token_is_asked_for_and_checked(mixed_cluster, agent_kind, comman
 
 
 @KINDS
-def test_a_command_without_an_agent_says_what_it_dialled(program, hashicorp_serf):
+def test_a_command_without_an_agent_names_the_address_it_tried(program, hashicorp_serf):
     for command in ("members", "info", "leave", "monitor"):
         done = run(program, command, "-rpc-addr=127.0.0.1:1")
         assert (done.returncode, done.stdout) == (
@@ -348,12 +346,12 @@ def test_flag_errors_are_the_same_line_and_status(hashicorp_serf):
     (("members", "-h"), 0), (("agent", "--help"), 0), (("join", "-help"), 0),
     (("version",), 0), (("-v",), 0), (("--version",), 0), (("keygen",), 0)],
     ids=lambda value: "_".join(value) or "none" if isinstance(value, tuple) else None)
-def test_exit_statuses_of_help_are_the_references(hashicorp_serf, arguments, status):
+def test_help_has_the_same_exit_statuses_as_in_serf(hashicorp_serf, arguments, status):
     for program in BOTH:
         assert run(program, *arguments).returncode == status, program
 
 
-def test_version_and_keygen_have_the_references_form(hashicorp_serf):
+def test_version_and_keygen_have_the_same_format_as_in_serf(hashicorp_serf):
     for program in BOTH:
         lines = run(program, "version").stdout.splitlines()
         assert lines[1] == "Agent Protocol: 5 (Understands back to: 2)"
@@ -364,7 +362,7 @@ def test_version_and_keygen_have_the_references_form(hashicorp_serf):
 
 
 @KINDS
-def test_a_key_of_either_keygen_is_taken_by_the_other(mixed_cluster, program):
+def test_a_key_from_either_keygen_is_accepted_by_the_other(mixed_cluster, program):
     key = run(program, "keygen").stdout.strip()
     first = mixed_cluster.agent(other(program), None, f"-encrypt={key}")
     mixed_cluster.agent(program, None, f"-encrypt={key}", join=[first])
@@ -382,6 +380,6 @@ def test_the_help_of_every_command_begins_with_its_usage(hashicorp_serf):
             continue
         ours, ref = (run(program, command, "-h") for program in BOTH)
         assert ours.stderr.splitlines()[0] == ref.stderr.splitlines()[0]
-    own = re.compile(r"(?m)^    (health|history|render|rotate-key|status|wait|watch) +\S.*\n")  # what only this program has
+    own = re.compile(r"(?m)^    (health|history|render|rotate-key|status|wait|watch) +\S.*\n")  # commands that only cserf has
     assert own.findall(listed) == ["health", "history", "render", "rotate-key", "status", "wait", "watch"]
     assert run(SERF, "help").stderr == own.sub("", listed)

@@ -1,7 +1,7 @@
-"""Every command and every option, ours beside the reference's (command_table.py has the rows).
+"""Compares every command and option with HashiCorp Serf (command_table.py has the rows).
 
-Each row is run by our command line at our agent and by the reference's at its own, in one cluster,
-and crosswise: each command line at the other's agent must give what one of the two gave."""
+Each row runs with each program's CLI against its own agent, in one cluster. It also runs crosswise, where the result
+must match one of those two."""
 
 import itertools
 import re
@@ -34,7 +34,7 @@ def documented():
 
 
 def judge(row, results):
-    """None, or what is wrong with the outcomes of a row."""
+    """Returns what is wrong with the outcomes of a row, or None."""
     outcomes = {pair: masked(command, outcome) for pair, (command, outcome) in results.items()}
     ours, theirs = outcomes[OURS, OURS], outcomes[SERF, SERF]
     if row.differs is None:
@@ -63,7 +63,7 @@ def try_row(stage, row, attempt):
 
 
 def begins_alike(ours, theirs):
-    """Each of our lines is one of the reference's, some with a remedy behind it."""
+    """Whether each line from cserf is a line from Serf, optionally followed by a hint."""
     ours, theirs = ours.splitlines(), theirs.splitlines()
     return len(ours) == len(theirs) and all(map(str.startswith, ours, theirs))
 
@@ -79,8 +79,8 @@ def note_useful_masks(row, results):
 @pytest.mark.parametrize("row", [
     pytest.param(row, id=f"{row.id} [{row.state.split()[0]}]", marks=pytest.mark.slow if row.again else ())
     for row in table.ROWS_OF_THE_TABLE])
-def test_a_command_line_answers_as_the_reference_or_as_documented(hashicorp_serf, stage, row):
-    # A single query misses a member now and then, and a log tells when others happened to act.
+def test_a_command_answers_as_in_serf_or_as_documented(hashicorp_serf, stage, row):
+    # Retried, because a single query occasionally misses a member, and logs depend on timing.
     deadline = time.monotonic() + (AGREE_SECONDS if row.slow or row.argv[:1] == ["keys"] else 0)
     for attempt in itertools.count():
         results, wrong = try_row(stage, row, attempt)
@@ -105,13 +105,13 @@ def test_every_documented_mask_is_needed():
 
 
 @pytest.mark.parametrize("command", [name for name in table.COMMANDS if name != "version"])
-def test_every_flag_that_the_references_help_names_is_in_the_table(hashicorp_serf, command):
+def test_every_flag_in_serfs_help_is_in_the_table(hashicorp_serf, command):
     named = set(FLAG.findall(run(SERF, command, "-help").stderr))
     tried = {word.lstrip("-").split("=")[0] for row in table.ROWS_OF_THE_TABLE
              if row.argv[:1] == [command] for word in row.argv[1:] if word.startswith("-")}
     assert named <= tried, named - tried
 
 
-def test_every_command_that_the_reference_lists_is_in_the_table(hashicorp_serf):
+def test_every_command_that_serf_lists_is_in_the_table(hashicorp_serf):
     listed = set(re.findall(r"(?m)^    (\S+) {2,}\S", run(SERF, "help").stderr))
     assert listed == set(table.COMMANDS)

@@ -1,4 +1,4 @@
-"""A living member that is made to leave says that it stays, and everybody hears it."""
+"""A live member that is forced to leave refutes it, and the refutation reaches every member."""
 
 import pytest
 

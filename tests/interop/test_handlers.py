@@ -1,5 +1,5 @@
-"""Event handlers: the same script under both programs, in one cluster, finds the same environment
-and the same input; and whatever a script does, the agent that runs it stays well."""
+"""Event handlers. The same script sees the same environment and input under cserf and under Serf, and no script can
+harm the agent that runs it."""
 
 import json
 import os
@@ -15,8 +15,8 @@ import pytest
 from agents import BOTH, OURS, SERF, environment, run, wait_until
 from rpc import RpcClient
 
-# What a run found: the variables that begin with SERF_, sorted, and its input, in a folder of its
-# own, which gets its name when it is complete.
+# Records the SERF_* variables, sorted, and the input of each run in a new directory, which is renamed once it is
+# complete.
 RECORD = """#!/bin/sh
 new=$(mktemp -d "$1/new.XXXXXX")
 env -0 | grep -z '^SERF_' | sort -z > "$new/environment"
@@ -74,12 +74,12 @@ def recorders(mixed_cluster):
 
 
 def wait_for_events(recorders, event, member):
-    """Each change in a flush of its own, so that both programs make the same events of them."""
+    """Waits for each change separately, so that both programs coalesce the same way."""
     wait_until(lambda: all(event in {line[0] for line in recorder.lines_about(member)}
                            for recorder in recorders), 70, f"{event} of {member} is told")
 
 
-def test_membership_is_told_as_by_the_reference(mixed_cluster, recorders):
+def test_member_events_reach_handlers_as_in_serf(mixed_cluster, recorders):
     hashicorp_serf, ours = recorders
     subject = mixed_cluster.grow(SERF, "subject", "-tag", "role=db", "-tag", "a\tb=c\nd",
                                  join=[hashicorp_serf.agent])
@@ -103,7 +103,7 @@ def test_membership_is_told_as_by_the_reference(mixed_cluster, recorders):
 
 
 def tell(sender, watchers, name, payload=""):
-    """Sends a user event, and waits until it has come: gossip carries several in any order."""
+    """Sends a user event and waits for it, because gossip does not preserve order."""
     marks = [(watcher, watcher.log_mark()) for watcher in watchers]
     sender.cli("event", "-coalesce=false", name, payload)
     for watcher, mark in marks:
@@ -113,7 +113,7 @@ def tell(sender, watchers, name, payload=""):
 PAYLOADS = ["", "plain", "line\n", "two\nlines", "tab\there", "\n", "é\x01"]
 
 
-def test_user_events_and_queries_are_told_as_by_the_reference(recorders):
+def test_user_events_and_queries_reach_handlers_as_in_serf(recorders):
     hashicorp_serf, ours = recorders
     for event, command in (("user", ["event", "-coalesce=false"]),
                            ("query", ["query", "-until-acks", "-timeout=20s"])):
@@ -151,14 +151,14 @@ ABOUT_SCRIPTS = re.compile(r"\[(?:ERR|WARN|DEBUG)\] (?:agent: (?:Script|Event|Er
 
 def script_lines(agent):
     found = [match[0] for match in map(ABOUT_SCRIPTS.search, agent.log().splitlines()) if match]
-    # A script that ends early may break the pipe of its input before the reference has written it.
+    # A script that exits early can close its input before Serf has written it.
     race = agent.program.is_hashicorp_serf and "Error writing payload"
     # On a busy machine any script may take more than a second.
     return [line for line in found if "'member-" not in line and not (race and race in line)
             and ("slow, execution exceeding 1s" not in line or "sleep 1.5" in line)]
 
 
-def test_the_log_speaks_of_scripts_as_the_references(mixed_cluster):
+def test_handlers_are_logged_as_in_serf(mixed_cluster):
     """Scripts whose output has one line at most, so that both print the same lines."""
     flags = [f"-event-handler=user:{name}={script}" for name, script in SCRIPTS.items()
              if name not in ("says", "background")]
@@ -198,7 +198,7 @@ def test_a_handler_runs_once_for_each_filter_and_in_the_order_of_the_list(mixed_
         wait_until(lines, 20, f"{agent} runs them in order")
 
 
-def test_a_query_is_answered_by_the_first_handler_that_says_something(mixed_cluster):
+def test_a_query_is_answered_by_the_first_handler_with_output(mixed_cluster):
     flags = ["-event-handler=query:load=exit 1", "-event-handler=query:load=true",
              "-event-handler=query:load=printf 'a\\nb'", "-event-handler=query:load=echo second",
              "-event-handler=query:big=seq 1 1000", "-event-handler=query:bad=echo no; exit 2"]
@@ -230,7 +230,7 @@ def test_queries_and_events_of_ours_reach_the_handlers_of_both(mixed_cluster):
         agent.wait_log(r"\[DEBUG\] agent: Event 'user' script output: version 7$", 20)
 
 
-def test_info_shows_the_handlers_as_the_reference_does(cluster, hashicorp_serf):
+def test_info_shows_the_handlers_as_serf_does(cluster, hashicorp_serf):
     flags = [f"-event-handler={text}" for text in
              ("all", "user:a,member-join=one two", "user:a=later", "query,query:q==x=y")]
     shown = [cluster.agent(program, program.kind, *flags).info()["event_handlers"]
@@ -246,7 +246,7 @@ def sender(mixed_cluster):
     return mixed_cluster.grow(SERF, "sender")
 
 
-def test_a_flood_of_output_is_cut_and_told(mixed_cluster, sender):
+def test_excessive_output_is_truncated_and_logged(mixed_cluster, sender):
     ours = mixed_cluster.grow(OURS, "ours", join=[sender])
     flooding = mixed_cluster.grow(
         OURS, "flooding", "-event-handler=user:flood=head -c 8000000 /dev/zero | tr '\\0' x; echo END",
@@ -258,7 +258,7 @@ def test_a_flood_of_output_is_cut_and_told(mixed_cluster, sender):
     assert mixed_cluster.failures_logged() == [] and ours.running
 
 
-def test_a_script_that_hangs_holds_up_nothing_but_later_scripts(mixed_cluster, sender):
+def test_a_hung_script_delays_only_later_scripts(mixed_cluster, sender):
     ours = mixed_cluster.grow(OURS, "ours", "-event-handler=user:hang=sleep 6; echo over",
                               "-event-handler=user=echo got $SERF_USER_EVENT", join=[sender])
     sender.cli("event", "-coalesce=false", "hang")
@@ -271,7 +271,7 @@ def test_a_script_that_hangs_holds_up_nothing_but_later_scripts(mixed_cluster, s
     assert order == ["over", "got hang", "got later"]
 
 
-def test_handlers_run_side_by_side_when_asked(mixed_cluster, sender):
+def test_handlers_run_concurrently_when_configured(mixed_cluster, sender):
     ours = mixed_cluster.grow(OURS, "ours", "-handler-concurrency=2",
                               "-event-handler=user:first=sleep 600",
                               "-event-handler=user=echo got $SERF_USER_EVENT", join=[sender])
@@ -282,7 +282,7 @@ def test_handlers_run_side_by_side_when_asked(mixed_cluster, sender):
 
 
 def runs(process, command):
-    """Whether this process has not ended, nor its number been given to another program."""
+    """Whether the process is still running, and its PID has not been reused."""
     try:
         name, state = re.search(r"\((.*)\) (.)", Path(f"/proc/{process}/stat").read_text()).groups()
     except OSError:
@@ -290,7 +290,7 @@ def runs(process, command):
     return name == command and state != "Z"
 
 
-def test_a_time_limit_stops_a_script_with_all_that_it_started(mixed_cluster, sender):
+def test_a_timeout_kills_the_script_and_its_children(mixed_cluster, sender):
     started = mixed_cluster.directory / "started"
     ours = mixed_cluster.grow(
         OURS, "ours", "-handler-timeout=5s",
@@ -305,8 +305,8 @@ def test_a_time_limit_stops_a_script_with_all_that_it_started(mixed_cluster, sen
     wait_until(lambda: not runs(child, "sleep"), 10, "what the script started has ended too")
 
 
-# Process numbers are given out in turn, and the last one can be set: the stranger gets the first
-# free number from the script's on.
+# PIDs are allocated in sequence, and the last one can be set. That gives an unrelated process the first free PID from
+# the script's on.
 TAKE_THE_NUMBER = """
 "$0" "$@" &
 agent=$!
@@ -321,7 +321,7 @@ wait $agent
 """
 
 
-def test_a_time_limit_never_stops_a_stranger_that_got_the_scripts_number(cluster):
+def test_a_timeout_never_kills_an_unrelated_process_that_reused_the_pid(cluster):
     prefix = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"]
     probe = "cat /proc/sys/kernel/ns_last_pid > /proc/sys/kernel/ns_last_pid"
     if subprocess.run([*prefix, "sh", "-c", probe], capture_output=True, check=False).returncode:
@@ -359,8 +359,8 @@ def test_a_change_of_members_waits_for_a_script_that_hangs(mixed_cluster, sender
     assert ours.running
 
 
-def test_a_full_queue_loses_user_events_but_no_member(mixed_cluster, sender):
-    """A script hangs while more comes than its queue takes; the agent and its cluster stay well."""
+def test_a_full_queue_drops_user_events_but_no_member_events(mixed_cluster, sender):
+    """A script hangs while its queue overflows. The agent and the cluster are unaffected."""
     go, seen = (mixed_cluster.directory / name for name in ("go", "seen"))
     script = (f"case $SERF_EVENT$SERF_USER_EVENT in userblock) while ! [ -e {go} ]; do sleep 0.1; "
               f"done;; user*) ;; *) while read name rest; do echo $SERF_EVENT $name >> {seen}; done;; "
@@ -460,7 +460,7 @@ def test_invalid_specifications_are_refused_alike(hashicorp_serf):
 
 
 def test_without_a_shell_the_start_fails_with_that_reason():
-    """/bin/sh is covered by something that can't be run, in a mount namespace."""
+    """In a mount namespace, /bin/sh is hidden by a file that cannot be executed."""
     cover = "mount --bind /dev/null /bin/sh && exec \"$0\" \"$@\""
     prefix = ["unshare", "--mount", "bash", "-c", cover]
     if subprocess.run([*prefix, "/bin/true"], capture_output=True, check=False).returncode != 0:
@@ -492,7 +492,7 @@ def test_a_handler_has_default_signals_and_no_descriptors_of_the_agent(cluster):
     wait_until(found.exists, 20, "the handler has run")
     text = found.read_text("utf-8")
     assert json.loads(text.splitlines()[0])[:3] == [0, 1, 2]
-    assert len(json.loads(text.splitlines()[0])) == 4  # and the folder that is listed
+    assert len(json.loads(text.splitlines()[0])) == 4  # plus the directory being listed
     internal = 3 << 31  # signals 32 and 33 are the C library's own
     ignored = int(re.search(r"SigIgn:\s*(\w+)", text)[1], 16) & ~internal
     blocked = int(re.search(r"SigBlk:\s*(\w+)", text)[1], 16)

@@ -1,5 +1,5 @@
-"""Keys over a mixed cluster: installed, used, removed and listed from either kind of agent, written
-to the files of both, and turned while events flow."""
+"""Key management in a mixed cluster: install, use, remove and list from either agent, persistence by both, and rotation
+under load."""
 
 import base64
 import itertools
@@ -38,7 +38,7 @@ def listed(agent, program=None):
 
 
 @KINDS
-def test_a_key_is_turned_from_either_kind_and_written_by_both(mixed_cluster, program):
+def test_a_key_is_rotated_from_either_agent_and_saved_by_both(mixed_cluster, program):
     agents = grow_with_files(mixed_cluster, program, other(program), program)
     for agent, command_line in itertools.product(agents[:2], BOTH):
         assert listed(agent, command_line) == {OLD: "[3/3]"}
@@ -78,7 +78,7 @@ def messages(text):
     return sorted(line for line in text.splitlines() if line.startswith("failed:"))
 
 
-def test_refusals_are_told_alike(mixed_cluster):
+def test_key_errors_are_the_same_in_both(mixed_cluster):
     agents = grow_with_files(mixed_cluster, OURS, SERF)
     short = base64.b64encode(b"short").decode()
     for arguments in ((f"-install={short}",), (f"-use={NEW}",), (f"-remove={OLD}",),
@@ -93,7 +93,7 @@ def test_refusals_are_told_alike(mixed_cluster):
     assert outcomes[0][0] == 0  # removing what is not there
 
 
-def test_a_file_that_cannot_be_written_is_told_to_the_one_who_asked(mixed_cluster):
+def test_an_unwritable_keyring_is_reported_to_the_client(mixed_cluster):
     directory = mixed_cluster.directory / "gone"
     directory.mkdir()
     path = directory / "keys"
@@ -113,7 +113,7 @@ def test_a_file_that_cannot_be_written_is_told_to_the_one_who_asked(mixed_cluste
 
 @KINDS
 def test_a_rotation_while_events_flow_loses_none(mixed_cluster, program):
-    """Nor does anybody fail; with this profile, not even who gets no CPU for a while."""
+    """No member fails either. The profile tolerates one that briefly gets no CPU."""
     agents = grow_with_files(mixed_cluster, OURS, SERF, OURS, SERF, profile="wan")
     askers = [agent for agent in agents if agent.program is program]
     load = Load(agents)

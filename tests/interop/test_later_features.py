@@ -1,5 +1,5 @@
-"""What reference agents say to each other passes through a mixed cluster unharmed: user events,
-queries, key requests, coordinates. Ours carries it on, complains about none, and stays well."""
+"""Traffic between Serf agents passes through cserf agents intact: user events, queries, key requests and coordinates.
+cserf rebroadcasts it without errors."""
 
 import json
 
@@ -11,8 +11,8 @@ from namespace import cut_datagrams, require_nft
 
 @pytest.fixture
 def five(mixed_cluster):
-    """Three reference agents that answer a query, and two of ours between them. With this profile
-    nobody fails who gets no CPU for a while."""
+    """Three Serf agents that answer a query, with two cserf agents between them. The profile keeps a member that
+    briefly gets no CPU from failing."""
     answer = "-event-handler=query:load=printf 42"
     refs, ours = [], []
     for number in range(1, 4):
@@ -27,7 +27,7 @@ def five(mixed_cluster):
     assert mixed_cluster.complaints(ours) == []
 
 
-def test_user_events_reach_every_reference_agent(five):
+def test_user_events_reach_every_serf_agent(five):
     refs, _ = five
     names = [f"deploy-{number}" for number in range(20)]
     for number, name in enumerate(names):
@@ -37,7 +37,7 @@ def test_user_events_reach_every_reference_agent(five):
             ref.wait_log(rf"\[INFO\] agent: Received event: user-event: {name}$")
 
 
-def test_queries_are_acknowledged_and_answered_by_every_reference_agent(five):
+def test_queries_are_acknowledged_and_answered_by_every_serf_agent(five):
     refs, _ = five
     names = {ref.name for ref in refs}
 
@@ -81,7 +81,7 @@ def test_a_query_passes_through_ours_between_agents_that_cannot_reach_each_other
 
 
 def test_intents_pass_through_ours_between_agents_that_cannot_reach_each_other(mixed_cluster):
-    """A leave told only to ours is a leave, not a failure, for those behind it."""
+    """A leave that only reaches cserf directly is still a leave, not a failure, for the members behind it."""
     require_nft()
     bridge = mixed_cluster.grow(OURS, "bridge")
     ends = [mixed_cluster.grow(SERF, name, join=[bridge]) for name in ("one", "two")]

@@ -27,7 +27,7 @@ def test_a_member_inside_a_program_is_one_of_the_cluster(mixed_cluster, tmp_path
         agent.wait_log(r"Received event: user-event: hello$")
         agent.cli("event", "deploy", "v1")
         member.wait_line("user deploy: v1")
-        # A goodbye that is no failure.
+        # A graceful leave is not reported as a failure.
         member.say("leave")
         assert member.wait_exit() == 0
         assert member.lines()[-1] == "left: well"
@@ -57,14 +57,14 @@ def test_an_rpc_client_inside_a_program_calls_an_agent(mixed_cluster, program):
 
 
 @KINDS
-def test_an_rpc_client_says_what_the_agent_says(mixed_cluster, program):
+def test_an_rpc_client_reports_the_agents_errors(mixed_cluster, program):
     agent = mixed_cluster.agent(program, "agent", config={"rpc_auth": "secret"})
     with pytest.raises(AssertionError, match="Error: Authentication required"):
         run_rpc(RPC, agent)
 
 
 def test_an_rpc_client_inside_a_program_speaks_over_a_unix_socket(cluster, tmp_path_factory):
-    address = f"unix:{tmp_path_factory.mktemp('s') / 'rpc'}"  # the kernel takes 107 bytes
+    address = f"unix:{tmp_path_factory.mktemp('s') / 'rpc'}"  # a socket path is limited to 107 bytes
     agent = cluster.prepare(OURS, "agent", f"-rpc-addr={address}").spawn()
     agent.wait_log("Log data will now stream in")
     lines = run_rpc(RPC, SimpleNamespace(rpc_address=address))

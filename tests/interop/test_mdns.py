@@ -7,7 +7,7 @@ import pytest
 from agents import OURS, SERF, next_port, run, wait_until
 from link import HAS_IPV6, Link
 
-# A question that is lost is asked again after a minute.
+# A lost mDNS query is repeated only after a minute.
 FOUND_SECONDS = 140
 JOINED = r"\[INFO\] agent\.mdns: Joined \d+ hosts"
 
@@ -54,7 +54,7 @@ def test_clusters_of_other_names_do_not_meet(cluster, link):
 
 
 def port_is_bound(agent, table):
-    """Whether somebody on the agent's host has the port of multicast DNS in this family."""
+    """Whether a process on the agent's machine has bound the mDNS port in this address family."""
     text = subprocess.run([*agent.launcher, "cat", f"/proc/net/{table}"], text=True,
                           capture_output=True, check=True).stdout
     return any(line.split()[1].endswith(":14E9") for line in text.splitlines()[1:])
@@ -84,8 +84,8 @@ def test_two_agents_of_one_host_find_each_other(cluster, link):
     cluster.wait_all_alive(FOUND_SECONDS)
 
 
-def test_who_is_alone_on_its_link_is_ready(cluster, link):
-    """The answer that comes back is its own, and the only one."""
+def test_an_agent_alone_on_its_network_is_ready(cluster, link):
+    """The only response that it receives is its own."""
     agent = start(cluster, link, OURS, "-discover=blue", "-http-addr=127.0.0.1")
     health = [*agent.launcher, OURS.path, "health"]
     wait_until(lambda: subprocess.run(health, capture_output=True, text=True,
@@ -93,7 +93,7 @@ def test_who_is_alone_on_its_link_is_ready(cluster, link):
                FOUND_SECONDS, "it knows that it is the first")
 
 
-def test_a_host_without_multicast_is_told_so_and_not_ready(cluster):
+def test_an_agent_without_multicast_logs_it_and_is_not_ready(cluster):
     port = next_port()
     agent = cluster.agent(OURS, None, "-discover=blue", f"-http-addr=127.0.0.1:{port}",
                           profile="local")

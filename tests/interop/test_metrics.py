@@ -1,5 +1,4 @@
-"""What statsd and statsite are told: the names and types of the reference, from the same things
-happening."""
+"""The metrics sent to statsd and statsite have the same names and types as Serf's, for the same activity."""
 
 import re
 
@@ -8,11 +7,11 @@ import pytest
 from agents import AGREE_SECONDS, BOTH, OURS, REPOSITORY, wait_until
 from metrics_listener import Listener
 
-# Of a garbage-collected runtime, which there is none of here.
+# These describe Go's garbage collector, and have no equivalent in cserf.
 RUNTIME_ONLY = {"runtime.malloc_count", "runtime.free_count", "runtime.heap_objects",
                 "runtime.total_gc_pause_ns", "runtime.total_gc_runs", "runtime.gc_pause_ns"}
 
-# What the scenario below makes every agent tell. The queues are checked every 30 s.
+# The metrics that the scenario below makes every agent report. Queues are sampled every 30 s.
 HAPPENED = {
     "agent.invoke.echo_hi;_true", "agent.ipc.accept", "agent.ipc.command", "memberlist.gossip",
     "memberlist.msg.alive", "memberlist.msg.dead", "memberlist.probeNode",
@@ -25,8 +24,7 @@ HAPPENED = {
     "serf.queue.Event", "serf.queue.Intent", "serf.queue.Query", "serf.snapshot.appendLine",
 }
 
-# A busy machine makes members suspect, probes degraded and answers late: what the agent tells of
-# that is not seen in each run, but it is in its table.
+# These appear only on a busy machine, so a run may not report them. They are still in the table.
 TABLE = set(re.findall(r'"((?:agent|memberlist|serf|runtime)\.[A-Za-z_.-]+)"',
                        (REPOSITORY / "src/agent/metrics/metrics.c").read_text("utf-8")))
 
@@ -69,7 +67,7 @@ class Observed:
 
 
 def act_in_parallel(both):
-    """What is waited for goes on beside the other agent's."""
+    """Runs the scenario for both agents concurrently."""
     for observed in both:
         observed.wait_status(observed.leaver.name, "alive")
         observed.wait_status(observed.victim.name, "alive")
@@ -90,7 +88,7 @@ def act_in_parallel(both):
         observed.wait_status(observed.victim.name, "alive")
 
 
-def test_every_metric_of_the_reference_has_its_counterpart(mixed_cluster, listeners):
+def test_every_metric_of_serf_has_a_counterpart(mixed_cluster, listeners):
     both = [Observed(mixed_cluster, program, listeners) for program in BOTH]
     act_in_parallel(both)
 
@@ -109,7 +107,7 @@ def test_every_metric_of_the_reference_has_its_counterpart(mixed_cluster, listen
     assert 0 < ours.statsd.largest <= 1400
 
 
-def test_the_sizes_of_member_lists_are_told(cluster, listeners):
+def test_the_sizes_of_member_lists_are_reported(cluster, listeners):
     """As by Serf 0.10.2 and later."""
     statsd = listeners(False)
     first = cluster.agent(OURS, config={"statsd_addr": statsd.text})
@@ -120,7 +118,7 @@ def test_the_sizes_of_member_lists_are_told(cluster, listeners):
     assert statsd.seen["memberlist.size.remote"] == {"ms"}
 
 
-def test_a_sink_that_comes_late_hears_the_sum(cluster, listeners):
+def test_a_sink_that_starts_late_receives_the_sum(cluster, listeners):
     statsite = listeners(True)
     statsite.close()
     agent = cluster.agent(OURS, config={"statsite_addr": statsite.text}, profile="local")
@@ -134,7 +132,7 @@ def test_a_sink_that_comes_late_hears_the_sum(cluster, listeners):
 
 
 @pytest.mark.parametrize("stream", [False, True], ids=["statsd", "statsite"])
-def test_a_sink_that_was_away_hears_of_what_happened_meanwhile(cluster, listeners, stream):
+def test_a_sink_receives_what_it_missed_during_an_outage(cluster, listeners, stream):
     name = "statsite" if stream else "statsd"
     first = listeners(stream)
     agent = cluster.agent(OURS, config={f"{name}_addr": first.text}, profile="local")

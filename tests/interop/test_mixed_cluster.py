@@ -1,4 +1,4 @@
-"""Clusters of both kinds: each sees the other join, die, leave and come back."""
+"""Mixed clusters: cserf and Serf agents see each other join, fail, leave and come back."""
 
 import signal
 
@@ -53,7 +53,7 @@ def test_a_newcomer_to_a_large_cluster_asks_the_joined_member_for_its_list_again
 
 
 @KINDS
-def test_a_start_join_in_either_direction_is_told_on_the_banner(mixed_cluster, program):
+def test_a_start_join_in_either_direction_shows_in_the_banner(mixed_cluster, program):
     contact = mixed_cluster.agent(other(program))
     joiner = mixed_cluster.agent(program, join=[contact])
     mixed_cluster.wait_all_alive()
@@ -74,7 +74,7 @@ def test_a_retry_join_waits_for_its_peer_in_either_direction(mixed_cluster, prog
 
 @KINDS
 def test_each_kind_reads_the_coordinates_of_the_other(mixed_cluster, program):
-    """Those of cserf have 32 bits, and those of Serf 64. An error is at most 1.5, and a height at least 10 us."""
+    """cserf stores 32-bit floats and Serf 64-bit ones. The error is at most 1.5, and the height at least 10 us."""
     peer = mixed_cluster.agent(other(program))
     with RpcClient(mixed_cluster.agent(program, join=[peer])) as client:
         wait_until(lambda: client.call("get-coordinate", {"Node": peer.name})["Ok"], 30, "it has a coordinate")

@@ -1,5 +1,5 @@
-"""Events in a cluster of both kinds of agents, at a rate that both can take: cserf passes them on in
-its own way, and Serf gets them by gossip."""
+"""Events in a mixed cluster, at a rate that Serf can sustain. cserf members forward them over the ring overlay, and
+Serf members receive them by gossip."""
 
 import re
 
@@ -28,7 +28,7 @@ def test_events_of_each_kind_reach_all_of_both_kinds_once(mixed_cluster):
         assert len(set(received(agent))) == len(received(agent)) == 2 * EVENTS
 
 
-def test_the_bit_of_the_circle_is_in_no_answer_of_ours(mixed_cluster):
+def test_the_overlay_capability_bit_is_not_shown_to_clients(mixed_cluster):
     ours = mixed_cluster.grow(OURS, "ours")
     hashicorp_serf = mixed_cluster.grow(SERF, "ref", join=[ours])
     with RpcClient(ours) as client:
@@ -48,7 +48,7 @@ def test_serf_event_waits_until_the_event_has_been_sent_and_fails_when_it_is_not
     other.wait_log("user-event: flow-first")
 
 
-def test_an_agent_of_serf_ignores_that_a_client_of_cserf_would_wait(mixed_cluster):
+def test_a_serf_agent_ignores_the_wait_flag_of_a_cserf_client(mixed_cluster):
     hashicorp_serf = mixed_cluster.grow(SERF, "ref")
     hashicorp_serf.cli("event", "-wait=1h", "flow-first", program=OURS)
     hashicorp_serf.wait_log("user-event: flow-first")

@@ -1,5 +1,5 @@
-"""A label, or encryption, comes into a cluster of ours while it runs: in three rollouts, each of which
-restarts all members one after the other, and nobody is ever missed. What it keeps out afterwards."""
+"""Enables a label or encryption in a running cserf cluster, with three rolling restarts and no loss of messages. Then
+checks what it keeps out."""
 
 import json
 
@@ -9,7 +9,7 @@ from agents import AGREE_SECONDS, OURS, SERF, wait_until
 
 KEY = "MDEyMzQ1Njc4OWFiY2RlZg=="
 SIZE = 3
-# What is added to each member's settings in each rollout; before them there is nothing.
+# The settings that each rollout adds.
 LABEL = [{"label": "blue", "label_mode": "accept"}, {"label": "blue", "label_mode": "send"},
          {"label": "blue"}]
 OPEN = {"encrypt_key": KEY, "encrypt_verify_incoming": False}
@@ -27,8 +27,8 @@ def start(cluster, number, settings, peers):
 
 
 def hear_each_other(members):
-    """An event and a query from each of them reach all the others. One that gossip missed, which
-    happens now and then, is asked again."""
+    """Asserts that an event and a query from each agent reach all others. Queries are retried, because gossip
+    occasionally misses a member."""
     names = {member.name for member in members}
     for member in members:
         member.cli("event", "-coalesce=false", f"from-{member.name}")
@@ -54,14 +54,14 @@ def roll(cluster, members, settings):
 @pytest.mark.parametrize("rollouts, counter", [
     (LABEL, "unlabelled_accepted"), (ENCRYPTION, "plaintext_accepted"), (BOTH_AT_ONCE, None)],
     ids=["label", "encryption", "both"])
-def test_protection_comes_into_a_running_cluster_in_three_rollouts(cluster, rollouts, counter):
+def test_protection_is_enabled_in_a_running_cluster_in_three_rollouts(cluster, rollouts, counter):
     members = []
     for number in range(SIZE):
         members.append(start(cluster, number, {}, members))
     for settings in rollouts[:-1]:
         roll(cluster, members, settings)
         assert all(member.log_lines(WARNING) for member in members)
-    if counter:  # the first one was there while others still sent what anybody can
+    if counter:  # the first one ran while others still sent unprotected gossip
         assert int(members[0].info()["serf"][counter]) > 0
     roll(cluster, members, rollouts[-1])
     assert not any(member.log_lines(WARNING) for member in members)
@@ -72,7 +72,7 @@ def test_protection_comes_into_a_running_cluster_in_three_rollouts(cluster, roll
     assert refused == []
 
 
-def test_a_label_that_is_only_accepted_shuts_no_reference_agent_out(mixed_cluster):
+def test_a_label_that_is_only_accepted_does_not_lock_out_serf_agents(mixed_cluster):
     ref = mixed_cluster.grow(SERF, "ref")
     ours = mixed_cluster.grow(OURS, "ours", "-label=blue", "-label-mode=accept", join=[ref])
     mixed_cluster.grow(SERF, "later", join=[ours])
@@ -80,7 +80,7 @@ def test_a_label_that_is_only_accepted_shuts_no_reference_agent_out(mixed_cluste
 
 
 @pytest.mark.parametrize("encrypted", [False, True], ids=["plain", "encrypted"])
-def test_with_a_label_no_reference_agent_can_join(mixed_cluster, encrypted):
+def test_serf_agents_cannot_join_a_cluster_with_a_label(mixed_cluster, encrypted):
     flags = [f"-encrypt={KEY}"] if encrypted else []
     ours = mixed_cluster.agent(OURS, "ours", "-label=blue", *flags)
     twin = mixed_cluster.agent(OURS, "twin", "-label=blue", *flags, join=[ours])

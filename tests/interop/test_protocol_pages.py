@@ -1,4 +1,5 @@
-"""docs/protocol: its rules read and write what Serf sends, and a member that was written from it is one."""
+"""Checks docs/protocol: its rules decode and encode what Serf sends, and a member implemented from it can join a
+cluster."""
 
 import math
 import re
@@ -30,7 +31,7 @@ def captures(title):
 
 
 def written_again(data):
-    """A datagram of the membership layer, decoded and encoded by the rules for what is sent."""
+    """Decodes a datagram of the membership layer and encodes it again by the documented rules."""
     if data[0] == p.CRC:
         assert struct.unpack(">I", data[1:5])[0] == zlib.crc32(data[5:])
         return data[:5] + written_again(data[5:])
@@ -42,14 +43,14 @@ def written_again(data):
 
 
 def message_again(data):
-    """One type byte and one value; what follows it stays."""
+    """Re-encodes one type byte and one value, leaving the rest unchanged."""
     again = data[:1] + p.pack(p.Reader.over(data[1:]).value())
     return again + data[len(again):]
 
 
 @pytest.mark.parametrize("title", ["memberlist: bodies", "memberlist: datagrams"])
 def test_messages_of_the_membership_layer_are_encoded_as_the_page_says(title):
-    """But for integers that only newer releases write in that form, and what has no type byte."""
+    """Except for integer encodings that only newer releases use, and for data without a type byte."""
     for what, data in captures(title):
         if "from 0.5.1 on" not in what and "member in a push/pull" not in what and what != "and left":
             assert written_again(data) == data, what
@@ -166,7 +167,7 @@ def take_interrupts():
 
 
 @pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
-def test_the_member_that_was_written_from_the_pages_is_one(mixed_cluster, tmp_path, program):
+def test_a_member_implemented_from_the_pages_joins_a_cluster(mixed_cluster, tmp_path, program):
     first = mixed_cluster.agent(program)
     second = mixed_cluster.agent(program, join=[first])
     host = next_host()

@@ -1,5 +1,5 @@
-"""docs/quick-start.md and docs/services.md, done as they say on one machine, and the samples of docs/events.md: each
-command prints what stands below it. And the settings that docs/from-serf.md names are those that Serf refuses."""
+"""Runs the commands of docs/quick-start.md, docs/services.md and docs/events.md on one machine, and compares their
+output with the pages. Also checks that Serf rejects exactly the settings that docs/from-serf.md lists."""
 
 import json
 import os
@@ -36,7 +36,7 @@ def output_of(command):
 
 
 def wait_for(command, wanted):
-    """Acks come in any order, a table ends its lines with blanks, and machines run for different times."""
+    """Compares loosely: acks arrive in any order, tables have trailing spaces, and uptimes vary."""
     def lines(text):
         return sorted(re.sub(r": up .*", ": up", line).rstrip() for line in text.splitlines())
 
@@ -110,7 +110,7 @@ def test_the_page_about_services_does_what_it_says(tmp_path, private_network):
     assert [(command, text) for (command, _), text in zip(wanted, printed)] == wanted
 
 
-def test_settings_to_remove_before_going_back_are_those_that_serf_refuses(tmp_path):
+def test_settings_to_remove_before_a_rollback_are_those_that_serf_rejects(tmp_path):
     if not os.path.exists(SERF.path):
         pytest.skip(f"{SERF.path} is not here: apt-get install serf")
     settings = output_of("serf agent -check-config -bind=127.0.0.1")

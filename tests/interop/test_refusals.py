@@ -1,5 +1,5 @@
-"""What an operator gets wrong: the agent ends with status 1 and one line that names the thing and
-the value. Where the reference has the same flag, it refuses the same."""
+"""Operator mistakes: the agent exits with status 1 and one line that names the setting and the value. Where Serf has
+the same flag, it rejects the same input."""
 
 import json
 import socket
@@ -13,7 +13,7 @@ KEY = "MDEyMzQ1Njc4OWFiY2RlZg=="
 
 
 def start(program, *flags, files=(), directory=None):
-    """Runs an agent that must end by itself. {dir} in a flag is the directory of the files."""
+    """Runs an agent that is expected to exit by itself. {dir} in a flag is the directory of the files."""
     for name, content in files:
         (directory / name).write_text(content, encoding="utf-8")
     host = next_host()
@@ -23,7 +23,7 @@ def start(program, *flags, files=(), directory=None):
 
 
 def reasons(done):
-    """The lines that say why: not held log lines, help or notices of the start."""
+    """Returns the error lines, without buffered log lines, help text or startup notices."""
     lines = (done.stderr + done.stdout).splitlines()
     for number, line in enumerate(lines):
         if "Usage: serf agent" in line:
@@ -67,14 +67,14 @@ def test_a_wrong_flag_is_named_with_its_value(tmp_path, flags, names):
     done = start(OURS, *flags, directory=tmp_path)
     assert done.returncode == 1, done
     said = reasons(done)
-    # A join's reasons are a list, one a line, as in the reference.
+    # Join errors are a list with one per line, as in Serf.
     assert len(said) == 1 or said[0] == "==> 1 error occurred:" and len(said) == 2, said
     for name in names:
         assert name in "\n".join(said) + done.stdout, said
 
 
 @pytest.mark.parametrize("flags, names", FLAGS.values(), ids=FLAGS.keys())
-def test_the_reference_refuses_the_same(hashicorp_serf, tmp_path, flags, names):
+def test_serf_rejects_the_same_flag(hashicorp_serf, tmp_path, flags, names):
     assert start(SERF, *flags, directory=tmp_path).returncode == 1
 
 
@@ -103,7 +103,7 @@ def test_a_bad_file_is_named_with_what_is_wrong(tmp_path, content, names):
 
 
 @pytest.mark.parametrize("content, names", FILES.values(), ids=FILES.keys())
-def test_the_reference_refuses_the_same_file(hashicorp_serf, tmp_path, content, names):
+def test_serf_rejects_the_same_file(hashicorp_serf, tmp_path, content, names):
     done = start(SERF, "-config-dir={dir}", directory=tmp_path, files=[("serf.json", content)])
     assert done.returncode == 1
 

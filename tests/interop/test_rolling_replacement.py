@@ -1,5 +1,5 @@
-"""A cluster of five is replaced by the other kind, one agent at a time under the same names and
-addresses. Nobody ever sees a member fail."""
+"""Replaces a cluster of five with the other implementation, one agent at a time, with the same names and addresses. No
+member is ever seen to fail."""
 
 import pytest
 

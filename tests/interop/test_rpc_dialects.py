@@ -1,7 +1,7 @@
-"""What clients in other languages write: all that Serf takes is taken, and gets the same answer.
+"""RPC clients in other languages: cserf accepts everything that Serf accepts, and gives the same response.
 
-The clients for Node.js, Python, Ruby, Rust and PHP differ in what stands behind a header, in the
-form of lists, maps and strings, and in how they cut a request into packets."""
+The clients for Node.js, Python, Ruby, Rust and PHP differ in what follows a header, in how they encode lists, maps and
+strings, and in how they split a request into packets."""
 
 import socket
 
@@ -29,7 +29,7 @@ def mapping(*pairs):
     return bytes([0x80 + len(pairs)]) + b"".join(pack(key) + pack(value) for key, value in pairs)
 
 
-# Each gets an answer from Serf; what is asked last shows that the connection is in order.
+# Serf answers each of these. A final request shows that the connection is still usable.
 DIALECTS = {
     "fields as a list": pack(["members", 1]),
     "strings with a type of their own": mapping((string8(b"Command"), string8(b"members")),
@@ -79,12 +79,12 @@ class Connection:
 
 
 def shape(answer):
-    """An answer without what describes the one agent."""
+    """Returns a response without the values that are specific to one agent."""
     return sorted(answer) if isinstance(answer, dict) and "Seq" not in answer else answer
 
 
 @pytest.mark.parametrize("dialect", DIALECTS)
-def test_what_serf_takes_is_taken_and_answered_alike(mixed_cluster, dialect):
+def test_requests_that_serf_accepts_get_the_same_response(mixed_cluster, dialect):
     answers = []
     for program in BOTH:
         connection = Connection(mixed_cluster.agent(program))
@@ -94,7 +94,7 @@ def test_what_serf_takes_is_taken_and_answered_alike(mixed_cluster, dialect):
 
 
 @pytest.mark.parametrize("stray", STRAYS)
-def test_a_body_that_no_command_asked_for_is_passed_over(cluster, stray):
+def test_an_unexpected_body_is_skipped(cluster, stray):
     agent = cluster.agent(OURS)
     connection = Connection(agent)
     data = b"".join(request(command, seq=number) + STRAYS[stray]

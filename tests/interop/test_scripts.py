@@ -1,5 +1,4 @@
-"""What people have in their scripts around `serf`: with both programs a shell prints the same and
-gets the same status."""
+"""Typical shell scripts around `serf` get the same output and exit status from both programs."""
 
 import socket
 import subprocess
@@ -50,7 +49,7 @@ def test_a_script_gets_the_same_from_both(agents, tmp_path, script):
     assert outcomes[0] == outcomes[1]
 
 
-def test_an_answer_is_one_write(cluster):
+def test_a_command_prints_its_output_in_one_write(cluster):
     """With `set -o pipefail`, `serf info | grep -q web` fails if the reader is gone before a second one."""
     agent = cluster.agent(OURS, "web-1", "-event-handler=user:x=true #" + "x" * 20000)
     reader, writer = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)

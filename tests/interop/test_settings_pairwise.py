@@ -1,5 +1,5 @@
-"""Two agents, one of each kind, under every pair of settings: they join, exchange tags by gossip,
-probe each other without a complaint, and part as `left`."""
+"""One cserf and one Serf agent, under every pair of settings: they join, exchange tags by gossip, probe each other
+without errors, and leave gracefully."""
 
 import base64
 import time
@@ -101,7 +101,7 @@ def test_an_indirect_probe_keeps_members_alive_that_cannot_reach_each_other(
         wait_until(lambda: len(agent.log_lines(failed)) >= 3 and
                    len(agent.log_lines(saved)) < len(agent.log_lines(failed)) - 1, 30,
                    f"direct probes of {peer} by {agent} fail, and indirect ones succeed")
-    # Where the helper gets no answer either, a process had no CPU time.
+    # If the indirect probe fails too, a process got no CPU time.
     assert helper.log_lines(r"Failed (UDP )?ping: ") or not [
         line for agent in mixed_cluster.agents for line in agent.log_lines(r"memberlist: Suspect ")]
     mixed_cluster.wait_all_alive(1)

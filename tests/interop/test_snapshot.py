@@ -1,4 +1,4 @@
-"""Snapshots: each kind of agent reads what it wrote itself, and what the other kind wrote."""
+"""Snapshots: each implementation reads its own snapshots and those of the other."""
 
 import re
 
@@ -33,7 +33,7 @@ def test_a_restarted_agent_finds_the_members_that_its_snapshot_names(mixed_clust
     else:
         agent.kill()
     again = mixed_cluster.agent(after, "third", f"-snapshot={path}", host=agent.host)
-    # A member that exchanges its state with the restarted one at this moment leaves nothing to re-join.
+    # A member that starts a push/pull with the restarted one at this moment leaves nothing to rejoin.
     asked_first = r"memberlist: Stream connection from="
     again.wait_log(rf"\[INFO\] serf: Re-joined to previously known node: (one|two): |{asked_first}", 10)
     assert again.log_lines(asked_first) or again.log_lines(
@@ -66,7 +66,7 @@ def test_an_agent_that_left_stays_alone_unless_it_is_told_to_rejoin(mixed_cluste
 
 
 @KINDS
-def test_nobody_there_is_a_warning(mixed_cluster, tmp_path, program):
+def test_a_failed_rejoin_is_a_warning(mixed_cluster, tmp_path, program):
     path = tmp_path / "snapshot"
     path.write_text(f"alive: gone {next_host()}:7946\nclock: 4\n")
     agent = mixed_cluster.agent(program, "alone", f"-snapshot={path}")
@@ -104,7 +104,7 @@ def test_a_cluster_that_saw_itself_fail_is_found_again(mixed_cluster, tmp_path, 
 
 
 @KINDS
-def test_a_stranger_at_a_remembered_address_is_left_alone(mixed_cluster, tmp_path, program):
+def test_a_foreign_node_at_a_remembered_address_is_not_joined(mixed_cluster, tmp_path, program):
     path = tmp_path / "snapshot"
     foreign = mixed_cluster.grow(program, "stranger")
     path.write_text(f"alive: friend {foreign.address}\n")
@@ -114,12 +114,12 @@ def test_a_stranger_at_a_remembered_address_is_left_alone(mixed_cluster, tmp_pat
     foreign.wait_log("Got ping for unexpected node '?friend'?", 70)
     assert agent.statuses() == {"third": "alive"}
     assert foreign.statuses() == {"stranger": "alive"}
-    agent.join(foreign)  # a person's join is meant
+    agent.join(foreign)  # an explicit join is honored
     mixed_cluster.wait_members({"stranger": "alive", "third": "alive"}, agents=[foreign, agent])
 
 
 @KINDS
-def test_a_rejoin_goes_on_where_all_is_encrypted(mixed_cluster, tmp_path, program):
+def test_rejoin_works_with_encryption(mixed_cluster, tmp_path, program):
     path = tmp_path / "snapshot"
     key = "-encrypt=MTIzNDU2Nzg5MDEyMzQ1Ng=="
     peer = mixed_cluster.grow(program, "peer", key)
@@ -137,7 +137,7 @@ def test_a_snapshot_that_cannot_be_opened_stops_the_start(mixed_cluster, tmp_pat
 
 
 def test_both_kinds_record_the_same(mixed_cluster, tmp_path):
-    """What the two write about the same events, but for the order in which they heard of them."""
+    """Both record the same lines for the same events, apart from their order."""
     paths = {program: tmp_path / program.kind for program in BOTH}
     keepers = [mixed_cluster.grow(OURS, "keeper-ours", f"-snapshot={paths[OURS]}")]
     keepers.append(mixed_cluster.grow(SERF, "keeper-ref", f"-snapshot={paths[SERF]}",
@@ -156,8 +156,8 @@ def test_both_kinds_record_the_same(mixed_cluster, tmp_path):
     def facts(path):
         lines = path.read_text().splitlines()
         alive = [line for line in lines if line.startswith(("alive: ", "not-alive: "))]
-        # The member clocks of two agents are seldom equal: each exchange that names a member that
-        # left moves them on.
+        # The member clocks of two agents are seldom equal, because each push/pull that lists a left member advances
+        # them.
         assert any(re.fullmatch(r"clock: [1-9]\d*", line) for line in lines)
         return sorted(alive), [line for line in lines if line.startswith("event-clock: ")]
     assert facts(paths[OURS]) == facts(paths[SERF])

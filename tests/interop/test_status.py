@@ -1,4 +1,4 @@
-"""`serf status` shows a person what is wrong and what to do, at agents of both kinds."""
+"""`serf status` shows what is wrong and how to fix it, against cserf and Serf agents."""
 
 import fcntl
 import json
@@ -51,7 +51,7 @@ def test_a_report_names_the_failed_members_and_what_to_do(mixed, program):
 
 
 @pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
-def test_json_has_null_for_what_an_agent_does_not_tell(mixed, program):
+def test_json_has_null_for_what_an_agent_does_not_report(mixed, program):
     def told():
         """The event comes after the status, and one query in a hundred reaches one member only."""
         report = json.loads(mixed[program].cli("status", "-keys", "-format=json", program=OURS))
@@ -67,7 +67,7 @@ def test_json_has_null_for_what_an_agent_does_not_tell(mixed, program):
 
 
 @pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
-def test_a_member_that_does_not_tell_its_keys_hides_no_report(mixed_cluster, program):
+def test_a_member_that_does_not_list_its_keys_does_not_block_the_report(mixed_cluster, program):
     asked = mixed_cluster.grow(program, "asked", f"-encrypt={KEY}", profile="local")
     mute = mixed_cluster.grow(OURS, "mute", f"-encrypt={KEY}", profile="local", join=[asked])
     done = []
@@ -96,7 +96,7 @@ def test_an_unsaved_file_is_shown_with_its_reason(cluster, tmp_path):
     assert list(json.loads(agent.cli("status", "-format=json"))["unsaved"]) == ["tags"]
 
 
-def test_a_script_gets_a_status_for_each_kind_of_trouble(cluster):
+def test_each_kind_of_problem_has_an_exit_status(cluster):
     first = cluster.agent(OURS, "web-1", profile="local")
     alone = first.run("status", "-check")
     assert (alone.returncode, alone.stdout) == (1, "This agent has no other members\n")
@@ -202,7 +202,7 @@ def test_arrows_move_to_a_member_and_enter_shows_it(cluster):
     assert terminal.quit() == 0
 
 
-def test_a_low_terminal_shows_the_first_lines(cluster):
+def test_a_short_terminal_shows_the_first_lines(cluster):
     terminal = Terminal(cluster.agent(OURS, "web-1", profile="local"), rows=3)
     terminal.wait(r"^This agent has no other members\nAgent .*\nMembers .*$")
     assert terminal.quit() == 0

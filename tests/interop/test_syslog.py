@@ -1,4 +1,4 @@
-"""The system log gets the same lines from both programs."""
+"""Syslog receives the same lines from both programs."""
 
 import os
 import re
@@ -10,7 +10,7 @@ import pytest
 
 from agents import BOTH, environment, run, wait_until
 
-# The folder with the test's socket, seen as /var/run by the agent alone.
+# The directory with the test's socket, which only the agent sees as /var/run.
 COVER = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /var/run && exec "$@"']
 FRAME = re.compile(r"<(\d+)>[A-Z][a-z]{2} [ 123]\d \d\d:\d\d:\d\d serf\[(\d+)\]: (.*)\n")
 
@@ -66,7 +66,7 @@ def test_both_write_the_same_frames(cluster, hashicorp_serf, system_log):
     assert ("29", "agent: Serf agent starting") in seen["cserf"]
 
 
-def test_the_start_fails_where_there_is_none_or_the_facility_is_unknown(hashicorp_serf, system_log):
+def test_the_start_fails_without_syslog_or_with_an_unknown_facility(hashicorp_serf, system_log):
     directory, listener = system_log
     listener.close()
     (directory / "syslog").unlink()

@@ -51,7 +51,7 @@ def test_tags_changed_at_run_time_are_an_update_for_the_other_kind(mixed_cluster
     marks = {watcher: watcher.log_mark()}
     owner = mixed_cluster.agent(program, "owner", "-tag=role=web", "-tag=old=1", join=[watcher])
     mixed_cluster.wait_all_alive()
-    for agent in (watcher, owner):  # a change that comes sooner is part of the news of the join
+    for agent in (watcher, owner):  # an earlier change would be coalesced with the join
         agent.wait_log(r"Received event: member-join", since=marks.get(agent, 0))
     done = owner.run("tags", "-set=role=db", "-set=new=ü", "-delete=old", "-delete=absent",
                      program=command_line)
@@ -66,7 +66,7 @@ def test_tags_changed_at_run_time_are_an_update_for_the_other_kind(mixed_cluster
 
 
 @KINDS
-def test_a_tag_that_gets_its_old_value_is_no_update(mixed_cluster, program):
+def test_setting_a_tag_to_its_current_value_is_not_an_update(mixed_cluster, program):
     """A script may set it every minute, and the handler of updates may restart a service."""
     owner = mixed_cluster.agent(program, "owner", "-tag=role=web")
     owner.cli("tags", "-set=role=web")
@@ -101,7 +101,7 @@ def test_a_role_is_a_tag_for_the_other_kind(mixed_cluster, program):
 
 
 @KINDS
-def test_at_protocol_2_only_the_role_travels(mixed_cluster, program):
+def test_protocol_2_carries_only_the_role(mixed_cluster, program):
     watcher = mixed_cluster.agent(other(program), "watcher")
     owner = mixed_cluster.agent(program, "owner", "-protocol=2", "-tag=role=web", "-tag=dc=east",
                                 join=[watcher])

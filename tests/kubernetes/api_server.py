@@ -46,7 +46,7 @@ HANG_SECONDS = 600
 
 
 class Authority:
-    """Signs certificates of servers. `pem` is its own."""
+    """A certificate authority for server certificates. `pem` is its own certificate."""
 
     def __init__(self, name="kubernetes"):
         self.key = ec.generate_private_key(ec.SECP256R1())
@@ -66,8 +66,8 @@ class Authority:
         return builder.sign(self.key, hashes.SHA256())
 
     def issue(self, names=DEFAULT_NAMES, days=(-1, 30)):
-        """PEM of a certificate for these names and addresses, with its key. `days` from now on
-        between which it is valid."""
+        """Issues a certificate for these names and addresses, and returns it with its key as PEM. `days` is the
+        validity period, relative to now."""
         key = ec.generate_private_key(ec.SECP256R1())
         certificate = self._sign(
             x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "apiserver")]), key.public_key(),
@@ -115,7 +115,7 @@ def garbage():
 
 
 def endless():
-    """A body in chunks without an end, as long as somebody reads."""
+    """Sends a chunked body that never ends."""
     def act(handler):
         handler.start(200, "application/json", {"Transfer-Encoding": "chunked"})
         filler = b" " * 65536
@@ -126,7 +126,7 @@ def endless():
 
 
 def hang():
-    """Takes the request and says nothing."""
+    """Reads the request and never responds."""
     def act(handler):
         handler.server.owner.stopped.wait(HANG_SECONDS)
         handler.close_connection = True
@@ -156,7 +156,7 @@ def redirect(target):
 
 @dataclass
 class Request:
-    """One that was answered; `path` without the query, `status` 0 where a fault answered."""
+    """A request that was served. `path` has no query string, and `status` is 0 if a fault handled it."""
     time: float
     method: str
     path: str
@@ -237,7 +237,7 @@ class _Threads(http.server.ThreadingHTTPServer):
         self.server_address = listener.getsockname()
 
     def finish_request(self, request, client_address):
-        """The handshake belongs to the connection's thread: no client holds up another one."""
+        """Performs the TLS handshake in the connection's thread, so that no client blocks another."""
         try:
             request.settimeout(60)
             tls = self.owner.context.wrap_socket(request, server_side=True)
@@ -254,18 +254,18 @@ class _Threads(http.server.ThreadingHTTPServer):
             tls.close()
 
     def handle_error(self, request, client_address):
-        pass  # clients go away: a test looks at what it gets
+        pass  # clients may disconnect at any time
 
 
 class ApiServer:
-    """`names` are those of the certificate beside DEFAULT_NAMES; `listener` is a listening socket of
-    the caller's (made in another network namespace, for example), else one is made at `host`."""
+    """`names` are added to DEFAULT_NAMES in the certificate. `listener` is an existing listening socket, for example
+    from another network namespace; without it, the server listens on `host`."""
 
     def __init__(self, host="127.0.0.1", port=0, names=(), token="test-token-0001", authority=None,
                  listener=None):
         self.authority = authority or Authority()
         self.names = (*DEFAULT_NAMES, *names)
-        self.token, self.tokens = token, {token}  # the one handed out; those that are taken
+        self.token, self.tokens = token, {token}  # the token handed out, and those accepted
         self.allow = None  # [(verb, resource, namespace, name or None)]; None: everything
         self.fault = None
         self.requests, self.handshake_failures = [], []

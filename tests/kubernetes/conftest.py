@@ -8,7 +8,7 @@ from testcluster.cluster import KubeTestCluster
 
 
 class ClusterFactory:
-    """The beds of one test, of which one is there at a time."""
+    """Creates the test clusters of one test. Only one exists at a time."""
 
     def __init__(self, directory):
         self.directory, self.clusters, self._serial = directory, [], itertools.count(1)

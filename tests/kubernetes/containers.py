@@ -1,5 +1,5 @@
-"""Containers of the built images, run by podman in this process's network, as tightly as the
-manifests run them."""
+"""Runs the built images with podman, in this process's network namespace and with the same restrictions as the
+manifests."""
 
 import io
 import itertools

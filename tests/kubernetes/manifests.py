@@ -1,4 +1,4 @@
-"""Manifests as the tests read them: strictly, as an API server does."""
+"""Parses and validates manifests as strictly as an API server does."""
 
 import functools
 import json
@@ -60,13 +60,14 @@ def parse(text):
 
 @functools.cache
 def checker():
-    """One for all tests, since it takes a second to load the schemas. It ends with its input."""
+    """The schema checker process. All tests share it, because loading the schemas takes a second. It exits at the end
+    of its input."""
     return subprocess.Popen([NODE, str(CHECK), str(TOOLS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                             encoding="utf-8")
 
 
 def problems(objects):
-    """What the published schemas, and the check for unknown fields, have against the objects."""
+    """Returns the errors from the published schemas and from the check for unknown fields."""
     require_tools("schemas")
     print(json.dumps(objects), file=checker().stdin, flush=True)
     assert select.select([checker().stdout], [], [], TOOL_SECONDS)[0], f"{CHECK.name} is silent for {TOOL_SECONDS} s"
@@ -89,7 +90,7 @@ def must(name, *words):
 
 
 def pod_of(item):
-    """The pod that an object is or makes, with metadata and spec; empty when it makes none."""
+    """Returns the metadata and spec of the pod that an object is or creates; empty if there is none."""
     spec = item.get("spec", {})
     if item["kind"] == "CronJob":
         spec = spec["jobTemplate"]["spec"]

@@ -1,4 +1,4 @@
-"""The alerts, as Prometheus's own promtool evaluates them over made-up series of time."""
+"""The alert rules, evaluated by promtool over synthetic time series."""
 
 import json
 import subprocess
@@ -21,7 +21,7 @@ def series(name, value, pod, family, **labels):
 
 
 def alerts_at_the_end(tmp_path, inputs, name, expected):
-    """promtool's complaint when the alert's labels are not the expected ones; else nothing."""
+    """Returns promtool's error if the firing alerts do not have the expected labels, and nothing otherwise."""
     require_tools("promtool")
     promtool = TOOLS / "bin/promtool"
     path = tmp_path / "alerts.json"
@@ -36,24 +36,24 @@ def alerts_at_the_end(tmp_path, inputs, name, expected):
 
 
 def cluster(seen, families=FAMILIES):
-    """Each pod's view of the members alive; Prometheus finds a pod once for each of its families."""
+    """Each pod's count of live members. Prometheus discovers a pod once per address family."""
     return [sample for pod, alive in zip(PODS, seen) for family in families
             for sample in (series("serf_build_info", 1, pod, family, version="1"),
                            series("serf_members", alive, pod, family, status="alive"))]
 
 
 @pytest.mark.parametrize("families", [FAMILIES[:1], FAMILIES], ids=["one family", "both families"])
-def test_one_cluster_raises_no_alert_of_a_split(tmp_path, families):
+def test_one_cluster_raises_no_partition_alert(tmp_path, families):
     assert not alerts_at_the_end(tmp_path, cluster((3, 3, 3), families), "SerfClusterSplit", [])
 
 
 @pytest.mark.parametrize("families", [FAMILIES[:1], FAMILIES], ids=["one family", "both families"])
-def test_two_clusters_raise_an_alert_of_a_split(tmp_path, families):
+def test_two_clusters_raise_the_partition_alert(tmp_path, families):
     complaint = alerts_at_the_end(tmp_path, cluster((1, 2, 2), families), "SerfClusterSplit", [])
     assert "alertname=\"SerfClusterSplit\"" in complaint and "sees 1 alive" in complaint
 
 
-def test_a_pod_of_both_families_raises_an_alert_once(tmp_path):
+def test_a_dual_stack_pod_raises_an_alert_once(tmp_path):
     inputs = [series("serf_memberlist_health_score", 5, "serf-0", family) for family in FAMILIES]
     complaint = alerts_at_the_end(tmp_path, inputs, "SerfMemberSlow", [])
     assert complaint.count("alertname=\"SerfMemberSlow\"") == 1, complaint

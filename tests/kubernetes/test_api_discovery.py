@@ -10,7 +10,7 @@ from agents import OURS, run, wait_until
 from api_server import ApiServer, Authority
 
 ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
-# A mount namespace in which the pod's folder is there, over a tmpfs that hides the machine's.
+# A mount namespace with the pod's service account directory, on a tmpfs that hides the machine's.
 WITH_ACCOUNT = ["unshare", "--mount", "sh", "-c",
                 f'mount -t tmpfs none /var/run && mkdir -p {ACCOUNT} && '
                 f'mount --bind "$0" {ACCOUNT} && exec "$@"']
@@ -48,7 +48,7 @@ class Pods:
                             labels={"app": "serf", "tier": "a"}, ready=False, **more)
 
     def lists(self, since=0):
-        """Begun lists of pods: their first pages."""
+        """Returns the requests for the first page of a pod list."""
         return [request for request in self.server.requests[since:]
                 if request.path.endswith("/pods") and "continue" not in request.query]
 
@@ -70,7 +70,7 @@ def pods(cluster):
 
 
 def failure(agent, pattern, since=0):
-    """Waits for the log line that says why nobody was found."""
+    """Waits for the log line that explains why discovery failed."""
     return agent.wait_log(r"\[WARN\] memberlist: failed to resolve provider=k8s .*" + pattern,
                           since=since)
 
@@ -119,7 +119,7 @@ def test_the_port_comes_from_the_pod_s_annotation(pods):
     pods.cluster.wait_all_alive()
 
 
-def test_lists_come_in_pages_and_begin_anew_when_a_page_is_too_old(pods):
+def test_lists_are_paginated_and_restart_when_the_continue_token_expires(pods):
     pods.server.page_max = 2
     pods.server.expire_pages = 1
     for number in range(3):
@@ -154,7 +154,7 @@ def test_the_agent_outlives_a_server_that_fails(pods, fault, reason):
     pods.cluster.wait_all_alive()
 
 
-def test_a_refusal_is_told_in_the_server_s_words(pods):
+def test_a_rejection_is_logged_with_the_servers_message(pods):
     pods.server.allow = []
     first = pods.start("first")
     failure(first, r'403 Forbidden: pods is forbidden: User "system:serviceaccount:default:serf" '
@@ -164,7 +164,7 @@ def test_a_refusal_is_told_in_the_server_s_words(pods):
     pods.cluster.wait_all_alive()
 
 
-def test_the_token_is_read_anew(pods):
+def test_the_token_is_reread(pods):
     pods.server.write_account(pods.account, token="another-token")
     first = pods.start("first")
     failure(first, "401 Unauthorized")
@@ -175,7 +175,7 @@ def test_the_token_is_read_anew(pods):
         assert "another-token" not in agent.log()
 
 
-def test_a_server_that_another_authority_vouches_for_gets_no_token(pods):
+def test_the_token_is_not_sent_to_a_server_with_an_untrusted_certificate(pods):
     foreign = Authority()
     pods.server.use_certificate(foreign.issue())
     first = pods.start("first")
@@ -190,7 +190,7 @@ def test_a_server_that_another_authority_vouches_for_gets_no_token(pods):
     (("10.96.0.1", "localhost"), (-1, 30), "IP address mismatch"),
     (api_server.DEFAULT_NAMES, (-30, -1), "certificate has expired"),
 ], ids=["another address", "expired"])
-def test_a_certificate_must_fit(pods, names, days, reason):
+def test_the_certificate_must_match_the_server(pods, names, days, reason):
     pods.server.use_certificate(pods.server.authority.issue(names, days))
     first = pods.start("first")
     failure(first, reason)
@@ -226,7 +226,7 @@ def test_an_agent_that_has_joined_asks_once_in_thirty_seconds(pods):
     wait_until(asked_again, 70, "another list is asked for")
 
 
-def test_outside_of_a_pod_the_reason_is_told(pods):
+def test_running_outside_a_pod_is_explained(pods):
     agent = pods.cluster.prepare(OURS, "bare", f"-retry-join={PODS}")
     agent.start()
     failure(agent, "open /var/run/secrets/kubernetes.io/serviceaccount/namespace: "

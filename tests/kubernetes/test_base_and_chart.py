@@ -1,5 +1,5 @@
-"""The manifests and the chart describe the same cluster: rendered with equal settings, they are equal
-field by field, but for what each has to do its own way."""
+"""The manifests and the chart describe the same cluster: with equal settings they render the same fields, apart from
+the listed exceptions."""
 
 import json
 import re
@@ -20,11 +20,11 @@ ALIKE = {
     "overlays/encrypted": ROTATION,
     "overlays/monitoring": [f"--set=monitoring.{kind}.enabled=true" for kind in MONITORING],
 }
-# Field of an object, as KIND/NAME/PATH. Releases of the chart live side by side, so it selects by their name
-# and gives the label as a setting; it always lets pods read what they mount; it counts the times of a
-# rotation; and its members' policy lets the job gossip. The manifests leave out pods of releases, and name their
-# Services in variables, which a prefix changes. The manifests' Services find ports by name, so that
-# a patch can move one, and their workload has a constraint for patches that counts no pods.
+# The exceptions, as KIND/NAME/PATH. Several chart releases can share a namespace, so the chart selects by release name
+# and passes the label as a setting. It always lets pods read their mounts, computes the rotation timeouts, and allows
+# the job's gossip in the members' policy. The manifests exclude pods of chart releases, and name their Services in
+# variables, which follow a name prefix. Their Services target ports by name, so that a patch can move one, and their
+# workload has a placeholder constraint for patches that counts no pods.
 OWN_WAY = re.compile(r"""
     .*/metadata/(labels|annotations)/.*
     | .*/app\.kubernetes\.io/(instance|component)
@@ -104,7 +104,7 @@ def selects(selector, labels):
 
 
 def test_budget_policy_and_scraping_leave_out_the_pods_of_a_release():
-    """A pod with two budgets can't be evicted, and two clusters that are scraped as one look split."""
+    """A pod with two disruption budgets cannot be evicted, and two clusters scraped as one look partitioned."""
     release = parse(must("helm", "template", "my", CHART, *FLAVORS["all"]))
     ours = parse(must("kubectl", "kustomize", DIRECTORY / "overlays/monitoring"))
     by_kind = {item["kind"]: item["spec"] for item in ours if "spec" in item}

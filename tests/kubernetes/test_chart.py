@@ -100,8 +100,8 @@ def test_only_gossip_and_http_are_exposed(rendered):
         check_policy(policy, gossip)
 
 
-def test_what_was_asked_for_beside_the_members_is_there(request, rendered):
-    """A job where keys are rotated, a token where members ask the API server, and else neither."""
+def test_optional_objects_are_rendered_when_enabled(request, rendered):
+    """A job if keys are rotated, a token if members use the API server, and otherwise neither."""
     words = FLAVORS[request.node.callspec.params["rendered"]]
     rotated, asked = ROTATION[1] in words, "--set=discovery=api" in words
     assert sum(item["kind"] == "CronJob" for item in rendered) == rotated
@@ -112,7 +112,7 @@ def test_what_was_asked_for_beside_the_members_is_there(request, rendered):
         check_discovery(rendered, "my-serf-discovery")
 
 
-def test_another_gossip_port_is_meant_everywhere():
+def test_a_custom_gossip_port_is_used_everywhere():
     objects = parse(must("helm", "template", "my", CHART, "--set=gossip.port=7947", *ROTATION))
     ports = {port["containerPort"] for _, container in containers_of(objects)
              for port in container.get("ports", []) if port["name"] != "serf-http"}
@@ -135,12 +135,12 @@ def test_the_times_of_a_rotation_can_be_chosen():
     assert {"-wait=1h", "-settle=30s"} <= set(pod_of(job)["spec"]["containers"][0]["command"])
 
 
-def test_probes_ask_for_health_where_the_agent_tells_of_it(rendered):
+def test_probes_use_the_agents_health_endpoint(rendered):
     on_node = workload(rendered)["kind"] == "DaemonSet"
     check_probes(agent_of(rendered), settings(rendered), on_node)
 
 
-def test_another_http_port_is_meant_everywhere_but_at_the_service():
+def test_a_custom_http_port_is_used_everywhere_except_on_the_service():
     def objects(*words):
         return parse(must("helm", "template", "my", CHART, "--set=http.port=8000", *words))
     plain = objects()
@@ -155,7 +155,7 @@ def test_another_http_port_is_meant_everywhere_but_at_the_service():
     assert node["SERF_AGENT_HTTP_ADDR"] == node["SERF_HTTP_ADDR"] == "127.0.0.1:8000"
 
 
-def test_who_may_ask_over_http_can_be_chosen_and_may_be_nobody():
+def test_http_clients_can_be_restricted_or_denied_entirely():
     def ingress(*words):
         objects = parse(must("helm", "template", "my", CHART, *words))
         policy = next(item for item in objects if item["kind"] == "NetworkPolicy")
@@ -165,8 +165,8 @@ def test_who_may_ask_over_http_can_be_chosen_and_may_be_nobody():
     assert len(ingress("--set=networkPolicy.httpFrom=null")) == 1
 
 
-def test_an_application_may_be_let_in_and_out():
-    """It is in the members' pods, which the policy shuts in."""
+def test_network_policy_rules_can_be_added_for_an_application():
+    """The application runs in the members' pods, which the policy isolates."""
     objects = parse(must("helm", "template", "my", CHART,
                          "--set=networkPolicy.ingress[0].ports[0].port=8080",
                          "--set=networkPolicy.egress[0].ports[0].port=5432"))
@@ -197,7 +197,7 @@ def test_the_pod_of_helm_test_sends_and_accepts_plain_text_as_the_members_do():
     assert not variables()
 
 
-def test_the_agent_takes_the_pod_s_settings(rendered, tmp_path):
+def test_the_agent_accepts_the_pods_settings(rendered, tmp_path):
     for kind in {item["kind"] for item, container in containers_of(rendered)
                  if container["name"] == "serf"}:
         check_settings(rendered, kind, tmp_path)
@@ -227,7 +227,7 @@ def test_numbers_and_lists_are_written_as_the_agent_reads_them():
 
 
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet"])
-def test_an_agent_may_stand_beside_an_application_as_in_the_sidecar_s_example(kind, tmp_path):
+def test_the_agent_can_run_as_a_sidecar_as_in_the_example(kind, tmp_path):
     example = workload(parse(must("kubectl", "kustomize", DIRECTORY / "overlays/sidecar")))
     pod = example["spec"]["template"]["spec"]
     agent = agent_of([example])
@@ -250,11 +250,11 @@ def test_an_agent_may_stand_beside_an_application_as_in_the_sidecar_s_example(ki
     assert settings(objects)["SERF_AGENT_EVENT_HANDLERS"] == handlers
 
 
-def test_names_that_never_come_back_are_forgotten_early(rendered):
+def test_members_with_one_time_names_are_reaped_early(rendered):
     check_timeouts(rendered)
 
 
-def test_how_early_can_be_chosen():
+def test_the_reap_timeouts_can_be_set():
     objects = parse(must("helm", "template", "my", CHART, "--set=settings.tombstone_timeout=5m"))
     assert settings(objects)["SERF_AGENT_TOMBSTONE_TIMEOUT"] == "5m"
 
@@ -358,7 +358,7 @@ def test_the_test_s_script_finds_a_cluster_and_leaves(cluster):
 
 
 def sections(values, path=()):
-    """Every key of the values whose value is neither a list nor free text of the user's."""
+    """Returns every key of the values that holds neither a list nor free-form content."""
     for key, value in values.items():
         yield (*path, key)
         if isinstance(value, dict) and key not in ("tags", "resources"):
@@ -366,11 +366,11 @@ def sections(values, path=()):
 
 
 def without(values, path):
-    """The values that only name this key, with nothing behind it, as when all of it is commented out."""
+    """Returns values in which this key is null, as when all of its content is commented out."""
     return {path[0]: without(values, path[1:]) if len(path) > 1 else None}
 
 
-def test_a_key_with_nothing_behind_it_means_its_default(tmp_path):
+def test_a_null_value_means_the_default(tmp_path):
     values = parse((CHART / "values.yaml").read_text("utf-8"))[0]
     wanted, file = must("helm", "template", "my", CHART), tmp_path / "values.json"
     meant = {("networkPolicy", "httpFrom"), ("resources",)}

@@ -153,7 +153,7 @@ def test_numbers_may_be_texts_and_amounts_have_any_form_of_kubernetes(tmp_path):
     (["--set=extraEnv[0].name=SERF_AGENT_NODE_NAME"], "extraEnv"),
     (["--set=encryption.autoGenerate=true", f"--set={KEYRING}"], "set only one"),
 ])
-def test_what_can_t_be_meant_is_refused_with_its_name(words, reason):
+def test_an_invalid_value_is_rejected_by_name(words, reason):
     done = tool("helm", "template", "my", CHART, *words)
     assert done.returncode != 0 and reason in done.stderr, done.stderr
 
@@ -177,7 +177,7 @@ def test_both_versions_of_helm_make_the_same_objects():
 
 
 @pytest.mark.parametrize("helm", ["helm", pytest.param(OLDER, marks=needs_older)])
-def test_a_key_that_was_made_is_never_made_again(tmp_path, helm):
+def test_a_generated_key_is_never_regenerated(tmp_path, helm):
     """The Secret is a hook, so that only its absence makes one: an upgrade or a rollback could else bring back a
     key that has been replaced."""
     server = ToolServer(tmp_path)

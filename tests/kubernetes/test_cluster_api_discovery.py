@@ -1,4 +1,4 @@
-"""Pods that ask the API server for each other, when it is slow, refuses, or returns rubbish."""
+"""Discovery through an API server that is slow, rejects requests, or returns garbage."""
 
 import pytest
 
@@ -27,7 +27,7 @@ def test_pods_find_each_other_at_a_server_that_is_slow(clusters, family):
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_who_was_told_nothing_is_not_ready_and_asks_again(clusters, fault):
+def test_a_pod_without_an_answer_is_not_ready_and_retries(clusters, fault):
     cluster = clusters.make(API)
     cluster.api.misbehave(*FAULTS[fault])
     cluster.create(5)
@@ -40,7 +40,7 @@ def test_who_was_told_nothing_is_not_ready_and_asks_again(clusters, fault):
     cluster.assert_no_member_failed()
 
 
-def test_a_cluster_does_not_mind_that_the_server_fails(clusters):
+def test_a_running_cluster_survives_an_api_server_outage(clusters):
     cluster = clusters.make(API)
     cluster.create(3)
     cluster.wait_one_cluster()

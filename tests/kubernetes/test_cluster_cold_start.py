@@ -1,6 +1,6 @@
-"""However many pods start at the same instant, however they find each other, they are one cluster.
+"""Pods that start at the same instant form one cluster, for any number of pods and any discovery method.
 
-BED_STARTS is the number of starts in each case; `make bed-search N=50` makes more of them."""
+BED_STARTS is the number of starts per case. `make bed-search N=50` runs many more."""
 
 import os
 
@@ -29,14 +29,14 @@ def start_again_and_again(cluster, replicas, note, starts=STARTS):
 
 
 @pytest.mark.parametrize("case", pairwise(FACTORS), ids=name_of)
-def test_started_at_once_they_are_one_cluster(clusters, record_property, case):
+def test_pods_started_at_once_form_one_cluster(clusters, record_property, case):
     cluster = clusters.make(FLAVORS[case["flavor"]], family=case["family"], hairpin=case["hairpin"])
     start_again_and_again(cluster, case["replicas"], record_property)
 
 
 @pytest.mark.parametrize("hairpin", [True, False])
-def test_they_do_not_wait_until_the_name_service_forgets_that_there_was_nobody(
+def test_negative_dns_caching_does_not_delay_the_cluster(
         clusters, record_property, hairpin):
-    """Meanwhile the Service with an address of its own leads to the others."""
+    """Until the cache expires, the Service with a cluster IP leads to the other pods."""
     cluster = clusters.make(FLAVORS["base"], remember=10 * BOUND_SECONDS, hairpin=hairpin)
     start_again_and_again(cluster, 5, record_property, starts=1)

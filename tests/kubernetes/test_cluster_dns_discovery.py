@@ -1,4 +1,4 @@
-"""A name service that is slow, cuts its answers short, knows nothing or lies."""
+"""Discovery through a DNS server that is slow, truncates its answers, has no records or has wrong ones."""
 
 import pytest
 
@@ -11,7 +11,7 @@ NOBODY = ["10.2.1.240", "10.2.2.240"]  # no pod ever has them
 
 
 def wait_tries(pods, count=3):
-    """Each has looked for the others so many times, in vain or not."""
+    """Waits until each pod has made this many discovery attempts."""
     for pod in pods:
         wait_until(lambda: len(pod.log_lines(r"agent: joining: \[")) >= count, AGREE_SECONDS,
                    f"{pod} tries")
@@ -19,7 +19,7 @@ def wait_tries(pods, count=3):
 
 @pytest.mark.parametrize("name", [srv_name(BASE.members), f"_{GOSSIP_PORT_NAME}._tcp.serf-members"],
                          ids=["whole", "short"])
-def test_service_records_lead_to_the_members(clusters, name):
+def test_srv_records_lead_to_the_members(clusters, name):
     cluster = clusters.make(BASE.with_settings(SERF_AGENT_RETRY_JOIN=f"srv+{name}"), records=True)
     cluster.create(5)
     cluster.wait_one_cluster()
@@ -28,7 +28,7 @@ def test_service_records_lead_to_the_members(clusters, name):
 
 @pytest.mark.parametrize("mode,more", [
     ("slow", {"seconds": 3}), ("truncated", {})], ids=["slow", "truncated"])
-def test_answers_that_come_late_or_over_a_stream_are_answers(clusters, mode, more):
+def test_slow_answers_and_answers_over_tcp_are_used(clusters, mode, more):
     cluster = clusters.make(BASE, odd_names=True)
     cluster.names.behave(mode, **more)
     cluster.create(5)
@@ -37,8 +37,8 @@ def test_answers_that_come_late_or_over_a_stream_are_answers(clusters, mode, mor
 
 
 @pytest.mark.parametrize("mode", ["refusing", "silent"])
-def test_who_was_told_nothing_is_not_ready(clusters, mode):
-    """Else an outage of the name service would let a rollout replace a cluster by loners."""
+def test_a_pod_without_an_answer_is_not_ready(clusters, mode):
+    """Otherwise a rollout during a DNS outage would replace the cluster with isolated pods."""
     cluster = clusters.make(BASE, odd_names=True)
     cluster.names.behave(mode)
     cluster.create(5)
@@ -55,7 +55,7 @@ def test_who_was_told_nothing_is_not_ready(clusters, mode):
 @pytest.mark.parametrize("mode,more", [
     ("empty", {}), ("wrong", {"addresses": NOBODY}), ("slow", {"seconds": 30})],
     ids=["empty", "wrong", "too slow"])
-def test_what_was_wrong_at_first_is_asked_again(clusters, mode, more):
+def test_a_wrong_answer_is_retried(clusters, mode, more):
     cluster = clusters.make(BASE, odd_names=True)
     cluster.names.behave(mode, **more)
     cluster.create(5)
@@ -66,7 +66,7 @@ def test_what_was_wrong_at_first_is_asked_again(clusters, mode, more):
     cluster.assert_no_member_failed()
 
 
-def test_a_cluster_does_not_mind_that_the_name_service_fails(clusters):
+def test_a_running_cluster_survives_a_dns_outage(clusters):
     cluster = clusters.make(BASE, odd_names=True)
     cluster.create(3)
     cluster.wait_one_cluster()
@@ -77,8 +77,8 @@ def test_a_cluster_does_not_mind_that_the_name_service_fails(clusters):
     cluster.assert_no_member_failed()
 
 
-def test_strangers_that_a_wrong_answer_names_stay_strangers(clusters):
-    """Their addresses are right, and their label is another one."""
+def test_foreign_nodes_in_a_wrong_answer_are_not_joined(clusters):
+    """Their addresses are reachable, but they have a different label."""
     cluster = clusters.make(BASE, odd_names=True)
     foreign_nodes = cluster.create(3, flavor=BASE.with_settings(SERF_AGENT_LABEL="other/serf"))
     cluster.wait_one_cluster(foreign_nodes)

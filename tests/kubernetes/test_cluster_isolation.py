@@ -1,4 +1,4 @@
-"""Two clusters that came into being on both sides of a broken network."""
+"""Two clusters that formed on either side of a network partition."""
 
 import time
 
@@ -6,13 +6,13 @@ import pytest
 
 from testcluster.flavors import BASE, SEED
 
-APART_SECONDS = 15  # members have long stopped to make sure that they found everybody
-# Each looks once a minute or so, and may meet its own side.
+APART_SECONDS = 15  # the initial phase of frequent discovery is long over
+# Each member repeats discovery about once a minute, and may reach its own side.
 MERGE_SECONDS = 400
 
 
 @pytest.mark.parametrize("flavor", [SEED, BASE], ids=lambda flavor: flavor.name)
-def test_they_find_each_other_when_it_is_whole_again(clusters, record_property, flavor):
+def test_the_clusters_merge_when_the_partition_heals(clusters, record_property, flavor):
     cluster = clusters.make(flavor)
     cluster.network.cut_node(1, names_too=False)
     pods = cluster.create(6)

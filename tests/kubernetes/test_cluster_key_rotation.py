@@ -20,15 +20,15 @@ def key_counts(pod):
 
 
 def tell(pods, name):
-    """An event, and everybody hears of it."""
+    """Sends an event and waits until every member has received it."""
     pods[0].cli("event", name)
     for pod in pods:
         pod.wait_log(rf"agent: Received event: user-event: {name}$", AGREE_SECONDS)
 
 
 def test_pods_that_are_down_meanwhile_come_back_with_the_new_key(clusters):
-    """One comes back while the old keys are still there, another one when they are gone; the others
-    hear everything, and hold nobody else failed."""
+    """One returns while the old keys are still installed, and another after they are removed. The rest receive every
+    event and mark no other member failed."""
     cluster = clusters.make(ENCRYPTED)
     old = [run(OURS, "keygen").stdout.strip() for _ in range(2)]
     cluster.set_keys(old)

@@ -1,4 +1,4 @@
-"""A pod that is deleted leaves: everybody logs it, and the process ends by itself."""
+"""A deleted pod leaves gracefully: every member logs it, and the process exits by itself."""
 
 import time
 
@@ -34,7 +34,7 @@ def test_a_deleted_pod_is_left(clusters, record_property, flavor):
     cluster.assert_no_member_failed()
 
 
-def test_one_of_fifty_is_left_to_all_others(clusters, record_property):
+def test_all_members_of_fifty_see_a_leave(clusters, record_property):
     cluster = clusters.make(FLAVORS["base"])
     cluster.create(50)
     cluster.wait_one_cluster(seconds=FIFTY_SECONDS)
@@ -42,7 +42,7 @@ def test_one_of_fifty_is_left_to_all_others(clusters, record_property):
     cluster.assert_no_member_failed()
 
 
-def test_all_pods_deleted_at_once_end_by_themselves(clusters):
+def test_all_pods_deleted_at_once_exit_by_themselves(clusters):
     cluster = clusters.make(FLAVORS["base"])
     pods = cluster.create(5)
     cluster.wait_one_cluster()

@@ -6,9 +6,9 @@ from testcluster.flavors import BASE, FROM_SEED, SEED, min_ready_seconds
 SERF_SECONDS = 150
 
 
-def test_the_walk_through_becomes_the_base_without_a_split(clusters):
-    """At each step all pods are one cluster, in which nobody is held failed, however long pods with two
-    settings are there side by side: longer than a suspicion lasts."""
+def test_the_walkthrough_migrates_to_the_base_without_a_partition(clusters):
+    """At each step all pods form one cluster with no failed member, even while pods with different settings coexist for
+    longer than a suspicion timeout."""
     cluster = clusters.make(FROM_SEED)
     gone = cluster.create(3, flavor=SEED)
     cluster.wait_one_cluster()
@@ -28,8 +28,8 @@ def test_the_walk_through_becomes_the_base_without_a_split(clusters):
     cluster.assert_no_member_failed()
 
 
-def test_at_the_last_step_back_agents_of_the_reference_join(clusters, hashicorp_serf):
-    """Those at whose start the base's label is accepted, and sent by nobody."""
+def test_serf_agents_can_join_at_the_last_rollback_step(clusters, hashicorp_serf):
+    """At that step the base's label is still accepted, but no member sends it."""
     cluster = clusters.make(FROM_SEED)
     ours = cluster.create(3)
     cluster.wait_one_cluster()

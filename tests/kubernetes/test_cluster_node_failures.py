@@ -1,4 +1,4 @@
-"""Nodes that are lost without a word, and what comes back or in their place."""
+"""Kubernetes nodes that fail without warning, and then return or are replaced."""
 
 import pytest
 
@@ -11,8 +11,8 @@ RETURN_SECONDS = 150  # reconnects are 30 s apart, push/pulls as well, and one m
 @pytest.mark.parametrize("flavor,fault", [(SEED, "bridge"), (BASE, "uplink")],
                          ids=["seed-bridge", "base-uplink"])
 def test_a_node_that_was_lost_comes_back(clusters, record_property, flavor, fault):
-    """Longer than the suspicion lasts: each side holds the other one failed. When the bridge itself is
-    down, the node's pods don't have each other either."""
+    """The outage outlasts the suspicion timeout, so each side marks the other failed. If the bridge itself is down, the
+    node's pods also lose each other."""
     cluster = clusters.make(flavor)
     cluster.create(6)
     cluster.wait_one_cluster()
@@ -32,8 +32,8 @@ def test_a_node_that_was_lost_comes_back(clusters, record_property, flavor, faul
     record_property("one cluster after seconds:", round(took, 1))
 
 
-def test_a_node_that_burnt_is_replaced(clusters):
-    """Its pods come again elsewhere, under other names; the old ones are failed, and stay it."""
+def test_a_destroyed_node_is_replaced(clusters):
+    """Its pods are recreated elsewhere under new names, and the old names stay failed."""
     cluster = clusters.make(BASE)
     cluster.create(6)
     cluster.wait_one_cluster()

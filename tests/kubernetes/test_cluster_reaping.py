@@ -1,14 +1,14 @@
-"""Names of pods never come back: who is gone is forgotten after the timeouts."""
+"""Pod names are never reused, so departed members are reaped after the timeouts."""
 
 from agents import AGREE_SECONDS, wait_until
 from testcluster.flavors import BASE
 
 ROLLS = 20
-FORGET_SECONDS = 5  # and what is to be forgotten is looked for every 15 s
+FORGET_SECONDS = 5  # reaping runs every 15 s
 
 
 def test_after_many_rollouts_the_table_shrinks_again(clusters, record_property):
-    """As one who stays sees it: who comes is not told of who has left before."""
+    """Observed from a long-lived member, because new members do not learn of those that left earlier."""
     timeouts = {f"SERF_AGENT_{name}_TIMEOUT": f"{FORGET_SECONDS}s"
                 for name in ("RECONNECT", "TOMBSTONE")}
     cluster = clusters.make(BASE.with_settings(**timeouts))
@@ -22,7 +22,7 @@ def test_after_many_rollouts_the_table_shrinks_again(clusters, record_property):
         seen |= set(table)
         largest = max(largest, len(table))
     record_property("members at most:", largest)
-    assert len(seen) > largest > len(cluster.pods)  # they came, and went, and some were forgotten since
+    assert len(seen) > largest > len(cluster.pods)  # they joined and left, and some were already reaped
     expected = {pod.name for pod in cluster.pods}
 
     def shrunk():

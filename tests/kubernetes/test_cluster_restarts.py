@@ -1,4 +1,4 @@
-"""Pods that are lost without a word and come back at other addresses."""
+"""Pods that die without leaving and come back at new addresses."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from agents import OURS, SERF, wait_until
 from testcluster.flavors import FLAVORS, SEED, STATEFUL
 
 RETURN_SECONDS = 150  # reconnects are 30 s apart, push/pulls as well, and one may miss
-SERF_SECONDS = 200  # once the reference holds a name failed, about 60 s is its floor
+SERF_SECONDS = 200  # Serf needs about 60 s to accept a name that it has marked failed
 
 
 @pytest.mark.parametrize("addresses", ["new", "exchanged"])
@@ -49,9 +49,9 @@ def test_a_name_moves_to_a_new_address(clusters, record_property, flavor, state)
 
 
 @pytest.mark.parametrize("state", ["alive", "failed"])
-def test_a_name_moves_among_reference_peers(clusters, hashicorp_serf, record_property, state):
+def test_a_name_moves_to_a_new_address_among_serf_peers(clusters, hashicorp_serf, record_property, state):
     cluster = clusters.make(SEED)
-    for program in (OURS, SERF, SERF, SERF):  # one at a time, or they may be a split
+    for program in (OURS, SERF, SERF, SERF):  # one at a time, or they may form separate clusters
         cluster.create(program=program)
         cluster.wait_one_cluster(seconds=SERF_SECONDS)
     victim = cluster.create()[0]

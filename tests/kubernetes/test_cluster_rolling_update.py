@@ -1,4 +1,4 @@
-"""Pods that give way to others, one after another: nobody is held failed meanwhile."""
+"""A rolling update replaces all pods without any member being marked failed."""
 
 import pytest
 
@@ -8,7 +8,7 @@ REPLICAS = 10
 
 
 @pytest.mark.parametrize("flavor", FLAVORS.values(), ids=FLAVORS)
-def test_an_update_leaves_nobody_failed(clusters, flavor):
+def test_a_rolling_update_causes_no_failure(clusters, flavor):
     cluster = clusters.make(flavor)
     old = cluster.create(REPLICAS)
     cluster.wait_one_cluster()

@@ -1,4 +1,4 @@
-"""The seed's walk-through: a Service, a controller, and its scale."""
+"""The original walkthrough: a Service, a replication controller, and scaling."""
 
 import pytest
 

@@ -21,7 +21,8 @@ AGENT = "127.0.9.4"
 
 @pytest.fixture(scope="module")
 def balancer_root(tmp_path_factory):
-    """In place of the image haproxy:lts, which a registry has: this machine's haproxy and the shell of ours."""
+    """Stands in for the image haproxy:lts, which needs a registry: this machine's haproxy plus the shell from our
+    image."""
     if not shutil.which("haproxy") or not shutil.which("busybox"):
         pytest.skip("haproxy or busybox is not installed: tools/install-packages test image")
     root = tmp_path_factory.mktemp("haproxy")

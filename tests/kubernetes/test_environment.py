@@ -62,7 +62,7 @@ def test_a_handler_does_not_see_the_key(cluster):
     assert json.loads(agent.cli("info", "-format=json"))["serf"]["encrypted"] == "true"
 
 
-def test_a_wrong_value_ends_the_start_with_one_line():
+def test_an_invalid_value_fails_the_start_with_one_line():
     done = run(OURS, "agent", env=environment(SERF_AGENT_PROTOCOL="five"))
     assert done.returncode == 1
     assert done.stdout == ("==> Error in the environment: SERF_AGENT_PROTOCOL: expected a whole "

@@ -30,7 +30,7 @@ def containers(private_network):
 
 
 @pytest.mark.parametrize("image", [DEFAULT, MINIMAL])
-def test_it_runs_the_agent_as_nobody_special(image):
+def test_the_agent_runs_as_an_unprivileged_user(image):
     inspected = json.loads(podman("inspect", image).stdout)[0]
     config = inspected["Config"]
     assert config["User"] == "7946:7946"
@@ -56,7 +56,7 @@ def test_the_minimal_one_has_at_most_4_megabytes_compressed():
     assert len(gzip.compress(archive)) <= 4 * MEGABYTE
 
 
-def test_nothing_in_it_belongs_to_the_agent_s_user_or_gains_rights():
+def test_no_file_is_owned_by_the_agent_or_setuid():
     for path, entry in files_of(DEFAULT).items():
         assert (entry.uid, entry.gid) == (0, 0), path
         assert not entry.mode & 0o6000, path
@@ -64,7 +64,7 @@ def test_nothing_in_it_belongs_to_the_agent_s_user_or_gains_rights():
             path.startswith("dev"), path
 
 
-def test_the_configuration_is_one_that_the_reference_reads():
+def test_serf_accepts_the_images_configuration():
     config = json.loads((REPOSITORY / "image/etc/serf/agent.json").read_text("utf-8"))
     assert config == {"leave_on_terminate": True}
 
@@ -101,7 +101,7 @@ def test_three_form_a_cluster_and_one_that_is_stopped_has_left(containers):
     assert "serf: EventMemberFailed" not in pods["pod-1"].log()
 
 
-def test_the_minimal_one_tells_of_its_health_without_a_shell(containers):
+def test_the_minimal_image_reports_its_health_without_a_shell(containers):
     pod = containers.run(MINIMAL, "-bind=127.0.8.3", "-rpc-addr=127.0.8.3:7373")
 
     def ready():
@@ -116,7 +116,7 @@ def test_handlers_run_in_the_default_one(containers):
     pod.wait_log("script output: 7946\\n/")
 
 
-def test_a_handler_ends_the_start_of_the_minimal_one(containers):
+def test_a_handler_fails_the_start_of_the_minimal_image(containers):
     done = podman("run", "--rm", *LIMITS, *TIGHT, MINIMAL, "-bind=127.0.8.2",
                   "-event-handler=true", text=True)
     assert done.returncode == 1

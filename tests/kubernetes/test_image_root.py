@@ -1,6 +1,5 @@
-"""What goes into the images, without an engine: laid out in a folder, and run there by chroot as
-process 1 of a PID namespace, as the image's user. This is all that is seen of the images on a
-machine where podman runs no containers."""
+"""Tests the images' content without a container engine: it is unpacked into a directory and run by chroot, as PID 1 and
+as the image's user. This is the only image test on machines where podman cannot run containers."""
 
 import os
 import shutil

@@ -47,7 +47,7 @@ class Pods:
         self.server.set_secret(NAMESPACE, SECRET, {"keyring.json": json.dumps(keys).encode()})
 
     def put_back(self, annotated):
-        """The old keys, as by somebody who replaces the Secret, or only its data."""
+        """Restores the old keys, as an operator might by replacing the Secret or only its data."""
         if not annotated:
             self.put(self.keys)
             return
@@ -62,7 +62,7 @@ class Pods:
         return json.loads(self.server.secret(NAMESPACE, SECRET)["keyring.json"])
 
     def start(self, name, tags=""):
-        """A pod whose volumes are a folder: the Secret as it is now, and an empty one."""
+        """Starts a pod whose volumes are directories: a copy of the current Secret, and an empty one."""
         directory = self.cluster.directory / name
         (directory / "keyring").mkdir(parents=True)
         mounted = directory / "mounted.json"
@@ -84,7 +84,7 @@ class Pods:
         return [agent for agent in self.cluster.agents if agent.running]
 
     def wait_one_cluster(self):
-        """Every agent that runs sees all of them alive, and nobody else."""
+        """Waits until every running agent lists exactly the running agents as alive."""
         names = {agent.name for agent in self.alive()}
 
         def agreed():
@@ -102,7 +102,7 @@ class Pods:
             env=environment(**self.server.variables, **variables))
 
     def rotate(self):
-        """To its end: (exit status, what it said)."""
+        """Runs the rotation to completion. Returns its exit status and output."""
         process = self.command()
         output = process.communicate(timeout=3 * TIMEOUT_S)[0]
         self.output += output
@@ -128,8 +128,8 @@ class Pods:
         return {row[0]: row[-1] for row in rows}
 
     def assert_rotated(self):
-        """The Secret has one key, a new one; all members have it and no other, and who has one of
-        the old ones is not let in."""
+        """Asserts that the Secret has one new key, that all members have only that key, and that an agent with an old
+        key cannot join."""
         (key,) = self.secret()
         assert key not in self.keys
         count = len(self.alive())
@@ -165,7 +165,7 @@ def test_all_members_and_the_secret_get_a_new_key(pods):
     pods.cluster.wait_status("job", "left", agents=pods.members)
 
 
-def test_a_rotation_that_is_killed_after_each_step_is_taken_up_there(pods):
+def test_a_rotation_killed_after_any_step_resumes_there(pods):
     pods.kill_on_output("is last in the Secret", "-settle=600s")
     assert pods.secret()[:2] == pods.keys and len(pods.secret()) == 3
     new = pods.secret()[2]
@@ -208,7 +208,7 @@ def test_a_clock_that_is_set_back_delays_no_rotation(pods, tmp_path):
     pods.assert_rotated()
 
 
-def test_a_secret_that_somebody_else_changes_meanwhile_is_read_again(pods):
+def test_a_concurrently_modified_secret_is_read_again(pods):
     pods.wait_one_cluster()
     owner, changed = pods.server, []
     answer = owner.answer
@@ -256,7 +256,7 @@ def test_a_secret_that_is_written_back_before_the_last_change_is_an_error(pods):
 
 
 def test_without_a_cluster_the_secret_stays_as_it_is(cluster, server):
-    """The agent runs, and has met nobody who has these keys."""
+    """The agent runs, but has not joined any member that has these keys."""
     server.set_secret(NAMESPACE, SECRET, {"keyring.json": json.dumps([Pods.keygen()]).encode()})
     pods = Pods.__new__(Pods)
     pods.cluster, pods.server, pods.members, pods.output = cluster, server, [], ""
@@ -271,7 +271,7 @@ def test_without_a_cluster_the_secret_stays_as_it_is(cluster, server):
     (["-key=other.json"], "the Secret has no key other.json"),
     (["-account=/nonexistent"], "/nonexistent"),
 ])
-def test_what_trying_again_does_not_help_ends_at_once(cluster, server, words, reason):
+def test_a_permanent_error_fails_immediately(cluster, server, words, reason):
     server.set_secret(NAMESPACE, SECRET, {"keyring.json": json.dumps([Pods.keygen()]).encode()})
     pods = Pods.__new__(Pods)
     pods.cluster, pods.server, pods.members, pods.output = cluster, server, [], ""

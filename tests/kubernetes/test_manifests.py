@@ -130,7 +130,7 @@ def test_pods_are_restricted(built, name):
 
 
 @pytest.mark.parametrize("name", BUILT)
-def test_memory_is_limited_and_the_processor_is_not(built, name):
+def test_memory_has_a_limit_and_cpu_does_not(built, name):
     for _, container in containers_of(built[name]):
         assert set(container["resources"]["requests"]) == {"cpu", "memory"}
         assert set(container["resources"]["limits"]) == {"memory"}
@@ -165,8 +165,8 @@ def test_updates_and_evictions_keep_the_cluster_whole(built, name):
 
 
 def check_replacing(objects):
-    """One more before one less, or one at a time where there can't be one more; and pods spread, each
-    generation by itself."""
+    """Checks that updates surge before they terminate, or go one at a time where surge is impossible, and that each
+    generation of pods spreads separately."""
     item = workload(objects)
     kind, spec = item["kind"], item["spec"]
     assert spec["minReadySeconds"] >= 10
@@ -176,7 +176,7 @@ def check_replacing(objects):
         assert spec["updateStrategy"]["rollingUpdate"] == {"maxUnavailable": 1}
     budgets = [(item["spec"]["maxUnavailable"], item["spec"]["unhealthyPodEvictionPolicy"])
                for item in objects if item["kind"] == "PodDisruptionBudget"]
-    # Members that are not ready yet are not for the eviction to take all together.
+    # Members that are not ready yet must not all be evicted together.
     assert budgets == ([] if kind == "DaemonSet" else [(1, "IfHealthyBudget")])
     generation = {"Deployment": "pod-template-hash", "StatefulSet": "controller-revision-hash"}
     for spread in spec["template"]["spec"].get("topologySpreadConstraints", []):
@@ -264,7 +264,7 @@ def test_services_have_addresses_of_both_families_where_there_are_two(built, nam
 
 
 @pytest.mark.parametrize("name", BUILT)
-def test_names_that_never_come_back_are_forgotten_early(built, name):
+def test_members_with_one_time_names_are_reaped_early(built, name):
     check_timeouts(built[name])
 
 
@@ -280,8 +280,8 @@ def test_only_gossip_and_http_are_exposed(built, name):
 
 
 def check_exposure(objects, gossip=GOSSIP_PORT):
-    """The RPC port is for the pod alone, on the node's network HTTP too; members are found by one
-    Service, and clients get HTTP by another."""
+    """Checks that RPC is private to the pod, as is HTTP on the host network, and that discovery and HTTP use separate
+    Services."""
     item = workload(objects)
     on_node = item["spec"]["template"]["spec"].get("hostNetwork", False)
     services = [item for item in objects if item["kind"] == "Service"]
@@ -297,7 +297,7 @@ def check_exposure(objects, gossip=GOSSIP_PORT):
 
 
 @pytest.mark.parametrize("name", BUILT)
-def test_clients_of_http_come_from_the_monitoring_namespace_alone(built, name):
+def test_http_is_only_reachable_from_the_monitoring_namespace(built, name):
     policy = members_policy(built[name])
     assert policy or name in ("overlays/daemonset", "overlays/from-seed")
     if policy:
@@ -311,8 +311,8 @@ def members_policy(objects):
 
 
 def check_policy(policy, port=GOSSIP_PORT):
-    """Gossip comes from the members themselves, HTTP from who may, and nothing else comes. Nothing
-    goes out but gossip and questions to the name service, and to the API server where it is asked."""
+    """Checks that ingress is limited to gossip from members and HTTP from allowed clients, and egress to gossip, DNS
+    and, where it is used, the API server."""
     spec = policy["spec"]
     assert spec["policyTypes"] == ["Ingress", "Egress"]
     members = [{"podSelector": {"matchLabels": spec["podSelector"]["matchLabels"]}}]
@@ -332,7 +332,7 @@ def check_policy(policy, port=GOSSIP_PORT):
 
 
 @pytest.mark.parametrize("name", BUILT)
-def test_probes_ask_for_health_where_the_agent_tells_of_it(built, name):
+def test_probes_use_the_agents_health_endpoint(built, name):
     pod = workload(built[name])["spec"]["template"]["spec"]
     check_probes(agent_of(built[name]), settings(built[name]), pod.get("hostNetwork", False))
 
@@ -352,7 +352,7 @@ def check_probes(agent, values, on_node):
         ports = {port["name"]: port["containerPort"] for port in agent["ports"]}
         assert values["SERF_AGENT_HTTP_ADDR"] == f":{ports['serf-http']}"
         assert {probe["httpGet"]["port"] for probe in probes.values()} == {"serf-http"}
-    # A member that found nobody yet is not ready, and that is no reason to start it again.
+    # A member that has not joined yet is not ready, but that is no reason to restart it.
     assert asked == {"startup": live, "readiness": ready, "liveness": live}
     liveness = probes["liveness"]
     assert liveness["periodSeconds"] * liveness["failureThreshold"] >= 120
@@ -438,7 +438,7 @@ def test_a_cluster_has_a_label_of_its_namespace(built, name):
 
 @pytest.mark.parametrize("name", BUILT)
 def test_members_find_each_other_by_the_headless_service(built, name):
-    """And by the one with an address, as long as the name of the first is remembered as missing."""
+    """They also use the Service with a cluster IP, in case the headless name is negatively cached."""
     services = [service_of(built[name], ending) for ending in ("-members", "-join")]
     first = joined(built[name]).splitlines()[0]
     assert first.split("|") == [service["metadata"]["name"] for service in services] \
@@ -486,8 +486,8 @@ def named(objects, kind, name):
 
 
 def check_account(objects, name, rules):
-    """The account may do this much, by a role that nobody else has, and no token is mounted but
-    where it is asked for."""
+    """Checks the account's exact permissions, that no other account has its role, and that the token is mounted only
+    where it is needed."""
     role, binding = named(objects, "Role", name), named(objects, "RoleBinding", name)
     assert role["rules"] == rules
     assert binding["roleRef"]["name"] == name and len(binding["subjects"]) == 1
@@ -515,7 +515,7 @@ def check_rotation(objects, secret):
     assert spec["concurrencyPolicy"] == "Forbid"
     assert spec["jobTemplate"]["spec"]["activeDeadlineSeconds"] >= 2700 + 2 * 60 + 10 * 60
     assert pod["serviceAccountName"] == account and with_token(pod) == {"rotate"}
-    # The member is there before the command, and does not keep the job from its end.
+    # The agent starts before the command, and does not keep the job from completing.
     (agent,), (rotate,) = pod["initContainers"], pod["containers"]
     assert agent["restartPolicy"] == "Always" and pod["restartPolicy"] == "Never"
     assert agent["startupProbe"]["exec"]["command"] == ["/app/serf", "health"]
@@ -529,7 +529,8 @@ def check_rotation(objects, secret):
 
 
 def check_rotating_member(objects, pod):
-    """It joins the members, and is none of those that requests, budgets and spread are about."""
+    """Checks that the job's agent joins the cluster, but is excluded from Services, disruption budgets and spread
+    constraints."""
     labels = pod_of(next(item for item in objects if item["kind"] == "CronJob"))["metadata"]["labels"]
     for selector in (named_selectors := selectors_of(objects))["gossip"]:
         assert selector.items() <= labels.items()
@@ -545,7 +546,7 @@ def check_rotating_member(objects, pod):
 
 
 def selectors_of(objects):
-    """Those that mean everybody who gossips, and those that mean the workload's pods alone."""
+    """Returns the selectors for all gossiping pods, and those for the workload's pods only."""
     policy, http = members_policy(objects), service_of(objects, "-http")
     gossip = [service_of(objects, "-members")["spec"]["selector"]]
     gossip += [policy["spec"]["podSelector"]["matchLabels"]] if policy else []
@@ -555,7 +556,7 @@ def selectors_of(objects):
     return {"gossip": gossip, "members": members}
 
 
-def test_the_key_is_rotated_by_who_may_change_that_one_secret(built):
+def test_the_rotation_job_may_change_only_its_secret(built):
     check_rotation(built["overlays/encrypted"], "serf-keyring")
 
 
@@ -577,7 +578,7 @@ def check_discovery(objects, name):
     return chosen
 
 
-def test_members_may_be_found_by_who_may_list_pods(built):
+def test_api_discovery_may_only_list_pods(built):
     objects = built["overlays/api-discovery"]
     check_discovery(objects, "serf-discovery")
     ports = {port["port"] for rule in members_policy(objects)["spec"]["egress"]
@@ -629,7 +630,7 @@ def test_the_job_gossips_where_the_members_have_no_policy_of_their_own(built):
 
 
 def patched(tmp_path, resource, literals, patches):
-    """What a kustomization of somebody else's makes of ours: `patches` are {kind: JSON patch}."""
+    """Builds a user's kustomization on top of ours. `patches` is {kind: JSON patch}."""
     for part in ("base", "components", "overlays"):
         shutil.copytree(DIRECTORY / part, tmp_path / part)
     path = tmp_path / "overlays/mine"

@@ -8,7 +8,7 @@ LABEL = {"SERF_AGENT_LABEL": "default/serf", "SERF_AGENT_LEAVE_ON_TERMINATE": "t
 
 
 def wait_one_cluster(agents, seconds=70):
-    """Every agent sees all of them alive, and nobody else."""
+    """Waits until every agent lists exactly these agents as alive."""
     expected = {agent.name for agent in agents}
 
     def agreed():
@@ -26,7 +26,7 @@ def start(cluster, name, peers, **variables):
 
 
 def roll(cluster, pods, name, **variables):
-    """As a Deployment with maxUnavailable 0: one more, and then one less."""
+    """Replaces the agents like a Deployment with maxUnavailable 0: start one, then stop one."""
     fresh = []
     for old in list(pods):
         pod = start(cluster, f"{name}-{len(fresh) + 1}", [*pods, *fresh], **LABEL, **variables)
@@ -40,7 +40,7 @@ def roll(cluster, pods, name, **variables):
     return fresh
 
 
-def test_the_seed_s_members_give_way_to_those_of_the_base(cluster):
+def test_the_original_members_are_replaced_by_those_of_the_base(cluster):
     seed = [cluster.agent(OURS, "seed-1", config={"leave_on_terminate": True})]
     seed.append(cluster.agent(OURS, "seed-2", join=[seed[0]], config={"leave_on_terminate": True}))
     wait_one_cluster(seed)

@@ -1,4 +1,4 @@
-"""Monitoring: scraping finds the agents, and rules and dashboard ask for numbers that agents have."""
+"""Monitoring: scraping finds the agents, and the alert rules and the dashboard use metrics that exist."""
 
 import http.client
 import json
@@ -14,7 +14,7 @@ from test_manifests import agent_of, workload
 COMPONENT = DIRECTORY / "components/monitoring"
 NAME = re.compile(r"\b(?:serf|process)_\w+")
 CHOSEN = re.compile(r"\b((?:serf|process)_\w+)\{([^}]*)\}")
-# These two are Prometheus's own, from where it found the agent.
+# Prometheus adds these two labels during service discovery.
 FOUND = {"namespace", "job"}
 
 
@@ -77,8 +77,8 @@ def agent(cluster):
     return started
 
 
-def test_rules_and_dashboard_ask_for_what_an_agent_tells(agent):
-    """Some numbers are told of once there was something to count."""
+def test_rules_and_dashboard_use_metrics_that_the_agent_exports(agent):
+    """Some metrics appear only after their first event."""
     def counted():
         agent.cli("event", "deploy")
         agent.cli("query", "-timeout=100ms", "load")
@@ -94,7 +94,7 @@ def test_rules_and_dashboard_ask_for_what_an_agent_tells(agent):
         assert set(re.findall(r"(\w+)!?=", labels)) - FOUND <= told[name], (name, labels)
 
 
-def test_the_image_s_address_is_every_one_of_both_families(agent):
+def test_the_image_listens_on_all_addresses_of_both_families(agent):
     for host in (agent.host, "127.0.0.1", "::1"):
         assert ask(host, agent.http_port, "/health/live") == (200, "live\n")
 
@@ -136,7 +136,7 @@ def test_the_overlay_and_the_chart_bring_the_same():
     assert boards == [dashboard(), dashboard()]
 
 
-def test_the_chart_brings_of_it_what_is_asked_for():
+def test_the_chart_renders_only_the_enabled_monitoring_objects():
     kinds = {"serviceMonitor": "ServiceMonitor", "prometheusRule": "PrometheusRule"}
     for value, kind in kinds.items():
         there = {item["kind"] for item in chart(value)}
@@ -145,7 +145,7 @@ def test_the_chart_brings_of_it_what_is_asked_for():
     assert len(of_kind(chart("dashboard"), "ConfigMap")) == 2
 
 
-def test_an_alert_says_what_it_means_and_is_told_of():
+def test_every_alert_has_a_description_and_is_documented():
     text = (DIRECTORY.parent / "docs/monitoring.md").read_text("utf-8")
     for rule in rules():
         assert rule["labels"]["severity"] in ("warning", "critical")

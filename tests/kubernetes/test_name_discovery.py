@@ -1,4 +1,4 @@
-"""Agents that find each other by the name service: names with many addresses, and `srv+NAME`."""
+"""Discovery through DNS: names with many addresses, and `srv+NAME`."""
 
 import pytest
 
@@ -45,7 +45,7 @@ def test_members_find_each_other_by_a_service_with_ports_of_their_own(names):
     names.cluster.wait_all_alive()
 
 
-def test_an_answer_that_is_cut_comes_over_tcp(names):
+def test_a_truncated_answer_is_retried_over_tcp(names):
     first = names.prepare("first", "members.test").start()
     second = names.prepare("second", "members.test")
     names.server.addresses["members.test"] = [

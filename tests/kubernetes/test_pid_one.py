@@ -1,4 +1,4 @@
-"""The program as the first process of a container."""
+"""The program as PID 1 of a container."""
 
 import os
 import shutil
@@ -48,8 +48,8 @@ def open_for_writing(path):
 
 
 def test_a_signal_during_the_start_is_not_lost(cluster, first_of):
-    """The start stands still in reading a pipe for a configuration file, TERM comes, and then the
-    configuration. The kernel gives process 1 no signal that it has no handler for."""
+    """Startup blocks while reading its configuration from a pipe. SIGTERM arrives, and then the configuration. The
+    kernel drops signals to PID 1 that have no handler."""
     pipe = cluster.directory / "slow.json"
     os.mkfifo(pipe)
     process, log = first_of(OURS.path, "agent", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:7399",
@@ -83,7 +83,7 @@ def test_a_command_ends_with_its_pod(agent, first_of, words):
 
 
 @pytest.mark.parametrize("command", ["render", "watch"])
-def test_a_command_collects_what_its_scripts_leave_behind(agent, first_of, tmp_path, command):
+def test_a_command_reaps_the_orphans_of_its_scripts(agent, first_of, tmp_path, command):
     """As `haproxy -D`, which puts itself into the background."""
     ended, template = tmp_path / "ended", tmp_path / "template"
     template.write_text("{{each}}{{tag.version}}{{end}}", encoding="ascii")

@@ -42,7 +42,7 @@ def for_this_machine(values, directory):
 
 @pytest.mark.parametrize("name, kind", [*((name, None) for name in BUILT),
                                         ("overlays/encrypted", "CronJob")])
-def test_the_agent_takes_the_pod_s_settings(name, kind, tmp_path):
+def test_the_agent_accepts_the_pods_settings(name, kind, tmp_path):
     values = for_this_machine(pod_environment(name, kind), tmp_path)
     if "SERF_AGENT_RPC_ADDR" in values:
         values["SERF_AGENT_RPC_ADDR"] = f"unix:{tmp_path}/rpc.sock"
@@ -73,7 +73,7 @@ def test_the_example_s_handler_writes_the_members_that_are_alive(cluster):
     wait_until(both, 70, "the file names both members")
 
 
-def test_an_agent_that_does_all_of_it_takes_less_than_is_requested(pods, record_property):  # noqa: F811
+def test_a_fully_featured_agent_stays_below_its_memory_request(pods, record_property):  # noqa: F811
     """Encrypted, found by the API server over TLS, and scraped. The limit is four times the request,
     for large clusters and bursts."""
     if OURS.is_sanitized:

@@ -192,7 +192,8 @@ def released(kubernetes, tmp_path):
 
 
 def check_that_none_fails(namespace, upgrade, go_back):
-    """A member that no rollout replaces sees each other one join and leave, there and back."""
+    """Asserts that a long-lived member sees every other one join and leave, during both the upgrade and the
+    rollback."""
     pod = namespace.get("deployment", "serf")["spec"]["template"]
     namespace.create({"apiVersion": "v1", "kind": "Pod", **pod, "metadata": {**pod["metadata"], "name": "observer"}})
     for step, image in ((upgrade, f"cserf:{version()}"), (go_back, RELEASED_IMAGE)):

@@ -1,4 +1,4 @@
-"""The test bed itself: it does what a node of Kubernetes does, or the tests on it show nothing."""
+"""Verifies that the test cluster behaves like Kubernetes nodes, which all tests that use it rely on."""
 
 import errno
 import socket
@@ -19,7 +19,7 @@ from manifests import parse, must, require_tools
 from test_manifests import agent_of, filled_in, settings, workload
 
 NO_ERROR, NO_SUCH_NAME, SERVER_FAILURE = 0, 3, 2
-TRIES = 60  # that one of three is never drawn has a chance of 1e-10
+TRIES = 60  # the chance that one of three endpoints is never picked is 1e-10
 SERVICE = "serf-members"
 NAME = full_name(SERVICE)
 FAMILY = pytest.mark.parametrize("family", [
@@ -30,7 +30,7 @@ FAMILY = pytest.mark.parametrize("family", [
 
 
 class Host:
-    """A pod in which this process itself listens at the gossip port, and says nothing."""
+    """A fake pod: the test process listens on its gossip port and never answers."""
 
     def __init__(self, network, index):
         self.network, self.index, self.name = network, index, f"host-{index}"
@@ -94,7 +94,7 @@ def make_network(private_network):
 
 @FAMILY
 @pytest.mark.parametrize("how", ["connect", "send"])
-def test_the_service_leads_to_any_endpoint_and_oneself_appears_as_the_bridge(make_network, family,
+def test_the_service_leads_to_any_endpoint_and_hairpin_traffic_comes_from_the_bridge(make_network, family,
                                                                              how):
     network = make_network(family=family)
     hosts = [Host(network, index) for index in (1, 2, 3)]
@@ -114,7 +114,7 @@ def test_the_service_leads_to_any_endpoint_and_oneself_appears_as_the_bridge(mak
 
 
 def test_a_gateway_keeps_its_hardware_address_when_pods_come(make_network):
-    """Else those that remember the old one are cut off, for up to half a minute."""
+    """Otherwise pods with a stale ARP entry are isolated for up to half a minute."""
     def hardware_address():
         return subprocess.check_output(["ip", "-brief", "link", "show", "node2"], text=True).split()[2]
     network = make_network()
@@ -125,7 +125,7 @@ def test_a_gateway_keeps_its_hardware_address_when_pods_come(make_network):
 
 
 @FAMILY
-def test_without_hairpin_nobody_meets_itself(make_network, family):
+def test_without_hairpin_a_pod_cannot_reach_itself(make_network, family):
     network = make_network(family=family, hairpin=False)
     one, two = Host(network, 1), Host(network, 2)
     network.set_service([one.address, two.address])
@@ -147,7 +147,7 @@ def test_without_endpoints_the_service_refuses(make_network, family):
 
 
 @FAMILY
-def test_a_node_that_is_cut_off_has_its_own_pods_only(make_network, family):
+def test_a_partitioned_node_reaches_only_its_own_pods(make_network, family):
     network = make_network(family=family, nodes=2)
     near, far, beside = (Host(network, index) for index in (1, 2, 3))
     assert network.node_of(near.address) == network.node_of(beside.address) != \
@@ -196,7 +196,7 @@ def test_the_headless_service_is_its_endpoints(make_names, family):
     wait_named(names, NAME, kind, [])
 
 
-def test_a_cache_remembers_that_there_was_nobody(make_names):
+def test_the_dns_cache_remembers_negative_answers(make_names):
     names = make_names(remember=3600)
     assert ask(names.address, NAME, TYPE_A, timeout=20)[0] == NO_SUCH_NAME
     names.publish(SERVICE, ["10.2.1.2"])
@@ -207,7 +207,7 @@ def test_a_cache_remembers_that_there_was_nobody(make_names):
 
 
 @pytest.mark.parametrize("kind", [ClusterDns, FaultyClusterDns])
-def test_service_records_name_pods(make_names, kind):
+def test_srv_records_name_pods(make_names, kind):
     names = make_names(kind, **({"records": True} if kind is ClusterDns else {}))
     pods = ["10.2.1.2", "10.2.2.2"]
     names.publish(SERVICE, pods)
@@ -217,7 +217,7 @@ def test_service_records_name_pods(make_names, kind):
         wait_named(names, target, TYPE_A, [address])
 
 
-def test_a_name_service_that_misbehaves_does_so(make_names):
+def test_the_faulty_dns_server_injects_each_fault(make_names):
     names = make_names(FaultyClusterDns)
     names.publish(SERVICE, ["10.2.1.2"])
 
@@ -297,19 +297,19 @@ def test_names_are_those_that_the_controller_gives(clusters, flavor):
     assert len({first.node, second.node}) == 2
 
 
-def test_an_agent_that_does_not_end_is_killed(clusters, monkeypatch):
+def test_an_agent_that_does_not_exit_is_killed(clusters, monkeypatch):
     monkeypatch.setattr("testcluster.pod.GRACE_SECONDS", 0.5)
     cluster = clusters.make(SEED)
     pod = cluster.create()[0]
     pod.wait_started()
-    pod.process.send_signal(19)  # its keeper hears nothing any more, so nothing is passed on
+    pod.process.send_signal(19)  # its supervising process is stopped, so no signal is forwarded
     cluster.delete([pod])
     assert pod.in_time is False and not pod.running
     with pytest.raises(AssertionError, match="in time False"):
         cluster.all_left([pod])
 
 
-def test_a_split_is_seen(clusters):
+def test_a_partition_is_detected(clusters):
     """Two that a label keeps apart are two clusters."""
     cluster = clusters.make(SEED)
     one = cluster.create()[0]

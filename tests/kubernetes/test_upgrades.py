@@ -1,5 +1,5 @@
-"""What was installed from a release goes on with today's chart and base: values make the same objects, and
-Services lead to the members before, during and after the upgrade."""
+"""An installation of an earlier release keeps working with the current chart and base: old values render the same
+objects, and Services lead to the members before, during and after the upgrade."""
 
 import shutil
 

@@ -74,7 +74,7 @@ def test_paths_and_versions_are_those_that_there_are():
         assert found == version()
 
 
-def test_every_overlay_is_told_of():
+def test_every_overlay_is_documented():
     for overlay in DIRECTORY.glob("overlays/*"):
         assert f"`overlays/{overlay.name}`" in TEXT
 

@@ -49,7 +49,8 @@ class ToolServer(ApiServer):
                                    "--type=strategic", f"--patch={sent.decode()}"))
 
     def apply(self, item):
-        """The Service or Secret after a plain `kubectl apply` by somebody who applied all before."""
+        """Returns the Service or Secret after a plain `kubectl apply`, given that all earlier versions were applied
+        too."""
         file = self.directory / "applied.json"
         file.write_text(json.dumps(item), "utf-8")
         resource, name = plural(item["kind"]), item["metadata"]["name"]

@@ -1,4 +1,4 @@
-"""The pages of the documentation lead somewhere and show what the program prints."""
+"""The documentation has valid links, and shows what the program really prints."""
 
 import errno
 import json
@@ -128,7 +128,7 @@ def test_the_sample_run_of_the_simulator_has_the_lines_that_it_prints():
     assert form(sample[2]) == form(simulator(sample[1]))
 
 
-def test_the_scenario_that_is_explained_can_be_played(tmp_path):
+def test_the_example_scenario_runs(tmp_path):
     scenario = tmp_path / "update.scenario"
     scenario.write_text(re.search(r"```\n(# .*?)```", read("tools/sim/README.md"), re.DOTALL)[1], "utf-8")
     assert simulator(scenario).startswith("update: ok\n")

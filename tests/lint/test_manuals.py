@@ -1,7 +1,5 @@
-"""Manual pages and shell completion know the options that the program has, and no others.
-
-What the program has is what its help says; a unit test holds the table of keys, and the help, to
-docs/configuration.md."""
+"""The man pages and shell completion cover exactly the options in the program's help. A unit test checks the help and
+the table of settings against docs/configuration.md."""
 
 import os
 import pty
@@ -222,7 +220,7 @@ def test_completion_knows_the_values_of_an_option(completes, path):
 
 
 @pytest.mark.parametrize("completes", SHELLS)
-def test_completion_runs_nothing_that_a_members_name_says(completes, path, tmp_path):
+def test_completion_never_executes_a_member_name(completes, path, tmp_path):
     names = ["$(touch${IFS}ran)", "`touch${IFS}ran`", "web-1", "a;touch${IFS}ran", r"ev\x1bil"]
     serf = tmp_path / "bin" / "serf"
     serf.unlink()
@@ -238,13 +236,13 @@ def test_completion_runs_nothing_that_a_members_name_says(completes, path, tmp_p
         assert r"\$\(touch\$\{IFS\}ran\)" in offered
 
 
-def test_bash_completes_behind_the_equals_sign(path):
+def test_bash_completes_after_the_equals_sign(path):
     assert bash_completes(path, "agent", "-log-level", "=", "de") == ["debug"]
     assert bash_completes(path, "agent", "--log-level", "=") == [
         "trace", "debug", "info", "warn", "err"]
 
 
-def test_fish_completes_behind_the_equals_sign(path):
+def test_fish_completes_after_the_equals_sign(path):
     assert fish_completes(path, "agent", "-log-level=de") == ["-log-level=debug"]
 
 

@@ -11,8 +11,8 @@ import pytest
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
-# Calls that can't be used safely, that know no bounds or no errors, or that a static binary
-# does not have (names are resolved by c-ares).
+# Functions that cannot be used safely, that check no bounds or errors, or that do not work in a static binary (c-ares
+# resolves names).
 BANNED_CALLS = """
     strcpy stpcpy strcat strncpy strncat sprintf vsprintf gets strtok strtok_r atoi atol atoll atof
     scanf sscanf fscanf alloca getaddrinfo getnameinfo gethostbyname gethostbyaddr getservbyname
@@ -59,7 +59,7 @@ def where(path, text, position):
 
 
 def without_comments_and_strings(text):
-    """The same text with those blanked, so that places stay what they were."""
+    """Returns the text with comments and strings blanked out, keeping all positions."""
     pattern = r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\''
     return re.sub(pattern, lambda match: re.sub(r"[^\n]", " ", match[0]), text, flags=re.DOTALL)
 
@@ -169,7 +169,7 @@ def cited_sections(text):
         yield match.start(), match[1].lower(), re.findall(rf"\b{PLACE}\b", re.sub(r"step \d", "", match[2]))
 
 
-def test_every_call_that_brings_the_time_enters_the_core_by_one_door():
+def test_every_call_that_passes_the_time_goes_through_serf_enter():
     """serf_enter checks that time moves forward."""
     header = Path(ROOT, "src/serf/serf.h").read_text()
     core = "".join(Path(path).read_text() for path in source_files("src/serf/**/*.c", "src/swim/**/*.c"))
@@ -203,7 +203,7 @@ def names_of(archive):
 
 
 def test_no_function_has_the_name_of_one_in_a_library():
-    """The release links them statically, where two of one name don't fit."""
+    """The release links them statically, where a duplicate symbol is an error."""
     own = {name: archive for archive in source_files("build/src/**/*.a") for name in names_of(archive)}
     if not own:
         pytest.skip("nothing is built: make")
@@ -217,7 +217,7 @@ def test_no_function_has_the_name_of_one_in_a_library():
     assert not clashes
 
 
-def test_every_test_folder_says_what_it_is():
+def test_every_test_directory_has_a_readme():
     directories = [path for path in source_files("tests/*") if os.path.isdir(path)
                  and not path.endswith("__pycache__")]
     missing = [os.path.relpath(path, ROOT) for path in directories

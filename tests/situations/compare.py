@@ -1,4 +1,4 @@
-"""Plays a situation with cserf and with HashiCorp's Serf at the same time, and asserts that cserf is no worse."""
+"""Runs a situation with cserf and with HashiCorp Serf at the same time, and asserts that cserf is no worse."""
 
 import multiprocessing
 import os
@@ -30,9 +30,9 @@ TITLES = {"lost": "events lost", "extra": "extra", "failures": "false failures",
           "agree": "all agree, s", "kilobytes": "kB sent"}
 ALL = bool(os.environ.get("TEST_ALL"))
 SETTLE_SECONDS = 60  # for all lists to be right, and again for all events to arrive
-MEET_SECONDS = 200  # what one side waits for the other at most
+MEET_SECONDS = 200  # how long one side waits for the other
 
-_shared = {}  # by the two processes that play at the same time
+_shared = {}  # shared by the two processes
 
 
 def _become_a_side(together, ours_agrees, ours_received):
@@ -41,7 +41,7 @@ def _become_a_side(together, ours_agrees, ours_received):
 
 
 def _meet():
-    """Waits for the other side, unless it has ended."""
+    """A barrier: waits for the other side, unless it has exited."""
     try:
         _shared["together"].wait(MEET_SECONDS)
     except threading.BrokenBarrierError:
@@ -49,7 +49,8 @@ def _meet():
 
 
 def _wait_for(condition, site):
-    """Until it holds on both sides. If not all tests were asked for, Serf gets no more time than cserf needs."""
+    """Waits until the condition holds on both sides. Outside `make test-all`, Serf gets no more time than cserf
+    needs."""
     ours_is_done, until = _shared[condition], now() + SETTLE_SECONDS
     while not condition(site) and now() < until and not ours_is_done.is_set():
         time.sleep(POLL_SECONDS)
@@ -59,7 +60,7 @@ def _wait_for(condition, site):
 
 
 def _run_side(program, situation, arguments, directory, members, settings):
-    """Returns the result, or the reason why there is none here."""
+    """Returns the result, or the reason why the situation cannot run here."""
     reason = namespace.enter()
     if reason:
         return reason
@@ -86,16 +87,16 @@ def _run_side(program, situation, arguments, directory, members, settings):
 
 
 class Comparison:
-    """The fixture `compare`: a function that plays a situation, and fails where cserf is worse."""
+    """The `compare` fixture: a function that runs a situation, and fails if cserf is worse."""
 
     def __init__(self, directory, title, rows):
         self.directory, self.title, self.rows = directory, title, rows
         self.runs = 0
 
     def __call__(self, situation, *arguments, members=4, before=None, runs=2, **settings):
-        """Plays `situation(site, *arguments)`. `members` are there when it begins; those of cserf run the program
-        `before`. `settings` are those of Site. Where only times or bytes are worse, the situation is played up
-        to `plays` times, since even a quiet machine can be late once: they must be worse each time."""
+        """Runs `situation(site, *arguments)`. It starts with `members` members, which on the cserf side run the program
+        `before`. `settings` are passed to Site. If only times or bytes are worse, the situation is run up to `runs`
+        times, because even a quiet machine can be late once. It fails if every run is worse."""
         ours, theirs = self._run_once(situation, arguments, members, before, settings)
         worse = worse_cells(ours, theirs)
         for _ in range(runs - 1):
@@ -132,8 +133,8 @@ class Comparison:
 
 
 def worse_cells(ours, theirs):
-    """None where Serf did not get to the end. Agents that never find each other send little, so bytes count only if
-    those of Serf agree."""
+    """Returns the cells in which cserf is worse, or None if Serf did not finish. Agents that never find each other send
+    little, so bytes count only if the Serf agents converged."""
     return [] if theirs is None else [
         name for name, allowed in TOLERANCES.items() if (name != "kilobytes" or theirs.agreed)
         and getattr(ours, name) > getattr(theirs, name) * allowed.times + allowed.units]
@@ -148,7 +149,7 @@ def cell(result, name):
 
 
 def table(rows):
-    """The rows as a table in Markdown: each cell is that of cserf, and then that of Serf."""
+    """Formats the rows as a Markdown table. Each cell has cserf's value first, then Serf's."""
     lines = ["| situation: cserf / Serf | " + " | ".join(TITLES.values()) + " |", "| --- |" + " --- |" * len(TITLES)]
     for title, ours, theirs in rows:
         cells = [f"{cell(ours, name)} / {cell(theirs, name)}" for name in TITLES]

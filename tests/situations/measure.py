@@ -1,18 +1,18 @@
-"""What a site showed, measured against what was true."""
+"""Compares what the agents of a site reported with what was true."""
 
 from collections import namedtuple
 
 from observe import now
 
 UP, AWAY, DOWN, GONE, LEFT = "up", "away", "down", "gone", "left"
-# What others may list. AWAY is a machine that nobody reaches, and DOWN one whose agent will start again: for these,
-# everything is right. A new member need not list those that are gone.
+# The statuses that peers may list for each true state. Any status is right for an unreachable machine (AWAY) and for
+# one whose agent is about to restart (DOWN). A new member need not list those that are gone.
 RIGHT = {UP: {"alive"}, GONE: {"failed", "missing"}, LEFT: {"left", "leaving", "missing"}}
 # An outage of this length is a failure that others should report. A shorter one is a restart.
 OUTAGE_SECONDS = 10
-REPORTED_SECONDS = 4.5  # agents call handlers up to 3 s after an event or a failure
+REPORTED_SECONDS = 4.5  # agents run handlers up to 3 s after an event or a failure
 JOINED_SECONDS = 2  # from the start of an agent until it receives events
-SILENT_SECONDS = 3  # without a list, an agent does not run
+SILENT_SECONDS = 3  # an agent that returns no list for this long is not running
 
 Result = namedtuple("Result", "lost extra failures wrong agree kilobytes agreed notes")
 
@@ -47,7 +47,7 @@ def errors(listed, histories, time):
 
 
 def is_right(site):
-    """Whether all agents that run list the truth since the last change."""
+    """Whether every running agent has listed the truth since the last change."""
     for machine in site.machines.values():
         if machine.state == UP and not machine.is_clone:
             since = max(machine.happened[-1][0], site.last_change or 0)
@@ -58,7 +58,7 @@ def is_right(site):
 
 
 def wrong_times(site):
-    """[(begin, end, machine, text)]: how long which agent listed what wrongly, since the situation began."""
+    """Returns [(begin, end, machine, text)]: each period in which an agent's list was wrong."""
     found = []
     for machine in site.everyone():
         histories, open_since = truth(site, machine.cluster), {}
@@ -80,7 +80,7 @@ def wrong_times(site):
 
 
 def outages(history, end):
-    """[(begin, end)] of the times without the machine that are long enough to be failures."""
+    """Returns [(begin, end)] for each outage of the machine that is long enough to count as a failure."""
     found, begin = [], None
     for time, state, _ in [*history, (end, UP, None)]:
         if state in (AWAY, DOWN, GONE):
@@ -93,7 +93,7 @@ def outages(history, end):
 
 
 def false_failures(site):
-    """[(time, machine, text)] of the calls of handlers for members that had not failed."""
+    """Returns [(time, machine, text)] for each member-failed event about a member that had not failed."""
     found = []
     for machine in site.everyone():
         histories = truth(site, machine.cluster)
@@ -106,8 +106,8 @@ def false_failures(site):
 
 
 def is_due(machine, sent):
-    """Whether the machine's handler should be called for a user event of that time: if its agent has joined, and
-    runs on, or will come back with a snapshot."""
+    """Whether the machine's handler should run for a user event sent at that time: its agent has joined, and either
+    keeps running or comes back with a snapshot."""
     joined, handled = sent - JOINED_SECONDS, sent + REPORTED_SECONDS
     before = at(machine.happened, joined)
     ends = [(time, state) for time, state, _ in machine.happened if time > joined and state in (DOWN, GONE, LEFT)]
@@ -143,7 +143,7 @@ def deliveries(site):
 
 
 def measure(site):
-    """The row of this site in the table, and what it is made of."""
+    """Returns the site's row for the table, and the details behind it."""
     wrong = wrong_times(site)
     failures = false_failures(site)
     lost, extra = deliveries(site)

@@ -1,13 +1,14 @@
-"""What each machine of a site shows: the events that its handler is called for, and the member list that
-its agent gives to clients, both with times. All times are seconds of the machine's clock, which
-/proc/uptime shows to handlers."""
+"""Records what each machine of a site observes, with timestamps: the events that its handler receives, and the member
+list that its agent serves.
+
+Times are seconds of uptime, which handlers read from /proc/uptime."""
 
 import threading
 import time
 from collections import namedtuple
 
 POLL_SECONDS = 0.2
-# The shell alone writes the lines, so that a handler costs one process.
+# Uses only shell builtins, so that a handler run costs one process.
 HANDLER = """#!/bin/sh
 read -r now _ </proc/uptime
 if [ "$SERF_EVENT" = user ]; then
@@ -25,7 +26,7 @@ def now():
 
 
 class Observer:
-    """Reads the member list of one machine five times a second, whenever `connect` leads to an agent there."""
+    """Polls one machine's member list five times a second, whenever `connect` reaches an agent."""
 
     def __init__(self, directory, connect):
         self.handler = directory / "handler"

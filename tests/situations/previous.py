@@ -21,7 +21,7 @@ def _run(*words, **more):
 
 
 def previous_release():
-    """Builds it once. Of several test processes, the first one builds, and the others wait."""
+    """Builds it once. With several test processes, the first one builds and the others wait."""
     program = BUILD / "out" / "serf"
     if subprocess.run(["git", "-C", REPOSITORY, "cat-file", "-e", f"{COMMIT}^{{commit}}"], capture_output=True,
                       check=False).returncode != 0:

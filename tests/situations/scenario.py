@@ -1,8 +1,8 @@
-"""A site: machines in a network of their own, each with an agent, and what happens to them.
+"""A site is a private network of machines, each with an agent, and the actions that a situation performs on them.
 
-A situation is a function that is given a site, and calls its verbs in turn. compare.py plays it with cserf and
-with HashiCorp's Serf at the same time. The site writes down what is true of each machine (`Machine.happened`),
-observe.py what each machine shows, and measure.py compares the two."""
+A situation is a function that takes a site and calls its methods. compare.py runs it with cserf and with HashiCorp Serf
+at the same time. The site records the true state of each machine (`Machine.happened`), observe.py records what each
+machine sees, and measure.py compares the two."""
 
 import itertools
 import signal
@@ -20,7 +20,7 @@ from network import FaultyNetwork
 from observe import Observer, now
 from rpc import RpcClient
 
-SEEDS = 3  # an agent is told to join up to this number of machines
+SEEDS = 3  # the maximum number of seed nodes per agent
 
 
 class SiteNetwork(FaultyNetwork):
@@ -30,7 +30,7 @@ class SiteNetwork(FaultyNetwork):
                   "chain forward { type filter hook forward priority -10; counter; }", "}")
 
     def bytes_sent(self):
-        """Between machines, since the beginning."""
+        """Returns the bytes sent between machines since the situation began."""
         listing = subprocess.run(["nft", "list", "table", "ip", "traffic"], text=True, capture_output=True,
                                  check=True).stdout
         return int(listing.split(" bytes ")[1].split()[0])
@@ -44,7 +44,7 @@ class SiteNetwork(FaultyNetwork):
             kernel.enter(self._router, kernel.CLONE_NEWNET)
 
     def change_address(self, old):
-        """As when a lease ends and the machine is given another one. Returns the new address."""
+        """Gives the machine a new address, as after a DHCP lease expires, and returns it."""
         network, number = old.rsplit(".", 1)
         new = f"{network}.{253 - int(number)}"
         host = self.hosts[new] = self.hosts.pop(old)
@@ -57,14 +57,14 @@ class SiteNetwork(FaultyNetwork):
 
 
 class PlainAgent(HostedAgent):
-    """Chooses its address itself, as the agents of most people do."""
+    """An agent that picks its own address, as in most deployments."""
 
     def arguments(self):
         return [word for word in super().arguments() if not word.startswith("-bind=")]
 
 
 class Machine:
-    """`host` is its address, as the network calls it. `is_clone`: others should not list it."""
+    """`host` is the machine's address. `is_clone` means that peers should not list it."""
 
     def __init__(self, site, name, cluster="home", address=None, is_clone=False):
         self.name, self.cluster, self.is_clone = name, cluster, is_clone
@@ -85,8 +85,9 @@ class Machine:
 
 
 class Site:
-    """Machines are called m1, m2 and so on. `program` is what agents run, and `before` what they ran before. A verb
-    returns when it is done. Meanwhile somebody sends a user event each second, from the machine `deployer`."""
+    """Machines are called m1, m2 and so on. Agents run `program`; the initial ones run `before`.
+
+    Each action returns when it is complete. Throughout, the machine `deployer` sends one user event per second."""
 
     def __init__(self, directory, program, before=None, snapshots=False, deployer="m1", flags=()):
         self.program, self.before = program, before or program
@@ -105,7 +106,7 @@ class Site:
     # --- agents ---
 
     def add(self, *names, **about):
-        """Machines without an agent."""
+        """Adds machines without starting agents."""
         for name in names:
             self.machines[name] = Machine(self, name, **about)
 
@@ -132,14 +133,13 @@ class Site:
         return [other for other in known[:SEEDS + 1] if other is not machine][:SEEDS]
 
     def grow(self, count):
-        """Further machines, each of which all others list before the next one comes. They run the program of
-        before."""
+        """Adds machines one at a time, waiting until all agents list each. They run the program `before`."""
         for _ in range(count):
             self.start(f"m{len(self.machines) + 1}", program=self.before)
             wait_until(lambda: is_right(self), 70, "all agents list each other")
 
     def stop(self, *names, by=signal.SIGTERM):
-        """Ends these agents at the same time. SIGINT is a graceful leave."""
+        """Stops these agents at the same time. SIGINT causes a graceful leave."""
         for name in names:
             machine = self.machines[name]
             machine.becomes(LEFT if by == signal.SIGINT else DOWN)
@@ -149,7 +149,7 @@ class Site:
             self.machines[name].agent.wait_exit()
 
     def restart(self, *names, by=signal.SIGTERM, after=0, **options):
-        """The agents are started again this number of seconds after they have ended."""
+        """Restarts agents, the given number of seconds after they have exited."""
         self.stop(*names, by=by)
         self.wait(after)
         self.start(*names, **options)
@@ -183,7 +183,7 @@ class Site:
         machine.agent.kill()
 
     def hand_over(self, name, new_name, cluster):
-        """The machine, whose agent has ended, is given to another cluster, and keeps its address."""
+        """Gives the machine, whose agent has exited, to another cluster. It keeps its address."""
         machine = self.machines.pop(name)
         self.former.append(machine)
         machine.observer.close()
@@ -216,8 +216,8 @@ class Site:
         return subprocess.run([*launcher, *words], input=text, text=True, check=True, capture_output=True).stdout
 
     def firewall(self, name, rule):
-        """What the machine does with packets from others, in nft's words, such as "drop". Others should still list
-        it as alive."""
+        """Applies an nftables rule, such as "drop", to the machine's incoming packets. Peers should still list it as
+        alive."""
         self.run(name, "nft", "-f", "-", text=f"""
 table inet wall
 delete table inet wall
@@ -230,7 +230,7 @@ table inet wall {{
 """)
 
     def cut_off(self, *names):
-        """These machines reach only each other, until `reconnect`."""
+        """Partitions these machines from the rest, until `reconnect`."""
         inside = [self.machines[name] for name in names]
         outside = [machine for machine in self.machines.values() if machine not in inside]
         for machine in inside:
@@ -259,15 +259,15 @@ table inet wall {{
                 try:
                     self.deploy(self.deployer)
                 except (KeyError, OSError, EOFError):
-                    pass  # nobody can send one now
+                    pass  # no agent can send one now
 
     def begin(self):
-        """The machines are there; now comes what is measured."""
+        """Starts measuring, once the initial machines are up."""
         self.begun, self.bytes_before = now(), self.network.bytes_sent()
         self._deploying.set()
 
     def is_over(self):
-        """The situation has happened. Agents that do not run now should be listed as failed."""
+        """Ends the situation. Agents that are not running now should be listed as failed."""
         self.last_change = now()
         for machine in self.everyone():
             if machine.state == DOWN:

@@ -1,4 +1,4 @@
-"""A machine is given back, and its address goes to a member of another cluster."""
+"""A machine is decommissioned, and its address goes to a member of another cluster."""
 
 from signal import SIGINT, SIGTERM
 
@@ -9,7 +9,7 @@ def reuse(site, by, pause):
     site.add("x1", cluster="foreign")
     site.start("x1")
     site.deploy("x1")
-    site.wait(6)  # agents search for others during the first 5 s
+    site.wait(6)  # agents retry their seed nodes for the first 5 s
     site.stop("m3", by=by)
     site.wait(pause)
     site.hand_over("m3", "x2", cluster="foreign")

@@ -1,4 +1,4 @@
-"""A machine has too much to do, so its agent runs half of the time only."""
+"""A machine is overloaded, so its agent runs only half of the time."""
 
 
 def be_busy(site):

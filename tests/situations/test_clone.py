@@ -1,4 +1,4 @@
-"""A virtual machine is copied and started, and nobody changes the name of the copy."""
+"""A virtual machine is cloned and started without changing its name."""
 
 import pytest
 

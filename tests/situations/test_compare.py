@@ -1,4 +1,4 @@
-"""When a situation is played again, and when it fails."""
+"""When a situation is run again, and when it fails."""
 
 import pytest
 
@@ -10,7 +10,7 @@ SLOW, LOSSY = SERF._replace(wrong=20), SERF._replace(lost=1)
 
 
 def compare_results(results, **options):
-    """Each of the results of cserf must be asked for."""
+    """Compares prepared results, and checks that all of cserf's were used."""
     left = list(results)
     comparison = Comparison(None, "", [])
     comparison._run_once = lambda *_: (left.pop(0), SERF)
@@ -21,17 +21,17 @@ def compare_results(results, **options):
 
 
 @pytest.mark.parametrize("results", [[SERF], [SLOW, SERF], [SLOW, SLOW, SERF]])
-def test_the_first_play_that_is_no_worse_is_the_last(results):
+def test_the_first_run_that_is_no_worse_is_the_last(results):
     compare_results(results, runs=3)
 
 
 @pytest.mark.parametrize("results, options", [([SLOW, SLOW], {}), ([SLOW, SLOW, SLOW], {"runs": 3})])
-def test_a_time_that_is_worse_in_each_play_fails(results, options):
+def test_a_time_that_is_worse_in_every_run_fails(results, options):
     with pytest.raises(AssertionError, match="worse than Serf: wrong state"):
         compare_results(results, **options)
 
 
 @pytest.mark.parametrize("results", [[LOSSY], [SLOW, LOSSY]])
-def test_a_lost_event_gets_no_further_play(results):
+def test_a_lost_event_fails_without_another_run(results):
     with pytest.raises(AssertionError, match="worse than Serf: events lost"):
         compare_results(results, runs=3)

@@ -1,4 +1,4 @@
-"""A machine breaks, and does not come back."""
+"""A machine crashes and does not come back."""
 
 
 def crash(site):

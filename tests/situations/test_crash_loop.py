@@ -1,4 +1,4 @@
-"""A container ends soon after each start, and is started again after growing pauses."""
+"""A container crashes soon after each start, and is restarted with backoff."""
 
 from signal import SIGKILL
 

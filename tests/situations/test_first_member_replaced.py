@@ -1,4 +1,4 @@
-"""The machine that all others were told to join is replaced by one at another address."""
+"""The seed node is replaced by a machine at another address."""
 
 from signal import SIGINT
 

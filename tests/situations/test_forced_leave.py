@@ -1,4 +1,4 @@
-"""A machine is down, and somebody removes it from the list. Then it returns."""
+"""A machine is down, and an operator removes it with force-leave. Then it returns."""
 
 from signal import SIGKILL
 

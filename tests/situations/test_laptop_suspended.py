@@ -1,4 +1,4 @@
-"""Somebody closes a laptop, and opens it again."""
+"""A laptop is suspended and resumed."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Somebody ends an agent with Ctrl-C, so that it leaves, and starts it again."""
+"""An operator stops an agent with Ctrl-C, so that it leaves, and starts it again."""
 
 from signal import SIGINT
 

@@ -1,4 +1,4 @@
-"""A bad cable or a full link: packets are lost, come twice, or overtake each other."""
+"""A bad cable or a congested link: packets are lost, duplicated and reordered."""
 
 
 def lose_packets(site):

@@ -1,4 +1,4 @@
-"""The measures notice harm: made-up sites, at whose end the clock shows 100."""
+"""Tests of the measurements themselves, on synthetic sites whose run ends at time 100."""
 
 from types import SimpleNamespace
 
@@ -12,7 +12,7 @@ BOTH = {name: ("alive", address) for name, address in ADDRESSES.items()}
 
 
 def machine(name, *happened, events=(), lists=None, **more):
-    """That joined at 0. `lists` are its member lists with their times; without them it lists the truth."""
+    """A machine that joined at time 0. `lists` are its member lists with their times; by default it lists the truth."""
     history = [(time, state, ADDRESSES[name]) for time, state in ((0, UP), *happened)]
     observer = SimpleNamespace(lists=lists or [(time, BOTH) for time in range(10, 100)], events=lambda: events)
     return SimpleNamespace(**{"name": name, "cluster": "home", "is_clone": False, "snapshots": False, **more},
@@ -25,7 +25,7 @@ def measured(*machines, deploys=()):
     return measure(site)
 
 
-def test_a_quiet_site_has_no_harm():
+def test_a_quiet_site_measures_zero():
     result = measured(machine("m1"), machine("m2"))
     assert result[:7] == (0, 0, 0, 0, 0, 2, True)
 
@@ -40,12 +40,12 @@ def test_a_wrong_status_counts_until_it_is_right():
 @pytest.mark.parametrize("wrong", [
     {"m1": BOTH["m1"]}, {**BOTH, "x1": ("alive", "10.4.0.9")}, {**BOTH, "m2": ("alive", "10.4.0.9")}],
     ids=["missing", "of-another-cluster", "other-address"])
-def test_a_wrong_list_at_the_end_is_no_agreement(wrong):
+def test_a_wrong_list_at_the_end_is_not_convergence(wrong):
     result = measured(machine("m1", lists=[(50, BOTH), (99, wrong)]), machine("m2"))
     assert (result.wrong, result.agreed) == (1, False)
 
 
-def test_an_agent_that_ended_by_itself_is_noticed():
+def test_an_agent_that_exited_by_itself_is_noticed():
     result = measured(machine("m1"), machine("m2", lists=[(40, BOTH)]))
     assert (result.wrong, result.agreed) == (60, False)
 

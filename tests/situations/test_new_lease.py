@@ -1,4 +1,4 @@
-"""The lease of an address ends, and the machine gets another one while its agent runs."""
+"""A DHCP lease expires, and the machine gets a new address while its agent runs."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The power fails in the whole room. All machines start again, some a little later."""
+"""A power outage hits all machines. They boot again, some a little later."""
 
 from signal import SIGKILL
 

@@ -1,4 +1,4 @@
-"""Two of five machines lose the network to the others for half a minute."""
+"""Two of five machines are partitioned from the others for half a minute."""
 
 import pytest
 
@@ -10,5 +10,5 @@ def cut_off(site):
 
 
 @pytest.mark.slow
-def test_rack_cut_off(compare):
+def test_rack_partition(compare):
     compare(cut_off, members=5)

@@ -1,4 +1,4 @@
-"""A new configuration goes to one machine after another."""
+"""A new configuration is rolled out one machine at a time."""
 
 
 def roll(site):

@@ -1,4 +1,4 @@
-"""One machine after another gets the new release. One of them goes back, and then all do."""
+"""The new release is rolled out one machine at a time. One machine is rolled back, and then all are."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""An autoscaler ends half of the machines at the same time. Agents leave, or are killed with their machines."""
+"""An autoscaler terminates half of the machines at once. Their agents either leave or are killed."""
 
 from signal import SIGINT, SIGKILL
 
@@ -9,8 +9,8 @@ def scale_down(site, by):
     site.stop("m5", "m6", "m7", "m8", by=by)
 
 
-# When the last of four failures is known depends on the random order of probes, in both programs: for cserf it is
-# 9 to 19 s in nine of ten plays. So one play of some ten is worse than Serf's by chance.
-@pytest.mark.parametrize("by, plays", [(SIGINT, 2), (SIGKILL, 5)], ids=["", "spot-instances"])
+# The time to detect the last of four failures depends on the random probe order, in both programs. For cserf it is 9 to
+# 19 s in nine of ten runs, so a single run can be worse than Serf's by chance.
+@pytest.mark.parametrize("by, runs", [(SIGINT, 2), (SIGKILL, 5)], ids=["", "spot-instances"])
 def test_scale_down(compare, by, runs):
     compare(scale_down, by, members=8, runs=runs)

@@ -1,4 +1,4 @@
-"""The switch that all machines hang on restarts, and nobody reaches anybody."""
+"""The only network switch restarts, which isolates every machine."""
 
 import pytest
 

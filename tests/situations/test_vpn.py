@@ -1,4 +1,4 @@
-"""The way to one machine is a tunnel that drops datagrams above 1,000 bytes."""
+"""One machine is behind a tunnel with a small MTU, which drops datagrams above 1,000 bytes."""
 
 
 def start_behind_tunnel(site):

@@ -1,5 +1,5 @@
-"""RPC and HTTP clients as they come in a long life: several requests in one write, one request in
-many, disconnects in the middle, answers that are never read."""
+"""Realistically badly behaved RPC and HTTP clients: several requests in one write, one request in many writes,
+disconnects halfway, and responses that are never read."""
 
 import os
 import socket
@@ -18,7 +18,7 @@ ROUTES = ("/health/live", "/health/ready", "/metrics", "/v1/members", "/v1/stats
 
 
 class Broken(AssertionError):
-    """An agent did what it must not do."""
+    """Raised when an agent breaks a rule."""
 
 
 def random_request(rng: Random, names: list[str], addresses: list[str]) -> tuple[str, Any]:
@@ -106,7 +106,7 @@ class RpcTalk:
 
 
 class Lingering:
-    """Connections that somebody left open: most read nothing, some a little now and then."""
+    """Leaked connections. Most read nothing, and some read a little now and then."""
 
     def __init__(self) -> None:
         self.sockets: list[socket.socket] = []

@@ -71,7 +71,7 @@ class Soak:
             agent.extra = [f"-config-file={self.path(agent, 'json')}"]
         self.agents: list[Agent] = self.cluster.agents
         self.statsd = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self.statsd.bind((self.agents[0].host, STATSD_PORT))  # nobody reads it: it overflows
+        self.statsd.bind((self.agents[0].host, STATSD_PORT))  # never read, so it overflows
 
     # --- agents ---
 
@@ -198,7 +198,7 @@ class Soak:
         return f"{agent.name}: stands still for {seconds} s"
 
     def change_key(self, rng: Random) -> str:
-        """Each step only after everybody has done the one before: nobody may be locked out."""
+        """Rotates the key, completing each step on all members first so that none is locked out."""
         key = base64.b64encode(rng.randbytes(32)).decode()
         old, agent = self.key, rng.choice(self.agents)
         self.agree()
@@ -250,11 +250,11 @@ class Soak:
             raise Broken(f"{agent} ended with status {agent.exit_status}")
 
     def agree(self) -> None:
-        """Everybody is alive in every list."""
+        """Waits until every member is alive in every list."""
         self.cluster.wait_all_alive()
 
     def finish(self) -> None:
-        """When the clients are gone, so is what the agents kept for them."""
+        """Checks that the agents release their clients' resources after the clients are gone."""
         self.lingering.close()
         self.agree()
         for agent in self.agents:

@@ -1,8 +1,7 @@
-"""Agents of both kinds as the tests see them: a process, its log, its command line.
+"""Runs cserf and Serf agents for tests, and gives access to their logs and their CLI.
 
-A test writes what it means (`cluster.agent(OURS, join=[peer])`, `peer.kill()`,
-`cluster.wait_members(...)`); every wait has a bound and says at its end what it waited for and what
-it saw last."""
+A test reads like its intent: `cluster.agent(OURS, join=[peer])`, `peer.kill()`, `cluster.wait_members(...)`. Every wait
+has a timeout, and a failure reports what was awaited and what was last seen."""
 
 import contextlib
 import ctypes
@@ -22,8 +21,7 @@ GOSSIP_PORT = 7946
 RPC_PORT = 7373
 PR_SET_PDEATHSIG = 1
 POLL_INTERVAL = 0.1
-# No bound is shorter, whatever its caller names: it costs nothing where things go as they should,
-# and machines that run tests stand still for seconds now and then.
+# The minimum timeout of any wait. It costs nothing when a test passes, and test machines sometimes stall for seconds.
 TIMEOUT_S = 75
 START_SECONDS = 15
 LOGS_FLOW = "Log data will now stream in as it occurs"
@@ -47,8 +45,8 @@ class Program:
         return b"__asan_init" in Path(self.path).read_bytes()
 
 
-# Gossip tells everybody with high probability only; who was missed learns it from the next push/pull,
-# up to a minute later in a cluster that was just started.
+# Gossip reaches every member only with high probability. One that was missed catches up at the next push/pull, which
+# can take a minute in a new cluster.
 AGREE_SECONDS = 70
 LATE_ANSWER = re.compile(r"Refuting a suspect message|over TCP but UDP probes failed")
 GLUED = re.compile(r"(?<=[^\s])(?= {4}\d{4}/\d\d/\d\d \d\d:\d\d:\d\d \[)")
@@ -56,8 +54,8 @@ GLUED = re.compile(r"(?<=[^\s])(?= {4}\d{4}/\d\d/\d\d \d\d:\d\d:\d\d \[)")
 SERF = Program("serf", os.environ.get("SERF_BINARY", "/usr/bin/serf"))
 OURS = Program("cserf", os.environ.get("CSERF_BINARY", str(REPOSITORY / "build/serf")))
 BOTH = [OURS, SERF]
-# Tests that wait read lists of members many times a second. With CSERF_CLIENT, this takes a client without
-# sanitizers, which starts ten times as fast.
+# Waiting tests list the members many times a second. CSERF_CLIENT lets them use a client without sanitizers, which
+# starts ten times as fast.
 READER = Program("cserf", os.environ.get("CSERF_CLIENT", OURS.path))
 
 
@@ -77,8 +75,7 @@ def _die_with_parent():
 
 
 def run(program, *arguments, timeout=TIMEOUT_S, env=None, launcher=()):
-    """Runs one command of one kind's command line to its end, behind `launcher` where one is given
-    (words that run the words behind them in another place)."""
+    """Runs one CLI command of a program to completion. `launcher` is an optional command prefix, such as nsenter."""
     # Only an agent could outlive the tests: a client ends with its agent. And a process without
     # preexec_fn starts by vfork, at less than half the cost.
     guard = _die_with_parent if "agent" in arguments else None
@@ -88,9 +85,9 @@ def run(program, *arguments, timeout=TIMEOUT_S, env=None, launcher=()):
 
 
 def wait_until(predicate, seconds, what):
-    """Polls until `predicate` returns something true, which is returned. A predicate may return a
-    tuple (False, seen) so that the failure can say what was seen last. `seconds` is what it takes
-    at worst by the protocol or the program; the wait is never shorter than PATIENCE_SECONDS."""
+    """Polls until `predicate` returns something true, and returns it. The predicate may return (False, seen), so that a
+    failure can show what was last seen. `seconds` is the worst case by design; the timeout is never shorter than
+    TIMEOUT_S."""
     seconds = max(seconds, TIMEOUT_S)
     deadline = time.monotonic() + seconds
     while True:
@@ -128,13 +125,13 @@ class CommandFailed(AssertionError):
 
 
 def process_state(pid):
-    """Its letter, as `ps` shows it. A thread's number gives that of the thread."""
+    """Returns the state letter that `ps` shows. Also accepts a thread ID."""
     return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0].decode()
 
 
 def wait_until_it_has_slept(pid):
-    """Each thread in the order of their starts, so that what the first one gave to a later one is done. A process that
-    always has work gets a second."""
+    """Waits until each thread has slept once, in creation order, so that work handed to a later thread is done. Gives
+    up after a second if the process stays busy."""
     until = time.monotonic() + 1
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
         for thread in os.listdir(f"/proc/{pid}/task"):
@@ -143,9 +140,9 @@ def wait_until_it_has_slept(pid):
 
 
 class Agent:
-    """One agent. `extra` are more flags, `config` a configuration file's content, `log_level` None
-    leaves the agent's default. `launcher` stands in front of its command line and of its clients',
-    `variables` are added to its environment: both may be set until it is started."""
+    """One agent. `extra` are additional flags, and `config` is the content of a configuration file. A `log_level` of
+    None keeps the default. `launcher` prefixes the commands of the agent and its clients, and `variables` are added to
+    its environment; both can be set until it starts."""
 
     def __init__(self, cluster, program, name, *extra, host=None, port=GOSSIP_PORT,
                  rpc_port=RPC_PORT, profile="lan", config=None, log_level="debug"):
@@ -242,7 +239,7 @@ class Agent:
         return self.wait_exit(seconds)
 
     def dispose(self):
-        """The end of the test: stop, and look for what must never be in a log."""
+        """Stops the agent at the end of a test, and checks its log for sanitizer reports and other forbidden lines."""
         if self.running:
             self.process.terminate()
             try:
@@ -269,15 +266,15 @@ class Agent:
     # --- what it says ---
 
     def log(self):
-        """The log. The reference now and then writes two lines at once and the newlines after
-        both: they are put apart again. cserf writes lines after it has answered its clients."""
+        """Returns the log. Serf sometimes interleaves two lines, which are separated again here. cserf writes a line
+        only after it has answered the client."""
         if self.program != SERF and self.process and self.process.returncode is None:
             wait_until_it_has_slept(self.process.pid)
         text = self.log_path.read_text(encoding="utf-8", errors="replace")
         return GLUED.sub("\n", text)
 
     def log_lines(self, pattern, since=0):
-        """Not those about a standstill, which a busy machine causes, unless they are asked for."""
+        """Returns the matching lines. Stall warnings, which a busy machine causes, are omitted unless requested."""
         found, asked = re.compile(pattern), "stood still" in pattern
         return [line for line in self.log()[since:].splitlines()
                 if found.search(line) and (asked or "This process stood still" not in line)]
@@ -355,9 +352,8 @@ class Cluster:
         return self.prepare(program, name, *extra, join=join, **options).start()
 
     def grow(self, program, name=None, *extra, **options):
-        """An agent that everybody knows before the next one comes: of two that join through
-        different members within one gossip interval, one may learn of the other only from the next
-        push/pull, half a minute later."""
+        """Adds an agent and waits until all members know it. Of two agents that join through different members within
+        one gossip interval, one may otherwise learn of the other only at the next push/pull."""
         agent = self.agent(program, name, *extra, **options)
         self.wait_all_alive()
         return agent
@@ -389,8 +385,8 @@ class Cluster:
         wait_until(agreed, seconds, f"all agents list {name} as {status}")
 
     def wait_caught_up(self):
-        """Our agents have made the extra push/pulls that follow when members come, at most two
-        seconds apart: what a state tells comes in another way than by gossip."""
+        """Waits for the anti-entropy push/pulls that follow new members, because a push/pull delivers state differently
+        than gossip does."""
         def made():
             return [len(agent.log_lines(r"Initiating push/pull sync with: \S"))
                     for agent in self.agents if not agent.program.is_hashicorp_serf]
@@ -404,9 +400,8 @@ class Cluster:
         wait_until(quiet, TIMEOUT_S, "no more push/pulls are made because members came")
 
     def wait_left(self, agent):
-        """The agent has left gracefully, and everybody knows it. Our goodbye is told to each member;
-        the reference's is gossip only, which may miss another reference agent until the next
-        push/pull."""
+        """Waits until all members know that the agent has left. cserf sends its leave to each member. Serf only gossips
+        it, which may miss another Serf agent until the next push/pull."""
         self.wait_status(agent.name, "left",
                          AGREE_SECONDS if agent.program.is_hashicorp_serf else 10)
 
@@ -415,9 +410,8 @@ class Cluster:
         self.wait_members({agent.name: "alive" for agent in self.running()}, seconds)
 
     def failures_logged(self, name=None, forgiving=True):
-        """Every line of any log that calls a member (or the named one) failed. Where the goodbye of
-        a reference agent missed another one of them, which happens now and then, that is between
-        the two, and forgiven."""
+        """Returns every log line that reports a member, or the named one, as failed. A Serf agent that missed another
+        Serf agent's leave is ignored."""
         pattern = r"EventMemberFailed: " + (re.escape(name) + r" " if name else "")
         said_goodbye = {f"EventMemberFailed: {agent.name} {agent.host}" for agent in self.agents
                         if agent.program.is_hashicorp_serf and agent.left}
@@ -427,8 +421,8 @@ class Cluster:
                         and any(line.endswith(end) for end in said_goodbye))]
 
     def complaints(self, agents=None, forgiving=True):
-        """Lines at WARN or ERR, which a healthy cluster does not have. Those about an agent that
-        answers a probe too late are forgiven, because a busy machine causes them."""
+        """Returns the WARN and ERR lines, of which a healthy cluster has none. Those about late probe responses are
+        ignored, because a busy machine causes them."""
         return [f"{agent}: {line.strip()}" for agent in agents or self.agents
                 for line in agent.log_lines(r"\[(WARN|ERR|ERROR)\]")
                 if not (forgiving and LATE_ANSWER.search(line))]

@@ -31,7 +31,7 @@ class LocalCluster:
         return self.must("up", "--binary", BINARY, *options)
 
     def start(self, *words):
-        """A command that goes on beside the test."""
+        """Starts a command in the background."""
         return subprocess.Popen(self.words(*words), stdin=subprocess.DEVNULL,
                                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 

@@ -1,4 +1,4 @@
-"""A statsd and a statsite that remember what each line said."""
+"""Fake statsd and statsite servers that record what they receive."""
 
 import re
 import socket
@@ -10,13 +10,13 @@ LINE = re.compile(r"^([^:|\s]+):(-?\d+\.\d+)\|(c|g|ms)(?:\|@(0\.\d+))?$")
 
 
 class Listener:
-    """Receives datagrams (statsd) or one connection after the other (statsite) until closed. `seen`
-    maps a metric's name to the set of its types, `sums` the counters' names to their sums; names are
-    without their prefix and, for gauges, without the host's name."""
+    """Receives datagrams (statsd) or successive connections (statsite) until closed. `seen` maps each metric name to
+    the set of its types, and `sums` maps counter names to their totals. Names have no prefix, and gauges no host
+    name."""
 
     def __init__(self, stream, port=None, host="127.0.0.1"):
         self.stream, self.seen, self.sums, self.largest = stream, {}, {}, 0
-        self.broken = []  # lines that are none
+        self.broken = []  # malformed lines
         self.open = True
         self.socket = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET,
                                     socket.SOCK_STREAM if stream else socket.SOCK_DGRAM)

@@ -1,5 +1,5 @@
-"""A wall clock that a test sets: moved_clock.c stands between a program and the machine's clock, and leaves
-the monotonic one alone."""
+"""A fake wall clock. moved_clock.c is preloaded into a program and offsets the real-time clock, but not the monotonic
+one."""
 
 import re
 import struct
@@ -10,7 +10,7 @@ from pathlib import Path
 
 
 class MovedClock:
-    """For each program that is started with its variables."""
+    """Applies to every program that is started with its environment variables."""
 
     def __init__(self, directory: Path) -> None:
         library, self.file = directory / "moved_clock.so", directory / "clock"
@@ -21,7 +21,7 @@ class MovedClock:
         self.variables = {"LD_PRELOAD": str(library), "MOVED_CLOCK": str(self.file)}
 
     def set(self, offset: int) -> None:
-        """So many seconds before or behind the machine's clock."""
+        """Sets the offset from the machine's clock, in seconds."""
         self.offset = offset
         with open(self.file, "r+b", buffering=0) as file:
             file.write(struct.pack("=q", offset))

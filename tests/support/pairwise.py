@@ -1,4 +1,4 @@
-"""A small table of cases in which every two values of two factors meet at least once."""
+"""Pairwise testing: a small set of cases that covers every pair of values of any two factors."""
 
 import itertools
 

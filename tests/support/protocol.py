@@ -1,5 +1,5 @@
-"""The gossip protocol, written down a second time and without care for safety, so that the tests
-can say things no well-behaved peer would say. From the memberlist and Serf specifications."""
+"""A second, permissive implementation of the gossip protocol, so that tests can send what no well-behaved peer would.
+Written from docs/protocol."""
 
 import socket
 import struct
@@ -274,12 +274,12 @@ def lzw_zeros(count):
 # --- sockets ---
 
 class DatagramPeer:
-    """A peer without an agent: sends any datagram, and tells by a ping when it was handled."""
+    """A fake peer that sends arbitrary datagrams, and uses a ping to find out when they were handled."""
 
     def __init__(self, agent, host):
         self.agent = agent
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        # The default has room for 254 unread answers; a test asks for 255.
+        # The default buffer holds 254 unread responses, and a test needs 255.
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 200_000)
         self.socket.bind((host, PORT))
         self.socket.settimeout(5)
@@ -315,7 +315,7 @@ class DatagramPeer:
 
 
 class ProbedPeer:
-    """An address that acknowledges probes until it is closed: whoever is said to be there is alive."""
+    """An address that acknowledges every probe until it is closed, so any member announced there stays alive."""
 
     def __init__(self, host):
         self.host = host

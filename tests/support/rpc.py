@@ -1,5 +1,4 @@
-"""A client of an agent's RPC, for what the command lines can't do: answer queries, and see each
-field of a record. Requests, responses and records as the specification has them (agent
+"""An RPC client, for what the CLI cannot do: respond to queries, and inspect each field of a record (agent
 specification, section 5)."""
 
 import socket
@@ -93,7 +92,7 @@ class RpcClient:
             if kind == b"done":
                 return acked, answers
             if not sender:
-                continue  # the reference's at its deadline
+                continue  # Serf ends a query only at its deadline
             if kind == b"ack":
                 acked.append(sender)
             else:
@@ -130,7 +129,7 @@ class Responder:
 
 
 class Load:
-    """Tells events from several agents, in turn, until it is stopped."""
+    """Sends events from several agents in turn, until it is stopped."""
 
     def __init__(self, agents, interval=0.05):
         self.names, self.failed, self._stop = [], [], threading.Event()

@@ -1,4 +1,4 @@
-"""Starts and ends the cluster: a control plane, and nodes that it schedules pods on."""
+"""Starts and stops the cluster: a control plane, and the nodes that it schedules pods on."""
 
 import json
 import shutil
@@ -104,7 +104,7 @@ class KubernetesCluster:
         assert done.returncode == 0, done.stderr
 
     def logs(self):
-        """The ends of them: some are long."""
+        """Returns the end of each log."""
         shown = self.run("kubectl", "get", "pods,events", "--all-namespaces", "--output=wide")
         yield "what the cluster has", shown.stdout + shown.stderr
         for path in sorted(self.directory.rglob("*.log")):

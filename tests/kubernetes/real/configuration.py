@@ -30,7 +30,7 @@ def write_control_plane(directory, nodes):
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]})
     subprocess.run(["openssl", "genrsa", "-out", directory / "service-account.key", "2048"], check=True,
                    capture_output=True)
-    # As in the Corefile that kubeadm writes: what is missing is remembered for 30 s.
+    # As in kubeadm's Corefile: negative answers are cached for 30 s.
     (directory / "Corefile").write_text(f""".:53 {{
     bind {NAME_SERVICE}
     errors
@@ -46,7 +46,7 @@ def write_node(directory, cluster_directory, pods, plugins):
     """`pods` is the subnet of the node's pods."""
     (directory / "cni").mkdir(parents=True)
     (directory / "resolv.conf").write_text(f"nameserver {NAME_SERVICE}\n", "ascii")
-    # The bound is of use where this process may not make others likelier to survive than itself.
+    # The limit matters where this process may not lower the OOM score of others.
     (directory / "containerd.toml").write_text(f"""version = 2
 [plugins."io.containerd.grpc.v1.cri"]
     sandbox_image = "docker.io/library/{PAUSE}"
@@ -66,7 +66,7 @@ def write_node(directory, cluster_directory, pods, plugins):
         "clusterDNS": [NAME_SERVICE], "clusterDomain": DOMAIN, "resolvConf": str(directory / "resolv.conf"),
         "cgroupDriver": "cgroupfs", "failCgroupV1": False, "failSwapOn": False,
         "makeIPTablesUtilChains": False, "imageGCHighThresholdPercent": 100,
-        # A full disk of this machine is none of the nodes' business.
+        # A full disk on the test machine must not cause evictions.
         "evictionHard": {signal: "0%" for signal in (
             "memory.available", "nodefs.available", "nodefs.inodesFree", "imagefs.available",
             "imagefs.inodesFree")}})

@@ -22,7 +22,7 @@ def are_there():
 
 
 def create(name):
-    """Their folders."""
+    """Creates them, and returns their directories."""
     made = []
     for parent in _own():
         group = parent / f"{PREFIX}{os.getpid()}-{name}"
@@ -35,7 +35,7 @@ def create(name):
 
 
 def remove(group):
-    """Whether it is gone, with all that was made in it. It stays while there are processes in it."""
+    """Removes a group and its children, and returns whether that worked. It fails while processes remain."""
     with contextlib.suppress(OSError):
         for directory, _, _ in os.walk(group, topdown=False):
             os.rmdir(directory)
@@ -43,7 +43,7 @@ def remove(group):
 
 
 def remove_left_over():
-    """Of runs that were killed."""
+    """Removes the groups left behind by runs that were killed."""
     for parent in _own():
         for group in parent.glob(f"{PREFIX}*"):
             if not os.path.exists(f"/proc/{group.name.split('-')[2]}"):

@@ -1,4 +1,4 @@
-"""A namespace of the cluster, as somebody with kubectl sees it."""
+"""A namespace of the cluster, as seen through kubectl."""
 
 import base64
 import json
@@ -32,7 +32,7 @@ class Namespace:
         self.must("rollout", "status", workload, "--timeout=150s")
 
     def pods(self, labels="app.kubernetes.io/component=member"):
-        """{name: pod} of those that are not on their way out."""
+        """Returns {name: pod} for the pods that are not terminating."""
         return {pod["metadata"]["name"]: pod for pod in self.get("pods", f"--selector={labels}")["items"]
                 if "deletionTimestamp" not in pod["metadata"]}
 

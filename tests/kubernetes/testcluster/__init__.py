@@ -1,14 +1,14 @@
-"""A test bed that behaves as the nodes of a Kubernetes cluster do, in network namespaces.
+"""A test cluster that emulates Kubernetes nodes in network namespaces.
 
-network.py      pod addresses on bridges, one bridge a node; kube-proxy's rules for a Service
-name_service.py the cluster's DNS: dnsmasq behind a cache or not, and one that misbehaves
-faulty_dns.py      that one, a program of its own
-api_service.py  the API server of tests/kubernetes, in a process of its own (api_process.py)
-flavors.py     what the manifests put into a pod's environment
-pod.py          a pod: its agent, its log, how the kubelet ends it
-job.py          the pod that rotates keys
-bed.py          all of it together, with the controllers that make and replace pods
-search.py       starts at once, many times (make bed-search)
+cluster.py      ties it all together, with the controllers that create and replace pods
+network.py      pod addresses on one bridge per node, and kube-proxy's rules for a Service
+cluster_dns.py  the cluster's DNS: dnsmasq with an optional cache, or a server that injects faults
+faulty_dns.py   that faulty server, as a separate program
+api_service.py  the API server of tests/kubernetes, in its own process (api_process.py)
+flavors.py      the environment that each way of deploying gives a pod
+pod.py          a pod: its agent, its log, and how the kubelet stops it
+job.py          the key rotation pod
+search.py       repeats simultaneous starts many times (make bed-search)
 
-Nothing here waits for luck: whatever must come about is polled for, with a bound.
+Every wait polls for a condition and has a timeout.
 """

@@ -1,5 +1,5 @@
-"""The cluster's API server, as the bed runs it: api_server.py in a process of its own (api_process.py),
-since a process with threads is none to fork pods from."""
+"""The test cluster's API server. It runs api_server.py in a separate process (api_process.py), because pods cannot
+safely be forked from a process with threads."""
 
 import json
 import subprocess
@@ -52,7 +52,7 @@ class ApiService:
         return self._call("annotations", name)
 
     def misbehave(self, fault, *arguments):
-        """From now on it does to each request what this function of api_server.py says."""
+        """Applies this fault function of api_server.py to every further request."""
         self._call("fault", fault, *arguments)
 
     def behave(self):

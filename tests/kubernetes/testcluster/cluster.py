@@ -1,8 +1,8 @@
-"""The bed: a network, a name service, a flavor of the manifests, and the controllers of a cluster.
+"""The test cluster: a network, DNS, one flavor of the manifests, and the controllers.
 
-The controllers do what Kubernetes's do, one step after another and when a test says so: they start
-pods, publish their addresses a moment later, and delete them as the endpoints controller and the
-kubelet do, who do not wait for each other."""
+The controllers do what those of Kubernetes do, step by step when a test says so. They start pods, publish their
+addresses a moment later, and delete them as the endpoints controller and the kubelet do, without waiting for each
+other."""
 
 import itertools
 import json
@@ -29,10 +29,9 @@ JOB_NUMBER = "29141220"  # the minute that it was due
 
 
 class KubeTestCluster(Cluster):
-    """`remember` is for how many seconds the name service remembers that there is nobody;
-    `odd_names` gives it a name service that misbehaves when told to; with `records` there are SRV
-    records; `publish_seconds` pass at most from a container's start until its address is known.
-    Whatever is drawn at random comes from `seed`."""
+    """`remember` is the negative DNS cache time in seconds. `odd_names` selects the DNS server that can inject faults.
+    `records` enables SRV records. `publish_seconds` is the maximum delay from a container's start until its address is
+    published. All random choices come from `seed`."""
 
     def __init__(self, directory, flavor=SEED, family=4, hairpin=True, remember=0, odd_names=False,
                  records=False, publish_seconds=1, seed=None):
@@ -84,7 +83,7 @@ class KubeTestCluster(Cluster):
             self.api.allow(allowed(self.flavor.directory))
 
     def _try_mounts(self):
-        """Pods have a file of their own in place of the machine's; not every machine lets us."""
+        """Checks that pods can mount private files over the machine's, which not every machine allows."""
         if not os.path.exists("/etc/resolv.conf"):
             pytest.skip("this machine has no /etc/resolv.conf for pods to have another one")
         probe = Pod(self, OURS, "probe", self.network.new_address(), self.flavor)
@@ -144,7 +143,7 @@ class KubeTestCluster(Cluster):
         return pod
 
     def start(self, pods):
-        """All at the same instant; then their addresses become known, one after another."""
+        """Starts all pods at the same instant, then publishes their addresses one by one."""
         for pod in pods:
             self.network.wait_reachable(pod)
         gate, latch = os.pipe()
@@ -189,7 +188,7 @@ class KubeTestCluster(Cluster):
     # --- ending ---
 
     def terminate(self, pods):
-        """The endpoints controller and the kubelet hear of a deletion at the same time."""
+        """Deletes pods. The endpoints controller and the kubelet learn of it at the same time."""
         steps = [lambda: self.set_endpoints([pod for pod in self.endpoints if pod not in pods]),
                  lambda: [pod.terminate() for pod in pods]]
         self.random.shuffle(steps)
@@ -214,8 +213,8 @@ class KubeTestCluster(Cluster):
         return leaving
 
     def vanish(self, pods):
-        """By force, as when a node burns: nobody hears of it, the endpoints only later. All die before the slow
-        removal of their networks, or the last ones would see the first ones fail."""
+        """Kills pods without warning, as in a node failure; the endpoints follow later. All are killed before their
+        networks are removed, which is slow, or the last ones would see the first ones fail."""
         for pod in pods:
             pod.kill()
         for pod in pods:
@@ -232,9 +231,9 @@ class KubeTestCluster(Cluster):
             wait_until(pod.ready, AGREE_SECONDS, f"{pod} is ready")
 
     def roll(self, pods=None, min_ready_seconds=0):
-        """All pods, or these. A Deployment with maxSurge 1 and maxUnavailable 0: one more, and when it
-        is ready, for so long, one less, which nobody waits for; a StatefulSet the other way round, under
-        the same names. Returns those that came."""
+        """Replaces all pods, or the given ones, and returns the new pods. A Deployment (maxSurge 1, maxUnavailable 0)
+        starts a pod, waits until it has been ready long enough, and deletes an old one without waiting. A StatefulSet
+        deletes first and keeps the names."""
         leaving, before = [], list(self.pods)
         for old in before if pods is None else pods:
             if self.flavor.stable_names:
@@ -256,8 +255,8 @@ class KubeTestCluster(Cluster):
         assert not dead, dead
 
     def wait_one_cluster(self, pods=None, seconds=AGREE_SECONDS, without_failed=False):
-        """Every pod holds exactly these (all) alive, each at its address. Returns the seconds since
-        pods were last started. With `without_failed`, nobody is held failed either."""
+        """Waits until every pod lists exactly these pods as alive, at their addresses. Returns the seconds since pods
+        were last started. With `without_failed`, no member may be listed as failed."""
         pods = self.pods if pods is None else pods
         expected = {pod.name: pod.gossip_address for pod in pods}
         waiting = list(pods)
@@ -283,13 +282,13 @@ class KubeTestCluster(Cluster):
         return time.monotonic() - self.began
 
     def partitions(self):
-        """The sets of pods that hold each other alive, largest first: more than one is a split."""
+        """Returns the sets of pods that list each other as alive, largest first."""
         views = {frozenset(pod.alive()) for pod in self.pods}
         return sorted(views, key=len, reverse=True)
 
     def assert_no_member_failed(self):
-        """Nobody ever held a member failed, in any log. Those that report a standstill don't count: a
-        machine that gives a process no CPU for longer than a probe takes makes it fail."""
+        """Asserts that no log reports a failed member. Members that report a stall are excused, because a process that
+        gets no CPU for longer than a probe really does fail."""
         starved = {pod.name for pod in self.agents if pod.log_lines("This process stood still")}
         failures = [f"{pod}: {line.strip()}" for pod in self.agents if pod.name not in starved
                     for line in pod.logged_failures()
@@ -297,7 +296,7 @@ class KubeTestCluster(Cluster):
         assert not failures, failures
 
     def all_left(self, pods):
-        """Each ended by itself, and had told the cluster."""
+        """Asserts that each pod exited by itself after a graceful leave."""
         wrong = [f"{pod}: in time {pod.in_time}, status {pod.exit_status}" for pod in pods
                  if not pod.in_time or pod.exit_status != 0]
         assert not wrong, wrong

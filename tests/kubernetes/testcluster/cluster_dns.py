@@ -1,8 +1,7 @@
-"""The cluster's name service: it names the endpoints of the headless Service, and nobody else.
+"""The cluster's DNS, which resolves the headless Service to its endpoints.
 
-Two dnsmasq are the one that behaves: an authority that reads its names again when they change, and,
-where what is not there shall be remembered, a cache in front of it. OddNameService misbehaves in the
-ways of faulty_dns.py, and takes its place at the same address."""
+ClusterDns runs an authoritative dnsmasq that reloads its names when they change, optionally behind a second dnsmasq for
+negative caching. FaultyClusterDns takes its place at the same address, and injects the faults of faulty_dns.py."""
 
 import json
 import os
@@ -32,7 +31,7 @@ def dnsmasq():
     program = shutil.which("dnsmasq")
     if not program:
         pytest.skip("dnsmasq is not here: apt-get install dnsmasq-base")
-    # It would change its groups, which a user's namespace forbids, unless it is debugged.
+    # Outside debug mode it calls setgroups, which a user namespace forbids.
     may_change = Path("/proc/self/setgroups").read_text("ascii").strip() == "allow"
     return [program, "--keep-in-foreground" if may_change else "--no-daemon", "--user=root",
             "--conf-file=/dev/null", "--no-resolv", "--pid-file=", "--log-facility=-",
@@ -85,8 +84,8 @@ class _Server:
 
 
 class ClusterDns(_Server):
-    """`remember` is for how many seconds the answer that there is nobody is remembered; with
-    `records` there are SRV records too. `services` have an address of their own, which stays."""
+    """`remember` is the negative cache time in seconds. `records` enables SRV records. `services` have fixed cluster
+    IPs."""
 
     def __init__(self, directory, address, remember=0, records=False, services=()):
         super().__init__(directory, address)

@@ -33,7 +33,7 @@ def image_settings():
 
 
 def _kustomizations(directory):
-    """That of the folder, behind those that it builds on: (folder, kustomization)."""
+    """Returns (directory, kustomization) for the bases of a directory, followed by its own."""
     kustomization = _read(f"{directory}/kustomization.yaml")
     for part in (*kustomization.get("resources", []), *kustomization.get("components", [])):
         path = (DIRECTORY / directory / part).resolve()
@@ -120,16 +120,16 @@ def container_settings(directory, workload, pod):
 
 
 def on_volumes(value, directory):
-    """A path on a volume of the pod is one in a folder of this machine."""
+    """Maps a path on one of the pod's volumes to a directory on this machine."""
     moved = value.startswith((SNAPSHOT_MOUNT, SECRET_MOUNT, COPY_MOUNT))
     return f"{directory}{value}" if moved else value
 
 
 @dataclass(frozen=True)
 class Flavor:
-    """A way to deploy. `members` is the headless Service's name, where pods find each other by it;
-    `asks_api` is whether they ask the API server; else it is by the Service's address. `encrypted`
-    pods have the keyring's Secret mounted. `more` are settings on top of the manifests'."""
+    """A way to deploy. Pods find each other through the headless Service `members`, through the API server if
+    `asks_api`, or else through the Service's cluster IP. `encrypted` pods mount the keyring Secret. `more` overrides
+    the manifests' settings."""
     name: str
     controller: str
     directory: str = None
@@ -163,7 +163,7 @@ class Flavor:
                 **container_settings(self.directory, self.workload, pod), **self.more}
 
     def environment(self, pod, network, config_directory, program_directory):
-        """All of it. Paths on volumes are in the pod's folder."""
+        """Returns the whole environment, with volume paths mapped into the pod's directory."""
         links = {} if self.directory else pods.service_links(network.service)
         values = {**pods.container_environment(pod.name, config_directory, program_directory),
                   **image_settings(), **pods.api_server_links(network.api_server), **links,

@@ -1,4 +1,4 @@
-"""The pod of the CronJob that rotates keys: a member, and, when that has met others, the command."""
+"""The pod of the key rotation CronJob: an agent, and the command that starts once the agent has joined."""
 
 from agents import TIMEOUT_S, wait_until
 from localcluster import pods
@@ -7,7 +7,7 @@ from testcluster.flavors import JOB, ROTATION, containers
 
 
 class RotationJob:
-    """`times` take the place of the manifest's: settle="1s", wait="10s"."""
+    """`times` overrides the manifest's timeouts: settle="1s", wait="10s"."""
 
     def __init__(self, cluster, **times):
         self.cluster = cluster

@@ -1,13 +1,12 @@
-"""Nodes, pods and the Service in front of them.
+"""The network of nodes, pods and Services.
 
-The namespace of the process that makes it is all nodes at once: a bridge for each, and routes between
-them. A pod hangs on its node's bridge by a pair of virtual interfaces and has an address of its own
-there, without a neighbour: everything it sends goes through the node, so that answers pass the rules
-on their way back whether or not this machine has br_netfilter.
+The creating process's namespace acts as all nodes, with one bridge each and routes between them. A pod is attached to
+its node's bridge by a veth pair and has no on-link neighbors. All its traffic goes through the node, so replies pass
+the NAT rules whether or not the machine has br_netfilter.
 
-The rules for the Service are kube-proxy's: a random endpoint for each connection, TCP or UDP; a pod
-that is led back to itself appears to itself as the bridge, or, where the bridge has no hairpin mode,
-waits for an answer for ever; without endpoints the address refuses."""
+The Service rules are those of kube-proxy: a random endpoint for each TCP or UDP connection, and a rejection if there
+are no endpoints. A pod that is routed back to itself sees the bridge as the source, or never gets an answer if the
+bridge has no hairpin mode."""
 
 import contextlib
 import errno
@@ -22,7 +21,7 @@ from localcluster import kernel
 from localcluster.namespaces import NamespaceNetwork
 from localcluster.pods import PORT, Pod
 
-DISCARD_PORT = 9  # nobody listens there
+DISCARD_PORT = 9  # nothing listens there
 
 
 @dataclass(frozen=True)
@@ -68,7 +67,8 @@ class ClusterNetwork(NamespaceNetwork):
                                         self._local_addresses())]
         for node in self.nodes:
             gateway = f"{self.gateway(node)}/{self.family.subnet_bits}"
-            # Without an address of its own, a bridge takes the lowest of its ports': a new pod would cut off others.
+            # Without a fixed MAC address, a bridge uses the lowest of its ports, so adding a pod could isolate the
+            # others.
             commands += [f"link add node{node} address 02:00:00:00:00:{node:02x} type bridge forward_delay 0 "
                          "mcast_snooping 0",
                          f"link set node{node} up",
@@ -77,7 +77,7 @@ class ClusterNetwork(NamespaceNetwork):
         self._run(["nft", "-f", "-"], "add table inet faults\n")
 
     def _settings(self):
-        """Redirects would tell pods of a shorter way, past the rules."""
+        """Disables ICMP redirects, which would let pods bypass the rules."""
         for scope in ("all", "default"):
             kernel.set_network(f"ipv4/conf/{scope}/send_redirects", 0)
         if self.family is IPV4:
@@ -94,14 +94,14 @@ class ClusterNetwork(NamespaceNetwork):
 
     @property
     def _at_once(self):
-        """An IPv6 address is usable at once, and not only when nobody has objected to it."""
+        """Skips duplicate address detection, so that an IPv6 address is usable at once."""
         return " nodad" if self.family is IPV6 else ""
 
     def gateway(self, node):
         return self.family.pod.format(node, 1)
 
     def close(self):
-        """Everything is gone that this made, so that another one can be made."""
+        """Removes everything that was created, so that another network can be built."""
         shown = subprocess.run(["ip", "-oneline", "link"], text=True, capture_output=True, check=True)
         links = [line.split(":")[1].split("@")[0].strip() for line in shown.stdout.splitlines()]
         self._ip([f"link del {link}" for link in links if link.startswith(("pod", "node"))])
@@ -155,7 +155,7 @@ class ClusterNetwork(NamespaceNetwork):
             kernel.enter(self._router, kernel.CLONE_NEWNET)
 
     def wait_reachable(self, pod):
-        """A wire drops what it is given in its first moments: an agent's first try would be that."""
+        """Waits until a new link works. It drops packets for a moment, which would hit an agent's first join."""
         def answers():
             with socket.socket(socket.AF_INET6 if ":" in pod.address else socket.AF_INET) as probe:
                 probe.settimeout(0.1)
@@ -163,8 +163,8 @@ class ClusterNetwork(NamespaceNetwork):
         wait_until(answers, 20, f"the wire to {pod.address} carries packets")
 
     def remove(self, pod):
-        """Its address may be another pod's right away, so its neighbours forget it, as a network
-        plugin makes them."""
+        """Removes a pod and flushes its neighbor entries, as a network plugin does, because its address may be reused
+        at once."""
         if pod.name in self._pods:
             super().remove(pod)
             subprocess.run(["ip", "neigh", "flush", "to", pod.address], capture_output=True,
@@ -215,8 +215,8 @@ class ClusterNetwork(NamespaceNetwork):
     # --- faults ---
 
     def cut_node(self, node, names_too=True):
-        """The node's uplink goes down: its pods have each other, and nobody else, and unless told
-        otherwise no name service and no API server. (Probes of this process still reach every pod.)"""
+        """Takes the node's uplink down. Its pods reach only each other, and by default neither DNS nor the API server.
+        The test process can still reach every pod."""
         bridge, table = f"node{node}", self.family.table
         addresses = ", ".join(self._local_addresses() if names_too else [self.service, self.join_service])
         self._run(["nft", "-f", "-"], f"""
@@ -238,7 +238,7 @@ table inet faults {{
         self._run(["nft", "-f", "-"], "delete table inet faults\nadd table inet faults\n")
 
     def unplug_node(self, node):
-        """The bridge itself goes down: its pods have nobody, not even each other."""
+        """Takes the node's bridge down, which isolates each of its pods."""
         self._ip([f"link set node{node} down"])
 
     def plug_node(self, node):

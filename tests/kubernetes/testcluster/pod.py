@@ -1,4 +1,4 @@
-"""A pod: one agent as process 1, in a network of its own, started and ended as a kubelet does it."""
+"""A pod: one agent as PID 1 in its own network namespace, started and stopped as a kubelet would."""
 
 import contextlib
 import http.client
@@ -15,8 +15,7 @@ from localcluster import pods
 from testcluster.flavors import COPY_MOUNT, KEYRING, KEYRING_SECRET, SECRET_MOUNT, SNAPSHOT_MOUNT, \
     SOCKET_MOUNT, on_volumes
 
-# The manifests' is 30 s, and no agent takes longer than half of that; but a machine that runs tests
-# stands still now and then.
+# The manifests allow 30 s and no agent needs more than half of that, but test machines stall now and then.
 GRACE_SECONDS = max(TIMEOUT_S, 30)
 RPC_ADDRESS = "127.0.0.1:7373"
 
@@ -29,7 +28,7 @@ class Pod(Agent):
         self.volume = cluster.directory / "volumes" / name  # the same for all pods of that name
         self.shared = cluster.directory / f"shared-{name}"
         self.variables = {}
-        self.in_time = None  # whether it ended by itself when it was asked to
+        self.in_time = None  # whether it exited on SIGTERM
 
     @property
     def address(self):
@@ -80,8 +79,7 @@ class Pod(Agent):
                                           stdin=stdin, mounts=self._mounts(with_token))
 
     def _mounts(self, with_token):
-        """What stands in places below /run is over a file system of memory, so that nothing of it is on
-        the machine."""
+        """Returns the mounts. Those under /run are on a tmpfs, so that nothing is written to the machine."""
         there = self.cluster.api.mounts() if with_token else []
         if self.flavor.shares_socket:
             self.shared.mkdir(exist_ok=True)
@@ -99,7 +97,7 @@ class Pod(Agent):
         self.process.terminate()
 
     def wait_ended(self):
-        """It ends by itself, or else, after the grace period, by force."""
+        """Waits for the agent to exit, and kills it after the grace period."""
         try:
             self.exit_status = self.process.wait(GRACE_SECONDS)
             self.in_time = True
@@ -113,7 +111,7 @@ class Pod(Agent):
         self.exit_status = self.process.wait()
 
     def dispose(self):
-        """The end of the test, by force: nobody has to hear of it."""
+        """Kills the pod at the end of the test."""
         if self.running:
             self.kill()
         if self.log_path.exists():
@@ -151,7 +149,7 @@ class Pod(Agent):
         return {entry["name"]: entry for entry in json.loads(text).get("members") or []}
 
     def alive(self):
-        """{name: address} of whom it holds alive."""
+        """Returns {name: address} for the members that it lists as alive."""
         return {name: entry["addr"] for name, entry in self.members().items()
                 if entry["status"] == "alive"}
 
