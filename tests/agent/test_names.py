@@ -111,13 +111,13 @@ def test_of_several_names_the_first_with_an_address_is_joined(searched, machine)
 
 
 def test_an_srv_target_is_resolved_as_a_fully_qualified_name(searched, machine, names):
-    machine.resolver("search stranger.test", "options ndots:5")
-    names.addresses["db.good.test.stranger.test"] = ["127.9.9.9"]
+    machine.resolver("search outsider.test", "options ndots:5")
+    names.addresses["db.good.test.outsider.test"] = ["127.9.9.9"]
     del names.addresses["db.good.test"]
     names.services["_serf._tcp.test"] = [(1, 7946, "db.good.test")]
     done = run(OURS, "join", f"-rpc-addr={searched.rpc_address}", "srv+_serf._tcp.test")
     assert "lookup db.good.test: no such host" in done.stdout + done.stderr
-    assert not [name for name, _, _ in names.questions if name == "db.good.test.stranger.test"]
+    assert not [name for name, _, _ in names.questions if name == "db.good.test.outsider.test"]
 
 
 def test_etc_hosts_takes_precedence_over_dns(searched, machine, names):

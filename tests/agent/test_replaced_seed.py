@@ -26,8 +26,8 @@ def test_the_log_says_why_a_remembered_address_is_not_joined(cluster):
     cluster.wait_all_alive()
     second.kill()
     cluster.wait_status("second", "failed", agents=[first])
-    foreign = cluster.agent(OURS, "stranger", host=second.host)
+    foreign = cluster.agent(OURS, "outsider", host=second.host)
     first.wait_log(rf"\[INFO\] serf: not joining {second.host}:\d+: no member there answers to the name "
                    "second")
-    assert "stranger" not in first.statuses()
+    assert "outsider" not in first.statuses()
     assert "first" not in foreign.statuses()

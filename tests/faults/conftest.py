@@ -9,7 +9,7 @@ from network import FaultyNetwork
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "control: all agents of this test are the reference's")
+    config.addinivalue_line("markers", "control: all agents of this test are Serf agents")
 
 
 @pytest.fixture(scope="session")
@@ -64,5 +64,5 @@ def pytest_runtest_makereport(item, call):
     report = outcome.get_result()
     if report.failed and call.when == "call" and is_control(item):
         report.outcome = "skipped"
-        reason = f"the reference alone did not get over it: {call.excinfo.exconly().splitlines()[0]}"
+        reason = f"Serf alone did not recover: {call.excinfo.exconly().splitlines()[0]}"
         report.longrepr = (str(item.path), item.location[1], reason[:300])

@@ -69,7 +69,7 @@ class Detour:
         try:
             self.device = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
         except OSError as error:
-            pytest.skip(f"no weather here: this kernel has no netem, and {error}")
+            pytest.skip(f"network faults cannot be injected: this kernel has no netem, and {error}")
         fcntl.ioctl(self.device, TUNSETIFF,
                     struct.pack("16sH22x", DEVICE.encode(), IFF_TUN | IFF_NO_PI))
         for name in ("all", DEVICE):

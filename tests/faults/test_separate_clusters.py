@@ -78,14 +78,14 @@ def test_labeled_traffic_is_rejected_by_a_cluster_without_a_label(cluster, progr
     """The test plays the labeled cluster: from the router's address, it gossips to an agent without a label and starts
     a push/pull."""
     agent = cluster.agent(program, None, "-disable-compression")
-    foreign = protocol.node_state("stranger", cluster.network.gateway)
-    request = protocol.push_pull([foreign], protocol.serf_state(statuses={"stranger": 1}), True)
+    foreign = protocol.node_state("outsider", cluster.network.gateway)
+    request = protocol.push_pull([foreign], protocol.serf_state(statuses={"outsider": 1}), True)
     with protocol.StreamPeer(agent) as stream:
         stream.send(LABEL + request)
         assert protocol.PUSH_PULL not in (stream.read_to_end() or b"")[:1]
     peer = protocol.DatagramPeer(agent, cluster.network.gateway)
     try:
-        peer.send(LABEL + protocol.alive("stranger", cluster.network.gateway))
+        peer.send(LABEL + protocol.alive("outsider", cluster.network.gateway))
         peer.wait_handled()
     finally:
         peer.close()

@@ -282,7 +282,7 @@ def test_a_flood_of_events_and_intents_is_bounded(pair):
     before = target.resident_kib()
     for number in range(1, 12001):
         foreign.send(p.user_event(f"event-{number}", number, b"x" * 300),
-                     p.join_intent(f"stranger-{number}", number))
+                     p.join_intent(f"outsider-{number}", number))
         if number % 100 == 0:
             foreign.wait_handled(20)
     survives(target, foreign, before)

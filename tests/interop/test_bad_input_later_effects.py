@@ -71,7 +71,7 @@ def test_suspect_messages_near_the_maximum_incarnation_leave_numbers_for_refutin
         assert node["State"] == p.STATE_ALIVE and 0 < node["Incarnation"] < p.U32_MAX
     target.cli("tags", "-set=after=all")
     wait_until(lambda: watcher.members()["target"]["tags"] == {"after": "all"}, 10,
-               "the reference agent sees a change of tags after the accusations")
+               "the Serf agent sees a change of tags after the accusations")
     mark, last = target.log_mark(), p.exchange(target)[0]["target"]["Incarnation"]
     foreign.send(p.suspect("target", last))
     target.wait_log(r"Refuting a suspect message", since=mark)

@@ -196,7 +196,7 @@ def test_joining_itself_counts_as_in_serf(mixed_cluster, agent_kind, command_lin
 
 @MATRIX
 def test_leave_waits_and_the_agent_exits_with_0(mixed_cluster, agent_kind,
-                                                             command_line):
+                                                command_line):
     peer = mixed_cluster.agent(other(agent_kind), "peer")
     agent = mixed_cluster.agent(agent_kind, "leaver", join=[peer])
     mixed_cluster.wait_all_alive()

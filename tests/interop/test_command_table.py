@@ -43,14 +43,14 @@ def judge(row, results):
         if ours == theirs:
             return f"it does not differ, although differences.md says: {row.differs}"
         if row.same_status and ours.status != theirs.status:
-            return f"status {ours.status}, the reference's is {theirs.status}"
+            return f"status {ours.status}, Serf's is {theirs.status}"
         if row.hints and not begins_alike(ours.stdout, theirs.stdout):
-            return f"it does not begin as the reference's\n{theirs}\nours:\n{ours}"
+            return f"it does not begin as Serf's\n{theirs}\nours:\n{ours}"
         wrong = [pair for pair, outcome in outcomes.items() if outcome not in (ours, theirs)]
     if wrong:
         (command_line, agent), got = wrong[0], outcomes[wrong[0]]
         return (f"{command_line.kind}'s command line, {agent.kind}'s agent:\n{got}\n"
-                f"the reference's own:\n{theirs}")
+                f"Serf's own:\n{theirs}")
     return None
 
 

@@ -315,7 +315,7 @@ script=$(cat "$DIRECTORY/script")
 while [ "$(cut -d' ' -f3 "/proc/$script/stat" 2>/dev/null || echo Z)" != Z ]; do sleep 0.1; done
 echo $((script - 1)) > /proc/sys/kernel/ns_last_pid
 setsid sleep 598 &
-echo $! > "$DIRECTORY/stranger"
+echo $! > "$DIRECTORY/outsider"
 sleep 0.1
 wait $agent
 """
@@ -334,11 +334,11 @@ def test_a_timeout_never_kills_an_unrelated_process_that_reused_the_pid(cluster)
             stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             env={**environment(), "DIRECTORY": str(cluster.directory)})
     agent.wait_log("runs longer than handler_timeout", 30)
-    assert (cluster.directory / "stranger").exists(), "it is there before the time limit"
+    assert (cluster.directory / "outsider").exists(), "it is there before the time limit"
     agent.wait_log("Event 'member-join' script output", 30)
     shown = subprocess.run(["pgrep", "-x", "-f", "sleep 598"], capture_output=True, text=True,
                            check=False).stdout
-    assert shown.strip(), "the stranger lives"
+    assert shown.strip(), "the outsider lives"
     assert agent.leave(20) == 0
 
 

@@ -168,7 +168,7 @@ def test_an_agent_that_was_asleep_refutes_its_suspicion(mixed_cluster, program):
     try:
         # In turn, so that the sleeper is woken as soon as any of them has noticed.
         wait_until(lambda: any(watcher.log_lines(r"memberlist: Suspect sleeper has failed")
-                               for watcher in watchers), 15, "somebody suspects the sleeper")
+                               for watcher in watchers), 15, "a member suspects the sleeper")
     finally:
         sleeper.process.send_signal(signal.SIGCONT)
     sleeper.wait_log(r"\[WARN\] memberlist: Refuting a suspect message", 10)

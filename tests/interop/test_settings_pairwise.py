@@ -96,7 +96,7 @@ def test_an_indirect_probe_keeps_members_alive_that_cannot_reach_each_other(
     cut_datagrams(*ends)
     for agent, peer in (ends, reversed(ends)):
         failed = rf"Failed (UDP )?ping: {peer.name} "
-        # In a cluster of three the reference now and then draws no relay, and asks over TCP.
+        # In a cluster of three Serf now and then draws no relay, and asks over TCP.
         saved = rf"Was able to connect to {peer.name} "
         wait_until(lambda: len(agent.log_lines(failed)) >= 3 and
                    len(agent.log_lines(saved)) < len(agent.log_lines(failed)) - 1, 30,

@@ -106,16 +106,16 @@ def test_a_cluster_that_saw_itself_fail_is_found_again(mixed_cluster, tmp_path, 
 @KINDS
 def test_a_foreign_node_at_a_remembered_address_is_not_joined(mixed_cluster, tmp_path, program):
     path = tmp_path / "snapshot"
-    foreign = mixed_cluster.grow(program, "stranger")
+    foreign = mixed_cluster.grow(program, "outsider")
     path.write_text(f"alive: friend {foreign.address}\n")
     agent = mixed_cluster.agent(OURS, "third", f"-snapshot={path}")
     agent.wait_log(r"\[INFO\] serf: Attempting re-join to previously known node: friend: ", 70)
     agent.wait_log(r"\[WARN\] serf: Failed to re-join any previously known node$", 70)
     foreign.wait_log("Got ping for unexpected node '?friend'?", 70)
     assert agent.statuses() == {"third": "alive"}
-    assert foreign.statuses() == {"stranger": "alive"}
+    assert foreign.statuses() == {"outsider": "alive"}
     agent.join(foreign)  # an explicit join is honored
-    mixed_cluster.wait_members({"stranger": "alive", "third": "alive"}, agents=[foreign, agent])
+    mixed_cluster.wait_members({"outsider": "alive", "third": "alive"}, agents=[foreign, agent])
 
 
 @KINDS

@@ -2,7 +2,7 @@
 rotation ask for. It runs in threads of the test's process, which sets its state by calls:
 
     server = ApiServer()                       # 127.0.0.1, a free port, an authority of its own
-    server.write_account(folder)               # token, ca.crt and namespace, as a pod finds them
+    server.write_account(directory)               # token, ca.crt and namespace, as a pod finds them
     server.set_pod("default", "serf-1", "10.0.0.7", labels={"app": "serf"})
     server.set_slice("default", "serf", ["10.0.0.7"])
     server.set_secret("default", "serf-keyring", {"keyring.json": b"[...]"})

@@ -144,10 +144,10 @@ class Pods:
             assert known not in self.output
 
     def assert_refused(self, key):
-        foreign = self.cluster.agent(OURS, "stranger", f"-encrypt={key}")
+        foreign = self.cluster.agent(OURS, "outsider", f"-encrypt={key}")
         done = foreign.run("join", self.members[0].address)
         assert done.returncode != 0, done.stdout
-        assert set(foreign.statuses()) == {"stranger"}
+        assert set(foreign.statuses()) == {"outsider"}
         foreign.kill()
 
 

@@ -29,7 +29,7 @@ def tools():
 
 @pytest.fixture(scope="module")
 def built():
-    """{folder: its objects}"""
+    """{directory: its objects}"""
     return {name: parse(must("kubectl", "kustomize", DIRECTORY / name)) for name in BUILT}
 
 

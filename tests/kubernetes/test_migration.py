@@ -75,11 +75,11 @@ def test_another_release_takes_over_with_the_old_one_s_label(cluster):
     before = [start(cluster, "old-1", [], **{**LABEL, "SERF_AGENT_LABEL": old})]
     before.append(start(cluster, "old-2", before, **{**LABEL, "SERF_AGENT_LABEL": old}))
     wait_one_cluster(before)
-    foreign = start(cluster, "stranger", before, **{**LABEL, "SERF_AGENT_LABEL": own})
+    foreign = start(cluster, "outsider", before, **{**LABEL, "SERF_AGENT_LABEL": own})
     after = [start(cluster, "new-1", before, **{**LABEL, "SERF_AGENT_LABEL": kept})]
     after.append(start(cluster, "new-2", before, **{**LABEL, "SERF_AGENT_LABEL": kept}))
     wait_one_cluster(before + after)
-    assert set(foreign.statuses()) == {"stranger"}
+    assert set(foreign.statuses()) == {"outsider"}
     for agent in before:
         agent.left = True
         agent.process.terminate()

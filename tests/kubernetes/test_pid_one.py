@@ -40,7 +40,7 @@ def child_of(process):
 
 
 def open_for_writing(path):
-    """A descriptor once somebody reads the pipe, else None."""
+    """A descriptor once a process reads the pipe, else None."""
     try:
         return os.open(path, os.O_WRONLY | os.O_NONBLOCK)
     except OSError:

@@ -30,7 +30,7 @@ def pod_environment(name, kind=None):
 
 
 def for_this_machine(values, directory):
-    """Paths that are mounts in the pod become paths in a folder."""
+    """Paths that are mounts in the pod become paths in a directory."""
     keyring = directory / "keyring.json"
     keyring.write_text(json.dumps([run(OURS, "keygen").stdout.strip()]), "utf-8")
     keyring.chmod(0o600)

@@ -185,7 +185,7 @@ def test_the_chart_installs_tests_and_upgrades_with_both_versions_of_helm(kubern
 
 @pytest.fixture
 def released(kubernetes, tmp_path):
-    """The folder kubernetes/ of the last release."""
+    """The directory kubernetes/ of the last release."""
     if RELEASED_IMAGE not in kubernetes.images:
         pytest.skip(f"there is no image {RELEASED_IMAGE}: tools/build-released images")
     return unpack(RELEASE, tmp_path, "kubernetes") / "kubernetes"

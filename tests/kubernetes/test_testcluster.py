@@ -95,7 +95,7 @@ def make_network(private_network):
 @FAMILY
 @pytest.mark.parametrize("how", ["connect", "send"])
 def test_the_service_leads_to_any_endpoint_and_hairpin_traffic_comes_from_the_bridge(make_network, family,
-                                                                             how):
+                                                                                     how):
     network = make_network(family=family)
     hosts = [Host(network, index) for index in (1, 2, 3)]
     network.set_service([host.address for host in hosts])
@@ -159,7 +159,7 @@ def test_a_partitioned_node_reaches_only_its_own_pods(make_network, family):
     assert near.connect(far.address) and far.connect(near.address)
 
 
-# --- the name service ---
+# --- DNS ---
 
 
 @pytest.fixture

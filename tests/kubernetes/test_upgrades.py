@@ -16,7 +16,7 @@ RELEASES = ("d6be942", "a73f681", "650be7f")
 
 @pytest.fixture(scope="module")
 def released(tmp_path_factory):
-    """{release: its folder kubernetes/}"""
+    """{release: its directory kubernetes/}"""
     require_tools()
     return {release: unpack(release, tmp_path_factory.mktemp(release), "kubernetes") / "kubernetes"
             for release in RELEASES}

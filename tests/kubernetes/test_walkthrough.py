@@ -32,7 +32,7 @@ def test_every_command_is_known():
 
 @pytest.fixture(scope="module")
 def directory(tmp_path_factory):
-    """The source tree's folders, with the tools and our binary on the path; the commands may write
+    """The source tree's directories, with the tools and our binary on the path; the commands may write
     here."""
     require_tools()
     made = tmp_path_factory.mktemp("tree")

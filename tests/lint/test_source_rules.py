@@ -219,7 +219,7 @@ def test_no_function_has_the_name_of_one_in_a_library():
 
 def test_every_test_directory_has_a_readme():
     directories = [path for path in source_files("tests/*") if os.path.isdir(path)
-                 and not path.endswith("__pycache__")]
+                   and not path.endswith("__pycache__")]
     missing = [os.path.relpath(path, ROOT) for path in directories
                if not os.path.exists(os.path.join(path, "README.md"))]
     assert not missing

@@ -57,7 +57,7 @@ class KubeTestCluster(Cluster):
             raise
 
     def _lay_out(self):
-        """The image's folders, and the pods' /etc/resolv.conf."""
+        """The image's directories, and the pods' /etc/resolv.conf."""
         self.directory.mkdir(parents=True, exist_ok=True)
         self.programs = self.directory / "app"
         self.configuration = self.directory / "etc"
@@ -102,7 +102,7 @@ class KubeTestCluster(Cluster):
             self.network.remove(probe)
 
     def mounts(self):
-        """(file or folder of the machine, where each container has it) for each."""
+        """(file or directory of the machine, where each container has it) for each."""
         return [(str(self.resolver_file), "/etc/resolv.conf")]
 
     def next_index(self):

@@ -8,7 +8,7 @@ right      answers from `names` and `records`
 slow       the same, `seconds` late
 truncated  over UDP says that the answer is too long, and gives none; over TCP answers
 empty      no error, and nothing else
-wrong      whoever is asked for has the addresses in `addresses`
+wrong      every name has the addresses in `addresses`
 refusing   SERVFAIL
 silent     no answer
 """

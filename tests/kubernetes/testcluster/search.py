@@ -1,12 +1,12 @@
 #!/usr/bin/python3
 """Starts of five and of twenty pods at once, N times in each flavor (make bed-search N=50).
 
-    search.py [--starts N] [--flavors NAMES] [--sizes SIZES] [--jobs JOBS] [--keep FOLDER]
+    search.py [--starts N] [--flavors NAMES] [--sizes SIZES] [--jobs JOBS] [--keep DIRECTORY]
     search.py --reference ...    the control: agents of HashiCorp's Serf, as in the flavor seed
 
-Hairpin, IP family, how soon addresses are known, and whether the name service remembers that there was
+Hairpin, IP family, how soon addresses are known, and whether DNS remembers that there was
 nobody, are drawn anew for each start. Ends with status 0 when every start ended as one cluster in which
-nobody was ever held failed. The folder of one that did not is kept, with its seed and every pod's log."""
+nobody was ever held failed. The directory of one that did not is kept, with its seed and every pod's log."""
 
 import argparse
 import contextlib
@@ -33,7 +33,7 @@ from testcluster.network import has_ipv6  # noqa: E402
 from localcluster import kernel  # noqa: E402
 
 REMEMBER_SECONDS = 30
-REMEMBERS = 0.2  # of the starts by a name service
+REMEMBERS = 0.2  # of the starts that use DNS
 PUBLISH_SECONDS = [0, 1, 5]
 BOUND_SECONDS = 150
 
@@ -97,12 +97,12 @@ def main():
     parser.add_argument("--sizes", default="5,20")
     parser.add_argument("--reference", action="store_true")
     parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1))
-    parser.add_argument("--keep", help="folder for what failed")
+    parser.add_argument("--keep", help="directory for what failed")
     options = parser.parse_args()
-    program = SERF if options.hashicorp_serf else OURS
+    program = SERF if options.reference else OURS
     if not os.access(program.path, os.X_OK):
         sys.exit(f"bed-search: {program.path} does not exist: build it first, or set CSERF_BINARY")
-    flavors = ["seed"] if options.hashicorp_serf else options.flavors.split(",")
+    flavors = ["seed"] if options.reference else options.flavors.split(",")
     if unknown := set(flavors) - set(FLAVORS):
         sys.exit(f"bed-search: --flavors: there is no {', '.join(sorted(unknown))}; there are "
                  f"{', '.join(FLAVORS)}")
