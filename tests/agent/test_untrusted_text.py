@@ -104,3 +104,16 @@ def test_command_line_arguments_are_escaped_in_errors_too(agent):
     assert r"\x1b[2J" in shown(agent, "query", f"-timeout={hostile}", "x")
     done = run(OURS, hostile)
     assert r"\x1b[2J" in done.stderr and not FORBIDDEN & set(done.stderr)
+
+
+def test_json_output_escapes_control_and_bidirectional_characters(cluster):
+    name = "a\u009b\u202eb"
+    agent = cluster.agent(OURS, name, f"-tag=role={name}", "-event-handler=query:q=cat")
+    agent.cli("event", "-coalesce=false", name)
+    wait_until(lambda: "user" in agent.cli("history", "-format=json"), 10, "the event is in the history")
+    for words in (["members"], ["info"], ["history"], ["status"], ["status", "-all"],
+                  ["query", "-until-complete", "-timeout=60s", "q", name]):
+        text = shown(agent, words[0], "-format=json", *words[1:])
+        assert r"a\u009b\u202eb" in text and json.loads(text), words
+    for words in (["history"], ["status"], ["status", "-all"], ["members", "-format={{name}} {{tag.role}}"]):
+        shown(agent, *words)

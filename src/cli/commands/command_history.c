@@ -1,5 +1,6 @@
 #include "client_options.h"
 
+#include "json_output.h"
 #include "json_tree.h"
 #include "readable_text.h"
 
@@ -95,7 +96,7 @@ static int run(int argc, char **argv)
                      &rpc_report_response_structure, &response, &error))
         return client_error(&options, "Error querying agent", &error);
     if (options.clean_output)
-        buffer_append_span(&out, response.report);
+        json_append_relayed(&out, response.report);
     else if (!append_text(&out, response.report, time(NULL) - since / SECOND_NS))
         buffer_append_text(&error, "malformed answer");
     return client_print(&options, format, &out, &error);

@@ -22,24 +22,27 @@ static void append_section(struct buffer *out, struct span name, const struct pa
     }
 }
 
-static void append_sections(struct span answer, bool json, struct buffer *out, struct buffer *error)
+static void append_text(struct buffer *out, const struct pair_list *sections, struct buffer *error)
 {
-    SCOPED(pair_list_fini) struct pair_list sections = {0};
-    json_t *object = json ? json_object() : NULL;
-    pair_list_read(&sections, answer, true, error);
-    for (size_t i = 0; i < sections.count; i++) {
+    for (size_t i = 0; i < sections->count; i++) {
         SCOPED(pair_list_fini) struct pair_list values = {0};
-        pair_list_read(&values, sections.pairs[i].value, false, error);
-        if (json)
-            json_set_new(object, sections.pairs[i].key, json_pairs(&values));
-        else
-            append_section(out, sections.pairs[i].key, &values);
+        pair_list_read(&values, sections->pairs[i].value, false, error);
+        append_section(out, sections->pairs[i].key, &values);
     }
-    if (json)
-        json_print_new(out, object, 0);
-    else
-        buffer_truncate(out, span_trim_end(buffer_span(out), " \t\r\n").size);
-    buffer_append_u8(out, '\n');
+    buffer_truncate(out, span_trim_end(buffer_span(out), " \t\r\n").size);
+}
+
+static void append_json(struct buffer *out, const struct pair_list *sections, struct buffer *error)
+{
+    struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
+    json_begin_object(&json);
+    for (size_t i = 0; i < sections->count; i++) {
+        SCOPED(pair_list_fini) struct pair_list values = {0};
+        pair_list_read(&values, sections->pairs[i].value, false, error);
+        json_key_span(&json, sections->pairs[i].key);
+        json_write_pairs(&json, &values);
+    }
+    json_end_object(&json);
 }
 
 static int run(int argc, char **argv)
@@ -58,7 +61,13 @@ static int run(int argc, char **argv)
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!rpc_client_call(client, RPC_STATS, NULL, RPC_ANSWER_TIMEOUT_NS, &answer, &error))
         return client_error(&options, "Error querying agent", &error);
-    append_sections(answer, options.clean_output, &out, &error);
+    SCOPED(pair_list_fini) struct pair_list sections = {0};
+    pair_list_read(&sections, answer, true, &error);
+    if (options.clean_output)
+        append_json(&out, &sections, &error);
+    else
+        append_text(&out, &sections, &error);
+    buffer_append_u8(&out, '\n');
     return client_print(&options, format, &out, &error);
 }
 

@@ -1,5 +1,5 @@
 #include "client_options.h"
-#include "json_output.h"
+#include "query_json.h"
 #include "query_run.h"
 #include "responders.h"
 #include "table.h"
@@ -36,9 +36,7 @@ struct query_state {
     const char *name;
     bool json;
     uint64_t acks, responses, statuses, failures; /* failures: statuses other than 0 */
-    /* With json: what has come. Responses are encoded, to be sorted by name at the end. */
-    json_t *ack_list, *status_map;
-    struct buffer response_map;
+    struct query_json results;                    /* only filled with -format=json */
     struct awaited awaited;
     bool awaiting; /* ends when all have answered */
     bool naming;   /* a person reads who has not */
@@ -62,7 +60,7 @@ static void take_ack(void *context, struct span from)
     if (state->options->until_acks)
         awaited_end(&state->awaited, from, ANSWERED);
     if (state->json) {
-        json_array_append_new(state->ack_list, json_text(from));
+        query_json_add_ack(&state->results, from);
         return;
     }
     put_text(stdout, "Ack from '", from, "'\n");
@@ -92,8 +90,7 @@ static void take_response(void *context, struct span from, struct span payload)
     if (state->options->until_complete || state->naming)
         awaited_end(&state->awaited, from, ANSWERED);
     if (state->json) {
-        msgpack_write_string(&state->response_map, from);
-        msgpack_write_string(&state->response_map, payload);
+        query_json_add_response(&state->results, from, payload);
         return;
     }
     print_answer(stdout, "Response", from, "': ", payload);
@@ -109,8 +106,7 @@ static void take_status(void *context, struct span from, uint8_t status, struct 
     if (state->options->until_complete || state->naming)
         awaited_end(&state->awaited, from, ANSWERED);
     if (state->json) {
-        json_set_new(state->status_map, from,
-                     JSON_OBJECT({"Status", json_number(status)}, {"Output", json_text(output)}));
+        query_json_add_status(&state->results, from, status, output);
         return;
     }
     snprintf(kind, sizeof kind, "Exit status %u", status);
@@ -132,27 +128,13 @@ static bool satisfied(void *context)
 
 /* --- at the end --- */
 
-/* The object is that of Serf, unless members have reported exit statuses. */
 static bool print_json(const struct query_state *state, struct buffer *error)
 {
-    SCOPED(pair_list_fini) struct pair_list responses = {0};
-    BUFFER(map, TABLE_SIZE_MAX);
     BUFFER(out, TABLE_SIZE_MAX);
-    msgpack_write_map(&map, (uint32_t)state->responses);
-    buffer_append_span(&map, buffer_span(&state->response_map));
-    pair_list_read(&responses, buffer_span(&map), false, error);
-    json_t *object = JSON_OBJECT({"Acks", state->acks > 0 ? json_incref(state->ack_list) : NULL},
-                                 {"Responses", json_pairs(&responses)});
-    if (state->statuses > 0)
-        json_object_set(object, "Statuses", state->status_map);
-    json_print_new(&out, object, 0);
-    buffer_append_u8(&out, '\n');
-    bool good = error->size == 0 && !out.failed && !state->response_map.failed;
-    if (good)
-        put_buffer(stdout, &out);
-    else if (error->size == 0)
-        buffer_append_text(error, "the answers are more than memory takes");
-    return good;
+    if (!query_json_write(&state->results, &out, error))
+        return false;
+    put_buffer(stdout, &out);
+    return true;
 }
 
 static void print_totals(const struct query_state *state)
@@ -238,18 +220,12 @@ static int run_connected(const struct query_options *options, struct rpc_client 
         advise_about_format(options->format);
         return 1;
     }
-    struct query_state state = {.options = options,
-                                .name = name,
-                                .json = json,
-                                .ack_list = json_array(),
-                                .status_map = json_object(),
-                                .response_map = {.maximum = TABLE_SIZE_MAX}};
+    struct query_state state = {.options = options, .name = name, .json = json};
+    query_json_init(&state.results);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     int status = ask(&state, client, query, &error);
     awaited_fini(&state.awaited);
-    json_decref(state.ack_list);
-    json_decref(state.status_map);
-    buffer_fini(&state.response_map);
+    query_json_fini(&state.results);
     return status;
 }
 

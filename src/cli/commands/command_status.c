@@ -1,4 +1,5 @@
 #include "client_options.h"
+#include "json_output.h"
 #include "status_all.h"
 #include "status_findings.h"
 #include "status_json.h"
@@ -74,11 +75,12 @@ static int ask_all(const struct status_options *options, struct rpc_client *clie
     if (!members)
         return client_error(&options->client, "Error querying agent", &error);
     if (options->client.clean_output) {
-        json_dumpf(members, stdout, JSON_INDENT(2) | JSON_SORT_KEYS);
-        putchar('\n');
-        return 0;
+        struct json_writer json = json_writer_make(&out, JSON_STYLE_INDENTED);
+        json_write_tree(&json, members, JSON_KEYS_SORTED);
+        buffer_append_u8(&out, '\n');
+    } else {
+        status_all_write(members, buffer_span(&silent), &text);
     }
-    status_all_write(members, buffer_span(&silent), &text);
     put_buffer(stdout, &out);
     return 0;
 }

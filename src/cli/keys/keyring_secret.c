@@ -3,7 +3,7 @@
 
 #include "base64.h"
 #include "json_tree.h"
-#include "members_output.h"
+#include "json_writer.h"
 #include "readable_text.h"
 
 #include <jansson.h>
@@ -145,17 +145,20 @@ static struct keyring *arrange(const struct keyring_secret *secret, struct span 
     return NULL;
 }
 
-static void append_annotations(struct buffer *out, struct span key, enum rotation_place place,
-                               int64_t now)
+/* In a merge patch, null deletes a field. */
+static void write_annotations(struct json_writer *json, struct span key, enum rotation_place place,
+                              int64_t now)
 {
+    json_key(json, "annotations");
+    json_begin_object(json);
     if (place == ROTATION_NONE) {
-        buffer_append_text(out, "{\"" KEY_ANNOTATION "\":null,\"" SINCE_ANNOTATION "\":null}");
-        return;
+        json_field_null(json, KEY_ANNOTATION);
+        json_field_null(json, SINCE_ANNOTATION);
+    } else {
+        json_field_text(json, KEY_ANNOTATION, KEY_FINGERPRINT(key));
+        json_field_time(json, SINCE_ANNOTATION, now);
     }
-    buffer_printf(out, "{\"" KEY_ANNOTATION "\":\"%s\",\"" SINCE_ANNOTATION "\":\"",
-                  KEY_FINGERPRINT(key));
-    append_time(out, (uint64_t)now);
-    buffer_append_text(out, "\"}");
+    json_end_object(json);
 }
 
 bool keyring_secret_patch(const struct keyring_secret *secret, struct span key,
@@ -168,12 +171,19 @@ bool keyring_secret_patch(const struct keyring_secret *secret, struct span key,
         return false;
     keyring_append_text(keys, &list);
     keyring_free(keys);
-    buffer_printf(out,
-                  "{\"metadata\":{\"resourceVersion\":\"%s\",\"annotations\":", secret->version);
-    append_annotations(out, key, place, now);
-    buffer_printf(out, "},\"data\":{\"%s\":\"", entry);
-    base64_encode(buffer_span(&list), out);
-    buffer_append_text(out, "\"}}");
+    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
+    json_begin_object(&json);
+    json_key(&json, "metadata");
+    json_begin_object(&json);
+    json_field_text(&json, "resourceVersion", secret->version);
+    write_annotations(&json, key, place, now);
+    json_end_object(&json);
+    json_key(&json, "data");
+    json_begin_object(&json);
+    json_key(&json, entry);
+    json_write_base64(&json, buffer_span(&list));
+    json_end_object(&json);
+    json_end_object(&json);
     if (!list.failed && !out->failed)
         return true;
     return buffer_refuse(error, "out of memory");

@@ -1,31 +1,34 @@
 #include "event_json.h"
 
-#include "base64.h"
-#include "json_reader.h"
 #include "members_output.h"
 
 #include <time.h>
 
-static json_t *event_json(struct span event)
+/* Opens the object of a line, with the fields that all events have. */
+static struct json_writer begin_event(struct buffer *out, struct span event)
 {
-    return JSON_OBJECT({"time", json_time((uint64_t)time(NULL))}, {"event", json_text(event)});
+    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
+    json_begin_object(&json);
+    json_field_time(&json, "time", time(NULL));
+    json_field_string(&json, "event", event);
+    return json;
 }
 
-static void append_line_new(struct buffer *out, json_t *object)
+static void end_event(struct json_writer *json)
 {
-    json_print_new(out, object, JSON_IN_ONE_LINE);
-    buffer_append_u8(out, '\n');
+    json_end_object(json);
+    buffer_append_u8(json->out, '\n');
 }
 
 void event_json_member(struct buffer *out, struct span event, const struct rpc_member *member)
 {
-    json_t *object = event_json(event);
-    json_object_set_new(object, "name", json_text(member->name));
-    json_object_set_new(object, "addr", json_address(member));
-    json_object_set_new(object, "port", json_number(member->port));
-    json_object_set_new(object, "status", json_text(member->status));
-    json_object_set_new(object, "tags", tags_json(member));
-    append_line_new(out, object);
+    struct json_writer json = begin_event(out, event);
+    json_field_string(&json, "name", member->name);
+    json_field_address(&json, member);
+    json_field_uint(&json, "port", member->port);
+    json_field_string(&json, "status", member->status);
+    json_field_tags(&json, member);
+    end_event(&json);
 }
 
 static void append_members(struct buffer *out, struct span record)
@@ -49,23 +52,18 @@ void event_json_record(struct buffer *out, struct span record)
         append_members(out, record);
         return;
     }
-    json_t *object = event_json(event.event);
-    json_object_set_new(object, "name", json_text(event.name));
-    json_object_set_new(object, "ltime", json_number(event.ltime));
-    json_object_set_new(object, "payload", json_text(event.payload));
-    if (!is_utf8(event.payload)) {
-        BUFFER(exact, 2 * event.payload.size + 4);
-        base64_encode(event.payload, &exact);
-        json_object_set_new(object, "payload_base64", json_text(buffer_span(&exact)));
-    }
+    struct json_writer json = begin_event(out, event.event);
+    json_field_string(&json, "name", event.name);
+    json_field_uint(&json, "ltime", event.ltime);
+    json_field_payload(&json, event.payload);
     if (!query)
-        json_object_set_new(object, "coalesce", json_boolean(event.coalesce));
-    append_line_new(out, object);
+        json_field_bool(&json, "coalesce", event.coalesce);
+    end_event(&json);
 }
 
 void event_json_log(struct buffer *out, struct span line)
 {
-    json_t *object = event_json(span_text("log"));
-    json_object_set_new(object, "line", json_text(line));
-    append_line_new(out, object);
+    struct json_writer json = begin_event(out, span_text("log"));
+    json_field_string(&json, "line", line);
+    end_event(&json);
 }

@@ -1,90 +1,106 @@
+/* Passes tag maps and relayed documents to the JSON writer. */
 #include "json_output.h"
 
-#include "json_reader.h"
+#include "utf8.h"
 
-json_t *json_text(struct span text)
+#include <stdlib.h>
+
+void json_write_pairs(struct json_writer *json, const struct pair_list *pairs)
 {
-    return json_stringn_nocheck(text.size > 0 ? (const char *)text.data : "", text.size);
-}
-
-/* The same bits, although Jansson's integers have a sign. */
-json_t *json_number(uint64_t number)
-{
-    return json_integer((json_int_t)number);
-}
-
-json_t *json_object_of(const struct json_member *members)
-{
-    json_t *object = json_object();
-    for (; members->key; members++)
-        json_object_set_new(object, members->key, members->value ? members->value : json_null());
-    return object;
-}
-
-void json_set_new(json_t *object, struct span key, json_t *value)
-{
-    json_object_setn_new_nocheck(object, key.size > 0 ? (const char *)key.data : "", key.size,
-                                 value);
-}
-
-json_t *json_pairs(const struct pair_list *values)
-{
-    json_t *object = json_object();
-    for (size_t i = 0; i < values->count; i++)
-        json_set_new(object, values->pairs[i].key, json_text(values->pairs[i].value));
-    return object;
-}
-
-static void end_line(struct buffer *out, int depth)
-{
-    if (depth != JSON_IN_ONE_LINE)
-        buffer_printf(out, "\n%*s", 2 * depth, "");
-}
-
-static void print(struct buffer *out, json_t *value, int depth);
-
-static void print_parent(struct buffer *out, json_t *value, int depth)
-{
-    bool list = json_is_array(value);
-    size_t count = list ? json_array_size(value) : json_object_size(value);
-    int inner = depth == JSON_IN_ONE_LINE ? depth : depth + 1;
-    void *member = json_object_iter(value); /* NULL in a list */
-    buffer_append_u8(out, list ? '[' : '{');
-    for (size_t i = 0; i < count; i++) {
-        buffer_append_text(out, i > 0 ? "," : "");
-        end_line(out, inner);
-        if (member) {
-            json_append_string(
-                out, span_make(json_object_iter_key(member), json_object_iter_key_len(member)));
-            buffer_append_text(out, depth == JSON_IN_ONE_LINE ? ":" : ": ");
-        }
-        print(out, list ? json_array_get(value, i) : json_object_iter_value(member), inner);
-        member = json_object_iter_next(value, member);
+    json_begin_object(json);
+    for (size_t i = 0; i < pairs->count; i++) {
+        if (i + 1 < pairs->count && span_equal(pairs->pairs[i].key, pairs->pairs[i + 1].key))
+            continue;
+        json_key_span(json, pairs->pairs[i].key);
+        json_write_string(json, pairs->pairs[i].value);
     }
-    if (count > 0)
-        end_line(out, depth);
-    buffer_append_u8(out, list ? ']' : '}');
+    json_end_object(json);
 }
 
-static void print(struct buffer *out, json_t *value, int depth)
+struct tree_member {
+    struct span key;
+    const json_t *value;
+};
+
+static int compare_keys(const void *a, const void *b)
 {
-    if (json_is_string(value))
-        json_append_string(out, span_make(json_string_value(value), json_string_length(value)));
-    else if (json_is_integer(value))
-        buffer_printf(out, "%llu", (unsigned long long)json_integer_value(value));
-    else if (json_is_boolean(value))
-        buffer_append_text(out, json_is_true(value) ? "true" : "false");
-    else if (json_is_null(value))
-        buffer_append_text(out, "null");
-    else
-        print_parent(out, value, depth);
+    const struct tree_member *x = a, *y = b;
+    return span_compare(x->key, y->key);
 }
 
-void json_print_new(struct buffer *out, json_t *value, int depth)
+static void write_object(struct json_writer *json, const json_t *tree, enum json_key_order order)
 {
-    if (value)
-        print(out, value, depth);
+    json_t *object = (json_t *)(uintptr_t)tree; /* Jansson's iterators take no const pointer */
+    struct tree_member *members = calloc(json_object_size(object) + 1, sizeof *members);
+    size_t count = 0;
+    if (!members) {
+        json->out->failed = true;
+        json_write_null(json);
+        return;
+    }
+    for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at))
+        members[count++] =
+            (struct tree_member){span_make(json_object_iter_key(at), json_object_iter_key_len(at)),
+                                 json_object_iter_value(at)};
+    if (order == JSON_KEYS_SORTED)
+        qsort(members, count, sizeof *members, compare_keys);
+    json_begin_object(json);
+    for (size_t i = 0; i < count; i++) {
+        json_key_span(json, members[i].key);
+        json_write_tree(json, members[i].value, order);
+    }
+    json_end_object(json);
+    free(members);
+}
+
+static void write_array(struct json_writer *json, const json_t *array, enum json_key_order order)
+{
+    json_begin_array(json);
+    for (size_t i = 0; i < json_array_size(array); i++)
+        json_write_tree(json, json_array_get(array, i), order);
+    json_end_array(json);
+}
+
+/* The recursion is bounded by Jansson's limit on nesting. */
+void json_write_tree(struct json_writer *json, const json_t *tree, enum json_key_order order)
+{
+    if (json_is_object(tree))
+        write_object(json, tree, order);
+    else if (json_is_array(tree))
+        write_array(json, tree, order);
+    else if (json_is_string(tree))
+        json_write_string(json, span_make(json_string_value(tree), json_string_length(tree)));
+    else if (json_is_integer(tree))
+        json_write_int(json, json_integer_value(tree));
+    else if (json_is_real(tree))
+        json_write_double(json, json_real_value(tree));
+    else if (json_is_boolean(tree))
+        json_write_bool(json, json_is_true(tree));
     else
-        out->failed = true;
-    json_decref(value);
+        json_write_null(json);
+}
+
+void json_append_escaped(struct buffer *out, struct span text)
+{
+    size_t start = out->size;
+    json_append_string(out, text);
+    if (out->failed)
+        return;
+    memmove(out->data + start, out->data + start + 1, out->size - start - 2);
+    buffer_truncate(out, out->size - 2);
+}
+
+/* In valid JSON the characters to escape occur only inside strings, so no parsing is needed. */
+void json_append_relayed(struct buffer *out, struct span document)
+{
+    while (document.size > 0) {
+        uint8_t first = document.data[0];
+        size_t size = utf8_size(document.data, document.size);
+        struct span character = span_make(document.data, size > 0 ? size : 1);
+        if ((first >= ' ' && first <= '~') || byte_is_one_of(first, "\n\t"))
+            buffer_append_span(out, character);
+        else if (first != '\r') /* whitespace in JSON, but a terminal would overwrite the line */
+            json_append_escaped(out, character);
+        document = span_from(document, character.size);
+    }
 }

@@ -1,36 +1,28 @@
-/* JSON as Serf prints it, which scripts compare (agent specification, 1.4): two spaces a level,
- * "{}" when empty, "<", ">", "&", U+2028 and U+2029 escaped, and U+FFFD for bytes that are no
- * UTF-8. Keys stay in the order in which they were set. */
+/* Helpers on top of json_writer.h for the JSON that commands print.
+ *
+ * Some of it comes from an agent or another member and is only relayed. The sender may be an older
+ * version that escapes less, so relayed JSON is never printed as it was received. */
 #ifndef CLI_JSON_OUTPUT_H
 #define CLI_JSON_OUTPUT_H
 
+#include "json_writer.h"
 #include "member_list.h"
 
 #include <jansson.h>
 
-enum { JSON_IN_ONE_LINE = -1 }; /* a depth: no blanks, and no newlines */
+/* Writes sorted pairs of strings as an object. If a key is repeated, only one pair is written. */
+void json_write_pairs(struct json_writer *json, const struct pair_list *pairs);
 
-/* A string of any bytes, also of those that Jansson refuses elsewhere. */
-json_t *json_text(struct span text);
-json_t *json_number(uint64_t number);
+enum json_key_order { JSON_KEYS_AS_PARSED, JSON_KEYS_SORTED };
 
-struct json_member {
-    const char *key;
-    json_t *value; /* NULL: null */
-};
+/* Writes a document that Jansson has parsed. NULL is written as null. */
+void json_write_tree(struct json_writer *json, const json_t *tree, enum json_key_order order);
 
-/* JSON_OBJECT({"key", value}, {"other", value}), with at least one member. */
-#define JSON_OBJECT(...) json_object_of((const struct json_member[]){__VA_ARGS__, {0}})
-json_t *json_object_of(const struct json_member *members);
+/* Appends `text` as the contents of a JSON string, without the quotes. */
+void json_append_escaped(struct buffer *out, struct span text);
 
-/* An object of texts. */
-json_t *json_pairs(const struct pair_list *values);
-
-/* Sets a member whose key may have any bytes. */
-void json_set_new(json_t *object, struct span key, json_t *value);
-
-/* Appends the value, which stands at this depth of a document, and releases it. A value of NULL, for
- * which there was no memory, leaves out->failed. */
-void json_print_new(struct buffer *out, json_t *value, int depth);
+/* Appends the JSON text `document` in its original layout, but with control and bidirectional
+ * characters escaped as json_writer.h does it. */
+void json_append_relayed(struct buffer *out, struct span document);
 
 #endif

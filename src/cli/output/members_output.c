@@ -1,12 +1,7 @@
 #include "members_output.h"
 
-#include "base64.h"
 #include "endpoint.h"
-#include "json_reader.h"
 #include "readable_text.h"
-
-#include <inttypes.h>
-#include <time.h>
 
 void member_append_ip(struct buffer *out, const struct rpc_member *member)
 {
@@ -34,15 +29,6 @@ void member_append_address(struct buffer *out, const struct rpc_member *member)
 {
     member_append_host(out, member);
     buffer_printf(out, ":%u", member->port);
-}
-
-void append_time(struct buffer *out, uint64_t seconds)
-{
-    char text[32];
-    time_t time = (time_t)seconds;
-    struct tm parts;
-    if (gmtime_r(&time, &parts))
-        buffer_append(out, text, strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts));
 }
 
 bool member_append_tags(struct buffer *out, const struct rpc_member *member)
@@ -86,53 +72,60 @@ bool members_text(const struct member_list *list, bool detailed, struct buffer *
     return good && table_format(&table, out) && buffer_append_u8(out, '\n');
 }
 
-/* NULL when the tags are malformed, or memory is out. */
-json_t *tags_json(const struct rpc_member *member)
+void json_field_address(struct json_writer *json, const struct rpc_member *member)
+{
+    BUFFER(address, MEMBER_ADDRESS_SIZE_MAX);
+    member_append_address(&address, member);
+    json_field_string(json, "addr", buffer_span(&address));
+}
+
+bool json_field_tags(struct json_writer *json, const struct rpc_member *member)
 {
     SCOPED(pair_list_fini) struct pair_list tags = {0};
-    return pair_list_read(&tags, member->tags, false, IGNORED_ERROR) ? json_pairs(&tags) : NULL;
+    if (!pair_list_read(&tags, member->tags, false, IGNORED_ERROR))
+        return false;
+    json_key(json, "tags");
+    json_write_pairs(json, &tags);
+    return true;
 }
 
-json_t *json_address(const struct rpc_member *member)
+static bool write_member(struct json_writer *json, const struct rpc_member *member, bool detailed)
 {
-    BUFFER(address, 1024);
-    member_append_address(&address, member);
-    return json_text(buffer_span(&address));
-}
-
-json_t *json_time(uint64_t seconds)
-{
-    BUFFER(time, 64);
-    append_time(&time, seconds);
-    return json_text(buffer_span(&time));
-}
-
-static json_t *member_json(const struct rpc_member *member, bool detailed)
-{
-    json_t *protocol = JSON_OBJECT({"max", json_number(member->delegate_max)},
-                                   {"min", json_number(member->delegate_min)},
-                                   {"version", json_number(member->delegate_cur)});
-    json_t *object = JSON_OBJECT({"name", json_text(member->name)}, {"addr", json_address(member)},
-                                 {"port", json_number(member->port)}, {"tags", tags_json(member)},
-                                 {"status", json_text(member->status)}, {"protocol", protocol});
+    json_begin_object(json);
+    json_field_string(json, "name", member->name);
+    json_field_address(json, member);
+    json_field_uint(json, "port", member->port);
+    bool good = json_field_tags(json, member);
+    json_field_string(json, "status", member->status);
+    json_key(json, "protocol");
+    json_begin_object(json);
+    json_field_uint(json, "max", member->delegate_max);
+    json_field_uint(json, "min", member->delegate_min);
+    json_field_uint(json, "version", member->delegate_cur);
+    json_end_object(json);
     if (detailed && member->since > 0) {
-        json_object_set_new(object, "since", json_time(member->since));
-        json_object_set_new(object, "failures", json_number(member->failures));
+        json_field_time(json, "since", (int64_t)member->since);
+        json_field_uint(json, "failures", member->failures);
     }
-    return object;
+    json_end_object(json);
+    return good;
 }
 
-/* One member is printed after the other, because a value takes many times the memory of its text. */
 bool members_json(const struct member_list *list, bool detailed, struct buffer *out)
 {
+    struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
     bool good = true;
-    buffer_append_text(out, "{\n  \"members\": ");
-    for (size_t i = 0; i < list->count; i++) {
-        json_t *member = member_json(&list->members[i], detailed);
-        good = good && json_is_object(json_object_get(member, "tags"));
-        buffer_append_text(out, i > 0 ? ",\n    " : "[\n    ");
-        json_print_new(out, member, 2);
+    json_begin_object(&json);
+    json_key(&json, "members");
+    if (list->count == 0) {
+        json_write_null(&json); /* as Go encodes a nil slice */
+    } else {
+        json_begin_array(&json);
+        for (size_t i = 0; good && i < list->count; i++)
+            good = write_member(&json, &list->members[i], detailed);
+        json_end_array(&json);
     }
-    buffer_append_text(out, list->count > 0 ? "\n  ]\n}\n" : "null\n}\n");
+    json_end_object(&json);
+    buffer_append_u8(out, '\n');
     return good && !out->failed;
 }

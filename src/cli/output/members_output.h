@@ -5,6 +5,8 @@
 #include "json_output.h"
 #include "table.h"
 
+enum { MEMBER_ADDRESS_SIZE_MAX = 1024 }; /* for a buffer that holds member_append_address */
+
 /* "10.0.0.5" or "fd00::7"; "?" and the bytes in hexadecimal for an address that is neither. */
 void member_append_ip(struct buffer *out, const struct rpc_member *member);
 
@@ -13,9 +15,6 @@ void member_append_host(struct buffer *out, const struct rpc_member *member);
 
 /* "HOST:port". */
 void member_append_address(struct buffer *out, const struct rpc_member *member);
-
-/* UTC, as in "2026-11-22T13:44:42Z". */
-void append_time(struct buffer *out, uint64_t seconds);
 
 /* "dc=east,role=web", made readable (readable_text.h). False when the tags are malformed. */
 bool member_append_tags(struct buffer *out, const struct rpc_member *member);
@@ -28,9 +27,11 @@ bool member_append_tags(struct buffer *out, const struct rpc_member *member);
 bool members_text(const struct member_list *list, bool detailed, struct buffer *out);
 bool members_json(const struct member_list *list, bool detailed, struct buffer *out);
 
-/* The same as strings of JSON. */
-json_t *json_address(const struct rpc_member *member);
-json_t *tags_json(const struct rpc_member *member);
-json_t *json_time(uint64_t seconds);
+/* Writes the field "addr", in the form of member_append_address. */
+void json_field_address(struct json_writer *json, const struct rpc_member *member);
+
+/* Writes the field "tags". Returns false, and writes nothing, if the tags are malformed or memory
+ * runs out. */
+bool json_field_tags(struct json_writer *json, const struct rpc_member *member);
 
 #endif

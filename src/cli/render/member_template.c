@@ -3,7 +3,7 @@
 #include "member_template.h"
 
 #include "array.h"
-#include "json_writer.h"
+#include "json_output.h"
 #include "member_index.h"
 #include "readable_text.h"
 #include "words.h"
@@ -297,15 +297,10 @@ static bool is_plain(uint8_t c)
 
 static void append_escaped(struct buffer *out, struct span value, enum template_escape escape)
 {
-    size_t start = out->size;
     if (escape == ESCAPE_TEXT) {
         buffer_append_readable(out, value);
-    } else if (escape == ESCAPE_JSON) { /* its quotes are the template's */
-        json_append_string(out, value);
-        if (!out->failed) {
-            memmove(out->data + start, out->data + start + 1, out->size - start - 2);
-            buffer_truncate(out, out->size - 2);
-        }
+    } else if (escape == ESCAPE_JSON) {
+        json_append_escaped(out, value); /* the template supplies the quotes */
     } else {
         for (size_t i = 0; i < value.size; i++)
             buffer_append_u8(out, is_plain(value.data[i]) ? value.data[i] : '_');

@@ -4,94 +4,132 @@
 #include "members_output.h"
 #include "status_findings.h"
 
-static json_t *agent_json(const struct status_report *report, const struct status_context *context)
+static void write_agent(struct json_writer *json, const struct status_report *report,
+                        const struct status_context *context)
 {
-    return JSON_OBJECT({"name", json_text(section_find(&report->agent, "name"))},
-                       {"rpc_addr", json_text(span_text(context->address))},
-                       {"version", json_text(section_find(&report->runtime, "version"))},
-                       {"health_score", json_number(status_number(&report->serf, "health_score"))});
+    json_key(json, "agent");
+    json_begin_object(json);
+    json_field_string(json, "name", section_find(&report->agent, "name"));
+    json_field_text(json, "rpc_addr", context->address);
+    json_field_string(json, "version", section_find(&report->runtime, "version"));
+    json_field_uint(json, "health_score", status_number(&report->serf, "health_score"));
+    json_end_object(json);
 }
 
-static json_t *counts_json(const struct status_report *report)
+static void write_counts(struct json_writer *json, const struct status_report *report)
 {
-    json_t *counts = JSON_OBJECT({"total", json_number(report->members.count)});
+    json_key(json, "members");
+    json_begin_object(json);
+    json_field_uint(json, "total", report->members.count);
     for (size_t i = 0; i < KIND_OTHER; i++)
-        json_object_set_new(counts, status_words[i].word, json_number(report->counts[i]));
-    return counts;
+        json_field_uint(json, status_words[i].word, report->counts[i]);
+    json_end_object(json);
 }
 
-static json_t *member_json(const struct status_report *report, const struct rpc_member *member)
+static void write_member(struct json_writer *json, const struct status_report *report,
+                         const struct rpc_member *member)
 {
-    return JSON_OBJECT({"name", json_text(member->name)}, {"addr", json_address(member)},
-                       {"status", json_text(member->status)},
-                       {"since", member->since > 0 ? json_time(member->since) : NULL},
-                       {"failures", report->full ? json_number(member->failures) : NULL});
+    json_begin_object(json);
+    json_field_string(json, "name", member->name);
+    json_field_address(json, member);
+    json_field_string(json, "status", member->status);
+    if (member->since > 0)
+        json_field_time(json, "since", (int64_t)member->since);
+    else
+        json_field_null(json, "since");
+    if (report->full)
+        json_field_uint(json, "failures", member->failures);
+    else
+        json_field_null(json, "failures");
+    json_end_object(json);
 }
 
-static json_t *list_json(const struct status_report *report, status_filter *wanted)
+static void write_members(struct json_writer *json, const char *key,
+                          const struct status_report *report, status_filter *filter)
 {
-    json_t *members = json_array();
+    json_key(json, key);
+    json_begin_array(json);
     for (size_t i = 0; i < report->members.count; i++)
-        if (wanted(report, &report->members.members[i]))
-            json_array_append_new(members, member_json(report, &report->members.members[i]));
-    return members;
+        if (filter(report, &report->members.members[i]))
+            write_member(json, report, &report->members.members[i]);
+    json_end_array(json);
 }
 
-static json_t *keys_json(const struct status_keys *keys)
+static void write_keys(struct json_writer *json, const struct status_keys *keys)
 {
-    json_t *list = json_array();
+    json_key(json, "keys");
+    if (!keys) {
+        json_write_null(json);
+        return;
+    }
+    json_begin_array(json);
     for (size_t i = 0; i < keys->keys.count; i++) {
         char fingerprint[KEY_FINGERPRINT_SIZE];
         const struct pair *key = &keys->keys.pairs[i];
-        json_array_append_new(
-            list, JSON_OBJECT({"key", json_string(cluster_keys_name(key, fingerprint))},
-                              {"members", json_number((uint64_t)cluster_keys_count(key))},
-                              {"asked", json_number((uint64_t)keys->members)}));
+        json_begin_object(json);
+        json_field_text(json, "key", cluster_keys_name(key, fingerprint));
+        json_field_int(json, "members", cluster_keys_count(key));
+        json_field_int(json, "asked", keys->members);
+        json_end_object(json);
     }
-    return list;
+    json_end_array(json);
 }
 
-static json_t *files_json(const struct status_report *report)
+static void write_unsaved_files(struct json_writer *json, const struct status_report *report)
 {
-    json_t *files = json_object();
+    json_key(json, "unsaved");
+    if (!report->full) {
+        json_write_null(json);
+        return;
+    }
+    json_begin_object(json);
     for (size_t i = 0; i < STATUS_FILES; i++) {
         struct span problem = section_find(&report->agent, status_files[i].key);
         if (problem.size > 0)
-            json_object_set_new(files, status_files[i].word, json_text(problem));
+            json_field_string(json, status_files[i].word, problem);
     }
-    return files;
+    json_end_object(json);
 }
 
-static void add_step(void *steps, const char *step)
+static void write_step(void *json, const char *step)
 {
-    json_array_append_new(steps, json_string(step));
+    json_write_text(json, step);
 }
 
-static json_t *steps_json(const struct status_report *report, const struct status_context *context)
+static void write_next_steps(struct json_writer *json, const struct status_report *report,
+                             const struct status_context *context)
 {
     const json_t *finding;
     size_t i;
-    json_t *steps = json_array();
-    json_array_foreach (report->findings, i, finding)
-        add_step(steps, json_string_value(json_object_get(finding, "remedy")));
-    status_next_steps(report, context, add_step, steps);
-    return steps;
+    json_key(json, "next_steps");
+    json_begin_array(json);
+    json_array_foreach (report->findings, i, finding) {
+        const char *fix = json_string_value(json_object_get(finding, "remedy"));
+        if (fix)
+            json_write_text(json, fix);
+    }
+    status_next_steps(report, context, write_step, json);
+    json_end_array(json);
 }
 
-/* What the agent does not report is null. */
 void status_write_json(const struct status_report *report, const struct status_context *context,
                        struct buffer *out)
 {
-    json_t *flapping = report->findings ? list_json(report, status_is_flapping) : NULL;
-    json_print_new(
-        out,
-        JSON_OBJECT({"agent", agent_json(report, context)}, {"members", counts_json(report)},
-                    {"failed", list_json(report, status_has_failed)}, {"flapping", flapping},
-                    {"encrypted", json_boolean(status_is_encrypted(report))},
-                    {"keys", context->keys ? keys_json(context->keys) : NULL},
-                    {"unsaved", report->full ? files_json(report) : NULL},
-                    {"findings", json_incref(report->findings)},
-                    {"next_steps", steps_json(report, context)}),
-        0);
+    struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
+    json_begin_object(&json);
+    write_agent(&json, report, context);
+    write_counts(&json, report);
+    write_members(&json, "failed", report, status_has_failed);
+    if (report->findings)
+        write_members(&json, "flapping", report, status_is_flapping);
+    else
+        json_field_null(&json, "flapping");
+    json_field_bool(&json, "encrypted", status_is_encrypted(report));
+    write_keys(&json, context->keys);
+    write_unsaved_files(&json, report);
+    json_key(&json, "findings");
+    json_write_tree(&json, report->findings, JSON_KEYS_AS_PARSED);
+    write_next_steps(&json, report, context);
+    json_end_object(&json);
     buffer_append_u8(out, '\n');
 }

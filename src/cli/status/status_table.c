@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { ADDRESS_SIZE_MAX = 1024, ROW_SIZE_MAX = 64 * 1024 };
+enum { ROW_SIZE_MAX = 64 * 1024 };
 
 /* --- the table of members: its order --- */
 
@@ -61,7 +61,7 @@ static size_t larger(size_t a, size_t b)
 static struct columns columns_for(const struct member_list *list, size_t width)
 {
     size_t name = strlen("NAME"), address = strlen("ADDRESS");
-    BUFFER(words, ADDRESS_SIZE_MAX);
+    BUFFER(words, MEMBER_ADDRESS_SIZE_MAX);
     for (size_t i = 0; i < list->count; i++) {
         buffer_reset(&words);
         member_append_address(&words, &list->members[i]);
@@ -113,7 +113,7 @@ static void write_details(const struct rpc_member *member, uint64_t now, struct 
 {
     char age[AGE_SIZE];
     SCOPED(pair_list_fini) struct pair_list tags = {0};
-    BUFFER(address, ADDRESS_SIZE_MAX);
+    BUFFER(address, MEMBER_ADDRESS_SIZE_MAX);
     member_append_address(&address, member);
     pair_list_read(&tags, member->tags, false, IGNORED_ERROR);
     styled_put(text, STYLE_TITLE, member->name);

@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-enum { LABEL_COLUMN = 12, ADDRESS_COLUMN = 26, AGE_COLUMN = 50, ADDRESS_SIZE_MAX = 1024 };
+enum { LABEL_COLUMN = 12, ADDRESS_COLUMN = 26, AGE_COLUMN = 50 };
 
 const char *status_age(uint64_t since, uint64_t now, char text[AGE_SIZE])
 {
@@ -132,7 +132,7 @@ void status_write_summary(const struct status_report *report, const struct statu
 static void write_row(const struct rpc_member *member, uint64_t now, struct styled_text *text)
 {
     char age[AGE_SIZE];
-    BUFFER(address, ADDRESS_SIZE_MAX);
+    BUFFER(address, MEMBER_ADDRESS_SIZE_MAX);
     member_append_address(&address, member);
     styled_column(text, 2);
     styled_put(text, STYLE_PLAIN, member->name);
