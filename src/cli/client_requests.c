@@ -50,3 +50,15 @@ struct span section_find(const struct pair_list *values, const char *key)
             return values->pairs[i].value;
     return SPAN_EMPTY;
 }
+
+bool member_find_tag(const struct rpc_member *member, struct span key, struct span *value)
+{
+    struct rpc_walker walker;
+    struct span found;
+    if (rpc_map_open(&walker, member->tags))
+        while (rpc_map_next(&walker, &found, value))
+            if (span_equal(found, key))
+                return true;
+    *value = SPAN_EMPTY;
+    return false;
+}

@@ -26,4 +26,7 @@ bool section_read(const struct pair_list *sections, const char *name, struct pai
 /* The value of that key; SPAN_EMPTY, with NULL as its data, when there is none. */
 struct span section_find(const struct pair_list *values, const char *key);
 
+/* Looks up a tag of a member. If there is none, returns false and sets `*value` to empty. */
+bool member_find_tag(const struct rpc_member *member, struct span key, struct span *value);
+
 #endif

@@ -1,101 +1,114 @@
+/* Selects the members that a query will reach, and tracks which of them have answered.
+ *
+ * The tag filters are not passed to the agent's members-filtered command. That command anchors its
+ * patterns and has its own limits, whereas a query's patterns match anywhere in the value. */
 #include "responders.h"
 
+#include "expression.h"
 #include "readable_text.h"
 
 #include <stdlib.h>
 
-/* The filters of members stand between "^" and "$"; those of queries match anywhere. */
-static bool widen_filters(struct span tags, struct buffer *out)
+/* Marks the members named in the -node list as pending, or all members if the list is empty. */
+static void select_by_name(struct responders *responders, struct span nodes)
 {
     struct rpc_walker walker;
-    struct span key, expression;
-    bool good = rpc_map_open(&walker, tags);
-    BUFFER(wide, RPC_STRING_SIZE_MAX);
-    msgpack_write_map(out, good ? walker.left : 0);
-    while (good && rpc_map_next(&walker, &key, &expression)) {
-        buffer_reset(&wide);
-        buffer_append_text(&wide, "(?s:.*)(?:");
-        buffer_append_span(&wide, expression);
-        buffer_append_text(&wide, ")(?s:.*)");
-        msgpack_write_string(out, key);
-        msgpack_write_string(out, buffer_span(&wide));
-        good = !wide.failed;
+    struct span name;
+    if (!rpc_list_open(&walker, nodes) || walker.left == 0) {
+        for (size_t i = 0; i < responders->list.count; i++)
+            responders->states[i] = RESPONDER_PENDING;
+        return;
     }
-    return good && !walker.failed && !out->failed;
+    while (rpc_list_next(&walker, &name)) {
+        size_t position = member_list_find(&responders->list, name);
+        if (position < responders->list.count)
+            responders->states[position] = RESPONDER_PENDING;
+    }
 }
 
-static bool is_named(struct span nodes, struct span name)
+/* Deselects the members whose tag does not match. As on an agent, a missing tag is empty. */
+static bool filter_by_tag(struct responders *responders, struct span key, struct span pattern,
+                          struct buffer *error)
 {
-    struct rpc_walker walker;
-    struct span node;
-    if (!rpc_list_open(&walker, nodes) || walker.left == 0)
-        return true;
-    while (rpc_list_next(&walker, &node))
-        if (span_equal(node, name))
-            return true;
-    return false;
-}
-
-static bool take_members(struct awaited *awaited, struct span answer, struct span nodes,
-                         struct buffer *error)
-{
-    if (!member_list_read(&awaited->list, answer, error))
-        return false;
-    awaited->states = calloc(awaited->list.count + 1, sizeof *awaited->states);
-    if (!awaited->states) {
-        member_list_fini(&awaited->list);
-        return buffer_refuse(error, "out of memory");
+    size_t start = error->size;
+    struct expression *expression = expression_new(pattern, EXPRESSION_ANYWHERE, error);
+    if (!expression)
+        return buffer_introduce(error, start, "Failed to compile regex: ");
+    for (size_t i = 0; i < responders->list.count; i++) {
+        struct span value;
+        member_find_tag(&responders->list.members[i], key, &value);
+        if (responders->states[i] == RESPONDER_PENDING &&
+            expression_match(expression, value) != EXPRESSION_YES)
+            responders->states[i] = RESPONDER_NOT_SELECTED;
     }
-    for (size_t i = 0; i < awaited->list.count; i++) {
-        if (!is_named(nodes, awaited->list.members[i].name))
-            continue;
-        awaited->states[i] = AWAITED;
-        awaited->count++;
-    }
+    expression_free(expression);
     return true;
 }
 
-bool awaited_ask(struct awaited *awaited, struct rpc_client *client, const struct rpc_query *query,
-                 struct buffer *error)
+static bool apply_filters(struct responders *responders, const struct rpc_query *query,
+                          struct buffer *error)
 {
-    const struct rpc_stream stream = {span_text("member-failed,member-leave,member-reap")};
+    struct rpc_walker walker;
+    struct span key, pattern;
+    responders->states = calloc(responders->list.count + 1, sizeof *responders->states);
+    if (!responders->states)
+        return buffer_refuse(error, "out of memory");
+    select_by_name(responders, query->filter_nodes);
+    if (rpc_map_open(&walker, query->filter_tags))
+        while (rpc_map_next(&walker, &key, &pattern))
+            if (!filter_by_tag(responders, key, pattern, error))
+                return false;
+    for (size_t i = 0; i < responders->list.count; i++)
+        responders->pending += responders->states[i] == RESPONDER_PENDING;
+    return true;
+}
+
+bool responders_fetch(struct responders *responders, struct rpc_client *client,
+                      const struct rpc_query *query, uint64_t timeout, struct buffer *error)
+{
+    static const uint8_t empty_map[] = {0x80};
+    const struct rpc_stream departures = {span_text("member-failed,member-leave,member-reap")};
+    const struct rpc_members_filtered alive = {SPAN_EMPTY, span_text("alive"),
+                                               span_make(empty_map, sizeof empty_map)};
     struct span answer;
-    BUFFER(tags, RPC_REQUEST_SIZE_MAX);
-    *awaited = (struct awaited){0};
-    if (!widen_filters(query->filter_tags, &tags))
-        return buffer_refuse(error, "the tag filters are too long");
-    const struct rpc_members_filtered members = {SPAN_EMPTY, span_text("alive"),
-                                                 buffer_span(&tags)};
-    return rpc_client_call(client, RPC_STREAM, &stream, RPC_ANSWER_TIMEOUT_NS, NULL, error) &&
-           rpc_client_call(client, RPC_MEMBERS_FILTERED, &members, RPC_ANSWER_TIMEOUT_NS, &answer,
-                           error) &&
-           take_members(awaited, answer, query->filter_nodes, error);
+    *responders = (struct responders){0};
+    if (rpc_client_call(client, RPC_STREAM, &departures, timeout, NULL, error) &&
+        rpc_client_call(client, RPC_MEMBERS_FILTERED, &alive, timeout, &answer, error) &&
+        member_list_read(&responders->list, answer, error) &&
+        apply_filters(responders, query, error))
+        return true;
+    responders_fini(responders);
+    return false;
 }
 
-void awaited_fini(struct awaited *awaited)
+void responders_fini(struct responders *responders)
 {
-    member_list_fini(&awaited->list);
-    free(awaited->states);
+    member_list_fini(&responders->list);
+    free(responders->states);
+    *responders = (struct responders){0};
 }
 
-void awaited_end(struct awaited *awaited, struct span name, enum awaited_state state)
+void responders_mark(struct responders *responders, struct span name, enum responder_state state)
 {
-    size_t place = member_list_find(&awaited->list, name);
-    if (place == awaited->list.count || awaited->states[place] == NOT_ASKED ||
-        awaited->states[place] == ANSWERED)
+    size_t position = member_list_find(&responders->list, name);
+    if (position == responders->list.count)
         return;
-    awaited->count -= awaited->states[place] == AWAITED;
-    awaited->states[place] = state;
+    enum responder_state *current = &responders->states[position];
+    if (*current == RESPONDER_NOT_SELECTED || *current == RESPONDER_ANSWERED)
+        return;
+    responders->pending -= *current == RESPONDER_PENDING;
+    *current = state;
 }
 
-void awaited_append_silent(const struct awaited *awaited, struct buffer *out)
+void responders_append_silent(const struct responders *responders, struct buffer *out)
 {
     size_t start = out->size;
-    for (size_t i = 0; i < awaited->list.count; i++) {
-        if (awaited->states[i] != AWAITED && awaited->states[i] != GONE)
+    for (size_t i = 0; i < responders->list.count; i++) {
+        enum responder_state state = responders->states[i];
+        if (state != RESPONDER_PENDING && state != RESPONDER_GONE)
             continue;
         buffer_append_text(out, out->size > start ? ", " : "");
-        buffer_append_readable(out, awaited->list.members[i].name);
-        buffer_append_text(out, awaited->states[i] == GONE ? " (gone)" : "");
+        buffer_append_readable(out, responders->list.members[i].name);
+        buffer_append_text(out, state == RESPONDER_GONE ? " (gone)" : "");
     }
 }

@@ -1,34 +1,40 @@
+/* The members that are expected to respond to a query.
+ *
+ * `serf query -until-complete`, `-until-acks` and `serf status -all` use this to finish early, and
+ * to name the members that stayed silent. The protocol does not say who a query reaches, so the
+ * command works it out: it takes the live members and applies the query's filters with the same
+ * matcher that agents use. That works with Serf agents too. */
 #ifndef CLI_RESPONDERS_H
 #define CLI_RESPONDERS_H
 
 #include "client_requests.h"
 
-/* A query with -until-complete or -until-acks ends when all members have answered that were
- * alive when it was sent, and that its filters select. The agent selects them, so this works
- * with agents of HashiCorp Serf, too. */
-enum awaited_state {
-    NOT_ASKED,
-    AWAITED,
-    ANSWERED,
-    GONE, /* without an answer */
+enum responder_state {
+    RESPONDER_NOT_SELECTED, /* the filters exclude this member */
+    RESPONDER_PENDING,
+    RESPONDER_ANSWERED,
+    RESPONDER_GONE, /* failed or left without answering */
 };
 
-struct awaited {
+/* A zeroed struct is a valid, empty set. */
+struct responders {
     struct member_list list;
-    enum awaited_state *states; /* owned; of the members of the list */
-    size_t count;               /* that are AWAITED */
+    enum responder_state *states; /* owned; one for each member of `list` */
+    size_t pending;               /* number of members in RESPONDER_PENDING */
 };
 
-/* Opens a stream of members that fail or leave, then reads the list of live members. False with
- * the reason in `error`. Call awaited_fini in any case. */
-bool awaited_ask(struct awaited *awaited, struct rpc_client *client, const struct rpc_query *query,
-                 struct buffer *error);
-void awaited_fini(struct awaited *awaited);
+/* Subscribes to the events of members that fail or leave, and then fetches the live members, so
+ * that no departure is missed. Each of the two requests may take `timeout` nanoseconds. Returns
+ * false with the reason in `error`; the set is then empty. Call responders_fini in either case. */
+bool responders_fetch(struct responders *responders, struct rpc_client *client,
+                      const struct rpc_query *query, uint64_t timeout, struct buffer *error);
+void responders_fini(struct responders *responders);
 
-/* The member has answered, or is gone. */
-void awaited_end(struct awaited *awaited, struct span name, enum awaited_state state);
+/* Records that a member has answered or is gone. An answer is final. Members that are unknown or
+ * not selected are ignored. */
+void responders_mark(struct responders *responders, struct span name, enum responder_state state);
 
-/* Appends the names of the members that were asked and have not answered, as "db-1, web-2 (gone)". */
-void awaited_append_silent(const struct awaited *awaited, struct buffer *out);
+/* Appends the selected members that have not answered, as in "db-1, web-2 (gone)". */
+void responders_append_silent(const struct responders *responders, struct buffer *out);
 
 #endif

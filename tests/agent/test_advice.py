@@ -3,7 +3,11 @@ statuses and standard output stay as scripts expect them."""
 
 import os
 import pty
+import select
+import socket
+import socketserver
 import subprocess
+import threading
 
 import pytest
 
@@ -157,3 +161,40 @@ def test_members_that_did_not_respond_are_listed_on_a_terminal(cluster):
     cluster.wait_all_alive()
     status, text = on_a_terminal(agent, "query", "-timeout=2s", "x")
     assert status == 0 and "no response from: web-2" in text
+
+
+def test_a_tag_filter_works_on_a_terminal_when_a_member_has_a_long_value(cluster):
+    agent = cluster.agent(OURS, "a", "-tag=services=api,web", "-event-handler=query:x=echo yes", profile="local")
+    cluster.agent(OURS, "b", "-tag=services=" + "backend," * 50, profile="local", join=[agent])
+    cluster.agent(OURS, "c", "-tag=services=" + "backend," * 50 + "web", profile="local", join=[agent])
+    cluster.wait_all_alive()
+    status, text = on_a_terminal(agent, "query", "-timeout=2s", "-tag=services=.*web.*", "x")
+    assert (status, text.strip()) == (0, "serf: no response from: c")
+
+
+@pytest.mark.parametrize("fault", ["refused", "unanswered"])
+def test_a_query_is_sent_on_a_terminal_when_the_member_list_is_unavailable(cluster, tmp_path, fault):
+    """A proxy spoils the request for the members, which only serves to name those that stay silent."""
+    agent = cluster.agent(OURS, "a", f"-event-handler=query:x=touch {tmp_path}/asked; echo yes", profile="local")
+    host, port = agent.rpc_address.rsplit(":", 1)
+
+    class Proxy(socketserver.BaseRequestHandler):
+        def handle(self):
+            with socket.create_connection((host, int(port))) as upstream:
+                while True:
+                    source = select.select([self.request, upstream], [], [])[0][0]
+                    if not (data := source.recv(65536)):
+                        return
+                    if source is upstream:
+                        self.request.sendall(data)
+                    elif b"members-filtered" not in data:
+                        upstream.sendall(data)
+                    elif fault == "refused":
+                        upstream.sendall(data.replace(b"alive", b"aliv("))
+
+    with socketserver.ThreadingTCPServer((host, 0), Proxy) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        status, text = on_a_terminal(agent, "query", f"-rpc-addr={host}:{proxy.server_address[1]}", "-timeout=2s", "x")
+        proxy.shutdown()
+    assert status == 0, text
+    wait_until((tmp_path / "asked").exists, 10, "the handler has run")

@@ -40,7 +40,7 @@ MODULES = {
     "agent": {"base", "wire", "swim", "serf", "os", "kube", "node", "rpc",
               "log", "config", "handlers", "metrics", "rpc_server", "web_ui"},
     "lib": {"base", "wire", "swim", "serf", "os", "node", "rpc"},
-    "cli": {"base", "wire", "os", "kube", "rpc"},
+    "cli": {"base", "wire", "swim", "serf", "os", "kube", "node", "rpc"},
 }
 
 

@@ -3,6 +3,7 @@
 #include "query_run.h"
 #include "responders.h"
 #include "table.h"
+#include "time_units.h"
 
 #include <unistd.h>
 
@@ -23,6 +24,9 @@ static const char help[] =
 
 enum { RELAY_FACTOR_MAX = 255 };
 
+/* How long a query is held back for a member list that only serves to name silent members. */
+#define OPTIONAL_LIST_TIMEOUT_NS NANOSECONDS_PER_S
+
 struct query_options {
     struct client_options client;
     const char *format;
@@ -37,7 +41,7 @@ struct query_state {
     bool json;
     uint64_t acks, responses, statuses, failures; /* failures: statuses other than 0 */
     struct query_json results;                    /* only filled with -format=json */
-    struct awaited awaited;
+    struct responders responders;
     bool awaiting; /* ends when all have answered */
     bool naming;   /* a person reads who has not */
 };
@@ -58,7 +62,7 @@ static void take_ack(void *context, struct span from)
     struct query_state *state = context;
     state->acks++;
     if (state->options->until_acks)
-        awaited_end(&state->awaited, from, ANSWERED);
+        responders_mark(&state->responders, from, RESPONDER_ANSWERED);
     if (state->json) {
         query_json_add_ack(&state->results, from);
         return;
@@ -88,7 +92,7 @@ static void take_response(void *context, struct span from, struct span payload)
     struct query_state *state = context;
     state->responses++;
     if (state->options->until_complete || state->naming)
-        awaited_end(&state->awaited, from, ANSWERED);
+        responders_mark(&state->responders, from, RESPONDER_ANSWERED);
     if (state->json) {
         query_json_add_response(&state->results, from, payload);
         return;
@@ -104,7 +108,7 @@ static void take_status(void *context, struct span from, uint8_t status, struct 
     state->statuses++;
     state->failures += status != 0;
     if (state->options->until_complete || state->naming)
-        awaited_end(&state->awaited, from, ANSWERED);
+        responders_mark(&state->responders, from, RESPONDER_ANSWERED);
     if (state->json) {
         query_json_add_status(&state->results, from, status, output);
         return;
@@ -117,13 +121,13 @@ static void member_gone(void *context, struct span name)
 {
     struct query_state *state = context;
     if (state->awaiting || state->naming)
-        awaited_end(&state->awaited, name, GONE);
+        responders_mark(&state->responders, name, RESPONDER_GONE);
 }
 
 static bool satisfied(void *context)
 {
     const struct query_state *state = context;
-    return state->awaiting && state->awaited.count == 0;
+    return state->awaiting && state->responders.pending == 0;
 }
 
 /* --- at the end --- */
@@ -159,7 +163,7 @@ static bool have_all_answered(const struct query_state *state)
 {
     BUFFER(silent, CLI_ERROR_SIZE_MAX);
     if (state->awaiting || state->responses + state->statuses > 0)
-        awaited_append_silent(&state->awaited, &silent);
+        responders_append_silent(&state->responders, &silent);
     if (silent.size > 0)
         advise("%s from: %s", state->options->until_acks ? "no acknowledgement" : "no response",
                buffer_text(&silent));
@@ -190,7 +194,23 @@ static int finish(const struct query_state *state, enum query_end end, struct bu
 
 /* --- asking --- */
 
-static int ask(struct query_state *state, struct rpc_client *client, const struct rpc_query *query,
+/* The list of silent members is only a courtesy, so the query is sent even if it is unavailable.
+ * Returns false only if the agent cannot be reached any more, after printing an error. */
+static bool fetch_responders_if_possible(struct query_state *state, struct rpc_client **client,
+                                         const struct rpc_query *query)
+{
+    if (responders_fetch(&state->responders, *client, query, OPTIONAL_LIST_TIMEOUT_NS,
+                         IGNORED_ERROR))
+        return true;
+    enum rpc_client_failure failure = rpc_client_failure(*client);
+    if (failure == RPC_CLIENT_TIMED_OUT || failure == RPC_CLIENT_LOST) {
+        rpc_client_free(*client);
+        *client = client_options_connect(&state->options->client);
+    }
+    return *client != NULL;
+}
+
+static int ask(struct query_state *state, struct rpc_client **client, const struct rpc_query *query,
                struct buffer *error)
 {
     const struct query_options *options = state->options;
@@ -205,13 +225,16 @@ static int ask(struct query_state *state, struct rpc_client *client, const struc
     };
     state->awaiting = options->until_complete || options->until_acks;
     state->naming = !state->awaiting && advice_is_read();
-    if ((state->awaiting || state->naming) && !awaited_ask(&state->awaited, client, query, error))
+    if (state->naming && !fetch_responders_if_possible(state, client, query))
+        return 1;
+    if (state->awaiting &&
+        !responders_fetch(&state->responders, *client, query, RPC_ANSWER_TIMEOUT_NS, error))
         return client_error(&options->client, "Error getting members", error);
     client_end_when_interrupted(1, "");
-    return finish(state, query_run(client, query, &observer, error), error);
+    return finish(state, query_run(*client, query, &observer, error), error);
 }
 
-static int run_connected(const struct query_options *options, struct rpc_client *client,
+static int run_connected(const struct query_options *options, struct rpc_client **client,
                          const char *name, const struct rpc_query *query)
 {
     bool json = strcmp(options->format, "json") == 0;
@@ -224,7 +247,7 @@ static int run_connected(const struct query_options *options, struct rpc_client 
     query_json_init(&state.results);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     int status = ask(&state, client, query, &error);
-    awaited_fini(&state.awaited);
+    responders_fini(&state.responders);
     query_json_fini(&state.results);
     return status;
 }
@@ -247,7 +270,7 @@ static int run_query(const struct query_options *options, char **words, int coun
         .timeout = options->timeout,
         .statuses = true,
     };
-    return client ? run_connected(options, client, words[0], &query) : 1;
+    return client ? run_connected(options, &client, words[0], &query) : 1;
 }
 
 /* What can be said before an agent is asked. NULL when all is well. */

@@ -3,6 +3,7 @@
 #include "member_template.h"
 
 #include "array.h"
+#include "client_requests.h"
 #include "json_output.h"
 #include "member_index.h"
 #include "readable_text.h"
@@ -307,19 +308,6 @@ static void append_escaped(struct buffer *out, struct span value, enum template_
     }
 }
 
-/* False: the member has no such tag. */
-static bool find_tag(const struct rpc_member *member, struct span key, struct span *value)
-{
-    struct rpc_walker walker;
-    struct span found;
-    if (rpc_map_open(&walker, member->tags))
-        while (rpc_map_next(&walker, &found, value))
-            if (span_equal(found, key))
-                return true;
-    *value = SPAN_EMPTY;
-    return false;
-}
-
 static void append_value(struct buffer *out, const struct rpc_member *member,
                          const struct part *part, enum template_escape escape)
 {
@@ -330,7 +318,7 @@ static void append_value(struct buffer *out, const struct rpc_member *member,
         append_escaped(out, member->status, escape);
     else if (part->field != FIELD_TAG)
         member_append_field(out, member, part->field); /* addresses and ports need no escaping */
-    else if (find_tag(member, part->text, &value))
+    else if (member_find_tag(member, part->text, &value))
         append_escaped(out, value, escape);
     else
         buffer_append_span(out, part->fallback); /* written by the template's author */

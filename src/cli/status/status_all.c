@@ -14,7 +14,7 @@ enum { CLOCK_OFF_S = 10, NAMES_SHOWN = 5 };
 
 struct all {
     json_t *members; /* what each one said; null: only that it is there */
-    struct awaited awaited;
+    struct responders responders;
 };
 
 static json_t *find(const struct all *all, struct span name)
@@ -39,17 +39,17 @@ static void take_response(void *context, struct span from, struct span payload)
                             json_integer(json_integer_value(time_of) - (json_int_t)time(NULL)));
         json_object_setn_new(all->members, (const char *)from.data, from.size, told);
     }
-    awaited_end(&all->awaited, from, ANSWERED);
+    responders_mark(&all->responders, from, RESPONDER_ANSWERED);
 }
 
 static void take_gone(void *context, struct span name)
 {
-    awaited_end(&((struct all *)context)->awaited, name, GONE);
+    responders_mark(&((struct all *)context)->responders, name, RESPONDER_GONE);
 }
 
 static bool all_answered(void *context)
 {
-    return ((struct all *)context)->awaited.count == 0;
+    return ((struct all *)context)->responders.pending == 0;
 }
 
 /* --- what differs --- */
@@ -217,14 +217,16 @@ json_t *status_all_ask(struct rpc_client *client, struct buffer *silent, struct 
                                             .response = take_response,
                                             .gone = take_gone,
                                             .satisfied = all_answered};
-    enum query_end end = awaited_ask(&all.awaited, client, &query, error)
-                             ? query_run(client, &query, &observer, error)
-                             : QUERY_REFUSED;
-    for (size_t i = 0; i < all.awaited.list.count; i++) /* those of Serf are not silent */
-        if (find(&all, all.awaited.list.members[i].name))
-            awaited_end(&all.awaited, all.awaited.list.members[i].name, ANSWERED);
-    awaited_append_silent(&all.awaited, silent);
-    awaited_fini(&all.awaited);
+    enum query_end end =
+        responders_fetch(&all.responders, client, &query, RPC_ANSWER_TIMEOUT_NS, error)
+            ? query_run(client, &query, &observer, error)
+            : QUERY_REFUSED;
+    for (size_t i = 0; i < all.responders.list.count; i++) /* those of Serf are not silent */
+        if (find(&all, all.responders.list.members[i].name))
+            responders_mark(&all.responders, all.responders.list.members[i].name,
+                            RESPONDER_ANSWERED);
+    responders_append_silent(&all.responders, silent);
+    responders_fini(&all.responders);
     if (end == QUERY_DONE || end == QUERY_SATISFIED)
         return all.members;
     json_decref(all.members);

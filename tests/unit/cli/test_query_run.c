@@ -2,7 +2,6 @@
 #include "scripted_agent.h"
 
 #include "query_run.h"
-#include "responders.h"
 
 struct seen {
     struct buffer text; /* what the observer was told */
@@ -154,80 +153,4 @@ TEST(members_that_go_are_told_between_the_answers)
     say_member(&script.said, "n8", "failed");
     say_record(&script, "done", "", NULL);
     query_ends(&script, 0, QUERY_DONE, "dispatched;gone n7;gone n8;", "");
-}
-
-/* Members n1, n2 and n3 are alive; n1, n3 and n9 are asked. */
-static bool ask_members(struct script *script, struct rpc_client **client, struct awaited *awaited,
-                        struct buffer *error)
-{
-    const struct rpc_query query = {.filter_nodes = span_make("\x93\xa2n1\xa2n3\xa2n9", 10)};
-    script_init(script);
-    say_header(script, "", 1);
-    say_header(script, "", 2);
-    say_header(script, "", 3);
-    msgpack_write_map(&script->said, 1);
-    msgpack_write_string_text(&script->said, "Members");
-    msgpack_write_array(&script->said, 3);
-    say_member(&script->said, "n3", "alive");
-    say_member(&script->said, "n1", "alive");
-    say_member(&script->said, "n2", "alive");
-    script_start(script);
-    *client = rpc_client_open(script->address, "", error, error);
-    return awaited_ask(awaited, *client, &query, error);
-}
-
-TEST(those_are_awaited_who_are_alive_and_named)
-{
-    struct script script;
-    struct rpc_client *client;
-    struct awaited awaited;
-    struct buffer error;
-    buffer_init(&error, 4096);
-    assert_true(ask_members(&script, &client, &awaited, &error));
-    assert_int_equal(awaited.count, 2);
-    awaited_end(&awaited, span_text("n2"), ANSWERED);
-    awaited_end(&awaited, span_text("n9"), ANSWERED);
-    assert_int_equal(awaited.count, 2);
-    awaited_append_silent(&awaited, &error);
-    assert_string_equal(buffer_text(&error), "n1, n3");
-    awaited_end(&awaited, span_text("n1"), ANSWERED);
-    awaited_end(&awaited, span_text("n1"), GONE); /* that it went later takes nothing back */
-    assert_int_equal(awaited.count, 1);
-    awaited_end(&awaited, span_text("n3"), GONE);
-    assert_int_equal(awaited.count, 0);
-    buffer_reset(&error);
-    awaited_append_silent(&awaited, &error);
-    assert_string_equal(buffer_text(&error), "n3 (gone)");
-    awaited_fini(&awaited);
-    rpc_client_free(client);
-    script_end(&script);
-    buffer_fini(&error);
-}
-
-void *__real_calloc(size_t count, size_t size);
-void *__wrap_calloc(size_t count, size_t size);
-
-static size_t refused_count; /* of elements */
-
-void *__wrap_calloc(size_t count, size_t size)
-{
-    return count == refused_count ? NULL : __real_calloc(count, size);
-}
-
-TEST(without_memory_for_it_nobody_is_awaited)
-{
-    struct script script;
-    struct rpc_client *client;
-    struct awaited awaited;
-    struct buffer error;
-    buffer_init(&error, 4096);
-    refused_count = 4; /* three members and one more */
-    assert_false(ask_members(&script, &client, &awaited, &error));
-    refused_count = 0;
-    awaited_append_silent(&awaited, &error);
-    assert_string_equal(buffer_text(&error), "out of memory");
-    awaited_fini(&awaited);
-    rpc_client_free(client);
-    script_end(&script);
-    buffer_fini(&error);
 }
