@@ -1,7 +1,10 @@
 """Best-effort leader selection and member templates: `serf members -first`, `-format`, and `serf watch -first`."""
 
+import contextlib
+import os
 import signal
 import subprocess
+from pathlib import Path
 
 from agents import OURS, TIMEOUT_S, environment, wait_until
 
@@ -41,3 +44,33 @@ def test_a_command_runs_when_this_member_gains_and_loses_leadership(cluster, tmp
         wait("first", "not-first", "first")
         watch.send_signal(signal.SIGINT)
         assert watch.wait(TIMEOUT_S) == 0
+
+
+def has_socket(process):
+    with contextlib.suppress(FileNotFoundError):  # a descriptor was closed meanwhile
+        return any(os.readlink(path).startswith("socket:") for path in Path(f"/proc/{process.pid}/fd").iterdir()
+                   if int(path.name) > 2)
+    return False
+
+
+def test_watch_first_does_not_repeat_its_state_after_an_agent_restart(cluster):
+    """A leader that is told "first" again would start its service a second time."""
+    agent = cluster.agent(OURS, "db-1", "-tag=role=db", profile="local")
+    with subprocess.Popen([OURS.path, "watch", f"-rpc-addr={agent.rpc_address}", "-first", "-tag=role=db"],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=environment()) as watch:
+        try:
+            assert watch.stdout.readline() == "first\n"
+            agent.kill()
+            assert "waiting for the agent" in watch.stdout.readline()
+            agent.start()
+            wait_until(lambda: has_socket(watch), 10, "serf watch has reconnected")
+            agent.cli("tags", "-set=unrelated=1")
+            agent.cli("tags", "-delete=role")
+            assert watch.stdout.readline() == "not-first\n"
+        finally:
+            watch.kill()
+
+
+def test_watch_first_exits_if_the_agent_rejects_its_filter(cluster):
+    done = cluster.agent(OURS, "db-1", profile="local").run("watch", "-first", "-tag=role=(")
+    assert done.returncode == 1 and "Failed to compile regex" in done.stdout

@@ -1,20 +1,21 @@
 /* Asks for the members after each change, and once a minute, since an agent drops records that are
  * not read in time. An agent that restarts is called again; until then the file stays. */
+#include "agent_outage.h"
 #include "client_options.h"
 #include "files.h"
 #include "loop.h"
 #include "member_template.h"
 #include "rendered_file.h"
 #include "readable_text.h"
+#include "time_units.h"
 
 #include <inttypes.h>
-#include <poll.h>
 
 static const char help[] =
     "Usage: serf render [options] TEMPLATE FILE\n\n"
     "  Writes a file from the members of the cluster, and keeps it up to date until\n"
     "  you press Ctrl-C.\n\n"
-    "Options:\n\n"
+    "Options:\n\n" AGENT_TIMEOUT_HELP
     "  -alive=1                  Keep the old file while fewer members are alive.\n"
     "  -check=COMMAND            Replace the file only if this shell command accepts the new\n"
     "                            one, whose path is $1.\n"
@@ -25,15 +26,15 @@ static const char help[] =
     "  -run=COMMAND              Shell command to run after each change, such as a reload. One\n"
     "                            that fails is run again within a minute.\n" CLIENT_OPTIONS_HELP;
 
-#define SECOND_NS     UINT64_C(1000000000)
-#define ASK_AGAIN_NS  (60 * SECOND_NS)
-#define CALL_AGAIN_MS 1000
+#define RESYNC_INTERVAL_NS NANOSECONDS_PER_MINUTE
+
+enum { RECONNECT_INTERVAL_MS = 1000 };
 
 struct render_options {
     struct client_options client;
     struct rendered_file file;
     enum template_escape escape;
-    int64_t alive, interval;
+    int64_t agent_timeout, alive, interval;
     bool once;
 };
 
@@ -41,6 +42,7 @@ struct rendering {
     const struct render_options *options;
     const struct member_template *template;
     struct rendered_file file;
+    struct agent_outage outage;
     struct rpc_client *client; /* NULL: not connected */
     bool changed;              /* since the members were asked for */
 };
@@ -74,8 +76,7 @@ static bool open_stream(struct rendering *rendering, struct buffer *error)
     const struct rpc_stream stream = {
         span_text("member-join,member-leave,member-failed,member-update,member-reap")};
     const struct client_options *options = &rendering->options->client;
-    BUFFER(advice, CLI_ERROR_SIZE_MAX);
-    rendering->client = rpc_client_open(options->address, options->auth_key, error, &advice);
+    rendering->client = agent_outage_connect(&rendering->outage, options, NULL, error);
     if (!rendering->client)
         return false;
     rpc_client_on_record(rendering->client, client_note_record, &rendering->changed);
@@ -102,7 +103,7 @@ static void disconnect(struct rendering *rendering)
 static bool wait_for_change(struct rendering *rendering, struct buffer *error)
 {
     uint64_t now = loop_now(), pause = now + (uint64_t)rendering->options->interval;
-    uint64_t latest = now + ASK_AGAIN_NS > pause ? now + ASK_AGAIN_NS : pause;
+    uint64_t latest = now + RESYNC_INTERVAL_NS > pause ? now + RESYNC_INTERVAL_NS : pause;
     while (loop_now() < latest && !(rendering->changed && loop_now() >= pause)) {
         buffer_reset(error);
         if (!rpc_client_next(rendering->client, rendering->changed ? pause : latest, error) &&
@@ -112,22 +113,26 @@ static bool wait_for_change(struct rendering *rendering, struct buffer *error)
     return true;
 }
 
-/* Ends only with a signal. */
-static void keep(struct rendering *rendering, struct buffer *error)
+/* Keeps the file up to date. Returns, with the exit status, only if -agent-timeout expires. */
+static int follow_members(struct rendering *rendering, struct buffer *error)
 {
-    for (bool complained = false;;) {
+    for (;;) {
         buffer_reset(error);
         bool lost = !rendering->client && !open_stream(rendering, error);
         if (!lost && !render(rendering, error, &lost) && !lost)
             advise("%s", buffer_text(error));
-        complained = complained && lost;
-        if (!lost && wait_for_change(rendering, error))
-            continue;
-        if (!complained)
-            advise("the file stays as it is until the agent answers: %s", buffer_text(error));
-        complained = true;
+        if (!lost) {
+            agent_outage_end(&rendering->outage);
+            if (wait_for_change(rendering, error))
+                continue;
+        }
         disconnect(rendering);
-        poll(NULL, 0, CALL_AGAIN_MS);
+        bool is_new = agent_outage_begin(&rendering->outage);
+        if (agent_outage_is_expired(&rendering->outage))
+            return agent_outage_give_up(&rendering->outage, error);
+        if (is_new)
+            advise("the file stays as it is until the agent answers: %s", buffer_text(error));
+        agent_outage_pause(&rendering->outage, RECONNECT_INTERVAL_MS);
     }
 }
 
@@ -137,6 +142,7 @@ static int render_connected(const struct render_options *options,
     struct rendering rendering = {.options = options,
                                   .template = template,
                                   .file = options->file,
+                                  .outage = {.timeout = options->agent_timeout},
                                   .client = client_options_connect(&options->client)};
     bool lost;
     int status = 0;
@@ -146,7 +152,7 @@ static int render_connected(const struct render_options *options,
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!options->once) {
         disconnect(&rendering); /* it was there: from now on the stream's connection counts */
-        keep(&rendering, &error);
+        status = follow_members(&rendering, &error);
     } else if (!render(&rendering, &error, &lost)) {
         status = client_error(&options->client, "Error rendering", &error);
     }
@@ -203,9 +209,11 @@ static int render_template(const struct render_options *options, const char *pat
 
 static int run(int argc, char **argv)
 {
-    struct render_options options = {.alive = 1, .interval = 2 * (int64_t)SECOND_NS};
+    struct render_options options = {
+        .agent_timeout = AGENT_TIMEOUT_NONE, .alive = 1, .interval = 2 * NANOSECONDS_PER_S};
     const char *escape = "";
     const struct flag flags[] = {
+        {"agent-timeout", FLAG_DURATION, &options.agent_timeout, NULL},
         {"alive", FLAG_INTEGER, &options.alive, NULL},
         {"check", FLAG_STRING, &options.file.check, NULL},
         {"escape", FLAG_STRING, &escape, NULL},
@@ -227,6 +235,8 @@ static int run(int argc, char **argv)
     if (options.interval < 0)
         return client_usage_error(&options.client, &command_render,
                                   "-interval must not be negative.");
+    if (options.agent_timeout < 0)
+        return client_usage_error(&options.client, &command_render, AGENT_TIMEOUT_NEGATIVE);
     if (is_same_file(argv[first], options.file.path))
         return client_usage_error(&options.client, &command_render,
                                   "The template and the file to write must be different files.");

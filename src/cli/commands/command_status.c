@@ -1,3 +1,4 @@
+#include "agent_outage.h"
 #include "client_options.h"
 #include "json_output.h"
 #include "status_all.h"
@@ -14,6 +15,8 @@ static const char help[] =
     "  Shows the state of the cluster and of the agent, and what to do about\n"
     "  problems.\n\n"
     "Options:\n\n"
+    "  -agent-timeout=DURATION   With -watch, exit with status 1 if the agent stops and is not\n"
+    "                            back within this time. 0: exit at once. Default: wait forever.\n"
     "  -all                      Ask every member, and print what differs between them.\n"
     "  -check                    Print one line, and end with status 0 if nothing is wrong, 1 for\n"
     "                            warnings, 2 if something is urgent.\n"
@@ -27,6 +30,7 @@ enum { STATUS_SIZE_MAX = 64 * 1024 * 1024 };
 struct status_options {
     struct client_options client;
     const char *format;
+    int64_t agent_timeout;
     bool all, check, keys, watch;
 };
 
@@ -87,18 +91,24 @@ static int ask_all(const struct status_options *options, struct rpc_client *clie
 
 static int run(int argc, char **argv)
 {
-    struct status_options options = {.format = "text"};
+    struct status_options options = {.format = "text", .agent_timeout = AGENT_TIMEOUT_NONE};
     const struct flag flags[] = {
-        {"all", FLAG_BOOL, &options.all, NULL},         {"check", FLAG_BOOL, &options.check, NULL},
-        {"format", FLAG_STRING, &options.format, NULL}, {"keys", FLAG_BOOL, &options.keys, NULL},
+        {"agent-timeout", FLAG_DURATION, &options.agent_timeout, NULL},
+        {"all", FLAG_BOOL, &options.all, NULL},
+        {"check", FLAG_BOOL, &options.check, NULL},
+        {"format", FLAG_STRING, &options.format, NULL},
+        {"keys", FLAG_BOOL, &options.keys, NULL},
         {"watch", FLAG_BOOL, &options.watch, NULL},
     };
-    if (client_options_parse(&options.client, &command_status, flags, 5, argc, argv) < 0 ||
+    if (client_options_parse(&options.client, &command_status, flags,
+                             sizeof flags / sizeof flags[0], argc, argv) < 0 ||
         !client_options_format(&options.client, options.format))
         return 1;
     if (options.watch && (options.keys || options.client.clean_output))
         return client_usage_error(&options.client, &command_status,
                                   "-watch can't be combined with -keys or -format=json.");
+    if (options.agent_timeout < 0)
+        return client_usage_error(&options.client, &command_status, AGENT_TIMEOUT_NEGATIVE);
     if (options.all + options.check + options.watch > 1)
         return client_usage_error(&options.client, &command_status,
                                   "Only one of -all, -check and -watch can be used.");
@@ -106,7 +116,7 @@ static int run(int argc, char **argv)
     if (!client)
         return options.check ? 2 : 1;
     if (options.watch)
-        return status_screen_run(&options.client, &client);
+        return status_screen_run(&options.client, options.agent_timeout, &client);
     return options.all ? ask_all(&options, client) : ask(&options, client);
 }
 

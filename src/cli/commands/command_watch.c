@@ -1,4 +1,5 @@
 /* A line for each change of the members: text, JSON, or input for a command. */
+#include "agent_outage.h"
 #include "child.h"
 #include "client_options.h"
 #include "event_json.h"
@@ -6,7 +7,6 @@
 #include "readable_text.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <time.h>
@@ -16,7 +16,7 @@ static const char help[] =
     "Usage: serf watch [options]\n\n"
     "  Prints a line for each member that joins, leaves, fails or changes its tags,\n"
     "  until you press Ctrl-C. If the agent stops, it waits for the next one.\n\n"
-    "Options:\n\n"
+    "Options:\n\n" AGENT_TIMEOUT_HELP
     "  -exec=COMMAND             Run a shell command for each change instead. Its input and\n"
     "                            SERF_EVENT are those of an event handler.\n"
     "  -first                    Watch only whether this member is the one that serf members\n"
@@ -25,12 +25,13 @@ static const char help[] =
     "  -tag <key>=<regexp>       With -first, choose among members whose tag matches. "
     "Repeatable.\n" CLIENT_OPTIONS_HELP;
 
-enum { CHANGE_SIZE_MAX = 64 * 1024 * 1024, ASK_AGAIN_MS = 200 };
+enum { CHANGE_SIZE_MAX = 64 * 1024 * 1024, RECONNECT_INTERVAL_MS = 200 };
 
 struct watch_options {
     struct client_options client;
     const char *command, *format;
     bool first;
+    int64_t agent_timeout;
     struct text_list tags;
     struct span filters; /* encoded */
 };
@@ -175,7 +176,7 @@ static void tell_place(const struct watch_options *options, enum place place)
 }
 
 /* Looks again after each change of the members, until the agent goes away. */
-static void watch_place(const struct watch_options *options, struct rpc_client *client)
+static bool watch_place(const struct watch_options *options, struct rpc_client *client)
 {
     static enum place known = PLACE_UNKNOWN; /* over restarts of the agent */
     bool changed = true;
@@ -184,12 +185,17 @@ static void watch_place(const struct watch_options *options, struct rpc_client *
     while (changed || rpc_client_next(client, RPC_WAIT, &error)) {
         enum place place = known;
         changed = false;
-        if (!find_place(options, client, &place, &error))
-            return;
+        if (!find_place(options, client, &place, &error)) {
+            if (rpc_client_failure(client) != RPC_CLIENT_REFUSED)
+                return true;
+            client_error(&options->client, "Error retrieving members", &error);
+            return false;
+        }
         if (place != known)
             tell_place(options, place);
         known = place;
     }
+    return true;
 }
 
 /* Returns when the agent goes away, or with false when it refuses. */
@@ -202,41 +208,49 @@ static bool watch(const struct watch_options *options, struct rpc_client *client
     if (!rpc_client_call(client, RPC_STREAM, &stream, RPC_ANSWER_TIMEOUT_NS, NULL, &error))
         return client_error(&options->client, "Error starting stream", &error) == 0;
     if (options->first)
-        watch_place(options, client);
-    else
-        rpc_client_listen(client);
+        return watch_place(options, client);
+    rpc_client_listen(client);
     return true;
 }
 
-/* An agent that restarts is soon back, with its members. NULL when it refuses for good. */
-static struct rpc_client *connect_again(const struct watch_options *options)
+/* Waits for the agent to come back. Returns NULL, after printing the reason, if -agent-timeout
+ * expires or the agent rejects the connection. */
+static struct rpc_client *reconnect(const struct watch_options *options)
 {
-    struct rpc_client *client;
-    struct rpc_open_failure failure;
+    struct agent_outage outage = {.timeout = options->agent_timeout};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
-    BUFFER(advice, CLI_ERROR_SIZE_MAX);
-    advise("the agent has stopped, or this command was too slow for it; waiting for the agent");
-    do {
+    agent_outage_begin(&outage);
+    if (outage.timeout > 0)
+        advise("the agent has stopped, or this command was too slow for it; waiting for the agent");
+    while (!agent_outage_is_expired(&outage)) {
+        bool may_recover;
         buffer_reset(&error);
-        poll(NULL, 0, ASK_AGAIN_MS);
-        client = rpc_client_open_until(options->client.address, options->client.auth_key, RPC_WAIT,
-                                       &failure, &error, &advice);
-    } while (!client && failure.may_recover);
-    if (!client)
-        client_error(&options->client, "Error connecting to Serf agent", &error);
-    return client;
+        agent_outage_pause(&outage, RECONNECT_INTERVAL_MS);
+        struct rpc_client *client =
+            agent_outage_connect(&outage, &options->client, &may_recover, &error);
+        if (client)
+            return client;
+        if (!may_recover) {
+            client_error(&options->client, "Error connecting to Serf agent", &error);
+            return NULL;
+        }
+    }
+    agent_outage_give_up(&outage, &error);
+    return NULL;
 }
 
 static int run(int argc, char **argv)
 {
-    struct watch_options options = {.format = "text"};
+    struct watch_options options = {.format = "text", .agent_timeout = AGENT_TIMEOUT_NONE};
     const struct flag flags[] = {
+        {"agent-timeout", FLAG_DURATION, &options.agent_timeout, NULL},
         {"exec", FLAG_STRING, &options.command, NULL},
         {"first", FLAG_BOOL, &options.first, NULL},
         {"format", FLAG_STRING, &options.format, NULL},
         {"tag", FLAG_LIST, &options.tags, NULL},
     };
-    if (client_options_parse(&options.client, &command_watch, flags, 4, argc, argv) < 0)
+    if (client_options_parse(&options.client, &command_watch, flags, sizeof flags / sizeof flags[0],
+                             argc, argv) < 0)
         return 1;
     if (!client_options_format(&options.client, options.format))
         return 1;
@@ -246,6 +260,8 @@ static int run(int argc, char **argv)
     text_list_fini(&options.tags);
     if (!good)
         return 1;
+    if (options.agent_timeout < 0)
+        return client_usage_error(&options.client, &command_watch, AGENT_TIMEOUT_NEGATIVE);
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options.client);
     if (!client)
         return 1;
@@ -253,7 +269,7 @@ static int run(int argc, char **argv)
     signal(SIGPIPE, options.command ? SIG_IGN : SIG_DFL);
     while (client && watch(&options, client)) {
         rpc_client_free(client);
-        client = connect_again(&options);
+        client = reconnect(&options);
     }
     return 1;
 }

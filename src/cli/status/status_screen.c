@@ -2,10 +2,12 @@
  * and ends the command, even while the agent is silent. */
 #include "status_screen.h"
 
+#include "agent_outage.h"
 #include "loop.h"
 #include "status_findings.h"
 #include "status_table.h"
 #include "status_text.h"
+#include "time_units.h"
 #include "words.h"
 
 #include <errno.h>
@@ -29,6 +31,7 @@ enum {
 struct screen {
     const struct client_options *options;
     struct rpc_client *client; /* NULL: not connected */
+    struct agent_outage outage;
     struct status_report report;
     bool known; /* there is a report */
     struct buffer problem;
@@ -87,11 +90,9 @@ static void refresh(struct screen *screen)
 {
     const struct client_options *options = screen->options;
     struct status_report fresh;
-    BUFFER(advice, CLI_ERROR_SIZE_MAX);
     buffer_reset(&screen->problem);
     if (!screen->client)
-        screen->client =
-            rpc_client_open(options->address, options->auth_key, &screen->problem, &advice);
+        screen->client = agent_outage_connect(&screen->outage, options, NULL, &screen->problem);
     if (!screen->client)
         return;
     if (status_report_ask(&fresh, screen->client, &screen->problem)) {
@@ -263,7 +264,7 @@ static size_t press_special(struct screen *screen, const char *keys, size_t coun
 static void read_keys(struct screen *screen)
 {
     char keys[64];
-    uint64_t deadline = loop_now() + (uint64_t)REFRESH_MS * 1000000;
+    uint64_t deadline = loop_now() + (uint64_t)REFRESH_MS * NANOSECONDS_PER_MS;
     while (!screen->ended && loop_now() < deadline) {
         struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
         if (poll(&input, 1, loop_milliseconds_until(deadline)) > 0) {
@@ -280,9 +281,12 @@ static void read_keys(struct screen *screen)
     }
 }
 
-int status_screen_run(const struct client_options *options, struct rpc_client **client)
+int status_screen_run(const struct client_options *options, int64_t agent_timeout,
+                      struct rpc_client **client)
 {
-    struct screen screen = {.options = options, .problem = {.maximum = CLI_ERROR_SIZE_MAX}};
+    struct screen screen = {.options = options,
+                            .outage = {.timeout = agent_timeout},
+                            .problem = {.maximum = CLI_ERROR_SIZE_MAX}};
     if (!take_terminal()) {
         advise("-watch needs a terminal; serf watch prints each change as a line");
         return 1;
@@ -291,12 +295,19 @@ int status_screen_run(const struct client_options *options, struct rpc_client **
     *client = NULL;
     while (!screen.ended) {
         refresh(&screen);
+        if (screen.client)
+            agent_outage_end(&screen.outage);
+        else
+            agent_outage_begin(&screen.outage);
+        if (agent_outage_is_expired(&screen.outage))
+            break;
         draw(&screen);
         read_keys(&screen);
     }
     give_terminal_back();
+    int status = screen.ended ? 0 : agent_outage_give_up(&screen.outage, &screen.problem);
     status_report_fini(&screen.report);
     rpc_client_free(screen.client);
     buffer_fini(&screen.problem);
-    return 0;
+    return status;
 }
