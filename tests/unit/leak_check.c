@@ -20,9 +20,12 @@
 #define RUNS            3   /* a test fails if it still leaks in the last of these */
 #define PAUSES_MAX      100 /* of one millisecond each, while waiting for other threads */
 
-#if defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define __SANITIZE_ADDRESS__ 1
+/* These sanitizers bring their own allocator. GCC and Clang announce them differently. */
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define SANITIZER_ALLOCATES 1
+#elif defined(__has_feature)
+#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
+#define SANITIZER_ALLOCATES 1
 #endif
 #endif
 
@@ -30,7 +33,7 @@
 static atomic_long live_blocks, live_bytes;
 static _Thread_local bool uncounted;
 
-#ifdef __SANITIZE_ADDRESS__
+#ifdef SANITIZER_ALLOCATES
 
 int __sanitizer_install_malloc_and_free_hooks(void (*after_malloc)(const volatile void *, size_t),
                                               void (*before_free)(const volatile void *));
@@ -58,7 +61,7 @@ __attribute__((constructor)) static void count_blocks(void)
 
 #else
 
-/* Without AddressSanitizer, replace malloc and forward to glibc's internal entry points. */
+/* Without a sanitizer, replace malloc and forward to glibc's internal entry points. */
 void *__libc_malloc(size_t size);
 void *__libc_calloc(size_t count, size_t size);
 void *__libc_realloc(void *block, size_t size);
