@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from testrunner import schedule, suites
+from testrunner import schedule, suites, threads
 from testrunner.artifacts import ARTIFACTS
 from testrunner.tally import Tally
 
@@ -87,6 +87,31 @@ def test_every_file_that_the_runner_treats_specially_exists():
     listed = {*suites.WHOLE, *suites.NO_AGENTS, *suites.PLAIN_AGENTS, *suites.SLOW,
               *(name for artifact in ARTIFACTS.values() for name in artifact.tests + artifact.users)}
     assert not listed - {Path(path).name for path in suites.files()}
+
+
+def test_every_threaded_unit_test_exists():
+    assert [path for path in threads.THREADED if not (TOOLS.parent / "tests/unit" / path).exists()] == []
+
+
+def test_a_data_race_fails_the_thread_sanitizer_stage(tree):
+    (tree / "race.c").write_text("""
+#include <pthread.h>
+int shared;
+static void *add(void *unused) { shared++; return unused; }
+int main(void) { pthread_t t; pthread_create(&t, 0, add, 0); add(0); return pthread_join(t, 0); }
+""")
+    lines = ["project('races', 'c')"]
+    for number, path in enumerate(threads.THREADED):
+        source = tree / "tests/unit" / path
+        source.parent.mkdir(parents=True, exist_ok=True)
+        source.write_text((tree / "race.c").read_text() if number == 0 else "int main(void) { return 0; }\n")
+        lines.append(f"test('t{number}', executable('t{number}', 'tests/unit/{path}', dependencies: dependency('threads')))")
+    (tree / "meson.build").write_text("\n".join(lines) + "\n")
+    done = run(tree, "tsan")
+    if skipped := re.search(r"skipped: (.*ThreadSanitizer.*)", done.stdout):
+        pytest.skip(skipped[1])
+    assert "ThreadSanitizer: data race" in done.stdout
+    assert done.stdout.endswith(f"\n{len(threads.THREADED) - 1} passed, 1 failed, 0 skipped\n"), done.stdout
 
 
 def test_shards_run_each_test_exactly_once(tree):

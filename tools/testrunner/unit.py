@@ -12,12 +12,16 @@ from testrunner.tally import ROOT, Tally, run
 
 MESON = shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
 SANITIZED = "build-asan"
+THREAD_SANITIZED = "build-tsan"
 # With sanitizers, -O1 halves the compile time. Their reports need line numbers but no variables, hence -g1.
 OPTIONS = {"build": ("-Dwerror=true",),
-           SANITIZED: ("-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=1", "-Dc_args=-g1")}
+           SANITIZED: ("-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=1", "-Dc_args=-g1"),
+           THREAD_SANITIZED: ("-Db_sanitize=thread", "-Db_lundef=false", "-Doptimization=0", "-Ddebug=false",
+                              "-Dc_args=-g1")}
 SANITIZERS = {
     "ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0:halt_on_error=1",
     "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
+    "TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1",
 }
 TIMEOUT_MULTIPLIER = "10"  # Other jobs run at the same time.
 
@@ -32,13 +36,13 @@ def build(directory: str, *targets: str) -> Tally:
     return Tally() if result.returncode == 0 else Tally().fail(f"{directory}: the build", "build", result.stdout)
 
 
-def unit_tests(directory: str, only: Sequence[str] = ()) -> Tally:
+def unit_tests(directory: str, only: Sequence[str] = (), wrapper: Sequence[str] = ()) -> Tally:
     """Runs all test programs of a build, or the named ones. Those that fail during a stall run again."""
     tallies: dict[str, Tally] = {}
     retried: list[str] = []
     for tries in range(stalls.TRIES, 0, -1):
         began = time.monotonic()
-        programs, output = run_programs(directory, only)
+        programs, output = run_programs(directory, only, wrapper)
         if not programs:
             return Tally().fail(f"{directory}: no unit test ran", "unit", output)
         tallies.update({program["name"]: read_program(directory, program) for program in programs})
@@ -53,12 +57,14 @@ def unit_tests(directory: str, only: Sequence[str] = ()) -> Tally:
     return total
 
 
-def run_programs(directory: str, only: Sequence[str]) -> tuple[list[dict[str, str]], str]:
-    """Returns the entry of each program in Meson's log, and Meson's output."""
-    log = os.path.join(ROOT, directory, "meson-logs", "testlog.json")
+def run_programs(directory: str, only: Sequence[str], wrapper: Sequence[str]) -> tuple[list[dict[str, str]], str]:
+    """Returns the entry of each program in Meson's log, and Meson's output. `wrapper` is a command prefix."""
+    # Meson adds the name of the wrapper to that of its log.
+    log = os.path.join(ROOT, directory, "meson-logs", f"testlog-{wrapper[0]}.json" if wrapper else "testlog.json")
     if os.path.exists(log):
         os.unlink(log)
-    result = run([MESON, "test", "-C", directory, "--no-rebuild", "--timeout-multiplier", TIMEOUT_MULTIPLIER, *only],
+    options = ["--timeout-multiplier", TIMEOUT_MULTIPLIER, *(["--wrapper", " ".join(wrapper)] if wrapper else [])]
+    result = run([MESON, "test", "-C", directory, "--no-rebuild", *options, *only],
                  {**SANITIZERS, "CMOCKA_MESSAGE_OUTPUT": "TAP"})
     try:
         with open(log, encoding="utf-8") as lines:
