@@ -1,4 +1,5 @@
 /* When no descriptor is left, the socket is not watched for a while: the loop would spin. */
+#include "plural.h"
 #include "tcp.h"
 
 #include <errno.h>
@@ -65,8 +66,9 @@ static void report_failure(struct listener *listener, int error_number)
                   listener->file.path ? listener->file.path : ENDPOINT_TEXT(&bound),
                   system_error_text(error_number));
     if (listener->reports.left_out > 0)
-        buffer_printf(&reason, " (and %u times more since the last such line)",
-                      listener->reports.left_out);
+        buffer_printf(&reason, " (and %u %s more since the last such line)",
+                      listener->reports.left_out,
+                      plural(listener->reports.left_out, "time", "times"));
     listener->reports.left_out = 0;
     listener->callbacks.accept_failed(listener->callbacks.context, buffer_text(&reason));
 }

@@ -1,6 +1,8 @@
 /* The context that the SWIM and Serf layers share: setup, member ages and log rate limiting. */
 #include "core.h"
 
+#include "plural.h"
+
 #include <assert.h>
 
 enum {
@@ -73,8 +75,9 @@ bool core_log_allowed(struct core *core, enum limited_log kind, enum log_level l
     struct log_limiter *limiter = &core->log_limiters[kind];
     if (core->now - limiter->window_start >= log_window || limiter->logged == 0) {
         if (limiter->suppressed > 0)
-            outbox_log(&core->outbox, level, "memberlist: %u lines like the next were left out",
-                       limiter->suppressed);
+            outbox_log(
+                &core->outbox, level, "memberlist: %u %s left out", limiter->suppressed,
+                plural(limiter->suppressed, "line like the next was", "lines like the next were"));
         *limiter = (struct log_limiter){.window_start = core->now};
     }
     if (limiter->logged >= LOG_LINES_PER_WINDOW) {

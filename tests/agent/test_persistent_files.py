@@ -203,7 +203,7 @@ def test_a_file_size_limit_does_not_kill_the_agent(cluster, disk):
     with open(agent.log_path, "w", encoding="ascii"):
         agent.members()
     agent.wait_log("agent.ipc: Accepted client: ")
-    assert not agent.log_lines("lines were dropped")
+    assert not agent.log_lines("dropped here")
 
 
 def test_a_join_with_the_wrong_key_names_the_fix(cluster):

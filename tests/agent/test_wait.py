@@ -41,7 +41,7 @@ def test_it_retries_after_a_closed_connection(cluster):
                 if read:
                     peer.recv(4096)
     agent.start()
-    assert waiting.communicate(timeout=60) == ("1 members are alive\n", "")
+    assert waiting.communicate(timeout=60) == ("1 member is alive\n", "")
 
 
 def test_the_timeout_also_applies_to_a_hung_agent(cluster):
@@ -57,7 +57,7 @@ def test_the_timeout_also_applies_to_a_hung_agent(cluster):
         waiting = start_waiting(agent)
     finally:
         agent.process.send_signal(signal.SIGCONT)
-    assert waiting.communicate(timeout=60)[0] == "1 members are alive\n"
+    assert waiting.communicate(timeout=60)[0] == "1 member is alive\n"
 
 
 def test_a_port_that_closes_is_explained(cluster):

@@ -242,6 +242,6 @@ def test_a_log_on_a_full_disk_blocks_nothing_and_is_complete_later(cluster, disk
     assert len(agent.log_lines("Accepted client: ", before)) < lines
     disk.free_space()
     wait_until(lambda: len(agent.log_lines("Accepted client: ", before)) >= lines, 10, "all lines are there")
-    assert not agent.log_lines("lines were dropped")
+    assert not agent.log_lines("dropped here")
     cluster.healthy_after()
     assert cluster.failures_logged() == []

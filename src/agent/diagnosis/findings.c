@@ -4,6 +4,7 @@
 #include "agent_state.h"
 #include "failure_groups.h"
 #include "json_reader.h"
+#include "plural.h"
 #include "swim_metrics.h"
 
 #include <inttypes.h>
@@ -500,7 +501,8 @@ static void find_own_troubles(const struct look *look)
     find_unsaved(look, "snapshot", node_snapshot_problem(agent->node));
     if (held_up > 0)
         report(findings, FINDING_HANDLER_HANGS, true, 0, nobody,
-               "An event handler hangs, and holds up %zu run%s", held_up, held_up == 1 ? "" : "s");
+               "An event handler hangs, and holds up %zu %s", held_up,
+               plural(held_up, "run", "runs"));
     /* The health score would rise, too, while others can't be reached. */
     if (node->delay >= SLOW_NS)
         report(findings, FINDING_SLOW, false, 0, nobody, "This agent gets too little CPU time");

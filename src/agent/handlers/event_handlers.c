@@ -8,6 +8,7 @@
 #include "array.h"
 #include "duration.h"
 #include "handler_process.h"
+#include "plural.h"
 #include "process_table.h"
 #include "sockets.h"
 #include "swim_config.h"
@@ -417,16 +418,21 @@ void event_handlers_abandon_pending(struct event_handlers *handlers,
     }
     free(events);
     size_t lost = count - kept - kept_members + handler_queue_waiting(handlers->queue);
-    static const char again[] = "that waited for their scripts come again at the next start";
+
     if (kept > 0)
-        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO, "agent: %zu user events %s",
-                         kept, again);
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,
+                         "agent: %zu %s again at the next start", kept,
+                         plural(kept, "user event that waited for its script comes",
+                                "user events that waited for their scripts come"));
     if (kept_members > 0)
         agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,
-                         "agent: %zu changes of members %s", kept_members, again);
+                         "agent: %zu %s again at the next start", kept_members,
+                         plural(kept_members, "change of members that waited for its script comes",
+                                "changes of members that waited for their scripts come"));
     if (lost > 0)
-        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN,
-                         "agent: %zu events that waited for their scripts are lost", lost);
+        agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN, "agent: %zu %s lost", lost,
+                         plural(lost, "event that waited for its script is",
+                                "events that waited for their scripts are"));
 }
 
 void event_handlers_describe(const struct event_handlers *handlers, struct buffer *out)

@@ -9,6 +9,7 @@
 #include "log_output.h"
 #include "log_ring.h"
 #include "log_redact.h"
+#include "plural.h"
 #include "readable_text.h"
 #include "sockets.h"
 #include "words.h"
@@ -156,8 +157,8 @@ static bool report_lost(struct agent_log *log)
         return true;
     char text[160];
     BUFFER(report, 512);
-    snprintf(text, sizeof(text), "agent: %llu lines were dropped here: %s",
-             (unsigned long long)log->lost,
+    snprintf(text, sizeof(text), "agent: %llu %s dropped here: %s", (unsigned long long)log->lost,
+             plural(log->lost, "line was", "lines were"),
              log->output.error ? system_error_text(log->output.error)
                                : "nobody read standard output");
     if (log->format == LOG_FORMAT_JSON) {

@@ -3,6 +3,7 @@
  * When the syslog daemon restarts, the old socket fails, so every line reconnects if necessary. */
 #include "system_log.h"
 
+#include "plural.h"
 #include "unix_socket.h"
 
 #include <errno.h>
@@ -119,8 +120,10 @@ static bool report_lost(struct system_log *system_log)
     if (system_log->lost == 0)
         return true;
     BUFFER(text, 128);
-    buffer_printf(&text, "agent: %llu lines were dropped here: the system log did not take them",
-                  (unsigned long long)system_log->lost);
+    buffer_printf(&text, "agent: %llu %s dropped here: the system log did not take %s",
+                  (unsigned long long)system_log->lost,
+                  plural(system_log->lost, "line was", "lines were"),
+                  plural(system_log->lost, "it", "them"));
     bool sent = write_line(system_log, LOG_LEVEL_WARN, buffer_span(&text));
     if (sent)
         system_log->lost = 0;

@@ -2,6 +2,7 @@
  * end of a flood. */
 #include "rpc_log_limiter.h"
 
+#include "plural.h"
 #include "readable_text.h"
 
 #include <inttypes.h>
@@ -21,8 +22,8 @@ static void timer_due(void *context)
     if (limiter->suppressed == 0)
         return;
     if (limiter->suppressed > 1)
-        buffer_printf(&limiter->text, " (and %" PRIu64 " more such lines since the last one)",
-                      limiter->suppressed - 1);
+        buffer_printf(&limiter->text, " (and %" PRIu64 " more such %s since the last one)",
+                      limiter->suppressed - 1, plural(limiter->suppressed - 1, "line", "lines"));
     limiter->suppressed = 0;
     log_line(limiter, limiter->level, buffer_span(&limiter->text));
 }

@@ -2,6 +2,7 @@
 #include "rpc_server.h"
 
 #include "member_record.h"
+#include "plural.h"
 #include "rpc_client.h"
 #include "rpc_session.h"
 #include "sockets.h"
@@ -18,8 +19,8 @@ static void server_accepted(void *context, struct connection *connection)
     connection_remote_text(connection, text);
     server->config.metrics->ipc_accepted++;
     char reason[64];
-    snprintf(reason, sizeof reason, "%u clients are connected, which is the limit",
-             server->sessions_max);
+    snprintf(reason, sizeof reason, "%u %s connected, which is the limit", server->sessions_max,
+             plural(server->sessions_max, "client is", "clients are"));
     if (server->session_count < server->sessions_max || rpc_idle_close_oldest(server, reason)) {
         agent_log_printf(server->config.log, LOG_LEVEL_INFO, "agent.ipc: Accepted client: %s",
                          text);

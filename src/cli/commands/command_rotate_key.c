@@ -1,6 +1,7 @@
 /* The program of a CronJob in Kubernetes, next to a short-lived member of its own. It may be
  * stopped at any time: the Secret has what to do next (key_rotation.h). */
 #include "cluster_keys.h"
+#include "plural.h"
 #include "secret_store.h"
 
 #include "duration.h"
@@ -93,12 +94,12 @@ static void tell_of_the_secret(struct rotate_key *rotate)
     const struct keyring_secret *secret = &rotate->secret;
     size_t count = keyring_count(secret->keys);
     if (secret->place == ROTATION_NONE)
-        say("The Secret %s holds %zu key%s; %s is primary", rotate->name, count,
-            count == 1 ? "" : "s", KEY_FINGERPRINT(keyring_key(secret->keys, 0)));
+        say("The Secret %s holds %zu %s; %s is primary", rotate->name, count,
+            plural(count, "key", "keys"), KEY_FINGERPRINT(keyring_key(secret->keys, 0)));
     else
-        say("The Secret %s is in a rotation to %s, which is %s of %zu keys", rotate->name,
+        say("The Secret %s is in a rotation to %s, which is %s of %zu %s", rotate->name,
             KEY_FINGERPRINT(new_key_of(rotate)), secret->place == ROTATION_FIRST ? "first" : "last",
-            count);
+            count, plural(count, "key", "keys"));
 }
 
 static void forget_secret(struct rotate_key *rotate)

@@ -3,6 +3,7 @@
 #include "loop.h"
 
 #include "duration.h"
+#include "plural.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -78,12 +79,17 @@ static bool count_members(struct waiting *waiting, struct buffer *error)
     return true;
 }
 
+static const char *members_are(int64_t count)
+{
+    return plural((uint64_t)count, "member is", "members are");
+}
+
 static void show_progress(struct waiting *waiting)
 {
     if (!isatty(STDERR_FILENO))
         return;
-    fprintf(stderr, "\r%" PRId64 " of %" PRId64 " members are alive ", waiting->alive,
-            waiting->options->alive);
+    fprintf(stderr, "\r%" PRId64 " of %" PRId64 " %s alive ", waiting->alive,
+            waiting->options->alive, members_are(waiting->options->alive));
     waiting->shown = true;
 }
 
@@ -109,8 +115,9 @@ static void append_state(const struct waiting *waiting, struct buffer *error)
     BUFFER(reason, CLI_ERROR_SIZE_MAX);
     buffer_append_span(&reason, buffer_span(error));
     buffer_reset(error);
-    buffer_printf(error, "%" PRId64 " of %" PRId64 " members are alive after %s", waiting->alive,
-                  waiting->options->alive, DURATION_TEXT(waiting->options->timeout));
+    buffer_printf(error, "%" PRId64 " of %" PRId64 " %s alive after %s", waiting->alive,
+                  waiting->options->alive, members_are(waiting->options->alive),
+                  DURATION_TEXT(waiting->options->timeout));
     if (reason.size > 0)
         buffer_printf(error, ": %s", buffer_text(&reason));
 }
@@ -152,7 +159,7 @@ static int wait_connected(const struct wait_options *options, struct span filter
     bool good = wait_for_members(&waiting, &error, &advice);
     end_line(&waiting);
     if (good)
-        printf("%" PRId64 " members are alive\n", waiting.alive);
+        printf("%" PRId64 " %s alive\n", waiting.alive, members_are(waiting.alive));
     else
         client_error(&options->client, "Error waiting for members", &error);
     advise_once(&waiting, &advice);

@@ -203,8 +203,13 @@ void status_all_write(json_t *members, struct span silent, struct styled_text *t
     size_t of_serf = write_agents_of_serf(members, text);
     if (lines > 0 || silent.size > 0 || of_serf == json_object_size(members))
         return;
-    styled_printf(text, STYLE_GOOD, "All %zu %s agree, and find nothing wrong",
-                  json_object_size(members) - of_serf, of_serf > 0 ? "others" : "members");
+    size_t reporting = json_object_size(members) - of_serf;
+    if (reporting == 1)
+        styled_printf(text, STYLE_GOOD, "The only %smember finds nothing wrong",
+                      of_serf > 0 ? "other " : "");
+    else
+        styled_printf(text, STYLE_GOOD, "All %zu %s agree, and find nothing wrong", reporting,
+                      of_serf > 0 ? "others" : "members");
     styled_end_line(text);
 }
 

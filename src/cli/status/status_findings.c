@@ -2,6 +2,8 @@
  * cserf before 0.2 have no findings: status_next_steps says what their numbers show. */
 #include "status_findings.h"
 
+#include "plural.h"
+
 #include <time.h>
 
 enum { NAMES_SHOWN = 8 }; /* of each finding */
@@ -65,7 +67,10 @@ static void write_counts(const struct status_report *report, struct styled_text 
     size_t alive = report->counts[KIND_ALIVE] + report->counts[KIND_LEAVING];
     size_t failed = report->counts[KIND_FAILED];
     if (failed > 0)
-        styled_printf(text, STYLE_BAD, "%zu of %zu members failed", failed, failed + alive);
+        styled_printf(text, STYLE_BAD, "%zu of %zu %s failed", failed, failed + alive,
+                      plural(failed + alive, "member", "members"));
+    else if (alive == 1)
+        styled_printf(text, STYLE_GOOD, "1 member is alive");
     else
         styled_printf(text, STYLE_GOOD, "All %zu members are alive", alive);
     styled_end_line(text);

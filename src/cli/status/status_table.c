@@ -1,6 +1,7 @@
 #include "status_table.h"
 
 #include "members_output.h"
+#include "plural.h"
 #include "status_text.h"
 #include "text_width.h"
 
@@ -122,8 +123,9 @@ static void write_details(const struct rpc_member *member, uint64_t now, struct 
     styled_put(text, STYLE_PLAIN, span_text(", "));
     styled_put(text, status_words[status_kind(member)].style, member->status);
     if (member->since > 0)
-        styled_printf(text, STYLE_PLAIN, " for %s, %" PRIu64 " failures",
-                      status_age(member->since, now, age), member->failures);
+        styled_printf(text, STYLE_PLAIN, " for %s, %" PRIu64 " %s",
+                      status_age(member->since, now, age), member->failures,
+                      plural(member->failures, "failure", "failures"));
     styled_end_line(text);
     for (size_t i = 0; i < tags.count; i++) {
         styled_put(text, STYLE_FAINT, tags.pairs[i].key);

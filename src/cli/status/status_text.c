@@ -2,6 +2,7 @@
 
 #include "cluster_keys.h"
 #include "members_output.h"
+#include "plural.h"
 #include "status_findings.h"
 
 #include <inttypes.h>
@@ -80,7 +81,8 @@ static void write_keys(const struct status_keys *keys, struct styled_text *text)
         styled_printf(text, STYLE_PLAIN, "%s key %s on ", i > 0 ? "," : ";",
                       cluster_keys_name(&keys->keys.pairs[i], fingerprint));
         styled_printf(text, count == keys->members ? STYLE_GOOD : STYLE_WARNING,
-                      "%" PRId64 " of %" PRId64 " members", count, keys->members);
+                      "%" PRId64 " of %" PRId64 " %s", count, keys->members,
+                      plural((uint64_t)keys->members, "member", "members"));
     }
 }
 

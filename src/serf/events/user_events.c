@@ -2,6 +2,7 @@
  * times, so that each is delivered once. */
 #include "duration.h"
 #include "array.h"
+#include "plural.h"
 #include "serf_internal.h"
 
 #include <stdlib.h>
@@ -525,13 +526,14 @@ void awaited_events_check(struct serf *serf)
 static void fail(struct serf *serf, struct command *command)
 {
     char waited[DURATION_TEXT_SIZE];
+    uint32_t waiting = waiting_events(serf) + waiting_queries(serf);
     BUFFER(error, 1024);
     buffer_printf(&error,
-                  "user event not sent within %s: %u events and queries wait to leave this member; "
+                  "user event not sent within %s: %u %s to leave this member; "
                   "the event is sent later. Send fewer a second, or raise event_bandwidth (%llu "
                   "bytes a second)",
-                  duration_text((int64_t)command->timeout, waited),
-                  waiting_events(serf) + waiting_queries(serf),
+                  duration_text((int64_t)command->timeout, waited), waiting,
+                  plural(waiting, "event or query waits", "events and queries wait"),
                   (unsigned long long)serf->config.event_bandwidth);
     command_end(serf, command, false, buffer_text(&error));
 }

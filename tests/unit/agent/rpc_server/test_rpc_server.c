@@ -826,7 +826,7 @@ TEST(refusals_cost_one_line_a_second_and_are_counted)
     wait_logged(&world, "Client sending commands before auth");
     unsigned lines = count_logged(&world, "failed to decode request header");
     assert_true(lines >= 1 && lines <= (loop_now() - start) / RPC_LIMITED_LOG_PERIOD_NS + 1);
-    assert_true(count_logged(&world, "more such lines since the last one)") >= 1);
+    assert_true(count_logged(&world, " since the last one)") >= 1);
     peer_close(&peer);
     world_close(&world);
 }
@@ -852,7 +852,7 @@ TEST(slow_clients_cost_one_line_a_second_together)
         agent_log_printf(world.log, LOG_LEVEL_INFO, "test: %s", line);
         loop_turn(world.loop, false);
     }
-    wait_logged(&world, "more such lines since the last one)");
+    wait_logged(&world, " since the last one)");
     unsigned told = count_logged(&world, "Dropping logs to ipc.client");
     assert_true(told <= (loop_now() - start) / RPC_LIMITED_LOG_PERIOD_NS + 1);
     /* A line about them is dropped for them too, which is no reason for the next one. */
