@@ -52,7 +52,8 @@ def test_python_files_pass_flake8():
 def test_python_programs_pass_mypy(tmp_path):
     programs = [path for path in linted(is_python) if not path.startswith("tests/")]
     assert "tools/mutate" in programs
-    result = run("mypy", "--strict", "--scripts-are-modules", "--cache-dir", tmp_path, *programs)
+    # Which "type: ignore" comments are needed differs between the versions in Debian 12 and 13.
+    result = run("mypy", "--strict", "--no-warn-unused-ignores", "--scripts-are-modules", "--cache-dir", tmp_path, *programs)
     assert result.returncode == 0, result.stdout
 
 

@@ -229,6 +229,8 @@ def test_c_files_are_laid_out_by_clang_format():
     tool = shutil.which("clang-format")
     if not tool:
         pytest.skip("clang-format is not installed: tools/install-packages lint")
+    if "version 14." not in subprocess.run([tool, "--version"], capture_output=True, text=True, check=True).stdout:
+        pytest.skip("the source is formatted with clang-format 14 (Debian 12), and other versions break some lines differently")
     files = source_files("src/**/*.[ch]", "tools/sim/*.[ch]", "include/**/*.h", "examples/*.c", "tests/**/*.[ch]")
     result = subprocess.run([tool, "--dry-run", "-Werror", *files], capture_output=True, text=True,
                             check=False)

@@ -54,7 +54,7 @@ def jobs(paths: Sequence[str], sanitized: bool | None = None, tree: str = ROOT) 
         build = "build" if (is_plain(path) if sanitized is None else not sanitized) else SANITIZED
         name = os.path.basename(path)
         # A file of the last release may have moved since.
-        seconds = durations.get(path) or max((durations[key] for key in durations if key.endswith(f"/{name}")), default=0)
+        seconds = durations.get(path, max((durations[key] for key in durations if key.endswith(f"/{name}")), default=0.0))
         parts = 1 if name in WHOLE else max(1, round(seconds / PART_S))
         for part in range(1, parts + 1):
             yield job(path, build, part, parts, tree=tree)
