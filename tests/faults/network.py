@@ -98,9 +98,10 @@ class FaultyNetwork(NamespaceNetwork):
     def storm(self, **strength):
         """Starts losing, duplicating and reordering packets between machines (network_faults.py)."""
         wires = [f"pod{host.index}" for host in self.hosts.values()]
-        self.network_faults = Netem(wires) if has_netem() else Detour(f"{self.pod_prefix}.0.0/16")
-        self.network_faults.begin(**strength)
-        return self.network_faults
+        faults = Netem(wires) if has_netem() else Detour(f"{self.pod_prefix}.0.0/16")
+        faults.begin(**strength)  # If this skips the test, heal() must have nothing to end.
+        self.network_faults = faults
+        return faults
 
     def clear(self):
         """Resets the network at the end of a test."""

@@ -151,7 +151,7 @@ def test_the_program_compiles_with_musl(tmp_path):
     if not shutil.which("musl-gcc") or not (ROOT / "build/compile_commands.json").is_file():
         pytest.skip("it needs musl-gcc (tools/install-packages test) and a build (make)")
     here = Path("/usr/include")
-    machine = next(here.glob("*-linux-gnu"))
+    machine = here / subprocess.run(["gcc", "-print-multiarch"], capture_output=True, text=True, check=True).stdout.strip()
     for pattern in ("event2", "ares*", "openssl", "libdeflate.h", "jansson*", "pcre2.h", "linux", "asm*"):
         for path in (*here.glob(pattern), *machine.glob(pattern)):
             if path.is_dir():
