@@ -320,42 +320,26 @@ static bool read_departed(struct departed *departed, struct span encoded)
 
 /* --- merging --- */
 
-/* Visits some of the StatusLTimes: first to learn the times of those that left, then for the
- * others. */
-static void visit_ltimes(struct serf *serf, const struct join_intent *joins, uint32_t count,
-                         struct departed *departed, bool for_others)
-{
-    if (for_others)
-        expect_intents(serf, joins, count);
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t item = departed->count ? departed_find(departed, joins[i].node) : HASH_INDEX_NONE;
-        if (for_others && item == HASH_INDEX_NONE) {
-            handle_join_intent(serf, &joins[i], true);
-        } else if (!for_others && item != HASH_INDEX_NONE) {
-            departed->names[item].ltime = joins[i].ltime;
-        }
-    }
-}
-
-static bool visit_all_ltimes(struct serf *serf, struct span encoded, struct departed *departed,
-                             bool for_others)
+/* Makes one pass over the StatusLTimes. */
+static bool visit_ltimes(struct serf *serf, struct span encoded, struct departed *departed,
+                         bool for_others)
 {
     struct msgpack_reader reader = msgpack_reader_of(encoded);
-    struct join_intent joins[MERGE_AHEAD];
-    uint32_t left = 0, count = 0;
+    uint32_t count = 0;
     if (encoded.size == 0)
         return true;
-    if (msgpack_read_map(&reader, &left) != MSGPACK_OK)
+    if (msgpack_read_map(&reader, &count) != MSGPACK_OK)
         return false;
-    for (; left > 0; left--) {
-        struct join_intent *join = &joins[count++];
-        if (msgpack_read_bytes(&reader, &join->node) != MSGPACK_OK ||
-            msgpack_read_unsigned(&reader, UINT64_MAX, &join->ltime) != MSGPACK_OK)
+    for (; count > 0; count--) {
+        struct join_intent join;
+        if (msgpack_read_bytes(&reader, &join.node) != MSGPACK_OK ||
+            msgpack_read_unsigned(&reader, UINT64_MAX, &join.ltime) != MSGPACK_OK)
             return false;
-        if (count == MERGE_AHEAD || left == 1) {
-            visit_ltimes(serf, joins, count, departed, for_others);
-            count = 0;
-        }
+        uint32_t item = departed->count ? departed_find(departed, join.node) : HASH_INDEX_NONE;
+        if (for_others && item == HASH_INDEX_NONE)
+            handle_join_intent(serf, &join, true);
+        else if (!for_others && item != HASH_INDEX_NONE)
+            departed->names[item].ltime = join.ltime;
     }
     return true;
 }
@@ -424,7 +408,7 @@ static bool merge_members(struct serf *serf, const struct serf_push_pull *state)
     hash_index_init(&departed.index, &departed, departed_hash, departed_has_name);
     bool complete =
         read_departed(&departed, state->left_members) &&
-        (departed.count == 0 || visit_all_ltimes(serf, state->status_ltimes, &departed, false));
+        (departed.count == 0 || visit_ltimes(serf, state->status_ltimes, &departed, false));
     for (uint32_t i = 0; complete && i < departed.count; i++) {
         /* One more than the recorded time, so that a join of the same time does not hide it. */
         uint64_t ltime = departed.names[i].ltime;
@@ -433,7 +417,7 @@ static bool merge_members(struct serf *serf, const struct serf_push_pull *state)
         if (handle_leave_intent(serf, &leave))
             tell_the_living(serf, &leave);
     }
-    complete = complete && visit_all_ltimes(serf, state->status_ltimes, &departed, true);
+    complete = complete && visit_ltimes(serf, state->status_ltimes, &departed, true);
     departed_fini(&departed);
     return complete;
 }
