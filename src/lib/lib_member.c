@@ -37,7 +37,7 @@ static bool encode_tags(const struct cserf_config *config, struct buffer *meta)
     const struct text_map *from = &config->tags;
     for (size_t i = 0; i < from->count; i++)
         tags[i] = (struct tag){span_text(from->pairs[i].key), span_text(from->pairs[i].value)};
-    return serf_encode_tags(meta, SERF_PROTOCOL_MAX, tags, from->count);
+    return serf_encode_tags(meta, SERF_VERSION_MAX, tags, from->count);
 }
 
 static void fill(struct node_config *node, struct cserf_member *member,

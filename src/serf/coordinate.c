@@ -245,26 +245,27 @@ bool coordinate_read(struct span payload, struct coordinate *coordinate)
  * Network coordinates in the member's life: told in the acks to pings, learned from the acks to our
  * own, and kept for each member that has answered (Serf specification, 7.3). */
 
-void position_write(void *context, struct buffer *out)
+void coordinates_write_ack(void *context, struct buffer *out)
 {
     const struct serf *serf = context;
-    coordinate_write(out, &serf->positions.own.own);
+    coordinate_write(out, &serf->coordinates.model.own);
 }
 
 static struct coordinate_peer *peer_of(struct serf *serf, uint32_t member)
 {
-    struct coordinate_peer *peer = number_map_find(&serf->positions.peers, member);
+    struct coordinate_peer *peer = number_map_find(&serf->coordinates.peers, member);
     if (peer)
         return peer;
     peer = calloc(1, sizeof *peer);
-    if (peer && !number_map_insert(&serf->positions.peers, member, peer)) {
+    if (peer && !number_map_insert(&serf->coordinates.peers, member, peer)) {
         free(peer);
         peer = NULL;
     }
     return peer;
 }
 
-void position_learn(void *context, uint32_t member, uint64_t round_trip, struct span payload)
+void coordinates_handle_ack(void *context, uint32_t member, uint64_t round_trip,
+                            struct span payload)
 {
     struct serf *serf = context;
     struct coordinate coordinate;
@@ -281,17 +282,17 @@ void position_learn(void *context, uint32_t member, uint64_t round_trip, struct 
         return;
     }
     struct coordinate_peer *peer = peer_of(serf, member);
-    struct coordinate before = serf->positions.own.own;
+    struct coordinate before = serf->coordinates.model.own;
     enum coordinate_verdict verdict =
-        peer ? coordinate_update(&serf->positions.own, peer, &coordinate, round_trip,
+        peer ? coordinate_update(&serf->coordinates.model, peer, &coordinate, round_trip,
                                  &serf->core.random)
              : COORDINATE_INVALID;
     if (peer && peer->latency_count == 0)
-        position_forget(serf, member); /* nothing was learned of it */
+        coordinates_forget(serf, member); /* nothing was learned of it */
     serf->metrics.coordinates_without_distance += round_trip == 0;
     if (verdict == COORDINATE_TAKEN)
         measure(&serf->metrics.adjustments,
-                (uint64_t)coordinate_distance(&before, &serf->positions.own.own));
+                (uint64_t)coordinate_distance(&before, &serf->coordinates.model.own));
     else
         serf->metrics.coordinates_rejected++;
     if (verdict != COORDINATE_TAKEN)
@@ -301,7 +302,7 @@ void position_learn(void *context, uint32_t member, uint64_t round_trip, struct 
                                                : "round trip time not in valid range");
 }
 
-void position_forget(struct serf *serf, uint32_t member)
+void coordinates_forget(struct serf *serf, uint32_t member)
 {
-    free(number_map_remove(&serf->positions.peers, member));
+    free(number_map_remove(&serf->coordinates.peers, member));
 }

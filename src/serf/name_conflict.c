@@ -1,83 +1,88 @@
-/* Votes about a name: asks all others where they hold the own one, and answers when others ask.
- *
- * Two members bear one name: each of the two asks, and the one that the majority does not mean goes
- * (Serf specification, 3.7). Serf also goes when nobody answered at all; here that is no
- * verdict.
- */
+/* Name conflict resolution (see name_conflict.h). */
+#include "name_conflict.h"
+
 #include "serf_internal.h"
 
-/* Both can lose, if lists change between their votes. So who has lost asks the other one once more, after a random
- * time, and goes only if that one still answers. */
-static const uint64_t last_question_delay = 2 * NANOSECONDS_PER_S;
-static const uint64_t last_question_time = 12 * NANOSECONDS_PER_S;
+#include <assert.h>
+#include <stdlib.h>
 
-/* --- asking --- */
+/* After a lost vote, the other member is probed again within recheck_delay_max. Its answer counts
+ * for recheck_window. */
+static const uint64_t recheck_delay_max = 2 * NANOSECONDS_PER_S;
+static const uint64_t recheck_window = 12 * NANOSECONDS_PER_S;
 
-static void stop(struct serf *serf)
+/* A voter's probe has to be short, because the query waits only a few seconds for responses. */
+static const struct identity_probe_schedule probe_schedule = {
+    .pings = 4,
+    .interval = 250 * NANOSECONDS_PER_MS,
+};
+
+/* Where a voter lists the local member's name. */
+enum vote { VOTE_MALFORMED, VOTE_UNKNOWN, VOTE_HERE, VOTE_ELSEWHERE };
+
+void name_conflict_log(struct serf *serf, uint32_t member, const struct endpoint *other)
+{
+    char mine[ENDPOINT_TEXT_SIZE], theirs[ENDPOINT_TEXT_SIZE];
+    struct endpoint known = member_endpoint(&serf->core.table, member);
+    endpoint_text(other, theirs);
+    if (member == serf->core.self) {
+        serf_log_limited(serf, LIMITED_CONFLICT, LOG_LEVEL_ERR,
+                         "serf: Node name conflicts with another node at %s. Names must be "
+                         "unique! (Resolution enabled: %s)",
+                         theirs, serf->config.resolve_name_conflicts ? "true" : "false");
+    } else
+        serf_log_limited(serf, LIMITED_CONFLICT, LOG_LEVEL_WARN,
+                         "serf: Name conflict for '%.*s' both %s and %s are claiming",
+                         SPAN_PRINT(member_name(&serf->core.table, member)),
+                         endpoint_text(&known, mine), theirs);
+}
+
+/* --- the vote on the local name --- */
+
+static void shut_down(struct serf *serf)
 {
     serf_log(serf, LOG_LEVEL_WARN,
              "serf: minority in name conflict resolution, quiting [%u / %u]: another agent has "
              "the name %.*s; start one of the two with another node_name (-node)",
-             serf->vote.matching, serf->vote.responses,
+             serf->name_conflict.matching, serf->name_conflict.responses,
              SPAN_PRINT(member_name(&serf->core.table, serf->core.self)));
     outbox_add(&serf->core.outbox,
                (struct effect){.kind = EFFECT_STOP, .stop.reason = STOP_NAME_CONFLICT});
 }
 
-void name_vote_begin(struct serf *serf)
-{
-    if (serf->core.now < serf->vote.lost_until) {
-        serf->vote.lost_until = 0;
-        stop(serf);
-        return;
-    }
-    if (serf->vote.running || !serf->config.resolve_name_conflicts || serf->state != SERF_ALIVE)
-        return;
-    BUFFER(error, 256);
-    struct serf_query_parameters parameters = {
-        .name = span_text("_serf_conflict"),
-        .payload = member_name(&serf->core.table, serf->core.self),
-    };
-    serf->vote.running = query_ask(serf, QUERY_OF_CONFLICT, &parameters, &error) != NULL;
-    serf->vote.responses = serf->vote.matching = 0;
-    if (!serf->vote.running)
-        serf_log(serf, LOG_LEVEL_ERR, "serf: Failed to start name resolution query: %s",
-                 buffer_text(&error));
-}
-
-enum place { PLACE_MALFORMED, PLACE_UNKNOWN, PLACE_HERE, PLACE_ELSEWHERE };
-
-/* Where a member holds us. */
-static enum place read_place(struct serf *serf, struct span payload)
+static enum vote read_vote(struct serf *serf, struct span payload)
 {
     struct conflict_response response = {0};
     if (payload.size < 1 || payload.data[0] != SERF_CONFLICT_RESPONSE) {
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR,
                          "serf: Invalid conflict query response type: %u",
                          payload.size ? payload.data[0] : 0);
-        return PLACE_MALFORMED;
+        return VOTE_MALFORMED;
     }
     struct span body = span_from(payload, 1);
     if (!message_read(body, &conflict_response_structure, &response)) {
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR,
                          "serf: Failed to decode conflict query response: malformed response");
-        return PLACE_MALFORMED;
+        return VOTE_MALFORMED;
     }
     struct endpoint seen, own = member_endpoint(&serf->core.table, serf->core.self);
     if (!endpoint_from_bytes(&seen, response.address, response.port))
-        return PLACE_UNKNOWN; /* its response is nil */
-    return endpoint_equal(&seen, &own) ? PLACE_HERE : PLACE_ELSEWHERE;
+        return VOTE_UNKNOWN; /* the voter does not know the name, and sent nil */
+    return endpoint_equal(&seen, &own) ? VOTE_HERE : VOTE_ELSEWHERE;
 }
 
-void name_vote_take(struct serf *serf, struct span payload)
+static void count_vote(struct serf *serf, const struct collector *collector,
+                       const struct query_response_message *response)
 {
-    enum place place = read_place(serf, payload);
-    serf->vote.responses += place != PLACE_MALFORMED;
-    serf->vote.matching += place == PLACE_HERE;
+    (void)collector;
+    assert(serf->name_conflict.running);
+    enum vote vote = read_vote(serf, response->payload);
+    serf->name_conflict.responses += vote != VOTE_MALFORMED;
+    serf->name_conflict.matching += vote == VOTE_HERE;
 }
 
-/* With as many votes for either, the lower address stays: both see the same numbers, and would else both
- * go. */
+/* In a tie, the lower address stays. Both members see the same counts, and would otherwise both
+ * shut down. */
 static bool wins_ties(const struct serf *serf)
 {
     struct endpoint other;
@@ -88,10 +93,12 @@ static bool wins_ties(const struct serf *serf)
     return order < 0 || (order == 0 && own.port < other.port);
 }
 
-void name_vote_ended(struct serf *serf)
+static void vote_ended(struct serf *serf, const struct collector *collector)
 {
-    uint32_t responses = serf->vote.responses, matching = serf->vote.matching;
-    serf->vote.running = false;
+    (void)collector;
+    assert(serf->name_conflict.running);
+    uint32_t responses = serf->name_conflict.responses, matching = serf->name_conflict.matching;
+    serf->name_conflict.running = false;
     if (responses == 0) {
         serf_log(serf, LOG_LEVEL_WARN,
                  "serf: nobody answered in name conflict resolution: staying");
@@ -99,15 +106,38 @@ void name_vote_ended(struct serf *serf)
         serf_log(serf, LOG_LEVEL_INFO, "serf: majority in name conflict resolution [%u / %u]",
                  matching, responses);
     } else {
-        serf->vote.lost_until = serf->core.now + last_question_time;
+        serf->name_conflict.lost_until = serf->core.now + recheck_window;
         swim_recheck_duplicate_name(serf->swim,
-                                    random_below(&serf->core.random, last_question_delay));
+                                    random_below(&serf->core.random, recheck_delay_max));
     }
 }
 
-/* --- answering others --- */
+void name_conflict_detected(struct serf *serf)
+{
+    if (serf->core.now < serf->name_conflict.lost_until) {
+        serf->name_conflict.lost_until = 0;
+        shut_down(serf);
+        return;
+    }
+    if (serf->name_conflict.running || !serf->config.resolve_name_conflicts ||
+        serf->state != SERF_ALIVE)
+        return;
+    static const struct query_owner owner = {QUERY_NAME_CONFLICT, count_vote, vote_ended};
+    BUFFER(error, 256);
+    struct serf_query_parameters parameters = {
+        .name = span_text("_serf_conflict"),
+        .payload = member_name(&serf->core.table, serf->core.self),
+    };
+    serf->name_conflict.running = query_start(serf, &owner, &parameters, &error) != NULL;
+    serf->name_conflict.responses = serf->name_conflict.matching = 0;
+    if (!serf->name_conflict.running)
+        serf_log(serf, LOG_LEVEL_ERR, "serf: Failed to start name resolution query: %s",
+                 buffer_text(&error));
+}
 
-/* `elsewhere` is where it is said to be, or NULL: where we hold it. */
+/* --- voting on other names --- */
+
+/* Encodes a member as a conflict response. `elsewhere`, if not NULL, replaces its address. */
 static void write_member(const struct serf *serf, uint32_t member, const struct endpoint *elsewhere,
                          struct buffer *out)
 {
@@ -134,12 +164,12 @@ static void write_member(const struct serf *serf, uint32_t member, const struct 
         .port = elsewhere ? elsewhere->port : identity->port,
         .tags = buffer_span(&tags),
         .status = record->status,
-        .protocol_min = versions[0],
-        .protocol_max = (uint8_t)(versions[1] & ~VSN_FLAG_OVERLAY),
-        .protocol_current = versions[2],
-        .delegate_min = versions[3],
-        .delegate_max = versions[4],
-        .delegate_current = versions[5],
+        .protocol_min = versions[VSN_PROTOCOL_MIN],
+        .protocol_max = (uint8_t)(versions[VSN_PROTOCOL_MAX] & ~VSN_FLAG_OVERLAY),
+        .protocol_current = versions[VSN_PROTOCOL_CURRENT],
+        .delegate_min = versions[VSN_DELEGATE_MIN],
+        .delegate_max = versions[VSN_DELEGATE_MAX],
+        .delegate_current = versions[VSN_DELEGATE_CURRENT],
     };
     serf_message_write(out, SERF_CONFLICT_RESPONSE, &conflict_response_structure, &response);
     out->failed = out->failed || tags.failed;
@@ -150,8 +180,8 @@ static bool is_known(const struct serf *serf, uint32_t member)
     return member != MEMBER_NONE && member_at(&serf->core.table, member)->in_serf;
 }
 
-static void tell_where(struct serf *serf, struct open_query *query, struct span name,
-                       const struct endpoint *elsewhere)
+static void respond(struct serf *serf, struct open_query *query, struct span name,
+                    const struct endpoint *elsewhere)
 {
     BUFFER(payload, 16384);
     uint32_t member = member_table_find(&serf->core.table, name);
@@ -164,31 +194,72 @@ static void tell_where(struct serf *serf, struct open_query *query, struct span 
     if (payload.failed)
         serf_log(serf, LOG_LEVEL_ERR, "serf: Failed to encode conflict query response: too long");
     else
-        answer_internal_query(serf, query, "conflict query", buffer_span(&payload));
+        query_respond_internal(serf, query, "conflict query", buffer_span(&payload));
 }
 
-/* Serf answers with what it holds. A member whose machine died and whose name starts again
- * elsewhere would so be voted out by views of its own former life: so when the asker bears the name
- * itself, we see first whether anybody answers to it where we hold it. */
-void name_vote_answer(struct serf *serf, struct open_query *query, struct span name)
+static void free_pending_vote(struct serf *serf, struct pending_vote *vote)
+{
+    swim_identity_probe_cancel(serf->swim, vote->probe);
+    intern_release(serf->core.pool, vote->name);
+    free(vote);
+}
+
+/* Defers the response until the listed address of the query's sender has been probed. Returns false
+ * if too many probes are running or memory ran out. */
+static bool probe_before_voting(struct serf *serf, const struct open_query *query,
+                                const struct endpoint *listed)
+{
+    struct number_map *probes = &serf->name_conflict.probes;
+    struct pending_vote *vote = probes->count < CONFLICT_PROBES_MAX ? malloc(sizeof *vote) : NULL;
+    if (!vote)
+        return false;
+    *vote = (struct pending_vote){
+        .probe = swim_identity_probe_start(serf->swim, atom_span(query->origin_name), listed,
+                                           &probe_schedule, 0),
+        .query = query->id,
+        .name = intern_retain(query->origin_name),
+        .listed = *listed,
+    };
+    if (vote->probe != 0 && number_map_insert(probes, vote->probe, vote))
+        return true;
+    free_pending_vote(serf, vote);
+    return false;
+}
+
+void name_conflict_handle_query(struct serf *serf, struct open_query *query, struct span name)
 {
     if (span_equal(name, member_name(&serf->core.table, serf->core.self)))
-        return; /* who is asked about itself abstains */
+        return; /* a member does not vote on its own name */
     serf_log(serf, LOG_LEVEL_DEBUG, "serf: Got conflict resolution query for '%.*s'",
              SPAN_PRINT(name));
     uint32_t member = member_table_find(&serf->core.table, name);
     if (is_known(serf, member) && span_equal(atom_span(query->origin_name), name)) {
-        struct endpoint held = member_endpoint(&serf->core.table, member);
-        if (!endpoint_equal(&held, &query->origin) &&
-            inquire(serf, INQUIRY_CONFLICT, name, &held, query->id))
+        struct endpoint listed = member_endpoint(&serf->core.table, member);
+        if (!endpoint_equal(&listed, &query->origin) && probe_before_voting(serf, query, &listed))
             return;
     }
-    tell_where(serf, query, name, NULL);
+    respond(serf, query, name, NULL);
 }
 
-void name_vote_answer_inquired(struct serf *serf, const struct inquiry *inquiry, bool answered)
+void name_conflict_probe_done(struct serf *serf, uint32_t probe, bool answered)
 {
-    struct open_query *query = number_map_find(&serf->open_queries, inquiry->query);
+    struct pending_vote *vote = number_map_remove(&serf->name_conflict.probes, probe);
+    if (!vote)
+        return;
+    char text[ENDPOINT_TEXT_SIZE];
+    if (!answered)
+        serf_log(serf, LOG_LEVEL_DEBUG, "serf: nobody answers to the name %.*s at %s",
+                 SPAN_PRINT(atom_span(vote->name)), endpoint_text(&vote->listed, text));
+    /* If the listed address is silent, the vote goes to the sender of the query. */
+    struct open_query *query = number_map_find(&serf->responder.open, vote->query);
     if (query)
-        tell_where(serf, query, inquiry_name(inquiry), answered ? NULL : &query->origin);
+        respond(serf, query, atom_span(vote->name), answered ? NULL : &query->origin);
+    free_pending_vote(serf, vote);
+}
+
+void name_conflict_stop(struct serf *serf)
+{
+    EACH_NUMBERED (struct pending_vote, vote, &serf->name_conflict.probes)
+        free_pending_vote(serf, vote);
+    number_map_fini(&serf->name_conflict.probes);
 }

@@ -1,17 +1,21 @@
-/* One member of a Serf cluster, as a pure state machine.
+/* The interface of the core: one member of a Serf cluster, as a pure state machine.
  *
- * It owns no socket, clock, thread or file. A host (the agent's node, the simulator, a test) calls it with the time and
- * what happened. After every call it drains serf_next_effect, and learns from serf_next_deadline when to call
- * serf_advance. A call that comes while effects wait queues its own behind them. Time is nanoseconds on a clock that
- * never goes back; a call with an earlier time than the one before counts as made at that time. Everything the member
- * does is a function of these calls and of its seed.
+ * The core has no socket, clock, thread or file. A driver (the agent's node, the simulator or a
+ * test) tells it what happened and when. After each call, the driver takes the resulting effects
+ * from serf_next_effect and performs them:
  *
  *     serf_packet(serf, now, &from, datagram);
  *     while (serf_next_effect(serf, &effect))
  *         perform(&effect);
  *     sleep_until(serf_next_deadline(serf));
  *     serf_advance(serf, now);
- */
+ *
+ * The driver may call into the core while effects are pending; new effects are queued behind them.
+ * The member's behavior depends only on these calls and on its seed, so any run can be replayed.
+ *
+ * Times and durations are nanoseconds on a monotonic clock, unless stated otherwise. If `now` is
+ * earlier than in the previous call, the previous time is used. Spans and pointers are borrowed for
+ * the duration of the call. Error messages use HashiCorp Serf's wording where it has one. */
 #ifndef SERF_SERF_H
 #define SERF_SERF_H
 
@@ -19,317 +23,329 @@
 #include "swim_config.h"
 
 enum {
-    SERF_PROTOCOL_MIN = 2,
-    SERF_PROTOCOL_MAX = 5,
-    JOIN_ADDRESSES_MAX = 1024,     /* of one join */
-    RESOLVED_ADDRESSES_MAX = 1024, /* of one name, service or provider */
-    NODE_NAME_SIZE_MAX = 128,      /* with validate_node_names */
+    JOIN_ADDRESSES_MAX = 1024,     /* in one join */
+    RESOLVED_ADDRESSES_MAX = 1024, /* used from one name, SRV record or provider */
+    NODE_NAME_SIZE_MAX = 128,      /* bytes, with validate_node_names */
 };
 
 struct snapshot;
 
-/* Asks each member how it is. Members of Serf only acknowledge it. */
+/* The internal query that asks each member for its health. HashiCorp Serf only acknowledges it. */
 #define SERF_STATUS_QUERY "_serf_status"
 
-/* A queue of the Serf layer is cut back to its depth when it is so much longer, so that a full one
- * is not cut at every message. */
+/* A gossip queue is pruned to its depth limit once it exceeds the limit by this many messages, so
+ * that a full queue is not pruned for every new message. */
 enum { QUEUE_SLACK = 512 };
 
+/* Most fields have the meaning of the field with the same name in HashiCorp Serf's Config. */
 struct serf_config {
-    struct swim_config swim;  /* name, addresses, profile, encryption; meta is filled from tags */
-    uint8_t protocol_version; /* 2 to 5 */
-    bool validate_node_names;
+    /* The name, addresses, timing profile and encryption. `meta` comes from serf_encode_tags. */
+    struct swim_config swim;
+    uint8_t protocol_version; /* SERF_VERSION_MIN to SERF_VERSION_MAX */
+    bool validate_node_names; /* allow only letters, digits, '-' and '.' in the local name */
 
-    uint64_t broadcast_timeout; /* of leave, force-leave and tag changes */
-    uint64_t leave_timeout;     /* of a leave in all, its steps included */
-    /* After its gossip. Serf waits for 1 s, so that a pod ends later. */
+    uint64_t broadcast_timeout; /* for the broadcast of a leave, a force-leave or new tags */
+    uint64_t leave_timeout;     /* for all stages of a leave together */
+    /* The wait after the last broadcast of a leave. HashiCorp Serf waits for 1 s, which delays the
+     * termination of a pod. */
     uint64_t leave_propagate_delay;
-    uint64_t coalesce_period; /* 0: member events are not coalesced */
-    uint64_t quiescent_period;
-    uint64_t reap_interval;
-    uint64_t recent_intent_timeout;
-    uint64_t reconnect_interval;
-    uint64_t reconnect_timeout;
-    uint64_t tombstone_timeout;
+    uint64_t coalesce_period;  /* the longest that member events are held; 0 disables that */
+    uint64_t quiescent_period; /* they are delivered earlier after this long without a new one */
+    uint64_t reap_interval;    /* 0 disables reaping */
+    uint64_t recent_intent_timeout; /* how long intents about unknown members are kept */
+    uint64_t reconnect_interval;    /* 0 disables reconnects */
+    uint64_t reconnect_timeout;     /* how long failed members are kept */
+    uint64_t tombstone_timeout;     /* how long left members are kept */
     uint64_t queue_check_interval;
     uint32_t queue_depth_warning;
     uint32_t max_queue_depth;
-    uint32_t min_queue_depth;      /* above 0 the limit is twice the members, but at least this */
-    uint64_t user_coalesce_period; /* 0: user events are not coalesced */
+    /* If not 0, the depth limit is twice the number of members but at least this, and
+     * max_queue_depth is ignored. */
+    uint32_t min_queue_depth;
+    uint64_t user_coalesce_period; /* the same two periods for user events */
     uint64_t user_quiescent_period;
-    uint32_t user_event_size_limit; /* bytes, before and after encoding */
-    uint32_t query_size_limit;      /* bytes of the encoded message, likewise below */
-    uint32_t query_response_size_limit;
-    uint64_t event_bandwidth;    /* bytes a second, at least 1, that events and queries may take on
-                                 their way over the circle */
-    bool circle;                 /* they travel it; false: by gossip only, as with Serf */
-    bool coordinates;            /* learned from probes, told in acks */
-    bool resolve_name_conflicts; /* by a vote, whose loser stops */
-    bool reports_status; /* the host answers SERF_STATUS_QUERY, which comes as any other; false: it
-                            is ignored */
-    uint32_t event_buffer; /* slots of the ring that recognises duplicate user events */
-    uint32_t query_buffer;
+    uint32_t user_event_size_limit;     /* bytes, both before and after encoding */
+    uint32_t query_size_limit;          /* bytes, after encoding */
+    uint32_t query_response_size_limit; /* bytes, after encoding */
+    uint64_t event_bandwidth;           /* bytes per second for the overlay; at least 1 */
+    bool overlay;                /* if false, events and queries use only gossip, as in Serf */
+    bool coordinates;            /* compute network coordinates and send them in acks */
+    bool resolve_name_conflicts; /* hold a vote on a duplicate name; the loser shuts down */
+    bool reports_status;         /* deliver SERF_STATUS_QUERY to the driver like any other query */
+    uint32_t event_buffer;       /* Lamport times for which user events are deduplicated */
+    uint32_t query_buffer;       /* the same for queries */
 
-    /* Whether a regular expression (RE2's language, not anchored), which a peer sent, matches
-     * `text`. False with the reason in `error` when it is no such expression. NULL: no filter by
-     * tags selects this member. */
+    /* Returns whether `text` matches a regular expression from a peer (RE2 syntax, unanchored). For
+     * an invalid expression, it returns false with the reason in `error`. If NULL, no tag filter
+     * selects this member. */
     bool (*expression_matches)(struct span expression, struct span text, struct buffer *error);
 
-    /* The tag with which a member says for how long it is remembered after it failed or left, as a
-     * duration ("10m"), in place of the two timeouts above; empty: none does. */
+    /* The name of a tag with which a member overrides reconnect_timeout and tombstone_timeout for
+     * itself, as a duration such as "10m". Empty disables that. */
     struct span reconnect_timeout_tag;
 
-    uint64_t time_of_day; /* at the time of serf_new, in seconds since 1970; goes into records of
-                             failures only. 0: unknown, and such records do not expire */
-    bool record;          /* what must survive a restart is told as EFFECT_RECORD */
-    const struct snapshot *restored; /* borrowed during serf_new: what the last life recorded, or
-                                        NULL; whoever was alive then is asked again */
+    /* The Unix time in seconds at serf_new. It dates failures in the snapshot and is sent to peers
+     * for clock skew checks. If 0, the time is unknown and those failures never expire. */
+    uint64_t time_of_day;
+    bool record; /* emit EFFECT_RECORD for what must survive a restart */
+    /* The snapshot of the previous instance, or NULL. It is borrowed during serf_new. The member
+     * rejoins the peers that it lists. */
+    const struct snapshot *restored;
 };
 
-/* The defaults of Serf's agent around the given profile's membership settings. */
+/* Sets the defaults of HashiCorp Serf's agent, and lets `profile` set the membership timing. */
 void serf_config_init(struct serf_config *config, void (*profile)(struct swim_config *config));
-/* Whether serf_new takes it; else the reason is in `error`. */
+
+/* Returns whether serf_new would accept the configuration. If not, `error` has the reason. */
 bool serf_config_is_valid(const struct serf_config *config, struct buffer *error);
 
 struct serf;
 
-/* `pool` is borrowed and may be shared; `seed` has RANDOM_SEED_SIZE bytes. On failure NULL, with
- * the reason in `error` (Serf's words, such as "Encoded length of tags exceeds limit of
- * 512 bytes"). The member's own join event is among the first effects. */
+/* Creates a member. `pool` must outlive it, and may be shared with other members. `seed` has
+ * RANDOM_SEED_SIZE bytes. Returns NULL on failure, with the reason in `error`. The member's own
+ * join event is among its first effects. */
 struct serf *serf_new(const struct serf_config *config, struct intern_pool *pool,
                       const uint8_t *seed, uint64_t now, struct buffer *error);
+
+/* Frees a member without leaving and without ending its commands. Accepts NULL. */
 void serf_free(struct serf *serf);
 
-/* --- what happened --- */
+/* --- network input and timers --- */
 
+/* Handles a received datagram. Malformed input is logged and dropped. */
 void serf_packet(struct serf *serf, uint64_t now, const struct endpoint *from,
                  struct span datagram);
-/* A datagram to this address could not be sent (the system refused it). */
+
+/* Reports that the operating system refused to send a datagram to this address. */
 void serf_packet_failed(struct serf *serf, uint64_t now, const struct endpoint *to);
 
-/* A peer connected. Returns the stream's id, or 0: refuse it (too many streams). */
+/* Registers an incoming connection. Returns its stream id, or 0 if there are too many streams and
+ * the driver must close it. The functions below ignore ids that are not in use. */
 uint32_t serf_stream_accepted(struct serf *serf, uint64_t now, const struct endpoint *from);
+
+/* Reports that the connection for an EFFECT_STREAM_OPEN is established. */
 void serf_stream_opened(struct serf *serf, uint64_t now, uint32_t stream);
-/* The connect failed or the stream broke; `reason` as in "dial tcp 10.0.0.1:7946: connect:
- * connection refused". The id is dead from here on. Unknown ids are ignored, here and below. */
+
+/* Reports that a connection could not be made or has broken, which also closes the stream. `reason`
+ * reads like "dial tcp 10.0.0.1:7946: connect: connection refused". */
 void serf_stream_failed(struct serf *serf, uint64_t now, uint32_t stream, const char *reason);
+
+/* Passes received bytes, in pieces of any size. */
 void serf_stream_data(struct serf *serf, uint64_t now, uint32_t stream, struct span bytes);
-/* The peer sends no more. */
+
+/* Reports that the peer has closed its side of the stream. */
 void serf_stream_ended(struct serf *serf, uint64_t now, uint32_t stream);
 
-/* The answer to EFFECT_RESOLVE: `count` endpoints (ports filled in), or 0 and why, as in
- * "lookup nohost: no such host". */
+/* Answers an EFFECT_RESOLVE with `count` endpoints, including their ports. If `count` is 0, `error`
+ * says why, such as "lookup nohost: no such host". */
 void serf_resolved(struct serf *serf, uint64_t now, uint32_t request,
                    const struct endpoint *endpoints, size_t count, const char *error);
-/* The same where others could not be looked up, and why: these endpoints are asked, but to reach
- * nobody but oneself among them does not mean that there is nobody else. */
+
+/* Like serf_resolved, for a lookup that partly failed with `error`. The endpoints are contacted,
+ * but reaching only the local member does not prove that there are no others. */
 void serf_resolved_in_part(struct serf *serf, uint64_t now, uint32_t request,
                            const struct endpoint *endpoints, size_t count, const char *error);
 
-/* Lets every timer that is due fire. */
+/* Fires every timer that is due. */
 void serf_advance(struct serf *serf, uint64_t now);
+
+/* Returns when serf_advance must be called next, or UINT64_MAX if no timer is set. */
+uint64_t serf_next_deadline(const struct serf *serf);
+
+/* Takes the next effect (effect.h). Returns false if there is none. */
+bool serf_next_effect(struct serf *serf, struct effect *effect);
 
 /* Returns the shared context (core.h), so that a simulation can postpone timers. */
 struct core;
 struct core *serf_core(struct serf *serf);
-uint64_t serf_next_deadline(const struct serf *serf);
 
-/* The next thing to do; false when there is none. */
-bool serf_next_effect(struct serf *serf, struct effect *effect);
+/* Sets the wall clock, in Unix seconds. Call it whenever the clock may have been stepped. */
+void serf_set_time_of_day(struct serf *serf, uint64_t now, uint64_t seconds);
 
-/* --- commands; each ends with one EFFECT_COMMAND_DONE that carries the number returned --- */
+/* --- commands ---
+ *
+ * A function that returns a command id ends with exactly one EFFECT_COMMAND_DONE that carries the
+ * id, whether the command succeeds, fails or is refused. */
 
-/* Contacts every address (as in serf_retry_join; the first answer to each counts). `replay`: user
- * events from before the join are delivered too. Reaching oneself counts, as in Serf. */
+/* Joins every address in the list (see join_address_read). It succeeds if any of them answers, even
+ * if that is the local member, as in HashiCorp Serf. With `replay`, user events from before the
+ * join are delivered too. */
 uint32_t serf_join(struct serf *serf, uint64_t now, const struct span *addresses, size_t count,
                    bool replay);
 
-/* Says goodbye and waits until the cluster has heard it. Events that are held back to be coalesced
- * come before the EFFECT_COMMAND_DONE, and none is held after it. A second call while the first
- * runs is answered with "Leave already in progress". */
+/* Leaves the cluster gracefully. Events that are held for coalescing are delivered before the
+ * command ends, and none are held afterward. A second call during a leave fails with "Leave already
+ * in progress". */
 uint32_t serf_leave(struct serf *serf, uint64_t now);
 
-/* Hands out all member and user events that are held back to be coalesced: they come before the
- * EFFECT_COMMAND_DONE, as do the datagrams with user events and queries that others have yet to
- * hear. For the end of a life without a leave. */
+/* Prepares for shutdown without a leave. Before the command ends, all held member and user events
+ * are delivered, and the queued user events and queries are sent. */
 uint32_t serf_flush_events(struct serf *serf, uint64_t now);
 
-/* Turns a failed member into one that left; `prune` forgets it. */
+/* Records the member clock now instead of half a second later. For shutdown without a leave. */
+void serf_record_clock(struct serf *serf, uint64_t now);
+
+/* Marks a failed member as left throughout the cluster. With `prune`, it is also removed. */
 uint32_t serf_force_leave(struct serf *serf, uint64_t now, struct span name, bool prune);
 
 struct tag {
     struct span key, value;
 };
 
-/* Replaces this member's tags. */
+/* Replaces the local member's tags. The command ends when the change has been broadcast. */
 uint32_t serf_set_tags(struct serf *serf, uint64_t now, const struct tag *tags, size_t count);
 
-/* The machine has another address, and others reach this member there. */
+/* Changes the advertised address. It has no effect once the member is leaving. */
 void serf_set_address(struct serf *serf, uint64_t now, const struct endpoint *address);
 
 /* --- user events and queries (Serf specification, sections 4 and 5) --- */
 
-enum { USER_EVENT_SIZE_MAX = 9216 }; /* that user_event_size_limit may ask for */
+enum { USER_EVENT_SIZE_MAX = 9216 }; /* the highest allowed user_event_size_limit */
 
-/* Tells every member, ourselves included. False with Serf's words in `error`. */
+/* Broadcasts a user event to every member, including the local one. Returns false, with the reason
+ * in `error`, if it is too large or the send queue is full. */
 bool serf_user_event(struct serf *serf, uint64_t now, struct span name, struct span payload,
                      bool coalesce, struct buffer *error);
 
-/* The same as a command, which ends when the event has been sent to other members, or there are
- * none. After `timeout` it fails; the event still waits, and is sent later. */
+/* Like serf_user_event, but as a command that ends when the event has been sent to other members,
+ * or at once if there are none. After `timeout` the command fails, but the event stays queued and
+ * is sent later. */
 uint32_t serf_user_event_awaited(struct serf *serf, uint64_t now, struct span name,
                                  struct span payload, bool coalesce, uint64_t timeout);
 
 struct serf_query_parameters {
     struct span name, payload;
-    const struct span *nodes; /* who is asked; none: everybody */
+    const struct span *nodes; /* the members to ask; if there are none, all are asked */
     size_t node_count;
-    const struct tag *tags; /* each value a regular expression that the member's tag must match */
+    const struct tag *tags; /* each value is a regular expression that the tag must match */
     size_t tag_count;
-    bool acknowledge; /* who is asked says so at once */
-    bool statuses;    /* members of cserf call serf_report_status when a command gave no answer */
-    uint8_t relay_factor;
-    uint64_t timeout; /* 0: serf_query_timeout */
+    bool acknowledge;     /* selected members send an ack on receipt */
+    bool statuses;        /* cserf members report handlers that exit without a response */
+    uint8_t relay_factor; /* each reply is also sent through this many other members */
+    uint64_t timeout;     /* 0 means serf_query_timeout */
 };
 
-/* Asks. Returns the query's number, which EFFECT_QUERY_ACK, _RESPONSE, _STATUS and at last _DONE
- * carry; 0 with Serf's words in `error`. */
+/* Sends a query, and returns its id. EFFECT_QUERY_ACK, _RESPONSE, _STATUS and finally _DONE carry
+ * that id. Returns 0 on failure, with the reason in `error`. */
 uint32_t serf_query(struct serf *serf, uint64_t now, const struct serf_query_parameters *parameters,
                     struct buffer *error);
-/* Nobody wants the answers any more. */
+
+/* Ends a query early, without EFFECT_QUERY_DONE. Unknown ids are ignored. */
 void serf_query_cancel(struct serf *serf, uint32_t query);
-/* Nanoseconds: how long the answers of all members may take. */
+
+/* Returns the default timeout of a query, which grows with the logarithm of the cluster size. */
 uint64_t serf_query_timeout(const struct serf *serf);
 
-/* Answers a query that came as EFFECT_QUERY, once. False with Serf's words in `error`. */
+/* Responds to an EFFECT_QUERY. Returns false, with the reason in `error`, if the response is too
+ * large, too late or not the first. */
 bool serf_respond(struct serf *serf, uint64_t now, uint32_t query, struct span payload,
                   struct buffer *error);
-/* The command that should have answered ended with this exit status. Its output, or the end of it
- * that fits, goes to the asker, if that wants statuses and has no answer. An answer may follow. */
+
+/* Reports that a handler for an EFFECT_QUERY has exited with `status`. If the sender wants statuses
+ * and no response has been sent, it gets the status and as much of the end of `output` as fits. A
+ * response may still follow. */
 void serf_report_status(struct serf *serf, uint64_t now, uint32_t query, uint8_t status,
                         struct span output);
 
-/* --- keys over the cluster (Serf specification, section 6) --- */
+/* Returns the deadline of an EFFECT_QUERY, or 0 if it can no longer be answered. */
+uint64_t serf_query_deadline(const struct serf *serf, uint32_t query);
+
+/* --- key management (Serf specification, section 6) --- */
 
 enum key_operation { KEY_INSTALL, KEY_USE, KEY_REMOVE, KEY_LIST };
 
 enum {
-    KEY_REQUEST_SIZE_MAX = 64, /* bytes of a key that is asked for; members refuse odd ones */
-    KEY_TEXT_SIZE_MAX = 64,    /* of a key in base64 */
-    REPORTED_KEYS_MAX = 1024,
+    KEY_REQUEST_SIZE_MAX = 64, /* bytes of a key in a request; members reject invalid sizes */
+    KEY_TEXT_SIZE_MAX = 64,    /* bytes of a key in base64 */
+    REPORTED_KEYS_MAX = 1024,  /* distinct keys in a report */
 };
 
+/* An error or warning from one member. */
 struct key_message {
     struct span node, text;
-    uint8_t *bytes; /* owned: what both point into */
+    uint8_t *bytes; /* owned; both spans point into it */
 };
 
 struct key_count {
     char key[KEY_TEXT_SIZE_MAX + 1]; /* base64 */
-    uint32_t nodes;                  /* that have it */
+    uint32_t nodes;                  /* members that have the key */
 };
 
+/* The result of a key command. It belongs to the EFFECT_KEYS_DONE that points to it. */
 struct key_report {
-    uint32_t nodes, responses, errors;
+    uint32_t nodes;     /* members that should have responded */
+    uint32_t responses; /* members that did */
+    uint32_t errors;    /* responses that report a failure */
     struct key_message *messages;
     uint32_t message_count;
     struct key_count *keys, *primary_keys;
     uint32_t key_count, primary_count;
 };
 
-/* Has all members install, use, remove or list keys; `key` is raw bytes, empty for a list. Ends
- * with EFFECT_KEYS_DONE, which carries the number returned. */
+/* Asks all members to install, use, remove or list keys. `key` is raw bytes, and empty for
+ * KEY_LIST. Returns an id, which exactly one EFFECT_KEYS_DONE carries. */
 uint32_t serf_keys(struct serf *serf, uint64_t now, enum key_operation operation, struct span key,
                    uint8_t relay_factor);
 
-/* After EFFECT_KEYRING_CHANGED: the file is written, there is none (`error` NULL), or why not
- * ("Failed to write keyring file: ..."). */
+/* Answers an EFFECT_KEYRING_CHANGED. `error` is NULL if the keyring file was saved or there is
+ * none, and otherwise reads like "Failed to write keyring file: ...". */
 void serf_keyring_saved(struct serf *serf, uint64_t now, uint32_t query, const char *error);
 
-/* Until when somebody's query can be answered; 0: no longer. */
-uint64_t serf_query_deadline(const struct serf *serf, uint32_t query);
+/* --- discovery --- */
 
 struct retry_join {
-    uint64_t interval;     /* the longest wait between tries; at least a second is kept */
-    uint32_t max_attempts; /* after so many failures EFFECT_STOP; 0: never */
-    bool replay;           /* user events from before the join are delivered too */
-    bool watch;            /* look for life whether others are behind the addresses, also without a
-                              label or a key to keep strangers out */
-    bool joined; /* serf_join has reached these: they are only checked when a member has gone
-                    that may have lived there. Of the other fields, only `watch` counts, and the
-                    addresses that are asked stay as they are. */
+    uint64_t interval;     /* the longest delay between attempts; raised to at least a second */
+    uint32_t max_attempts; /* EFFECT_STOP follows after this many failures; 0 means never */
+    bool replay;           /* deliver user events from before the join too */
+    /* Keep checking the addresses for other members, even without a label or key that keeps foreign
+     * nodes out. */
+    bool watch;
+    /* The addresses are ones that serf_join has already reached. They are checked only after a
+     * member has departed, and the seed nodes stay as they are. Of the other fields, only `watch`
+     * applies. */
+    bool joined;
 };
 
-/* The policy that brings a member into its cluster and keeps looking while it is alone: see
- * retry_join.h. Addresses are "[name/]host[:port]", "srv+NAME" and "provider=...". Called again,
- * it starts anew with these addresses; none ends it. Reports with log lines. */
+/* Joins the cluster through these seed nodes in the background, and keeps looking while the member
+ * is alone (retry_join.h). Progress is only logged. Another call replaces the seed nodes and starts
+ * over; an empty list stops it. More than JOIN_ADDRESSES_MAX addresses, or a call after serf_leave,
+ * have no effect. */
 void serf_retry_join(struct serf *serf, uint64_t now, const struct span *addresses, size_t count,
                      const struct retry_join *options);
 
-/* The host's clock says so many seconds since 1970. Called whenever it can have been corrected. */
-void serf_set_time_of_day(struct serf *serf, uint64_t now, uint64_t seconds);
+/* Returns whether, in several attempts in a row, every seed address has led back to the local
+ * member. It is then probably the first member of its cluster. */
+bool serf_found_only_self(const struct serf *serf);
 
-/* For the end of a life without a leave: the member clock is recorded now, not half a second
- * later. */
-void serf_record_clock(struct serf *serf, uint64_t now);
+/* Returns whether the member was part of a cluster before it restarted or found itself alone. It
+ * has then missed events, and a join should replay them. */
+bool serf_was_in_cluster(const struct serf *serf);
 
-/* --- questions --- */
+/* A parsed item of a list of addresses to join. */
+struct join_address {
+    enum resolve_kind kind;
+    struct span name; /* points into the text; `kind` says what it names */
+    uint16_t port;
+};
 
-/* Appends a whole snapshot, as short as can be, that may replace all that was recorded so far.
- * False when memory is out. */
+/* Parses "[member/]host[:port]", "srv+name" or "provider=...". The host has the syntax of
+ * address_text.h, except that an IPv6 address without brackets never has a port, as in HashiCorp
+ * Serf. Returns false with the reason in `error`. */
+bool join_address_read(struct span text, uint16_t default_port, struct join_address *address,
+                       struct buffer *error);
+
+/* --- snapshots --- */
+
+/* Appends a compact snapshot that can replace everything recorded so far. Returns false when out of
+ * memory. */
 bool serf_write_snapshot(const struct serf *serf, struct buffer *out);
 
-/* Appends a line with which the next start hands out the news that this member has left or failed. False if it is
- * not gone. */
+/* Appends a snapshot line that makes the next instance deliver a leave or failure event for the
+ * member `name`. Returns false if `type` is not the last such event that was delivered for it. */
 bool serf_write_departure(const struct serf *serf, enum member_event_type type, struct span name,
                           struct buffer *out);
 
-/* Visits the members in order of their names' slots: start with *position = 0. */
-bool serf_next_member(const struct serf *serf, uint32_t *position, struct member_view *member);
-bool serf_find_member(const struct serf *serf, struct span name, struct member_view *member);
-void serf_local_member(const struct serf *serf, struct member_view *member);
-
-struct serf_stats {
-    uint32_t members, failed, left;
-    uint32_t health_score;
-    uint64_t member_time, event_time, query_time;
-    uint32_t intent_queue, event_queue, query_queue;
-    uint64_t coordinate_resets;
-    bool encrypted;
-    /* Since the start; see struct swim_metrics. */
-    uint64_t plaintext_accepted, unlabelled_accepted, labels_refused;
-    /* For whoever watches that nothing goes back and nothing grows without end. */
-    uint32_t incarnation;
-    uint64_t revision; /* grows when a member comes, goes, or changes its state */
-    uint32_t membership_queue, suspicions, relays, streams;
-    uint32_t node_states[4]; /* members by what the membership core thinks: alive, suspect, dead,
-                                left (enum node_state) */
-};
-
-void serf_stats(const struct serf *serf, struct serf_stats *stats);
-
-/* Whether this member was in a cluster before it was alone. What the others did since is then news,
- * not old: a join should replay it. */
-bool serf_was_in_cluster(const struct serf *serf);
-
-/* The join policy has asked its addresses, and each of several times all that answered was this
- * very member: nobody else is there to be found. */
-bool serf_found_only_self(const struct serf *serf);
-
-/* What was counted since the start (swim_metrics.h, serf_metrics.h). */
-struct swim_metrics;
-struct serf_metrics;
-
-const struct swim_metrics *serf_swim_metrics(const struct serf *serf);
-const struct serf_metrics *serf_metrics(const struct serf *serf);
-
-/* --- network coordinates (coordinate.h) --- */
-
-struct coordinate;
-
-/* Where a member is, as far as is known: false when coordinates are off, or the member is unknown
- * or has not answered a probe yet. */
-bool serf_coordinate(const struct serf *serf, struct span name, struct coordinate *coordinate);
+/* --- inspection --- */
 
 enum serf_state {
     SERF_ALIVE,
@@ -339,25 +355,47 @@ enum serf_state {
 
 enum serf_state serf_state(const struct serf *serf);
 
-/* Appends the metadata that carries these tags at this protocol version. False when it would be
- * longer than META_SIZE_MAX ("Encoded length of tags exceeds limit of 512 bytes"). */
-bool serf_encode_tags(struct buffer *out, uint8_t protocol_version, const struct tag *tags,
-                      size_t count);
+/* Iterates over the members in table order. Start with `*position` at 0; returns false after the
+ * last one. In all three functions, the view is valid until the next call that takes the time. */
+bool serf_next_member(const struct serf *serf, uint32_t *position, struct member_view *member);
+bool serf_find_member(const struct serf *serf, struct span name, struct member_view *member);
+void serf_local_member(const struct serf *serf, struct member_view *member);
 
-/* --- addresses to join ---
- *
- * What an entry of a list of addresses to join means. */
-
-struct join_address {
-    enum resolve_kind kind;
-    struct span name; /* what the kind says; points into the text */
-    uint16_t port;
+struct serf_stats {
+    uint32_t members, failed, left;
+    uint32_t health_score;                        /* Lifeguard's local health; 0 is healthy */
+    uint64_t member_time, event_time, query_time; /* the Lamport clocks */
+    uint32_t intent_queue, event_queue, query_queue;
+    uint64_t coordinate_resets;
+    bool encrypted;
+    /* Totals since the start; see struct swim_metrics. */
+    uint64_t plaintext_accepted, unlabelled_accepted, labels_refused;
+    /* For checking that counters never decrease and that tables stay bounded. */
+    uint32_t incarnation;
+    uint64_t revision; /* increases when a member is added, is removed or changes state */
+    uint32_t membership_queue, suspicions, relays, streams;
+    uint32_t node_states[4]; /* members by SWIM state (enum node_state) */
 };
 
-/* "[member/]host[:port]", "srv+name" or "provider=...". The host is written as address_text.h says;
- * but a bare IPv6 address is always taken whole, as Serf does, even if it ends like a port. False
- * with what is wrong in `error`. */
-bool join_address_read(struct span text, uint16_t default_port, struct join_address *address,
-                       struct buffer *error);
+void serf_stats(const struct serf *serf, struct serf_stats *stats);
+
+struct swim_metrics;
+struct serf_metrics;
+
+/* Return the counters of the two layers (swim_metrics.h, serf_metrics.h), which stay valid for the
+ * life of the member. */
+const struct swim_metrics *serf_swim_metrics(const struct serf *serf);
+const struct serf_metrics *serf_metrics(const struct serf *serf);
+
+struct coordinate;
+
+/* Gets a member's network coordinate (coordinate.h). Returns false if coordinates are disabled, or
+ * the member is unknown or has not answered a probe yet. */
+bool serf_coordinate(const struct serf *serf, struct span name, struct coordinate *coordinate);
+
+/* Appends the metadata that carries these tags at this protocol version. Returns false if it would
+ * be longer than META_SIZE_MAX or memory ran out. */
+bool serf_encode_tags(struct buffer *out, uint8_t protocol_version, const struct tag *tags,
+                      size_t count);
 
 #endif

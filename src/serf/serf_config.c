@@ -1,12 +1,15 @@
-/* The configuration of a member: its defaults, and what is refused. */
+/* Defaults and validation for struct serf_config, and the encoding of tags into its metadata.
+ * Drivers use these before a member exists, so nothing here depends on struct serf. */
 #include "serf_internal.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 void serf_config_init(struct serf_config *config, void (*profile)(struct swim_config *config))
 {
+    assert(profile);
     *config = (struct serf_config){
-        .protocol_version = SERF_PROTOCOL_MAX,
+        .protocol_version = SERF_VERSION_MAX,
         .broadcast_timeout = 5 * NANOSECONDS_PER_S,
         .leave_timeout = 15 * NANOSECONDS_PER_S,
         .leave_propagate_delay = 200 * NANOSECONDS_PER_MS,
@@ -26,7 +29,7 @@ void serf_config_init(struct serf_config *config, void (*profile)(struct swim_co
         .query_size_limit = 1024,
         .query_response_size_limit = 1024,
         .event_bandwidth = 1000000,
-        .circle = true,
+        .overlay = true,
         .coordinates = true,
         .resolve_name_conflicts = true,
         .event_buffer = 4096,
@@ -42,7 +45,7 @@ static bool name_is_valid(const struct serf_config *config, struct buffer *error
         return buffer_refuse(error,
                              "Node name is %zu bytes long. Valid length is between 1 and %u bytes",
                              name.size, (unsigned)MEMBER_NAME_SIZE_MAX);
-    /* A control character would break the lines of logs and snapshots. */
+    /* Control characters would corrupt logs and snapshots, which are line-based. */
     for (size_t i = 0; i < name.size; i++)
         if (name.data[i] < 0x20 || name.data[i] == 0x7f) {
             buffer_printf(
@@ -74,12 +77,11 @@ static bool name_is_valid(const struct serf_config *config, struct buffer *error
 
 bool serf_config_is_valid(const struct serf_config *config, struct buffer *error)
 {
-    if (config->protocol_version < SERF_PROTOCOL_MIN ||
-        config->protocol_version > SERF_PROTOCOL_MAX)
+    if (config->protocol_version < SERF_VERSION_MIN || config->protocol_version > SERF_VERSION_MAX)
         return buffer_refuse(error, "Protocol version '%u' too %s. Must be in range: [%u, %u]",
                              config->protocol_version,
-                             config->protocol_version < SERF_PROTOCOL_MIN ? "low" : "high",
-                             (unsigned)SERF_PROTOCOL_MIN, (unsigned)SERF_PROTOCOL_MAX);
+                             config->protocol_version < SERF_VERSION_MIN ? "low" : "high",
+                             (unsigned)SERF_VERSION_MIN, (unsigned)SERF_VERSION_MAX);
     if (config->swim.meta.size > META_SIZE_MAX)
         return buffer_refuse(error, "Encoded length of tags exceeds limit of 512 bytes");
     if (config->swim.advertise.address_size == 0 || config->swim.advertise.port == 0)
@@ -102,8 +104,9 @@ static int by_key(const void *a, const void *b)
 bool serf_encode_tags(struct buffer *out, uint8_t protocol_version, const struct tag *tags,
                       size_t count)
 {
+    assert(tags || count == 0);
     BUFFER(encoded, META_SIZE_MAX);
-    if (protocol_version < 3) { /* one tag, bare */
+    if (protocol_version < SERF_SINCE_TAGS) { /* only the role exists, as plain text */
         for (size_t i = 0; i < count; i++)
             if (span_equal_text(tags[i].key, "role"))
                 buffer_append_span(&encoded, tags[i].value);

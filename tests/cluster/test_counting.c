@@ -163,11 +163,11 @@ TEST(coordinates_that_are_refused_are_counted)
     serf_node_add_peers(node, 2);
     const struct serf_metrics *metrics = serf_metrics(node->serf);
     uint32_t member = member_table_find(&node->serf->core.table, span_text("m2"));
-    position_learn(node->serf, member, SECONDS(11), buffer_span(&payload)); /* too far */
+    coordinates_handle_ack(node->serf, member, SECONDS(11), buffer_span(&payload)); /* too far */
     assert_int_equal(metrics->coordinates_rejected, 1);
     assert_int_equal(metrics->coordinates_without_distance, 0);
     assert_false(serf_coordinate(node->serf, span_text("m2"), &coordinate));
-    position_learn(node->serf, member, 0, buffer_span(&payload));
+    coordinates_handle_ack(node->serf, member, 0, buffer_span(&payload));
     assert_int_equal(metrics->coordinates_rejected, 1);
     assert_int_equal(metrics->coordinates_without_distance, 1);
     assert_int_equal(metrics->adjustments.count, 1);

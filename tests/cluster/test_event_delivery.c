@@ -25,7 +25,7 @@ static struct network *cluster_with(uint32_t members, uint64_t seed, uint32_t fi
     for (uint32_t i = 0; i < members; i++) {
         char name[16];
         snprintf(name, sizeof name, "n%u", i + 1);
-        config.circle = i < first_legacy;
+        config.overlay = i < first_legacy;
         network_start(network, i, name, &config);
         if (i > 0)
             host_join(network, &network->hosts[i], "10.0.0.1");

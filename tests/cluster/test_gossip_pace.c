@@ -18,7 +18,7 @@ static struct network *settled(uint64_t seed)
     struct serf_config config = network_config();
     config.swim.probe_interval = 0;
     config.swim.compress = false;
-    config.circle = false;
+    config.overlay = false;
     for (uint32_t i = 0; i < MEMBERS; i++) {
         char name[16];
         snprintf(name, sizeof name, "n%u", i + 1);

@@ -464,7 +464,7 @@ TEST(a_try_is_content_with_three_that_know_nobody)
     host_retry_join(network, host, "headless", 0);
     network_run(network, SECONDS(1) / 10);
     uint32_t self = host_logged(host, "Initiating push/pull sync with:  10.0.0.8");
-    assert_int_equal(host_logged_times(host, calls), TRY_PEERS + self);
+    assert_int_equal(host_logged_times(host, calls), ATTEMPT_PEERS + self);
     assert_true(network_run_until(network, SECONDS(20), network_agrees));
     network_free(network);
 }

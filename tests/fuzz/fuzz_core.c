@@ -154,7 +154,7 @@ static void drain(struct world *world)
         else if (effect.kind == EFFECT_RECORD)
             check_record(world, effect.record.lines);
         else if (effect.kind == EFFECT_PACKET)
-            assert(effect.packet.datagram.size <= CIRCLE_MESSAGE_MAX + 64);
+            assert(effect.packet.datagram.size <= OVERLAY_MESSAGE_MAX + 64);
     }
 }
 
@@ -170,18 +170,18 @@ static void check(struct world *world)
     }
     assert(in_swim == table->swim_count && in_serf == table->serf_count);
     assert(table->record_count <= MEMBERS_MAX && swim->streams.count <= STREAMS_MAX);
-    assert(world->serf->intents.count <= QUEUE_MAX + 256);
-    assert(world->serf->events.count <= QUEUE_MAX + 256);
-    assert(world->serf->circle.count <= QUEUE_MAX);
-    assert(world->serf->circle.queries <= world->serf->circle.count);
-    assert(world->serf->open_queries.count <= OPEN_QUERIES_MAX);
-    assert(world->serf->collectors.count <= COLLECTORS_MAX);
+    assert(world->serf->queues.intents.count <= QUEUE_MAX + 256);
+    assert(world->serf->queues.events.count <= QUEUE_MAX + 256);
+    assert(world->serf->overlay.count <= QUEUE_MAX);
+    assert(world->serf->overlay.queries <= world->serf->overlay.count);
+    assert(world->serf->responder.open.count <= OPEN_QUERIES_MAX);
+    assert(world->serf->collectors.by_id.count <= COLLECTORS_MAX);
     assert(swim_incarnation(swim) >= world->incarnation && swim->core->outbox.lost == 0);
     assert(swim->core->now >= world->core_now);
     world->incarnation = swim_incarnation(swim);
     world->core_now = swim->core->now;
-    const uint64_t clocks[3] = {world->serf->clock, world->serf->event_clock,
-                                world->serf->query_clock};
+    const uint64_t clocks[3] = {world->serf->clocks.member, world->serf->clocks.event,
+                                world->serf->clocks.query};
     for (int i = 0; i < 3; i++) {
         assert(clocks[i] >= world->clocks[i] && clocks[i] <= LTIME_MAX + 1000);
         world->clocks[i] = clocks[i];
@@ -343,7 +343,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     world.clock_jumps = host & 2;
     world.steps_a_turn = 1 + (host >> 4);
     serf_config_init(&config, host & 1 ? swim_config_local : swim_config_lan);
-    config.protocol_version = host & 4 ? 3 : SERF_PROTOCOL_MAX;
+    config.protocol_version = host & 4 ? 3 : SERF_VERSION_MAX;
     config.swim.name = span_text("self");
     config.swim.members_max = MEMBERS_MAX;
     config.swim.streams_max = STREAMS_MAX;

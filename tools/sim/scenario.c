@@ -172,7 +172,7 @@ static void profile_init(struct serf_config *config, enum profile profile, uint3
     config->coalesce_period = config->quiescent_period = 0;
     config->swim.compress = false;
     config->swim.members_expected = members;
-    config->circle = profile != PROFILE_SERF;
+    config->overlay = profile != PROFILE_SERF;
 }
 
 static uint64_t larger(uint64_t a, uint64_t b)

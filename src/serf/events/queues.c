@@ -1,19 +1,19 @@
-/* The Serf layer's three broadcast queues (Serf specification, section 10): intents first, then queries, then user
- * events. A queue is bounded when something is added, not half a minute later.
- *
- * When many members come and go at once, news of members fills every datagram of gossip. Queries and user events then
- * wait only for members of Serf: others get them by datagrams of their own (circle.c). */
+/* The gossip queues of the Serf layer (see queues.h). */
+#include "queues.h"
+
 #include "serf_internal.h"
 
+#include <assert.h>
+
 enum {
-    KIND_MESSAGE = 1,
-    LAST_TICKS_MAX = 64, /* 90 kB for each peer, which its socket takes at once */
+    KIND_MESSAGE = 1,     /* the only kind of item in these queues */
+    FLUSH_TICKS_MAX = 64, /* about 90 kB per peer, which fits into its socket buffer */
 };
 
 static void queue_finished(void *context, const struct broadcast *item)
 {
     struct serf *serf = context;
-    if (item->notify && item->transmits > 0) /* what a full queue drops was not heard */
+    if (item->notify && item->transmits > 0) /* a message that was pruned unsent has not finished */
         command_broadcast_finished(serf, item->message);
     intern_release(serf->core.pool, item->message);
 }
@@ -26,62 +26,64 @@ static void queue_dropped(void *context, const struct broadcast *item)
 
 uint32_t queue_depth_limit(const struct serf *serf)
 {
-    uint32_t smallest = serf->config.min_queue_depth;
+    uint32_t minimum = serf->config.min_queue_depth;
     uint32_t for_members = 2 * serf->core.table.serf_count;
-    if (smallest == 0)
+    if (minimum == 0)
         return serf->config.max_queue_depth;
-    return for_members > smallest ? for_members : smallest;
+    return for_members > minimum ? for_members : minimum;
 }
 
 void queues_init(struct serf *serf)
 {
-    broadcast_queue_init(&serf->intents, queue_finished, serf);
-    broadcast_queue_init(&serf->queries, queue_finished, serf);
-    broadcast_queue_init(&serf->events, queue_finished, serf);
-    uint32_t expected = serf->config.swim.members_expected; /* each comes with an intent */
-    uint32_t most = queue_depth_limit(serf) + QUEUE_SLACK;
-    broadcast_queue_reserve(&serf->intents, expected < most ? expected : most);
+    broadcast_queue_init(&serf->queues.intents, queue_finished, serf);
+    broadcast_queue_init(&serf->queues.queries, queue_finished, serf);
+    broadcast_queue_init(&serf->queues.events, queue_finished, serf);
+    uint32_t expected = serf->config.swim.members_expected; /* each one sends a join intent */
+    uint32_t limit = queue_depth_limit(serf) + QUEUE_SLACK;
+    broadcast_queue_reserve(&serf->queues.intents, expected < limit ? expected : limit);
 }
 
 void queues_fini(struct serf *serf)
 {
-    broadcast_queue_fini(&serf->intents, queue_dropped);
-    broadcast_queue_fini(&serf->queries, queue_dropped);
-    broadcast_queue_fini(&serf->events, queue_dropped);
+    broadcast_queue_fini(&serf->queues.intents, queue_dropped);
+    broadcast_queue_fini(&serf->queues.queries, queue_dropped);
+    broadcast_queue_fini(&serf->queues.events, queue_dropped);
 }
 
-/* For the circle or for gossip, whichever has more: many are in both. */
-uint32_t waiting_events(const struct serf *serf)
+uint32_t queues_event_depth(const struct serf *serf)
 {
-    uint32_t in_circle = serf->circle.count - serf->circle.queries;
-    return in_circle > serf->events.count ? in_circle : serf->events.count;
+    uint32_t in_overlay = serf->overlay.count - serf->overlay.queries;
+    return in_overlay > serf->queues.events.count ? in_overlay : serf->queues.events.count;
 }
 
-uint32_t waiting_queries(const struct serf *serf)
+uint32_t queues_query_depth(const struct serf *serf)
 {
-    return serf->circle.queries > serf->queries.count ? serf->circle.queries : serf->queries.count;
+    return serf->overlay.queries > serf->queues.queries.count ? serf->overlay.queries
+                                                              : serf->queues.queries.count;
 }
 
 static const char *queue_name(const struct serf *serf, const struct broadcast_queue *queue)
 {
-    if (queue == &serf->intents)
+    if (queue == &serf->queues.intents)
         return "Intent";
-    return queue == &serf->queries ? "Query" : "Event";
+    return queue == &serf->queues.queries ? "Query" : "Event";
 }
 
 size_t queue_message_max(const struct serf *serf)
 {
-    size_t room = swim_gossip_limit(serf->swim) - USER_MESSAGE_OVERHEAD;
-    return room < BROADCAST_SIZE_MAX ? room : BROADCAST_SIZE_MAX;
+    size_t capacity = swim_gossip_limit(serf->swim) - USER_MESSAGE_OVERHEAD;
+    return capacity < BROADCAST_SIZE_MAX ? capacity : BROADCAST_SIZE_MAX;
 }
 
 struct atom *queue_message(struct serf *serf, struct broadcast_queue *queue, struct span message,
                            bool notify)
 {
-    /* A message that no datagram has room for would stay in the queue for ever. */
+    assert(queue == &serf->queues.intents || queue == &serf->queues.queries ||
+           queue == &serf->queues.events);
+    /* A message that fits into no packet would stay in the queue forever. */
     if (message.size > queue_message_max(serf))
         return NULL;
-    /* Before it is added, or it could be what is dropped. */
+    /* Prune before adding, so that the new message is not the one that is dropped. */
     uint32_t depth_max = queue_depth_limit(serf);
     if (queue->count >= depth_max + QUEUE_SLACK) {
         serf_log_limited(serf, LIMITED_QUEUE, LOG_LEVEL_WARN,
@@ -103,15 +105,15 @@ struct atom *queue_message(struct serf *serf, struct broadcast_queue *queue, str
     return item.message;
 }
 
-struct filling {
+struct packet_builder {
     struct compound *compound;
     struct measurements *sent;
 };
 
 static bool add_message(void *context, const struct broadcast *item)
 {
-    const struct filling *filling = context;
-    struct compound *compound = filling->compound;
+    const struct packet_builder *builder = context;
+    struct compound *compound = builder->compound;
     if (compound->count >= COMPOUND_PARTS_MAX)
         return false;
     size_t begin = compound_begin(compound);
@@ -119,32 +121,33 @@ static bool add_message(void *context, const struct broadcast *item)
     buffer_append_span(&compound->parts, atom_span(item->message));
     if (!compound_end(compound, begin))
         return false;
-    measure(filling->sent, item->message->size);
+    measure(builder->sent, item->message->size);
     return true;
 }
 
-void queues_draw(void *context, size_t limit, struct compound *compound)
+void queues_get_broadcasts(void *context, size_t limit, struct compound *compound)
 {
     struct serf *serf = context;
-    struct broadcast_queue *queues[] = {&serf->intents, &serf->queries, &serf->events};
+    struct broadcast_queue *queues[] = {&serf->queues.intents, &serf->queues.queries,
+                                        &serf->queues.events};
     uint32_t transmits = swim_transmit_limit(serf->swim, serf->core.table.serf_count);
-    struct filling filling = {compound, &serf->metrics.messages_sent};
+    struct packet_builder builder = {compound, &serf->metrics.messages_sent};
     for (int i = 0; i < 3; i++)
         limit -= broadcast_queue_fill(queues[i], USER_MESSAGE_OVERHEAD, limit, transmits,
-                                      add_message, &filling);
+                                      add_message, &builder);
 }
 
-void queues_send_last(struct serf *serf)
+void queues_flush(struct serf *serf)
 {
-    circle_send_last(serf);
-    for (int tick = 0; tick < LAST_TICKS_MAX && core_other_live_count(&serf->core) > 0 &&
-                       serf->queries.count + serf->events.count > 0;
+    for (int tick = 0; tick < FLUSH_TICKS_MAX && core_other_live_count(&serf->core) > 0 &&
+                       serf->queues.queries.count + serf->queues.events.count > 0;
          tick++)
         swim_gossip_now(serf->swim);
 }
 
 void queue_withdraw(struct broadcast_queue *queue, const struct atom *message)
 {
+    assert(message);
     for (uint32_t i = 0; i < queue->item_count; i++)
         if (queue->items[i].kind == KIND_MESSAGE && queue->items[i].message == message) {
             broadcast_queue_cancel(queue, i);
@@ -169,12 +172,12 @@ static void check_queue(struct serf *serf, struct broadcast_queue *queue)
 void queues_check(struct serf *serf)
 {
     serf->event_ring.recent = serf->event_ring.latest;
-    serf->event_ring.latest = serf->event_clock;
-    measure(&serf->metrics.intent_queue, serf->intents.count);
-    measure(&serf->metrics.query_queue, waiting_queries(serf));
-    measure(&serf->metrics.event_queue, waiting_events(serf));
+    serf->event_ring.latest = serf->clocks.event;
+    measure(&serf->metrics.intent_queue, serf->queues.intents.count);
+    measure(&serf->metrics.query_queue, queues_query_depth(serf));
+    measure(&serf->metrics.event_queue, queues_event_depth(serf));
     swim_sample_queue_depth(serf->swim);
-    check_queue(serf, &serf->intents);
-    check_queue(serf, &serf->queries);
-    check_queue(serf, &serf->events);
+    check_queue(serf, &serf->queues.intents);
+    check_queue(serf, &serf->queues.queries);
+    check_queue(serf, &serf->queues.events);
 }

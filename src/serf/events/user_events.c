@@ -49,7 +49,7 @@ static void empty_event_slot(struct serf *serf, struct ring_slot *slot)
 /* The oldest events give way to new ones, down to what a member of Serf remembers. */
 static void make_event_room(struct serf *serf, size_t wanted)
 {
-    uint64_t clock = serf->event_clock, size = serf->config.event_buffer;
+    uint64_t clock = serf->clocks.event, size = serf->config.event_buffer;
     if (clock > size && serf->event_ring.floor < clock - size)
         serf->event_ring.floor = clock - size;
     while (serf->event_ring.bytes + wanted > EVENT_RING_BYTES_MAX &&
@@ -66,7 +66,7 @@ static void log_old(struct serf *serf, const struct user_event_message *event)
     serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_WARN,
                      "serf: received old event %.*s from time %llu (current: %llu)",
                      SPAN_PRINT(event->name), (unsigned long long)event->ltime,
-                     (unsigned long long)serf->event_clock);
+                     (unsigned long long)serf->clocks.event);
 }
 
 /* Remembers an event. False when it is known, or can't be remembered. */
@@ -74,7 +74,7 @@ static bool remember_event(struct serf *serf, const struct user_event_message *e
 {
     bool fresh;
     struct ring_slot *slot =
-        ring_slot_for(&serf->event_ring.slots, serf->config.event_buffer, event->ltime, &fresh);
+        lamport_ring_slot(&serf->event_ring.slots, serf->config.event_buffer, event->ltime, &fresh);
     if (!slot)
         return false;
     struct event_slot_entry entry = {.name = event->name, .payload = event->payload};
@@ -139,11 +139,11 @@ static bool is_missing(const struct serf *serf, uint64_t ltime)
 static bool lasts(const struct serf *serf)
 {
     uint64_t buffer = serf->config.event_buffer;
-    uint64_t first = serf->event_clock > buffer ? serf->event_clock - buffer : 1;
-    if (first < serf->event_min_time)
-        first = serf->event_min_time;
-    if (first < serf->listed_min_time)
-        first = serf->listed_min_time;
+    uint64_t first = serf->clocks.event > buffer ? serf->clocks.event - buffer : 1;
+    if (first < serf->cutoff.min_ltime)
+        first = serf->cutoff.min_ltime;
+    if (first < serf->cutoff.push_pull_min_ltime)
+        first = serf->cutoff.push_pull_min_ltime;
     if (first < serf->event_ring.floor)
         first = serf->event_ring.floor;
     if (first < serf->gap.from)
@@ -158,12 +158,12 @@ static bool lasts(const struct serf *serf)
 static void gap_notice(struct serf *serf, uint64_t ltime)
 {
     struct event_gap *gap = &serf->gap;
-    if (ltime <= serf->event_clock)
+    if (ltime <= serf->clocks.event)
         return;
     gap->to = ltime;
     if (timer_armed(&gap->timer))
         return;
-    gap->from = serf->event_clock;
+    gap->from = serf->clocks.event;
     gap->exchanges = 0;
     /* A query's usual time is four times what gossip takes. */
     timer_set(&serf->core.timers, &gap->timer,
@@ -303,7 +303,7 @@ void events_flush(struct serf *serf)
         release(serf, &serf->held.events[i]);
     }
     serf->held.count = 0;
-    record_events_delivered(serf);
+    record_events_delivered(serf, serf->held.undelivered, serf->held.undelivered_count);
 }
 
 void write_events_held(const struct serf *serf, struct buffer *out)
@@ -339,7 +339,8 @@ static bool event_take_undelivered(struct serf *serf, const struct user_event_me
                        awaited.mark == event_mark(event->name, event->payload);
         found |= is_this;
         /* Nobody sends one again that is too old for all. */
-        if (!is_this && !ring_is_past(serf->event_clock, serf->config.event_buffer, awaited.ltime))
+        if (!is_this &&
+            !lamport_ring_is_past(serf->clocks.event, serf->config.event_buffer, awaited.ltime))
             serf->held.undelivered[kept++] = awaited;
     }
     serf->held.undelivered_count = kept;
@@ -364,14 +365,14 @@ void events_held_fini(struct serf *serf)
 
 bool handle_user_event(struct serf *serf, const struct user_event_message *event)
 {
-    if (!ltime_is_sane(serf, "a user event", event->ltime))
+    if (!lamport_time_is_plausible(serf, "a user event", event->ltime))
         return false;
     gap_notice(serf, event->ltime);
-    clock_witness(&serf->event_clock, event->ltime);
+    lamport_witness(&serf->clocks.event, event->ltime);
     bool undelivered = event_take_undelivered(serf, event);
-    if (event->ltime < serf->event_min_time && !undelivered)
+    if (event->ltime < serf->cutoff.min_ltime && !undelivered)
         return false;
-    if (ring_is_past(serf->event_clock, serf->config.event_buffer, event->ltime) ||
+    if (lamport_ring_is_past(serf->clocks.event, serf->config.event_buffer, event->ltime) ||
         event->ltime < serf->event_ring.floor) {
         log_old(serf, event);
         return false;
@@ -393,8 +394,9 @@ bool handle_user_event(struct serf *serf, const struct user_event_message *event
  * also get all of the last minute, which may be many. */
 static bool is_told(const struct serf *serf, const struct ring_slot *slot)
 {
-    return slot->count > 0 && (slot->ltime + SERF_EVENT_TIMES >= serf->event_clock ||
-                               (circle_is_whole(serf) && slot->ltime >= serf->event_ring.recent));
+    return slot->count > 0 &&
+           (slot->ltime + SERF_EVENT_TIMES >= serf->clocks.event ||
+            (overlay_includes_all(serf) && slot->ltime >= serf->event_ring.recent));
 }
 
 void write_event_ring(const struct serf *serf, struct buffer *out)
@@ -430,12 +432,12 @@ static bool exceeds(size_t size, uint32_t limit, const char *before, struct buff
 
 /* Sends an event of our own. False with Serf's words in `error`. Where gossip alone carries
  * the event to some, `command` (may be NULL) is left to wait for the end of it. */
-static bool user_event_send(struct serf *serf, struct span name, struct span payload, bool coalesce,
-                            struct command *command, struct buffer *error)
+bool user_event_send(struct serf *serf, struct span name, struct span payload, bool coalesce,
+                     struct command *command, struct buffer *error)
 {
     uint32_t limit = serf->config.user_event_size_limit;
     struct user_event_message event = {
-        .ltime = serf->event_clock, .name = name, .payload = payload, .coalesce = coalesce};
+        .ltime = serf->clocks.event, .name = name, .payload = payload, .coalesce = coalesce};
     if (exceeds(name.size + payload.size, limit,
                 "user event exceeds configured limit of %u bytes before encoding", error) ||
         exceeds(name.size + payload.size, USER_EVENT_SIZE_MAX,
@@ -449,24 +451,15 @@ static bool user_event_send(struct serf *serf, struct span name, struct span pay
                 "encoded user event exceeds configured limit of %u bytes after encoding", error) ||
         exceeds(message.size, USER_EVENT_SIZE_MAX,
                 "encoded user event exceeds reasonable limit of %u bytes after encoding", error) ||
-        !circle_carries(serf, "user event", message.size, error) ||
-        !circle_takes(serf, "user event", error))
+        !overlay_can_deliver(serf, "user event", message.size, error) ||
+        !overlay_has_capacity(serf, "user event", error))
         return false;
     handle_user_event(serf, &event);
     struct atom *gossiped =
-        circle_spread(serf, &serf->events, buffer_span(&message), command != NULL);
+        overlay_broadcast(serf, &serf->queues.events, buffer_span(&message), command != NULL);
     if (gossiped)
         command->message = intern_retain(gossiped);
     return true;
-}
-
-bool serf_user_event(struct serf *serf, uint64_t now, struct span name, struct span payload,
-                     bool coalesce, struct buffer *error)
-{
-    serf_enter(serf, now);
-    bool good = user_event_send(serf, name, payload, coalesce, NULL, error);
-    serf_pump(serf);
-    return good;
 }
 
 void event_ring_fini(struct serf *serf)
@@ -480,27 +473,26 @@ void event_ring_fini(struct serf *serf)
 
 /* A user event whose sender waits until it has left this member.
  *
- * It has left when a round of the circle has carried it, and, where only gossip reaches some
+ * It has left when a round of the overlay has carried it, and, where only gossip reaches some
  * members, when gossip has sent it as often as it does. So a client that sends many events goes no
  * faster than they travel, and may end the agent when it has its answer. That other members have
  * received the event is not known; who needs that asks a query. */
 
 static bool has_left(const struct serf *serf, const struct command *command)
 {
-    return !command->message && circle_events_sent(serf) >= command->event;
+    return !command->message && overlay_events_sent(serf) >= command->event;
 }
 
-uint32_t serf_user_event_awaited(struct serf *serf, uint64_t now, struct span name,
-                                 struct span payload, bool coalesce, uint64_t timeout)
+uint32_t awaited_event_start(struct serf *serf, struct span name, struct span payload,
+                             bool coalesce, uint64_t timeout)
 {
-    serf_enter(serf, now);
     struct command *command = command_new(serf, COMMAND_USER_EVENT);
     if (!command)
         return command_refuse_new(serf);
     uint32_t id = command->id;
     BUFFER(error, 1024);
     if (user_event_send(serf, name, payload, coalesce, command, &error)) {
-        command->event = serf->circle.events;
+        command->event = serf->overlay.events_queued;
         command->timeout = timeout;
         command->deadline = serf->core.now + timeout;
         if (core_other_live_count(&serf->core) > 0 && !has_left(serf, command))
@@ -510,15 +502,14 @@ uint32_t serf_user_event_awaited(struct serf *serf, uint64_t now, struct span na
     } else {
         command_end(serf, command, false, buffer_text(&error));
     }
-    serf_pump(serf);
     return id;
 }
 
 void awaited_events_check(struct serf *serf)
 {
-    if (serf->commands.count == 0)
+    if (serf->commands.by_id.count == 0)
         return;
-    EACH_NUMBERED (struct command, command, &serf->commands)
+    EACH_NUMBERED (struct command, command, &serf->commands.by_id)
         if (command->kind == COMMAND_USER_EVENT && has_left(serf, command))
             timer_set(&serf->core.timers, &command->timer, serf->core.now);
 }
@@ -526,7 +517,7 @@ void awaited_events_check(struct serf *serf)
 static void fail(struct serf *serf, struct command *command)
 {
     char waited[DURATION_TEXT_SIZE];
-    uint32_t waiting = waiting_events(serf) + waiting_queries(serf);
+    uint32_t waiting = queues_event_depth(serf) + queues_query_depth(serf);
     BUFFER(error, 1024);
     buffer_printf(&error,
                   "user event not sent within %s: %u %s to leave this member; "

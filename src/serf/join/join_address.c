@@ -1,12 +1,14 @@
+/* Parses one item of a list of addresses to join (join_address_read in serf.h). It resolves
+ * nothing, so the configuration check can use it too. */
 #include "serf.h"
 
 #include "address_text.h"
 
-enum { NAME_SIZE_MAX = 253 }; /* of a host, without the dot that may end it (RFC 1035) */
+enum { NAME_SIZE_MAX = 253 }; /* of a host name, without a trailing dot (RFC 1035) */
 
-/* Leaves out the member's name, which nothing needs: whoever answers there is joined. A URL has
- * slashes of its own. */
-static bool skip_member(struct span *text, struct buffer *error)
+/* Removes a "member/" prefix. It is not needed, because whichever member answers is joined. The
+ * "//" of a URL is not such a prefix. */
+static bool skip_member_name(struct span *text, struct buffer *error)
 {
     const uint8_t *slash = text->size ? memchr(text->data, '/', text->size) : NULL;
     size_t at = slash ? (size_t)(slash - text->data) : 0;
@@ -19,7 +21,7 @@ static bool skip_member(struct span *text, struct buffer *error)
     return true;
 }
 
-static bool check_link(struct span host, struct buffer *error)
+static bool reject_link_local(struct span host, struct buffer *error)
 {
     struct endpoint endpoint;
     if (!bare_address_read(host, 0, &endpoint) || !address_is_link_local(&endpoint))
@@ -27,34 +29,35 @@ static bool check_link(struct span host, struct buffer *error)
     return buffer_refuse(error, "%.*s%s", SPAN_PRINT(host), link_local_reason);
 }
 
-/* The core can't know the ports of services: its host looks those up with the name. */
+/* The core cannot look up a service name such as "http", so in that case the driver resolves the
+ * whole address. */
 static bool read_port(struct span text, const struct address_parts *parts,
                       struct join_address *address, struct buffer *error)
 {
-    enum port_text is =
+    enum port_text status =
         parts->port.size > 0 ? port_from_number(parts->port, &address->port) : PORT_GOOD;
-    if (is == PORT_OUT_OF_RANGE)
-        return address_refuse_port(text, is, error);
-    if (is == PORT_UNKNOWN) {
+    if (status == PORT_OUT_OF_RANGE)
+        return address_refuse_port(text, status, error);
+    if (status == PORT_UNKNOWN) {
         address->kind = RESOLVE_ADDRESS;
         address->name = text;
     }
     return true;
 }
 
-/* Leaves the host in `host`. */
+/* Parses "[member/]host[:port]", and stores the host part in `host`. */
 static bool read_host(struct span text, struct join_address *address, struct span *host,
                       struct buffer *error)
 {
     struct address_parts parts = {0};
-    if (!skip_member(&text, error))
+    if (!skip_member_name(&text, error))
         return false;
     if (bare_address_is_v6(text))
         parts.host = text;
     else if (!address_cut(text, &parts, error))
         return false;
     *host = address->name = parts.host;
-    return check_link(parts.host, error) && read_port(text, &parts, address, error);
+    return reject_link_local(parts.host, error) && read_port(text, &parts, address, error);
 }
 
 static bool check_name(struct span name, struct buffer *error)

@@ -1,311 +1,295 @@
-/* After a restart, the members that were alive in the last life are asked, in random order, until one answers (Serf
- * specification, 8.3); then those that had failed by then, for up to reconnect_timeout. No join intent is sent, since
- * nobody need know that we were away, and events that were missed are taken. Each is asked first whether it is still
- * the one that we remember (inquiry.c). That costs so little that the next one is asked a moment later, answer or not.
- *
- * Serf asks once, and never those that failed. But if all members lose their power, the last ones have seen the others
- * fail, and later nobody knows anybody. So here a member that is alone asks again and again. Once it has found another
- * one, it looks for the silent ones as for failed members (members.c): two halves of the cluster may have come back
- * side by side. */
+/* Reconnecting to failed members, and rejoining after a restart (see reconnect.h). */
+#include "reconnect.h"
+
 #include "serf_internal.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
-static const uint64_t dial_timeout = 2 * NANOSECONDS_PER_S;
-static const uint64_t next_after = 100 * NANOSECONDS_PER_MS;
+/* A probe is cheap, so the sweep moves on after this time without waiting for the answer. */
+static const uint64_t sweep_spacing = 100 * NANOSECONDS_PER_MS;
+static const uint64_t rejoin_dial_timeout = 2 * NANOSECONDS_PER_S;
 
-static uint64_t peer_hash(const void *context, uint32_t place)
+static const struct identity_probe_schedule probe_schedule = {
+    .pings = 4,
+    .interval = 500 * NANOSECONDS_PER_MS,
+};
+
+struct reconnect_probe {
+    uint32_t id;
+    struct atom *name; /* reference held */
+    struct endpoint address;
+    bool rejoin; /* it belongs to the sweep */
+};
+
+/* --- identity probes --- */
+
+/* A partition may heal while the kernel is retransmitting the SYN. So a periodic reconnect waits as
+ * long for its TCP ping as a join would, unless the next reconnect is due earlier. */
+static uint64_t tcp_ping_deadline(const struct serf *serf)
 {
-    const struct rejoin *rejoin = context;
-    return rejoin->peers[place].name->hash;
+    uint64_t timeout = serf->config.swim.tcp_timeout, interval = serf->config.reconnect_interval;
+    return serf->core.now + (timeout < interval ? timeout : interval);
 }
 
-static bool peer_has_name(const void *context, uint32_t place, const void *name)
+static void free_probe(struct serf *serf, struct reconnect_probe *probe)
 {
-    const struct rejoin *rejoin = context;
-    return rejoin->peers[place].name == name;
+    swim_identity_probe_cancel(serf->swim, probe->id);
+    intern_release(serf->core.pool, probe->name);
+    free(probe);
 }
 
-static void swap(struct rejoin *rejoin, uint32_t a, uint32_t b)
+/* Returns false if too many probes are running or memory ran out. */
+static bool start_probe(struct serf *serf, struct span name, const struct endpoint *address,
+                        bool rejoin)
 {
-    struct snapshot_peer peer = rejoin->peers[a];
-    rejoin->peers[a] = rejoin->peers[b];
-    rejoin->peers[b] = peer;
-}
-
-/* The same for those that are in the index. */
-static void exchange_places(struct rejoin *rejoin, uint32_t a, uint32_t b)
-{
-    if (a == b)
-        return;
-    hash_index_remove(&rejoin->index, rejoin->peers[a].name->hash, a);
-    hash_index_remove(&rejoin->index, rejoin->peers[b].name->hash, b);
-    swap(rejoin, a, b);
-    hash_index_insert(&rejoin->index, rejoin->peers[a].name->hash, a);
-    hash_index_insert(&rejoin->index, rejoin->peers[b].name->hash, b);
-}
-
-/* Draws the order of those from `begin` on. */
-static void shuffle(struct serf *serf, uint32_t begin, uint32_t end)
-{
-    for (uint32_t i = begin; i + 1 < end; i++)
-        swap(&serf->rejoin, i, i + (uint32_t)random_below(&serf->core.random, end - i));
-}
-
-static bool index_peers(struct rejoin *rejoin)
-{
-    hash_index_fini(&rejoin->index);
-    hash_index_init(&rejoin->index, rejoin, peer_hash, peer_has_name);
-    for (uint32_t i = 0; i < rejoin->count; i++) {
-        if (!hash_index_reserve(&rejoin->index))
-            return false;
-        hash_index_insert(&rejoin->index, rejoin->peers[i].name->hash, i);
+    assert(serf->state == SERF_ALIVE);
+    struct number_map *probes = &serf->reconnect.probes;
+    struct reconnect_probe *probe =
+        probes->count < RECONNECT_PROBES_MAX ? malloc(sizeof *probe) : NULL;
+    if (!probe)
+        return false;
+    *probe = (struct reconnect_probe){
+        .name = intern(serf->core.pool, name), .address = *address, .rejoin = rejoin};
+    if (probe->name)
+        probe->id = swim_identity_probe_start(serf->swim, name, address, &probe_schedule,
+                                              rejoin ? 0 : tcp_ping_deadline(serf));
+    if (probe->id == 0 || !number_map_insert(probes, probe->id, probe)) {
+        free_probe(serf, probe);
+        return false;
     }
+    serf->reconnect.rejoin_probes += rejoin;
     return true;
 }
 
-static bool is_overdue(const struct serf *serf, uint64_t gone_since)
+/* Takes a probe out of the table. The caller frees it. */
+static void remove_probe(struct serf *serf, const struct reconnect_probe *probe)
 {
-    uint64_t now = record_time(serf);
-    uint64_t timeout = serf->config.reconnect_timeout / NANOSECONDS_PER_S;
-    return serf->config.time_of_day && gone_since > 0 && gone_since < now &&
-           now - gone_since > timeout;
+    assert(serf->reconnect.rejoin_probes >= probe->rejoin);
+    number_map_remove(&serf->reconnect.probes, probe->id);
+    serf->reconnect.rejoin_probes -= probe->rejoin;
 }
 
-static void take_peers(struct serf *serf, const struct snapshot *snapshot, bool failed)
+static struct reconnect_probe *find_probe(const struct serf *serf, struct span name)
 {
-    struct rejoin *rejoin = &serf->rejoin;
-    struct span own = member_name(&serf->core.table, serf->core.self);
-    uint32_t begin = rejoin->count;
-    for (uint32_t i = 0; i < snapshot->peer_count; i++) {
-        const struct snapshot_peer *peer = &snapshot->peers[i];
-        if ((peer->failed_at > 0) != failed || is_overdue(serf, peer->failed_at) ||
-            span_equal(atom_span(peer->name), own))
-            continue;
-        struct snapshot_peer *taken = &rejoin->peers[rejoin->count++];
-        *taken = *peer;
-        if (taken->endpoint.port == 0)
-            taken->endpoint.port = serf->config.swim.bind_port;
-        intern_retain(peer->name);
-    }
-    shuffle(serf, begin, rejoin->count);
+    EACH_NUMBERED (struct reconnect_probe, probe, &serf->reconnect.probes)
+        if (span_equal(atom_span(probe->name), name))
+            return probe;
+    return NULL;
 }
 
-/* Somebody is found: the others are no longer asked one after the other. */
-static void settle(struct serf *serf)
-{
-    serf->rejoin.settled = true;
-    timer_cancel(&serf->core.timers, &serf->rejoin.timer);
-}
+/* --- the sweep after a restart --- */
 
-bool rejoin_begin(struct serf *serf, const struct snapshot *snapshot)
+bool reconnect_restore(struct serf *serf, const struct snapshot *snapshot)
 {
-    struct rejoin *rejoin = &serf->rejoin;
     if (snapshot->peer_count == 0)
         return true;
-    rejoin->peers = malloc(snapshot->peer_count * sizeof *rejoin->peers);
-    if (!rejoin->peers)
+    if (!known_peers_load(serf, snapshot))
         return false;
-    take_peers(serf, snapshot, false);
-    take_peers(serf, snapshot, true);
-    if (!index_peers(rejoin))
-        return false;
-    /* Whoever has left is not on the list; their events have left a time. The cluster forgets a member that
-     * was away for longer than reconnect_timeout. So it is a newcomer, and runs no event from last week. */
-    bool forgotten = is_overdue(serf, snapshot->ended_by);
-    serf->recording.had_others = !forgotten && (rejoin->count > 0 || snapshot->event_clock > 0);
-    if (forgotten)
+    /* The cluster has reaped a member that was away for longer than reconnect_timeout. It returns
+     * as a new member, and does not run last week's events. */
+    bool reaped = known_peers_timed_out(serf, snapshot->ended_by);
+    if (reaped)
         serf_log(serf, LOG_LEVEL_INFO,
                  "serf: Away for longer than reconnect_timeout: missed user events will not run");
-    rejoin->comes_back = serf->recording.had_others;
-    if (rejoin->count > 0)
-        timer_set(&serf->core.timers, &rejoin->timer, serf->core.now);
+    /* If all former peers have left, only the event clock shows that there was a cluster. */
+    serf->cutoff.was_in_cluster =
+        !reaped && (serf->known_peers.count > 0 || snapshot->event_clock > 0);
+    serf->cutoff.returning = serf->cutoff.was_in_cluster;
+    if (serf->known_peers.count > 0)
+        timer_set(&serf->core.timers, &serf->reconnect.rejoin_timer, serf->core.now);
     return true;
 }
 
-void rejoin_stop(struct serf *serf)
+/* Leaves the remaining known peers to the periodic reconnect. They still matter, because two halves
+ * of the cluster may have come back separately. */
+static void end_rejoin(struct serf *serf)
 {
-    intern_release(serf->core.pool, serf->rejoin.candidate);
-    serf->rejoin.candidate = NULL;
-    settle(serf);
+    serf->reconnect.rejoined = true;
+    timer_cancel(&serf->core.timers, &serf->reconnect.rejoin_timer);
 }
 
-void rejoin_fini(struct serf *serf)
+/* Continues a sweep that was waiting for a probe or a join. */
+static void resume_sweep(struct serf *serf)
 {
-    struct rejoin *rejoin = &serf->rejoin;
-    timer_cancel(&serf->core.timers, &rejoin->timer);
-    for (uint32_t i = 0; i < rejoin->count; i++)
-        intern_release(serf->core.pool, rejoin->peers[i].name);
-    intern_release(serf->core.pool, rejoin->candidate);
-    free(rejoin->peers);
-    hash_index_fini(&rejoin->index);
-    rejoin->peers = NULL;
-    rejoin->candidate = NULL;
-    rejoin->count = rejoin->next = rejoin->asked = 0;
+    struct reconnect *reconnect = &serf->reconnect;
+    if (!reconnect->rejoined && !reconnect->candidate && !timer_armed(&reconnect->rejoin_timer))
+        timer_set(&serf->core.timers, &reconnect->rejoin_timer, serf->core.now);
 }
 
-/* --- asking --- */
-
-/* All were asked in vain, or have turned up before they were asked. */
-static void give_up_for_now(struct serf *serf)
+/* Every known peer has either failed to answer, or appeared before it was contacted. */
+static void sweep_exhausted(struct serf *serf)
 {
-    struct rejoin *rejoin = &serf->rejoin;
-    if (core_other_live_count(&serf->core) > 0 || rejoin->count == 0) {
-        settle(serf); /* others have found us, or we them; only a state brings what was missed */
+    if (core_other_live_count(&serf->core) > 0 || serf->known_peers.count == 0) {
+        end_rejoin(serf);
+        /* Gossip has brought the members, but only a push/pull brings the missed events. */
         if (!swim_has_remote_state(serf->swim))
             swim_request_push_pull(serf->swim, PUSH_PULL_AFTER_REJOIN);
         return;
     }
     serf_log(serf, LOG_LEVEL_WARN, "serf: Failed to re-join any previously known node");
-    rejoin->comes_back = false;
-    shuffle(serf, 0, rejoin->count);
-    rejoin->next = 0;
-    if (!index_peers(rejoin)) {
-        rejoin_fini(serf);
+    serf->cutoff.returning = false;
+    if (!known_peers_restart_sweep(serf))
         return;
-    }
     uint64_t wait = serf->config.reconnect_interval ? serf->config.reconnect_interval
                                                     : serf->config.swim.tcp_timeout;
-    timer_set(&serf->core.timers, &rejoin->timer,
+    timer_set(&serf->core.timers, &serf->reconnect.rejoin_timer,
               serf->core.now + wait / 2 + random_below(&serf->core.random, wait / 2 + 1));
 }
 
-void rejoin_timer(struct serf *serf)
+void reconnect_rejoin_timer(struct serf *serf)
 {
-    struct rejoin *rejoin = &serf->rejoin;
-    if (rejoin->next == rejoin->count) {
-        if (rejoin->asked == 0)
-            give_up_for_now(serf);
-        return; /* or when the last one has had its time */
+    struct known_peers *known = &serf->known_peers;
+    assert(!serf->reconnect.rejoined && !serf->reconnect.candidate);
+    if (known->next == known->count) {
+        /* If probes are still running, each one resumes the sweep when it ends. */
+        if (serf->reconnect.rejoin_probes == 0)
+            sweep_exhausted(serf);
+        return;
     }
-    const struct snapshot_peer *peer = &rejoin->peers[rejoin->next];
-    timer_set(&serf->core.timers, &rejoin->timer, serf->core.now + next_after);
-    if (!inquire(serf, INQUIRY_REJOIN, atom_span(peer->name), &peer->endpoint, 0))
-        return; /* too many at once, or no memory: later */
+    const struct snapshot_peer *peer = &known->peers[known->next];
+    timer_set(&serf->core.timers, &serf->reconnect.rejoin_timer, serf->core.now + sweep_spacing);
+    if (!start_probe(serf, atom_span(peer->name), &peer->endpoint, true))
+        return; /* the timer tries the same peer again */
     char address[ENDPOINT_TEXT_SIZE];
     serf_log(serf, LOG_LEVEL_INFO, "serf: Attempting re-join to previously known node: %.*s: %s",
              SPAN_PRINT(atom_span(peer->name)), endpoint_text(&peer->endpoint, address));
-    rejoin->asked++;
-    rejoin->next++;
+    known->next++;
 }
 
-static void go_on(struct serf *serf)
+static void rejoin_done(struct serf *serf, const struct join *join)
 {
-    struct rejoin *rejoin = &serf->rejoin;
-    if (!rejoin->settled && !rejoin->candidate && !timer_armed(&rejoin->timer))
-        timer_set(&serf->core.timers, &rejoin->timer, serf->core.now);
-}
-
-void rejoin_unanswered(struct serf *serf)
-{
-    serf->rejoin.asked--;
-    go_on(serf);
-}
-
-/* It has answered while another one is being joined: it is the next one, if that fails. */
-static void ask_again(struct rejoin *rejoin, const struct atom *identity)
-{
-    struct span name = identity_name(identity_of(identity));
-    for (uint32_t place = 0; place < rejoin->next; place++)
-        if (span_equal(atom_span(rejoin->peers[place].name), name)) {
-            exchange_places(rejoin, place, --rejoin->next);
-            return;
-        }
-}
-
-void rejoin_answered(struct serf *serf, struct atom *identity)
-{
-    struct endpoint endpoint = identity_endpoint(identity_of(identity));
-    struct rejoin *rejoin = &serf->rejoin;
-    rejoin->asked--;
-    if (rejoin->settled || serf->state != SERF_ALIVE)
-        return;
-    if (rejoin->candidate) {
-        ask_again(rejoin, identity);
-        return;
-    }
-    char address[ENDPOINT_TEXT_SIZE];
-    struct span list = span_text(endpoint_text(&endpoint, address));
-    uint64_t timeout = serf->config.swim.tcp_timeout;
-    struct join *join = join_start(serf, JOIN_REJOIN, &list, 1, serf->recording.had_others,
-                                   timeout < dial_timeout ? timeout : dial_timeout);
-    if (!join) { /* too many at once, or no memory: another one */
-        go_on(serf);
-        return;
-    }
-    timer_cancel(&serf->core.timers, &rejoin->timer);
-    rejoin->candidate = intern_retain(identity);
-    join_end_if_done(serf, join);
-}
-
-void rejoin_ended(struct serf *serf, const struct join *join)
-{
-    struct rejoin *rejoin = &serf->rejoin;
-    struct atom *identity = rejoin->candidate;
-    rejoin->candidate = NULL;
-    if (!identity)
-        return; /* we are leaving */
+    struct atom *name = serf->reconnect.candidate;
+    serf->reconnect.candidate = NULL;
+    if (!name)
+        return; /* reconnect_stop has ended the sweep */
     if (join->peers == 0) {
-        go_on(serf); /* nobody there, or only we ourselves */
+        resume_sweep(serf); /* the join failed, or reached only this member */
     } else {
         serf_log(serf, LOG_LEVEL_INFO, "serf: Re-joined to previously known node: %.*s: %s",
-                 SPAN_PRINT(identity_name(identity_of(identity))), join->entries[0].text);
-        settle(serf);
+                 SPAN_PRINT(atom_span(name)), join->entries[0].text);
+        end_rejoin(serf);
     }
-    intern_release(serf->core.pool, identity);
-}
-
-/* --- those of whom nothing has been heard --- */
-
-/* The order in which they are asked is kept as far as it matters: who was asked stays before who
- * was not. */
-static void remove_peer(struct serf *serf, uint32_t place)
-{
-    struct rejoin *rejoin = &serf->rejoin;
-    struct atom *name = rejoin->peers[place].name;
-    if (place < rejoin->next) {
-        exchange_places(rejoin, place, --rejoin->next);
-        place = rejoin->next;
-    }
-    exchange_places(rejoin, place, --rejoin->count);
-    hash_index_remove(&rejoin->index, name->hash, rejoin->count);
     intern_release(serf->core.pool, name);
 }
 
-bool rejoin_forget(struct serf *serf, struct span name)
+/* Joins a known peer that has answered its probe, and pauses the sweep meanwhile. */
+static void rejoin_peer(struct serf *serf, const struct reconnect_probe *probe)
 {
-    struct rejoin *rejoin = &serf->rejoin;
-    struct atom *atom = rejoin->count > 0 ? intern(serf->core.pool, name) : NULL;
-    if (!atom)
-        return false;
-    uint32_t place = hash_index_find(&rejoin->index, atom->hash, atom);
-    if (place != HASH_INDEX_NONE)
-        remove_peer(serf, place);
-    intern_release(serf->core.pool, atom);
-    return place != HASH_INDEX_NONE;
+    struct reconnect *reconnect = &serf->reconnect;
+    if (reconnect->rejoined)
+        return;
+    if (reconnect->candidate) { /* this one is next if the join in progress fails */
+        known_peers_requeue(serf, atom_span(probe->name));
+        return;
+    }
+    char text[ENDPOINT_TEXT_SIZE];
+    struct span address = span_text(endpoint_text(&probe->address, text));
+    uint64_t timeout = serf->config.swim.tcp_timeout;
+    struct join *join =
+        join_start(serf, JOIN_REJOIN, &address, 1, serf->cutoff.was_in_cluster,
+                   timeout < rejoin_dial_timeout ? timeout : rejoin_dial_timeout, rejoin_done);
+    if (!join) {
+        resume_sweep(serf);
+        return;
+    }
+    timer_cancel(&serf->core.timers, &reconnect->rejoin_timer);
+    reconnect->candidate = intern_retain(probe->name);
+    join_end_if_done(serf, join);
 }
 
-void rejoin_age(struct serf *serf)
+/* --- periodic reconnects --- */
+
+static bool is_failed(const void *context, uint32_t member)
 {
-    struct rejoin *rejoin = &serf->rejoin;
-    for (uint32_t place = rejoin->count; place-- > 0;) {
-        struct snapshot_peer *peer = &rejoin->peers[place];
-        if (peer->failed_at == 0) {
-            peer->failed_at = record_time(serf);
-            record_absent(serf, peer);
-        } else if (is_overdue(serf, peer->failed_at)) {
-            record_gone(serf, atom_span(peer->name));
-            remove_peer(serf, place);
-        }
+    const struct serf *serf = context;
+    const struct member_record *record = member_at(&serf->core.table, member);
+    return record->in_serf && record->status == STATUS_FAILED;
+}
+
+static void reconnect_to(struct serf *serf, struct span name, const struct endpoint *to)
+{
+    char text[ENDPOINT_TEXT_SIZE];
+    serf_log(serf, LOG_LEVEL_INFO, "serf: attempting reconnect to %.*s %s", SPAN_PRINT(name),
+             endpoint_text(to, text));
+    start_probe(serf, name, to, false);
+}
+
+void reconnect_timer(struct serf *serf)
+{
+    const struct member_table *table = &serf->core.table;
+    uint32_t failed = table->status_count[STATUS_FAILED];
+    uint32_t candidates = failed + (serf->reconnect.rejoined ? serf->known_peers.count : 0);
+    if (candidates == 0 || serf->state != SERF_ALIVE)
+        return;
+    uint32_t present = table->serf_count - failed - table->status_count[STATUS_LEFT];
+    double probability = (double)candidates / (double)(present > 1 ? present : 1);
+    if (random_unit(&serf->core.random) > probability) {
+        serf_log(serf, LOG_LEVEL_DEBUG, "serf: forgoing reconnect for random throttling");
+        return;
+    }
+    uint32_t drawn =
+        candidates > failed ? (uint32_t)random_below(&serf->core.random, candidates) : 0;
+    uint32_t member;
+    if (failed == 0 || drawn >= failed) {
+        const struct snapshot_peer *peer = &serf->known_peers.peers[drawn - failed];
+        reconnect_to(serf, atom_span(peer->name), &peer->endpoint);
+    } else if (member_table_pick(table, &serf->core.random, 1, &member, is_failed, serf) > 0) {
+        struct endpoint to = member_endpoint(table, member);
+        reconnect_to(serf, member_name(table, member), &to);
     }
 }
 
-const struct snapshot_peer *rejoin_pick(const struct serf *serf, uint32_t number)
+/* --- results --- */
+
+void reconnect_probe_done(struct serf *serf, uint32_t id, bool answered)
 {
-    return &serf->rejoin.peers[number];
+    struct reconnect_probe *probe = number_map_find(&serf->reconnect.probes, id);
+    if (!probe)
+        return;
+    remove_probe(serf, probe);
+    if (!answered) {
+        char text[ENDPOINT_TEXT_SIZE];
+        serf_log(serf, LOG_LEVEL_INFO,
+                 "serf: not joining %s: no member there answers to the name %.*s. It is down or "
+                 "cut off, or has another key or label; if another member of this cluster has its "
+                 "address, join that with 'serf join'",
+                 endpoint_text(&probe->address, text), SPAN_PRINT(atom_span(probe->name)));
+        if (probe->rejoin)
+            resume_sweep(serf);
+    } else if (probe->rejoin) {
+        rejoin_peer(serf, probe);
+    } else {
+        uint64_t timeout = serf->config.swim.tcp_timeout;
+        swim_join(serf->swim, &probe->address, timeout, timeout);
+    }
+    free_probe(serf, probe);
 }
 
-uint32_t rejoin_lost_count(const struct serf *serf)
+void reconnect_member_joined(struct serf *serf, uint32_t member)
 {
-    return serf->rejoin.settled ? serf->rejoin.count : 0;
+    struct span name = member_name(&serf->core.table, member);
+    if (known_peers_remove(serf, name))
+        serf->cutoff.returning = serf->cutoff.was_in_cluster;
+    /* Until a state has arrived, the probe goes on: the push/pull after it brings missed events. */
+    if (!swim_has_remote_state(serf->swim))
+        return;
+    for (struct reconnect_probe *probe; (probe = find_probe(serf, name));) {
+        remove_probe(serf, probe);
+        if (probe->rejoin)
+            resume_sweep(serf);
+        free_probe(serf, probe);
+    }
+}
+
+void reconnect_stop(struct serf *serf)
+{
+    struct reconnect *reconnect = &serf->reconnect;
+    EACH_NUMBERED (struct reconnect_probe, probe, &reconnect->probes)
+        free_probe(serf, probe);
+    number_map_fini(&reconnect->probes);
+    reconnect->rejoin_probes = 0;
+    intern_release(serf->core.pool, reconnect->candidate);
+    reconnect->candidate = NULL;
+    end_rejoin(serf);
 }

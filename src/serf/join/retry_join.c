@@ -1,29 +1,40 @@
-#include "serf_internal.h"
+/* The phases and timing of discovery (see retry_join.h). */
+#include "retry_join.h"
 
 #include "duration.h"
+#include "join_errors.h"
+#include "serf_internal.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
-static const uint64_t first_wait = 400 * NANOSECONDS_PER_MS;
-static const uint64_t first_dial_timeout = 1 * NANOSECONDS_PER_S;
-/* While it is young a member that is alone looks often: a name service may have remembered that
- * there was nobody yet. */
-static const uint64_t young_time = 120 * NANOSECONDS_PER_S;
-static const uint64_t young_wait_max = 5 * NANOSECONDS_PER_S;
-/* So often a member that stays the only one says so. */
-static const uint64_t told_again = 3600 * NANOSECONDS_PER_S;
-/* CHECKS_MIN checks, at most this far apart, fit into five seconds. */
-static const uint64_t check_wait = 1200 * NANOSECONDS_PER_MS;
-/* All members together look about once in look_interval, and none more often than look_wait_min. */
-static const uint64_t look_interval = 10 * NANOSECONDS_PER_S;
-static const uint64_t look_wait_min = 60 * NANOSECONDS_PER_S;
+static const uint64_t initial_delay = 400 * NANOSECONDS_PER_MS;
 
-/* All members together look about this often where an address may have no member. */
+/* For fast_period after joining starts, attempts are frequent and short, because DNS may have
+ * cached that the seed name had no addresses yet. */
+static const uint64_t fast_period = 120 * NANOSECONDS_PER_S;
+static const uint64_t fast_delay_max = 5 * NANOSECONDS_PER_S;
+static const uint64_t fast_dial_timeout = 1 * NANOSECONDS_PER_S;
+
+/* How often a member that remains the only one says so in the log. */
+static const uint64_t alone_log_interval = 3600 * NANOSECONDS_PER_S;
+
+/* Short enough for CHECKS_MIN checks to fit into five seconds. */
+static const uint64_t check_delay = 1200 * NANOSECONDS_PER_MS;
+
+/* While watching, the whole cluster checks about once per watch_interval, and each member on
+ * average no more often than once per watch_delay_min. */
+static const uint64_t watch_interval = 10 * NANOSECONDS_PER_S;
+static const uint64_t watch_delay_min = 60 * NANOSECONDS_PER_S;
+
+/* The same while a seed address may have no member. */
 static const uint64_t vacant_interval = 4 * NANOSECONDS_PER_S;
-static const uint64_t vacant_wait_min = 1 * NANOSECONDS_PER_S;
+static const uint64_t vacant_delay_min = 1 * NANOSECONDS_PER_S;
 
-/* How often a member that only watches finds out that its turn to check has come. */
+/* The retry interval of a member that has no seeds, and only watches the addresses it joined. */
 static const uint64_t joined_interval = 30 * NANOSECONDS_PER_S;
+
+static void join_done(struct serf *serf, const struct join *join);
 
 static void free_addresses(struct address_list *list)
 {
@@ -33,10 +44,11 @@ static void free_addresses(struct address_list *list)
     *list = (struct address_list){0};
 }
 
-/* Takes as many as there is memory for. */
+/* If memory runs out, the list is truncated and an error is logged. */
 static void copy_addresses(struct serf *serf, struct address_list *list,
                            const struct span *addresses, size_t count)
 {
+    assert(count <= JOIN_ADDRESSES_MAX);
     free_addresses(list);
     list->texts = calloc(count, sizeof *list->texts);
     for (size_t i = 0; list->texts && i < count; i++) {
@@ -53,21 +65,23 @@ static void copy_addresses(struct serf *serf, struct address_list *list,
 
 static void stop(struct serf *serf)
 {
-    timer_cancel(&serf->core.timers, &serf->policy.timer);
-    free_addresses(&serf->policy.asked);
-    serf->policy.phase = POLICY_OFF;
+    timer_cancel(&serf->core.timers, &serf->retry_join.timer);
+    free_addresses(&serf->retry_join.seeds);
+    serf->retry_join.phase = RETRY_JOIN_OFF;
 }
 
-void policy_fini(struct serf *serf)
+void retry_join_fini(struct serf *serf)
 {
     stop(serf);
-    free_addresses(&serf->policy.joined);
+    free_addresses(&serf->retry_join.joined);
 }
 
-/* Between half of `wait` and all of it. */
-static uint64_t half_jittered(struct serf *serf, uint64_t wait)
+/* --- starting attempts and checks --- */
+
+/* Returns a random time between half of `delay` and all of it. */
+static uint64_t half_jittered(struct serf *serf, uint64_t delay)
 {
-    return wait / 2 + random_below(&serf->core.random, wait / 2 + 1);
+    return delay / 2 + random_below(&serf->core.random, delay / 2 + 1);
 }
 
 static bool is_alone(const struct serf *serf)
@@ -75,257 +89,270 @@ static bool is_alone(const struct serf *serf)
     return core_other_live_count(&serf->core) == 0;
 }
 
-/* The wait before the next try: a quarter longer than the last, up to the interval. A service address often leads
- * nowhere in the first second or two of a cluster, and to oneself. */
-static uint64_t try_wait(struct serf *serf)
+/* Returns the next delay, which grows by a quarter each time up to the retry interval. It grows
+ * slowly because in the first second or two of a cluster, a service address often leads nowhere or
+ * back to the caller. */
+static uint64_t next_backoff(struct serf *serf)
 {
-    struct join_policy *policy = &serf->policy;
-    uint64_t limit = policy->interval;
-    if (serf->core.now < policy->young_until && limit > young_wait_max)
-        limit = young_wait_max;
-    uint64_t wait = first_wait;
-    for (uint32_t i = 0; i < policy->waits && wait < limit; i++)
-        wait += wait / 4;
-    policy->waits++;
-    return half_jittered(serf, wait < limit ? wait : limit);
+    struct retry_join_state *state = &serf->retry_join;
+    uint64_t limit = state->interval;
+    if (serf->core.now < state->fast_until && limit > fast_delay_max)
+        limit = fast_delay_max;
+    uint64_t delay = initial_delay;
+    for (uint32_t i = 0; i < state->backoff_steps && delay < limit; i++)
+        delay += delay / 4;
+    state->backoff_steps++;
+    return half_jittered(serf, delay < limit ? delay : limit);
 }
 
-/* A member may be the only one for years. Its tries are told of when that begins, and then rarely. */
-static enum log_level try_level(const struct serf *serf)
+/* A member may be the only one for years, so its attempts are logged at first and then rarely. */
+static enum log_level attempt_log_level(const struct serf *serf)
 {
-    return serf->core.now < serf->policy.told_until ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO;
+    return serf->core.now < serf->retry_join.quiet_until ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO;
 }
 
 static void log_addresses(struct serf *serf)
 {
-    const struct join_policy *policy = &serf->policy;
+    const struct retry_join_state *state = &serf->retry_join;
     BUFFER(list, 4096);
-    for (uint32_t i = 0; i < policy->asked.count; i++)
-        buffer_printf(&list, "%s%s", i ? " " : "", policy->asked.texts[i]);
-    serf_log(serf, try_level(serf), "agent: joining: [%s] replay: %s", buffer_text(&list),
-             policy->replay ? "true" : "false");
+    for (uint32_t i = 0; i < state->seeds.count; i++)
+        buffer_printf(&list, "%s%s", i ? " " : "", state->seeds.texts[i]);
+    serf_log(serf, attempt_log_level(serf), "agent: joining: [%s] replay: %s", buffer_text(&list),
+             state->replay ? "true" : "false");
 }
 
-/* A name server that is slow gets no crowd of questions. */
-static bool may_try(const struct serf *serf)
+/* Limits concurrent joins and lookups, so that a slow DNS server is not flooded. */
+static bool may_start_join(const struct serf *serf)
 {
-    const struct join_policy *policy = &serf->policy;
-    uint32_t names = policy->asked.count + policy->joined.count;
-    return policy->in_flight < TRIES_AT_ONCE_MAX &&
+    const struct retry_join_state *state = &serf->retry_join;
+    uint32_t names = state->seeds.count + state->joined.count;
+    return state->in_flight < ATTEMPTS_AT_ONCE_MAX &&
            serf->joins.resolutions.count < LOOKUPS_AT_ONCE_MAX * names;
 }
 
-static void start_try(struct serf *serf, enum join_purpose purpose)
+static void start_join(struct serf *serf, enum join_purpose purpose)
 {
-    struct join_policy *policy = &serf->policy;
-    uint32_t asked = policy->asked.count;
-    uint32_t count = purpose == JOIN_CHECK ? asked + policy->joined.count : asked;
+    assert(purpose == JOIN_ATTEMPT || purpose == JOIN_CHECK);
+    struct retry_join_state *state = &serf->retry_join;
+    uint32_t seeds = state->seeds.count;
+    uint32_t count = purpose == JOIN_CHECK ? seeds + state->joined.count : seeds;
     struct span *addresses = malloc(count * sizeof *addresses);
     if (!addresses)
         return;
     for (uint32_t i = 0; i < count; i++)
         addresses[i] =
-            span_text(i < asked ? policy->asked.texts[i] : policy->joined.texts[i - asked]);
+            span_text(i < seeds ? state->seeds.texts[i] : state->joined.texts[i - seeds]);
     if (purpose == JOIN_CHECK)
-        policy->departed = false;
-    /* A service address that does not lead back to its own caller lets such a try hang: early
-     * ones get little time. */
-    bool patient = serf->core.now >= policy->young_until;
+        state->departed = false;
+    /* Without hairpin NAT, a connection to a service address hangs when it is routed back to the
+     * caller. So early attempts get a short dial timeout. */
     uint64_t dial_timeout = serf->config.swim.tcp_timeout;
-    if (!patient && dial_timeout > first_dial_timeout)
-        dial_timeout = first_dial_timeout;
-    /* A member that resumes its life has missed something; what it has seen it knows. */
-    bool replay = policy->replay || serf->recording.had_others;
-    struct join *join = join_start(serf, purpose, addresses, count, replay, dial_timeout);
+    if (serf->core.now < state->fast_until && dial_timeout > fast_dial_timeout)
+        dial_timeout = fast_dial_timeout;
+    /* A member that was in the cluster before wants the events that it missed. Those that it has
+     * seen are filtered anyway. */
+    bool replay = state->replay || serf->cutoff.was_in_cluster;
+    struct join *join =
+        join_start(serf, purpose, addresses, count, replay, dial_timeout, join_done);
     free(addresses);
     if (!join)
         return;
-    policy->in_flight++;
-    join_end_if_done(serf, join); /* every address may have been refused at once */
+    state->in_flight++;
+    join_end_if_done(serf, join);
 }
 
-static void wait_for(struct serf *serf, uint64_t wait)
+/* --- phases --- */
+
+static void schedule(struct serf *serf, uint64_t delay)
 {
-    timer_set(&serf->core.timers, &serf->policy.timer, serf->core.now + wait);
+    timer_set(&serf->core.timers, &serf->retry_join.timer, serf->core.now + delay);
 }
 
-static void begin_trying(struct serf *serf)
+static void begin_joining(struct serf *serf)
 {
-    serf->policy.phase = POLICY_TRYING;
-    serf->policy.waits = 0;
-    serf->policy.young_until = serf->core.now + young_time;
-    wait_for(serf, 0);
+    assert(serf->retry_join.seeds.count > 0);
+    serf->retry_join.phase = RETRY_JOIN_JOINING;
+    serf->retry_join.backoff_steps = 0;
+    serf->retry_join.fast_until = serf->core.now + fast_period;
+    schedule(serf, 0);
 }
 
 static void begin_checking(struct serf *serf)
 {
-    struct join_policy *policy = &serf->policy;
-    policy->phase = POLICY_CHECKING;
-    policy->checks = policy->quiet_checks = policy->waits = 0;
-    /* Members that start together first form several clusters: the sooner these meet, the better. */
-    wait_for(serf, half_jittered(serf, first_wait));
+    struct retry_join_state *state = &serf->retry_join;
+    state->phase = RETRY_JOIN_CHECKING;
+    state->checks = state->quiet_checks = state->backoff_steps = 0;
+    /* Members that start together first form several clusters, so the first check comes soon. */
+    schedule(serf, half_jittered(serf, initial_delay));
 }
 
-/* How long a member that has others waits before it checks the addresses again. */
-static uint64_t look_wait(struct serf *serf)
+/* Returns how long a member that has peers waits until its next check. */
+static uint64_t watch_delay(struct serf *serf)
 {
     uint64_t members = core_other_live_count(&serf->core) + 1;
-    /* From the first moment on somebody's turn comes, however many they are. */
-    if (serf->policy.vacant)
-        return vacant_wait_min + random_below(&serf->core.random, 2 * vacant_interval * members);
-    uint64_t wait = look_interval * members;
-    if (wait < look_wait_min)
-        wait = look_wait_min;
-    return wait / 2 + random_below(&serf->core.random, wait + 1);
+    /* Spread uniformly from the start, so that some member checks soon in a cluster of any size. */
+    if (serf->retry_join.vacant)
+        return vacant_delay_min + random_below(&serf->core.random, 2 * vacant_interval * members);
+    uint64_t delay = watch_interval * members;
+    if (delay < watch_delay_min)
+        delay = watch_delay_min;
+    return delay / 2 + random_below(&serf->core.random, delay + 1);
 }
 
-static void plan_look(struct serf *serf)
+static void plan_watch_check(struct serf *serf)
 {
-    struct join_policy *policy = &serf->policy;
-    bool looks = policy->watch && (policy->vacant || policy->asked.count > 0);
-    policy->next_look = looks ? serf->core.now + (look_wait(serf) << policy->refusals) : UINT64_MAX;
+    assert(serf->retry_join.refusals <= REFUSALS_MAX);
+    struct retry_join_state *state = &serf->retry_join;
+    bool will_check = state->watch && (state->vacant || state->seeds.count > 0);
+    state->next_check =
+        will_check ? serf->core.now + (watch_delay(serf) << state->refusals) : UINT64_MAX;
 }
 
-static void wait_for_look(struct serf *serf)
+/* Wakes up for the next check, or earlier to notice that this member is alone. */
+static void schedule_watch(struct serf *serf)
 {
-    uint64_t now = serf->core.now, wait = half_jittered(serf, serf->policy.interval);
-    if (serf->policy.next_look < now + wait)
-        wait = serf->policy.next_look > now ? serf->policy.next_look - now : 0;
-    wait_for(serf, wait);
+    assert(serf->retry_join.phase == RETRY_JOIN_WATCHING);
+    uint64_t now = serf->core.now, delay = half_jittered(serf, serf->retry_join.interval);
+    if (serf->retry_join.next_check < now + delay)
+        delay = serf->retry_join.next_check > now ? serf->retry_join.next_check - now : 0;
+    schedule(serf, delay);
 }
 
 static void begin_watching(struct serf *serf)
 {
-    serf->policy.phase = POLICY_WATCHING;
-    plan_look(serf);
-    wait_for_look(serf);
+    serf->retry_join.phase = RETRY_JOIN_WATCHING;
+    plan_watch_check(serf);
+    schedule_watch(serf);
 }
 
-/* Another cluster may be behind the addresses: members that started while the network was broken
- * found only those on their side, and were content; or a seed was replaced. */
+/* Another cluster may be behind the seed addresses, because members started during a partition or a
+ * seed node was replaced. */
 static void watch(struct serf *serf)
 {
-    struct join_policy *policy = &serf->policy;
-    if (is_alone(serf) && policy->asked.count > 0) {
+    struct retry_join_state *state = &serf->retry_join;
+    if (is_alone(serf) && state->seeds.count > 0) {
         serf_log(serf, LOG_LEVEL_INFO,
                  "agent: alone in the cluster: asking the join addresses again");
-        begin_trying(serf);
+        begin_joining(serf);
         return;
     }
-    if (serf->core.now >= policy->next_look) {
-        plan_look(serf);
-        if (may_try(serf))
-            start_try(serf, JOIN_CHECK);
+    if (serf->core.now >= state->next_check) {
+        plan_watch_check(serf);
+        if (may_start_join(serf))
+            start_join(serf, JOIN_CHECK);
     }
-    if (policy->phase == POLICY_WATCHING) /* a check may have ended at once */
-        wait_for_look(serf);
+    if (state->phase ==
+        RETRY_JOIN_WATCHING) /* the check may have ended already, and changed the phase */
+        schedule_watch(serf);
 }
 
-void policy_member_departed(struct serf *serf)
+void retry_join_member_departed(struct serf *serf)
 {
-    struct join_policy *policy = &serf->policy;
-    serf->recording.had_others |= is_alone(serf) && serf->core.now >= serf->settled_at;
-    policy->departed = true;
-    policy->answered_checks = policy->refusals = 0;
-    if (policy->vacant)
+    struct retry_join_state *state = &serf->retry_join;
+    state->departed = true;
+    state->answered_checks = state->refusals = 0;
+    if (state->vacant)
         return;
-    policy->vacant = true;
-    if (policy->phase != POLICY_WATCHING)
+    state->vacant = true;
+    if (state->phase != RETRY_JOIN_WATCHING)
         return;
-    plan_look(serf);
-    wait_for_look(serf);
+    plan_watch_check(serf);
+    schedule_watch(serf);
 }
 
-void policy_timer(struct serf *serf)
+void retry_join_timer(struct serf *serf)
 {
-    struct join_policy *policy = &serf->policy;
-    switch (policy->phase) {
-    case POLICY_OFF:
+    struct retry_join_state *state = &serf->retry_join;
+    switch (state->phase) {
+    case RETRY_JOIN_OFF:
         break;
-    case POLICY_TRYING:
-        /* The next try does not wait for this one. */
-        wait_for(serf, try_wait(serf));
-        if (may_try(serf)) {
-            serf_log(serf, try_level(serf), "agent: Joining cluster...(replay: %s)",
-                     policy->replay ? "true" : "false");
+    case RETRY_JOIN_JOINING:
+        /* The next attempt does not wait for this one to end. */
+        schedule(serf, next_backoff(serf));
+        if (may_start_join(serf)) {
+            serf_log(serf, attempt_log_level(serf), "agent: Joining cluster...(replay: %s)",
+                     state->replay ? "true" : "false");
             log_addresses(serf);
-            start_try(serf, JOIN_TRY);
+            start_join(serf, JOIN_ATTEMPT);
         }
         break;
-    case POLICY_CHECKING:
-        if (policy->waits >= CHECKS_MIN) {
-            wait_for(serf, try_wait(serf));
+    case RETRY_JOIN_CHECKING:
+        if (state->backoff_steps >= CHECKS_MIN) {
+            schedule(serf, next_backoff(serf));
         } else {
-            policy->waits++;
-            wait_for(serf, half_jittered(serf, check_wait));
+            state->backoff_steps++;
+            schedule(serf, half_jittered(serf, check_delay));
         }
-        if (may_try(serf))
-            start_try(serf, JOIN_CHECK);
+        if (may_start_join(serf))
+            start_join(serf, JOIN_CHECK);
         break;
-    case POLICY_WATCHING:
+    case RETRY_JOIN_WATCHING:
         watch(serf);
         break;
     }
 }
 
-/* "1.25s": the time until the next try. */
-static const char *wait_text(const struct serf *serf, char *text)
+/* --- results --- */
+
+/* Formats the time until the next attempt, such as "1.25s". */
+static const char *delay_text(const struct serf *serf, char *text)
 {
-    uint64_t wait =
-        timer_armed(&serf->policy.timer) ? serf->policy.timer.deadline - serf->core.now : 0;
-    return duration_text((int64_t)(wait - wait % NANOSECONDS_PER_MS), text);
+    uint64_t delay =
+        timer_armed(&serf->retry_join.timer) ? serf->retry_join.timer.deadline - serf->core.now : 0;
+    return duration_text((int64_t)(delay - delay % NANOSECONDS_PER_MS), text);
 }
 
-/* As many attempts as max_attempts have failed, and the time that they take at the retry interval
- * has passed: tries are closer together than that while the member is young, which must not shorten
- * the patience that was asked for. */
+/* Returns whether to give up. Both max_attempts failures and max_attempts retry intervals must have
+ * passed: early attempts are closer together, which must not shorten the total time that the
+ * operator asked for. */
 static bool attempts_exhausted(const struct serf *serf)
 {
-    const struct join_policy *policy = &serf->policy;
-    uint64_t passed = serf->core.now - policy->started;
-    return policy->max_attempts > 0 && !policy->satisfied && is_alone(serf) &&
-           policy->failures > policy->max_attempts &&
-           passed / policy->interval >= policy->max_attempts;
+    assert(serf->retry_join.interval > 0);
+    const struct retry_join_state *state = &serf->retry_join;
+    uint64_t elapsed = serf->core.now - state->started;
+    return state->max_attempts > 0 && !state->reached_any && is_alone(serf) &&
+           state->failures > state->max_attempts &&
+           elapsed / state->interval >= state->max_attempts;
 }
 
 static void log_failure(struct serf *serf, const struct join *join)
 {
-    char wait[DURATION_TEXT_SIZE];
-    BUFFER(text, 65536);
+    char delay[DURATION_TEXT_SIZE];
+    BUFFER(text, JOIN_ERROR_TEXT_MAX);
     join_error_text(join, true, &text);
     serf_log(serf, LOG_LEVEL_WARN, "agent: error joining: %s", buffer_text(&text));
     serf_log(serf, LOG_LEVEL_WARN, "agent: Join failed: %s, retrying in %s", buffer_text(&text),
-             wait_text(serf, wait));
+             delay_text(serf, delay));
 }
 
-static void try_ended(struct serf *serf, const struct join *join)
+static void attempt_ended(struct serf *serf, const struct join *join)
 {
-    char wait[DURATION_TEXT_SIZE];
-    struct join_policy *policy = &serf->policy;
+    char delay[DURATION_TEXT_SIZE];
+    struct retry_join_state *state = &serf->retry_join;
     bool only_self = join->peers == 0 && join->reached > 0 &&
                      join->reached == join->contact_count && !join_has_unresolved(join);
-    policy->lonely = only_self ? policy->lonely + 1 : 0;
+    state->self_only_attempts = only_self ? state->self_only_attempts + 1 : 0;
     if (join->peers > 0 || join->reached == 0)
-        policy->told_until = 0;
+        state->quiet_until = 0;
     if (join->reached > 0) {
-        policy->satisfied = true;
-        serf_log(serf, try_level(serf), "agent: joined: %u nodes", join->reached);
+        state->reached_any = true;
+        serf_log(serf, attempt_log_level(serf), "agent: joined: %u nodes", join->reached);
     }
     if (join->peers > 0) {
         serf_log(serf, LOG_LEVEL_INFO, "agent: Join completed. Synced with %u initial agents",
                  join->peers);
         begin_checking(serf);
     } else if (join->reached > 0) {
-        serf_log(serf, try_level(serf),
+        serf_log(serf, attempt_log_level(serf),
                  "agent: all join addresses lead to this node; retrying in %s",
-                 wait_text(serf, wait));
-        if (serf->core.now >= policy->told_until)
-            policy->told_until = serf->core.now + told_again;
+                 delay_text(serf, delay));
+        if (serf->core.now >= state->quiet_until)
+            state->quiet_until = serf->core.now + alone_log_interval;
     } else {
-        policy->failures++;
+        state->failures++;
         if (attempts_exhausted(serf)) {
             serf_log(serf, LOG_LEVEL_ERR, "agent: maximum retry join attempts made, exiting");
-            policy_fini(serf);
+            retry_join_fini(serf);
             outbox_add(
                 &serf->core.outbox,
                 (struct effect){.kind = EFFECT_STOP, .stop.reason = STOP_RETRY_JOIN_EXHAUSTED});
@@ -337,132 +364,127 @@ static void try_ended(struct serf *serf, const struct join *join)
 
 static void log_vacancy(struct serf *serf, const struct join *join)
 {
-    if (serf->policy.vacancy_logged || !join_has_failures(join))
+    if (serf->retry_join.vacancy_logged || !join_has_failures(join))
         return;
-    serf->policy.vacancy_logged = true;
-    BUFFER(text, 65536);
+    serf->retry_join.vacancy_logged = true;
+    BUFFER(text, JOIN_ERROR_TEXT_MAX);
     join_error_text(join, true, &text);
     serf_log(serf, LOG_LEVEL_INFO,
              "agent: a join address has no member: %s. Checking it until one answers",
              buffer_text(&text));
 }
 
-/* Whether an address may be without a member. A check ends with the first peer that answers: the
- * other addresses have their turn in later ones. */
-static void judge_vacancy(struct serf *serf, const struct join *join)
+/* Decides whether a seed address may still have no member. A check ends at the first peer that
+ * answers, so it takes several successful checks to have probably covered every address. */
+static void update_vacancy(struct serf *serf, const struct join *join)
 {
-    struct join_policy *policy = &serf->policy;
+    struct retry_join_state *state = &serf->retry_join;
     bool failed = join_has_failures(join);
-    policy->answered_checks = failed ? 0 : policy->answered_checks + 1;
-    bool unasked = join->contacts_started < join->contact_count &&
-                   policy->answered_checks < 2 * join->contact_count;
-    policy->vacant = failed || policy->departed || (policy->vacant && unasked);
-    policy->vacancy_logged &= policy->vacant;
-    policy->refusals = join->refused ? policy->refusals + (policy->refusals < REFUSALS_MAX) : 0;
+    state->answered_checks = failed ? 0 : state->answered_checks + 1;
+    bool some_untried = join->contacts_started < join->contact_count &&
+                        state->answered_checks < 2 * join->contact_count;
+    state->vacant = failed || state->departed || (state->vacant && some_untried);
+    state->vacancy_logged &= state->vacant;
+    state->refusals = join->refused ? state->refusals + (state->refusals < REFUSALS_MAX) : 0;
 }
 
 static void check_ended(struct serf *serf, const struct join *join)
 {
-    struct join_policy *policy = &serf->policy;
-    judge_vacancy(serf, join);
-    policy->checks++;
-    if (join->reached > 0 || join->known > 0)
-        policy->waits = 0; /* else it looked at nothing: the next ones come ever less often */
-    if (join->peers > 0 || join->known > 0)
-        policy->quiet_checks = join->new_members == 0 ? policy->quiet_checks + 1 : 0;
+    struct retry_join_state *state = &serf->retry_join;
+    update_vacancy(serf, join);
+    state->checks++;
+    if (join->reached > 0 || join->skipped > 0)
+        state->backoff_steps = 0; /* checks that reach nothing keep backing off */
+    if (join->peers > 0 || join->skipped > 0)
+        state->quiet_checks = join->new_members == 0 ? state->quiet_checks + 1 : 0;
     if (join->new_members > 0)
         serf_log(serf, LOG_LEVEL_INFO,
                  "agent: asked the join addresses again and found %u more members",
                  join->new_members);
-    bool content = policy->checks >= CHECKS_MIN && policy->quiet_checks >= QUIET_CHECKS;
-    if (content || policy->checks >= CHECKS_MAX)
+    bool converged = state->checks >= CHECKS_MIN && state->quiet_checks >= QUIET_CHECKS;
+    if (converged || state->checks >= CHECKS_MAX)
         begin_watching(serf);
 }
 
-static void look_ended(struct serf *serf, const struct join *join)
+static void watch_check_ended(struct serf *serf, const struct join *join)
 {
-    bool was_vacant = serf->policy.vacant;
-    judge_vacancy(serf, join);
+    bool was_vacant = serf->retry_join.vacant;
+    update_vacancy(serf, join);
     log_vacancy(serf, join);
     if (join->new_members > 0) {
         serf_log(serf, LOG_LEVEL_INFO,
                  "agent: looked at the join addresses again and found %u more members",
                  join->new_members);
         begin_checking(serf);
-    } else if (serf->policy.vacant != was_vacant || join->refused) {
-        plan_look(serf);
-        wait_for_look(serf);
+    } else if (serf->retry_join.vacant != was_vacant || join->refused) {
+        plan_watch_check(serf);
+        schedule_watch(serf);
     }
 }
 
-void policy_try_ended(struct serf *serf, const struct join *join)
+static void join_done(struct serf *serf, const struct join *join)
 {
-    struct join_policy *policy = &serf->policy;
-    if (policy->in_flight > 0)
-        policy->in_flight--;
-    /* One that hung may end in a later phase than its own, and has nothing to say to that. */
-    if (policy->phase == POLICY_TRYING && join->purpose == JOIN_TRY)
-        try_ended(serf, join);
-    else if (policy->phase == POLICY_CHECKING && join->purpose == JOIN_CHECK)
+    struct retry_join_state *state = &serf->retry_join;
+    if (state->in_flight > 0)
+        state->in_flight--;
+    /* A join that hung may end after the phase has changed. Its result is then ignored. */
+    if (state->phase == RETRY_JOIN_JOINING && join->purpose == JOIN_ATTEMPT)
+        attempt_ended(serf, join);
+    else if (state->phase == RETRY_JOIN_CHECKING && join->purpose == JOIN_CHECK)
         check_ended(serf, join);
-    else if (policy->phase == POLICY_WATCHING && join->purpose == JOIN_CHECK)
-        look_ended(serf, join);
+    else if (state->phase == RETRY_JOIN_WATCHING && join->purpose == JOIN_CHECK)
+        watch_check_ended(serf, join);
 }
 
-/* Whether members of other clusters are kept out, or the operator vouches for the addresses. */
+/* --- configuration --- */
+
+/* Returns whether a label or key keeps other clusters out, or the operator vouches for the
+ * seeds. */
 static bool may_watch(const struct serf *serf, const struct retry_join *options)
 {
     return options->watch || serf->config.swim.label.size > 0 ||
            keyring_count(serf->config.swim.keyring) > 0;
 }
 
-/* What was joined by command needs no try. */
+/* Addresses that a join command has reached need no attempts, so this starts by watching. */
 static void watch_joined(struct serf *serf, const struct span *addresses, size_t count,
                          const struct retry_join *options)
 {
-    struct join_policy *policy = &serf->policy;
-    copy_addresses(serf, &policy->joined, addresses, count);
-    if (policy->phase != POLICY_OFF || count == 0)
+    struct retry_join_state *state = &serf->retry_join;
+    copy_addresses(serf, &state->joined, addresses, count);
+    if (state->phase != RETRY_JOIN_OFF || count == 0)
         return;
-    policy->interval = joined_interval;
-    policy->replay = false;
-    policy->watch = may_watch(serf, options);
+    state->interval = joined_interval;
+    state->replay = false;
+    state->watch = may_watch(serf, options);
     begin_watching(serf);
 }
 
-void serf_retry_join(struct serf *serf, uint64_t now, const struct span *addresses, size_t count,
-                     const struct retry_join *options)
+void retry_join_configure(struct serf *serf, const struct span *addresses, size_t count,
+                          const struct retry_join *options)
 {
-    serf_enter(serf, now);
-    struct join_policy *policy = &serf->policy;
+    assert(options && (addresses || count == 0));
+    struct retry_join_state *state = &serf->retry_join;
     if (count > JOIN_ADDRESSES_MAX || serf->state != SERF_ALIVE)
         return;
     if (options->joined) {
         watch_joined(serf, addresses, count, options);
-        serf_pump(serf);
         return;
     }
-    /* Tries of an earlier policy that still run end as this one's. */
+    /* Joins that are still running count toward the new configuration when they end. */
     stop(serf);
-    policy->failures = 0;
-    policy->satisfied = false;
-    policy->lonely = 0;
-    policy->started = now;
-    policy->interval =
-        options->interval > NANOSECONDS_PER_S ? options->interval : NANOSECONDS_PER_S;
-    policy->max_attempts = options->max_attempts;
-    policy->replay = options->replay;
-    policy->watch = may_watch(serf, options);
+    state->failures = 0;
+    state->reached_any = false;
+    state->self_only_attempts = 0;
+    state->started = serf->core.now;
+    state->interval = options->interval > NANOSECONDS_PER_S ? options->interval : NANOSECONDS_PER_S;
+    state->max_attempts = options->max_attempts;
+    state->replay = options->replay;
+    state->watch = may_watch(serf, options);
     if (count > 0)
-        copy_addresses(serf, &policy->asked, addresses, count);
-    if (policy->asked.count > 0)
-        begin_trying(serf);
-    else if (policy->joined.count > 0)
+        copy_addresses(serf, &state->seeds, addresses, count);
+    if (state->seeds.count > 0)
+        begin_joining(serf);
+    else if (state->joined.count > 0)
         begin_watching(serf);
-    serf_pump(serf);
-}
-
-bool serf_found_only_self(const struct serf *serf)
-{
-    return serf->policy.lonely >= LONELY_TRIES;
 }

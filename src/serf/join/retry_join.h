@@ -1,36 +1,42 @@
-/* How a member finds its cluster, and makes sure that it found all of it. A service address leads a member that
- * starts to no member yet, to any member, or to itself. Three phases make every start end in one cluster.
+/* Discovery: finds the cluster through the seed nodes, and makes sure that it has found all of it.
  *
- * Trying: the join addresses are asked until another member answers, one at a time in random order. Three answers are
- * enough, and members that an answer names are not asked. The first retry comes within half a second, later ones
- * further apart, up to the retry interval; half of each wait is drawn at random. Tries overlap: one that hangs delays
- * no other. Names are resolved again at every try.
+ * A seed address may be a load balancer or a Kubernetes Service, which leads to any member, to none
+ * yet, or back to the caller. Members that start together can therefore form separate clusters.
+ * Three phases make every start converge on one.
  *
- * Checking: one address is asked again, at least CHECKS_MIN times in five seconds and until several exchanges in a row
- * have taught no new member: {1,2} and {3,4,5} would otherwise both be content. Addresses of live members and our own
- * are left out, since they teach nothing new. A check sends no join intent.
+ * Joining. The seeds are contacted one at a time, in random order, until another member answers.
+ * Three answers end an attempt, and members that an answer has listed are skipped. The first retry
+ * comes within half a second, then the delay backs off to the retry interval, with half of it
+ * random. Attempts overlap, so that one that hangs delays no other. Names are resolved again each
+ * time.
  *
- * Watching: a member that is alone asks the addresses at the retry interval, without an end. Where a label or a key
- * keeps other clusters out, or the host says so, checks go on although other members are known, the more rarely the
- * more there are: so clusters that formed on both sides of a broken network find each other. Checks are closer
- * together while an address may have no member. If a member of another cluster has it and refuses them, each wait is
- * twice the last. Without that protection there are no such checks: an old address would one day merge two clusters
- * that have nothing to do with each other. */
-#ifndef SERF_JOIN_POLICY_H
-#define SERF_JOIN_POLICY_H
+ * Checking. One seed is contacted again, at least CHECKS_MIN times in five seconds, until several
+ * push/pulls in a row have introduced no new member. Otherwise the groups {1,2} and {3,4,5} would
+ * both consider themselves joined. The local address and those of live members are skipped, because
+ * they have nothing new to offer. A check sends no join intent.
+ *
+ * Watching. A member that is alone goes back to joining, forever. A member that has peers keeps
+ * checking, less often in larger clusters, so that clusters that formed on the two sides of a
+ * partition find each other. Checks are more frequent while a seed address may have no member, and
+ * back off exponentially if a foreign node there refuses them. They run only if a label or a key
+ * keeps other clusters out, or the driver asks for them. Otherwise a stale address would one day
+ * merge two unrelated clusters. */
+#ifndef SERF_RETRY_JOIN_H
+#define SERF_RETRY_JOIN_H
 
+#include "serf.h"
 #include "timer_heap.h"
 
 enum {
-    TRIES_AT_ONCE_MAX = 8,   /* overlapping tries; more wait for one to end */
-    LOOKUPS_AT_ONCE_MAX = 2, /* of one name: the second is there because the first may get lost */
-    LONELY_TRIES = 3,        /* behind a service address one alone may be chance */
-    TRY_PEERS = 3,           /* whose state is enough for one try */
+    ATTEMPTS_AT_ONCE_MAX = 8, /* overlapping attempts and checks */
+    LOOKUPS_AT_ONCE_MAX = 2,  /* per name; the second covers the loss of the first */
+    SELF_ONLY_ATTEMPTS = 3,   /* behind a load balancer, reaching oneself once may be chance */
+    ATTEMPT_PEERS = 3,        /* answers that end one attempt */
     CHECKS_MIN = 4,
-    CHECKS_MAX = 24,    /* if they keep failing, or lead back to oneself: some minutes */
-    CHECK_CONTACTS = 3, /* addresses that one check asks, until one answers */
-    QUIET_CHECKS = 3,   /* real exchanges in a row that taught nothing */
-    REFUSALS_MAX = 12,  /* doublings: from seconds to hours */
+    CHECKS_MAX = 24,    /* a few minutes' worth, if they keep failing or reaching this member */
+    CHECK_CONTACTS = 3, /* addresses that one check tries until one answers */
+    QUIET_CHECKS = 3,   /* consecutive checks without a new member that end the phase */
+    REFUSALS_MAX = 12,  /* doublings of the delay, from seconds to hours */
 };
 
 struct address_list {
@@ -38,45 +44,55 @@ struct address_list {
     uint32_t count;
 };
 
-enum join_policy_phase {
-    POLICY_OFF,
-    POLICY_TRYING,
-    POLICY_CHECKING,
-    POLICY_WATCHING,
+enum retry_join_phase {
+    RETRY_JOIN_OFF,
+    RETRY_JOIN_JOINING,
+    RETRY_JOIN_CHECKING,
+    RETRY_JOIN_WATCHING,
 };
 
-struct join_policy {
-    enum join_policy_phase phase;
-    struct timer timer; /* the next try or check */
-    uint64_t started;
-    uint64_t young_until;  /* tries are close together so long */
-    uint64_t interval;     /* the longest wait between tries */
-    uint32_t max_attempts; /* 0: for ever */
+struct retry_join_state {
+    enum retry_join_phase phase;
+    struct timer timer;         /* starts the next attempt or check */
+    uint32_t in_flight;         /* attempts and checks that have not ended */
+    uint32_t backoff_steps;     /* delays since the backoff was last reset */
+    struct address_list seeds;  /* used in all phases */
+    struct address_list joined; /* reached by a join command at startup; only ever checked */
+
+    /* Options; see struct retry_join. */
+    uint64_t interval;
+    uint32_t max_attempts;
     bool replay, watch;
-    bool satisfied; /* somebody answered, if only oneself: max_attempts no longer counts */
+
+    /* Joining. */
+    uint64_t started;
+    uint64_t fast_until; /* until then, delays and dial timeouts are short */
+    bool reached_any; /* some member answered, if only this one: max_attempts no longer applies */
     uint32_t failures;
-    uint32_t lonely;     /* tries in a row in which every address led to oneself */
-    uint64_t told_until; /* that tries found nobody else is known; 0: it is news */
-    uint32_t waits;      /* tries since the phase began, for the back-off */
-    uint32_t in_flight;
+    uint32_t self_only_attempts; /* consecutive attempts in which every seed led back here */
+    uint64_t quiet_until;        /* until then, attempts are logged at debug level */
+
+    /* Checking and watching. */
     uint32_t checks, quiet_checks;
-    uint64_t next_look; /* while watching; UINT64_MAX: never */
-    bool vacant;        /* there may be an address where no member lives */
-    bool departed;      /* a member has gone since the last check began */
+    uint64_t next_check; /* while watching; UINT64_MAX if none is planned */
+    bool vacant;         /* some seed address may have no member */
+    bool departed;       /* a member has departed since the last check started */
     bool vacancy_logged;
-    uint32_t answered_checks;   /* in a row, none of whose addresses failed */
-    uint32_t refusals;          /* checks in a row that led to another cluster */
-    struct address_list asked;  /* until a peer answers, and while alone */
-    struct address_list joined; /* by a command at the start: only checked */
+    uint32_t answered_checks; /* consecutive checks in which no address failed */
+    uint32_t refusals;        /* consecutive checks that a foreign node refused */
 };
 
-struct join;
-struct serf;
+/* Implements serf_retry_join. */
+void retry_join_configure(struct serf *serf, const struct span *addresses, size_t count,
+                          const struct retry_join *options);
 
-void policy_timer(struct serf *serf);
-void policy_try_ended(struct serf *serf, const struct join *join);
-/* Its address may be a join address that somebody else gets. */
-void policy_member_departed(struct serf *serf);
-void policy_fini(struct serf *serf);
+void retry_join_timer(struct serf *serf);
+
+/* Notes that a member has departed. Its address may be a seed address that a replacement takes
+ * over, so checks become more frequent. */
+void retry_join_member_departed(struct serf *serf);
+
+/* Stops discovery and frees the address lists. Joins in progress run to their end. */
+void retry_join_fini(struct serf *serf);
 
 #endif

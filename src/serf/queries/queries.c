@@ -1,6 +1,7 @@
 /* Queries that others ask (Serf specification, 5.2 to 5.5): passed on, answered with an ack where
  * one is wanted, and handed to the application if their filters select this member. An answer goes
  * straight to whom it concerns, and, where the query says so, also through a few other members. */
+#include "key_queries.h"
 #include "serf_internal.h"
 
 #include <stdlib.h>
@@ -104,7 +105,8 @@ static bool may_relay(const void *context, uint32_t member)
     const struct serf *serf = context;
     const struct member_record *record = member_at(&serf->core.table, member);
     return record->in_serf && record->status == STATUS_ALIVE && member != serf->core.self &&
-           identity_of(record->identity)->versions[1] >= 5;
+           identity_of(record->identity)->versions[VSN_PROTOCOL_MAX] >=
+               MEMBERLIST_SINCE_QUERY_RELAY;
 }
 
 /* Sends the answer through `factor` other members, too: a copy may come through where the direct
@@ -139,8 +141,8 @@ static bool relay_answer(struct serf *serf, const struct open_query *query, stru
     return true;
 }
 
-bool query_answer_encode(const struct serf *serf, const struct open_query *query, uint32_t flags,
-                         struct span payload, struct buffer *message)
+bool query_response_encode(const struct serf *serf, const struct open_query *query, uint32_t flags,
+                           struct span payload, struct buffer *message)
 {
     struct query_response_message response = {
         .ltime = query->ltime,
@@ -158,7 +160,7 @@ static void send_ack(struct serf *serf, const struct open_query *query)
 {
     BUFFER(message, USER_MESSAGE_MAX);
     BUFFER(error, 256);
-    if (!query_answer_encode(serf, query, QUERY_FLAG_ACK, SPAN_EMPTY, &message)) {
+    if (!query_response_encode(serf, query, QUERY_FLAG_ACK, SPAN_EMPTY, &message)) {
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR,
                          "serf: failed to send ack: out of memory");
     } else {
@@ -181,7 +183,7 @@ static bool query_answer(struct serf *serf, struct open_query *query, struct spa
     uint32_t limit = serf->config.query_response_size_limit;
     bool good = false;
     BUFFER(message, USER_MESSAGE_MAX);
-    if (!query_answer_encode(serf, query, 0, payload, &message) || message.size > limit) {
+    if (!query_response_encode(serf, query, 0, payload, &message) || message.size > limit) {
         buffer_printf(error, "response exceeds limit of %u bytes", limit);
     } else if (query->answered) {
         buffer_append_text(error, "response already sent");
@@ -197,18 +199,15 @@ static bool query_answer(struct serf *serf, struct open_query *query, struct spa
     return good;
 }
 
-bool serf_respond(struct serf *serf, uint64_t now, uint32_t query, struct span payload,
-                  struct buffer *error)
+bool query_respond(struct serf *serf, uint32_t query, struct span payload, struct buffer *error)
 {
-    serf_enter(serf, now);
-    struct open_query *open = number_map_find(&serf->open_queries, query);
+    struct open_query *open = number_map_find(&serf->responder.open, query);
     BUFFER(reason, 256);
     bool good = open && query_answer(serf, open, payload, &reason);
     if (!open)
         buffer_append_text(&reason, "response is past the deadline");
     if (!good) /* Serf's words, whatever the query was about */
         buffer_printf(error, "failed to respond to key query: %s", buffer_text(&reason));
-    serf_pump(serf);
     return good;
 }
 
@@ -238,22 +237,20 @@ static void send_status(struct serf *serf, struct open_query *query, uint8_t sta
     BUFFER(message, USER_MESSAGE_MAX);
     BUFFER(error, 256);
     output = last_lines(output, room_for_output(serf, query));
-    if (query_answer_encode(serf, query, QUERY_FLAG_STATUS | (uint32_t)status << QUERY_STATUS_SHIFT,
-                            output, &message)) {
+    if (query_response_encode(serf, query,
+                              QUERY_FLAG_STATUS | (uint32_t)status << QUERY_STATUS_SHIFT, output,
+                              &message)) {
         swim_send_user_message(serf->swim, &query->origin, buffer_span(&message));
         relay_answer(serf, query, buffer_span(&message), &error);
         remember_answer(serf, query, buffer_span(&message));
     }
 }
 
-void serf_report_status(struct serf *serf, uint64_t now, uint32_t query, uint8_t status,
-                        struct span output)
+void query_report_status(struct serf *serf, uint32_t query, uint8_t status, struct span output)
 {
-    serf_enter(serf, now);
-    struct open_query *open = number_map_find(&serf->open_queries, query);
+    struct open_query *open = number_map_find(&serf->responder.open, query);
     if (open && open->wants_status && !open->answered)
         send_status(serf, open, status, output);
-    serf_pump(serf);
 }
 
 /* --- internal queries --- */
@@ -261,8 +258,8 @@ void serf_report_status(struct serf *serf, uint64_t now, uint32_t query, uint8_t
 /* The queries that members ask each other (Serf specification, 5.6 and 6.2): whether one is there,
  * what one knows of a name, and what to do with a key. No application sees them. */
 
-void answer_internal_query(struct serf *serf, struct open_query *query, const char *what,
-                           struct span payload)
+void query_respond_internal(struct serf *serf, struct open_query *query, const char *what,
+                            struct span payload)
 {
     BUFFER(error, 256);
     if (!query_answer(serf, query, payload, &error))
@@ -277,7 +274,7 @@ static void internal_query(struct serf *serf, struct open_query *query, struct s
     if (span_equal_text(name, "ping") || span_equal_text(name, "status"))
         return; /* its ack is all that is wanted, or all that can be had */
     if (span_equal_text(name, "conflict"))
-        name_vote_answer(serf, query, payload);
+        name_conflict_handle_query(serf, query, payload);
     else if (span_equal_text(name, "install-key"))
         key_query_change(serf, query, KEY_INSTALL, payload);
     else if (span_equal_text(name, "use-key"))
@@ -295,14 +292,14 @@ static void internal_query(struct serf *serf, struct open_query *query, struct s
 
 uint64_t serf_query_deadline(const struct serf *serf, uint32_t query)
 {
-    const struct open_query *open = number_map_find(&serf->open_queries, query);
+    const struct open_query *open = number_map_find(&serf->responder.open, query);
     return open ? open->timer.deadline : 0;
 }
 
 static void free_query(struct serf *serf, struct open_query *query)
 {
     timer_cancel(&serf->core.timers, &query->timer);
-    number_map_remove(&serf->open_queries, query->id);
+    number_map_remove(&serf->responder.open, query->id);
     intern_release(serf->core.pool, query->origin_name);
     intern_release(serf->core.pool, query->answer);
     free(query);
@@ -315,15 +312,15 @@ void query_timer(struct serf *serf, struct timer *timer)
 
 void queries_fini(struct serf *serf)
 {
-    EACH_NUMBERED (struct open_query, query, &serf->open_queries) {
+    EACH_NUMBERED (struct open_query, query, &serf->responder.open) {
         intern_release(serf->core.pool, query->origin_name);
         intern_release(serf->core.pool, query->answer);
         free(query);
     }
-    number_map_fini(&serf->open_queries);
-    for (uint32_t i = 0; serf->query_ring && i < serf->config.query_buffer; i++)
-        free(serf->query_ring[i].ids);
-    free(serf->query_ring);
+    number_map_fini(&serf->responder.open);
+    for (uint32_t i = 0; serf->responder.ring && i < serf->config.query_buffer; i++)
+        free(serf->responder.ring[i].ids);
+    free(serf->responder.ring);
 }
 
 static uint64_t deadline_of(const struct serf *serf, const struct query_message *message)
@@ -337,9 +334,9 @@ static uint64_t deadline_of(const struct serf *serf, const struct query_message 
 static bool make_room(struct serf *serf, uint64_t deadline)
 {
     struct open_query *last = NULL;
-    if (serf->open_queries.count < OPEN_QUERIES_MAX)
+    if (serf->responder.open.count < OPEN_QUERIES_MAX)
         return true;
-    EACH_NUMBERED (struct open_query, query, &serf->open_queries)
+    EACH_NUMBERED (struct open_query, query, &serf->responder.open)
         if (!last || query->timer.deadline > last->timer.deadline)
             last = query;
     if (last->timer.deadline <= deadline)
@@ -356,22 +353,23 @@ static struct open_query *open_query(struct serf *serf, const struct query_messa
         serf_log_limited(serf, LIMITED_LIMIT, LOG_LEVEL_WARN,
                          "serf: Not answering query '%.*s': %u queries are being answered, the "
                          "limit",
-                         SPAN_PRINT(message->name), serf->open_queries.count);
+                         SPAN_PRINT(message->name), serf->responder.open.count);
         return NULL;
     }
     struct open_query *query = calloc(1, sizeof *query);
     struct atom *name = intern(serf->core.pool, message->source_node);
     do
-        serf->last_query++;
-    while (serf->last_query == 0 || number_map_find(&serf->open_queries, serf->last_query));
+        serf->responder.last_id++;
+    while (serf->responder.last_id == 0 ||
+           number_map_find(&serf->responder.open, serf->responder.last_id));
     if (!query || !name || !timer_heap_reserve(&serf->core.timers, 1) ||
-        !number_map_insert(&serf->open_queries, serf->last_query, query)) {
+        !number_map_insert(&serf->responder.open, serf->responder.last_id, query)) {
         intern_release(serf->core.pool, name);
         free(query);
         return NULL;
     }
     query->timer.kind = TIMER_OPEN_QUERY;
-    query->id = serf->last_query;
+    query->id = serf->responder.last_id;
     query->ltime = message->ltime;
     query->query_id = message->id;
     query->origin = *origin;
@@ -427,7 +425,7 @@ static bool remember_query(struct serf *serf, const struct query_message *query)
 {
     bool fresh;
     struct ring_slot *slot =
-        ring_slot_for(&serf->query_ring, serf->config.query_buffer, query->ltime, &fresh);
+        lamport_ring_slot(&serf->responder.ring, serf->config.query_buffer, query->ltime, &fresh);
     if (!slot)
         return false;
     if (fresh) {
@@ -456,7 +454,7 @@ static bool remember_query(struct serf *serf, const struct query_message *query)
 /* The asker has not heard of us: our ack or our answer was lost. */
 static void answer_again(struct serf *serf, const struct query_message *message)
 {
-    EACH_NUMBERED (struct open_query, query, &serf->open_queries) {
+    EACH_NUMBERED (struct open_query, query, &serf->responder.open) {
         if (query->query_id != message->id || query->ltime != message->ltime)
             continue;
         if (message->flags & QUERY_FLAG_ACK)
@@ -469,16 +467,16 @@ static void answer_again(struct serf *serf, const struct query_message *message)
 
 bool handle_query(struct serf *serf, const struct query_message *query)
 {
-    if (!ltime_is_sane(serf, "a query", query->ltime))
+    if (!lamport_time_is_plausible(serf, "a query", query->ltime))
         return false;
-    clock_witness(&serf->query_clock, query->ltime);
-    if (query->ltime < serf->query_min_time)
+    lamport_witness(&serf->clocks.query, query->ltime);
+    if (query->ltime < serf->responder.min_ltime)
         return false;
-    if (ring_is_past(serf->query_clock, serf->config.query_buffer, query->ltime)) {
+    if (lamport_ring_is_past(serf->clocks.query, serf->config.query_buffer, query->ltime)) {
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_WARN,
                          "serf: received old query %.*s from time %llu (current: %llu)",
                          SPAN_PRINT(query->name), (unsigned long long)query->ltime,
-                         (unsigned long long)serf->query_clock);
+                         (unsigned long long)serf->clocks.query);
         return false;
     }
     if (!remember_query(serf, query)) {

@@ -1,27 +1,27 @@
-/* The snapshot: what a member remembers over a restart, as lines of text (Serf specification,
- * section 8, which is also Serf's format).
+/* The format of the snapshot, the file in which a member keeps its state across restarts. It is an
+ * append-only log of text lines, compatible with HashiCorp Serf (Serf specification, section 8).
  *
- *     alive: NAME IP:PORT     a member was alive; the last word is the address. Without a port it
- *                             is the own one
- *     not-alive: NAME         it left or failed
- *     clock: N                the last time that the member clock stood for; likewise
- *     event-clock: N          for user events
- *     query-clock: N          and for queries
- *     leave                   this member left gracefully: all of the above is forgotten
+ *     alive: NAME IP:PORT     The member is alive. The last word is the address; without a port,
+ *                             the local port is meant.
+ *     not-alive: NAME         The member has left or failed.
+ *     clock: N                The last Lamport time used for intents,
+ *     event-clock: N          for user events,
+ *     query-clock: N          and for queries.
+ *     leave                   The local member left gracefully, which cancels all earlier lines.
  *     # failed: NAME IP:PORT SECONDS
- *                             it failed at that time (of day, since 1970), and may come back
- *     # event-held: N MARK    a user event of this time waits to be coalesced
- *     # events-delivered      none waits any more
+ *                             The member failed at this Unix time, and may come back.
+ *     # event-held: N MARK    A user event with this Lamport time is waiting to be coalesced.
+ *     # events-delivered      All held user events have been delivered.
  *     # member-held: leave|failed ALIVE
- *                             the event that says so waits to be coalesced; the member as it is
- *                             gossiped, in base64
- *     # members-delivered     none waits any more
+ *                             This member event is waiting to be coalesced. ALIVE is the member's
+ *                             alive message in base64.
+ *     # members-delivered     All held member events have been delivered.
  *
- * The last five are ours. Serf takes them for comments, and drops them when it rewrites
- * the file; what is beyond our understanding in them is a comment to us, too.
+ * The last five are cserf extensions. HashiCorp Serf reads them as comments, and drops them when it
+ * compacts the file. cserf also treats them as comments if it cannot parse them.
  *
- * The core writes such lines as EFFECT_RECORD. A host that has a file appends them, and hands the
- * file's bytes to snapshot_read before the member's next life. */
+ * The core emits lines as EFFECT_RECORD. The driver appends them to the file, and passes the file's
+ * contents to snapshot_read before the next start. */
 #ifndef SERF_SNAPSHOT_H
 #define SERF_SNAPSHOT_H
 
@@ -29,68 +29,79 @@
 #include "intern.h"
 
 enum {
-    SNAPSHOT_PEERS_MAX = 1048576, /* names, alive and failed; as many as a member table holds */
-    SNAPSHOT_HELD_MAX = 4096,     /* events that wait; as many as are held back */
-    SNAPSHOT_LINE_MAX = 2048,     /* the longest line that is written, with its newline */
+    SNAPSHOT_PEERS_MAX = 1048576, /* alive and failed members; the size of a member table */
+    SNAPSHOT_HELD_MAX = 4096,     /* held events; as many as the coalescer holds */
+    SNAPSHOT_LINE_MAX = 2048,     /* the longest line that is written, including the newline */
 };
 
-#define SNAPSHOT_SECONDS_MAX UINT64_C(0xffffffffff) /* later times of a failure mean nothing */
+/* The latest failure time that is accepted, in Unix seconds. */
+#define SNAPSHOT_SECONDS_MAX UINT64_C(0xffffffffff)
 
 struct snapshot_peer {
-    struct atom *name;        /* one reference held */
-    struct endpoint endpoint; /* port 0: the line names none, and the member's own is meant */
-    uint64_t failed_at;       /* seconds since 1970; 0: it was alive at the end */
+    struct atom *name;        /* reference held */
+    struct endpoint endpoint; /* port 0 means the local member's port */
+    uint64_t failed_at;       /* Unix seconds; 0 if it was alive when the snapshot ended */
 };
 
-struct snapshot_event { /* a user event that was not delivered */
+/* A user event that was received but not delivered. */
+struct snapshot_event {
     uint64_t ltime;
-    uint32_t mark; /* tells it from others of that time: event_mark */
+    uint32_t mark; /* see event_mark */
 };
 
-/* A number that the snapshot knows an event by: others of the same Lamport time have another. */
+/* Returns a checksum that distinguishes an event from others with the same Lamport time. */
 uint32_t event_mark(struct span name, struct span payload);
 
-struct snapshot_departure { /* a member event that was not delivered */
-    struct atom *identity;  /* one reference held */
+/* A leave or failure event that was not delivered. */
+struct snapshot_departure {
+    struct atom *identity; /* reference held */
     enum member_event_type type;
 };
 
+/* Returns whether the event is a leave or a failure. */
+bool is_departure(enum member_event_type type);
+
+/* The state that a snapshot file describes. */
 struct snapshot {
     struct intern_pool *pool;    /* borrowed */
-    struct snapshot_peer *peers; /* owned: who was alive at the end, or had failed */
+    struct snapshot_peer *peers; /* owned; the members that were alive or failed at the end */
     uint32_t peer_count;
-    struct hash_index index;
-    uint64_t clock, event_clock, query_clock; /* 0: none was recorded */
+    struct hash_index index;                  /* of `peers`, by name */
+    uint64_t clock, event_clock, query_clock; /* 0 if none was recorded */
     struct snapshot_event *held;              /* owned */
     uint32_t held_count;
-    uint32_t held_oldest; /* when there are SNAPSHOT_HELD_MAX: gives way to the next one */
+    uint32_t held_oldest;                  /* the entry to overwrite next when `held` is full */
     struct snapshot_departure *departures; /* owned */
     uint32_t departure_count;
-    uint32_t leaves_ignored;
-    uint32_t peers_forgotten;           /* by the last leave, this member included */
-    uint32_t bad_lines, first_bad_line; /* lines that mean nothing, skipped; counted from 1 */
-    size_t complete_bytes;              /* what comes after them was torn */
-    bool newline_missing;               /* after them, and before anything may be appended */
-    uint64_t
-        ended_by; /* seconds since 1970; by then its member had ended; from the host, 0: unknown */
+    uint32_t leaves_ignored;            /* "leave" lines skipped because of rejoin_after_leave */
+    uint32_t peers_forgotten;           /* by the last "leave" line, including the local member */
+    uint32_t bad_lines, first_bad_line; /* skipped as malformed; lines count from 1 */
+    size_t complete_bytes;              /* anything after this offset is a torn write */
+    bool newline_missing;               /* a newline must be added there before appending */
+    /* Set by the driver: a Unix time by which the previous instance had stopped, or 0 if
+     * unknown. */
+    uint64_t ended_by;
 };
 
 void snapshot_init(struct snapshot *snapshot, struct intern_pool *pool);
 void snapshot_fini(struct snapshot *snapshot);
 
-/* Reads a whole file. Later lines override earlier ones; a line that is not understood is counted
- * and skipped; a last line without its newline is taken where it can't be a torn one that does
- * harm. What editors add (a byte order mark, other line ends, blanks) changes nothing.
- * `rejoin_after_leave`: "leave" lines forget nothing. False when memory is out. */
+/* Parses a whole file. Returns false only when out of memory.
+ *
+ * Later lines override earlier ones. A malformed line is counted and skipped. A last line without a
+ * newline is used only if it could do no harm had it been truncated. What editors add (a byte order
+ * mark, other line endings, spaces) is ignored. With `rejoin_after_leave`, "leave" lines have no
+ * effect. */
 bool snapshot_read(struct snapshot *snapshot, struct span file, bool rejoin_after_leave);
 
-/* Lines that have no more to say. */
+/* The lines that have no arguments. */
 #define SNAPSHOT_LEAVE             "leave\n"
 #define SNAPSHOT_EVENTS_DELIVERED  "# events-delivered\n"
 #define SNAPSHOT_MEMBERS_DELIVERED "# members-delivered\n"
 
-/* Append one line each. The name has 1 to MEMBER_NAME_SIZE_MAX bytes, none of them a newline;
- * `failed_at` is 0 if it is alive; `clock` is "clock", "event-clock" or "query-clock". */
+/* Each of these appends one line. `name` has 1 to MEMBER_NAME_SIZE_MAX bytes and no newline.
+ * `failed_at` is 0 for a member that is alive. `clock` is "clock", "event-clock" or
+ * "query-clock". */
 void snapshot_write_peer(struct buffer *out, struct span name, const struct endpoint *endpoint,
                          uint64_t failed_at);
 void snapshot_write_not_alive(struct buffer *out, struct span name);

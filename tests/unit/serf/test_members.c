@@ -213,7 +213,7 @@ TEST(reap_event_is_coalesced_too)
     serf_node_receive_leave(node, "m2", 5, true);
     serf_node_run(node, SECONDS(2));
     assert_string_equal(events(node), "member-failed m2\nmember-reap m2\n");
-    assert_int_equal(node->serf->changes.count, 0); /* Delivered changes are freed. */
+    assert_int_equal(node->serf->coalescer.count, 0); /* Delivered changes are freed. */
     serf_node_free(node);
 }
 

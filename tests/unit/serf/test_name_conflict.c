@@ -189,7 +189,7 @@ static void receive_conflict_query(struct serf_node *node, const char *originato
                                    uint8_t last_byte, const char *name)
 {
     uint8_t address[4] = {10, 0, 0, last_byte};
-    struct query_message query = {.ltime = node->serf->query_clock,
+    struct query_message query = {.ltime = node->serf->clocks.query,
                                   .id = 7,
                                   .address = span_make(address, 4),
                                   .port = 7946,
@@ -272,16 +272,16 @@ TEST(originator_at_a_new_address_gets_the_vote_if_the_old_address_is_unresponsiv
         assert_int_equal(node->sent_count, 0);
         uint64_t begin = node->network->now;
         serf_node_run(node, SECONDS(1) / 10);
-        const struct inquiry *inquiry = number_map_next(&node->serf->inquiries, &position);
-        struct ack_message ack = {.sequence = inquiry->id};
+        const struct pending_vote *vote =
+            number_map_next(&node->serf->name_conflict.probes, &position);
+        struct ack_message ack = {.sequence = vote->probe};
         if (answers)
             deliver(node, MESSAGE_ACK, &ack_structure, &ack);
         serf_node_run(node, SECONDS(2));
         assert_int_equal(last_vote(node).address.data[3], answers ? 2 : 102);
         /* The originator waits for 2 s. */
-        assert_int_equal(
-            serf_node_last_sent(node, SERF_QUERY_RESPONSE)->at,
-            begin + SECONDS(1) / (answers ? 10 : 1));
+        assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->at,
+                         begin + SECONDS(1) / (answers ? 10 : 1));
         assert_int_equal(host_logged(node->host, "nobody answers to the name m2"), !answers);
         serf_node_free(node);
     }
@@ -291,14 +291,14 @@ TEST(only_one_vote_runs_at_a_time)
 {
     struct serf_node *node = serf_node_new(NULL);
     serf_node_add_peers(node, 4);
-    name_vote_begin(node->serf);
-    name_vote_begin(node->serf);
+    name_conflict_detected(node->serf);
+    name_conflict_detected(node->serf);
     host_drain(node->network, node->host);
     struct serf_stats stats;
     serf_stats(node->serf, &stats);
     assert_int_equal(stats.query_time, 2);
     serf_node_run(node, SECONDS(10));
-    name_vote_begin(node->serf);
+    name_conflict_detected(node->serf);
     serf_stats(node->serf, &stats);
     assert_int_equal(stats.query_time, 3);
     serf_node_free(node);

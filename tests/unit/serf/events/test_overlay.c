@@ -163,10 +163,10 @@ TEST(neighbors_are_recomputed_at_most_every_20_us_per_member)
     serf_node_receive_alive(node, LAST + LEGACY_PEERS + 1, 1);
     serf_node_run(node, pause - 1);
     serf_node_receive_event(node, "e", "", ltime++);
-    assert_int_equal(node->serf->circle.others, LAST - 1);
+    assert_int_equal(node->serf->overlay.topology.member_count, LAST - 1);
     serf_node_run(node, 1);
     serf_node_receive_event(node, "e", "", ltime++);
-    assert_int_equal(node->serf->circle.others, LAST);
+    assert_int_equal(node->serf->overlay.topology.member_count, LAST);
     serf_node_free(node);
 }
 
@@ -323,7 +323,7 @@ static void receive_burst(struct serf_node *node, uint32_t count)
 {
     static const char payload[401] = {[0 ... 399] = 'x'}; /* Three fit in a datagram. */
     for (uint32_t i = 0; i < count; i++) {
-        uint64_t ltime = node->serf->event_clock;
+        uint64_t ltime = node->serf->clocks.event;
         for (int copy = 0; copy < RING_COUNT; copy++)
             serf_node_receive_event(node, "e", payload, ltime);
     }
@@ -524,7 +524,7 @@ TEST(queue_is_also_limited_in_bytes)
     while (own < 1000 && send_event(node, "own", SIZE, &error))
         own++;
     assert_in_range(own * SIZE, (2 << 20) - SIZE, (2 << 20) + SIZE);
-    for (uint64_t ltime = node->serf->event_clock; others < 600; others++, ltime++) {
+    for (uint64_t ltime = node->serf->clocks.event; others < 600; others++, ltime++) {
         static const uint8_t payload[SIZE];
         struct user_event_message event = {
             .ltime = ltime, .name = span_text("e"), .payload = span_make(payload, SIZE)};

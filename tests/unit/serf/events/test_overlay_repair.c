@@ -220,7 +220,7 @@ static void receive_burst(struct serf_node *node, uint32_t count)
 {
     static const char payload[401] = {[0 ... 399] = 'x'}; /* Three fit in a datagram. */
     for (uint32_t i = 0; i < count; i++) {
-        uint64_t ltime = node->serf->event_clock;
+        uint64_t ltime = node->serf->clocks.event;
         for (int copy = 0; copy < RING_COUNT; copy++)
             serf_node_receive_event(node, "e", payload, ltime);
     }

@@ -79,7 +79,7 @@ TEST(gossip_accepts_messages_of_up_to_1366_bytes)
         serf_message_write(&bytes, SERF_USER_EVENT, &user_event_structure, &event);
         assert_int_equal(bytes.size, size);
         serf_node_receive(node, SERF_USER_EVENT, &user_event_structure, &event);
-        assert_int_equal(node->serf->events.count, size == 1366);
+        assert_int_equal(node->serf->queues.events.count, size == 1366);
         buffer_fini(&bytes);
         serf_node_free(node);
     }
@@ -176,7 +176,7 @@ TEST(serf_layer_defaults_match_serf)
     assert_int_equal(config.query_size_limit, 1024);
     assert_int_equal(config.query_response_size_limit, 1024);
     assert_int_equal(config.protocol_version, 5);
-    assert_true(config.coordinates && config.resolve_name_conflicts && config.circle);
+    assert_true(config.coordinates && config.resolve_name_conflicts && config.overlay);
 }
 
 TEST(stats_count_queued_events_and_queries_separately)

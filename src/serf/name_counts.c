@@ -1,12 +1,14 @@
-/* A hundred names are looked through one after the other, by hash: four bytes each in steps of one
- * cache line or two, which is nothing beside the decoding of the message that brought the name. A
- * peer that makes hashes collide makes us compare a hundred short names at worst, so that no secret
- * key is needed. */
-#include "serf_metrics.h"
+/* Counters by name (see name_counts.h).
+ *
+ * Lookup is a linear scan that compares hashes first. With at most a hundred entries, that costs
+ * little next to decoding the message that contained the name. A peer that forces collisions causes
+ * at most a hundred short comparisons, so the hash needs no secret key. */
+#include "name_counts.h"
 
 #include <stdlib.h>
+#include <string.h>
 
-enum { CAPACITY_FIRST = 8 };
+enum { INITIAL_CAPACITY = 8 };
 
 void name_counts_fini(struct name_counts *counts)
 {
@@ -22,13 +24,13 @@ static uint32_t hash_of(struct span name)
     return hash;
 }
 
-static bool make_room(struct name_counts *counts)
+static bool reserve_entry(struct name_counts *counts)
 {
     if (counts->count < counts->capacity)
         return true;
     if (counts->count >= NAME_COUNTS_MAX)
         return false;
-    uint32_t capacity = counts->capacity > 0 ? counts->capacity * 2 : CAPACITY_FIRST;
+    uint32_t capacity = counts->capacity > 0 ? counts->capacity * 2 : INITIAL_CAPACITY;
     if (capacity > NAME_COUNTS_MAX)
         capacity = NAME_COUNTS_MAX;
     struct name_count *names = realloc(counts->names, capacity * sizeof *names);
@@ -47,7 +49,7 @@ uint32_t name_counts_index(struct name_counts *counts, struct span name)
     for (uint32_t i = 0; i < counts->count; i++)
         if (counts->names[i].hash == hash && span_equal(name_counts_name(counts, i), name))
             return i;
-    if (!make_room(counts))
+    if (!reserve_entry(counts))
         return NAME_COUNTS_OTHER;
     struct name_count *added = &counts->names[counts->count];
     *added = (struct name_count){.hash = hash, .size = (uint8_t)name.size};
@@ -58,21 +60,21 @@ uint32_t name_counts_index(struct name_counts *counts, struct span name)
 
 void name_counts_add(struct name_counts *counts, struct span name)
 {
-    uint32_t place = name_counts_index(counts, name);
-    if (place == NAME_COUNTS_OTHER)
+    uint32_t index = name_counts_index(counts, name);
+    if (index == NAME_COUNTS_OTHER)
         counts->other++;
     else
-        counts->names[place].count++;
+        counts->names[index].count++;
 }
 
-struct span name_counts_name(const struct name_counts *counts, uint32_t place)
+struct span name_counts_name(const struct name_counts *counts, uint32_t index)
 {
-    if (place >= counts->count)
+    if (index >= counts->count)
         return span_text("other");
-    return span_make(counts->names[place].name, counts->names[place].size);
+    return span_make(counts->names[index].name, counts->names[index].size);
 }
 
-uint64_t name_counts_value(const struct name_counts *counts, uint32_t place)
+uint64_t name_counts_value(const struct name_counts *counts, uint32_t index)
 {
-    return place >= counts->count ? counts->other : counts->names[place].count;
+    return index >= counts->count ? counts->other : counts->names[index].count;
 }

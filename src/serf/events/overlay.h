@@ -1,0 +1,82 @@
+/* The ring overlay, which carries user events and queries between cserf members.
+ *
+ * Gossip sends each message to a few random members. A member therefore misses about one message in
+ * e^8, plus any that do not fit into the three packets of a gossip interval. On the overlay, each
+ * member forwards every new message to three fixed successors (overlay_topology.h). That reaches
+ * all members in a few hops, with fewer packets. Copies that get lost are retransmitted
+ * (overlay_repair.h). While members come and go their views of the rings differ, and push/pull
+ * delivers what is still missing (user_events.h).
+ *
+ * Messages are queued and sent in rounds, and each packet of a round goes to all targets. After an
+ * idle period a round starts immediately. During a burst, events are batched briefly, and
+ * event_bandwidth can space the rounds further.
+ *
+ * HashiCorp Serf agents, called legacy peers here, do not forward overlay messages. They are
+ * recognized by the absence of VSN_FLAG_OVERLAY, and receive their copies from nearby overlay
+ * members, or by gossip if there are too many of them (queues.h). */
+#ifndef SERF_OVERLAY_H
+#define SERF_OVERLAY_H
+
+#include "broadcast_queue.h"
+#include "buffer.h"
+#include "overlay_repair.h"
+#include "overlay_topology.h"
+#include "packet.h"
+
+enum {
+    OVERLAY_MESSAGE_MAX = 10240,       /* bytes; longer messages are not forwarded */
+    OVERLAY_QUEUE_BYTES_MAX = 4194304, /* of all queued messages */
+};
+
+struct overlay {
+    struct overlay_topology topology;
+    struct overlay_repair repair;
+
+    struct compound packet; /* the packet under construction (overlay_packet.h) */
+
+    struct timer timer;   /* starts the next round */
+    uint64_t next_round;  /* the earliest time that the rate limit allows for it */
+    uint64_t batch_until; /* events that do not fill a packet wait until then */
+
+    /* The send queue, a circular buffer (owned, references held). Queries come before events, and
+     * each kind is in order of arrival. */
+    struct atom **queue;
+    uint32_t first, count, capacity;
+    uint32_t queries;       /* how many of `count` are queries */
+    size_t bytes;           /* the total size of the queued messages */
+    uint64_t events_queued; /* user events queued since the start */
+};
+
+/* Broadcasts a user event or query on the overlay, and also through the gossip queue `queue` if the
+ * overlay does not reach every member. A message that exceeds the queue's limits is dropped.
+ *
+ * If `notify` is set and some members depend on gossip, returns the message in the gossip queue
+ * (borrowed), and command_broadcast_finished is called when it has been sent. Otherwise returns
+ * NULL. */
+struct atom *overlay_broadcast(struct serf *serf, struct broadcast_queue *queue,
+                               struct span message, bool notify);
+
+/* Returns whether the send queue can take one more local message. Local messages may fill only half
+ * of it, so that forwarding goes on under load. If not, `error` gets the reason, starting with
+ * `what` ("query"). */
+bool overlay_has_capacity(struct serf *serf, const char *what, struct buffer *error);
+
+/* Returns whether a message of `size` bytes can reach every member. It cannot if it is too long for
+ * a gossip packet and some members depend on gossip. `what` and `error` are as above. */
+bool overlay_can_deliver(struct serf *serf, const char *what, size_t size, struct buffer *error);
+
+/* Returns how many of `events_queued` have been sent. */
+uint64_t overlay_events_sent(const struct serf *serf);
+
+/* Returns whether there are other live members, and all of them are overlay members. */
+bool overlay_includes_all(const struct serf *serf);
+
+/* Sends one round. `late` is how many nanoseconds after its deadline the timer fired. */
+void overlay_round(struct serf *serf, uint64_t late);
+
+/* Sends a bounded number of rounds at once, ignoring the rate limit. For shutdown. */
+void overlay_flush(struct serf *serf);
+
+void overlay_fini(struct serf *serf);
+
+#endif

@@ -1,0 +1,285 @@
+/* Retransmission on the ring overlay (see overlay_repair.h).
+ *
+ * A receipt is one 64-bit word: the hash of a message, with its lowest three bits replaced by one
+ * bit for each predecessor that has sent a copy. */
+#include "overlay_repair.h"
+
+#include "overlay_packet.h"
+#include "serf_internal.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum {
+    RECEIPTS = 4096,
+    BUCKET = 8,      /* receipts per hash bucket, newest first */
+    COPIES_MASK = 7, /* the bits of a receipt that stand for predecessors */
+    REPEATS = 4,     /* retransmissions of an unconfirmed event */
+    /* Messages are kept for this many probe intervals, by when a crash is almost certain to have
+     * been noticed. */
+    PROBES_UNTIL_SUSPECT = 10,
+};
+
+static_assert(COPIES_MASK == (1 << OVERLAY_RINGS) - 1, "a receipt has one bit per predecessor");
+
+struct forwarded_message {
+    struct atom *message; /* reference held */
+    uint64_t sent;
+    uint64_t due; /* when all copies should have arrived */
+};
+
+/* The time between passes for unconfirmed events and new successors. A member that has just joined
+ * also waits this long, so that it first learns which events predate it. */
+static const uint64_t pass_interval = 1 * NANOSECONDS_PER_S;
+/* How long it may take from a join until every member knows about it. */
+static const uint64_t join_propagation_time = 1 * NANOSECONDS_PER_S;
+
+/* --- receipts --- */
+
+/* Returns the receipt of a message. With `create`, a missing one replaces the oldest in its bucket.
+ * Returns NULL if there is none or memory ran out. */
+static uint64_t *find_receipt(struct serf *serf, struct span message, bool create)
+{
+    struct overlay *overlay = &serf->overlay;
+    if (!overlay->repair.receipts &&
+        !(overlay->repair.receipts = calloc(RECEIPTS, sizeof *overlay->repair.receipts)))
+        return NULL;
+    uint64_t hash = siphash(&serf->core.pool->key, message) & ~(uint64_t)COPIES_MASK;
+    uint64_t *bucket = &overlay->repair.receipts[hash / (COPIES_MASK + 1) * BUCKET % RECEIPTS];
+    for (int i = 0; i < BUCKET; i++)
+        if ((bucket[i] & ~(uint64_t)COPIES_MASK) == hash)
+            return &bucket[i];
+    if (!create)
+        return NULL;
+    memmove(bucket + 1, bucket, (BUCKET - 1) * sizeof *bucket);
+    *bucket = hash;
+    return bucket;
+}
+
+/* Returns the receipt bit of the predecessor at `from`. An unknown address, as behind NAT, counts
+ * as the first predecessor whose copy is still missing. */
+static uint64_t bit_of_sender(const struct serf *serf, const struct endpoint *from, uint64_t copies)
+{
+    assert(serf->overlay.topology.predecessors.count <= OVERLAY_RINGS);
+    const struct neighbors *previous = &serf->overlay.topology.predecessors;
+    for (uint32_t i = 0; i < previous->count; i++) {
+        if (!overlay_is_live_peer(serf, previous->members[i]))
+            continue;
+        struct endpoint known = member_endpoint(&serf->core.table, previous->members[i]);
+        if (endpoint_equal(&known, from))
+            return UINT64_C(1) << i;
+    }
+    return ~copies & (copies + 1) & COPIES_MASK;
+}
+
+bool overlay_note_copy(struct serf *serf, const struct endpoint *from, struct span message)
+{
+    uint64_t *receipt = find_receipt(serf, message, true),
+             copies = receipt ? *receipt & COPIES_MASK : 0;
+    if (serf->config.overlay)
+        overlay_refresh(serf);
+    if (receipt)
+        *receipt |= bit_of_sender(serf, from, copies);
+    return copies > 0;
+}
+
+void overlay_repair_expect(struct serf *serf, struct span message)
+{
+    find_receipt(serf, message, true);
+}
+
+/* Returns the bits of the predecessors that have sent a copy. If the receipt has been evicted, all
+ * bits are set, so that nothing is retransmitted. */
+static uint64_t copies_of(struct serf *serf, struct span message)
+{
+    const uint64_t *receipt = find_receipt(serf, message, false);
+    return receipt ? *receipt & COPIES_MASK : COPIES_MASK;
+}
+
+/* --- forwarded messages --- */
+
+static struct forwarded_message *forwarded_at(const struct overlay *overlay, uint32_t position)
+{
+    assert(position < overlay->repair.count);
+    return &overlay->repair.forwarded[(overlay->repair.first + position) % FORWARDED_MAX];
+}
+
+static void drop_oldest(struct serf *serf)
+{
+    struct overlay *overlay = &serf->overlay;
+    struct atom *message = forwarded_at(overlay, 0)->message;
+    assert(message);
+    overlay->repair.bytes -= message->size;
+    intern_release(serf->core.pool, message);
+    overlay->repair.first = (overlay->repair.first + 1) % FORWARDED_MAX;
+    overlay->repair.count--;
+    overlay->repair.checked -= overlay->repair.checked > 0;
+}
+
+/* Returns how long to wait for the copies of a message. A backlog here suggests that the
+ * predecessors have one too, so its transmission time is added. */
+static uint64_t copy_timeout(const struct serf *serf)
+{
+    uint64_t waiting = (uint64_t)serf->overlay.bytes * serf->overlay.topology.predecessors.count;
+    return serf->config.swim.gossip_interval +
+           waiting * NANOSECONDS_PER_S / serf->config.event_bandwidth;
+}
+
+void overlay_repair_track(struct serf *serf, struct atom *message)
+{
+    assert(message && message->size > 0);
+    struct overlay *overlay = &serf->overlay;
+    if (!overlay->repair.forwarded)
+        overlay->repair.forwarded = calloc(FORWARDED_MAX, sizeof *overlay->repair.forwarded);
+    if (!overlay->repair.forwarded) {
+        intern_release(serf->core.pool, message);
+        return;
+    }
+    while (
+        overlay->repair.count == FORWARDED_MAX ||
+        (overlay->repair.count > 0 && overlay->repair.bytes + message->size > FORWARDED_BYTES_MAX))
+        drop_oldest(serf);
+    if (overlay->repair.count == 0)
+        overlay->repair.up_to_date = overlay->topology.successors;
+    uint64_t due = serf->core.now + copy_timeout(serf);
+    *forwarded_at(overlay, overlay->repair.count++) =
+        (struct forwarded_message){message, serf->core.now, due};
+    overlay->repair.bytes += message->size;
+    if (!timer_armed(&overlay->repair.timer) || overlay->repair.timer.deadline > due)
+        timer_set(&serf->core.timers, &overlay->repair.timer, due);
+}
+
+/* --- repairs --- */
+
+/* Appends a message to the packet for `member`, sending the packet first if it is full. Returns the
+ * bytes sent. */
+static uint64_t retransmit(struct serf *serf, struct span message, uint32_t member)
+{
+    if (overlay_append(serf, message, 1))
+        return 0;
+    uint64_t bytes = swim_send_compound(serf->swim, &serf->overlay.packet, &member, 1);
+    compound_reset(&serf->overlay.packet);
+    overlay_append(serf, message, 1);
+    return bytes;
+}
+
+static uint64_t flush_packet(struct serf *serf, uint32_t member)
+{
+    return serf->overlay.packet.count > 0
+               ? swim_send_compound(serf->swim, &serf->overlay.packet, &member, 1)
+               : 0;
+}
+
+/* Sends each forwarded message from `begin` up to `end` to the predecessors whose copy of it is
+ * missing. `is_due`, if not NULL, selects among the messages. Returns the bytes sent. */
+static uint64_t retransmit_to_predecessors(struct serf *serf, uint32_t begin, uint32_t end,
+                                           bool (*is_due)(struct serf *,
+                                                          const struct forwarded_message *))
+{
+    assert(begin <= end && end <= serf->overlay.repair.count);
+    const struct overlay *overlay = &serf->overlay;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < overlay->topology.predecessors.count; i++) {
+        uint32_t member = overlay->topology.predecessors.members[i];
+        if (!overlay_is_live_peer(serf, member))
+            continue;
+        compound_reset(&serf->overlay.packet);
+        for (uint32_t position = begin; position < end; position++) {
+            const struct forwarded_message *forwarded = forwarded_at(overlay, position);
+            if (!(copies_of(serf, atom_span(forwarded->message)) >> i & 1) &&
+                (!is_due || is_due(serf, forwarded)))
+                bytes += retransmit(serf, atom_span(forwarded->message), member);
+        }
+        bytes += flush_packet(serf, member);
+    }
+    return bytes;
+}
+
+static uint64_t repair_lost_copies(struct serf *serf)
+{
+    struct overlay *overlay = &serf->overlay;
+    uint32_t begin = overlay->repair.checked;
+    while (overlay->repair.checked < overlay->repair.count &&
+           forwarded_at(overlay, overlay->repair.checked)->due <= serf->core.now)
+        overlay->repair.checked++;
+    return retransmit_to_predecessors(serf, begin, overlay->repair.checked, NULL);
+}
+
+/* Queries are not repeated, because they expire soon. */
+static bool is_unconfirmed(struct serf *serf, const struct forwarded_message *forwarded)
+{
+    uint64_t since = serf->core.now - forwarded->due;
+    int copies = __builtin_popcountll(copies_of(serf, atom_span(forwarded->message)));
+    return forwarded->message->bytes[0] == SERF_USER_EVENT && since >= pass_interval &&
+           since < (1 + REPEATS) * pass_interval &&
+           2 * (uint32_t)copies < serf->overlay.topology.predecessors.count;
+}
+
+static uint64_t repair_unconfirmed_events(struct serf *serf)
+{
+    return retransmit_to_predecessors(serf, 0, serf->overlay.repair.checked, is_unconfirmed);
+}
+
+/* Sends a new successor the events that were forwarded since it joined. */
+static uint64_t send_recent_events(struct serf *serf, uint32_t member)
+{
+    struct overlay *overlay = &serf->overlay;
+    uint64_t bytes = 0, age = core_member_age(&serf->core, member);
+    compound_reset(&serf->overlay.packet);
+    for (uint32_t i = 0; i < overlay->repair.count; i++) {
+        const struct forwarded_message *forwarded = forwarded_at(overlay, i);
+        if (serf->core.now - forwarded->sent < age + join_propagation_time &&
+            forwarded->message->bytes[0] == SERF_USER_EVENT)
+            bytes += retransmit(serf, atom_span(forwarded->message), member);
+    }
+    return bytes + flush_packet(serf, member);
+}
+
+static uint64_t repair_new_successors(struct serf *serf)
+{
+    struct overlay *overlay = &serf->overlay;
+    struct neighbors up_to_date = {.count = 0};
+    uint64_t bytes = 0;
+    overlay_refresh(serf);
+    for (uint32_t i = 0; i < overlay->topology.successors.count; i++) {
+        uint32_t member = overlay->topology.successors.members[i];
+        bool is_unsent = !neighbors_include(&overlay->repair.up_to_date, member);
+        if (is_unsent && core_member_age(&serf->core, member) < pass_interval)
+            continue;
+        if (is_unsent)
+            bytes += send_recent_events(serf, member);
+        up_to_date.members[up_to_date.count++] = member;
+    }
+    overlay->repair.up_to_date = up_to_date;
+    return bytes;
+}
+
+void overlay_repair_timer(struct serf *serf)
+{
+    struct overlay *overlay = &serf->overlay;
+    uint64_t retention = PROBES_UNTIL_SUSPECT * serf->config.swim.probe_interval;
+    uint64_t next = serf->core.now + pass_interval;
+    uint64_t bytes = repair_lost_copies(serf);
+    if (serf->core.now >= overlay->repair.next_pass) {
+        overlay->repair.next_pass = next;
+        bytes += repair_unconfirmed_events(serf) + repair_new_successors(serf);
+    }
+    overlay_charge(serf, bytes);
+    while (overlay->repair.checked > 0 &&
+           serf->core.now - forwarded_at(overlay, 0)->sent >= retention)
+        drop_oldest(serf);
+    if (overlay->repair.count == 0)
+        return;
+    if (overlay->repair.checked < overlay->repair.count)
+        next = forwarded_at(overlay, overlay->repair.checked)->due;
+    timer_set(&serf->core.timers, &overlay->repair.timer,
+              next < overlay->repair.next_pass ? next : overlay->repair.next_pass);
+}
+
+void overlay_repair_fini(struct serf *serf)
+{
+    while (serf->overlay.repair.count > 0)
+        drop_oldest(serf);
+    free(serf->overlay.repair.forwarded);
+    free(serf->overlay.repair.receipts);
+}

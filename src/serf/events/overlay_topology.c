@@ -1,0 +1,180 @@
+/* Neighbor selection for the ring overlay (see overlay_topology.h). The rings are never stored: one
+ * pass over the member table finds the nearest members in both directions. */
+#include "overlay_topology.h"
+
+#include "serf_internal.h"
+
+#include <assert.h>
+
+/* With more legacy peers than this per overlay member, they are left to gossip. */
+enum { LEGACY_RATIO_MAX = 2 };
+
+/* The time between refreshes, per live member: about a hundred times what a refresh costs. */
+static const uint64_t refresh_delay_per_member = 20 * NANOSECONDS_PER_US;
+
+struct neighbor {
+    uint64_t distance; /* along the ring; UINT64_MAX if there is no such neighbor */
+    uint32_t member;
+};
+
+/* The result of one pass over the member table. */
+struct ring_view {
+    uint64_t own[OVERLAY_RINGS]; /* the local member's position on each ring */
+    /* For each ring, the nearest reliable overlay members in each direction, nearest first. */
+    struct neighbor next[OVERLAY_RINGS][OVERLAY_RINGS], previous[OVERLAY_RINGS][OVERLAY_RINGS];
+    bool is_small;
+    uint32_t legacy_peers;
+};
+
+/* The hash keys are fixed, because all members must compute the same rings. */
+static uint64_t ring_position(const struct serf *serf, uint64_t ring, uint32_t member)
+{
+    assert(ring < OVERLAY_RINGS);
+    const struct siphash_key key = {ring, 0};
+    return siphash(&key, member_name(&serf->core.table, member));
+}
+
+bool overlay_is_live_peer(const struct serf *serf, uint32_t member)
+{
+    return member != serf->core.self && member_is_live(member_at(&serf->core.table, member));
+}
+
+static bool is_overlay_member(const struct serf *serf, uint32_t member)
+{
+    const struct member_record *record = member_at(&serf->core.table, member);
+    return (identity_of(record->identity)->versions[VSN_PROTOCOL_MAX] & VSN_FLAG_OVERLAY) != 0;
+}
+
+static bool is_unreliable(const struct serf *serf, uint32_t member)
+{
+    const struct member_record *record = member_at(&serf->core.table, member);
+    return record->state == NODE_SUSPECT || record->by_tcp;
+}
+
+bool neighbors_include(const struct neighbors *neighbors, uint32_t member)
+{
+    for (uint32_t i = 0; i < neighbors->count; i++)
+        if (neighbors->members[i] == member)
+            return true;
+    return false;
+}
+
+static void neighbors_add(struct neighbors *neighbors, uint32_t member)
+{
+    if (neighbors->count < NEIGHBORS_MAX && !neighbors_include(neighbors, member))
+        neighbors->members[neighbors->count++] = member;
+}
+
+/* Inserts a member into `nearest`, which is sorted by distance, and drops the farthest. */
+static void keep_nearest(struct neighbor *nearest, uint64_t distance, uint32_t member)
+{
+    struct neighbor candidate = {distance, member};
+    for (int i = 0; i < OVERLAY_RINGS; i++)
+        if (candidate.distance < nearest[i].distance) {
+            struct neighbor farther = nearest[i];
+            nearest[i] = candidate;
+            candidate = farther;
+        }
+}
+
+/* Finds the nearest reliable members on each ring, and counts overlay members and legacy peers. */
+static void scan_rings(struct serf *serf, struct ring_view *view)
+{
+    serf->overlay.topology.member_count = 0;
+    memset(view->next, 0xff, sizeof view->next);
+    memset(view->previous, 0xff, sizeof view->previous);
+    for (uint64_t n = 0; n < OVERLAY_RINGS; n++)
+        view->own[n] = ring_position(serf, n, serf->core.self);
+    for (uint32_t member = 0; member < serf->core.table.slot_count; member++) {
+        if (!overlay_is_live_peer(serf, member))
+            continue;
+        if (!is_overlay_member(serf, member)) {
+            view->legacy_peers++;
+            continue;
+        }
+        serf->overlay.topology.member_count++;
+        if (is_unreliable(serf, member))
+            continue;
+        for (uint64_t n = 0; n < OVERLAY_RINGS; n++) {
+            uint64_t distance = ring_position(serf, n, member) - view->own[n];
+            keep_nearest(view->next[n], distance, member);
+            keep_nearest(view->previous[n], 0 - distance, member);
+        }
+    }
+    view->is_small = serf->overlay.topology.member_count < SMALL_OVERLAY;
+}
+
+static void add_legacy_peer(struct serf *serf, const struct ring_view *view, uint32_t member)
+{
+    uint64_t ahead = ring_position(serf, 0, member) - view->own[0];
+    int nearer = 0; /* overlay members between this member and the legacy peer */
+    while (nearer < LEGACY_COPIES && view->next[0][nearer].distance < ahead)
+        nearer++;
+    if (nearer < LEGACY_COPIES)
+        neighbors_add(&serf->overlay.topology.legacy_peers[nearer], member);
+}
+
+/* Adds an unreliable member to the successors if it lies before one of the reliable ones. */
+static void add_unreliable(struct serf *serf, const struct ring_view *view, uint32_t member)
+{
+    for (uint64_t n = 0; n < OVERLAY_RINGS; n++) {
+        uint64_t ring = view->is_small ? 0 : n;
+        if (ring_position(serf, ring, member) - view->own[ring] <
+            view->next[ring][n - ring].distance)
+            neighbors_add(&serf->overlay.topology.successors, member);
+    }
+}
+
+/* Adds the members that do not forward but still need a copy. */
+static void add_skipped_members(struct serf *serf, const struct ring_view *view)
+{
+    for (uint32_t member = 0; member < serf->core.table.slot_count; member++) {
+        if (!overlay_is_live_peer(serf, member))
+            continue;
+        if (!is_overlay_member(serf, member) && serf->overlay.topology.legacy_count > 0)
+            add_legacy_peer(serf, view, member);
+        else if (is_overlay_member(serf, member) && is_unreliable(serf, member))
+            add_unreliable(serf, view, member);
+    }
+}
+
+void overlay_refresh(struct serf *serf)
+{
+    assert(serf->config.overlay);
+    const struct member_table *table = &serf->core.table;
+    struct overlay *overlay = &serf->overlay;
+    if (overlay->topology.revision == table->revision ||
+        serf->core.now < overlay->topology.next_refresh)
+        return;
+    struct ring_view view = {.legacy_peers = 0};
+    scan_rings(serf, &view);
+    overlay->topology.successors.count = overlay->topology.predecessors.count = 0;
+    for (int i = 0; i < LEGACY_COPIES; i++)
+        overlay->topology.legacy_peers[i].count = 0;
+    for (int n = 0; n < OVERLAY_RINGS; n++) {
+        int ring = view.is_small ? 0 : n;
+        if (view.next[ring][n - ring].distance == UINT64_MAX)
+            continue;
+        neighbors_add(&overlay->topology.successors, view.next[ring][n - ring].member);
+        neighbors_add(&overlay->topology.predecessors, view.previous[ring][n - ring].member);
+    }
+    bool served = overlay->topology.member_count > 0 &&
+                  view.legacy_peers <= LEGACY_RATIO_MAX * (overlay->topology.member_count + 1);
+    overlay->topology.legacy_count = served ? view.legacy_peers : 0;
+    add_skipped_members(serf, &view);
+    overlay->topology.revision = table->revision;
+    overlay->topology.next_refresh =
+        serf->core.now +
+        (overlay->topology.member_count + view.legacy_peers) * refresh_delay_per_member;
+}
+
+uint32_t neighbors_collect_live(const struct serf *serf, const struct neighbors *neighbors,
+                                uint32_t members[NEIGHBORS_MAX])
+{
+    assert(neighbors->count <= NEIGHBORS_MAX);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < neighbors->count; i++)
+        if (overlay_is_live_peer(serf, neighbors->members[i]))
+            members[count++] = neighbors->members[i];
+    return count;
+}

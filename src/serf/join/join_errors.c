@@ -1,0 +1,75 @@
+/* The error report of a join (see join_errors.h). */
+#include "join_errors.h"
+
+#include <stdio.h>
+#include <string.h>
+
+bool join_has_unresolved(const struct join *join)
+{
+    for (uint32_t i = 0; i < join->entry_count; i++)
+        if (join->entries[i].error)
+            return true;
+    return false;
+}
+
+static uint32_t error_count(const struct join *join)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < join->entry_count; i++)
+        count += join->entries[i].error != NULL;
+    for (uint32_t i = 0; i < join->contact_count; i++)
+        count += join->contacts[i].state == CONTACT_FAILED;
+    return count;
+}
+
+bool join_has_failures(const struct join *join)
+{
+    return error_count(join) > 0;
+}
+
+static void append_error(struct buffer *out, bool one_line, const char *text)
+{
+    if (one_line)
+        buffer_printf(out, "%s%s", out->size ? "; " : "", text);
+    else
+        buffer_printf(out, "\t* %s\n", text);
+}
+
+/* The fix is appended separately, so that the error itself keeps HashiCorp Serf's wording. */
+static void append_fix(struct buffer *out, bool one_line, const char *error)
+{
+    static const char *const remedies[][2] = {
+        {"no installed keys could decrypt the message",
+         "this member lacks the key of that cluster; copy the keyring file of a member there, and "
+         "restart"},
+        {"remote state is encrypted and encryption is not configured",
+         "set encrypt_key or keyring_file to the key of that cluster"},
+    };
+    for (size_t i = 0; error && i < sizeof remedies / sizeof *remedies; i++)
+        if (strcmp(error, remedies[i][0]) == 0)
+            buffer_printf(out, one_line ? " (%s)" : "\t  %s\n", remedies[i][1]);
+}
+
+void join_error_text(const struct join *join, bool one_line, struct buffer *out)
+{
+    uint32_t count = error_count(join);
+    if (!one_line)
+        buffer_printf(out, "%u error%s occurred:\n", count, count == 1 ? "" : "s");
+    for (uint32_t entry = 0; entry < join->entry_count; entry++) {
+        if (join->entries[entry].error)
+            append_error(out, one_line, join->entries[entry].error);
+        for (uint32_t i = 0; i < join->contact_count; i++) {
+            const struct contact *contact = &join->contacts[i];
+            if (contact->entry != entry || contact->state != CONTACT_FAILED)
+                continue;
+            char where[ENDPOINT_TEXT_SIZE], text[768];
+            snprintf(text, sizeof text, "failed to join %s: %s",
+                     endpoint_text(&contact->endpoint, where),
+                     contact->error ? contact->error : "out of memory");
+            append_error(out, one_line, text);
+            append_fix(out, one_line, contact->error);
+        }
+    }
+    if (!one_line)
+        buffer_append_text(out, "\n");
+}

@@ -1,0 +1,217 @@
+/* The leave and force-leave commands (see leave.h). */
+#include "leave.h"
+
+#include "serf_internal.h"
+
+#include <assert.h>
+
+/* The stages of a leave share leave_timeout. Each is capped at a fixed number of twentieths of it,
+ * so that a slow stage cannot leave the later ones without time. */
+enum {
+    LEAVE_PARTS = 20,
+    LEAVE_PARTS_BROADCAST = 8, /* once for the intent, and once for the departure */
+    LEAVE_PARTS_PAUSE = 1,
+    LEAVE_PARTS_PROPAGATE = 2,
+};
+
+static uint64_t stage_timeout(const struct serf *serf, uint64_t wanted, uint32_t parts)
+{
+    assert(parts <= LEAVE_PARTS);
+    uint64_t limit = serf->config.leave_timeout / LEAVE_PARTS * parts;
+    return wanted < limit ? wanted : limit;
+}
+
+/* Gossips a leave intent and makes the command wait for that broadcast. Returns false if the intent
+ * could not be queued.
+ *
+ * The intent also goes directly to each live member. Gossip targets include recently failed
+ * members, so after a mass failure gossip alone can miss every live one. */
+static bool broadcast_intent(struct serf *serf, struct command *command,
+                             const struct leave_intent *intent)
+{
+    assert(!command->message);
+    buffer_reset(&serf->scratch);
+    serf_message_write(&serf->scratch, SERF_LEAVE, &leave_intent_structure, intent);
+    struct atom *message =
+        queue_message(serf, &serf->queues.intents, buffer_span(&serf->scratch), true);
+    swim_send_user_message_to_all(serf->swim, buffer_span(&serf->scratch));
+    if (!message)
+        return false;
+    command->message = intern_retain(message);
+    uint64_t timeout = serf->config.broadcast_timeout;
+    if (command->kind == COMMAND_LEAVE)
+        timeout = stage_timeout(serf, timeout, LEAVE_PARTS_BROADCAST);
+    timer_set(&serf->core.timers, &command->timer, serf->core.now + timeout);
+    return true;
+}
+
+/* Returns whether any peer can receive this member's messages. A peer that is being joined counts:
+ * it already knows this member, and its response will add it to the list. */
+static bool has_peers(const struct serf *serf)
+{
+    return core_other_live_count(&serf->core) > 0 || serf->joins.first != NULL;
+}
+
+/* --- leave --- */
+
+static void announce_departure(struct serf *serf, struct command *command)
+{
+    assert(command == serf->commands.leave);
+    assert(command->leave_stage == LEAVE_INTENT);
+    struct atom *unsent = command->message;
+    command->message = NULL;
+    command->leave_stage = LEAVE_DEPARTURE;
+    timer_cancel(&serf->core.timers, &command->timer);
+    /* The intent must not share a packet with the departure, because HashiCorp Serf would handle
+     * the departure first and list this member as failed. */
+    if (unsent)
+        queue_withdraw(&serf->queues.intents, unsent);
+    intern_release(serf->core.pool, unsent);
+    swim_leave(serf->swim,
+               stage_timeout(serf, serf->config.broadcast_timeout, LEAVE_PARTS_BROADCAST));
+}
+
+void leave_broadcast_done(struct serf *serf, bool timed_out)
+{
+    struct command *command = serf->commands.leave;
+    if (!command || command->leave_stage != LEAVE_DEPARTURE)
+        return;
+    if (timed_out)
+        serf_log(serf, LOG_LEVEL_WARN,
+                 "serf: timeout waiting for leave broadcast: timeout waiting for leave broadcast");
+    command->leave_stage = LEAVE_PROPAGATE;
+    uint64_t delay = stage_timeout(serf, serf->config.leave_propagate_delay, LEAVE_PARTS_PROPAGATE);
+    if (!has_peers(serf))
+        delay = 0;
+    timer_set(&serf->core.timers, &command->timer, serf->core.now + delay);
+}
+
+void leave_peer_gone(struct serf *serf)
+{
+    if (!serf->commands.leave || has_peers(serf))
+        return;
+    if (serf->commands.leave->leave_stage == LEAVE_INTENT)
+        announce_departure(serf, serf->commands.leave);
+    else if (serf->commands.leave->leave_stage == LEAVE_DEPARTURE)
+        leave_broadcast_done(serf, false);
+}
+
+uint32_t leave_start(struct serf *serf)
+{
+    uint32_t id;
+    if (serf->state == SERF_LEFT) {
+        id = command_next_id(serf);
+        command_done(serf, id, true, 0, NULL);
+        return id;
+    }
+    if (serf->state == SERF_LEAVING)
+        return command_refuse(serf, "Leave already in progress");
+    struct command *command = command_new(serf, COMMAND_LEAVE);
+    if (!command)
+        return command_refuse_new(serf);
+    id = command->id;
+    /* Flush first: nothing is recorded as delivered once the state has changed. */
+    events_flush(serf);
+    serf->state = SERF_LEAVING;
+    record_leave(serf);
+    retry_join_fini(serf);
+    name_conflict_stop(serf);
+    reconnect_stop(serf);
+    joins_stop(serf);
+    swim_prepare_leave(serf->swim);
+    serf->commands.leave = command;
+    /* The departure follows the intent after a gossip interval, so that no peer receives them in
+     * the wrong order. */
+    command->linger = stage_timeout(serf, serf->config.swim.gossip_interval, LEAVE_PARTS_PAUSE);
+    /* The intent must be newer than the time that this member has sent in push/pull. */
+    lamport_witness(&serf->clocks.member, intents_status_ltime(serf, serf->core.self));
+    struct leave_intent intent = {.ltime = serf->clocks.member,
+                                  .node = member_name(&serf->core.table, serf->core.self)};
+    serf->clocks.member++;
+    intents_handle_leave(serf, &intent);
+    if (!has_peers(serf) || !broadcast_intent(serf, command, &intent))
+        announce_departure(serf, command);
+    return id;
+}
+
+void leave_flush_events(struct serf *serf)
+{
+    coalesce_flush(serf);
+    events_flush(serf);
+    overlay_flush(serf);
+    awaited_events_check(serf);
+    queues_flush(serf);
+}
+
+void leave_timer(struct serf *serf, struct command *command)
+{
+    assert(command == serf->commands.leave);
+    assert(serf->state == SERF_LEAVING);
+    if (command->leave_stage == LEAVE_INTENT) {
+        if (command->message)
+            serf_log(serf, LOG_LEVEL_WARN, "serf: timeout while waiting for graceful leave");
+        announce_departure(serf, command);
+        return;
+    }
+    serf->state = SERF_LEFT;
+    leave_flush_events(serf);
+    record_clock(serf);
+    command_end(serf, command, true, NULL);
+}
+
+/* --- force-leave --- */
+
+/* Warns about a name that is unknown or alive, which HashiCorp Serf accepts silently. The intent is
+ * still broadcast, because other members may know the name. */
+static void warn_about_target(struct serf *serf, struct span name)
+{
+    struct member_view member;
+    if (!serf_find_member(serf, name, &member))
+        serf_log(serf, LOG_LEVEL_WARN, "serf: force-leave: unknown member '%.*s'; check the name",
+                 SPAN_PRINT(name));
+    else if (member.status == STATUS_ALIVE)
+        serf_log(
+            serf, LOG_LEVEL_WARN,
+            "serf: force-leave: '%.*s' counts as alive; its agent refutes this if it runs: stop "
+            "it instead",
+            SPAN_PRINT(name));
+}
+
+/* Advances the clock past the time that others may hold for a member that has left, even if this
+ * member has already reaped it. Every push/pull adds one to that time (Serf specification, section
+ * 9), and an intent that is not newer is ignored. */
+static void skip_push_pull_increments(struct serf *serf, struct span name)
+{
+    enum { UNSEEN_PUSH_PULLS = 1000 }; /* increments that this member may have missed */
+    struct member_view member;
+    if (!serf_find_member(serf, name, &member) || member.status == STATUS_LEFT)
+        lamport_witness(&serf->clocks.member, serf->clocks.member + UNSEEN_PUSH_PULLS);
+}
+
+uint32_t force_leave_start(struct serf *serf, struct span name, bool prune)
+{
+    if (name.size < 1 || name.size > MEMBER_NAME_SIZE_MAX)
+        return command_refuse(serf, "a node name has 1 to 255 bytes");
+    struct command *command = command_new(serf, COMMAND_FORCE_LEAVE);
+    if (!command)
+        return command_refuse_new(serf);
+    uint32_t id = command->id;
+    warn_about_target(serf, name);
+    skip_push_pull_increments(serf, name);
+    struct leave_intent intent = {.ltime = serf->clocks.member, .node = name, .prune = prune};
+    serf->clocks.member++;
+    intents_send_leave_to_subject(serf, &intent);
+    intents_handle_leave(serf, &intent);
+    if (core_other_live_count(&serf->core) == 0)
+        command_end(serf, command, true, NULL);
+    else if (!broadcast_intent(serf, command, &intent))
+        command_end(serf, command, false, "the intent could not be queued: out of memory");
+    return id;
+}
+
+void force_leave_timer(struct serf *serf, struct command *command)
+{
+    assert(command->kind == COMMAND_FORCE_LEAVE);
+    bool sent = command->message == NULL;
+    command_end(serf, command, sent, sent ? NULL : "timed out broadcasting node removal");
+}

@@ -1,0 +1,14 @@
+/* The command that replaces the local member's tags. Tags travel as the metadata of the SWIM layer
+ * (Serf specification, 3.8), so a change is an ordinary alive broadcast. */
+#ifndef SERF_TAGS_H
+#define SERF_TAGS_H
+
+#include "serf.h"
+
+/* Implements serf_set_tags, and returns the command's id. */
+uint32_t tags_set(struct serf *serf, const struct tag *tags, size_t count);
+
+/* Ends the command when the SWIM layer has finished the broadcast, or has timed out. */
+void tags_broadcast_done(struct serf *serf, bool timed_out);
+
+#endif
