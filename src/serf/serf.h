@@ -379,6 +379,11 @@ struct serf_stats {
 
 void serf_stats(const struct serf *serf, struct serf_stats *stats);
 
+/* Aborts if the internal state of either layer is inconsistent. Call it between any two other
+ * calls. It takes time linear in the number of members, and is meant for simulators, fuzzers and
+ * tests. */
+void serf_check_invariants(const struct serf *serf);
+
 struct swim_metrics;
 struct serf_metrics;
 

@@ -478,6 +478,8 @@ void host_drain(struct network *network, struct host *host)
 {
     struct effect effect;
     for (;;) {
+        if (host->serf)
+            serf_check_invariants(host->serf);
         while (host->serf && serf_next_effect(host->serf, &effect))
             perform(network, host, &effect);
         /* Answers are inputs: they wait until all effects have been taken. */
