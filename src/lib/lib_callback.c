@@ -69,8 +69,15 @@ static void tell_members(struct cserf_member *member, const struct effect *chang
         [MEMBER_EVENT_FAILED] = CSERF_EVENT_FAILED, [MEMBER_EVENT_UPDATE] = CSERF_EVENT_UPDATE,
         [MEMBER_EVENT_REAP] = CSERF_EVENT_REAP,
     };
-    for (size_t i = 0; i < changed->members.count && member->on_event; i++) {
+    for (size_t i = 0; i < changed->members.count; i++) {
         const struct member_view *view = &changed->members.members[i];
+        /* The core regards the whole batch as delivered. If a callback has freed the member partway
+         * through, the remaining departures are saved for the next start. Joins need no saving,
+         * because a restarted member reports every live member as joined. */
+        if (member->freed)
+            node_keep_departure(member->node, changed->members.type, view->name);
+        if (!member->on_event)
+            continue;
         struct cserf_event event = {.type = types[changed->members.type],
                                     .node = member_view_show(&member->happened, view)};
         if (event.node)

@@ -176,7 +176,9 @@ void cserf_member_free(struct cserf_member *member)
     member->on_log = NULL;
     while (member->asked)
         asked_query_free(member->asked);
-    if (!member->dispatching)
+    if (member->dispatching)
+        node_halt(member->node);
+    else
         destroy(member);
 }
 

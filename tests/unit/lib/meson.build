@@ -1,4 +1,4 @@
-foreach name : ['lib_member', 'lib_rpc']
+foreach name : ['lib_callback', 'lib_member', 'lib_rpc']
   test(name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [lib, threads, cmocka],
       link_args: name == 'lib_member' ? ['-Wl,--wrap=serf_retry_join'] : []),
