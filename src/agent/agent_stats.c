@@ -31,6 +31,8 @@ static const char *architecture(const struct utsname *system)
         return "amd64";
     if (strcmp(system->machine, "aarch64") == 0)
         return "arm64";
+    if (strncmp(system->machine, "armv", 4) == 0)
+        return "arm";
     return system->machine;
 }
 

@@ -12,7 +12,9 @@ static struct atom *hole_to(uint32_t next)
 
 static uint32_t hole_next(const struct atom *hole)
 {
-    return (uint32_t)((uintptr_t)hole >> 1);
+    /* With 32-bit pointers, the tag pushes out the top bit. Only HASH_INDEX_NONE has that bit set,
+     * and the signed shift restores it. */
+    return (uint32_t)((intptr_t)hole >> 1);
 }
 
 static uint64_t atom_hash(const void *table, uint32_t item)

@@ -16,6 +16,7 @@ os_sources = files(
   'resolver.c',
   'resolver_channel.c',
   'resolver_settings.c',
+  'resolver_timeout.c',
   'service_manager.c',
   'sockets.c',
   'udp.c',

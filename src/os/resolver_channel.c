@@ -9,7 +9,9 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "resolver_timeout.h"
 #include "sockets.h"
+#include "time_units.h"
 
 #define SETTINGS_FILE  "/etc/resolv.conf"
 #define SECOND_NS      UINT64_C(1000000000)
@@ -256,10 +258,9 @@ void resolver_channel_update(struct resolver_channel *channel)
             close_channel(channel);
         return;
     }
-    struct timeval limit = {.tv_sec = 1}, wait = {0};
-    struct timeval *next = ares_timeout(channel->ares, &limit, &wait);
-    loop_timer_set(&channel->timer, loop_now() + (uint64_t)next->tv_sec * 1000000000 +
-                                        ((uint64_t)next->tv_usec + 1000) * 1000);
+    /* The extra millisecond ensures that c-ares finds the timeout expired. */
+    loop_timer_set(&channel->timer,
+                   loop_now() + resolver_next_timeout(channel->ares) + NANOSECONDS_PER_MS);
 }
 
 static void on_ares_timer(void *context)

@@ -114,7 +114,8 @@ TEST(an_event_that_is_too_long_is_refused_in_the_words_of_the_reference)
 
 static void hears(struct network *network, uint64_t ltime, const char *name)
 {
-    host_hears_event(network, &network->hosts[0], ltime, name, span_make(&ltime, 1));
+    host_hears_event(network, &network->hosts[0], ltime, name,
+                     span_make(&(uint8_t){(uint8_t)ltime}, 1));
 }
 
 TEST(of_coalesced_events_the_newest_are_told)

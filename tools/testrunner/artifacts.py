@@ -64,6 +64,8 @@ ARTIFACTS = {
                         users=("test_image_root.py", "test_service_manager.py")),
     "arm64": Artifact(lambda: make("arm64", ["tools/build-release", "arm64"], ("aarch64-linux-gnu-gcc", "mmdebstrap")),
                       ("test_release_arm64.py",)),
+    "armhf": Artifact(lambda: make("armhf", ["tools/build-release", "armhf"], ("arm-linux-gnueabihf-gcc", "mmdebstrap")),
+                      ("test_release_armhf.py",)),
     "packages": Artifact(packages, ("test_packages.py",)),
     "image": Artifact(images, ("test_compose.py", "test_image.py", "test_image_root.py", "test_real_cluster.py")),
 }

@@ -28,7 +28,7 @@ WHOLE = ("test_chart.py", "test_chart_values.py", "test_manifests.py", "test_pac
 NO_AGENTS = ("test_chart.py", "test_compose.py", "test_dependencies.py", "test_image.py", "test_image_root.py",
              "test_library_install.py", "test_linters.py", "test_manifests.py", "test_manuals.py", "test_packages.py",
              "test_real_cluster.py", "test_release.py", "test_release_arm64.py", "test_release_check.py",
-             "test_source_rules.py", "test_walkthrough.py")
+             "test_source_rules.py", "test_release_armhf.py", "test_walkthrough.py")
 # These files cannot use sanitizers, because they preload a library or measure something.
 PLAIN_AGENTS = ("test_clock.py", "test_documents.py", "test_persistent_files.py", "test_key_rotation.py", "test_pods.py")
 # These files mostly wait for protocol timers, and other tests cover the same code under sanitizers.
