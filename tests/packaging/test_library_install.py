@@ -1,6 +1,7 @@
 """libcserf as somebody else's build finds it: installed, by pkg-config, with nothing of ours but the
 names it promises."""
 
+import json
 import os
 import re
 import shutil
@@ -132,3 +133,71 @@ def test_the_program_of_the_documentation_builds(pkg_config, tmp_path):
     source.write_text(re.search(r"```c\n(#include.*?)```", page, re.DOTALL)[1], "utf-8")
     run("cc", "-Wall", "-Wextra", "-Werror", *pkg_config("--cflags"), source, "-o", tmp_path / "web",
         *pkg_config("--libs"))
+
+
+def test_the_documented_static_link_works(pkg_config, tmp_path):
+    """Unlike the test of the examples, this links every library statically, so it needs the indirect ones too."""
+    run("cc", "-static", REPOSITORY / "examples/member.c", "-o", tmp_path / "member",
+        *pkg_config("--static", "--cflags", "--libs"))
+    assert "NEEDED" not in run("readelf", "-d", tmp_path / "member")
+
+
+def documented(language):
+    """The only code block of this language in docs/library.md."""
+    page = (REPOSITORY / "docs/library.md").read_text("utf-8")
+    block, = re.findall(rf"```{language}\n(.*?)```", page, re.DOTALL)
+    return block
+
+
+def new_project(directory, build_file, text):
+    """A project whose program, web.c, prints the version of the library."""
+    directory.mkdir()
+    (directory / build_file).write_text(text, "utf-8")
+    (directory / "web.c").write_text("#include <cserf/cserf.h>\n#include <stdio.h>\n"
+                                     "int main(void)\n{\n    return puts(cserf_version()) < 0;\n}\n", "utf-8")
+    return directory
+
+
+def configure_with_cmake(root, directory, text):
+    if not shutil.which("cmake"):
+        pytest.skip("cmake is not installed: tools/install-packages test")
+    prefix = next(root.rglob("include/cserf")).parent.parent
+    new_project(directory, "CMakeLists.txt", text)
+    return subprocess.run(["cmake", "-S", directory, "-B", directory / "build", f"-DCMAKE_PREFIX_PATH={prefix}"],
+                          capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize("target", ["cserf::cserf", "cserf::cserf_static"])
+def test_the_documented_cmake_project_builds(root, pkg_config, tmp_path, target):
+    done = configure_with_cmake(root, tmp_path / "web", documented("cmake").replace("cserf::cserf", target))
+    assert done.returncode == 0, done.stderr
+    run("cmake", "--build", tmp_path / "web/build")
+    program = tmp_path / "web/build/web"
+    assert run(program).split() == pkg_config("--modversion")
+    assert ("libcserf.so.0" in run("readelf", "-d", program)) == (target == "cserf::cserf")
+
+
+@pytest.mark.parametrize("version", ["0.999", "1.0", "0.1...<0.3"])
+def test_cmake_rejects_an_incompatible_version(root, tmp_path, version):
+    done = configure_with_cmake(root, tmp_path / "web", "cmake_minimum_required(VERSION 3.19)\nproject(web C)\n"
+                                f"find_package(cserf {version} REQUIRED)\n")
+    assert done.returncode != 0 and "compatible" in done.stderr
+
+
+def test_a_meson_subproject_provides_the_library_and_nothing_else(pkg_config, tmp_path):
+    project = new_project(tmp_path / "web", "meson.build", documented("meson"))
+    (project / "subprojects").mkdir()
+    (project / "subprojects/cserf").symlink_to(REPOSITORY)
+    build = project / "build"
+
+    def introspect(what):
+        return json.loads(run(MESON, "introspect", f"--{what}", build))
+
+    run(MESON, "setup", build, project, "--force-fallback-for=cserf", "--buildtype=plain")
+    for library_type, installed in (("shared", {"web", "libcserf"}), ("static", {"web"})):
+        run(MESON, "configure", build, f"-Dcserf:default_library={library_type}")
+        run("ninja", "-C", build)
+        assert run(build / "web").split() == pkg_config("--modversion")
+        assert ("libcserf.so.0" in run("readelf", "-d", build / "web")) == (library_type == "shared")
+        assert introspect("tests") == []
+        assert {os.path.basename(path).split(".")[0] for path in introspect("installed").values()} == installed
