@@ -29,12 +29,14 @@ void intents_broadcast_join(struct serf *serf);
  * intent, and its peers need a nonzero time to see that they have met it (event_cutoff.h). */
 uint64_t intents_status_ltime(const struct serf *serf, uint32_t member);
 
-/* Sends a leave intent directly to the member that it is about. Only that member can refute it, and
- * gossip may not reach it. */
-void intents_send_leave_to_subject(struct serf *serf, const struct leave_intent *intent);
+/* Challenges a member if it is listed as leaving but is still up, by sending it a fresh leave
+ * intent about itself. A member that is staying refutes the intent, and one that really is leaving
+ * does not. Without this, a member that never received the original intent would be listed as
+ * leaving forever, as happens in HashiCorp Serf. */
+void intents_challenge(struct serf *serf, struct span name);
 
-/* Sends a fresh leave intent to members that are listed as leaving but are still up. One that is
- * staying refutes it, and one that really is leaving ignores it. Called at every reap interval. */
+/* Challenges each such member, with a probability that keeps the cluster's total at a few
+ * challenges per call. Called at every reap interval. */
 void intents_challenge_leaving(struct serf *serf);
 
 #endif

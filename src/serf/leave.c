@@ -200,7 +200,6 @@ uint32_t force_leave_start(struct serf *serf, struct span name, bool prune)
     skip_push_pull_increments(serf, name);
     struct leave_intent intent = {.ltime = serf->clocks.member, .node = name, .prune = prune};
     serf->clocks.member++;
-    intents_send_leave_to_subject(serf, &intent);
     intents_handle_leave(serf, &intent);
     if (core_other_live_count(&serf->core) == 0)
         command_end(serf, command, true, NULL);

@@ -213,21 +213,6 @@ static bool merge_events(struct serf *serf, struct span encoded)
     return true;
 }
 
-/* Gossips the leave intent if a state lists a member as left that is alive here. The state is
- * either stale or ahead of gossip. If it is stale, the member has to see the intent in order to
- * refute it, or it would be listed as leaving forever. */
-static void tell_the_living(struct serf *serf, const struct leave_intent *leave)
-{
-    uint32_t member = member_table_find(&serf->core.table, leave->node);
-    if (member == MEMBER_NONE || member == serf->core.self ||
-        !member_at(&serf->core.table, member)->in_swim ||
-        member_at(&serf->core.table, member)->state != NODE_ALIVE)
-        return;
-    BUFFER(message, 1024);
-    serf_message_write(&message, SERF_LEAVE, &leave_intent_structure, leave);
-    queue_message(serf, &serf->queues.intents, buffer_span(&message), false);
-}
-
 static bool merge_members(struct serf *serf, const struct serf_push_pull *state)
 {
     struct left_members left = {.key = serf->core.pool->key};
@@ -240,8 +225,10 @@ static bool merge_members(struct serf *serf, const struct serf_push_pull *state)
         uint64_t ltime = left.names[i].ltime;
         struct leave_intent leave = {.node = left.names[i].name,
                                      .ltime = ltime == UINT64_MAX ? ltime : ltime + 1};
+        /* If the member is up as far as we know, the state is either ahead of gossip or stale. Only
+         * the member itself can tell which. */
         if (intents_handle_leave(serf, &leave))
-            tell_the_living(serf, &leave);
+            intents_challenge(serf, leave.node);
     }
     complete = complete && visit_ltimes(serf, state->status_ltimes, &left, true);
     left_fini(&left);

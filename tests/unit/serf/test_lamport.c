@@ -155,8 +155,10 @@ TEST(left_member_in_push_pull_counts_as_one_tick_after_its_status_time)
                             &(struct remote_state){.clock = 10, .left = "m2", .left_ltime = 8});
     assert_int_equal(host_sees(node->host, "m2"), STATUS_LEAVING);
     serf_node_run(node, SECONDS(2));
-    /* Without this broadcast, m2 could not refute. */
-    assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, 9);
+    /* Only m2 is challenged, with a time that is newer than the state's clock. */
+    assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, "m2"), 1);
+    assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->to, 2);
+    assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, 10);
     serf_node_free(node);
 }
 
