@@ -264,7 +264,8 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         members_reap(serf);
         known_peers_expire(serf);
         intent_buffer_expire(serf);
-        intents_challenge_leaving(serf);
+        if (serf_uses(serf, SERF_MECHANISM_LEAVE_CHALLENGE))
+            intents_challenge_leaving(serf);
         break;
     case TIMER_RECONNECT:
         timer_set(timers, timer, now + serf->config.reconnect_interval);
@@ -304,7 +305,8 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         record_clock(serf);
         break;
     case TIMER_EVENT_GAP:
-        gap_timer(serf);
+        if (serf_uses(serf, SERF_MECHANISM_GAP_DETECTION))
+            gap_timer(serf);
         break;
     case TIMER_OVERLAY:
         overlay_round(serf, now - timer->deadline);

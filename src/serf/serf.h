@@ -37,6 +37,21 @@ struct snapshot;
  * that a full queue is not pruned for every new message. */
 enum { QUEUE_SLACK = 512 };
 
+/* Mechanisms beyond HashiCorp Serf that the simulator can disable, to show that each one is needed
+ * (docs/design.md). enum swim_rule has those of the SWIM layer. */
+enum serf_mechanism {
+    SERF_MECHANISM_LOST_COPIES = 1 << 0, /* the three repairs of the overlay */
+    SERF_MECHANISM_UNCONFIRMED_EVENTS = 1 << 1,
+    SERF_MECHANISM_NEW_SUCCESSORS = 1 << 2,
+    SERF_MECHANISM_GAP_DETECTION = 1 << 3,      /* push/pull after a missed user event */
+    SERF_MECHANISM_QUERY_RETRY = 1 << 4,        /* resend a query to pending responders */
+    SERF_MECHANISM_LEAVE_CHALLENGE = 1 << 5,    /* make a live but leaving member refute */
+    SERF_MECHANISM_IDENTITY_PROBE = 1 << 6,     /* verify an address before a reconnect */
+    SERF_MECHANISM_SNAPSHOT_RECONNECT = 1 << 7, /* contact failed peers after a restart */
+    SERF_MECHANISM_JOIN_CHECKS = 1 << 8,        /* contact the seeds again just after a join */
+    SERF_MECHANISM_SEED_WATCH = 1 << 9,         /* and occasionally from then on */
+};
+
 /* Most fields have the meaning of the field with the same name in HashiCorp Serf's Config. */
 struct serf_config {
     /* The name, addresses, timing profile and encryption. `meta` comes from serf_encode_tags. */
@@ -68,12 +83,13 @@ struct serf_config {
     uint32_t query_size_limit;          /* bytes, after encoding */
     uint32_t query_response_size_limit; /* bytes, after encoding */
     uint64_t event_bandwidth;           /* bytes per second for the overlay; at least 1 */
-    bool overlay;                /* if false, events and queries use only gossip, as in Serf */
-    bool coordinates;            /* compute network coordinates and send them in acks */
-    bool resolve_name_conflicts; /* hold a vote on a duplicate name; the loser shuts down */
-    bool reports_status;         /* deliver SERF_STATUS_QUERY to the driver like any other query */
-    uint32_t event_buffer;       /* Lamport times for which user events are deduplicated */
-    uint32_t query_buffer;       /* the same for queries */
+    bool overlay;                 /* if false, events and queries use only gossip, as in Serf */
+    bool coordinates;             /* compute network coordinates and send them in acks */
+    bool resolve_name_conflicts;  /* hold a vote on a duplicate name; the loser shuts down */
+    bool reports_status;          /* deliver SERF_STATUS_QUERY to the driver like any other query */
+    uint32_t event_buffer;        /* Lamport times for which user events are deduplicated */
+    uint32_t query_buffer;        /* the same for queries */
+    unsigned disabled_mechanisms; /* a mask of enum serf_mechanism; 0 outside the simulator */
 
     /* Returns whether `text` matches a regular expression from a peer (RE2 syntax, unanchored). For
      * an invalid expression, it returns false with the reason in `error`. If NULL, no tag filter

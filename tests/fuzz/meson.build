@@ -1,5 +1,5 @@
-# Built with clang alone: `make fuzz`.
-fuzz_rooms = {
+# The libFuzzer targets, with the modules that each one links. `make fuzz` builds them with clang.
+fuzz_targets = {
   'config': agent,
   'core': [serf, swim_private],
   'dns': wire,
@@ -11,7 +11,7 @@ fuzz_rooms = {
   'snapshot': serf,
   'stream': wire,
 }
-foreach name, room : fuzz_rooms
-  executable('fuzz_' + name, 'fuzz_' + name + '.c', dependencies: room,
+foreach name, module : fuzz_targets
+  executable('fuzz_' + name, 'fuzz_' + name + '.c', dependencies: module,
     link_args: '-fsanitize=fuzzer')
 endforeach

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Writes tests/fuzz/corpus: for each target a few inputs that are valid, so that a fuzzer starts
-from inside the formats. Uses the protocol as the interoperability tests speak it."""
+"""Writes tests/fuzz/corpus: a few valid inputs for each target, so that fuzzing starts from well-formed data.
+The inputs are built with the protocol helpers of the interoperability tests."""
 
 import struct
 import sys
@@ -118,7 +118,7 @@ def chunk(data):
 
 
 def core(*steps):
-    """Steps of fuzz_core: operation, endpoint, stream index, then what the operation takes."""
+    """Encodes steps of fuzz_core. Each is an operation, an endpoint, a stream index and the arguments of the operation."""
     return b"\x01\x00" + b"".join(steps)
 
 
@@ -148,13 +148,13 @@ CORE["questions"] = core(bytes([14, 0, 0]) + chunk(b"deploy"), bytes([15 + 36, 0
                          packet(response(1, 7, "friend")), WAIT,
                          packet(DATAGRAMS["query"]), bytes([16, 0, 0]) + chunk(b"answer") + b"\0\0",
                          bytes([17, 0, 0]) + chunk(b"fedcba9876543210"), WAIT, WAIT)
-# Another member of the circle: events travel to it at once.
+# A second overlay member, to which events are forwarded immediately.
 CORE["circle"] = core(packet(p.alive("friend", "10.0.0.3", versions=bytes([1, 69, 2, 2, 5, 5]))),
                       bytes([14, 0, 0]) + chunk(b"deploy"), packet(DATAGRAMS["event"]),
                       packet(DATAGRAMS["query"]), WAIT, packet(DATAGRAMS["dead"]),
                       bytes([14, 0, 0]) + chunk(b"again"), WAIT)
 CORE["keys"] = b"\x01\x01" + CORE["questions"][2:]
-# Eight commands before the host takes the first effect, on a protocol without queries.
+# Eight commands before the driver takes the first effect, on a protocol without queries.
 CORE["crowd"] = b"\x75\x00" + (bytes([197, 0, 0]) + chunk(b"")) * 8
 STREAMS = {
     "push-pull": STATE, "compressed": p.compress(STATE), "ping": p.ping("self"),
@@ -170,7 +170,7 @@ PODS = (b'{"kind": "PodList", "metadata": {"continue": "mark"}, "items": [{"meta
         b'"Running", "podIP": "10.0.0.1", "podIPs": [{"ip": "fd00::1"}], "hostIP": "10.1.0.1"}}]}')
 SLICES = (b'{"items": [{"addressType": "IPv4", "endpoints": [{"addresses": ["10.0.0.1", "10.0.0.2"], '
           b'"conditions": {"ready": false, "terminating": true}}, {"addresses": ["10.0.0.3"]}]}]}')
-# The first byte of fuzz_kube: 0 an answer, 1 a list, 2 settings.
+# The first byte of fuzz_kube: 0 for a response, 1 for a list, 2 for settings.
 KUBE = {
     "sized": b"\0HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(PODS) + PODS,
     "chunked": b"\0HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n"

@@ -1,4 +1,4 @@
-"""What scenarios mean, and what each fault does to a simulated cluster."""
+"""Tests the scenario language, and the effect of each fault on a simulated cluster."""
 
 import json
 import os
@@ -23,7 +23,7 @@ SECOND = 10**9
 ALL = "at 0s start all join service\n"
 
 
-def test_a_scenario_says_what_it_says():
+def test_a_scenario_is_parsed_into_the_engine_format():
     scenario = scenario_of("a/test.scenario", """# A sentence.
 members 40
 profile wan of 1..10  # behind the hill
@@ -65,6 +65,8 @@ run until agreed for 5s
     ("plane 0s", '"0s": expected a round trip from 1ms to 10s'),
     ("expect much", '"much": expected "no failures", "events"'),
     ("expect coordinates most 5%", '"most": expected "median"'),
+    ("expect no rain", '"rain": expected "failures", "suspicions",'),
+    ("expect events 100% within", "the end of the line: expected a duration"),
     ("hello", '"hello": expected members, profile,'),
     ("settle within 5s please", '"please": expected the end of the line'),
 ])
@@ -85,7 +87,7 @@ def test_a_set_beyond_the_members_is_an_error(tmp_path):
     assert done.returncode == 2 and "test.scenario:2: it names members that there are not" in done.stderr
 
 
-def test_random_scenarios_are_in_the_language_and_of_their_seed():
+def test_random_scenarios_parse_and_depend_only_on_their_seed():
     texts = [random_scenario(seed) for seed in range(500)]
     assert texts[7] == random_scenario(7) and len(set(texts)) == 500
     for text in texts:
@@ -134,23 +136,23 @@ def test_members_that_start_together_agree(play):
     assert (result["joins"], result["failures"]) == (30 * 30, 0)
 
 
-def test_a_name_that_lags_brings_members_together_only_then(play):
+def test_stale_dns_delays_convergence_by_its_lag(play):
     result = play("members 4\nnames lag 40s\nsettle within 60s\nat 0s start all join headless\nrun until agreed for 0s\n")
     assert 40 <= result["agreement_seconds"] <= 50
 
 
-def test_a_crash_is_noticed_by_all(play):
+def test_a_crash_is_detected_by_all(play):
     result = play(f"members 10\n{ALL}at 20s crash 3\n")
     assert (result["failures"], result["crashes_known"]) == (9, 1)
     assert 1 < result["worst_crash_seconds"] < result["crash_bound_seconds"]
 
 
-def test_both_sides_of_a_partition_give_each_other_up_and_find_back(play):
+def test_both_sides_of_a_partition_declare_each_other_failed_and_reunite(play):
     result = play(f"members 10\n{ALL}at 20s partition 1..4 | 5..10\nat 80s heal\n")
     assert result["agreed"] and result["false_failures"] == 2 * 4 * 6
 
 
-def test_a_one_way_block_also_lets_streams_hang(play):
+def test_a_one_way_block_also_blocks_streams(play):
     assert play(f"members 6\n{ALL}at 20s block 2..6 to 1\nat 60s heal\n")["false_failures"] >= 5
 
 
@@ -158,27 +160,27 @@ def test_a_pause_longer_than_the_suspicion_is_a_false_failure(play):
     assert play(f"members 6\n{ALL}at 20s pause 2 for 60s\n")["false_failures"] == 5
 
 
-def test_a_member_that_wakes_up_from_a_pause_declares_nobody_failed(play):
-    """It reads its sockets before it looks at its timers."""
+def test_a_member_that_resumes_from_a_pause_declares_no_failure(play):
+    """It reads its sockets before it fires its timers."""
     play(f"members 20\nexpect no failures\n{ALL}at 20s every 10s 10 times pause any 5 for 2s\n")
 
 
 def test_connections_of_a_process_that_dies_before_it_reads_them_are_reset(play):
-    """Its system took connections in for it, a partition kept their bytes, and then it died."""
+    """The kernel accepts connections for a paused process, a partition delays their data, and then the process dies."""
     result = play(f"members 6\n{ALL}at 20s pause 2 for 10s\nat 25s partition 2 | 1,3..6\nat 31s crash 2\nat 32s heal\n")
     assert result["crashes_known"] == 1
 
 
-def test_a_restart_at_once_goes_unnoticed(play):
+def test_an_immediate_restart_goes_unnoticed(play):
     result = play(f"members 8\nexpect no failures\n{ALL}at 20s restart 3 after 500ms\n")
     assert result["leaves"] == 0
 
 
-def test_a_graceful_leave_is_no_failure(play):
+def test_a_graceful_leave_is_not_a_failure(play):
     assert play(f"members 8\nexpect no failures\n{ALL}at 20s leave 3,4\n")["leaves"] >= 2 * 6
 
 
-def test_user_events_reach_everybody_once(play):
+def test_user_events_reach_every_member_once(play):
     result = play(f"members 10\n{ALL}at 20s every 200ms 30 times event any 1\n")
     assert (result["user_events"], result["user_deliveries"], result["user_deliveries_expected"]) == (30, 300, 300)
 
@@ -193,7 +195,7 @@ def test_a_bound_that_is_too_short_is_a_violation(play):
     assert result["violation"]["about"] == "m00003"
 
 
-def test_coordinates_come_ever_closer_to_the_true_round_trips(play):
+def test_coordinates_converge_on_the_true_round_trip_times(play):
     runs = [play(f"members 30\nplane 80ms\nlink delay 500us..2ms\n{ALL}run {time}\n") for time in ("30s", "120s", "400s")]
     medians = [run["coordinate_error_median"] for run in runs]
     most = [run["coordinate_error_most"] for run in runs]
@@ -209,11 +211,11 @@ def test_coordinates_come_ever_closer_to_the_true_round_trips(play):
     (f"members 6\n{ALL}expect answers 100%\nat 30s partition 1..3 | 4..6\nat 30100ms query 1\nhealing bound 600s\n"
      "crash bound 600s\nrun 33s\n", " of 6 answers came"),
 ])
-def test_what_a_scenario_expects_in_vain_is_a_violation(play, text, what):
+def test_an_unmet_expectation_is_a_violation(play, text, what):
     assert what in play(text, violation="expectation")["violation"]["what"]
 
 
-def test_everybody_answers_a_query_once(play):
+def test_every_member_answers_a_query_once(play):
     result = play("members 20\nlink delay 1ms..5ms\nat 0s start all over 2s join service\nexpect answers 100%\n"
                   "at 30s every 1s 20 times query any 1\nrun 90s\n")
     assert (result["queries"], result["answers"], result["answers_expected"]) == (20, 400, 400)
@@ -224,14 +226,26 @@ def test_a_dead_member_that_is_forced_out_has_left_everywhere(play):
     assert result["agreed"] and (result["failures"], result["leaves"]) == (9, 9)
 
 
-def test_a_member_that_runs_refuses_to_be_forced_out(play):
+def test_a_running_member_refutes_a_force_leave(play):
     result = play(f"members 10\n{ALL}at 20s every 5s 5 times force-leave 3\n")
     assert result["agreed"] and result["leaves"] + result["failures"] == 0
 
 
-def test_members_that_saw_each_other_fail_find_back_after_a_power_cut(play):
+def test_members_that_saw_each_other_fail_reunite_after_a_power_cut(play):
     result = play(f"members 8\n{ALL}at 20s block all to all\nat 300s restart all after 30s join nobody\nat 310s heal\n")
     assert result["agreed"] and result["false_failures"] == 8 * 7
+
+
+def test_an_event_that_arrives_after_its_deadline_does_not_count(play):
+    text = f"members 2\nlink delay 100ms\n{ALL}at 20s event 1\nrun 30s\nexpect events 100% within "
+    assert play(text + "110ms\n")["user_deliveries"] == 2
+    assert play(text + "90ms\n", violation="expectation")["user_deliveries"] == 1
+
+
+def test_joining_a_foreign_node_violates_isolation(play):
+    text = f"members 3\n{ALL}at 20s crash 3\nat 40s reuse 3\nat 41s event all\nat 41s restart 3\nrun 60s\n"
+    assert play(text)["user_events"] == 2
+    play(text + "at 50s join 1 once 3\n", violation="isolation")
 
 
 def test_a_plot_shows_what_members_know(play, tmp_path):
@@ -240,7 +254,7 @@ def test_a_plot_shows_what_members_know(play, tmp_path):
     assert re.findall(r">(start|crash)<", plot.read_text("utf-8")) == ["start", "crash"]
 
 
-def test_slow_members_get_answers_from_the_name_service(play):
+def test_slow_members_get_dns_answers(play):
     play(f"members 3\nat 0s slow all by 100ms\n{ALL}run until agreed for 1s\n")
 
 

@@ -1,4 +1,4 @@
-"""What build/serf-sim makes of the engine's results; test_scenarios.py tests the simulation itself."""
+"""Tests the options and reports of build/serf-sim. test_scenarios.py tests the simulation itself."""
 
 import json
 import os
@@ -20,7 +20,7 @@ def simulate(*words):
     return subprocess.run([SIMULATOR, *words], capture_output=True, text=True, check=False)
 
 
-def test_every_scenario_that_is_built_in_has_a_sentence():
+def test_every_built_in_scenario_has_a_description():
     lines = simulate("--list").stdout.splitlines()
     assert len(lines) > 30
     assert not [line for line in lines if not re.fullmatch(r"[a-z-]+ +[A-Z].{18,158}\.", line)]
@@ -52,14 +52,14 @@ def test_a_seed_is_the_same_run_alone_and_among_others():
     (["--members", "3", "partition-three"], "partition-three:7: it names members that there are not: there are 3"),
     (["--trace", "/dev/full", "--members", "5", "form"], "/dev/full can't be written whole"),
 ])
-def test_a_mistake_ends_with_status_2(words, error):
+def test_a_usage_error_exits_with_status_2(words, error):
     done = simulate(*words)
     assert done.returncode == 2
     assert f"serf-sim: {error}" in done.stderr
 
 
-def test_news_is_measured_beside_the_formula():
-    """That of the old simulator: 1.8 s for 30 members."""
+def test_dissemination_is_reported_next_to_the_formula():
+    """The formula of serf.io's convergence simulator gives 1.8 s for 30 members."""
     done = simulate("--scale", "--members", "30")
     assert re.search(r"(?m)^\| 30 \| \d+ ms \| \d+ ms \| 1\.80 s \|", done.stdout)
 
@@ -69,7 +69,7 @@ def test_news_is_measured_beside_the_formula():
 
 @pytest.fixture(name="played")
 def fixture_played(monkeypatch):
-    """Plays one anomaly with a detector, and returns what its members reported."""
+    """Runs one anomaly with a detector, and returns the totals of what its members reported."""
     monkeypatch.setattr(engine, "PROGRAM", SIMULATOR.with_name("sim-engine"))
 
     def played(name, c, d_ms, i_ms):
@@ -81,8 +81,8 @@ def fixture_played(monkeypatch):
     return played
 
 
-def test_plain_swim_gives_healthy_members_up_and_cserf_does_not(played):
-    """Long stalls, with 4 ms to read what came meanwhile."""
+def test_plain_swim_has_false_positives_and_cserf_does_not(played):
+    """Long stalls, with only 4 ms between them to read the buffered input."""
     assert played("swim", 4, 32768, 4).false_positives > 0
     assert played("cserf", 4, 32768, 4).false_positives == 0
 
@@ -97,7 +97,7 @@ def test_the_same_anomaly_has_the_same_result(played):
     assert played("lifeguard", 2, 16384, 0) == played("lifeguard", 2, 16384, 0)
 
 
-def test_news_reaches_all_of_a_cluster_at_rest(monkeypatch):
+def test_updates_reach_every_member_of_an_idle_cluster(monkeypatch):
     monkeypatch.setattr(engine, "PROGRAM", SIMULATOR.with_name("sim-engine"))
     (request, result), = measurements.measure([measurements.scale_request(20, 1)], 1)
     for samples in measurements.spreads(request, result).values():

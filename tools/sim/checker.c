@@ -3,6 +3,7 @@
 #include "checker.h"
 
 #include "logarithm.h"
+#include "plural.h"
 #include "sim_memory.h"
 
 #include <inttypes.h>
@@ -19,7 +20,7 @@ const char *invariant_name(enum invariant invariant)
 {
     static const char *const names[] = {"false failure",   "crash known", "going back",
                                         "delivered twice", "queue limit", "agreement",
-                                        "cross-check",     "expectation"};
+                                        "cross-check",     "isolation",   "expectation"};
     return names[invariant];
 }
 
@@ -254,7 +255,7 @@ static void count_event(struct checker *checker, enum member_event_type type)
 static void check_expectation(struct checker *checker, uint64_t now, uint32_t viewer,
                               uint32_t member)
 {
-    if (!checker->expect_no_failures || truth_of(checker, member) == TRUTH_CRASHED ||
+    if (!checker->expect.no_failures || truth_of(checker, member) == TRUTH_CRASHED ||
         truth_of(checker, viewer) != TRUTH_RUNNING)
         return;
     violate(checker, INVARIANT_EXPECTATION, now, viewer, member,
@@ -279,12 +280,16 @@ static void check_false_failure(struct checker *checker, uint64_t now, uint32_t 
 }
 
 static void check_resurrection(struct checker *checker, uint64_t now, uint32_t viewer,
-                               uint32_t member)
+                               uint32_t member, enum member_status before)
 {
     enum truth truth = truth_of(checker, member);
     uint64_t ended = checker->instances[member].ended;
     if (truth != TRUTH_CRASHED && truth != TRUTH_LEFT)
         return;
+    if (checker->expect.no_resurrections && before != STATUS_NONE)
+        violate(
+            checker, INVARIANT_EXPECTATION, now, viewer, member,
+            "a dead member was declared alive again, which the scenario expects never to happen");
     if (checker->healthy && now > later(ended, checker->healthy_since) + checker->bounds.crash)
         violate(checker, INVARIANT_CRASH_KNOWN, now, viewer, member,
                 "a dead member was declared alive %.1f s after its death; the crash "
@@ -295,7 +300,10 @@ static void check_resurrection(struct checker *checker, uint64_t now, uint32_t v
 void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer,
                           enum member_event_type type, uint32_t subject, uint32_t tag_version)
 {
-    if (checker->violation.found || subject >= checker->member_count)
+    if (subject >= checker->member_count)
+        violate(checker, INVARIANT_ISOLATION, now, viewer, CHECKER_NO_MEMBER,
+                "it lists a foreign node, so two clusters have merged");
+    if (checker->violation.found)
         return;
     enum member_status before = view_table_status(&checker->views, viewer, subject);
     count_event(checker, type);
@@ -308,14 +316,14 @@ void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer
     if (type == MEMBER_EVENT_FAILED || type == MEMBER_EVENT_LEAVE)
         check_false_failure(checker, now, viewer, subject);
     else if (type == MEMBER_EVENT_JOIN)
-        check_resurrection(checker, now, viewer, subject);
+        check_resurrection(checker, now, viewer, subject, before);
     note_detection(checker, now, subject);
     note_agreement(checker, now, viewer, subject);
 }
 
 void checker_user_event(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t event)
 {
-    if (!deliveries_record_event(&checker->deliveries, viewer, event))
+    if (!deliveries_record_event(&checker->deliveries, now, viewer, event))
         violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, CHECKER_NO_MEMBER,
                 "user event %" PRIu32 " was delivered twice to the same instance", event);
 }
@@ -349,6 +357,9 @@ void checker_stats(struct checker *checker, uint64_t now, uint32_t viewer,
                     clocks[i]);
         seen[i] = clocks[i];
     }
+    if (checker->expect.no_suspicions && stats->suspicions > 0)
+        violate(checker, INVARIANT_EXPECTATION, now, viewer, CHECKER_NO_MEMBER,
+                "it suspects a member, which the scenario expects never to happen");
     check_limit(checker, now, viewer, "intent queue", stats->intent_queue, limits->serf_queue);
     check_limit(checker, now, viewer, "event queue", stats->event_queue, limits->serf_queue);
     check_limit(checker, now, viewer, "query queue", stats->query_queue, limits->serf_queue);
@@ -363,6 +374,10 @@ void checker_compare(struct checker *checker, uint64_t now, uint32_t viewer, uin
                      enum member_status status)
 {
     enum member_status reported = view_table_status(&checker->views, viewer, subject);
+    if (checker->expect.no_leaving && status == STATUS_LEAVING &&
+        truth_of(checker, subject) == TRUTH_RUNNING)
+        violate(checker, INVARIANT_EXPECTATION, now, viewer, subject,
+                "a running member is still listed as leaving at the end of the run");
     /* The status "leaving" has no event, so it counts as alive. */
     if (status == STATUS_LEAVING)
         status = STATUS_ALIVE;
@@ -394,10 +409,10 @@ static void check_crashes(struct checker *checker, uint64_t now)
         bool dead = subject->truth == TRUTH_CRASHED || subject->truth == TRUTH_LEFT;
         if (dead && subject->views[STATUS_ALIVE] > 0)
             violate(checker, INVARIANT_CRASH_KNOWN, now, find_viewer(checker, i, STATUS_ALIVE), i,
-                    "%" PRIu32
-                    " members list it as alive %.1f s after it exited; the bound is %.1f s",
-                    subject->views[STATUS_ALIVE], seconds(now - checker->instances[i].ended),
-                    seconds(checker->bounds.crash));
+                    "%" PRIu32 " %s it as alive %.1f s after it exited; the bound is %.1f s",
+                    subject->views[STATUS_ALIVE],
+                    plural(subject->views[STATUS_ALIVE], "member lists", "members list"),
+                    seconds(now - checker->instances[i].ended), seconds(checker->bounds.crash));
     }
 }
 
@@ -411,10 +426,11 @@ static void check_failures(struct checker *checker, uint64_t now)
             if (subject->views[status] > 0)
                 violate(checker, INVARIANT_FALSE_FAILURE, now,
                         find_viewer(checker, i, (enum member_status)status), i,
-                        "%" PRIu32
-                        " members list it as %s although it is running; the healing bound of "
+                        "%" PRIu32 " %s it as %s although it is running; the healing bound of "
                         "%.1f s has passed",
-                        subject->views[status], member_status_name((enum member_status)status),
+                        subject->views[status],
+                        plural(subject->views[status], "member lists", "members list"),
+                        member_status_name((enum member_status)status),
                         seconds(checker_healing_bound(checker)));
     }
 }

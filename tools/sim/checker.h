@@ -12,6 +12,7 @@
  *   agreement        All views, including tags, are correct once the settling bound has passed
  *                    since the last change and since the network became healthy, and stay so.
  *   cross-check      An instance's member list matches the member events that it delivered.
+ *   isolation        No member lists a foreign node that has taken over a member's address.
  *   expectation      The scenario's own `expect` statements hold.
  *
  * Only the first violation is kept. Members are numbered from 0. Times are virtual nanoseconds. */
@@ -29,6 +30,7 @@ enum { USER_EVENTS_MAX = 4096, QUERIES_MAX = 1024 };
 struct deliveries {
     uint32_t member_count;
     struct received *received; /* owned; by member */
+    uint64_t event_deadline;   /* A later delivery does not count as coverage; 0 for no limit. */
     uint32_t event_count;
     uint64_t event_times[USER_EVENTS_MAX];
     uint32_t query_count;
@@ -47,7 +49,8 @@ uint32_t deliveries_add_query(struct deliveries *deliveries, uint64_t now, uint3
 void deliveries_reset(struct deliveries *deliveries, uint32_t member);
 
 /* Record a delivery. The first two return false for a duplicate. Unknown numbers are ignored. */
-bool deliveries_record_event(struct deliveries *deliveries, uint32_t member, uint32_t event);
+bool deliveries_record_event(struct deliveries *deliveries, uint64_t now, uint32_t member,
+                             uint32_t event);
 bool deliveries_record_query(struct deliveries *deliveries, uint32_t member, uint32_t query);
 void deliveries_record_answer(struct deliveries *deliveries, uint32_t query, uint32_t from);
 
@@ -176,6 +179,7 @@ enum invariant {
     INVARIANT_QUEUE_LIMIT,
     INVARIANT_AGREEMENT,
     INVARIANT_CROSS_CHECK,
+    INVARIANT_ISOLATION,
     INVARIANT_EXPECTATION,
 };
 
@@ -213,12 +217,20 @@ struct checker_totals {
 /* Each of these checks runs once, when its bound has passed since the last relevant change. */
 enum check { CHECK_CRASHES, CHECK_FAILURES, CHECK_AGREEMENT, CHECKS };
 
+/* The optional invariants that a scenario enables with `expect no ...`. */
+struct expectations {
+    bool no_failures;      /* Only crashed members are declared failed. */
+    bool no_suspicions;    /* No member ever suspects another. */
+    bool no_resurrections; /* A dead member that was listed as failed or left never joins again. */
+    bool no_leaving;       /* At the end, no running member is listed as leaving. */
+};
+
 struct checker {
     uint32_t member_count;
     struct bounds bounds;
     uint64_t settle_bound; /* 0 for the longer of the crash and healing bounds */
     struct checker_limits limits;
-    bool expect_no_failures;
+    struct expectations expect;
     struct checker_instance *instances; /* owned */
     struct view_table views;
     struct deliveries deliveries;

@@ -8,6 +8,7 @@
 struct received {     /* what one instance received, one bit per number */
     uint64_t *events; /* owned; allocated on first use, like the next */
     uint64_t *queries;
+    uint64_t *late_events; /* the events that missed event_deadline */
 };
 
 struct sent_query {
@@ -27,6 +28,7 @@ void deliveries_reset(struct deliveries *deliveries, uint32_t member)
     struct received *received = &deliveries->received[member];
     free(received->events);
     free(received->queries);
+    free(received->late_events);
     *received = (struct received){0};
 }
 
@@ -70,11 +72,21 @@ static bool mark(uint64_t **set, uint32_t number, size_t limit)
     return fresh;
 }
 
-bool deliveries_record_event(struct deliveries *deliveries, uint32_t member, uint32_t event)
+static bool is_marked(const uint64_t *set, uint32_t number)
+{
+    return set && (set[number / 64] >> number % 64 & 1);
+}
+
+bool deliveries_record_event(struct deliveries *deliveries, uint64_t now, uint32_t member,
+                             uint32_t event)
 {
     if (event >= USER_EVENTS_MAX)
         return true;
-    return mark(&deliveries->received[member].events, event, USER_EVENTS_MAX);
+    struct received *received = &deliveries->received[member];
+    uint64_t deadline = deliveries->event_deadline;
+    if (deadline > 0 && now - deliveries->event_times[event] > deadline)
+        mark(&received->late_events, event, USER_EVENTS_MAX);
+    return mark(&received->events, event, USER_EVENTS_MAX);
 }
 
 bool deliveries_record_query(struct deliveries *deliveries, uint32_t member, uint32_t query)
@@ -93,12 +105,13 @@ struct coverage deliveries_of_events(const struct deliveries *deliveries,
 {
     struct coverage coverage = {0};
     for (uint32_t i = 0; i < deliveries->member_count; i++) {
-        const uint64_t *events = deliveries->received[i].events;
+        const struct received *received = &deliveries->received[i];
         for (uint32_t event = 0; event < deliveries->event_count; event++) {
             if (running_since[i] > deliveries->event_times[event])
                 continue;
             coverage.expected++;
-            coverage.delivered += events && (events[event / 64] >> event % 64 & 1);
+            coverage.delivered +=
+                is_marked(received->events, event) && !is_marked(received->late_events, event);
         }
     }
     return coverage;

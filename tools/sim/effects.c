@@ -177,6 +177,12 @@ static void (*const performers[EFFECT_STOP + 1])(struct simulation *simulation,
     [EFFECT_COMMAND_DONE] = note_command,
 };
 
+/* The checker follows only the cluster's members, so a foreign node's events must not reach it. */
+static bool is_for_checker(enum effect_kind kind)
+{
+    return kind == EFFECT_MEMBER_EVENT || kind == EFFECT_USER_EVENT || kind == EFFECT_QUERY;
+}
+
 void machine_set_wake(struct simulation *simulation, struct machine *machine)
 {
     uint64_t deadline = serf_next_deadline(machine->serf);
@@ -195,9 +201,10 @@ void machine_drain(struct simulation *simulation, struct machine *machine)
     struct effect effect;
     struct serf_stats stats;
     while (serf_next_effect(machine->serf, &effect))
-        if (performers[effect.kind])
+        if (performers[effect.kind] && !(machine->foreign && is_for_checker(effect.kind)))
             performers[effect.kind](simulation, machine, &effect);
     serf_stats(machine->serf, &stats);
-    checker_stats(simulation->checker, simulation->now, machine->number, &stats);
+    if (!machine->foreign)
+        checker_stats(simulation->checker, simulation->now, machine->number, &stats);
     machine_set_wake(simulation, machine);
 }

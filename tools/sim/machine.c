@@ -61,6 +61,8 @@ static struct serf *new_process(struct simulation *simulation, struct machine *m
     BUFFER(meta, META_SIZE_MAX);
     BUFFER(error, 1024);
     machine_name(machine->number, name);
+    if (machine->foreign)
+        name[0] = 'x';
     config.swim.name = span_text(name);
     config.swim.log_level = simulation->trace.file ? LOG_LEVEL_DEBUG : LOG_LEVEL_NONE;
     address_endpoint(machine->address, &config.swim.advertise);
@@ -103,6 +105,21 @@ void simulation_start(struct simulation *simulation, uint32_t member, bool new_a
     machine_drain(simulation, machine);
 }
 
+void simulation_reuse_address(struct simulation *simulation, uint32_t member)
+{
+    struct machine *machine = &simulation->machines[member];
+    if (machine->serf)
+        return;
+    machine->foreign = true;
+    machine->powered_off = machine->leaving = false;
+    machine->instance++;
+    machine->wake_at = TIME_NEVER;
+    buffer_reset(&machine->snapshot);
+    machine->serf = new_process(simulation, machine);
+    sim_trace_line(simulation, member, "is replaced by a foreign node");
+    machine_drain(simulation, machine);
+}
+
 void simulation_save_snapshot(struct simulation *simulation, uint32_t member)
 {
     struct machine *machine = &simulation->machines[member];
@@ -124,7 +141,8 @@ static void end_process(struct simulation *simulation, struct machine *machine)
     machine->instance++;
     simulation->paused_count -= machine->paused;
     machine->paused = false;
-    simulation_went_down(simulation, machine->number);
+    if (!machine->foreign)
+        simulation_went_down(simulation, machine->number);
 }
 
 void simulation_crash(struct simulation *simulation, uint32_t member, bool powered_off)
@@ -135,7 +153,8 @@ void simulation_crash(struct simulation *simulation, uint32_t member, bool power
     machine->powered_off = powered_off;
     end_process(simulation, machine);
     sim_trace_line(simulation, member, powered_off ? "vanishes" : "crashes");
-    checker_crashed(simulation->checker, simulation->now, member);
+    if (!machine->foreign)
+        checker_crashed(simulation->checker, simulation->now, member);
     simulation_update_health(simulation);
 }
 

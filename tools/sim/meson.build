@@ -5,6 +5,7 @@ sim_sources = files(
   'effects.c',
   'links.c',
   'machine.c',
+  'mechanisms.c',
   'record.c',
   'runner.c',
   'scenario.c',

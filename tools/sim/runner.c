@@ -12,6 +12,7 @@ enum {
     STEPS_BETWEEN_REPORTS = 4096,
     TRIES_FOR_ANOTHER = 16, /* random picks to find a member other than oneself */
     SEEDS_MAX = 64,
+    CROSS_CHECK_MEMBERS_MAX = 512, /* The cross-check is quadratic. */
 };
 
 /* If a fault never heals, a scenario without a fixed duration ends this long after its last
@@ -150,6 +151,8 @@ static void act_on_member(struct runner *runner, uint32_t action_number, uint32_
     const struct action *action = &runner->scenario->actions[action_number];
     struct simulation *simulation = runner->simulation;
     uint32_t other;
+    if (simulation->machines[member].foreign)
+        return;
     switch (action->kind) {
     case ACTION_START:
         start_member(runner, action, member);
@@ -191,6 +194,9 @@ static void act_on_member(struct runner *runner, uint32_t action_number, uint32_
         other = pick_other_member(runner, member);
         if (other != UINT32_MAX)
             simulation_force_leave(simulation, other, member);
+        break;
+    case ACTION_REUSE:
+        simulation_reuse_address(simulation, member);
         break;
     case ACTION_TAGS:
         simulation_change_tags(simulation, member);
@@ -322,7 +328,8 @@ static void run(struct runner *runner, void (*progress)(const struct simulation 
             progress(simulation);
     }
     checker_finish(simulation->checker, simulation->now);
-    if (!simulation->checker->violation.found && runner->member_count <= 512)
+    if (!simulation->checker->violation.found &&
+        (runner->member_count <= CROSS_CHECK_MEMBERS_MAX || runner->scenario->expect.no_leaving))
         simulation_cross_check(simulation);
 }
 
@@ -342,7 +349,8 @@ static void set_bounds(const struct scenario *scenario, struct checker *checker)
         checker->bounds.reconnect = checker->bounds.move = 0;
     }
     checker->settle_bound = scenario->settle_bound;
-    checker->expect_no_failures = scenario->expect_no_failures;
+    checker->expect = scenario->expect;
+    checker->deliveries.event_deadline = scenario->event_deadline;
 }
 
 json_t *run_request(const json_t *request, FILE *trace,

@@ -44,12 +44,25 @@ static const struct value scenario_values[] = {
     VALUE(scenario, crash_bound),
     VALUE(scenario, healing_bound),
     VALUE(scenario, settle_bound),
-    VALUE(scenario, expect_no_failures),
+    VALUE(scenario, event_deadline),
     VALUE(scenario, plane),
     VALUE(scenario, names_lag),
     VALUE(scenario, run),
     VALUE(scenario, agreed_for),
     VALUE(scenario, run_until_settled),
+    {0},
+};
+
+#define EXPECTATION(name)                                                                          \
+    {                                                                                              \
+        "expect_" #name, offsetof(struct expectations, name), sizeof(bool)                         \
+    }
+
+static const struct value expectation_values[] = {
+    EXPECTATION(no_failures),
+    EXPECTATION(no_suspicions),
+    EXPECTATION(no_resurrections),
+    EXPECTATION(no_leaving),
     {0},
 };
 
@@ -106,8 +119,10 @@ void scenario_read(struct scenario *scenario, const json_t *object)
     const json_t *actions = json_object_get(object, "actions");
     const json_t *profiles = json_object_get(object, "profiles");
     *scenario = (struct scenario){.name = json_string_value(json_object_get(object, "name")),
-                                  .swim = json_object_get(object, "swim")};
+                                  .swim = json_object_get(object, "swim"),
+                                  .without = json_string_value(json_object_get(object, "without"))};
     read_values(object, scenario_values, scenario);
+    read_values(object, expectation_values, &scenario->expect);
     read_values(json_object_get(object, "link"), link_values, &scenario->link);
     for (; scenario->profile_count < json_array_size(profiles); scenario->profile_count++) {
         const json_t *from = json_array_get(profiles, scenario->profile_count);
@@ -226,6 +241,10 @@ void scenario_setup(const struct scenario *scenario, struct simulation_config *c
     for (uint32_t i = 0; i < PROFILES_MAX; i++) {
         profile_init(&config->profiles[i], (enum profile)i, config->member_count);
         read_values(scenario->swim, swim_values, &config->profiles[i].swim);
+        if (scenario->without && !mechanism_disable(&config->profiles[i], scenario->without)) {
+            fprintf(stderr, "serf-sim: the core has no mechanism named %s\n", scenario->without);
+            exit(2);
+        }
     }
     config->link = scenario->link;
     config->plane = scenario->plane;

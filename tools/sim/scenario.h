@@ -63,6 +63,7 @@ enum action_kind {
     ACTION_JOIN,
     ACTION_QUERY,
     ACTION_FORCE_LEAVE,
+    ACTION_REUSE,
 };
 
 struct action {
@@ -103,14 +104,16 @@ struct scenario {
     uint32_t profile_count;
     struct link link;
     uint64_t crash_bound, healing_bound, settle_bound; /* 0 for the computed bound */
-    const json_t *swim; /* borrowed; overrides of the profile, or NULL */
-    bool expect_no_failures;
-    uint64_t plane;         /* see links_place; 0 disables it */
-    uint64_t names_lag;     /* how far the DNS records of "headless" lag behind */
-    uint64_t run;           /* fixed duration, or 0 to use the two fields below */
-    bool run_until_settled; /* Run until every bound has passed (the default). */
-    uint64_t agreed_for;    /* Otherwise, until all views have agreed this long. */
-    struct action *actions; /* owned */
+    const json_t *swim;  /* borrowed; overrides of the profile, or NULL */
+    const char *without; /* borrowed; the name of a mechanism to disable, or NULL */
+    struct expectations expect;
+    uint64_t event_deadline; /* see struct deliveries */
+    uint64_t plane;          /* see links_place; 0 disables it */
+    uint64_t names_lag;      /* how far the DNS records of "headless" lag behind */
+    uint64_t run;            /* fixed duration, or 0 to use the two fields below */
+    bool run_until_settled;  /* Run until every bound has passed (the default). */
+    uint64_t agreed_for;     /* Otherwise, until all views have agreed this long. */
+    struct action *actions;  /* owned */
     uint32_t action_count;
 };
 
@@ -127,6 +130,11 @@ void member_set_resolve(const struct member_set *set, uint32_t count, const uint
  * `profile_of` has one zeroed byte per member, and must outlive the configuration. */
 void scenario_setup(const struct scenario *scenario, struct simulation_config *config,
                     uint8_t *profile_of);
+
+/* --- mechanisms.c --- */
+
+/* Disables the mechanism with this name (docs/design.md). Returns false for an unknown name. */
+bool mechanism_disable(struct serf_config *config, const char *name);
 
 /* --- runner.c --- */
 

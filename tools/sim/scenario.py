@@ -24,7 +24,7 @@ SET = ("members such as 7, 1..50, 1,5,9, 0%..50% (of all, in order), 5% (of thos
 ACTIONS = {"start": "set over join", "crash": "set over", "vanish": "set over", "restart": "set over join again",
            "leave": "set over", "pause": "set for over", "stall": "set for over", "slow": "set by while", "jump": "set by over",
            "partition": "sides", "block": "set to", "heal": "", "link": "link", "event": "set over", "tags": "set over",
-           "join": "set target over", "query": "set over", "force-leave": "set over"}
+           "join": "set target over", "query": "set over", "force-leave": "set over", "reuse": "set over"}
 
 Item = list[int]  # kind, from, to
 T = TypeVar("T")
@@ -98,6 +98,9 @@ class Reader:
 
     def duration(self) -> int:
         return self.value(nanoseconds, "a duration such as 30s, 1m30s or 200ms")
+
+    def positive_duration(self) -> int:
+        return self.duration() or self.expected("a duration above 0")
 
     def share(self) -> int:
         return self.value(millionths, "a share such as 5% or 0.1%")
@@ -185,16 +188,19 @@ class Reader:
 
     def expectation(self) -> dict[str, Any]:
         if word := self.take("events", "answers"):
-            return {f"expect_{word}": self.share()}
+            fields = {f"expect_{word}": self.share()}
+            return fields | ({"event_deadline": self.positive_duration()} if word == "events" and self.take("within") else {})
         if self.take("coordinates"):
             return {f"expect_{word}": self.want(word) and self.share() for word in ("median", "most")}
         self.take("no") or self.expected('"no failures", "events", "answers" or "coordinates"')
-        return {"expect_no_failures": self.want("failures")}
+        word = self.take("failures", "suspicions", "resurrections", "leaving") or self.expected(
+            '"failures", "suspicions", "resurrections" or "leaving"')
+        return {f"expect_no_{word}": True}
 
     def run(self) -> dict[str, Any]:
         fields: dict[str, Any] = {"run": 0, "agreed_for": 0, "run_until_settled": False}
         if not self.take("until"):
-            return fields | {"run": self.duration() or self.expected("a duration above 0")}
+            return fields | {"run": self.positive_duration()}
         word = self.take("settled", "agreed") or self.expected('"settled" or "agreed"')
         return fields | {"run_until_settled": word == "settled",
                          "agreed_for": self.duration() if word == "agreed" and self.take("for") else 0}
@@ -278,7 +284,8 @@ def unmet_expectation(scenario: dict[str, Any], result: dict[str, Any]) -> str |
             ("deliveries of user events", result["user_deliveries"], result["user_deliveries_expected"], "expect_events"),
             ("answers", result["answers"], result["answers_expected"], "expect_answers")):
         if delivered * 10**6 < expected * scenario.get(least, 0):
-            return f"{delivered} of {expected} {what} came; the scenario expects {scenario[least] / 1e4:g} %"
+            in_time = " in time" if least == "expect_events" and "event_deadline" in scenario else ""
+            return f"{delivered} of {expected} {what} came{in_time}; the scenario expects {scenario[least] / 1e4:g} %"
     for what, error, limit in (("in the middle", result["coordinate_error_median"], scenario.get("expect_median")),
                                ("for 95 % of all pairs", result["coordinate_error_most"], scenario.get("expect_most"))):
         if limit and error * 1e6 > limit:

@@ -126,6 +126,7 @@ struct machine {
     uint32_t profile;  /* index into the simulation's configurations */
     uint32_t tag_version;
     bool powered_off; /* The machine is off, and does not even refuse connections. */
+    bool foreign;     /* The process is a foreign node; see simulation_reuse_address. */
     bool paused;      /* The process neither sends nor reads, as under SIGSTOP. */
     bool leaving;     /* A graceful leave is in progress. */
     bool turn_queued; /* A slow machine's next turn is in the event queue. */
@@ -232,6 +233,10 @@ void simulation_push_number(struct simulation *simulation, uint64_t time, uint32
 /* Starts the member's process, at its previous address or a new one. If a snapshot was saved, the
  * core restores it and reconnects to the peers in it. */
 void simulation_start(struct simulation *simulation, uint32_t member, bool new_address);
+/* Starts a foreign node, which has another name and joins no cluster, at the address of a member
+ * that is not running. It stays for the rest of the run, and the member cannot start again. No
+ * other action may be applied to this machine. */
+void simulation_reuse_address(struct simulation *simulation, uint32_t member);
 /* Saves the process's current snapshot for its next start. */
 void simulation_save_snapshot(struct simulation *simulation, uint32_t member);
 /* Kills the process. The machine then refuses connections, or drops them if `powered_off` is

@@ -202,6 +202,8 @@ static uint64_t repair_lost_copies(struct serf *serf)
     while (overlay->repair.checked < overlay->repair.count &&
            forwarded_at(overlay, overlay->repair.checked)->due <= serf->core.now)
         overlay->repair.checked++;
+    if (!serf_uses(serf, SERF_MECHANISM_LOST_COPIES))
+        return 0;
     return retransmit_to_predecessors(serf, begin, overlay->repair.checked, NULL);
 }
 
@@ -217,6 +219,8 @@ static bool is_unconfirmed(struct serf *serf, const struct forwarded_message *fo
 
 static uint64_t repair_unconfirmed_events(struct serf *serf)
 {
+    if (!serf_uses(serf, SERF_MECHANISM_UNCONFIRMED_EVENTS))
+        return 0;
     return retransmit_to_predecessors(serf, 0, serf->overlay.repair.checked, is_unconfirmed);
 }
 
@@ -246,7 +250,7 @@ static uint64_t repair_new_successors(struct serf *serf)
         bool is_unsent = !neighbors_include(&overlay->repair.up_to_date, member);
         if (is_unsent && core_member_age(&serf->core, member) < pass_interval)
             continue;
-        if (is_unsent)
+        if (is_unsent && serf_uses(serf, SERF_MECHANISM_NEW_SUCCESSORS))
             bytes += send_recent_events(serf, member);
         up_to_date.members[up_to_date.count++] = member;
     }

@@ -93,7 +93,8 @@ bool known_peers_load(struct serf *serf, const struct snapshot *snapshot)
     if (!known->peers)
         return false;
     copy_peers(serf, snapshot, false);
-    copy_peers(serf, snapshot, true);
+    if (serf_uses(serf, SERF_MECHANISM_SNAPSHOT_RECONNECT))
+        copy_peers(serf, snapshot, true);
     return rebuild_index(known);
 }
 

@@ -212,7 +212,10 @@ static void reconnect_to(struct serf *serf, struct span name, const struct endpo
     char text[ENDPOINT_TEXT_SIZE];
     serf_log(serf, LOG_LEVEL_INFO, "serf: attempting reconnect to %.*s %s", SPAN_PRINT(name),
              endpoint_text(to, text));
-    start_probe(serf, name, to, false);
+    if (serf_uses(serf, SERF_MECHANISM_IDENTITY_PROBE))
+        start_probe(serf, name, to, false);
+    else
+        swim_join(serf->swim, to, serf->config.swim.tcp_timeout, serf->config.swim.tcp_timeout);
 }
 
 void reconnect_timer(struct serf *serf)

@@ -238,7 +238,7 @@ static void watch(struct serf *serf)
     }
     if (serf->core.now >= state->next_check) {
         plan_watch_check(serf);
-        if (may_start_join(serf))
+        if (may_start_join(serf) && serf_uses(serf, SERF_MECHANISM_SEED_WATCH))
             start_join(serf, JOIN_CHECK);
     }
     if (state->phase ==
@@ -283,7 +283,7 @@ void retry_join_timer(struct serf *serf)
             state->backoff_steps++;
             schedule(serf, half_jittered(serf, check_delay));
         }
-        if (may_start_join(serf))
+        if (may_start_join(serf) && serf_uses(serf, SERF_MECHANISM_JOIN_CHECKS))
             start_join(serf, JOIN_CHECK);
         break;
     case RETRY_JOIN_WATCHING:

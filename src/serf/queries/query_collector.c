@@ -274,7 +274,8 @@ void collector_timer(struct serf *serf, struct timer *timer)
         return;
     }
     collector->retries++;
-    pending_responders_retry(serf, collector);
+    if (serf_uses(serf, SERF_MECHANISM_QUERY_RETRY))
+        pending_responders_retry(serf, collector);
     set_timer(serf, collector);
 }
 

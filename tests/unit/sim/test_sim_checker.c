@@ -130,12 +130,50 @@ TEST_F(false_failure_on_a_long_healthy_network_is_caught_immediately, begin, end
 
 TEST_F(false_failure_is_caught_if_the_scenario_expects_none, begin, end)
 {
-    checker->expect_no_failures = true;
+    checker->expect.no_failures = true;
     checker_crashed(checker, now, 4);
     event(0, MEMBER_EVENT_FAILED, 4);
     assert_false(checker->violation.found); /* This member really crashed. */
     event(0, MEMBER_EVENT_FAILED, 1);
     assert_violated(INVARIANT_EXPECTATION, 0, 1);
+}
+
+TEST_F(suspicion_is_caught_if_the_scenario_expects_none, begin, end)
+{
+    struct serf_stats stats = {.suspicions = 1};
+    checker_stats(checker, now, 2, &stats);
+    assert_false(checker->violation.found);
+    checker->expect.no_suspicions = true;
+    checker_stats(checker, now, 2, &stats);
+    assert_violated(INVARIANT_EXPECTATION, 2, CHECKER_NO_MEMBER);
+}
+
+TEST_F(early_resurrection_is_caught_if_the_scenario_expects_none, begin, end)
+{
+    checker_crashed(checker, now, 4);
+    event(0, MEMBER_EVENT_FAILED, 4);
+    event(1, MEMBER_EVENT_FAILED, 4);
+    event(0, MEMBER_EVENT_JOIN, 4); /* tolerated within the crash bound */
+    assert_false(checker->violation.found);
+    checker->expect.no_resurrections = true;
+    event(1, MEMBER_EVENT_JOIN, 4);
+    assert_violated(INVARIANT_EXPECTATION, 1, 4);
+}
+
+TEST_F(running_member_listed_as_leaving_is_caught_if_the_scenario_expects_none, begin, end)
+{
+    checker->expect.no_leaving = true;
+    checker_leaving(checker, now, 4);
+    checker_compare(checker, now, 0, 4, STATUS_LEAVING);
+    assert_false(checker->violation.found);
+    checker_compare(checker, now, 0, 1, STATUS_LEAVING);
+    assert_violated(INVARIANT_EXPECTATION, 0, 1);
+}
+
+TEST_F(event_about_a_foreign_node_is_caught, begin, end)
+{
+    event(3, MEMBER_EVENT_JOIN, UINT32_MAX);
+    assert_violated(INVARIANT_ISOLATION, 3, CHECKER_NO_MEMBER);
 }
 
 /* --- crashes --- */

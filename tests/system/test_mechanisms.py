@@ -1,0 +1,51 @@
+"""Every mechanism that cserf adds to SWIM, Lifeguard and Serf is needed: its scenario passes with it and fails without it."""
+
+import json
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+SIMULATOR = Path(os.environ.get("CSERF_BINARY", ROOT / "build/serf")).with_name("serf-sim")
+pytestmark = pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not built beside the program")
+
+MECHANISMS = sorted(path.stem.removeprefix("needs-") for path in ROOT.glob("tools/sim/scenarios/needs-*.scenario"))
+SEEDS = (1, 2, 3)  # several, so that neither outcome is one lucky run
+
+
+def simulate(*words):
+    return subprocess.run([SIMULATOR, *words], capture_output=True, text=True, check=False)
+
+
+def violation(mechanism, seed, *options):
+    return json.loads(simulate("--format", "json", "--seed", str(seed), *options, f"needs-{mechanism}").stdout)["violation"]
+
+
+@pytest.mark.parametrize("mechanism", MECHANISMS)
+def test_scenario_passes_with_its_mechanism_and_fails_without_it(mechanism):
+    for seed in SEEDS:
+        assert violation(mechanism, seed) is None
+        assert violation(mechanism, seed, "--without", mechanism), f"seed {seed} passes without {mechanism}"
+
+
+def test_every_switch_has_a_scenario_and_a_section_in_the_design_page():
+    switches = re.findall(r'\{"([a-z-]+)",', (ROOT / "tools/sim/mechanisms.c").read_text("utf-8"))
+    documented = re.findall(r"`needs-([a-z-]+)`", (ROOT / "docs/design.md").read_text("utf-8"))
+    assert sorted(switches) == MECHANISMS == sorted(set(documented))
+
+
+def test_the_command_that_repeats_a_violation_disables_the_mechanism_too():
+    repeat = violation("overlay", 2, "--without", "overlay")["repeat"]
+    assert repeat == "serf-sim --without overlay --seed 2 needs-overlay"
+
+
+@pytest.mark.parametrize("words, error", [
+    (["--without", "gravity", "killed"], "--without must be one of a"),
+    (["--without", "overlay", "--scale"], "--without goes with scenarios"),
+])
+def test_misuse_of_without_exits_with_status_2(words, error):
+    done = simulate(*words)
+    assert done.returncode == 2 and error in done.stderr

@@ -1,0 +1,42 @@
+/* The switches behind `serf-sim --without NAME`. Each name has a section in docs/design.md and a
+ * scenario needs-NAME that fails without the mechanism. */
+#include "scenario.h"
+
+#include <string.h>
+
+static const struct mechanism {
+    const char *name;
+    unsigned swim; /* enum swim_rule, or 0 */
+    unsigned serf; /* enum serf_mechanism, or 0 */
+    bool overlay;  /* It is the overlay itself, which has its own setting. */
+} mechanisms[] = {
+    {"overlay", .overlay = true},
+    {"overlay-lost-copies", .serf = SERF_MECHANISM_LOST_COPIES},
+    {"overlay-unconfirmed", .serf = SERF_MECHANISM_UNCONFIRMED_EVENTS},
+    {"overlay-new-successors", .serf = SERF_MECHANISM_NEW_SUCCESSORS},
+    {"gap-detection", .serf = SERF_MECHANISM_GAP_DETECTION},
+    {"query-retry", .serf = SERF_MECHANISM_QUERY_RETRY},
+    {"prompt-gossip", .swim = SWIM_RULE_PROMPT},
+    {"anti-entropy", .swim = SWIM_RULE_CATCH_UP},
+    {"final-ping", .swim = SWIM_RULE_LAST_PING},
+    {"probe-restart", .swim = SWIM_RULE_SECOND_PROBE},
+    {"leave-challenge", .serf = SERF_MECHANISM_LEAVE_CHALLENGE},
+    {"identity-probe", .serf = SERF_MECHANISM_IDENTITY_PROBE},
+    {"snapshot-reconnect", .serf = SERF_MECHANISM_SNAPSHOT_RECONNECT},
+    {"join-checks", .serf = SERF_MECHANISM_JOIN_CHECKS},
+    {"seed-watch", .serf = SERF_MECHANISM_SEED_WATCH},
+};
+
+bool mechanism_disable(struct serf_config *config, const char *name)
+{
+    for (size_t i = 0; i < sizeof mechanisms / sizeof *mechanisms; i++) {
+        const struct mechanism *mechanism = &mechanisms[i];
+        if (strcmp(mechanism->name, name) != 0)
+            continue;
+        config->swim.left_out |= mechanism->swim;
+        config->disabled_mechanisms |= mechanism->serf;
+        config->overlay = config->overlay && !mechanism->overlay;
+        return true;
+    }
+    return false;
+}
