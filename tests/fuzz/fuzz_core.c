@@ -160,6 +160,7 @@ static void drain(struct world *world)
 
 static void check(struct world *world)
 {
+    serf_check_invariants(world->serf);
     const struct swim *swim = world->serf->swim;
     const struct member_table *table = &swim->core->table;
     uint32_t in_swim = 0, in_serf = 0;

@@ -85,9 +85,12 @@ static void live_with(struct intern_pool *pool, const struct snapshot *snapshot)
     config.restored = snapshot;
     struct serf *serf = serf_new(&config, pool, seed, NANOSECONDS_PER_S, &error);
     assert(serf);
+    serf_check_invariants(serf);
     for (uint32_t second = 2; second < 120; second += second < 10 ? 1 : 10) {
         serf_advance(serf, second * NANOSECONDS_PER_S);
+        serf_check_invariants(serf);
         acknowledge(serf, second * NANOSECONDS_PER_S, second);
+        serf_check_invariants(serf);
         while (serf_next_effect(serf, &effect))
             if (effect.kind == EFFECT_STREAM_OPEN)
                 assert(snapshot->peer_count > 0);

@@ -7,6 +7,8 @@
 
 #include <inttypes.h>
 
+enum { ALWAYS_CHECKED_MEMBERS_MAX = 64 }; /* see check_core */
+
 static const uint64_t fnv_prime = 0x100000001b3;
 
 void sim_trace_mix(struct sim_trace *trace, uint64_t a, uint64_t b)
@@ -196,6 +198,16 @@ void machine_set_wake(struct simulation *simulation, struct machine *machine)
     simulation_push_number(simulation, time, SIM_EVENT_WAKE, machine->number, 0);
 }
 
+/* serf_check_invariants is linear in the cluster size, so large clusters only sample it. */
+static void check_core(struct simulation *simulation, const struct machine *machine)
+{
+    if (simulation->member_count > ALWAYS_CHECKED_MEMBERS_MAX &&
+        ++simulation->unchecked_steps < simulation->member_count)
+        return;
+    simulation->unchecked_steps = 0;
+    serf_check_invariants(machine->serf);
+}
+
 void machine_drain(struct simulation *simulation, struct machine *machine)
 {
     struct effect effect;
@@ -203,6 +215,7 @@ void machine_drain(struct simulation *simulation, struct machine *machine)
     while (serf_next_effect(machine->serf, &effect))
         if (performers[effect.kind] && !(machine->foreign && is_for_checker(effect.kind)))
             performers[effect.kind](simulation, machine, &effect);
+    check_core(simulation, machine);
     serf_stats(machine->serf, &stats);
     if (!machine->foreign)
         checker_stats(simulation->checker, simulation->now, machine->number, &stats);

@@ -204,6 +204,7 @@ struct simulation {
     struct checker *checker; /* owned */
     struct sim_trace trace;
     struct simulation_counts counts;
+    uint32_t unchecked_steps; /* since the last call of serf_check_invariants */
 
     /* Called for each SIM_EVENT_SCHEDULED, with the two numbers that it was pushed with. */
     void (*on_scheduled)(void *context, uint32_t number, uint32_t detail);
