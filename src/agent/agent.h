@@ -1,14 +1,11 @@
-/* The daemon: one member of a cluster with its log, its RPC server and its signals. */
+/* The agent: a daemon that runs one member of a cluster, together with its event handlers and its
+ * RPC, HTTP and DNS servers. */
 #ifndef AGENT_AGENT_H
 #define AGENT_AGENT_H
 
-/* `serf agent`: argv[0] is the command's name, the flags follow. Returns the exit status when the
- * agent has stopped: 0 after a graceful leave, 1 otherwise (docs/install.md). */
+/* Runs `serf agent` until it stops. argv[0] is the name of the command, and the flags follow.
+ * Returns the exit status: 0 after a graceful leave, 3 after losing a name conflict, otherwise 1
+ * (docs/agent.md). */
 int agent_main(int argc, char **argv);
-
-/* As process 1, which has no default for a signal, holds INT, TERM and HUP back until the agent
- * acts on them; else those that come during the start would be lost. For a program that does
- * something before agent_main, which does this too. */
-void agent_signals_hold(void);
 
 #endif

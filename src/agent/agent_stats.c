@@ -1,7 +1,7 @@
 /* The sections of `serf info` (agent specification, 5). Every value is a text, because clients
  * print them unchanged. Values that only a garbage-collected program has get the nearest
  * equivalent: this agent has one thread, so one goroutine. */
-#include "agent_state.h"
+#include "agent_internal.h"
 
 #include "msgpack.h"
 
@@ -80,16 +80,16 @@ static void write_serf(struct buffer *out, const struct agent *agent)
     /* Only while other gossip is accepted: when these numbers stand still, the setting can be
      * changed. */
     const struct agent_config *config = &agent->config;
-    const bool takes_plaintext = stats.encrypted && !config->encrypt_verify_incoming;
-    const bool takes_unlabelled = config->label && agent_config_label_mode(config) != LABEL_STRICT;
+    const bool accepts_plaintext = stats.encrypted && !config->encrypt_verify_incoming;
+    const bool accepts_unlabeled = config->label && agent_config_label_mode(config) != LABEL_STRICT;
     msgpack_write_string_text(out, "serf");
-    msgpack_write_map(out, count + 1 + takes_plaintext + takes_unlabelled);
+    msgpack_write_map(out, count + 1 + accepts_plaintext + accepts_unlabeled);
     write_text(out, "encrypted", stats.encrypted ? "true" : "false");
     for (uint32_t i = 0; i < count; i++)
         write_number(out, numbers[i].key, numbers[i].value);
-    if (takes_plaintext)
+    if (accepts_plaintext)
         write_number(out, "plaintext_accepted", stats.plaintext_accepted);
-    if (takes_unlabelled)
+    if (accepts_unlabeled)
         write_number(out, "unlabelled_accepted", stats.unlabelled_accepted);
 }
 
@@ -108,18 +108,18 @@ static void write_agent(struct buffer *out, const struct agent *agent)
     const struct {
         const char *key, *problem;
     } files[] = {
-        {"unsaved_keyring", state_file_problem(agent->keyring_keeper)},
+        {"unsaved_keyring", state_file_problem(agent->keyring.file)},
         {"unsaved_snapshot", node_snapshot_problem(agent->node)},
-        {"unsaved_tags", state_file_problem(agent->tags_keeper)},
+        {"unsaved_tags", state_file_problem(agent->tags.file)},
     };
-    size_t held_up = event_handlers_blocked(agent->handlers);
-    uint32_t problems = held_up > 0;
+    size_t blocked = event_handlers_blocked(agent->handlers);
+    uint32_t problems = blocked > 0;
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
         problems += files[i].problem != NULL;
     msgpack_write_string_text(out, "agent");
     msgpack_write_map(out, 1 + problems);
-    if (held_up > 0)
-        write_number(out, "handler_runs_held_up", held_up);
+    if (blocked > 0)
+        write_number(out, "handler_runs_held_up", blocked);
     write_text(out, "name", agent->config.node_name);
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
         if (files[i].problem)
@@ -135,7 +135,7 @@ void agent_stats(void *context, struct buffer *out)
     event_handlers_describe(agent->handlers, out);
     write_runtime(out);
     write_serf(out, agent);
-    write_tags(out, &agent->tags);
+    write_tags(out, &agent->tags.current);
 }
 
 void agent_metric_sources(void *context, struct metric_sources *sources)
@@ -151,15 +151,27 @@ void agent_metric_sources(void *context, struct metric_sources *sources)
         .agent = &agent->metrics,
         .dropped_log_lines = agent_log_dropped(agent->log),
         .handler_runs_waiting = event_handlers_waiting(agent->handlers),
-        .keyring = agent->keyring,
-        .sends_plaintext = agent->keyring && !config->encrypt_verify_outgoing,
-        .accepts_plaintext = agent->keyring && !config->encrypt_verify_incoming,
+        .keyring = agent->keyring.keys,
+        .sends_plaintext = agent->keyring.keys && !config->encrypt_verify_outgoing,
+        .accepts_plaintext = agent->keyring.keys && !config->encrypt_verify_incoming,
         .sends_unlabelled = label_mode == LABEL_ACCEPT,
         .accepts_unlabelled = label_mode != LABEL_STRICT,
-        .keyring_unsaved = state_file_problem(agent->keyring_keeper),
-        .tags_unsaved = state_file_problem(agent->tags_keeper),
+        .keyring_unsaved = state_file_problem(agent->keyring.file),
+        .tags_unsaved = state_file_problem(agent->tags.file),
         .snapshot_unsaved = node_snapshot_problem(agent->node),
         .peers = config->metrics_per_peer ? serf : NULL,
     };
     serf_stats(serf, &sources->stats);
+}
+
+void agent_local_health(void *context, struct local_health *health)
+{
+    const struct agent *agent = context;
+    *health = (struct local_health){
+        .unsaved_keyring = state_file_problem(agent->keyring.file),
+        .unsaved_tags = state_file_problem(agent->tags.file),
+        .unsaved_snapshot = node_snapshot_problem(agent->node),
+        .blocked_handler_runs = event_handlers_blocked(agent->handlers),
+        .accepts_plaintext = agent->keyring.keys && !agent->config.encrypt_verify_incoming,
+    };
 }

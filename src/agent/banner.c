@@ -1,5 +1,6 @@
-/* Scripts read the banner, columns included: labels end at column 27, but Serf misaligns one. */
-#include "agent_state.h"
+/* Prints the banner. Scripts parse it, so the layout is Serf's: labels are right-aligned to a width of
+ * 27, except for "Advertise addr", which Serf does not align. */
+#include "banner.h"
 
 static const char running[] = "Serf agent running!";
 
@@ -9,7 +10,7 @@ static void print_endpoint(struct agent_log *log, const char *label,
     agent_log_info(log, "%s: '%s'", label, ENDPOINT_TEXT(endpoint));
 }
 
-static const char *truth(bool value)
+static const char *bool_text(bool value)
 {
     return value ? "true" : "false";
 }
@@ -23,10 +24,10 @@ static bool print_json(struct agent_log *log, const struct agent_config *config,
         {"node_name", span_text(config->node_name)},
         {"bind", span_text(endpoint_text(&addresses->bind, bind))},
         {"rpc_addr", span_text(text_or_empty(config->rpc_addr))},
-        {"encrypted", span_text(truth(encrypted))},
-        {"snapshot", span_text(truth(config->snapshot_path))},
+        {"encrypted", span_text(bool_text(encrypted))},
+        {"snapshot", span_text(bool_text(config->snapshot_path))},
         {"profile", span_text(text_or_empty(config->profile))},
-        {"compression", span_text(truth(config->enable_compression))},
+        {"compression", span_text(bool_text(config->enable_compression))},
     };
     size_t count = 7;
     if (addresses->advertise.address_size > 0)
@@ -48,11 +49,11 @@ void banner_print(struct agent_log *log, const struct agent_config *config,
     if (addresses->advertise.address_size > 0)
         print_endpoint(log, "Advertise addr", &addresses->advertise);
     agent_log_info(log, "%27s: '%s'", "RPC addr", text_or_empty(config->rpc_addr));
-    agent_log_info(log, "%27s: %s", "Encrypted", truth(encrypted));
-    agent_log_info(log, "%27s: %s", "Snapshot", truth(config->snapshot_path));
+    agent_log_info(log, "%27s: %s", "Encrypted", bool_text(encrypted));
+    agent_log_info(log, "%27s: %s", "Snapshot", bool_text(config->snapshot_path));
     agent_log_info(log, "%27s: %s", "Profile", text_or_empty(config->profile));
     agent_log_info(log, "%27s: %s", "Message Compression Enabled",
-                   truth(config->enable_compression));
+                   bool_text(config->enable_compression));
     if (config->discover)
         agent_log_info(log, "%27s: %s", "mDNS cluster", config->discover);
 }

@@ -12,6 +12,7 @@
 #include "config.h"
 #include "files.h"
 #include "log.h"
+#include "signals.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -145,7 +146,7 @@ bool boot_is_agent(int *argc, char ***argv)
 int boot_main(int argc, char **argv)
 {
     struct boot_arguments arguments;
-    agent_signals_hold();
+    signals_block_for_startup();
     if (!boot_arguments_make(&arguments, argc, argv)) {
         fprintf(stderr, "boot: out of memory\n");
         return 1;

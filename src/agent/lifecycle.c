@@ -1,271 +1,232 @@
-/* How an agent stops (docs/install.md). INT leaves the cluster first; TERM does so only
- * with leave_on_terminate; a second one ends it immediately, unless an event handler sent it.
- * Whichever way, events that came before still reach their handlers. Status 0 means that the
- * cluster has been told, 3 that our name is somebody else's; everything else is 1. */
-#include "agent_state.h"
+/* The agent's phases and its shutdown sequence. Exit status 0 means that the cluster was told about
+ * the leave. */
+#include "lifecycle.h"
+
+#include "tcp.h"
 
 #include <signal.h>
-#include <sys/signalfd.h>
 #include <unistd.h>
 
-static const int signal_numbers[] = {SIGINT, SIGTERM, SIGHUP};
-
-/* Ends the loop; the process will exit with this status. */
-static void stop(struct agent *agent, int status)
+static void report_change(struct lifecycle *lifecycle)
 {
-    if (agent->phase != AGENT_STOPPING)
-        agent->status = status;
-    agent->phase = AGENT_STOPPING;
-    agent_service_tell(agent);
-    loop_stop(agent->loop);
+    lifecycle->config.changed(lifecycle->config.context);
 }
 
-/* --- event handlers at the end --- */
-
-static void on_finished(void *context)
+static uint64_t leave_timeout(const struct lifecycle *lifecycle)
 {
-    struct agent *agent = context;
-    stop(agent, agent->end_status);
+    return (uint64_t)lifecycle->config.settings->leave_timeout;
 }
 
-/* Waits for scripts that began after `since`, at most for the time that a leave may take. */
-static void finish_handlers(struct agent *agent, int status, uint64_t since)
+/* Stops the event loop. The first status given is the one that the process exits with. */
+static void stop(struct lifecycle *lifecycle, int status)
 {
-    if (agent->phase == AGENT_STOPPING || agent->finishing)
+    if (lifecycle->phase != AGENT_STOPPING)
+        lifecycle->exit_status = status;
+    lifecycle->phase = AGENT_STOPPING;
+    report_change(lifecycle);
+    loop_stop(lifecycle->config.loop);
+}
+
+/* --- draining the event handlers --- */
+
+static void on_handlers_drained(void *context)
+{
+    struct lifecycle *lifecycle = context;
+    stop(lifecycle, lifecycle->status_after_draining);
+}
+
+/* Waits until the deadline for queued events, and for scripts that started at `since` or later.
+ * Then exits with `status`. */
+static void drain_handlers(struct lifecycle *lifecycle, int status, uint64_t since)
+{
+    if (lifecycle->phase == AGENT_STOPPING || lifecycle->draining_handlers)
         return;
-    agent->finishing = true;
-    agent->end_status = status;
-    agent_service_tell(agent);
-    loop_timer_set(&agent->leave_timer, agent->leave_deadline);
-    event_handlers_finish(agent->handlers, since, on_finished, agent);
+    lifecycle->draining_handlers = true;
+    lifecycle->status_after_draining = status;
+    report_change(lifecycle);
+    loop_timer_set(&lifecycle->timeout, lifecycle->deadline);
+    event_handlers_finish(lifecycle->config.handlers, since, on_handlers_drained, lifecycle);
 }
 
-static void leave_timed_out(void *context)
+static void on_timeout(void *context)
 {
-    struct agent *agent = context;
-    if (agent->finishing) {
-        size_t count = event_handlers_log_running(agent->handlers);
-        agent_log_printf(agent->log, LOG_LEVEL_WARN,
+    struct lifecycle *lifecycle = context;
+    struct agent_log *log = lifecycle->config.log;
+    if (lifecycle->draining_handlers) {
+        size_t count = event_handlers_log_running(lifecycle->config.handlers);
+        agent_log_printf(log, LOG_LEVEL_WARN,
                          "agent: %zu event handlers still run; not waiting any longer", count);
-        stop(agent, agent->end_status);
+        stop(lifecycle, lifecycle->status_after_draining);
         return;
     }
-    agent_log_printf(agent->log, LOG_LEVEL_WARN, "serf: timeout while waiting for graceful leave");
-    stop(agent, 1);
+    agent_log_printf(log, LOG_LEVEL_WARN, "serf: timeout while waiting for graceful leave");
+    stop(lifecycle, 1);
 }
 
-/* As process 1 the agent takes all scripts with it, so that none can outlive it. */
-static bool asked_by_script(struct agent *agent, pid_t process)
+/* Tells the event handlers that `process` has requested the shutdown, and returns whether it belongs
+ * to one of them. Such a script is waiting for the agent to exit, so the agent must not wait for it.
+ * PID 1 waits anyway, because its exit kills every script. */
+static bool note_requester(struct lifecycle *lifecycle, pid_t process)
 {
-    return getpid() != 1 && event_handlers_shutdown_requested(agent->handlers, process);
+    return getpid() != 1 && event_handlers_shutdown_requested(lifecycle->config.handlers, process);
+}
+
+/* --- shutting down --- */
+
+static void begin_shutdown(struct lifecycle *lifecycle)
+{
+    lifecycle->phase = AGENT_LEAVING;
+    lifecycle->deadline = loop_now() + leave_timeout(lifecycle);
+    loop_timer_set(&lifecycle->timeout, lifecycle->deadline);
+}
+
+/* The coalesced events are now queued for their handlers. A script that had already run for longer
+ * than leave_timeout when the shutdown began is probably stuck, and is not waited for. */
+static void on_events_flushed(void *context, bool ok, uint32_t count, struct span error)
+{
+    struct lifecycle *lifecycle = context;
+    uint64_t window = 2 * leave_timeout(lifecycle);
+    (void)ok;
+    (void)count;
+    (void)error;
+    drain_handlers(lifecycle, 1, lifecycle->deadline > window ? lifecycle->deadline - window : 0);
+}
+
+void lifecycle_exit_without_leave(struct lifecycle *lifecycle)
+{
+    begin_shutdown(lifecycle);
+    node_release_events(lifecycle->config.node, on_events_flushed, lifecycle);
+}
+
+static void on_leave_done(void *context, bool ok, uint32_t count, struct span error)
+{
+    struct lifecycle *lifecycle = context;
+    (void)count;
+    if (ok) {
+        drain_handlers(lifecycle, 0, 0);
+        return;
+    }
+    agent_log_alarm(lifecycle->config.log, LOG_LEVEL_ERR, "Error: %.*s", SPAN_PRINT(error));
+    stop(lifecycle, 1);
+}
+
+static void leave_and_exit(struct lifecycle *lifecycle)
+{
+    struct agent_log *log = lifecycle->config.log;
+    agent_log_notice(log, "Gracefully shutting down agent...");
+    agent_log_printf(log, LOG_LEVEL_INFO, "agent: requesting graceful leave from Serf");
+    begin_shutdown(lifecycle);
+    report_change(lifecycle);
+    node_leave(lifecycle->config.node, on_leave_done, lifecycle);
+}
+
+void lifecycle_on_node_stopped(struct lifecycle *lifecycle, enum stop_reason reason)
+{
+    if (reason == STOP_RETRY_JOIN_EXHAUSTED && lifecycle->phase == AGENT_RUNNING) {
+        lifecycle_exit_without_leave(lifecycle);
+        return;
+    }
+    if (reason != STOP_RETRY_JOIN_EXHAUSTED)
+        agent_log_printf(lifecycle->config.log, LOG_LEVEL_WARN,
+                         "agent: Serf shutdown detected, quitting");
+    stop(lifecycle, reason == STOP_NAME_CONFLICT ? EXIT_NAME_CONFLICT : 1);
 }
 
 /* --- signals --- */
 
-static void begin_end(struct agent *agent)
-{
-    agent->phase = AGENT_LEAVING;
-    agent->leave_deadline = loop_now() + (uint64_t)agent->config.leave_timeout;
-    loop_timer_set(&agent->leave_timer, agent->leave_deadline);
-}
-
-/* A script that has run for longer than a leave may take does not delay an end without one. */
-static void events_released(void *context, bool ok, uint32_t count, struct span error)
-{
-    struct agent *agent = context;
-    uint64_t patience = 2 * (uint64_t)agent->config.leave_timeout;
-    (void)ok;
-    (void)count;
-    (void)error;
-    finish_handlers(agent, 1,
-                    agent->leave_deadline > patience ? agent->leave_deadline - patience : 0);
-}
-
-void agent_stop_without_leave(struct agent *agent)
-{
-    begin_end(agent);
-    node_release_events(agent->node, events_released, agent);
-}
-
-static void signal_leave_done(void *context, bool ok, uint32_t count, struct span error)
-{
-    struct agent *agent = context;
-    (void)count;
-    if (!ok)
-        agent_log_alarm(agent->log, LOG_LEVEL_ERR, "Error: %.*s", SPAN_PRINT(error));
-    if (ok)
-        finish_handlers(agent, 0, 0);
-    else
-        stop(agent, 1);
-}
-
-static void leave_by_signal(struct agent *agent)
-{
-    agent_log_notice(agent->log, "Gracefully shutting down agent...");
-    agent_log_printf(agent->log, LOG_LEVEL_INFO, "agent: requesting graceful leave from Serf");
-    begin_end(agent);
-    agent_service_tell(agent);
-    node_leave(agent->node, signal_leave_done, agent);
-}
-
-static void reload(struct agent *agent)
-{
-    service_manager_notify(agent->service, SERVICE_RELOADING, "Reloading the configuration");
-    agent_reload(agent);
-    agent_service_tell(agent);
-}
-
-/* A hangup asks for a reload, which an agent at its end does not need. */
-static void signalled_at_end(struct agent *agent, int number, pid_t sender)
+static void on_signal_during_shutdown(struct lifecycle *lifecycle, int number, pid_t sender)
 {
     if (number == SIGHUP)
-        agent_log_printf(agent->log, LOG_LEVEL_INFO,
+        agent_log_printf(lifecycle->config.log, LOG_LEVEL_INFO,
                          "agent: SIGHUP ignored: the agent is stopping");
-    else if (!asked_by_script(agent, sender))
-        stop(agent, 1);
+    else if (!note_requester(lifecycle, sender))
+        stop(lifecycle, 1);
 }
 
-static void signalled(struct agent *agent, int number, pid_t sender)
+void lifecycle_on_signal(void *context, int number, pid_t sender)
 {
-    if (agent->phase == AGENT_LEAVING || agent->phase == AGENT_STOPPING) {
-        signalled_at_end(agent, number, sender);
+    struct lifecycle *lifecycle = context;
+    const struct agent_config *settings = lifecycle->config.settings;
+    if (lifecycle->phase >= AGENT_LEAVING) {
+        on_signal_during_shutdown(lifecycle, number, sender);
         return;
     }
-    agent_log_notice(agent->log, "Caught signal: %s",
+    agent_log_notice(lifecycle->config.log, "Caught signal: %s",
                      number == SIGINT    ? "interrupt"
                      : number == SIGTERM ? "terminated"
                                          : "hangup");
-    bool starting = agent->phase == AGENT_STARTING;
-    agent->reload_due = starting && number == SIGHUP;
-    if (agent->reload_due)
-        return;
     if (number == SIGHUP) {
-        reload(agent);
+        if (lifecycle->phase == AGENT_STARTING)
+            lifecycle->reload_pending = true;
+        else
+            lifecycle->config.reload(lifecycle->config.context);
         return;
     }
-    asked_by_script(agent, sender);
-    if (number == SIGINT ? !agent->config.skip_leave_on_interrupt
-                         : agent->config.leave_on_terminate)
-        leave_by_signal(agent);
+    note_requester(lifecycle, sender);
+    if (number == SIGINT ? !settings->skip_leave_on_interrupt : settings->leave_on_terminate)
+        leave_and_exit(lifecycle);
     else
-        agent_stop_without_leave(agent);
+        lifecycle_exit_without_leave(lifecycle);
 }
 
-void agent_signals_catch_up(struct agent *agent)
-{
-    if (agent->reload_due)
-        reload(agent);
-    agent->reload_due = false;
-}
+/* --- a leave requested over RPC --- */
 
-/* The descriptor names each signal's sender. One a turn, so that they stay in order. */
-static void on_signals(void *context)
+static void on_client_leave_done(void *context, bool ok, uint32_t count, struct span error)
 {
-    struct agent *agent = context;
-    struct signalfd_siginfo info;
-    if (read(agent->signals.descriptor, &info, sizeof info) == sizeof info)
-        signalled(agent, (int)info.ssi_signo, info.ssi_code <= 0 ? (pid_t)info.ssi_pid : 0);
-}
-
-/* Event handlers do not inherit the mask (process.h). */
-static sigset_t hold_signals(void)
-{
-    sigset_t set;
-    sigemptyset(&set);
-    for (size_t i = 0; i < sizeof signal_numbers / sizeof signal_numbers[0]; i++)
-        sigaddset(&set, signal_numbers[i]);
-    sigprocmask(SIG_BLOCK, &set, NULL);
-    return set;
-}
-
-void agent_signals_hold(void)
-{
-    signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is an error value, as a full disk is */
-    sigset_t hangup;
-    sigemptyset(&hangup);
-    sigaddset(&hangup, SIGHUP);
-    sigprocmask(SIG_BLOCK, &hangup, NULL);
-    if (getpid() == 1)
-        hold_signals();
-}
-
-bool agent_signals_init(struct agent *agent)
-{
-    /* Writes to a peer that is gone fail instead; USR1 and USR2 would end the process. */
-    signal(SIGPIPE, SIG_IGN);
-    signal(SIGUSR1, SIG_IGN);
-    signal(SIGUSR2, SIG_IGN);
-    if (!loop_timer_init(&agent->leave_timer, agent->loop, leave_timed_out, agent))
-        return false;
-    sigset_t set = hold_signals();
-    for (size_t i = 0; i < sizeof signal_numbers / sizeof signal_numbers[0]; i++)
-        signal(signal_numbers[i], SIG_DFL); /* one that is ignored never comes */
-    int descriptor = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
-    if (descriptor < 0)
-        return false;
-    return loop_watch_init(&agent->signals, agent->loop, descriptor, on_signals, agent) &&
-           loop_watch_set(&agent->signals, LOOP_READ);
-}
-
-/* Signals stay blocked: a late one must not replace the agent's own exit status. */
-void agent_signals_fini(struct agent *agent)
-{
-    if (agent->signals.event) {
-        loop_watch_fini(&agent->signals);
-        close(agent->signals.descriptor);
+    struct lifecycle *lifecycle = context;
+    node_done *done = lifecycle->client_leave.done;
+    lifecycle->client_leave.done = NULL;
+    if (!ok && lifecycle->phase == AGENT_LEAVING) {
+        lifecycle->phase = lifecycle->client_leave.previous_phase;
+        loop_stop(lifecycle->config.loop); /* lets startup continue if -join has finished by now */
     }
-    loop_timer_fini(&agent->leave_timer);
+    report_change(lifecycle);
+    done(lifecycle->client_leave.context, ok, count, error);
 }
 
-/* --- RPC --- */
-
-static void rpc_leave_done(void *context, bool ok, uint32_t count, struct span error)
+void lifecycle_leave_for_client(struct lifecycle *lifecycle, const struct connection *client,
+                                node_done *done, void *done_context)
 {
-    struct agent *agent = context;
-    node_done *done = agent->leave_done;
-    void *done_context = agent->leave_context;
-    agent->leave_done = NULL;
-    if (!ok && agent->phase == AGENT_LEAVING) {
-        agent->phase = agent->phase_before;
-        loop_stop(agent->loop); /* a start may have waited for this */
-    }
-    agent_service_tell(agent);
-    done(done_context, ok, count, error);
-}
-
-void agent_rpc_leave(void *context, const struct connection *client, node_done *done,
-                     void *done_context)
-{
-    struct agent *agent = context;
-    agent_log_printf(agent->log, LOG_LEVEL_INFO, "agent: requesting graceful leave from Serf");
-    if (event_handlers_running(agent->handlers) > 0)
-        asked_by_script(agent, connection_remote_process(client));
-    if (agent->phase >= AGENT_LEAVING) { /* the node knows what to answer to a second leave */
-        node_leave(agent->node, done, done_context);
+    const struct lifecycle_config *config = &lifecycle->config;
+    agent_log_printf(config->log, LOG_LEVEL_INFO, "agent: requesting graceful leave from Serf");
+    if (event_handlers_running(config->handlers) > 0)
+        note_requester(lifecycle, connection_remote_process(client));
+    if (lifecycle->phase >= AGENT_LEAVING) { /* the node knows how to answer a second leave */
+        node_leave(config->node, done, done_context);
         return;
     }
-    agent->phase_before = agent->phase;
-    agent->phase = AGENT_LEAVING;
-    agent->leave_deadline = loop_now() + (uint64_t)agent->config.leave_timeout;
-    agent->leave_done = done;
-    agent->leave_context = done_context;
-    agent_service_tell(agent);
-    node_leave(agent->node, rpc_leave_done, agent);
+    lifecycle->client_leave.done = done;
+    lifecycle->client_leave.context = done_context;
+    lifecycle->client_leave.previous_phase = lifecycle->phase;
+    lifecycle->phase = AGENT_LEAVING;
+    lifecycle->deadline = loop_now() + leave_timeout(lifecycle);
+    report_change(lifecycle);
+    node_leave(config->node, on_client_leave_done, lifecycle);
 }
 
-void agent_rpc_left(void *context)
+void lifecycle_exit_after_leave(struct lifecycle *lifecycle)
 {
-    finish_handlers(context, 0, 0);
+    drain_handlers(lifecycle, 0, 0);
 }
 
-void agent_node_stopped(void *context, enum stop_reason reason)
+/* --- setup --- */
+
+bool lifecycle_init(struct lifecycle *lifecycle, const struct lifecycle_config *config)
 {
-    struct agent *agent = context;
-    if (reason == STOP_RETRY_JOIN_EXHAUSTED && agent->phase == AGENT_RUNNING) {
-        agent_stop_without_leave(agent);
-        return;
-    }
-    if (reason != STOP_RETRY_JOIN_EXHAUSTED)
-        agent_log_printf(agent->log, LOG_LEVEL_WARN, "agent: Serf shutdown detected, quitting");
-    stop(agent, reason == STOP_NAME_CONFLICT ? EXIT_NAME_CONFLICT : 1);
+    *lifecycle = (struct lifecycle){.config = *config};
+    return loop_timer_init(&lifecycle->timeout, config->loop, on_timeout, lifecycle);
+}
+
+void lifecycle_set_running(struct lifecycle *lifecycle)
+{
+    lifecycle->phase = AGENT_RUNNING;
+    report_change(lifecycle);
+    if (lifecycle->reload_pending)
+        lifecycle->config.reload(lifecycle->config.context);
+    lifecycle->reload_pending = false;
+}
+
+void lifecycle_fini(struct lifecycle *lifecycle)
+{
+    loop_timer_fini(&lifecycle->timeout);
 }

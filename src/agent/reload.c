@@ -1,43 +1,28 @@
-/* SIGHUP: flags and files are read again from scratch (docs/install.md). The keys whose
- * row says so are applied (of handler_dir the scripts that are there at present). For every other
- * key that changed, a log line says that it waits for a restart, since an operator who sees
- * "Reloading" believes it is done. With a tags file the tags are the file's business, and a reload
- * leaves them alone. */
-#include "agent_state.h"
+/* A reload has two stages, so that it is atomic. The first validates the new configuration and does
+ * everything that can fail. The second commits it. */
+#include "reload.h"
 
-void agent_print_notice(void *context, const char *text)
+#include "seed_join.h"
+#include "service_checks.h"
+
+enum { ERROR_SIZE_MAX = 8192 };
+
+bool handlers_apply_config(struct event_handlers *handlers, const struct agent_config *config,
+                           struct buffer *error)
 {
-    agent_log_alarm(context, LOG_LEVEL_WARN, "%s", text);
+    const struct event_handlers_settings settings = {
+        .handlers = &config->event_handlers,
+        .concurrency = config->handler_concurrency,
+        .time_limit = config->handler_timeout,
+        .directory = config->handler_dir,
+        .hide_failed_output = config->hide_failed_query_output,
+    };
+    return event_handlers_set(handlers, &settings, error);
 }
 
-static void tags_done(void *context, bool ok, uint32_t count, struct span error)
-{
-    struct agent *agent = context;
-    (void)count;
-    if (!ok)
-        agent_log_alarm(agent->log, LOG_LEVEL_ERR, "Failed to update tags: %.*s",
-                        SPAN_PRINT(error));
-}
+/* --- validation --- */
 
-/* Builds the tags that `fresh` asks for, including the results of health checks. `tags` must be
- * empty, and stays so if a tags file is in use. */
-static bool prepare_tags(struct agent *agent, const struct agent_config *fresh,
-                         struct text_map *tags, struct buffer *error)
-{
-    BUFFER(meta, META_SIZE_MAX);
-    if (fresh->tags.count > 0 && (agent->config.tags_file || fresh->tags_file))
-        return buffer_refuse(
-            error, "Failed to update tags: Tags config not allowed while using tag files");
-    if (agent->config.tags_file)
-        return true;
-    if (!text_map_copy(tags, &fresh->tags) || !checks_add_tags(agent->checks, tags))
-        return buffer_refuse(error, "Failed to update tags: out of memory");
-    return agent_tags_encode(agent, tags, &meta) ||
-           buffer_refuse(
-               error, "Failed to update tags: Encoded length of tags exceeds limit of 512 bytes");
-}
-
-static bool check(const struct agent_config *fresh, struct buffer *error)
+static bool validate(const struct agent_config *fresh, struct buffer *error)
 {
     if (!agent_config_check(fresh, error))
         return false;
@@ -46,15 +31,31 @@ static bool check(const struct agent_config *fresh, struct buffer *error)
     return agent_config_check_remaining(fresh, error) && checks_validate(&fresh->checks, error);
 }
 
-/* The only change that can fail. If it does, the old handlers stay. */
-static bool replace_handlers(struct agent *agent, const struct agent_config *fresh,
-                             struct buffer *error)
+/* Fills the empty map `tags` with the tags of `fresh` and the current results of health checks,
+ * unless a tags file is in use. */
+static bool prepare_tags(const struct reload_targets *targets, const struct agent_config *fresh,
+                         struct text_map *tags, struct buffer *error)
 {
-    struct event_handlers_settings settings = {&fresh->event_handlers, fresh->handler_concurrency,
-                                               fresh->handler_timeout, fresh->handler_dir,
-                                               fresh->hide_failed_query_output};
-    return event_handlers_set(agent->handlers, &settings, error) ||
-           buffer_introduce(error, 0, "Failed to replace the event handlers: ");
+    BUFFER(meta, META_SIZE_MAX);
+    if (fresh->tags.count > 0 && (targets->config->tags_file || fresh->tags_file))
+        return buffer_refuse(
+            error, "Failed to update tags: Tags config not allowed while using tag files");
+    if (targets->config->tags_file)
+        return true;
+    if (!text_map_copy(tags, &fresh->tags) || !checks_add_tags(targets->tags->checks, tags))
+        return buffer_refuse(error, "Failed to update tags: out of memory");
+    return agent_tags_encode(targets->tags, tags, &meta) ||
+           buffer_refuse(error, "Failed to update tags: " TAGS_TOO_LONG);
+}
+
+/* --- commit --- */
+
+/* The new tags are in effect by now. This fails only if their broadcast timed out. */
+static void on_tags_broadcast(void *log, bool ok, uint32_t count, struct span error)
+{
+    (void)count;
+    if (!ok)
+        agent_log_alarm(log, LOG_LEVEL_ERR, "Failed to update tags: %.*s", SPAN_PRINT(error));
 }
 
 static bool key_differs(const char *name, const struct agent_config *a,
@@ -63,64 +64,67 @@ static bool key_differs(const char *name, const struct agent_config *a,
     return agent_config_differs(agent_config_key(name), a, b);
 }
 
-/* Addresses that did not change are not joined again. */
-static void apply_retry_join(struct agent *agent, const struct agent_config *fresh)
+/* Restarts the background join, but only if one of its settings has changed. */
+static void apply_retry_join(const struct reload_targets *targets, const struct agent_config *fresh)
 {
-    const struct agent_config *config = &agent->config;
+    const struct agent_config *config = targets->config;
     if (!key_differs("retry_join", config, fresh) &&
         !key_differs("retry_interval", config, fresh) &&
         !key_differs("retry_max_attempts", config, fresh) &&
         !key_differs("retry_watch", config, fresh))
         return;
     if (fresh->retry_join.count > 0)
-        agent_log_printf(agent->log, LOG_LEVEL_INFO,
+        agent_log_printf(targets->log, LOG_LEVEL_INFO,
                          "agent: retry_join has changed: asking its %zu addresses",
                          fresh->retry_join.count);
     else if (config->retry_join.count > 0)
-        agent_log_printf(agent->log, LOG_LEVEL_INFO,
+        agent_log_printf(targets->log, LOG_LEVEL_INFO,
                          "agent: retry_join has changed: no address is asked any more");
-    agent_retry_join(agent, fresh);
+    seed_join_in_background(targets->node, targets->log, fresh, config->replay_on_join);
 }
 
-static void name_what_waits(struct agent *agent, const struct agent_config *fresh)
+static void log_keys_that_need_restart(const struct reload_targets *targets,
+                                       const struct agent_config *fresh)
 {
     BUFFER(names, 2048);
     for (size_t i = 0; i < config_key_count; i++)
         if (config_keys[i].reload == RELOAD_RESTART &&
-            agent_config_differs(&config_keys[i], &agent->config, fresh))
+            agent_config_differs(&config_keys[i], targets->config, fresh))
             buffer_printf(&names, "%s%s", names.size > 0 ? ", " : "", config_keys[i].name);
     if (names.size > 0)
-        agent_log_printf(agent->log, LOG_LEVEL_WARN,
+        agent_log_printf(targets->log, LOG_LEVEL_WARN,
                          "agent: changed in the configuration, but only a restart applies: %s",
                          buffer_text(&names));
 }
 
-/* Applies all of `fresh` or nothing. Everything that can fail comes before the first change. */
-static bool apply(struct agent *agent, struct agent_config *fresh, struct buffer *error)
+static bool apply(const struct reload_targets *targets, struct agent_config *fresh,
+                  struct buffer *error)
 {
     SCOPED(text_map_fini) struct text_map tags = {0};
-    if (!check(fresh, error) || !prepare_tags(agent, fresh, &tags, error) ||
-        !replace_handlers(agent, fresh, error))
+    if (!validate(fresh, error) || !prepare_tags(targets, fresh, &tags, error))
         return false;
-    agent_config_notices(fresh, agent_print_notice, agent->log);
-    agent_log_set_level(agent->log, (enum log_level)agent_config_word(fresh, "log_level"));
-    if (!agent->config.tags_file && !text_map_equal(&agent->tags, &tags))
-        agent_tags_replace(agent, &tags, tags_done, agent);
-    apply_retry_join(agent, fresh);
-    name_what_waits(agent, fresh);
-    agent_config_exchange_applied(&agent->config, fresh);
+    /* This is the only change that can fail, so it comes first. */
+    if (!handlers_apply_config(targets->handlers, fresh, error))
+        return buffer_introduce(error, 0, "Failed to replace the event handlers: ");
+    agent_config_notices(fresh, config_notice_to_log, targets->log);
+    agent_log_set_level(targets->log, (enum log_level)agent_config_word(fresh, "log_level"));
+    if (!targets->config->tags_file && !text_map_equal(&targets->tags->current, &tags))
+        agent_tags_replace(targets->tags, &tags, on_tags_broadcast, targets->log);
+    apply_retry_join(targets, fresh);
+    log_keys_that_need_restart(targets, fresh);
+    agent_config_exchange_applied(targets->config, fresh);
     return true;
 }
 
-void agent_reload(struct agent *agent)
+void reload_configuration(const struct reload_targets *targets, int argc, char **argv)
 {
     struct agent_config fresh;
-    BUFFER(error, 8192);
-    agent_log_notice(agent->log, "Reloading configuration...");
-    bool loaded = agent_config_load(&fresh, agent->argc, agent->argv, &error) == CONFIG_OK;
-    if (!loaded || !apply(agent, &fresh, &error)) {
-        agent_log_alarm(agent->log, LOG_LEVEL_ERR, "%s", buffer_text(&error));
-        agent_log_alarm(agent->log, LOG_LEVEL_ERR,
+    BUFFER(error, ERROR_SIZE_MAX);
+    agent_log_notice(targets->log, "Reloading configuration...");
+    bool loaded = agent_config_load(&fresh, argc, argv, &error) == CONFIG_OK;
+    if (!loaded || !apply(targets, &fresh, &error)) {
+        agent_log_alarm(targets->log, LOG_LEVEL_ERR, "%s", buffer_text(&error));
+        agent_log_alarm(targets->log, LOG_LEVEL_ERR,
                         "Failed to reload configs: the old ones stay in use");
     }
     if (loaded)

@@ -1,7 +1,9 @@
 #include "state_file.h"
 
 #include "files.h"
+#include "persistent_file.h"
 #include "readable_text.h"
+#include "time_units.h"
 
 #include <stdlib.h>
 
@@ -9,45 +11,45 @@ enum { ERROR_SIZE_MAX = 16 * 1024 };
 
 struct state_file {
     struct state_file_config config;
-    struct persistent_file *file;
-    struct loop_timer patience;  /* until the first change must be answered */
-    struct file_change *changes; /* owned, oldest first */
-    bool incomplete;             /* the log says that the file lacks something */
-    bool ending;
+    struct persistent_file *writer;
+    struct loop_timer timeout;    /* until the first change must be answered */
+    struct state_change *changes; /* owned, oldest first */
+    bool out_of_date;             /* the log says that the file lacks something */
+    bool closing;
 };
 
 /* --- answers --- */
 
-static void set_patience(struct state_file *keeper)
+static void schedule_timeout(struct state_file *file)
 {
     uint64_t first = TIMER_NEVER;
-    for (const struct file_change *change = keeper->changes; change; change = change->next)
-        if (!change->answered && change->answer_by < first)
-            first = change->answer_by;
-    loop_timer_set(&keeper->patience, first);
+    for (const struct state_change *change = file->changes; change; change = change->next)
+        if (!change->timed_out && change->deadline < first)
+            first = change->deadline;
+    loop_timer_set(&file->timeout, first);
 }
 
-static void on_impatience(void *context)
+static void on_timeout(void *context)
 {
-    struct state_file *keeper = context;
-    const struct file_words *words = keeper->config.words;
+    struct state_file *file = context;
+    const struct state_file_messages *messages = file->config.messages;
     BUFFER(error, ERROR_SIZE_MAX);
     buffer_printf(&error, "Failed to write %s file: write %s: the disk is too slow; %s",
-                  words->name, keeper->config.path, words->slow);
-    for (struct file_change *change = keeper->changes; change; change = change->next)
-        if (!change->answered && change->answer_by <= loop_now()) {
-            keeper->config.answer(keeper->config.context, change, buffer_text(&error));
-            change->answered = true;
+                  messages->name, file->config.path, messages->slow);
+    for (struct state_change *change = file->changes; change; change = change->next)
+        if (!change->timed_out && change->deadline <= loop_now()) {
+            file->config.completed(file->config.context, change, buffer_text(&error));
+            change->timed_out = true;
         }
-    set_patience(keeper);
+    schedule_timeout(file);
 }
 
-static void finish_first(struct state_file *keeper, const char *error)
+static void complete_oldest(struct state_file *file, const char *error)
 {
-    struct file_change *change = keeper->changes;
-    keeper->changes = change->next;
-    if (!keeper->ending)
-        keeper->config.answer(keeper->config.context, change, error);
+    struct state_change *change = file->changes;
+    file->changes = change->next;
+    if (!file->closing)
+        file->config.completed(file->config.context, change, error);
     text_map_fini(&change->tags);
     free(change);
 }
@@ -56,119 +58,120 @@ static void finish_first(struct state_file *keeper, const char *error)
 
 static bool write_contents(void *context, struct buffer *out)
 {
-    struct state_file *keeper = context;
-    for (struct file_change *change = keeper->changes; change; change = change->next)
+    struct state_file *file = context;
+    for (struct state_change *change = file->changes; change; change = change->next)
         change->being_written = true;
-    return keeper->config.contents(keeper->config.context, out);
+    return file->config.contents(file->config.context, out);
 }
 
-static void log_outcome(struct state_file *keeper, const char *problem)
+static void log_outcome(struct state_file *file, const char *problem)
 {
-    const struct file_words *words = keeper->config.words;
-    if (problem && !keeper->incomplete)
-        agent_log_printf(keeper->config.log, LOG_LEVEL_ERR,
+    const struct state_file_messages *messages = file->config.messages;
+    if (problem && !file->out_of_date)
+        agent_log_printf(file->config.log, LOG_LEVEL_ERR,
                          "agent: The %s file lacks %s: %s. Correct this, and the agent saves them "
                          "within %d s. Do not restart it before: it %s",
-                         words->name, words->latest, problem,
-                         (int)(PERSISTENT_FILE_RETRY_DELAY_NS / NANOSECONDS_PER_S), words->risk);
-    else if (!problem && keeper->incomplete)
-        agent_log_printf(keeper->config.log, LOG_LEVEL_INFO,
-                         "agent: The %s file is complete again: %s", words->name,
-                         keeper->config.path);
-    keeper->incomplete = problem != NULL;
+                         messages->name, messages->contents, problem,
+                         (int)(PERSISTENT_FILE_RETRY_DELAY_NS / NANOSECONDS_PER_S),
+                         messages->restart_risk);
+    else if (!problem && file->out_of_date)
+        agent_log_printf(file->config.log, LOG_LEVEL_INFO,
+                         "agent: The %s file is complete again: %s", messages->name,
+                         file->config.path);
+    file->out_of_date = problem != NULL;
 }
 
 /* Later changes of tags are based on the one that failed, and are refused with it. */
-static void on_written(void *context, const char *problem, bool news)
+static void on_written(void *context, const char *problem, bool outcome_changed)
 {
-    struct state_file *keeper = context;
-    const struct file_words *words = keeper->config.words;
-    bool refused = problem && words->refused && keeper->changes;
-    (void)news;
-    if (keeper->ending && problem)
+    struct state_file *file = context;
+    const struct state_file_messages *messages = file->config.messages;
+    bool rejected = problem && messages->rejected && file->changes;
+    (void)outcome_changed;
+    if (file->closing && problem)
         return; /* the end tries once more, and says what is lost */
     BUFFER(error, ERROR_SIZE_MAX);
-    buffer_printf(&error, "Failed to write %s file: %s%s", words->name, problem ? problem : "",
-                  refused ? words->refused : "");
-    while (keeper->changes && (refused || keeper->changes->being_written))
-        finish_first(keeper, problem ? buffer_text(&error) : NULL);
-    set_patience(keeper);
-    if (refused) {
-        agent_log_printf(keeper->config.log, LOG_LEVEL_ERR, "agent: %s", buffer_text(&error));
-        persistent_file_save(keeper->file);
+    buffer_printf(&error, "Failed to write %s file: %s%s", messages->name, problem ? problem : "",
+                  rejected ? messages->rejected : "");
+    while (file->changes && (rejected || file->changes->being_written))
+        complete_oldest(file, problem ? buffer_text(&error) : NULL);
+    schedule_timeout(file);
+    if (rejected) {
+        agent_log_printf(file->config.log, LOG_LEVEL_ERR, "agent: %s", buffer_text(&error));
+        persistent_file_save(file->writer);
     } else {
-        log_outcome(keeper, problem);
+        log_outcome(file, problem);
     }
 }
 
-void state_file_change(struct state_file *keeper, const struct file_change *change)
+void state_file_change(struct state_file *file, const struct state_change *change)
 {
-    struct file_change *copy = malloc(sizeof *copy), **end = &keeper->changes;
-    struct file_change lost = *change;
+    struct state_change *copy = malloc(sizeof *copy), **end = &file->changes;
+    struct state_change lost = *change;
     while (*end)
         end = &(*end)->next;
-    persistent_file_save(keeper->file);
+    persistent_file_save(file->writer);
     if (copy) {
         *copy = *change;
         *end = copy;
-        set_patience(keeper);
+        schedule_timeout(file);
         return;
     }
-    keeper->config.answer(keeper->config.context, &lost, "out of memory");
+    file->config.completed(file->config.context, &lost, "out of memory");
     text_map_fini(&lost.tags);
 }
 
-struct file_change *state_file_changes(const struct state_file *keeper)
+struct state_change *state_file_changes(const struct state_file *file)
 {
-    return keeper ? keeper->changes : NULL;
+    return file ? file->changes : NULL;
 }
 
-const char *state_file_problem(struct state_file *keeper)
+const char *state_file_problem(struct state_file *file)
 {
-    return keeper ? persistent_file_problem(keeper->file) : NULL;
+    return file ? persistent_file_problem(file->writer) : NULL;
 }
 
 struct state_file *state_file_new(const struct state_file_config *config)
 {
-    struct state_file *keeper = calloc(1, sizeof *keeper);
-    if (!keeper)
+    struct state_file *file = calloc(1, sizeof *file);
+    if (!file)
         return NULL;
-    keeper->config = *config;
-    keeper->file = persistent_file_new(
+    file->config = *config;
+    file->writer = persistent_file_new(
         &(struct persistent_file_config){.loop = config->loop,
                                          .path = config->path,
-                                         .mode = SAVED_JSON_MODE,
-                                         .size_max = SAVED_JSON_SIZE_MAX,
+                                         .mode = STATE_FILE_MODE,
+                                         .size_max = STATE_FILE_SIZE_MAX,
                                          .retry_delay = PERSISTENT_FILE_RETRY_DELAY_NS,
-                                         .context = keeper,
+                                         .context = file,
                                          .contents = write_contents,
                                          .written = on_written});
-    if (keeper->file && loop_timer_init(&keeper->patience, config->loop, on_impatience, keeper))
-        return keeper;
-    persistent_file_free(keeper->file);
-    free(keeper);
+    if (file->writer && loop_timer_init(&file->timeout, config->loop, on_timeout, file))
+        return file;
+    persistent_file_free(file->writer);
+    free(file);
     return NULL;
 }
 
-void state_file_free(struct state_file *keeper, uint64_t deadline)
+void state_file_free(struct state_file *file, uint64_t deadline)
 {
-    if (!keeper)
+    if (!file)
         return;
-    keeper->ending = true;
+    file->closing = true;
     BUFFER(reason, ERROR_SIZE_MAX);
-    if (!persistent_file_finish(keeper->file, deadline, &reason))
-        agent_log_printf(keeper->config.log, LOG_LEVEL_ERR, keeper->config.words->lost,
-                         buffer_text(&reason), keeper->config.path);
-    while (keeper->changes)
-        finish_first(keeper, NULL);
-    persistent_file_free(keeper->file);
-    loop_timer_fini(&keeper->patience);
-    free(keeper);
+    if (!persistent_file_finish(file->writer, deadline, &reason))
+        agent_log_printf(file->config.log, LOG_LEVEL_ERR, file->config.messages->lost,
+                         buffer_text(&reason), file->config.path);
+    while (file->changes)
+        complete_oldest(file, NULL);
+    persistent_file_free(file->writer);
+    loop_timer_fini(&file->timeout);
+    free(file);
 }
 
 /* --- reading --- */
 
-static bool hides_all(struct span name)
+static bool all_values_are_secret(struct span name)
 {
     (void)name;
     return true;
@@ -180,7 +183,7 @@ static bool decode(struct json_document *document, struct buffer *text, const ch
     bool decoded = saved_text_decode(text);
     bool blank = decoded && span_trim(buffer_span(text), " \t\r\n").size == 0;
     if (decoded && !blank &&
-        json_read(document, buffer_span(text), secret ? hides_all : NULL, error))
+        json_read(document, buffer_span(text), secret ? all_values_are_secret : NULL, error))
         return true;
     if (!decoded)
         buffer_append_text(error, "as UTF-8 it is larger than the limit");
@@ -189,17 +192,14 @@ static bool decode(struct json_document *document, struct buffer *text, const ch
     return buffer_refuse(error, "; %s; from: %s", expected, path);
 }
 
-bool saved_json_read(struct json_document *document, const char *path,
-                     const struct file_words *words, const char *expected, bool secret,
-                     struct buffer *error)
+bool state_file_read_json(struct json_document *document, const char *path, const char *name,
+                          const char *expected, bool secret, struct buffer *error)
 {
     size_t start = error->size;
-    SECRET_BUFFER(text, SAVED_JSON_SIZE_MAX);
+    SECRET_BUFFER(text, STATE_FILE_SIZE_MAX);
     bool read = file_read(path, &text, error);
-    bool good = read && decode(document, &text, path, expected, secret, error);
-    if (!good &&
-        (read || !secret)) /* Serf's words for a keyring file that can't be read are bare */
-        buffer_introduce(error, start, "Failed to %s %s file: ", read ? "decode" : "read",
-                         words->name);
-    return good;
+    bool ok = read && decode(document, &text, path, expected, secret, error);
+    if (!ok && (read || !secret)) /* Serf's words for a keyring file that can't be read are bare */
+        buffer_introduce(error, start, "Failed to %s %s file: ", read ? "decode" : "read", name);
+    return ok;
 }

@@ -1,75 +1,81 @@
-/* Files that follow what the agent has in memory: the keyring file and the tags file.
+/* A file that mirrors state in the agent's memory: the keyring file or the tags file.
  *
- * A change is answered when the file has it. If the disk is full, or too slow for the client, the
- * answer is an error. What the file lacks is written as soon as that works. */
+ * persistent_file.h does the writing, in the background and with retries. This module tracks the
+ * individual changes, so that the client who made one gets its response when it is on disk, or an
+ * error if the disk is full or too slow. */
 #ifndef AGENT_STATE_FILE_H
 #define AGENT_STATE_FILE_H
 
-#include "config.h"
 #include "json_reader.h"
-#include "persistent_file.h"
 #include "log.h"
 #include "node.h"
+#include "text_map.h"
 
-enum { SAVED_JSON_SIZE_MAX = 64 * 1024, SAVED_JSON_MODE = 0600 };
+enum { STATE_FILE_SIZE_MAX = 64 * 1024, STATE_FILE_MODE = 0600 };
 
-struct file_change {
-    struct file_change *next;
-    uint64_t answer_by; /* loop_now's time, after which a slow disk is an error */
-    bool answered;      /* with that error */
-    bool being_written;
-    uint32_t query;       /* of a key: the query that brought it */
-    struct text_map tags; /* of tags: owned; all of them after this change */
-    node_done *done;      /* of tags: NULL if nobody waits */
+/* One change that is waiting to be saved. */
+struct state_change {
+    struct state_change *next;
+    uint64_t deadline;  /* loop_now time at which a slow disk is reported as an error */
+    bool timed_out;     /* that error has been reported; the write continues */
+    bool being_written; /* the write in progress includes this change */
+
+    uint32_t query;       /* keyring: the query that made the change */
+    struct text_map tags; /* tags: the complete set after the change; owned */
+    node_done *done;      /* tags: the client's callback, or NULL */
     void *context;
 };
 
-/* The words in which errors and the log speak of one file. */
-struct file_words {
-    const char *name;   /* "keyring" */
-    const char *latest; /* "the latest keys" */
-    const char *slow;   /* what becomes of a change for which the disk is too slow */
-    const char *risk;   /* of a restart while the file lacks changes */
-    const char *lost;   /* a format for the reason and the path: changes are lost at the end */
-    /* What a failed write means, if changes count only when they are saved. The file then gets its
-     * old contents again. NULL: changes count already, and the write is repeated. */
-    const char *refused;
+/* The parts of error and log messages that differ between the files. */
+struct state_file_messages {
+    const char *name;         /* "keyring" */
+    const char *contents;     /* "the latest keys" */
+    const char *slow;         /* what happens to a change that timed out */
+    const char *restart_risk; /* what a restart would cause while the file is out of date */
+    const char *lost; /* logged if changes are lost at shutdown; a format for the reason and path */
+    /* Set this if changes take effect only once they are saved. A failed write then rejects all
+     * pending changes, with this text appended to the error, and the old contents are written again.
+     * If it is NULL, changes are already in effect and the write is retried. */
+    const char *rejected;
 };
 
 struct state_file_config {
     struct loop *loop;
     struct agent_log *log;
     const char *path; /* borrowed */
-    const struct file_words *words;
+    const struct state_file_messages *messages;
     void *context;
-    /* Appends the contents with all changes. False when memory is out. */
+    /* Appends the contents, including all pending changes. Returns false if memory runs out. */
     bool (*contents)(void *context, struct buffer *out);
-    /* The change is saved (`error` is NULL), or not. Comes once more for one that was `answered`. */
-    void (*answer)(void *context, struct file_change *change, const char *error);
+    /* Reports the outcome of a change; `error` is NULL if it was saved. A change that times out is
+     * reported twice: at its deadline, and again with `timed_out` set when the write ends. */
+    void (*completed)(void *context, struct state_change *change, const char *error);
 };
 
 struct state_file;
 
-/* NULL when memory is out. */
+/* Returns NULL if memory runs out. */
 struct state_file *state_file_new(const struct state_file_config *config);
 
-/* Answers no more. Writes what the file lacks, which waits for the disk until `deadline`
- * (loop_now's time); the log says what is lost. NULL is ignored. */
-void state_file_free(struct state_file *keeper, uint64_t deadline);
+/* Writes any unsaved changes, waiting until `deadline` (loop_now time), and logs an error if they
+ * are lost. Does not call `completed`. Accepts NULL. */
+void state_file_free(struct state_file *file, uint64_t deadline);
 
-/* Saves a change, of which the caller sets `answer_by` and what is behind it. Takes the tags over. */
-void state_file_change(struct state_file *keeper, const struct file_change *change);
+/* Queues a copy of `change` and takes ownership of its tags. The caller sets `deadline` and the
+ * fields for its kind of file. */
+void state_file_change(struct state_file *file, const struct state_change *change);
 
-/* The changes that are not saved yet, the oldest first. NULL has none. */
-struct file_change *state_file_changes(const struct state_file *keeper);
+/* Returns the list of pending changes, oldest first. Accepts NULL. */
+struct state_change *state_file_changes(const struct state_file *file);
 
-/* For people: why the file lacks changes, else NULL (persistent_file_problem). NULL has no problem. */
-const char *state_file_problem(struct state_file *keeper);
+/* Returns why the file is out of date, or NULL if it is not (see persistent_file_problem). Accepts
+ * NULL. */
+const char *state_file_problem(struct state_file *file);
 
-/* Reads the JSON document in such a file. If it fails, `error` says what, where, and `expected`. Values
- * of a file that is `secret` are not shown. */
-bool saved_json_read(struct json_document *document, const char *path,
-                     const struct file_words *words, const char *expected, bool secret,
-                     struct buffer *error);
+/* Reads a state file as JSON. `name` is "keyring" or "tags". A syntax error includes its location
+ * and `expected`, which describes the format. If `secret` is set, errors quote no values. On success,
+ * the caller calls json_document_fini. */
+bool state_file_read_json(struct json_document *document, const char *path, const char *name,
+                          const char *expected, bool secret, struct buffer *error);
 
 #endif

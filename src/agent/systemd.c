@@ -1,20 +1,18 @@
-/* Reports the agent's state to systemd. "Ready" means that the RPC listener is open, and that -join
- * has reached a member: a unit that is ordered after this one finds a member of the cluster. Until
- * then, systemd is asked for more time, since silent addresses may take longer than it waits. A leave
- * that a signal asked for always ends in a stop. One that an RPC client asked for can fail, so it is
- * only a status until it is done. */
-#include "agent_state.h"
+/* Maps the agent's lifecycle to the states and the status line of sd_notify(3). */
+#include "systemd.h"
+
+#include "service_manager.h"
+#include "time_units.h"
 
 #include <stdlib.h>
 
-/* Members that come by hundreds are one new status. */
 #define STATUS_INTERVAL_NS NANOSECONDS_PER_S
 
-static void append_members(struct agent *agent, struct buffer *status)
+static void append_member_counts(const struct systemd_notifier *notifier, struct buffer *status)
 {
     struct serf_stats stats;
-    serf_stats(node_serf(agent->node), &stats);
-    buffer_printf(status, "%s: %u alive", agent->config.node_name,
+    serf_stats(node_serf(notifier->lifecycle->config.node), &stats);
+    buffer_printf(status, "%s: %u alive", notifier->node_name,
                   stats.members - stats.failed - stats.left);
     if (stats.failed > 0)
         buffer_printf(status, ", %u failed", stats.failed);
@@ -22,66 +20,80 @@ static void append_members(struct agent *agent, struct buffer *status)
         buffer_printf(status, ", %u left", stats.left);
 }
 
-static enum service_state state_of(const struct agent *agent)
+/* systemd cannot return from STOPPING. A leave that an RPC client requested may fail and leave the
+ * agent running, so it shows only in the status line until it has succeeded. */
+static enum service_state service_state(const struct lifecycle *lifecycle)
 {
-    if (agent->phase == AGENT_STARTING && !(agent->node && node_has_others(agent->node)))
+    const struct node *node = lifecycle->config.node;
+    if (lifecycle->phase == AGENT_STARTING && !(node && node_has_others(node)))
         return SERVICE_STARTING;
-    if (agent->phase == AGENT_STOPPING || (agent->phase == AGENT_LEAVING && !agent->leave_done))
+    if (lifecycle->phase == AGENT_STOPPING ||
+        (lifecycle->phase == AGENT_LEAVING && !lifecycle->client_leave.done))
         return SERVICE_STOPPING;
     return SERVICE_READY;
 }
 
-void agent_service_tell(struct agent *agent)
+void systemd_notify(struct systemd_notifier *notifier)
 {
-    if (!agent->service)
+    const struct lifecycle *lifecycle = notifier->lifecycle;
+    if (!notifier->manager)
         return;
-    loop_timer_cancel(&agent->service_timer);
+    loop_timer_cancel(&notifier->timer);
     BUFFER(status, SERVICE_STATUS_SIZE_MAX);
-    if (agent->phase == AGENT_STARTING)
-        buffer_append_text(&status, agent->node ? "Joining the cluster" : "Starting");
-    else if (agent->phase == AGENT_RUNNING)
-        append_members(agent, &status);
-    else if (agent->phase == AGENT_LEAVING)
-        buffer_append_text(&status,
-                           agent->finishing ? "Waiting for event handlers" : "Leaving the cluster");
+    if (lifecycle->phase == AGENT_STARTING)
+        buffer_append_text(&status, lifecycle->config.node ? "Joining the cluster" : "Starting");
+    else if (lifecycle->phase == AGENT_RUNNING)
+        append_member_counts(notifier, &status);
+    else if (lifecycle->phase == AGENT_LEAVING)
+        buffer_append_text(&status, lifecycle->draining_handlers ? "Waiting for event handlers"
+                                                                 : "Leaving the cluster");
     else
         buffer_append_text(&status, "Shutting down");
-    service_manager_notify(agent->service, state_of(agent), buffer_text(&status));
-    if (agent->phase == AGENT_STARTING)
-        loop_timer_set(&agent->service_timer,
+    service_manager_notify(notifier->manager, service_state(lifecycle), buffer_text(&status));
+    if (lifecycle->phase == AGENT_STARTING) /* extend the start timeout well before it expires */
+        loop_timer_set(&notifier->timer,
                        loop_now() + SERVICE_START_EXTENSION_S / 4 * NANOSECONDS_PER_S);
 }
 
-void agent_service_members_changed(struct agent *agent)
+void systemd_notify_reloading(struct systemd_notifier *notifier)
+{
+    service_manager_notify(notifier->manager, SERVICE_RELOADING, "Reloading the configuration");
+}
+
+void systemd_on_members_changed(struct systemd_notifier *notifier)
 {
     uint64_t due = loop_now() + STATUS_INTERVAL_NS;
-    const struct timer *timer = &agent->service_timer.timer;
-    if (agent->service && agent->phase <= AGENT_RUNNING &&
+    const struct timer *timer = &notifier->timer.timer;
+    if (notifier->manager && notifier->lifecycle->phase <= AGENT_RUNNING &&
         (!timer_armed(timer) || timer->deadline > due))
-        loop_timer_set(&agent->service_timer, due);
+        loop_timer_set(&notifier->timer, due);
 }
 
 static void on_timer(void *context)
 {
-    agent_service_tell(context);
+    systemd_notify(context);
 }
 
-void agent_service_open(struct agent *agent)
+void systemd_open(struct systemd_notifier *notifier, struct loop *loop,
+                  const struct lifecycle *lifecycle, const char *node_name)
 {
-    agent->service = service_manager_new(agent->loop, getenv("NOTIFY_SOCKET"));
-    unsetenv("NOTIFY_SOCKET"); /* event handlers do not speak for the agent */
-    if (agent->service && !loop_timer_init(&agent->service_timer, agent->loop, on_timer, agent)) {
-        service_manager_free(agent->service);
-        agent->service = NULL;
+    *notifier =
+        (struct systemd_notifier){.manager = service_manager_new(loop, getenv("NOTIFY_SOCKET")),
+                                  .lifecycle = lifecycle,
+                                  .node_name = node_name};
+    unsetenv("NOTIFY_SOCKET");
+    if (notifier->manager && !loop_timer_init(&notifier->timer, loop, on_timer, notifier)) {
+        service_manager_free(notifier->manager);
+        notifier->manager = NULL;
     }
-    agent_service_tell(agent);
+    systemd_notify(notifier);
 }
 
-void agent_service_close(struct agent *agent)
+void systemd_close(struct systemd_notifier *notifier)
 {
-    if (!agent->service)
+    if (!notifier->manager)
         return;
-    loop_timer_fini(&agent->service_timer);
-    service_manager_free(agent->service);
-    agent->service = NULL;
+    loop_timer_fini(&notifier->timer);
+    service_manager_free(notifier->manager);
+    notifier->manager = NULL;
 }

@@ -23,6 +23,8 @@ enum error_code {
     /* Starting a member. */
     ERROR_NO_PRIVATE_ADDRESS,
     ERROR_SNAPSHOT_UNUSABLE,
+    ERROR_INVALID_NODE_NAME,
+    ERROR_KEYRING_SOURCE, /* the file that keyring_source names cannot be loaded */
 
     /* Calling an agent. Except for the timeout, these come from rpc_error.h. */
     ERROR_AGENT_TIMED_OUT,

@@ -91,7 +91,10 @@ bool serf_config_is_valid(const struct serf_config *config, struct buffer *error
         buffer_append_quoted(error, config->swim.label);
         return buffer_refuse(error, " as a label: too long");
     }
-    return name_is_valid(config, error);
+    if (name_is_valid(config, error))
+        return true;
+    error->code = ERROR_INVALID_NODE_NAME;
+    return false;
 }
 
 /* --- tags as node metadata (Serf specification, 3.8) --- */

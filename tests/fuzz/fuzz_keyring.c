@@ -1,6 +1,6 @@
 /* A keyring file's content, by the same path as a real one, and a sealed datagram opened with it.
  */
-#include "agent_state.h"
+#include "keyring_file.h"
 
 #include <assert.h>
 #include <stdio.h>

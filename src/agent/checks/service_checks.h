@@ -1,29 +1,45 @@
-/* Checks of the machine's services, whose results become tags of this member: "passing" or "failing".
- * So others see which members can be used (docs/dns.md, health). */
-#ifndef AGENT_SERVICE_CHECKS_H
-#define AGENT_SERVICE_CHECKS_H
+/* Health checks for the services on this machine (docs/dns.md). The result of each check becomes a
+ * tag of the local member, "passing" or "failing", so it reaches the cluster by ordinary gossip. */
+#ifndef CHECKS_SERVICE_CHECKS_H
+#define CHECKS_SERVICE_CHECKS_H
 
 #include "buffer.h"
+#include "loop.h"
+#include "reaper.h"
 #include "text_map.h"
+#include "time_units.h"
 
-struct agent;
+/* The minimum time between two calls of `changed`, so that a flapping service cannot flood the
+ * cluster with tag updates. */
+#define CHECK_CHANGE_INTERVAL_NS (5 * NANOSECONDS_PER_S)
+
+/* Consecutive opposite results that flip a check. The very first result counts immediately. */
+enum { CHECK_RESULTS_TO_FLIP = 2 };
+
+struct checks_config {
+    struct loop *loop;
+    struct reaper *reaper;
+    /* Maps each tag to the definition of its check (check_target.h). Copied. */
+    const struct text_map *definitions;
+    uint64_t interval; /* nanoseconds between runs, and the timeout of each run */
+    void *context;
+    /* Called from the loop after results have changed. Use checks_add_tags to read them. */
+    void (*changed)(void *context);
+};
+
 struct checks;
 
-/* Of a service that flaps, the tag changes this often at most, so that it does not flood the cluster. */
-#define CHECK_CHANGES_NS UINT64_C(5000000000)
-
-enum { CHECK_RESULTS = 2 }; /* in a row, before a tag changes; the first one counts immediately */
-
-/* Starts the checks of the configuration (key `checks`): of each pair, the key is the tag, and the value
- * is "http://HOST[:PORT]/PATH", "tcp://HOST:PORT" or a shell command. agent_checks_changed is called for
- * each change. NULL with the reason in `error`. */
-struct checks *checks_new(struct agent *agent, struct buffer *error);
-/* Checks the syntax of the definitions, without resolving names. */
-bool checks_validate(const struct text_map *definitions, struct buffer *error);
-/* Commands that run are left to themselves. NULL is ignored. */
+/* Resolves the checks' addresses, which may block, and schedules their first runs. Returns NULL with
+ * the reason in `error`. */
+struct checks *checks_new(const struct checks_config *config, struct buffer *error);
+/* Running commands are not killed. Accepts NULL. */
 void checks_free(struct checks *checks);
 
-/* Sets the tag of each check that has a result. `checks` may be NULL. False when memory is out. */
+/* Checks the syntax of the definitions, without resolving names. */
+bool checks_validate(const struct text_map *definitions, struct buffer *error);
+
+/* Sets the tag of each check that has a result. `checks` may be NULL. Returns false if memory runs
+ * out. */
 bool checks_add_tags(const struct checks *checks, struct text_map *tags);
 
 #endif

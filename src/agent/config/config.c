@@ -6,6 +6,7 @@
 #include "config_internal.h"
 #include "serf.h"
 #include "log.h"
+#include "time_units.h"
 #include "system_log.h"
 
 #include <assert.h>
@@ -16,8 +17,8 @@ static const char *const log_formats[] = {"text", "json", NULL};             /* 
 static const char *const profiles[] = {"lan", "wan", "local", NULL}; /* as in agent_node.c */
 
 /* clang-format off */
-#define SECOND INT64_C(1000000000)
-#define HOUR   (3600 * SECOND)
+#define SECOND ((int64_t)NANOSECONDS_PER_S)
+#define HOUR   ((int64_t)NANOSECONDS_PER_HOUR)
 #define KEY(key, its_flag, its_type, member, at_reload, ...) \
     {.name = key, .flag = its_flag, .type = its_type, .reload = at_reload, \
      .offset = offsetof(struct agent_config, member), __VA_ARGS__}

@@ -156,6 +156,9 @@ struct config_key {
 /* Something that the user should know of the configuration, and that is no error. */
 typedef void config_notice(void *context, const char *text);
 
+/* A config_notice that prints a warning. Its context is a struct agent_log. */
+void config_notice_to_log(void *log, const char *text);
+
 extern const struct config_key config_keys[];
 extern const size_t config_key_count;
 
@@ -243,7 +246,8 @@ enum label_mode agent_config_label_mode(const struct agent_config *config);
 
 /* Ends an error about an address, which the system or the name service has refused, with a remedy
  * and the place of its key. Returns false. */
-bool agent_config_blame(struct buffer *error, const struct agent_config *config, const char *key);
+bool agent_config_explain_address_error(struct buffer *error, const struct agent_config *config,
+                                        const char *key);
 
 /* Steps 5 to 7: event handler filters, interfaces; label and verification; the number of join
  * addresses, and those that name a provider or a service; the form of the HTTP address. False with

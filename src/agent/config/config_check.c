@@ -52,31 +52,32 @@ bool agent_config_check_word(const struct agent_config *config, const char *name
 
 /* --- addresses that were refused --- */
 
-bool agent_config_blame(struct buffer *error, const struct agent_config *config, const char *key)
+static const char *address_fix(enum error_code code)
 {
-    static const struct {
-        const char *words, *remedy;
-        bool names_key; /* behind the remedy */
-    } remedies[] = {
-        {"lookup *: no such host", "; for all addresses of this machine write 0.0.0.0", false},
-        {"cannot assign requested address",
-         "; use an address of this machine, `ip address` lists them", false},
-        {"missing port in address", "; write host:port", false},
-        {": no such host", "; correct the name, or use an address", false},
-        {": server misbehaving",
-         "; use an address, or correct the name servers in /etc/resolv.conf", false},
-        {": i/o timeout", "; use an address, or correct the name servers in /etc/resolv.conf",
-         false},
-        {"bind: address already in use",
-         "; stop the program that listens there, or use another port in ", true},
-    };
-    size_t i = 0, count = sizeof(remedies) / sizeof(remedies[0]);
-    if (strstr(buffer_text(error), "listen unix")) /* it has a remedy of its own */
-        i = count;
-    while (i < count && !strstr(buffer_text(error), remedies[i].words))
-        i++;
-    if (i < count)
-        buffer_printf(error, "%s%s", remedies[i].remedy, remedies[i].names_key ? key : "");
+    switch (code) {
+    case ERROR_HOST_IS_ASTERISK:
+        return "; for all addresses of this machine write 0.0.0.0";
+    case ERROR_ADDRESS_NOT_LOCAL:
+        return "; use an address of this machine, `ip address` lists them";
+    case ERROR_MISSING_PORT:
+        return "; write host:port";
+    case ERROR_HOST_NOT_FOUND:
+        return "; correct the name, or use an address";
+    case ERROR_DNS_FAILED:
+        return "; use an address, or correct the name servers in /etc/resolv.conf";
+    default:
+        return "";
+    }
+}
+
+bool agent_config_explain_address_error(struct buffer *error, const struct agent_config *config,
+                                        const char *key)
+{
+    if (error->code == ERROR_ADDRESS_IN_USE)
+        buffer_printf(error, "; stop the program that listens there, or use another port in %s",
+                      key);
+    else
+        buffer_append_text(error, address_fix(error->code));
     return agent_config_append_place(error, config, key, NULL);
 }
 

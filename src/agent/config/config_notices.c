@@ -4,6 +4,7 @@
 #include "config_internal.h"
 #include "duration.h"
 #include "handler_spec.h"
+#include "log.h"
 #include "serf.h"
 
 #include <ctype.h>
@@ -196,6 +197,11 @@ static void notice_addresses(const struct notices *to, const char *key)
             warn(to, key, addresses->values[i], "Warning: '%s' in %s joins nobody: %s",
                  addresses->values[i], key, buffer_text(&reason));
     }
+}
+
+void config_notice_to_log(void *log, const char *text)
+{
+    agent_log_alarm(log, LOG_LEVEL_WARN, "%s", text);
 }
 
 void agent_config_notices(struct agent_config *config, config_notice *notice, void *context)

@@ -5,7 +5,7 @@
 #include "config_internal.h"
 
 #include "duration.h"
-#include "json_reader.h"
+#include "json_writer.h"
 
 #include <stdlib.h>
 
@@ -15,6 +15,8 @@ enum { VALUE_SIZE_MAX = 4096 };
 
 static const char masked[] = "\"(secret)\"";
 
+/* The report puts a space after each comma and colon, which is not one of the JSON writer's styles, so
+ * it uses the writer only for the strings. */
 static void append_list(struct buffer *out, const struct text_list *list)
 {
     buffer_append_u8(out, '[');

@@ -1,5 +1,6 @@
 config_sources = files(
   'config.c',
+  'config_address.c',
   'config_check.c',
   'config_environment.c',
   'config_file.c',

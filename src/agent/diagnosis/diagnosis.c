@@ -1,164 +1,172 @@
-/* The agent's history and findings as JSON, for HTTP (/v1/history, /v1/findings) and RPC. */
-#include "agent_state.h"
+/* Records the history, and writes the reports as JSON. */
+#include "diagnosis.h"
 
-#include "findings.h"
-#include "json_reader.h"
-#include "serf_message.h"
+#include "history.h"
+#include "json_writer.h"
 
-#include <inttypes.h>
+#include <time.h>
 
-static void append_tags(struct buffer *out, struct span meta)
+/* Query responses are limited in size, and a thousand members may send one. */
+enum { STATUS_SIZE_MAX = 1024 };
+
+void diagnosis_init(struct diagnosis *diagnosis, const struct diagnosis_config *config)
 {
-    struct tag_reader reader;
-    struct span key, value;
-    const char *separator = "";
-    buffer_append_text(out, ",\"tags\":{");
-    if (tag_reader_open(&reader, meta))
-        for (; tag_reader_next(&reader, &key, &value); separator = ",") {
-            buffer_append_text(out, separator);
-            json_append_string(out, key);
-            buffer_append_u8(out, ':');
-            json_append_string(out, value);
-        }
-    buffer_append_u8(out, '}');
+    *diagnosis = (struct diagnosis){.config = *config};
 }
 
-void member_json_append(struct buffer *out, const struct member_view *member)
+void diagnosis_fini(struct diagnosis *diagnosis)
 {
-    buffer_append_text(out, "\"name\":");
-    json_append_string(out, member->name);
-    buffer_append_text(out, ",\"addr\":");
-    json_append_string(out, span_text(ENDPOINT_TEXT(&member->endpoint)));
-    buffer_printf(out, ",\"port\":%u", member->endpoint.port);
-    append_tags(out, member->meta);
-    buffer_printf(out, ",\"status\":\"%s\"", member_status_name(member->status));
+    history_free(diagnosis->history);
 }
 
-void time_json_append(struct buffer *out, time_t time)
+/* --- the history ---
+ *
+ * Entries have monotonic times and are converted when they are reported, so they stay correct if the
+ * wall clock is set after the agent has started. */
+
+static uint32_t monotonic_seconds(struct diagnosis *diagnosis)
 {
-    char text[32];
-    struct tm parts;
-    if (gmtime_r(&time, &parts))
-        buffer_append(out, text, strftime(text, sizeof text, "\"%Y-%m-%dT%H:%M:%SZ\"", &parts));
-    else
-        buffer_append_text(out, "null");
+    struct agent_metrics *metrics = diagnosis->config.metrics;
+    uint32_t now = agent_metrics_time(metrics); /* also updates the offset */
+    return (uint32_t)(now - metrics->members.offset);
 }
 
-/* --- the history --- */
-
-/* Seconds on the monotonic clock; the members' history knows its distance from the time of day. */
-static uint32_t running_time(struct agent *agent)
+static int64_t unix_time(const struct diagnosis *diagnosis, uint32_t monotonic)
 {
-    return (uint32_t)(agent_metrics_time(&agent->metrics) - agent->metrics.members.offset);
+    return monotonic + diagnosis->config.metrics->members.offset;
 }
 
-static void remember(struct agent *agent, enum history_kind kind, struct span name)
+static void record(struct diagnosis *diagnosis, enum history_kind kind, struct span name)
 {
-    uint32_t now = running_time(agent);
-    if (!agent->history) {
-        agent->history = history_new();
-        agent->remembers_since = now;
+    uint32_t now = monotonic_seconds(diagnosis);
+    if (!diagnosis->history) {
+        diagnosis->history = history_new();
+        diagnosis->history_start = now;
     }
-    if (agent->history)
-        history_add(agent->history, kind, name, now);
-    agent->remembered++;
+    if (diagnosis->history)
+        history_add(diagnosis->history, kind, name, now);
+    diagnosis->recorded++;
 }
 
-void agent_remember(struct agent *agent, const struct effect *event)
+void diagnosis_record_event(struct diagnosis *diagnosis, const struct effect *event)
 {
     if (event->kind == EFFECT_USER_EVENT)
-        remember(agent, HISTORY_USER_EVENT, event->user.name);
+        record(diagnosis, HISTORY_USER_EVENT, event->user.name);
     else if (event->kind == EFFECT_QUERY)
-        remember(agent, HISTORY_QUERY, event->query.name);
+        record(diagnosis, HISTORY_QUERY, event->query.name);
     else
         for (size_t i = 0; i < event->members.count; i++)
-            remember(agent, (enum history_kind)event->members.type, event->members.members[i].name);
+            record(diagnosis, (enum history_kind)event->members.type,
+                   event->members.members[i].name);
 }
 
-/* --- reports --- */
-
-static void begin_report(struct agent *agent, struct buffer *out, const char *list)
+static const char *history_kind_name(enum history_kind kind)
 {
-    buffer_append_text(out, "{\"since\":");
-    time_json_append(out, agent->remembers_since + agent->metrics.members.offset);
-    buffer_printf(out, ",\"%s\":[", list);
+    if (kind == HISTORY_USER_EVENT)
+        return "user";
+    return kind == HISTORY_QUERY ? "query" : member_event_name((enum member_event_type)kind);
 }
 
-static void write_history(struct agent *agent, uint64_t seconds, struct buffer *out)
+static void write_history(struct diagnosis *diagnosis, uint64_t seconds, struct json_writer *json)
 {
     struct history_walk walk;
     struct history_entry entry;
-    uint32_t now = running_time(agent);
-    const char *separator = "";
-    begin_report(agent, out, "history");
-    if (agent->history) {
-        history_walk_begin(&walk, agent->history, seconds < now ? now - (uint32_t)seconds : 0);
-        for (; history_walk_next(&walk, &entry); separator = ",") {
-            buffer_printf(out, "%s{\"time\":", separator);
-            time_json_append(out, entry.time + agent->metrics.members.offset);
-            buffer_printf(out, ",\"event\":\"%s\",\"name\":",
-                          entry.kind == HISTORY_USER_EVENT ? "user"
-                          : entry.kind == HISTORY_QUERY
-                              ? "query"
-                              : member_event_name((enum member_event_type)entry.kind));
-            json_append_string(out, entry.name);
-            buffer_append_u8(out, '}');
+    uint32_t now = monotonic_seconds(diagnosis);
+    json_field_time(json, "since", unix_time(diagnosis, diagnosis->history_start));
+    json_key(json, "history");
+    json_begin_array(json);
+    if (diagnosis->history) {
+        history_walk_begin(&walk, diagnosis->history, seconds < now ? now - (uint32_t)seconds : 0);
+        while (history_walk_next(&walk, &entry)) {
+            json_begin_object(json);
+            json_field_time(json, "time", unix_time(diagnosis, entry.time));
+            json_field_text(json, "event", history_kind_name(entry.kind));
+            json_field_string(json, "name", entry.name);
+            json_end_object(json);
         }
     }
-    buffer_append_text(out, "]}\n");
+    json_end_array(json);
 }
 
-/* With the agent's name, and a number that changes whenever the members or the history do. */
-static void write_findings(struct agent *agent, struct buffer *out)
+/* --- findings --- */
+
+void diagnosis_find(struct diagnosis *diagnosis, struct findings *findings)
+{
+    const struct diagnosis_config *config = &diagnosis->config;
+    struct diagnose_input input = {
+        .serf = node_serf(config->node),
+        .node_metrics = node_metrics(config->node),
+        .member_history = &config->metrics->members,
+        .now = agent_metrics_time(config->metrics),
+    };
+    config->local_health(config->context, &input.local);
+    *findings = (struct findings){0};
+    diagnose(&input, findings);
+}
+
+/* "revision" changes whenever the members or the history do, so the web UI polls only this report
+ * and fetches the others when it has to. */
+static void write_findings(struct diagnosis *diagnosis, struct json_writer *json)
 {
     struct findings findings;
     struct serf_stats stats;
-    serf_stats(node_serf(agent->node), &stats);
-    findings_init(&findings, agent);
-    begin_report(agent, out, "findings");
-    buffer_append_span(out, buffer_span(&findings.json));
-    buffer_append_text(out, "],\"name\":");
-    json_append_string(out, span_text(agent->config.node_name));
-    buffer_printf(out, ",\"revision\":%" PRIu64 "}\n", stats.revision + agent->remembered);
-    out->failed |= findings.json.failed;
+    serf_stats(node_serf(diagnosis->config.node), &stats);
+    diagnosis_find(diagnosis, &findings);
+    json_field_time(json, "since", unix_time(diagnosis, diagnosis->history_start));
+    json_key(json, "findings");
+    findings_write_json(&findings, json);
+    json_field_text(json, "name", diagnosis->config.node_name);
+    json_field_uint(json, "revision", stats.revision + diagnosis->recorded);
     findings_fini(&findings);
 }
 
-bool agent_report(void *context, struct span name, uint64_t seconds, struct buffer *out)
+bool diagnosis_write_report(struct diagnosis *diagnosis, struct span name, uint64_t seconds,
+                            struct buffer *out)
 {
+    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
     bool history = span_equal_text(name, "history");
-    if (history)
-        write_history(context, seconds, out);
-    else if (span_equal_text(name, "findings"))
-        write_findings(context, out);
-    else
+    if (!history && !span_equal_text(name, "findings"))
         return false;
+    json_begin_object(&json);
+    if (history)
+        write_history(diagnosis, seconds, &json);
+    else
+        write_findings(diagnosis, &json);
+    json_end_object(&json);
+    buffer_append_u8(out, '\n');
     return true;
 }
 
-/* A small JSON text: responses are limited, and a thousand members may answer. */
-void agent_answer_status(struct agent *agent, uint32_t query)
+static void write_finding_kinds(struct diagnosis *diagnosis, struct json_writer *json)
 {
     struct findings findings;
+    diagnosis_find(diagnosis, &findings);
+    json_begin_array(json);
+    for (int kind = 0; kind < FINDING_KINDS; kind++)
+        if (findings.counts[kind] > 0)
+            json_write_text(json, finding_names[kind]);
+    json_end_array(json);
+    findings_fini(&findings);
+}
+
+void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query)
+{
+    const struct diagnosis_config *config = &diagnosis->config;
     struct serf_stats stats;
     char fingerprint[KEY_FINGERPRINT_SIZE] = "";
-    const char *separator = "";
-    BUFFER(json, 1024);
-    serf_stats(node_serf(agent->node), &stats);
-    if (keyring_count(agent->keyring) > 0)
-        key_fingerprint(keyring_key(agent->keyring, 0), fingerprint);
-    buffer_printf(&json,
-                  "{\"version\":\"" CSERF_VERSION "\",\"time\":%" PRIu64 ",\"alive\":%u,"
-                  "\"failed\":%u,\"key\":\"%s\",\"findings\":[",
-                  (uint64_t)time(NULL), stats.members - stats.failed - stats.left, stats.failed,
-                  fingerprint);
-    findings_init(&findings, agent);
-    for (int kind = 0; kind < FINDING_KINDS; kind++)
-        if (findings.counts[kind] > 0) {
-            buffer_printf(&json, "%s\"%s\"", separator, finding_names[kind]);
-            separator = ",";
-        }
-    findings_fini(&findings);
-    buffer_append_text(&json, "]}");
-    serf_respond(node_core(agent->node), loop_now(), query, buffer_span(&json), IGNORED_ERROR);
+    BUFFER(response, STATUS_SIZE_MAX);
+    struct json_writer json = json_writer_make(&response, JSON_STYLE_COMPACT);
+    serf_stats(node_serf(config->node), &stats);
+    if (keyring_count(config->keyring) > 0)
+        key_fingerprint(keyring_key(config->keyring, 0), fingerprint);
+    json_begin_object(&json);
+    json_field_text(&json, "version", CSERF_VERSION);
+    json_field_int(&json, "time", time(NULL));
+    json_field_uint(&json, "alive", stats.members - stats.failed - stats.left);
+    json_field_uint(&json, "failed", stats.failed);
+    json_field_text(&json, "key", fingerprint);
+    json_key(&json, "findings");
+    write_finding_kinds(diagnosis, &json);
+    json_end_object(&json);
+    serf_respond(node_core(config->node), loop_now(), query, buffer_span(&response), IGNORED_ERROR);
 }

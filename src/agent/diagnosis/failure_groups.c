@@ -9,18 +9,18 @@
 #include <stdlib.h>
 
 enum {
-    FAILED_SHARE = 80,     /* percent of the members with a trait */
-    NEAR_FAILURES_MIN = 3, /* that make a place in the network */
-    NEAR_CENTRES_MAX = 8,  /* members around which it is looked for */
+    FAILED_PERCENT_MIN = 80, /* percent of the members with a trait */
+    NEAR_FAILURES_MIN = 3,   /* that make a place in the network */
+    NEAR_CENTERS_MAX = 8,    /* members around which it is looked for */
 };
 
-enum trait_kind { TRAIT_TAG, TRAIT_BEGINNING, TRAIT_ENDING };
+enum trait_kind { TRAIT_TAG, TRAIT_PREFIX, TRAIT_SUFFIX };
 
 struct trait {
     enum trait_kind kind;
     struct span key, value; /* of a name only the value */
     uint32_t members, failed;
-    uint32_t open; /* failed members that no group has yet */
+    uint32_t ungrouped; /* failed members that no group has yet */
 };
 
 /* In the order of by_trait. */
@@ -76,7 +76,7 @@ static struct trait_reader read_traits(const struct grouped_member *member)
 }
 
 /* "db-" of db-08.syd: what stands before its first number, or up to its first separator. */
-static struct span beginning(struct span name)
+static struct span name_prefix(struct span name)
 {
     size_t size = 0;
     while (size < name.size && !byte_is_one_of(name.data[size], "0123456789"))
@@ -86,7 +86,7 @@ static struct span beginning(struct span name)
 }
 
 /* ".syd" of db-08.syd. */
-static struct span ending(struct span name)
+static struct span name_suffix(struct span name)
 {
     const uint8_t *dot = name.size > 0 ? memchr(name.data, '.', name.size) : NULL;
     return dot ? span_from(name, (size_t)(dot - name.data)) : SPAN_EMPTY;
@@ -99,9 +99,9 @@ static bool next_trait(struct trait_reader *reader, struct trait *trait)
         return true;
     reader->has_tags = false;
     while (reader->step < 2) {
-        trait->kind = reader->step++ == 0 ? TRAIT_BEGINNING : TRAIT_ENDING;
+        trait->kind = reader->step++ == 0 ? TRAIT_PREFIX : TRAIT_SUFFIX;
         trait->value =
-            trait->kind == TRAIT_BEGINNING ? beginning(reader->name) : ending(reader->name);
+            trait->kind == TRAIT_PREFIX ? name_prefix(reader->name) : name_suffix(reader->name);
         if (trait->value.size > 0)
             return true;
     }
@@ -138,17 +138,17 @@ static void add_member(struct failure_group *group, struct grouped_member *membe
         group->last = member->since;
 }
 
-static bool is_open(const struct grouped_member *member)
+static bool is_ungrouped_failure(const struct grouped_member *member)
 {
     return member->failed && !member->grouped;
 }
 
 static bool is_better(const struct trait *trait, const struct trait *best)
 {
-    if (trait->open < 2 || trait->failed * 100 < trait->members * FAILED_SHARE)
+    if (trait->ungrouped < 2 || trait->failed * 100 < trait->members * FAILED_PERCENT_MIN)
         return false;
-    if (!best || trait->open != best->open)
-        return !best || trait->open > best->open;
+    if (!best || trait->ungrouped != best->ungrouped)
+        return !best || trait->ungrouped > best->ungrouped;
     return trait->members < best->members;
 }
 
@@ -159,15 +159,15 @@ static const struct trait *choose_trait(struct traits *traits,
     if (!traits->traits)
         return NULL;
     for (uint32_t i = 0; i < traits->count; i++)
-        traits->traits[i].open = 0;
+        traits->traits[i].ungrouped = 0;
     for (size_t i = 0; i < members->count; i++) {
-        if (!is_open(&members->members[i]))
+        if (!is_ungrouped_failure(&members->members[i]))
             continue;
         struct trait_reader reader = read_traits(&members->members[i]);
         for (struct trait wanted; next_trait(&reader, &wanted);) {
             struct trait *trait = find(traits, &wanted, false);
             if (trait)
-                trait->open++;
+                trait->ungrouped++;
         }
     }
     for (const struct trait *trait = traits->traits; trait < traits->traits + traits->count;
@@ -180,14 +180,14 @@ static const struct trait *choose_trait(struct traits *traits,
 static void group_by_trait(struct failure_group *group, const struct grouped_members *members,
                            const struct trait *trait)
 {
-    const char *format = trait->kind == TRAIT_TAG         ? "%.*s=%.*s"
-                         : trait->kind == TRAIT_BEGINNING ? "%.*s%.*s*"
-                                                          : "%.*s*%.*s";
+    const char *format = trait->kind == TRAIT_TAG      ? "%.*s=%.*s"
+                         : trait->kind == TRAIT_PREFIX ? "%.*s%.*s*"
+                                                       : "%.*s*%.*s";
     snprintf(group->what, sizeof group->what, format, SPAN_PRINT(trait->key),
              SPAN_PRINT(trait->value));
     group->members = trait->members;
     for (size_t i = 0; i < members->count; i++) {
-        if (!is_open(&members->members[i]))
+        if (!is_ungrouped_failure(&members->members[i]))
             continue;
         struct trait_reader reader = read_traits(&members->members[i]);
         for (struct trait own; next_trait(&reader, &own);)
@@ -201,7 +201,7 @@ static void group_by_trait(struct failure_group *group, const struct grouped_mem
 
 /* --- a place in the network --- */
 
-struct placed {
+struct located {
     struct grouped_member *member;
     struct coordinate position;
     int64_t distance; /* from the centre that is looked at */
@@ -209,72 +209,73 @@ struct placed {
 
 static int by_distance(const void *a, const void *b)
 {
-    int64_t x = ((const struct placed *)a)->distance, y = ((const struct placed *)b)->distance;
+    int64_t x = ((const struct located *)a)->distance, y = ((const struct located *)b)->distance;
     return x < y ? -1 : x > y;
 }
 
-static size_t place_members(const struct grouped_members *members, struct placed *placed)
+static size_t locate_members(const struct grouped_members *members, struct located *located)
 {
     size_t count = 0;
     for (size_t i = 0; i < members->count; i++) {
         struct grouped_member *member = &members->members[i];
         if (!member->grouped &&
-            members->position(members->context, member->name, &placed[count].position))
-            placed[count++].member = member;
+            members->position(members->context, member->name, &located[count].position))
+            located[count++].member = member;
     }
     return count;
 }
 
 /* How many of the members nearest to the centre are a place where most have failed. */
-static size_t measure_place(struct placed *placed, size_t count, const struct coordinate *centre)
+static size_t failed_neighborhood_size(struct located *located, size_t count,
+                                       const struct coordinate *center)
 {
     size_t failed = 0, best = 0;
     for (size_t i = 0; i < count; i++)
-        placed[i].distance = coordinate_distance(centre, &placed[i].position);
-    qsort(placed, count, sizeof *placed, by_distance);
+        located[i].distance = coordinate_distance(center, &located[i].position);
+    qsort(located, count, sizeof *located, by_distance);
     for (size_t i = 0; i < count; i++) {
-        failed += placed[i].member->failed;
-        if (placed[i].member->failed && failed >= NEAR_FAILURES_MIN &&
-            failed * 100 >= (i + 1) * FAILED_SHARE)
+        failed += located[i].member->failed;
+        if (located[i].member->failed && failed >= NEAR_FAILURES_MIN &&
+            failed * 100 >= (i + 1) * FAILED_PERCENT_MIN)
             best = i + 1;
     }
     return best;
 }
 
-static bool group_by_place(struct failure_group *group, const struct grouped_members *members)
+static bool group_by_location(struct failure_group *group, const struct grouped_members *members)
 {
-    struct placed *placed = calloc(members->count, sizeof *placed);
-    struct coordinate centres[NEAR_CENTRES_MAX], centre;
-    size_t count = placed ? place_members(members, placed) : 0, centre_count = 0, most = 0;
-    for (size_t i = 0; i < count && centre_count < NEAR_CENTRES_MAX; i++)
-        if (placed[i].member->failed)
-            centres[centre_count++] = placed[i].position;
-    for (size_t i = 0; i < centre_count; i++) {
-        size_t size = measure_place(placed, count, &centres[i]);
+    struct located *located = calloc(members->count, sizeof *located);
+    struct coordinate centers[NEAR_CENTERS_MAX], center;
+    size_t count = located ? locate_members(members, located) : 0, center_count = 0, most = 0;
+    for (size_t i = 0; i < count && center_count < NEAR_CENTERS_MAX; i++)
+        if (located[i].member->failed)
+            centers[center_count++] = located[i].position;
+    for (size_t i = 0; i < center_count; i++) {
+        size_t size = failed_neighborhood_size(located, count, &centers[i]);
         if (size > most) {
             most = size;
-            centre = centres[i];
+            center = centers[i];
         }
     }
     if (most > 0 && most < count) { /* a place is not everywhere */
-        measure_place(placed, count, &centre);
-        snprintf(group->what, sizeof group->what, "near %.*s", SPAN_PRINT(placed[0].member->name));
+        failed_neighborhood_size(located, count, &center);
+        snprintf(group->what, sizeof group->what, "near %.*s", SPAN_PRINT(located[0].member->name));
         group->members = (uint32_t)most;
         for (size_t i = 0; i < most; i++)
-            if (placed[i].member->failed)
-                add_member(group, placed[i].member);
+            if (located[i].member->failed)
+                add_member(group, located[i].member);
     }
-    free(placed);
+    free(located);
     return group->failed > 0;
 }
 
 /* --- all --- */
 
-static size_t open_count(const struct grouped_members *members)
+static size_t ungrouped_count(const struct grouped_members *members)
 {
     size_t count = 0;
     for (size_t i = 0; i < members->count; i++)
-        count += is_open(&members->members[i]);
+        count += is_ungrouped_failure(&members->members[i]);
     return count;
 }
 
@@ -295,15 +296,15 @@ size_t failure_groups_find(struct grouped_members *members,
                            struct failure_group groups[FAILURE_GROUPS_MAX])
 {
     memset(groups, 0, FAILURE_GROUPS_MAX * sizeof *groups);
-    if (open_count(members) == 0)
+    if (ungrouped_count(members) == 0)
         return 0;
-    size_t count = open_count(members) > 1 ? group_by_traits(members, groups) : 0;
-    if (open_count(members) >= NEAR_FAILURES_MIN && group_by_place(&groups[count], members))
+    size_t count = ungrouped_count(members) > 1 ? group_by_traits(members, groups) : 0;
+    if (ungrouped_count(members) >= NEAR_FAILURES_MIN && group_by_location(&groups[count], members))
         count++;
-    if (open_count(members) > 0) {
+    if (ungrouped_count(members) > 0) {
         struct failure_group *rest = &groups[count++];
         for (size_t i = 0; i < members->count; i++)
-            if (is_open(&members->members[i]))
+            if (is_ungrouped_failure(&members->members[i]))
                 add_member(rest, &members->members[i]);
         rest->members = rest->failed;
     }

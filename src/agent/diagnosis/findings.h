@@ -1,14 +1,13 @@
-/* What is wrong at present, as one list that says the same everywhere: the page for browsers,
- * `serf status`, /v1/findings and the metrics. A healthy cluster has an empty list. */
-#ifndef AGENT_FINDINGS_H
-#define AGENT_FINDINGS_H
+/* A finding is one current problem, such as "rack=b: all 12 members failed", with a suggested fix
+ * (docs/monitoring.md). A healthy cluster has none. This module holds a list of them and writes it as
+ * JSON; the rules that produce them are in diagnose.h. */
+#ifndef DIAGNOSIS_FINDINGS_H
+#define DIAGNOSIS_FINDINGS_H
 
-#include "buffer.h"
-
-struct agent;
+#include "json_writer.h"
 
 enum finding_kind {
-    FINDING_CUT_OFF,
+    FINDING_CUT_OFF, /* this agent is on the smaller side of a network partition, or isolated */
     FINDING_FAILED_TOGETHER,
     FINDING_FAILED,
     FINDING_FLAPPING,
@@ -29,17 +28,42 @@ enum finding_kind {
     FINDING_KINDS
 };
 
-/* "cut-off" and so on: for scripts, so they stay as they are. */
+/* The released name of each kind, such as "cut-off". Scripts and alerts depend on them. */
 extern const char *const finding_names[FINDING_KINDS];
 
-struct findings {
-    struct buffer json;   /* objects, separated by commas, the urgent ones first */
-    struct buffer others; /* until the end: those that are not urgent */
-    uint32_t counts[FINDING_KINDS];
+/* The members that a finding is about. */
+struct finding_members {
+    const struct span *names;
+    size_t name_count;
+    uint32_t count; /* may exceed name_count, because only the first few are named */
 };
 
-/* Looks for everything. `json` has failed where memory is out. */
-void findings_init(struct findings *findings, struct agent *agent);
+struct finding {
+    enum finding_kind kind;
+    bool urgent;
+    int64_t since;                  /* Unix time, or 0 if unknown */
+    char *what;                     /* owned: one sentence without a final period */
+    struct finding_members members; /* the names point into `name_storage` */
+    void *name_storage;             /* owned */
+};
+
+/* Zero-initialize before use. */
+struct findings {
+    struct finding *items;
+    size_t count;
+    uint32_t counts[FINDING_KINDS];
+    bool incomplete; /* memory ran out, so some findings are missing */
+};
+
 void findings_fini(struct findings *findings);
+
+/* Appends a finding, copying the names. `format` gives its `what`. */
+void findings_add(struct findings *findings, enum finding_kind kind, bool urgent, int64_t since,
+                  struct finding_members members, const char *format, ...)
+    __attribute__((format(printf, 6, 7)));
+
+/* Writes an array of objects, the urgent findings first and otherwise in the order in which they
+ * were added. If the list is incomplete, marks the output buffer as failed. */
+void findings_write_json(const struct findings *findings, struct json_writer *json);
 
 #endif

@@ -7,7 +7,7 @@
  *
  * Names and values may have dots, and letters in either case are the same. All records have a time to
  * live of 0, since a member may fail in the next moment. */
-#include "dns_server.h"
+#include "dns_answers.h"
 
 #include "address_text.h"
 #include "array.h"
@@ -23,11 +23,11 @@ enum {
     TYPE_OPT = 41,
     OPT_SIZE = 11,
     TEXT_SIZE_MAX = 255, /* a longer tag is left out */
-    RESULT_MALFORMED = 1,
-    RESULT_FAILURE = 2,
-    RESULT_NO_SUCH_NAME = 3,
-    RESULT_NOT_IMPLEMENTED = 4,
-    RESULT_REFUSED = 5,
+    RCODE_FORMERR = 1,
+    RCODE_SERVFAIL = 2,
+    RCODE_NXDOMAIN = 3,
+    RCODE_NOTIMP = 4,
+    RCODE_REFUSED = 5,
 };
 
 /* A member that a question is about. */
@@ -52,25 +52,25 @@ struct answer {
 
 /* --- names --- */
 
-static struct span tag_of(struct span meta, struct span wanted)
+static struct span tag_of(struct span meta, struct span name)
 {
     struct tag_reader reader;
     struct span key, value;
     if (tag_reader_open(&reader, meta))
         while (tag_reader_next(&reader, &key, &value))
-            if (same_name(key, wanted))
+            if (same_name(key, name))
                 return value;
     return SPAN_EMPTY;
 }
 
 /* What a name below the domain asks for, as pieces of one text. */
-struct wanted {
+struct selector {
     struct span service; /* "http" of _http._tcp; empty: none */
     struct span value, tag, kind;
 };
 
 /* Cuts off what follows the last dot. */
-static struct span take_last(struct span *text)
+static struct span take_last_label(struct span *text)
 {
     const uint8_t *dot = text->size > 0 ? memrchr(text->data, '.', text->size) : NULL;
     size_t begin = dot ? (size_t)(dot - text->data) + 1 : 0;
@@ -79,48 +79,49 @@ static struct span take_last(struct span *text)
     return last;
 }
 
-static struct wanted understand(struct span text)
+static struct selector parse_selector(struct span text)
 {
-    struct wanted wanted = {.kind = take_last(&text)};
-    if (!same_name(wanted.kind, span_text("node")))
-        wanted.tag = take_last(&text);
+    struct selector selector = {.kind = take_last_label(&text)};
+    if (!same_name(selector.kind, span_text("node")))
+        selector.tag = take_last_label(&text);
     const uint8_t *protocol =
         text.size > 0 && text.data[0] == '_' ? memmem(text.data, text.size, "._tcp.", 6) : NULL;
     if (protocol) {
-        wanted.service = span_make(text.data + 1, (size_t)(protocol - text.data) - 1);
-        text = span_from(text, wanted.service.size + 7);
+        selector.service = span_make(text.data + 1, (size_t)(protocol - text.data) - 1);
+        text = span_from(text, selector.service.size + 7);
     }
-    wanted.value = text;
-    return wanted;
+    selector.value = text;
+    return selector;
 }
 
 /* --- members --- */
 
-static bool is_wanted(const struct wanted *wanted, const struct member_view *member)
+static bool is_selected(const struct selector *selector, const struct member_view *member)
 {
-    if (member->status != STATUS_ALIVE || wanted->value.size == 0)
+    if (member->status != STATUS_ALIVE || selector->value.size == 0)
         return false;
-    if (wanted->tag.size == 0)
-        return same_name(member->name, wanted->value);
+    if (selector->tag.size == 0)
+        return same_name(member->name, selector->value);
     if (span_equal_text(tag_of(member->meta, span_text("health")), "failing"))
         return false;
-    return same_name(tag_of(member->meta, wanted->tag), wanted->value);
+    return same_name(tag_of(member->meta, selector->tag), selector->value);
 }
 
-static uint16_t port_of(const struct wanted *wanted, struct span meta)
+static uint16_t port_of(const struct selector *selector, struct span meta)
 {
-    struct span text = tag_of(meta, wanted->service.size > 0 ? wanted->service : span_text("port"));
+    struct span text =
+        tag_of(meta, selector->service.size > 0 ? selector->service : span_text("port"));
     uint16_t port = 0;
     return port_from_number(text, &port) == PORT_GOOD ? port : 0;
 }
 
-static bool add_match(struct answer *answer, const struct wanted *wanted,
+static bool add_match(struct answer *answer, const struct selector *selector,
                       const struct member_view *member)
 {
     const struct match match = {.name = member->name,
                                 .meta = member->meta,
                                 .endpoint = member->endpoint,
-                                .port = port_of(wanted, member->meta)};
+                                .port = port_of(selector, member->meta)};
     return array_append(&answer->matches, &answer->count, &match, sizeof match);
 }
 
@@ -145,21 +146,21 @@ static void sort_by_distance(struct answer *answer)
 }
 
 /* False when memory is out. */
-static bool find_members(struct answer *answer, struct span front)
+static bool find_members(struct answer *answer, struct span prefix)
 {
     struct member_view member;
-    struct wanted wanted = understand(front);
-    bool near = same_name(wanted.kind, span_text("near"));
-    if (!near && !same_name(wanted.kind, span_text("tag")) &&
-        !same_name(wanted.kind, span_text("node")))
+    struct selector selector = parse_selector(prefix);
+    bool near = same_name(selector.kind, span_text("near"));
+    if (!near && !same_name(selector.kind, span_text("tag")) &&
+        !same_name(selector.kind, span_text("node")))
         return true;
-    answer->exists = wanted.value.size == 0;
+    answer->exists = selector.value.size == 0;
     /* The usual way, which needs no look at all members. */
-    if (wanted.tag.size == 0 && serf_find_member(answer->zone->serf, wanted.value, &member) &&
-        is_wanted(&wanted, &member))
-        return add_match(answer, &wanted, &member);
+    if (selector.tag.size == 0 && serf_find_member(answer->zone->serf, selector.value, &member) &&
+        is_selected(&selector, &member))
+        return add_match(answer, &selector, &member);
     for (uint32_t position = 0; serf_next_member(answer->zone->serf, &position, &member);)
-        if (is_wanted(&wanted, &member) && !add_match(answer, &wanted, &member))
+        if (is_selected(&selector, &member) && !add_match(answer, &selector, &member))
             return false;
     answer->is_sorted = near;
     if (near && answer->count > 1)
@@ -185,7 +186,7 @@ static void reverse_name(const struct endpoint *endpoint, struct dns_name *name)
 
 static bool find_by_address(struct answer *answer)
 {
-    static const struct wanted nothing;
+    static const struct selector nothing;
     struct member_view member;
     struct dns_name name;
     for (uint32_t position = 0; serf_next_member(answer->zone->serf, &position, &member);) {
@@ -200,7 +201,7 @@ static bool find_by_address(struct answer *answer)
 /* --- records --- */
 
 /* A record that does not fit is taken back. */
-static void write(struct answer *answer, const struct dns_record *record)
+static void write_record(struct answer *answer, const struct dns_record *record)
 {
     struct buffer *out = answer->writer.out;
     size_t before = out->size;
@@ -230,12 +231,12 @@ static void node_name(const struct dns_zone *zone, const struct match *match, st
 static void write_address(struct answer *answer, const struct match *match,
                           const struct dns_name *name, enum dns_section section)
 {
-    write(answer, &(struct dns_record){.section = section,
-                                       .name = *name,
-                                       .type = match->endpoint.address_size == 4 ? DNS_TYPE_A
-                                                                                 : DNS_TYPE_AAAA,
-                                       .class = DNS_CLASS_IN,
-                                       .address = match->endpoint});
+    write_record(answer, &(struct dns_record){
+                             .section = section,
+                             .name = *name,
+                             .type = match->endpoint.address_size == 4 ? DNS_TYPE_A : DNS_TYPE_AAAA,
+                             .class = DNS_CLASS_IN,
+                             .address = match->endpoint});
 }
 
 /* "key=value" for each tag, as RFC 1464 has it. */
@@ -254,10 +255,10 @@ static void write_tags(struct answer *answer, const struct match *match)
             buffer_append_span(&data, value);
         }
     if (data.size > 0)
-        write(answer, &(struct dns_record){.name = answer->question.name,
-                                           .type = DNS_TYPE_TXT,
-                                           .class = DNS_CLASS_IN,
-                                           .data = buffer_span(&data)});
+        write_record(answer, &(struct dns_record){.name = answer->question.name,
+                                                  .type = DNS_TYPE_TXT,
+                                                  .class = DNS_CLASS_IN,
+                                                  .data = buffer_span(&data)});
 }
 
 static void write_match(struct answer *answer, const struct match *match)
@@ -274,7 +275,7 @@ static void write_match(struct answer *answer, const struct match *match)
     node_name(answer->zone, match, &record.target);
     record.port = match->port;
     if (record.target.size > 0)
-        write(answer, &record);
+        write_record(answer, &record);
 }
 
 /* The addresses of the services' members, so that no second question is needed. */
@@ -289,7 +290,7 @@ static void write_targets(struct answer *answer)
 }
 
 /* An answer without records has this one, which says that it must not be kept. */
-static void write_authority(struct answer *answer, enum dns_section section)
+static void write_soa(struct answer *answer, enum dns_section section)
 {
     static const uint8_t numbers[20] = {[3] = 1}; /* serial 1, all times 0 */
     const struct dns_name *domain = &answer->zone->domain;
@@ -297,17 +298,17 @@ static void write_authority(struct answer *answer, enum dns_section section)
     buffer_append(&data, domain->bytes, domain->size);
     buffer_append(&data, domain->bytes, domain->size);
     buffer_append(&data, numbers, sizeof numbers);
-    write(answer, &(struct dns_record){.section = section,
-                                       .name = *domain,
-                                       .type = TYPE_SOA,
-                                       .class = DNS_CLASS_IN,
-                                       .data = buffer_span(&data)});
+    write_record(answer, &(struct dns_record){.section = section,
+                                              .name = *domain,
+                                              .type = TYPE_SOA,
+                                              .class = DNS_CLASS_IN,
+                                              .data = buffer_span(&data)});
 }
 
 /* --- the whole --- */
 
 /* An agent that has lost all others can't know whether a name exists. */
-static bool is_cut_off(const struct serf *serf)
+static bool is_isolated(const struct serf *serf)
 {
     struct serf_stats stats;
     serf_stats(serf, &stats);
@@ -319,34 +320,34 @@ static unsigned answer_question(struct answer *answer)
     struct dns_zone *zone = answer->zone;
     const struct dns_name *name = &answer->question.name;
     struct dns_name arpa;
-    size_t front = 0;
+    size_t prefix = 0;
     dns_name_from_text(&arpa, span_text("arpa"));
     bool is_domain = dns_name_equal(name, &zone->domain), found = true;
     answer->exists = is_domain;
-    if (dns_name_is_below(name, &zone->domain, &front)) {
+    if (dns_name_is_below(name, &zone->domain, &prefix)) {
         BUFFER(text, DNS_NAME_SIZE_MAX);
-        dns_name_text(span_make(name->bytes, front), &text);
+        dns_name_text(span_make(name->bytes, prefix), &text);
         found = find_members(answer, buffer_span(&text));
     } else if (dns_name_is_below(name, &arpa, NULL)) {
         found = find_by_address(answer);
     } else if (!is_domain) {
-        return RESULT_REFUSED;
+        return RCODE_REFUSED;
     }
     bool is_missing = answer->count == 0 && !answer->exists;
-    if (!found || (is_missing && is_cut_off(zone->serf)))
-        return RESULT_FAILURE;
-    size_t begin = answer->is_sorted ? 0 : zone->turn++;
+    if (!found || (is_missing && is_isolated(zone->serf)))
+        return RCODE_SERVFAIL;
+    size_t begin = answer->is_sorted ? 0 : zone->rotation++;
     for (size_t i = 0; i < answer->count; i++)
         write_match(answer, &answer->matches[(begin + i) % answer->count]);
     if (answer->writer.records[DNS_ANSWER] == 0 && !answer->truncated)
-        write_authority(answer, is_domain && answer->question.type == TYPE_SOA ? DNS_ANSWER
-                                                                               : DNS_AUTHORITY);
+        write_soa(answer,
+                  is_domain && answer->question.type == TYPE_SOA ? DNS_ANSWER : DNS_AUTHORITY);
     write_targets(answer);
-    return is_missing ? RESULT_NO_SUCH_NAME : 0;
+    return is_missing ? RCODE_NXDOMAIN : 0;
 }
 
 /* The size of datagrams that the client takes (RFC 6891); 0: it does not say. */
-static size_t datagram_size(struct dns_reader reader)
+static size_t edns_payload_size(struct dns_reader reader)
 {
     struct dns_record record;
     while (dns_next_record(&reader, &record))
@@ -368,10 +369,10 @@ bool dns_answer(struct dns_zone *zone, struct span request, size_t limit, struct
     enum { RECURSION_DESIRED = 0x0100 };
     struct dns_reader reader;
     struct answer answer = {.zone = zone};
-    unsigned result = RESULT_MALFORMED;
+    unsigned rcode = RCODE_FORMERR;
     if (!dns_open(&reader, request) || reader.flags & DNS_FLAG_RESPONSE)
         return false;
-    size_t size = datagram_size(reader), begin = out->size;
+    size_t size = edns_payload_size(reader), begin = out->size;
     if (limit == 0)
         limit = size == 0                      ? DNS_DATAGRAM_SIZE
                 : size < DNS_DATAGRAM_SIZE_MAX ? size
@@ -379,10 +380,10 @@ bool dns_answer(struct dns_zone *zone, struct span request, size_t limit, struct
     answer.limit = limit - (size > 0 ? OPT_SIZE : 0);
     dns_begin(&answer.writer, out, reader.id, 0);
     if (reader.flags & DNS_OPCODE_MASK) {
-        result = RESULT_NOT_IMPLEMENTED;
+        rcode = RCODE_NOTIMP;
     } else if (reader.questions == 1 && dns_next_question(&reader, &answer.question)) {
         dns_write_question(&answer.writer, &answer.question);
-        result = answer_question(&answer);
+        rcode = answer_question(&answer);
     }
     if (size > 0)
         dns_write_record(&answer.writer, &(struct dns_record){.section = DNS_ADDITIONAL,
@@ -391,8 +392,8 @@ bool dns_answer(struct dns_zone *zone, struct span request, size_t limit, struct
                                                               .class = DNS_DATAGRAM_SIZE_MAX});
     write_flags(out, begin,
                 DNS_FLAG_RESPONSE | (reader.flags & (DNS_OPCODE_MASK | RECURSION_DESIRED)) |
-                    (result == RESULT_REFUSED ? 0 : DNS_FLAG_AUTHORITATIVE) |
-                    (answer.truncated ? DNS_FLAG_TRUNCATED : 0) | result);
+                    (rcode == RCODE_REFUSED ? 0 : DNS_FLAG_AUTHORITATIVE) |
+                    (answer.truncated ? DNS_FLAG_TRUNCATED : 0) | rcode);
     free(answer.matches);
     return dns_end(&answer.writer);
 }

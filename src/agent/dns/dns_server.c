@@ -3,14 +3,16 @@
 #include "dns_server.h"
 
 #include "array.h"
+#include "dns_answers.h"
 #include "tcp.h"
+#include "time_units.h"
 #include "udp.h"
 
 #include <stdlib.h>
 
-enum { NETWORKS = 256, UNSENT_MAX = DNS_MESSAGE_SIZE_MAX };
+enum { RATE_LIMIT_BUCKETS = 256, UNSENT_MAX = DNS_MESSAGE_SIZE_MAX };
 
-#define PATIENCE_NS UINT64_C(10000000000) /* for a request over TCP, and for its answer */
+#define TCP_TIMEOUT_NS (10 * NANOSECONDS_PER_S) /* for a request over TCP, and for its answer */
 
 struct dns_client {
     struct dns_client *next, **link;
@@ -27,16 +29,16 @@ struct dns_server {
     struct listener *listener;
     struct dns_client *clients; /* the newest first */
     struct buffer out;
-    uint64_t second;            /* that the counts below are for */
-    uint16_t answers[NETWORKS]; /* by a hash of the network */
+    uint64_t second;                      /* that the counts below are for */
+    uint16_t answers[RATE_LIMIT_BUCKETS]; /* by a hash of the network */
 };
 
 /* --- UDP --- */
 
 /* The first three bytes of an IPv4 address, the first seven of another. */
-static bool may_answer(struct dns_server *server, const struct endpoint *to)
+static bool rate_limit_allows(struct dns_server *server, const struct endpoint *to)
 {
-    uint64_t now = loop_now() / 1000000000;
+    uint64_t now = loop_now() / NANOSECONDS_PER_S;
     uint32_t hash = 2166136261;
     if (endpoint_is_loopback(to))
         return true;
@@ -45,15 +47,15 @@ static bool may_answer(struct dns_server *server, const struct endpoint *to)
     if (now != server->second)
         memset(server->answers, 0, sizeof server->answers);
     server->second = now;
-    uint16_t *count = &server->answers[hash % NETWORKS];
-    return *count < DNS_STRANGER_ANSWERS && ++*count;
+    uint16_t *count = &server->answers[hash % RATE_LIMIT_BUCKETS];
+    return *count < DNS_REMOTE_RESPONSES_PER_S && ++*count;
 }
 
 static void on_datagram(void *context, const struct endpoint *from, struct span datagram)
 {
     struct dns_server *server = context;
     buffer_reset(&server->out);
-    if (may_answer(server, from) && dns_answer(&server->zone, datagram, 0, &server->out))
+    if (rate_limit_allows(server, from) && dns_answer(&server->zone, datagram, 0, &server->out))
         udp_send(server->udp, from, buffer_span(&server->out));
 }
 
@@ -78,7 +80,7 @@ static void on_client_failed(void *context, const char *reason)
 static void on_client_ended(void *context)
 {
     struct dns_client *client = context;
-    connection_close(client->connection, PATIENCE_NS);
+    connection_close(client->connection, TCP_TIMEOUT_NS);
     client->connection = NULL;
     free_client(client);
 }
@@ -105,10 +107,10 @@ static bool answer_next(struct dns_client *client)
 static void answer_all(void *context)
 {
     struct dns_client *client = context;
-    bool reads;
-    while ((reads = connection_unsent(client->connection) <= UNSENT_MAX) && answer_next(client))
-        loop_timer_set(&client->timer, loop_now() + PATIENCE_NS);
-    connection_set_reading(client->connection, reads);
+    bool keeps_up;
+    while ((keeps_up = connection_unsent(client->connection) <= UNSENT_MAX) && answer_next(client))
+        loop_timer_set(&client->timer, loop_now() + TCP_TIMEOUT_NS);
+    connection_set_reading(client->connection, keeps_up);
 }
 
 static void on_bytes(void *context, struct span bytes)
@@ -139,7 +141,7 @@ static void on_accepted(void *context, struct connection *connection)
     client->connection = connection;
     buffer_init(&client->input, 2 * DNS_MESSAGE_SIZE_MAX);
     LIST_ADD(server->clients, client);
-    loop_timer_set(&client->timer, loop_now() + PATIENCE_NS);
+    loop_timer_set(&client->timer, loop_now() + TCP_TIMEOUT_NS);
     connection_start(connection, &(struct connection_callbacks){.context = client,
                                                                 .received = on_bytes,
                                                                 .ended = on_client_ended,

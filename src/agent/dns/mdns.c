@@ -20,10 +20,10 @@ struct mdns {
     uint64_t collect_until;
     uint32_t responses;            /* since the last question */
     bool heard_self, heard_others; /* likewise */
-    bool was_the_only_one;         /* to answer an earlier one */
+    bool found_only_self;          /* to answer an earlier one */
     uint64_t replies_since;
     uint32_t replies;
-    bool unseen_told; /* that no interface takes multicast */
+    bool no_interface_logged; /* that no interface takes multicast */
 
     struct endpoint batch[MDNS_BATCH_MAX]; /* found, and not joined yet */
     size_t batch_count;
@@ -94,7 +94,7 @@ static bool is_live_member(const struct mdns *mdns, const struct mdns_host *host
            member.status == STATUS_ALIVE && endpoint_equal(&member.endpoint, &host->endpoint);
 }
 
-static void take_host(struct mdns *mdns, const struct mdns_host *host)
+static void on_host_found(struct mdns *mdns, const struct mdns_host *host)
 {
     const struct endpoint *endpoint = &host->endpoint;
     struct endpoint self = node_advertised(mdns->config.node);
@@ -109,7 +109,7 @@ static void take_host(struct mdns *mdns, const struct mdns_host *host)
     loop_timer_set(&mdns->quiet, loop_now() + MDNS_QUIET_NS);
 }
 
-static void take_response(struct mdns *mdns, struct span response)
+static void on_response(struct mdns *mdns, struct span response)
 {
     struct mdns_host hosts[MDNS_HOSTS_MAX];
     if (loop_now() > mdns->collect_until || ++mdns->responses > MDNS_RESPONSES_MAX ||
@@ -117,7 +117,7 @@ static void take_response(struct mdns *mdns, struct span response)
         return;
     size_t count = mdns_read_hosts(&mdns->service, response, hosts);
     for (size_t i = 0; i < count; i++)
-        take_host(mdns, &hosts[i]);
+        on_host_found(mdns, &hosts[i]);
 }
 
 /* A member that is alone forgets the hosts that it had joined, but not itself. */
@@ -126,27 +126,27 @@ static void forget_if_alone(struct mdns *mdns)
     struct endpoint self = node_advertised(mdns->config.node);
     if (node_has_others(mdns->config.node))
         return;
-    bool met_self = contains(mdns->joined, mdns->joined_count, &self);
+    bool joined_self = contains(mdns->joined, mdns->joined_count, &self);
     mdns->joined_count = 0;
-    if (met_self)
+    if (joined_self)
         mdns->joined[mdns->joined_count++] = self;
 }
 
 static void on_poll(void *context)
 {
     struct mdns *mdns = context;
-    mdns->was_the_only_one = mdns->was_the_only_one || (mdns->heard_self && !mdns->heard_others);
+    mdns->found_only_self = mdns->found_only_self || (mdns->heard_self && !mdns->heard_others);
     loop_timer_set(&mdns->poll, loop_now() + mdns->config.poll_interval);
     forget_if_alone(mdns);
     if (multicast_refresh(mdns->multicast) == 0) {
-        if (!mdns->unseen_told)
+        if (!mdns->no_interface_logged)
             agent_log_printf(mdns->config.log, LOG_LEVEL_ERR,
                              "agent.mdns: Failed to poll for new hosts: no interface that is up "
                              "takes multicast; looking again every 60s");
-        mdns->unseen_told = true;
+        mdns->no_interface_logged = true;
         return;
     }
-    mdns->unseen_told = false;
+    mdns->no_interface_logged = false;
     BUFFER(query, MDNS_MESSAGE_SIZE_MAX);
     if (mdns_write_query(&mdns->service, &query)) {
         mdns->responses = 0;
@@ -168,14 +168,14 @@ static bool may_reply(struct mdns *mdns)
     return mdns->replies < MDNS_REPLIES_PER_SECOND;
 }
 
-static void take_query(struct mdns *mdns, const struct multicast_peer *from, struct span query)
+static void on_query(struct mdns *mdns, const struct multicast_peer *from, struct span query)
 {
-    struct endpoint asker;
-    if (!may_reply(mdns) || !socket_address_read(&asker, &from->address) ||
+    struct endpoint sender;
+    if (!may_reply(mdns) || !socket_address_read(&sender, &from->address) ||
         serf_state(node_serf(mdns->config.node)) != SERF_ALIVE)
         return;
     BUFFER(reply, MDNS_MESSAGE_SIZE_MAX);
-    enum mdns_reply kind = mdns_write_reply(&mdns->service, query, asker.port, &reply);
+    enum mdns_reply kind = mdns_write_reply(&mdns->service, query, sender.port, &reply);
     if (kind != MDNS_NO_REPLY) {
         mdns->replies++;
         multicast_send_response(mdns->multicast, from, kind == MDNS_REPLY_TO_GROUP,
@@ -184,12 +184,12 @@ static void take_query(struct mdns *mdns, const struct multicast_peer *from, str
 }
 
 static void on_received(void *context, const struct multicast_peer *from, struct span datagram,
-                        bool answer)
+                        bool is_response)
 {
-    if (answer)
-        take_response(context, datagram);
+    if (is_response)
+        on_response(context, datagram);
     else
-        take_query(context, from, datagram);
+        on_query(context, from, datagram);
 }
 
 /* --- life --- */
@@ -242,8 +242,8 @@ void mdns_free(struct mdns *mdns)
     free(mdns);
 }
 
-bool mdns_found_nobody_else(const struct mdns *mdns)
+bool mdns_found_only_self(const struct mdns *mdns)
 {
     bool collected = loop_now() > mdns->collect_until;
-    return mdns->was_the_only_one || (collected && mdns->heard_self && !mdns->heard_others);
+    return mdns->found_only_self || (collected && mdns->heard_self && !mdns->heard_others);
 }

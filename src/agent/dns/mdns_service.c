@@ -14,12 +14,12 @@ enum { SRV_PRIORITY = 10, SRV_WEIGHT = 1 };
 static void name_of_labels(struct dns_name *name, struct span text, const char *rest)
 {
     BUFFER(cut, DNS_NAME_SIZE_MAX + 1);
-    size_t room = DNS_NAME_SIZE_MAX - strlen(rest) - 2;
+    size_t capacity = DNS_NAME_SIZE_MAX - strlen(rest) - 2;
     while (text.size > 0) {
         const uint8_t *dot = memchr(text.data, '.', text.size);
         size_t size = dot ? (size_t)(dot - text.data) : text.size;
         size_t kept = size < DNS_LABEL_SIZE_MAX ? size : DNS_LABEL_SIZE_MAX;
-        if (kept > 0 && cut.size + kept + 1 <= room) {
+        if (kept > 0 && cut.size + kept + 1 <= capacity) {
             buffer_append(&cut, text.data, kept);
             buffer_append_u8(&cut, '.');
         }
@@ -54,9 +54,9 @@ bool mdns_service_init(struct mdns_service *service, struct span cluster, struct
 void mdns_host_name(const struct mdns_service *service, const struct mdns_host *host,
                     struct buffer *out)
 {
-    size_t front = 0;
-    if (dns_name_is_below(&host->instance, &service->service, &front))
-        dns_name_text(span_make(host->instance.bytes, front), out);
+    size_t prefix = 0;
+    if (dns_name_is_below(&host->instance, &service->service, &prefix))
+        dns_name_text(span_make(host->instance.bytes, prefix), out);
 }
 
 /* --- asking --- */
@@ -158,21 +158,22 @@ enum mdns_reply mdns_write_reply(const struct mdns_service *service, struct span
         return MDNS_NO_REPLY;
     /* One question is answered, whatever else a message asks: ours ask one. A plain resolver (RFC
      * 6762, 6.7) wants its question and its id back. */
-    bool full = port == 5353, found = false;
+    bool from_mdns_port = port == 5353, found = false;
     size_t begin = out->size;
     while (!found && dns_next_question(&reader, &question)) {
         buffer_truncate(out, begin);
-        dns_begin(&writer, out, full ? 0 : reader.id, DNS_FLAG_RESPONSE | DNS_FLAG_AUTHORITATIVE);
+        dns_begin(&writer, out, from_mdns_port ? 0 : reader.id,
+                  DNS_FLAG_RESPONSE | DNS_FLAG_AUTHORITATIVE);
         answered = question;
         answered.class &= (uint16_t)~DNS_CLASS_TOP_BIT;
-        if (!full)
+        if (!from_mdns_port)
             dns_write_question(&writer, &answered);
         found = answer_question(&writer, service, &question);
     }
     if (!found || !dns_end(&writer))
         return MDNS_NO_REPLY;
-    return full && !(question.class & DNS_CLASS_TOP_BIT) ? MDNS_REPLY_TO_GROUP
-                                                         : MDNS_REPLY_TO_ASKER;
+    return from_mdns_port && !(question.class & DNS_CLASS_TOP_BIT) ? MDNS_REPLY_TO_GROUP
+                                                                   : MDNS_REPLY_TO_ASKER;
 }
 
 /* --- reading answers --- */
@@ -210,7 +211,7 @@ static bool is_usable(const struct endpoint *address)
 }
 
 /* IPv4 before IPv6, as in Serf; which zone a link-local address is in would be lost. */
-static void take_address(struct endpoint *endpoint, const struct endpoint *address, uint16_t port)
+static void prefer_address(struct endpoint *endpoint, const struct endpoint *address, uint16_t port)
 {
     if (!is_usable(address) || address_is_link_local(address) ||
         (endpoint->address_size > 0 && address->address_size >= endpoint->address_size))
@@ -225,7 +226,7 @@ size_t mdns_read_hosts(const struct mdns_service *service, struct span response,
     struct found found[MDNS_HOSTS_MAX];
     struct dns_reader reader;
     struct dns_record record;
-    size_t count = find_services(service, response, hosts, found), good = 0;
+    size_t count = find_services(service, response, hosts, found), usable = 0;
     if (count == 0 || !dns_open(&reader, response))
         return 0;
     while (dns_next_record(&reader, &record)) {
@@ -233,10 +234,10 @@ size_t mdns_read_hosts(const struct mdns_service *service, struct span response,
             continue;
         for (size_t i = 0; i < count; i++)
             if (dns_name_equal(&found[i].target, &record.name))
-                take_address(&hosts[i].endpoint, &record.address, found[i].port);
+                prefer_address(&hosts[i].endpoint, &record.address, found[i].port);
     }
     for (size_t i = 0; i < count; i++)
         if (hosts[i].endpoint.address_size > 0)
-            hosts[good++] = hosts[i];
-    return good;
+            hosts[usable++] = hosts[i];
+    return usable;
 }

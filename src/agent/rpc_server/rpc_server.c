@@ -79,9 +79,11 @@ static bool server_listen(struct rpc_server *server, struct buffer *error)
     bool good = rpc_address_parse(&address, server->config.address, &reason) &&
                 (address.kind == RPC_OVER_UNIX || find_endpoint(&address, &endpoint, &reason)) &&
                 open_listener(server, &address, &endpoint, error);
-    if (reason.size > 0)
+    if (reason.size > 0) {
+        error->code = reason.code;
         buffer_printf(error, "listen %s: %s", address.kind == RPC_OVER_UNIX ? "unix" : "tcp",
                       buffer_text(&reason));
+    }
     return good;
 }
 

@@ -283,6 +283,7 @@ struct rpc_server *rpc_server_new(const struct rpc_server_config *config, struct
 {
     if (strcmp(config->address, "busy:1") == 0) {
         buffer_append_text(error, "listen tcp 127.0.0.1:1: bind: address already in use");
+        error->code = ERROR_ADDRESS_IN_USE;
         return NULL;
     }
     struct rpc_address address;

@@ -1,6 +1,6 @@
 #include "unit_test.h"
 
-#include "agent_address.h"
+#include "address_watch.h"
 
 #include <stdio.h>
 

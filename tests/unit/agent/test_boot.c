@@ -1,6 +1,6 @@
 #include "support.h"
 
-#include "agent_state.h"
+#include "banner.h"
 #include "boot.h"
 #include "boot_log.h"
 

@@ -1,4 +1,5 @@
-/* The page at "/": web_ui.html with its style and its script, as one file. */
+/* The web UI that is served at "/". At build time, embed-web-ui inlines web_ui.css and web_ui.js into
+ * web_ui.html and generates these definitions, so the binary needs no other file. */
 #ifndef WEB_UI_WEB_UI_H
 #define WEB_UI_WEB_UI_H
 
@@ -8,8 +9,8 @@
 extern const uint8_t web_ui_bytes[];
 extern const size_t web_ui_size;
 
-/* Lines of an HTTP answer's head. Under them a browser runs only what is in the page, and loads
- * nothing from elsewhere. */
+/* HTTP header lines, each ending in CRLF. Their Content-Security-Policy lets the browser run only the
+ * embedded script and style, and load nothing from other origins. */
 extern const char web_ui_headers[];
 
 #endif

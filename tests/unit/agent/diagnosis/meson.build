@@ -1,5 +1,5 @@
 foreach name : ['failure_groups', 'history']
   test('agent_' + name,
-    executable('test_' + name, 'test_' + name + '.c', dependencies: [agent, cmocka]),
+    executable('test_' + name, 'test_' + name + '.c', dependencies: [diagnosis, cmocka]),
     suite: 'agent')
 endforeach

@@ -8,7 +8,7 @@ enum { MEMBERS_MAX = 64 };
 static struct grouped_member members[MEMBERS_MAX];
 static struct buffer metas[MEMBERS_MAX];
 static char names[MEMBERS_MAX][32];
-static double places[MEMBERS_MAX]; /* seconds from one end of a line */
+static double positions[MEMBERS_MAX]; /* seconds from one end of a line */
 static size_t count;
 static struct failure_group groups[FAILURE_GROUPS_MAX];
 
@@ -17,8 +17,8 @@ static bool position(const void *context, struct span name, struct coordinate *p
     (void)context;
     for (size_t i = 0; i < count; i++)
         if (span_equal_text(name, names[i])) {
-            *position = (struct coordinate){.vector = {places[i]}, .height = 1e-5};
-            return places[i] > 0;
+            *position = (struct coordinate){.vector = {positions[i]}, .height = 1e-5};
+            return positions[i] > 0;
         }
     return false;
 }
@@ -34,7 +34,7 @@ static void add(const char *name, const char *tag, const char *value, bool faile
                                              .meta = buffer_span(&metas[count]),
                                              .since = failed ? 100 + (uint32_t)count : 0,
                                              .failed = failed};
-    places[count++] = 0;
+    positions[count++] = 0;
 }
 
 static size_t find(void)
@@ -97,14 +97,14 @@ TEST_F(members_without_tags_are_grouped_by_their_names, NULL, tear_down)
     assert_int_equal(groups[1].failed, 1);
 }
 
-TEST_F(neighbours_in_the_network_are_a_group, NULL, tear_down)
+TEST_F(neighbors_in_the_network_are_a_group, NULL, tear_down)
 {
     for (int i = 0; i < 20; i++) {
         char name[32], own[8];
         snprintf(name, sizeof name, "n%d", i);
         snprintf(own, sizeof own, "%d", i);
         add(name, "id", own, i < 5 || i == 12);
-        places[i] = i < 5 ? 0.001 + i * 1e-6 : 0.050 + i * 1e-3;
+        positions[i] = i < 5 ? 0.001 + i * 1e-6 : 0.050 + i * 1e-3;
     }
     assert_int_equal(find(), 2);
     assert_memory_equal(groups[0].what, "near n", 6);
@@ -113,7 +113,7 @@ TEST_F(neighbours_in_the_network_are_a_group, NULL, tear_down)
     assert_int_equal(groups[1].failed, 1);
 }
 
-TEST_F(nobody_failed_means_no_group, NULL, tear_down)
+TEST_F(there_is_no_group_without_failures, NULL, tear_down)
 {
     add("a", "role", "web", false);
     assert_int_equal(find(), 0);

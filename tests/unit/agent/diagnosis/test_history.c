@@ -19,7 +19,7 @@ static int tear_down(void **state)
 }
 
 /* "time name" of each entry since then, with a blank behind it. */
-static const char *told_since(uint32_t since)
+static const char *entries_since(uint32_t since)
 {
     static char text[512];
     struct history_walk walk;
@@ -33,25 +33,25 @@ static const char *told_since(uint32_t since)
     return text;
 }
 
-TEST_F(members_and_events_are_told_in_the_order_of_time, set_up, tear_down)
+TEST_F(member_and_user_events_are_merged_by_time, set_up, tear_down)
 {
     history_add(history, HISTORY_JOIN, span_text("web-1"), 10);
     history_add(history, HISTORY_USER_EVENT, span_text("deploy"), 20);
     history_add(history, HISTORY_FAILED, span_text("web-1"), 30);
-    assert_string_equal(told_since(0), "10 web-1 20 deploy 30 web-1 ");
-    assert_string_equal(told_since(20), "20 deploy 30 web-1 ");
-    assert_string_equal(told_since(31), "");
+    assert_string_equal(entries_since(0), "10 web-1 20 deploy 30 web-1 ");
+    assert_string_equal(entries_since(20), "20 deploy 30 web-1 ");
+    assert_string_equal(entries_since(31), "");
 }
 
-TEST_F(many_events_push_no_change_of_members_out, set_up, tear_down)
+TEST_F(user_events_do_not_evict_member_events, set_up, tear_down)
 {
     history_add(history, HISTORY_FAILED, span_text("db-1"), 1);
     for (uint32_t i = 0; i < HISTORY_EVENTS_SIZE; i++)
         history_add(history, HISTORY_USER_EVENT, span_text("tick"), 2 + i);
-    assert_memory_equal(told_since(0), "1 db-1 ", 7);
+    assert_memory_equal(entries_since(0), "1 db-1 ", 7);
 }
 
-TEST_F(the_newest_changes_stay_whole_in_a_full_history, set_up, tear_down)
+TEST_F(the_newest_entries_survive_wraparound, set_up, tear_down)
 {
     char name[HISTORY_NAME_SIZE_MAX + 32];
     const uint32_t last = 20000;
@@ -76,7 +76,7 @@ TEST_F(the_newest_changes_stay_whole_in_a_full_history, set_up, tear_down)
     assert_int_equal(expected, last + 1);
 }
 
-TEST_F(a_long_name_is_cut, set_up, tear_down)
+TEST_F(a_long_name_is_truncated, set_up, tear_down)
 {
     char name[400];
     struct history_walk walk;

@@ -1,5 +1,5 @@
 foreach name : ['dns_server', 'mdns', 'mdns_service']
   test('agent_' + name,
-    executable('test_' + name, 'test_' + name + '.c', dependencies: [agent, cmocka]),
+    executable('test_' + name, 'test_' + name + '.c', dependencies: [dns, cmocka]),
     suite: 'agent')
 endforeach

@@ -1,5 +1,6 @@
-/* DNS over TCP: the server, with answers that are made up here. */
+/* Tests the TCP transport of the DNS server, with a fake dns_answer. */
 #include "../../os/loop_fixture.h"
+#include "dns_answers.h"
 #include "dns_server.h"
 #include "leak_check.h"
 #include "own_network.h"
@@ -30,7 +31,7 @@ static int dial(void)
     return descriptor;
 }
 
-TEST(answers_wait_for_a_client_that_does_not_read)
+TEST(a_client_that_does_not_read_causes_backpressure)
 {
     static uint8_t bytes[ANSWER_SIZE], questions[QUESTIONS][14];
     struct endpoint at = {.address = {127, 0, 0, 1}, .address_size = 4, .port = DNS_PORT};

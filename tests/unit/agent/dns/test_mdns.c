@@ -317,14 +317,14 @@ TEST_F(who_hears_nothing_but_itself_is_the_first, begin, end)
     wait_question();
     hear_from("me", "10.0.0.1");
     wait_question();
-    assert_true(mdns_found_nobody_else(mdns));
+    assert_true(mdns_found_only_self(mdns));
 }
 
 TEST_F(silence_says_nothing_about_others, begin, end)
 {
     for (int i = 0; i < 3; i++)
         wait_question();
-    assert_false(mdns_found_nobody_else(mdns));
+    assert_false(mdns_found_only_self(mdns));
 }
 
 TEST_F(who_has_heard_somebody_is_not_the_first, begin, end)
@@ -333,7 +333,7 @@ TEST_F(who_has_heard_somebody_is_not_the_first, begin, end)
     hear_from("me", "10.0.0.1");
     hear_from("a", "10.0.0.2");
     wait_question();
-    assert_false(mdns_found_nobody_else(mdns));
+    assert_false(mdns_found_only_self(mdns));
 }
 
 TEST_F(each_time_without_an_interface_is_told_once, begin, end)

@@ -1,0 +1,79 @@
+/* The struct that owns the agent's components.
+ *
+ * Only the code that wires them together includes this header: agent.c, agent_startup.c,
+ * agent_node.c and agent_stats.c. Each component has its own header and state, and gets what it
+ * needs through a config struct and callbacks. */
+#ifndef AGENT_AGENT_INTERNAL_H
+#define AGENT_AGENT_INTERNAL_H
+
+#include "address_watch.h"
+#include "agent_address.h"
+#include "agent_keyring.h"
+#include "agent_tags.h"
+#include "config.h"
+#include "diagnosis.h"
+#include "lifecycle.h"
+#include "metric_page.h"
+#include "metrics.h"
+#include "readiness.h"
+#include "signals.h"
+#include "systemd.h"
+
+/* A pointer is NULL if the component is not configured or not started yet. A zeroed embedded
+ * component is safe to finalize, so shutdown works after a failure at any step of startup. */
+struct agent {
+    int argc; /* the command line, which a reload parses again */
+    char **argv;
+    struct agent_config config;
+    struct agent_addresses addresses;
+
+    /* The process. */
+    struct agent_log *log;
+    struct system_log *system_log;
+    struct loop *loop;
+    struct reaper *reaper;
+    struct signal_watch signals;
+    struct lifecycle lifecycle;
+    struct systemd_notifier systemd;
+
+    /* The local member. */
+    struct node *node;
+    struct agent_tags tags;
+    struct agent_keyring keyring;
+    struct address_watch address_watch;
+    struct readiness readiness;
+    struct kube_discovery *kube_discovery; /* created on first use */
+    struct mdns *mdns;
+    struct checks *checks;
+
+    /* The consumers of its events and state. */
+    struct event_handlers *handlers;
+    struct rpc_server *rpc;
+    struct http_api *http;
+    struct dns_server *dns;
+    struct diagnosis diagnosis;
+    struct agent_metrics metrics;
+    struct metric_sinks *metric_sinks;
+    struct buffer event_log_line; /* reused, to avoid an allocation per event */
+};
+
+/* --- agent_startup.c --- */
+
+/* Validates the configuration and creates all components. With -check-config, a step that would
+ * open a socket or write a file only checks that it could. Returns false with the first error in
+ * `error`. */
+bool agent_create_components(struct agent *agent, struct buffer *error);
+
+/* --- agent_node.c --- */
+
+/* Creates the node, which binds its sockets, and routes its events to the other components. */
+bool agent_create_node(struct agent *agent, struct buffer *error);
+
+/* --- agent_stats.c: callbacks whose context is the agent --- */
+
+/* Appends the response to `serf info`: a msgpack map from section names to maps of strings. */
+void agent_stats(void *context, struct buffer *out);
+void agent_metric_sources(void *context, struct metric_sources *sources);
+void agent_local_health(void *context, struct local_health *health);
+
+#endif

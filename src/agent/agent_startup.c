@@ -1,0 +1,385 @@
+/* Creates the agent's components and connects them with callbacks.
+ *
+ * A real start and -check-config run the same steps, so the check reports exactly the error that
+ * the start would. The steps follow Serf's order, because scripts look at the first error. */
+#include "agent_internal.h"
+
+#include "config_address.h"
+#include "dns_server.h"
+#include "http_api.h"
+#include "mdns.h"
+#include "mdns_service.h"
+#include "metric_sinks.h"
+#include "reaper.h"
+#include "reload.h"
+#include "rpc_client.h"
+#include "rpc_server.h"
+#include "service_checks.h"
+#include "sockets.h"
+#include "system_log.h"
+
+#include <unistd.h>
+
+static const char out_of_memory[] = "Failed to start the Serf agent: out of memory";
+
+/* --- the configuration and the log --- */
+
+static bool open_system_log(struct agent *agent, struct buffer *error)
+{
+    const struct agent_config *config = &agent->config;
+    size_t start = error->size;
+    if (!config->enable_syslog)
+        return true;
+    if (!config->check_only)
+        agent->system_log = system_log_new(agent->log, agent_config_word(config, "syslog_facility"),
+                                           system_log_paths, error);
+    if (agent->system_log || (config->check_only && system_log_check(system_log_paths, error)))
+        return true;
+    buffer_introduce(error, start, "Syslog setup failed: ");
+    return agent_config_append_place(error, config, "enable_syslog", NULL);
+}
+
+static bool apply_config(struct agent *agent, struct buffer *error)
+{
+    struct agent_config *config = &agent->config;
+    /* The log format comes first, since all other errors are written in it. */
+    if (!agent_config_check_word(config, "log_format", error))
+        return false;
+    if (!config->check_only)
+        agent_log_set_format(agent->log, (enum log_format)agent_config_word(config, "log_format"));
+    if (!agent_config_check(config, error))
+        return false;
+    agent_config_notices(config, config_notice_to_log, agent->log);
+    agent_config_environment_notices(environ, config_notice_to_log, agent->log);
+    if (!agent_config_check_word(config, "log_level", error) ||
+        (config->enable_syslog && !agent_config_check_word(config, "syslog_facility", error)))
+        return false;
+    if (!config->check_only)
+        agent_log_set_level(agent->log, (enum log_level)agent_config_word(config, "log_level"));
+    if (!open_system_log(agent, error) || !agent_addresses_find(&agent->addresses, config, error))
+        return false;
+    agent_addresses_notices(&agent->addresses, config, config_notice_to_log, agent->log);
+    if (agent->addresses.chose_interface)
+        agent_log_notice(agent->log, "Using interface '%s' address '%s'", config->interface,
+                         ADDRESS_TEXT(&agent->addresses.bind));
+    return agent_config_check_key(config, error) &&
+           agent_config_check_word(config, "profile", error);
+}
+
+/* --- the event loop and the lifecycle --- */
+
+static bool start_loop(struct agent *agent, struct buffer *error)
+{
+    if (!agent->config.check_only)
+        agent_log_notice(agent->log, "Starting Serf agent...");
+    agent->loop = loop_new();
+    if (agent->loop)
+        agent->reaper = reaper_new(agent->loop, false);
+    if (!agent->reaper ||
+        !signal_watch_init(&agent->signals, agent->loop, lifecycle_on_signal, &agent->lifecycle))
+        return buffer_refuse(error,
+                             "Failed to start the Serf agent: no memory or file descriptors for "
+                             "the event loop");
+    if (!agent->config.check_only)
+        systemd_open(&agent->systemd, agent->loop, &agent->lifecycle, agent->config.node_name);
+    return true;
+}
+
+static void on_phase_changed(void *context)
+{
+    struct agent *agent = context;
+    systemd_notify(&agent->systemd);
+}
+
+static void on_reload_requested(void *context)
+{
+    struct agent *agent = context;
+    systemd_notify_reloading(&agent->systemd);
+    reload_configuration(&(struct reload_targets){.config = &agent->config,
+                                                  .log = agent->log,
+                                                  .handlers = agent->handlers,
+                                                  .tags = &agent->tags,
+                                                  .node = agent->node},
+                         agent->argc, agent->argv);
+    systemd_notify(&agent->systemd);
+}
+
+/* Signals are read only while the loop runs, so none reaches the lifecycle before this step. */
+static bool start_lifecycle(struct agent *agent, struct buffer *error)
+{
+    const struct lifecycle_config config = {
+        .loop = agent->loop,
+        .log = agent->log,
+        .settings = &agent->config,
+        .node = agent->node,
+        .handlers = agent->handlers,
+        .context = agent,
+        .changed = on_phase_changed,
+        .reload = on_reload_requested,
+    };
+    return lifecycle_init(&agent->lifecycle, &config) || buffer_refuse(error, "%s", out_of_memory);
+}
+
+/* --- tags, keys and event handlers --- */
+
+static bool load_tags(struct agent *agent, struct buffer *error)
+{
+    return agent_tags_init(&agent->tags, agent->loop, agent->log, &agent->config, error);
+}
+
+static bool load_keyring(struct agent *agent, struct buffer *error)
+{
+    return agent_keyring_init(&agent->keyring, agent->loop, agent->log, &agent->config, error);
+}
+
+static bool respond_to_query(void *context, uint32_t query, struct span payload,
+                             struct buffer *error)
+{
+    struct agent *agent = context;
+    return serf_respond(node_core(agent->node), loop_now(), query, payload, error);
+}
+
+static void report_query_status(void *context, uint32_t query, uint8_t status, struct span output)
+{
+    struct agent *agent = context;
+    serf_report_status(node_core(agent->node), loop_now(), query, status, output);
+}
+
+static bool start_handlers(struct agent *agent, struct buffer *error)
+{
+    struct event_handlers_config config = {
+        .loop = agent->loop,
+        .reaper = agent->reaper,
+        .log = agent->log,
+        .self_name = agent->config.node_name,
+        .tags = &agent->tags.current,
+        .context = agent,
+        .respond = respond_to_query,
+        .report_status = report_query_status,
+        .metrics = &agent->metrics,
+    };
+    agent->handlers = event_handlers_new(&config);
+    if (!agent->handlers)
+        return buffer_refuse(error, "%s", out_of_memory);
+    return handlers_apply_config(agent->handlers, &agent->config, error);
+}
+
+/* --- mDNS --- */
+
+/* Checks only the names, because joining the multicast group would be visible to other machines. */
+static bool check_mdns(struct agent *agent, struct buffer *error)
+{
+    const struct agent_config *config = &agent->config;
+    struct endpoint address = node_advertised(agent->node);
+    struct mdns_service service;
+    return mdns_service_init(&service, span_text(config->discover), span_text(config->node_name),
+                             span_text("localhost"), &address, error);
+}
+
+static bool open_mdns(struct agent *agent, struct buffer *error)
+{
+    const struct agent_config *config = &agent->config;
+    struct mdns_config mdns = {
+        .loop = agent->loop,
+        .log = agent->log,
+        .node = agent->node,
+        .cluster = config->discover,
+        .node_name = config->node_name,
+        .interface = config->mdns_interface ? config->mdns_interface : config->interface,
+        .ipv4 = !config->mdns_disable_ipv4,
+        .ipv6 = !config->mdns_disable_ipv6,
+        .replay = config->replay_on_join,
+    };
+    agent->mdns = mdns_new(&mdns, error);
+    if (agent->mdns && mdns.interface)
+        agent_log_printf(agent->log, LOG_LEVEL_INFO,
+                         "agent: Starting mDNS listener on interface %s", mdns.interface);
+    return agent->mdns != NULL;
+}
+
+static bool start_mdns(struct agent *agent, struct buffer *error)
+{
+    return !agent->config.discover ||
+           (agent->config.check_only ? check_mdns(agent, error) : open_mdns(agent, error)) ||
+           agent_config_append_place(error, &agent->config, "discover", NULL);
+}
+
+/* --- RPC --- */
+
+static bool write_report(void *context, struct span name, uint64_t seconds, struct buffer *out)
+{
+    struct agent *agent = context;
+    return diagnosis_write_report(&agent->diagnosis, name, seconds, out);
+}
+
+static void on_tags_request(void *context, const struct tag *set, size_t set_count,
+                            const struct span *deleted, size_t deleted_count, node_done *done,
+                            void *done_context)
+{
+    struct agent *agent = context;
+    agent_tags_update(&agent->tags, set, set_count, deleted, deleted_count, done, done_context);
+}
+
+static void on_leave_request(void *context, const struct connection *client, node_done *done,
+                             void *done_context)
+{
+    struct agent *agent = context;
+    lifecycle_leave_for_client(&agent->lifecycle, client, done, done_context);
+}
+
+static void on_leave_acknowledged(void *context)
+{
+    struct agent *agent = context;
+    lifecycle_exit_after_leave(&agent->lifecycle);
+}
+
+static bool start_rpc(struct agent *agent, struct buffer *error)
+{
+    if (strcmp(text_or_empty(agent->config.rpc_addr), RPC_ADDRESS_NONE) == 0)
+        return true;
+    struct rpc_server_config config = {
+        .loop = agent->loop,
+        .address = text_or_empty(agent->config.rpc_addr),
+        .auth_key = text_or_empty(agent->config.rpc_auth),
+        .node = agent->node,
+        .log = agent->log,
+        .context = agent,
+        .stats = agent_stats,
+        .report = write_report,
+        .set_tags = on_tags_request,
+        .leave = on_leave_request,
+        .left = on_leave_acknowledged,
+        .metrics = &agent->metrics,
+        .check_only = agent->config.check_only,
+    };
+    agent->rpc = rpc_server_new(&config, error);
+    return agent->rpc || agent_config_explain_address_error(error, &agent->config, "rpc_addr");
+}
+
+/* --- HTTP and DNS --- */
+
+static const char *unready_reason(void *context)
+{
+    struct agent *agent = context;
+    return readiness_check(&agent->readiness, &agent->lifecycle, agent->mdns);
+}
+
+static bool open_http(struct agent *agent, const struct endpoint *address, struct buffer *error)
+{
+    const struct http_api_config config = {
+        .loop = agent->loop,
+        .log = agent->log,
+        .address = *address,
+        .serf = node_serf(agent->node),
+        .node_name = agent->config.node_name,
+        .metrics = &agent->metrics,
+        .diagnosis = &agent->diagnosis,
+        .allowed_hosts = &agent->config.http_allowed_hosts,
+        .event_payloads = &agent->config.http_event_payloads,
+        .context = agent,
+        .unready_reason = unready_reason,
+        .local_health = agent_local_health,
+        .stats = agent_stats,
+        .metric_sources = agent_metric_sources,
+    };
+    agent->http = http_api_new(&config, error);
+    return agent->http != NULL;
+}
+
+static bool start_http(struct agent *agent, struct buffer *error)
+{
+    const struct agent_config *config = &agent->config;
+    struct endpoint address;
+    if (!config->http_addr)
+        return true;
+    if (config_address_resolve(config->http_addr, HTTP_DEFAULT_PORT, &address, error) &&
+        (config->check_only ? bound_socket_check(&address, error)
+                            : open_http(agent, &address, error)))
+        return true;
+    return agent_config_explain_address_error(error, config, "http_addr");
+}
+
+static bool start_dns(struct agent *agent, struct buffer *error)
+{
+    const struct agent_config *config = &agent->config;
+    struct dns_name domain;
+    struct endpoint address;
+    size_t start = error->size;
+    if (!config->dns_addr)
+        return true;
+    if (!agent_config_dns_domain(config, &domain, error))
+        return false;
+    bool resolved = config_address_resolve(config->dns_addr, DNS_PORT, &address, error);
+    if (resolved && !config->check_only)
+        agent->dns = dns_server_new(agent->loop, &address, &domain, node_serf(agent->node), error);
+    if (agent->dns || (resolved && config->check_only && bound_socket_check(&address, error)))
+        return true;
+    buffer_introduce(error, start, "Error starting DNS listener: ");
+    return agent_config_explain_address_error(error, config, "dns_addr");
+}
+
+/* --- health checks and metrics --- */
+
+static void on_check_results_changed(void *tags)
+{
+    agent_tags_publish_check_results(tags);
+}
+
+static bool start_checks(struct agent *agent, struct buffer *error)
+{
+    const struct checks_config config = {
+        .loop = agent->loop,
+        .reaper = agent->reaper,
+        .definitions = &agent->config.checks,
+        .interval = (uint64_t)agent->config.check_interval,
+        .context = &agent->tags,
+        .changed = on_check_results_changed,
+    };
+    if (config.definitions->count == 0)
+        return true;
+    agent->checks = checks_new(&config, error);
+    agent->tags.checks = agent->checks;
+    return agent->checks || agent_config_explain_address_error(error, &agent->config, "checks");
+}
+
+static bool start_metrics(struct agent *agent, struct buffer *error)
+{
+    struct metric_sinks_config config = {
+        .loop = agent->loop,
+        .log = agent->log,
+        .statsd_address = agent->config.statsd_addr,
+        .statsite_address = agent->config.statsite_addr,
+        .context = agent,
+        .sources = agent_metric_sources,
+    };
+    if (!config.statsd_address && !config.statsite_address)
+        return true;
+    agent->metric_sinks = metric_sinks_new(&config);
+    return agent->metric_sinks || buffer_refuse(error, "%s", out_of_memory);
+}
+
+bool agent_create_components(struct agent *agent, struct buffer *error)
+{
+    static const struct {
+        bool (*run)(struct agent *agent, struct buffer *error);
+        const char *error_prefix;
+    } steps[] = {
+        {apply_config, ""},
+        {start_loop, ""},
+        {load_tags, "Failed to setup the Serf agent: "},
+        {load_keyring, "Failed to setup the Serf agent: "},
+        {start_handlers, ""},
+        {agent_create_node, "Failed to start the Serf agent: Error creating Serf: "},
+        {start_lifecycle, ""},
+        {start_mdns, "Error starting mDNS listener: "},
+        {start_rpc, "Error starting RPC listener: "},
+        {start_http, "Error starting HTTP listener: "},
+        {start_dns, ""},
+        {start_checks, ""},
+        {start_metrics, ""},
+    };
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++)
+        if (!steps[i].run(agent, error))
+            return buffer_introduce(error, 0, "%s", steps[i].error_prefix);
+    return true;
+}

@@ -1,0 +1,470 @@
+/* The diagnosis rules. One pass over the member list builds a survey, and each find_* function then
+ * looks for one kind of problem. A finding is urgent if the cluster is losing members or data. */
+#include "diagnose.h"
+
+#include "failure_groups.h"
+#include "plural.h"
+#include "protocol_version.h"
+#include "serf_metrics.h"
+#include "swim_metrics.h"
+#include "time_units.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+enum {
+    FLAPS_MIN = 3, /* failures, each within FLAP_PERIOD_S of the last, that make a member flap */
+    LONG_QUEUE = 1024,  /* queued broadcasts */
+    TOGETHER_S = 60,    /* a failure group gets a start time only if it failed within this span */
+    PARTITION_S = 600,  /* the same for a partition, which takes longer to detect */
+    UNANSWERED_MIN = 4, /* consecutive failed probes, about ten seconds, that suggest isolation */
+    CLOCK_OFF_S = 10,   /* the smallest clock skew that is reported */
+    NAMES_MAX = 64,     /* members that one finding lists by name */
+};
+
+/* A peer's clock sample expires after this long. Samples come with each push/pull, which happens at
+ * least every few minutes. */
+#define CLOCK_AGE_NS (15 * NANOSECONDS_PER_MINUTE)
+/* How long a rejected message or a stall is reported. */
+#define RECENT_NS (2 * NANOSECONDS_PER_MINUTE)
+/* The same for a rejected message from a live member, which gossips all the time. */
+#define GOSSIP_NS (20 * NANOSECONDS_PER_S)
+/* The average timer delay that indicates CPU starvation. A single stall does not reach it. */
+#define SLOW_NS (100 * NANOSECONDS_PER_MS)
+
+static const struct finding_members no_members;
+
+/* --- sets of member names --- */
+
+/* Collects members for a finding. */
+struct name_list {
+    struct span names[NAMES_MAX];
+    size_t count;
+    uint32_t total;
+};
+
+static struct finding_members members_of(const struct name_list *list)
+{
+    return (struct finding_members){list->names, list->count, list->total};
+}
+
+/* False: it is there already. */
+static bool add_name(struct name_list *list, struct span member)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (span_equal(list->names[i], member))
+            return false;
+    if (list->count < NAMES_MAX)
+        list->names[list->count++] = member;
+    list->total++;
+    return true;
+}
+
+/* "web-1", or "3 members". */
+static const char *describe_names(const struct name_list *list, char text[64])
+{
+    if (list->total == 1)
+        snprintf(text, 64, "%.*s", SPAN_PRINT(list->names[0]));
+    else
+        snprintf(text, 64, "%u members", list->total);
+    return text;
+}
+
+/* --- members --- */
+
+struct survey {
+    struct findings *findings;
+    const struct diagnose_input *input;
+    const struct serf *serf;
+    uint32_t now; /* seconds since 1970 */
+    struct grouped_members members;
+    uint32_t alive, failed; /* alive with this one */
+    struct name_list flapping, only_tcp;
+    uint32_t tcp_probes; /* that only TCP answered */
+    uint32_t flapped;    /* when a flapping member failed last */
+    uint8_t version_min, version_max;
+};
+
+/* Converts a time of the core's clock to seconds since 1970, without a jitter of one second. */
+static int64_t unix_time_of(uint64_t time)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return ((int64_t)now.tv_sec * (int64_t)NANOSECONDS_PER_S + now.tv_nsec -
+            (int64_t)(loop_now() - time)) /
+           (int64_t)NANOSECONDS_PER_S;
+}
+
+static bool is_recent(uint64_t time, uint64_t period)
+{
+    return time > 0 && loop_now() - time <= period;
+}
+
+static bool position_of(const void *serf, struct span member, struct coordinate *position)
+{
+    return serf_coordinate(serf, member, position);
+}
+
+static void survey_member(struct survey *survey, const struct member_view *member)
+{
+    const struct member_history_entry *history =
+        member_history_find(survey->input->member_history, member->name);
+    if (history && history->flaps >= FLAPS_MIN && survey->now - history->failed < FLAP_PERIOD_S) {
+        add_name(&survey->flapping, member->name);
+        survey->flapped = history->failed > survey->flapped ? history->failed : survey->flapped;
+    }
+    if (member->status == STATUS_LEFT)
+        return;
+    bool failed = member->status == STATUS_FAILED;
+    survey->members.members[survey->members.count++] = (struct grouped_member){
+        .name = member->name,
+        .meta = member->meta,
+        .since = history && history->since == history->failed /* the event may be late */
+                     ? history->since
+                     : survey->now - (uint32_t)(member->age / NANOSECONDS_PER_S),
+        .failed = failed};
+    survey->failed += failed;
+    survey->alive += !failed;
+    if (failed)
+        return;
+    if (member->only_tcp > 0)
+        add_name(&survey->only_tcp, member->name);
+    survey->tcp_probes += member->only_tcp;
+    uint8_t version = member->versions[VSN_DELEGATE_CURRENT]; /* that Serf speaks now */
+    if (survey->version_min == 0 || version < survey->version_min)
+        survey->version_min = version;
+    if (version > survey->version_max)
+        survey->version_max = version;
+}
+
+static bool survey_members(struct survey *survey)
+{
+    struct serf_stats stats;
+    struct member_view member;
+    serf_stats(survey->serf, &stats);
+    survey->members =
+        (struct grouped_members){.members = calloc(stats.members, sizeof(struct grouped_member)),
+                                 .position = position_of,
+                                 .context = survey->serf};
+    if (!survey->members.members)
+        return false;
+    for (uint32_t position = 0; serf_next_member(survey->serf, &position, &member);)
+        survey_member(survey, &member);
+    return true;
+}
+
+/* The members of a large cluster count as alive for minutes after an agent has lost them all. */
+static void find_isolation(const struct survey *survey)
+{
+    uint32_t unanswered = serf_swim_metrics(survey->serf)->probes_unanswered;
+    if (unanswered >= UNANSWERED_MIN && survey->alive > 1)
+        findings_add(survey->findings, FINDING_CUT_OFF, true, 0, no_members,
+                     "None of the last %u members that this agent probed has answered", unanswered);
+}
+
+static void find_partition(const struct survey *survey)
+{
+    uint32_t others = survey->alive + survey->failed - 1, first = UINT32_MAX, last = 0;
+    if (survey->failed == 0 || survey->failed < survey->alive) {
+        find_isolation(survey);
+        return;
+    }
+    for (size_t i = 0; i < survey->members.count; i++)
+        if (survey->members.members[i].failed) {
+            uint32_t since = survey->members.members[i].since;
+            first = since < first ? since : first;
+            last = since > last ? since : last;
+        }
+    uint32_t since = last - first <= PARTITION_S ? first : 0;
+    const struct finding_members lost = {NULL, 0, survey->failed};
+    if (others == 1)
+        findings_add(survey->findings, FINDING_CUT_OFF, true, since, lost,
+                     "This agent lost the only other member");
+    else
+        findings_add(survey->findings, FINDING_CUT_OFF, true, since, lost,
+                     "This agent lost %u of %u other members", survey->failed, others);
+}
+
+static void find_group(const struct survey *survey, const struct failure_group *group)
+{
+    const struct finding_members failed = {group->names, group->name_count, group->failed};
+    uint32_t since = group->last - group->first <= TOGETHER_S ? group->first : 0;
+    if (!group->what[0] && group->failed == 1)
+        findings_add(survey->findings, FINDING_FAILED, true, since, failed, "%.*s failed",
+                     SPAN_PRINT(group->names[0]));
+    else if (!group->what[0])
+        findings_add(survey->findings, FINDING_FAILED, true, since, failed, "%u members failed",
+                     group->failed);
+    else if (group->failed == 2 && group->members == 2)
+        findings_add(survey->findings, FINDING_FAILED_TOGETHER, true, since, failed,
+                     "%s: both members failed", group->what);
+    else if (group->failed == group->members)
+        findings_add(survey->findings, FINDING_FAILED_TOGETHER, true, since, failed,
+                     "%s: all %u members failed", group->what, group->members);
+    else
+        findings_add(survey->findings, FINDING_FAILED_TOGETHER, true, since, failed,
+                     "%s: %u of %u members failed", group->what, group->failed, group->members);
+}
+
+static void find_failures(struct survey *survey)
+{
+    struct failure_group groups[FAILURE_GROUPS_MAX];
+    find_partition(survey);
+    size_t count = failure_groups_find(&survey->members, groups);
+    for (size_t i = 0; i < count; i++)
+        find_group(survey, &groups[i]);
+}
+
+static void find_member_problems(const struct survey *survey)
+{
+    char text[64];
+    if (survey->flapping.total > 0)
+        findings_add(survey->findings, FINDING_FLAPPING, false, survey->flapped,
+                     members_of(&survey->flapping), "%s failed and returned several times",
+                     describe_names(&survey->flapping, text));
+    if (survey->tcp_probes > 1) /* a single one may be an accident */
+        findings_add(survey->findings, FINDING_UDP_BLOCKED, false, 0, members_of(&survey->only_tcp),
+                     "UDP to %s is blocked; TCP works", describe_names(&survey->only_tcp, text));
+    if (survey->version_min < survey->version_max)
+        findings_add(survey->findings, FINDING_VERSIONS_MIXED, false, 0, no_members,
+                     "Members speak different protocol versions: %u to %u", survey->version_min,
+                     survey->version_max);
+}
+
+/* --- addresses --- */
+
+struct addressed {
+    struct endpoint endpoint;
+    struct span name;
+};
+
+static int by_endpoint(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct endpoint));
+}
+
+static void find_shared_addresses(const struct survey *survey)
+{
+    struct addressed *list = calloc(survey->members.count, sizeof *list);
+    struct member_view member;
+    size_t count = 0;
+    for (uint32_t position = 0; list && serf_next_member(survey->serf, &position, &member);)
+        if (member.status == STATUS_ALIVE) {
+            list[count].endpoint = member.endpoint;
+            list[count++].name = member.name;
+        }
+    if (count > 0)
+        qsort(list, count, sizeof *list, by_endpoint);
+    for (size_t i = 1; i < count; i++)
+        if (endpoint_equal(&list[i].endpoint, &list[i - 1].endpoint)) {
+            const struct span names[] = {list[i - 1].name, list[i].name};
+            findings_add(survey->findings, FINDING_ADDRESS_TAKEN, true, 0,
+                         (struct finding_members){names, 2, 2},
+                         "%.*s and %.*s advertise the same address, %s", SPAN_PRINT(names[0]),
+                         SPAN_PRINT(names[1]), ENDPOINT_TEXT(&list[i].endpoint));
+            break; /* one example is enough */
+        }
+    free(list);
+}
+
+/* The member at this address, or else the address. `status` may be NULL. */
+static struct span name_at(const struct survey *survey, const struct endpoint *at, char *text,
+                           enum member_status *status)
+{
+    struct member_view member;
+    for (uint32_t position = 0; serf_next_member(survey->serf, &position, &member);)
+        if (endpoint_address_equal(&member.endpoint, at) &&
+            (at->port == 0 || at->port == member.endpoint.port)) {
+            if (status)
+                *status = member.status;
+            return member.name;
+        }
+    return span_text(at->port == 0 ? endpoint_address_text(at, text) : endpoint_text(at, text));
+}
+
+/* Whose gossip is refused. */
+struct rejected {
+    struct name_list senders;
+    char texts[TROUBLE_PLACES][ENDPOINT_TEXT_SIZE];
+    uint64_t first;
+    uint32_t members; /* among them; only these are urgent, since anybody can send such gossip */
+};
+
+static void collect_rejected(const struct survey *survey, enum trouble_kind trouble,
+                             struct rejected *rejected)
+{
+    const struct trouble *sources = serf_swim_metrics(survey->serf)->troubles[trouble];
+    *rejected = (struct rejected){.first = UINT64_MAX};
+    for (int i = 0; i < TROUBLE_PLACES; i++) {
+        enum member_status status = STATUS_NONE;
+        if (!is_recent(sources[i].last, RECENT_NS))
+            continue;
+        struct span from = name_at(survey, &sources[i].from, rejected->texts[i], &status);
+        if (status == STATUS_ALIVE && !is_recent(sources[i].last, GOSSIP_NS))
+            continue; /* it gossips all the time, so the trouble is over */
+        rejected->members += add_name(&rejected->senders, from) && status != STATUS_NONE;
+        rejected->first = sources[i].first < rejected->first ? sources[i].first : rejected->first;
+    }
+}
+
+static void find_rejected_gossip(const struct survey *survey, const struct rejected *rejected,
+                                 enum finding_kind kind, const char *reason)
+{
+    char subject[64];
+    if (rejected->senders.total > 0)
+        findings_add(survey->findings, kind, rejected->members > 0, unix_time_of(rejected->first),
+                     members_of(&rejected->senders), "Gossip with %s %s",
+                     describe_names(&rejected->senders, subject), reason);
+}
+
+static void find_duplicate_names(const struct survey *survey)
+{
+    const struct trouble *sources = serf_swim_metrics(survey->serf)->troubles[TROUBLE_NAME];
+    char member[ENDPOINT_TEXT_SIZE], unused[ENDPOINT_TEXT_SIZE];
+    for (int i = 0; i < TROUBLE_PLACES; i++)
+        if (is_recent(sources[i].last, RECENT_NS)) {
+            struct span shared = name_at(survey, &sources[i].member, unused, NULL);
+            findings_add(survey->findings, FINDING_NAME_TAKEN, true, unix_time_of(sources[i].first),
+                         (struct finding_members){&shared, 1, 1},
+                         "Two agents are called %.*s: at %s and at %s", SPAN_PRINT(shared),
+                         endpoint_text(&sources[i].member, member),
+                         ENDPOINT_TEXT(&sources[i].from));
+        }
+}
+
+/* --- clocks --- */
+
+struct clock_skew {
+    const struct endpoint *peer;
+    int64_t ahead; /* seconds */
+};
+
+static int by_skew(const void *a, const void *b)
+{
+    int64_t x = ((const struct clock_skew *)a)->ahead, y = ((const struct clock_skew *)b)->ahead;
+    return x < y ? -1 : x > y;
+}
+
+/* "3 min" */
+static const char *format_skew(int64_t ahead, char text[32])
+{
+    uint64_t size = (uint64_t)llabs(ahead);
+    const char *unit = size < 120 ? "s" : size < 7200 ? "min" : size < 172800 ? "h" : "days";
+    uint64_t seconds = size < 120 ? 1 : size < 7200 ? 60 : size < 172800 ? 3600 : 86400;
+    snprintf(text, 32, "%" PRIu64 " %s", size / seconds, unit);
+    return text;
+}
+
+/* What most members have is right: this machine's clock is wrong if it differs from their median. */
+static void find_clock_skew(const struct survey *survey)
+{
+    const struct peer_clock *known = serf_metrics(survey->serf)->peer_clocks;
+    struct clock_skew clocks[PEER_CLOCKS];
+    char text[32], address[ENDPOINT_TEXT_SIZE];
+    size_t count = 0;
+    for (int i = 0; i < PEER_CLOCKS; i++)
+        if (known[i].at > 0 && loop_now() - known[i].at < CLOCK_AGE_NS)
+            clocks[count++] = (struct clock_skew){&known[i].peer, (int64_t)known[i].time -
+                                                                      unix_time_of(known[i].at)};
+    if (count == 0)
+        return;
+    qsort(clocks, count, sizeof *clocks, by_skew);
+    int64_t median = clocks[count / 2].ahead;
+    if (count > 1 && llabs(median) >= CLOCK_OFF_S) {
+        findings_add(survey->findings, FINDING_CLOCK_OFF, false, 0, no_members,
+                     "The clock of this machine is %s %s", format_skew(median, text),
+                     median < 0 ? "ahead" : "behind");
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (llabs(clocks[i].ahead) < CLOCK_OFF_S)
+            continue;
+        struct span name = name_at(survey, clocks[i].peer, address, NULL);
+        const struct finding_members member = {&name, 1, 1};
+        format_skew(clocks[i].ahead, text);
+        if (count == 1)
+            findings_add(survey->findings, FINDING_CLOCK_OFF, false, 0, member,
+                         "The clocks of this machine and of %.*s differ by %s", SPAN_PRINT(name),
+                         text);
+        else
+            findings_add(survey->findings, FINDING_CLOCK_OFF, false, 0, member,
+                         "The clock of %.*s is %s %s", SPAN_PRINT(name), text,
+                         clocks[i].ahead < 0 ? "behind" : "ahead");
+    }
+}
+
+/* --- this agent --- */
+
+static void find_unsaved(const struct survey *survey, const char *file, const char *problem)
+{
+    if (problem)
+        findings_add(survey->findings, FINDING_FILE_UNSAVED, true, 0, no_members,
+                     "The %s lacks changes: %s", file, problem);
+}
+
+static void find_local_problems(const struct survey *survey)
+{
+    struct findings *findings = survey->findings;
+    const struct local_health *local = &survey->input->local;
+    const struct node_metrics *node = survey->input->node_metrics;
+    struct serf_stats stats;
+    serf_stats(survey->serf, &stats);
+    uint32_t waiting = stats.intent_queue + stats.event_queue + stats.query_queue;
+    size_t blocked = local->blocked_handler_runs;
+    find_unsaved(survey, "keyring file", local->unsaved_keyring);
+    find_unsaved(survey, "tags file", local->unsaved_tags);
+    find_unsaved(survey, "snapshot", local->unsaved_snapshot);
+    if (blocked > 0)
+        findings_add(findings, FINDING_HANDLER_HANGS, true, 0, no_members,
+                     "An event handler hangs, and holds up %zu %s", blocked,
+                     plural(blocked, "run", "runs"));
+    /* The health score would rise, too, while others can't be reached. */
+    if (node->delay >= SLOW_NS)
+        findings_add(findings, FINDING_SLOW, false, 0, no_members,
+                     "This agent gets too little CPU time");
+    if (is_recent(node->last_stall, RECENT_NS))
+        findings_add(findings, FINDING_PAUSED, false, unix_time_of(node->last_stall), no_members,
+                     "This agent stood still for %.1f s",
+                     (double)node->stalls.recent[(node->stalls.count - 1) % MEASUREMENTS_KEPT] /
+                         (double)NANOSECONDS_PER_S);
+    if (waiting > LONG_QUEUE)
+        findings_add(findings, FINDING_QUEUE_LONG, false, 0, no_members,
+                     "%u messages wait to be sent", waiting);
+    if (local->accepts_plaintext)
+        findings_add(findings, FINDING_PLAINTEXT_ACCEPTED, false, 0, no_members,
+                     "This agent accepts gossip that is not encrypted");
+    if (survey->alive + survey->failed == 1)
+        findings_add(findings, FINDING_ALONE, false, 0, no_members,
+                     "This agent has no other members");
+}
+
+void diagnose(const struct diagnose_input *input, struct findings *findings)
+{
+    struct survey survey = {
+        .findings = findings, .input = input, .serf = input->serf, .now = input->now};
+    struct rejected keys, labels;
+    if (!survey_members(&survey)) {
+        findings->incomplete = true;
+        return;
+    }
+    collect_rejected(&survey, TROUBLE_KEY, &keys);
+    collect_rejected(&survey, TROUBLE_LABEL, &labels);
+    /* Members with an old key fail: the cause comes first. */
+    bool keys_explain_failures =
+        2 * keys.members >= (survey.failed < TROUBLE_PLACES ? survey.failed : TROUBLE_PLACES);
+    if (!keys_explain_failures)
+        find_failures(&survey);
+    find_rejected_gossip(&survey, &keys, FINDING_KEY_DIFFERS, "can't be decrypted");
+    if (keys_explain_failures)
+        find_failures(&survey);
+    find_rejected_gossip(&survey, &labels, FINDING_LABEL_DIFFERS,
+                         "has no label or that of another cluster");
+    find_duplicate_names(&survey);
+    find_shared_addresses(&survey);
+    find_clock_skew(&survey);
+    find_member_problems(&survey);
+    find_local_problems(&survey);
+    free(survey.members.members);
+}

@@ -1,0 +1,31 @@
+/* The rules that turn the agent's state into findings.
+ *
+ * They keep no state and run on each request, so a finding disappears as soon as its cause does, and
+ * an agent that nobody asks spends nothing on them. */
+#ifndef DIAGNOSIS_DIAGNOSE_H
+#define DIAGNOSIS_DIAGNOSE_H
+
+#include "findings.h"
+#include "member_history.h"
+#include "node.h"
+
+/* The problems of the agent itself that the protocol core cannot know about. */
+struct local_health {
+    /* Why each state file could not be saved, or NULL. Valid until the event loop continues. */
+    const char *unsaved_keyring, *unsaved_tags, *unsaved_snapshot;
+    size_t blocked_handler_runs; /* runs that are queued behind a stuck event handler */
+    bool accepts_plaintext;      /* encryption is on, but encrypt_verify_incoming is off */
+};
+
+struct diagnose_input {
+    const struct serf *serf;
+    const struct node_metrics *node_metrics;
+    const struct member_history *member_history;
+    uint32_t now; /* Unix time */
+    struct local_health local;
+};
+
+/* Applies every rule and appends the results to `findings`, likely causes before their effects. */
+void diagnose(const struct diagnose_input *input, struct findings *findings);
+
+#endif

@@ -1,0 +1,12 @@
+diagnosis_sources = files(
+  'diagnose.c',
+  'diagnosis.c',
+  'failure_groups.c',
+  'findings.c',
+  'history.c',
+)
+diagnosis_includes = include_directories('.')
+diagnosis_library = static_library('diagnosis', diagnosis_sources, include_directories: diagnosis_includes,
+  dependencies: [node, metrics])
+diagnosis = declare_dependency(link_with: diagnosis_library, include_directories: diagnosis_includes,
+  dependencies: [node, metrics])

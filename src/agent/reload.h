@@ -1,0 +1,29 @@
+/* Reloads the configuration on SIGHUP (docs/agent.md). */
+#ifndef AGENT_RELOAD_H
+#define AGENT_RELOAD_H
+
+#include "agent_tags.h"
+#include "config.h"
+#include "event_handlers.h"
+
+/* Everything that a reload can change. */
+struct reload_targets {
+    struct agent_config *config; /* receives the new values of the RELOAD_APPLIES keys */
+    struct agent_log *log;
+    struct event_handlers *handlers;
+    struct agent_tags *tags;
+    struct node *node;
+};
+
+/* Reads the flags, files and environment again. If the result is invalid, logs why and changes
+ * nothing. Otherwise applies the reloadable settings, and logs the changed ones that need a restart:
+ * an operator who sees "Reloading" would assume that they are in effect. Tags are left alone if they
+ * come from a tags file. */
+void reload_configuration(const struct reload_targets *targets, int argc, char **argv);
+
+/* Replaces the event handlers and their limits with those of `config`. Startup uses this too. On
+ * failure, nothing changes. */
+bool handlers_apply_config(struct event_handlers *handlers, const struct agent_config *config,
+                           struct buffer *error);
+
+#endif
