@@ -70,7 +70,7 @@ static void print_pairs(struct span map, const struct rpc_key_response *keys)
 static void advise_about_the_failed(const struct client_options *options, const char *advice)
 {
     BUFFER(failed, CLI_ERROR_SIZE_MAX);
-    if (cluster_names(options, NULL, &failed) && failed.size > 0)
+    if (cluster_list_failed(options, &failed))
         advise("%s: %s", advice, buffer_text(&failed));
 }
 
@@ -79,7 +79,7 @@ static bool would_lock_out(const struct client_options *options, const struct ke
 {
     BUFFER(failed, CLI_ERROR_SIZE_MAX);
     if ((action != &use_action && action != &remove_action) || !advice_is_read() ||
-        !cluster_names(options, NULL, &failed) || failed.size == 0)
+        !cluster_list_failed(options, &failed))
         return false;
     advise("these members have failed, and can't return if they lack the key that the others use: "
            "%s; wait until they are back, remove them by \"serf force-leave -prune\", or repeat "

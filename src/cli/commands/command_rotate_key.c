@@ -51,10 +51,10 @@ struct rotate_key {
     bool overwritten; /* the Secret no longer has what a rotation needs to continue */
     char new_key[KEY_FINGERPRINT_SIZE]; /* of the rotation that the Secret was last in, or "" */
     struct rotation rotation;
-    int64_t clock_offset;   /* seconds from loop_now to the time of day, as it was at the start */
-    struct buffer error;    /* of the last step */
-    struct buffer replaced; /* names of members when the key became first */
-    bool told[ROTATION_GIVE_UP]; /* that the members have done the step, since it came there */
+    int64_t clock_offset; /* seconds from loop_now to the time of day, as it was at the start */
+    struct buffer error;  /* of the last step */
+    struct member_list at_promotion; /* names of members when the key became first */
+    bool told[ROTATION_GIVE_UP];     /* that the members have done the step, since it came there */
 };
 
 static void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -85,7 +85,7 @@ static void take_secret(struct rotate_key *rotate, int64_t now)
     rotation_secret(&rotate->rotation, rotate->secret.place, rotate->secret.since, now);
     if (rotate->secret.place != before) {
         memset(rotate->told, 0, sizeof rotate->told);
-        buffer_reset(&rotate->replaced);
+        member_list_fini(&rotate->at_promotion);
     }
 }
 
@@ -195,32 +195,19 @@ static enum store_result add_key(struct rotate_key *rotate, int64_t now)
 
 /* --- the members --- */
 
-static bool has_name(const struct buffer *names, const char *name)
+/* A rolling update makes the second wait unnecessary: once every member from the time of the
+ * promotion is gone, all pods have started with the new primary key. This command's own agent is
+ * the one member that remains. */
+static void detect_rollout(struct rotate_key *rotate)
 {
-    for (size_t at = 0; at < names->size; at += strlen((char *)names->data + at) + 1)
-        if (strcmp((char *)names->data + at, name) == 0)
-            return true;
-    return false;
-}
-
-/* Whether all members that were there when the key became first have left, but for this agent. */
-static void look_for_a_rollout(struct rotate_key *rotate)
-{
-    size_t left = 0;
-    BUFFER(names, CLUSTER_NAMES_SIZE_MAX);
-    BUFFER(failed, CLI_ERROR_SIZE_MAX);
-    if (!cluster_names(&rotate->client, &names, &failed) || names.failed)
-        return;
-    if (rotate->replaced.size == 0) {
-        buffer_append_span(&rotate->replaced, buffer_span(&names));
+    if (rotate->at_promotion.count == 0) {
+        member_list_fini(&rotate->at_promotion);
+        cluster_fetch_members(&rotate->client, &rotate->at_promotion);
         return;
     }
-    for (size_t at = 0; at < rotate->replaced.size;) {
-        const char *name = (char *)rotate->replaced.data + at;
-        left += has_name(&names, name);
-        at += strlen(name) + 1;
-    }
-    if (left <= 1) {
+    SCOPED(member_list_fini) struct member_list current = {0};
+    if (cluster_fetch_members(&rotate->client, &current) &&
+        cluster_count_remaining(&rotate->at_promotion, &current) <= 1) {
         say("All members have been replaced since then");
         rotate->rotation.rolled_out = true;
     }
@@ -230,7 +217,7 @@ static void look_for_a_rollout(struct rotate_key *rotate)
 static void tell_of_the_failed(const struct rotate_key *rotate)
 {
     BUFFER(failed, CLI_ERROR_SIZE_MAX);
-    if (cluster_names(&rotate->client, NULL, &failed) && failed.size > 0)
+    if (cluster_list_failed(&rotate->client, &failed))
         say("Failed, to be restarted when they return: %s", buffer_text(&failed));
 }
 
@@ -256,7 +243,7 @@ static enum store_result tell_members(struct rotate_key *rotate, enum rotation_s
     rotate->told[step] = true;
     rotation_succeeded(&rotate->rotation, step);
     if (step == ROTATION_USE && rotate->rotation.place == ROTATION_FIRST)
-        look_for_a_rollout(rotate);
+        detect_rollout(rotate);
     if (step == ROTATION_REMOVE)
         tell_of_the_failed(rotate);
     return STORE_GOOD;
@@ -378,7 +365,6 @@ static int run(int argc, char **argv)
                                   "-settle and -wait must not be negative.");
     set_times(&rotate, settle, wait);
     buffer_init(&rotate.error, CLI_ERROR_SIZE_MAX);
-    buffer_init(&rotate.replaced, CLUSTER_NAMES_SIZE_MAX);
     int status = secret_store_init(&rotate.store, space, rotate.name, entry, folder, &rotate.error)
                      ? rotate_until_done(&rotate)
                      : give_up(&rotate);
@@ -386,7 +372,7 @@ static int run(int argc, char **argv)
         keyring_secret_fini(&rotate.secret);
     secret_store_fini(&rotate.store);
     buffer_fini(&rotate.error);
-    buffer_fini(&rotate.replaced);
+    member_list_fini(&rotate.at_promotion);
     return status;
 }
 

@@ -141,21 +141,37 @@ bool cluster_keys_step(const struct client_options *options, enum rpc_command co
     return true;
 }
 
-bool cluster_names(const struct client_options *options, struct buffer *names,
-                   struct buffer *failed)
+bool cluster_fetch_members(const struct client_options *options, struct member_list *list)
+{
+    SCOPED(client_close) struct rpc_client *client = connect_agent(options, IGNORED_ERROR);
+    return client && client_read_members(client, list, IGNORED_ERROR);
+}
+
+bool cluster_list_failed(const struct client_options *options, struct buffer *names)
 {
     SCOPED(member_list_fini) struct member_list list = {0};
-    SCOPED(client_close) struct rpc_client *client = connect_agent(options, IGNORED_ERROR);
-    if (!client || !client_read_members(client, &list, IGNORED_ERROR))
+    if (!cluster_fetch_members(options, &list))
         return false;
     for (size_t i = 0; i < list.count; i++) {
         const struct rpc_member *member = &list.members[i];
         if (span_equal_text(member->status, "failed"))
-            buffer_printf(failed, "%s%.*s", failed->size ? ", " : "", SPAN_PRINT(member->name));
-        if (names && !span_equal_text(member->status, "left")) {
-            buffer_append_span(names, member->name);
-            buffer_append_u8(names, '\0');
-        }
+            buffer_printf(names, "%s%.*s", names->size ? ", " : "", SPAN_PRINT(member->name));
     }
-    return true;
+    return names->size > 0;
+}
+
+static bool has_left(const struct rpc_member *member)
+{
+    return span_equal_text(member->status, "left");
+}
+
+size_t cluster_count_remaining(const struct member_list *before, const struct member_list *now)
+{
+    size_t remaining = 0;
+    for (size_t i = 0; i < before->count; i++) {
+        size_t position = member_list_find(now, before->members[i].name);
+        remaining += !has_left(&before->members[i]) && position < now->count &&
+                     !has_left(&now->members[position]);
+    }
+    return remaining;
 }

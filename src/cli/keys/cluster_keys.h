@@ -27,11 +27,14 @@ bool cluster_is_joined(const struct client_options *options, struct buffer *erro
 bool cluster_keys_step(const struct client_options *options, enum rpc_command command,
                        struct span key, int64_t *members, struct buffer *error);
 
-enum { CLUSTER_NAMES_SIZE_MAX = 64 * 1024 * 1024 };
+/* Fetches the member list, which the caller then owns. Returns false if the agent does not answer. */
+bool cluster_fetch_members(const struct client_options *options, struct member_list *list);
 
-/* Appends the names of the members that have not left, each with a NUL, and of those that have
- * failed to `failed`, separated by ", ". `names` may be NULL. False when the agent does not answer. */
-bool cluster_names(const struct client_options *options, struct buffer *names,
-                   struct buffer *failed);
+/* Writes the names of the failed members, separated by ", ", to the empty buffer `names`. Returns
+ * false if there are none or the agent does not answer. */
+bool cluster_list_failed(const struct client_options *options, struct buffer *names);
+
+/* Counts the members that are in both lists and have not left in either. */
+size_t cluster_count_remaining(const struct member_list *before, const struct member_list *now);
 
 #endif

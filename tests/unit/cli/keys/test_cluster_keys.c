@@ -78,3 +78,31 @@ TEST(other_keys_are_removed_when_no_member_has_one_again)
     assert_string_equal(buffer_text(&error), "");
     buffer_fini(&error);
 }
+
+static size_t comparisons;
+
+int __real_span_compare(struct span a, struct span b);
+int __wrap_span_compare(struct span a, struct span b);
+
+int __wrap_span_compare(struct span a, struct span b)
+{
+    comparisons++;
+    return __real_span_compare(a, b);
+}
+
+TEST(remaining_members_are_counted_by_binary_search)
+{
+    enum { COUNT = 1024, LOG2_COUNT = 10 };
+    static struct rpc_member members[COUNT];
+    static char names[COUNT][8];
+    for (unsigned i = 0; i < COUNT; i++) {
+        snprintf(names[i], sizeof names[i], "%04u", i);
+        members[i] = (struct rpc_member){.name = span_text(names[i]),
+                                         .status = span_text(i == 600 ? "left" : "alive")};
+    }
+    const struct member_list before = {.members = members, .count = COUNT};
+    const struct member_list now = {.members = members + COUNT / 2, .count = COUNT / 2};
+    comparisons = 0;
+    assert_int_equal(cluster_count_remaining(&before, &now), COUNT / 2 - 1);
+    assert_in_range(comparisons, COUNT, COUNT * (LOG2_COUNT + 1));
+}
