@@ -1,3 +1,4 @@
+/* Option parsing, connecting and error reporting for the commands that talk to an agent. */
 #include "client_options.h"
 
 #include "loop.h"
@@ -11,12 +12,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* For an agent that has just been started: how long a command waits until it listens. */
+/* How long a command waits for a local agent to start listening, so that `serf agent & serf
+ * members` works. */
 #define STARTUP_GRACE_NS NANOSECONDS_PER_S
 
 enum { REDIAL_INTERVAL_MS = 20 };
 
-static const char *environment(const char *name, const char *otherwise)
+static const char *getenv_or(const char *name, const char *otherwise)
 {
     const char *value = getenv(name);
     return value && *value != '\0' ? value : otherwise;
@@ -28,8 +30,8 @@ int client_options_parse(struct client_options *options, const struct command *c
     struct flag all[CLI_FLAGS_MAX];
     assert(flag_count + 2 <= CLI_FLAGS_MAX);
     *options = (struct client_options){
-        .address = environment("SERF_RPC_ADDR", RPC_ADDRESS_DEFAULT),
-        .auth_key = environment("SERF_RPC_AUTH", ""),
+        .address = getenv_or("SERF_RPC_ADDR", RPC_ADDRESS_DEFAULT),
+        .auth_key = getenv_or("SERF_RPC_AUTH", ""),
     };
     for (size_t i = 0; i < flag_count; i++)
         all[i] = flags[i];
@@ -52,27 +54,28 @@ int client_options_parse(struct client_options *options, const struct command *c
 
 bool client_options_format(struct client_options *options, const char *format)
 {
-    options->clean_output = strcmp(format, "json") == 0;
+    options->json_output = strcmp(format, "json") == 0;
     advise_about_format(format);
-    return options->clean_output || strcmp(format, "text") == 0;
+    return options->json_output || strcmp(format, "text") == 0;
 }
 
 static int interrupted_status;
-static const char *last_words;
+static const char *interrupted_message;
 
+/* Signal handler: only async-signal-safe calls are allowed, so it bypasses stdio. */
 static void interrupted(int signal_number)
 {
     (void)signal_number;
-    ssize_t written = write(STDOUT_FILENO, last_words, strlen(last_words));
+    ssize_t written = write(STDOUT_FILENO, interrupted_message, strlen(interrupted_message));
     (void)written;
     _exit(interrupted_status);
 }
 
-void client_end_when_interrupted(int status, const char *words)
+void client_exit_on_interrupt(int status, const char *words)
 {
     const struct sigaction action = {.sa_handler = interrupted};
     interrupted_status = status;
-    last_words = words;
+    interrupted_message = words;
     sigaction(SIGINT, &action, NULL);
 }
 
@@ -83,7 +86,7 @@ static void advise_about_late(const char *option)
 
 static void advise_about_arguments(const struct client_options *options)
 {
-    if (!advice_is_read())
+    if (!stderr_is_terminal())
         return;
     if (options->ignored)
         advise("\"%s\" is ignored: this command takes no arguments, only options",
@@ -92,6 +95,8 @@ static void advise_about_arguments(const struct client_options *options)
         advise_about_late(options->late);
 }
 
+/* `advice` is the RPC client's own diagnosis of a wrong port. It takes precedence over the hint for
+ * the error code. */
 static void advise_about_connection(const struct client_options *options, enum error_code code,
                                     struct buffer *advice)
 {
@@ -105,7 +110,7 @@ static void advise_about_connection(const struct client_options *options, enum e
 static void print_error(const struct client_options *options, const char *prefix,
                         const struct buffer *message)
 {
-    FILE *out = options->clean_output ? stderr : stdout;
+    FILE *out = options->json_output ? stderr : stdout;
     fprintf(out, "%s: ", prefix);
     put_lines(out, buffer_span(message));
     fputc('\n', out);
@@ -183,13 +188,13 @@ int client_usage_error(const struct client_options *options, const struct comman
     return 1;
 }
 
-/* Takes "KEY=VALUE" apart. Without "=" or key, prints an error, and returns false. */
+/* Splits "KEY=VALUE". Prints an error and returns false if the "=" or the key is missing. */
 static bool parse_tag(const struct client_options *options, const char *text, struct span *key,
                       struct span *value)
 {
     const char *equals = strchr(text, '=');
     if (!equals || equals == text) {
-        put_text(options->clean_output ? stderr : stdout, "Error: Invalid tag: '", span_text(text),
+        put_text(options->json_output ? stderr : stdout, "Error: Invalid tag: '", span_text(text),
                  "'\n");
         advise("\"%s\" is no tag: write KEY=VALUE, such as role=web", text);
         return false;
@@ -205,8 +210,7 @@ bool client_append_tags(const struct client_options *options, const struct text_
     SCOPED(text_map_fini) struct text_map map = {0};
     struct span key, value;
     if (tags->count > CLI_TAGS_MAX) {
-        fprintf(options->clean_output ? stderr : stdout, "Error: more than %d tags\n",
-                CLI_TAGS_MAX);
+        fprintf(options->json_output ? stderr : stdout, "Error: more than %d tags\n", CLI_TAGS_MAX);
         return false;
     }
     for (size_t i = 0; i < tags->count; i++)

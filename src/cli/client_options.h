@@ -1,4 +1,8 @@
-/* What client commands share: -rpc-addr, -rpc-auth and their variables, questions, and errors. */
+/* What every command that talks to an agent has in common: the -rpc-addr and -rpc-auth options and
+ * their environment variables, connecting, and reporting errors.
+ *
+ * Errors go to standard output, where Serf prints them and where scripts look for them. The
+ * exception is -format=json, which keeps standard output for the document alone. */
 #ifndef CLI_CLIENT_OPTIONS_H
 #define CLI_CLIENT_OPTIONS_H
 
@@ -10,58 +14,65 @@
 
 enum {
     CLI_FLAGS_MAX = 16,
-    CLI_TAGS_MAX = 512, /* of one command */
+    CLI_TAGS_MAX = 512, /* in one invocation */
     CLI_ERROR_SIZE_MAX = 64 * 1024,
 };
 
-/* The flags about the connection, for the end of a help text. */
+/* The help for the connection options. It ends the help text of each command. */
 #define CLIENT_OPTIONS_HELP                                                                        \
     "  -rpc-addr=127.0.0.1:7373  RPC address of the agent, or unix:/path; also SERF_RPC_ADDR.\n"   \
     "  -rpc-auth=\"\"              Token that the agent requires; also SERF_RPC_AUTH."
 
-/* Of event and query. */
+/* The usage error that `serf event` and `serf query` share. */
 #define CLIENT_TOO_MANY_ARGUMENTS                                                                  \
     "Too many command line arguments. Only a name and payload must be specified."
 
 struct client_options {
     const char *address; /* borrowed from argv or the environment */
     const char *auth_key;
-    bool clean_output; /* errors go to standard error: standard output is for a program to read */
-    /* Borrowed from argv, for advice; NULL when there is none: */
-    const char *late;    /* an option that comes after the first argument, and is no option there */
-    const char *ignored; /* the first argument that the command has no use for */
-    bool from_variable;  /* `address` is that of SERF_RPC_ADDR */
+    bool json_output; /* -format=json: errors go to standard error */
+    /* The next two point into argv and are used for hints. Each is NULL if there is none. */
+    const char *late;    /* an option after a positional argument, where it is not parsed */
+    const char *ignored; /* the first argument that the command does not use */
+    bool from_variable;  /* `address` came from SERF_RPC_ADDR */
 };
 
-/* Parses the command's own flags and the common ones. Returns the index of the first positional
- * argument. If a flag is wrong, prints an error and returns -1; the exit status is then 1. */
+/* Parses the command's own `flags` (at most CLI_FLAGS_MAX - 2) and the connection options, and
+ * initializes `options`. Returns the index in argv of the first positional argument. On an invalid
+ * option, prints the help and an error and returns -1; the command then exits with 1. */
 int client_options_parse(struct client_options *options, const struct command *command,
                          const struct flag *flags, size_t flag_count, int argc, char **argv);
 
-/* Sets `clean_output` for -format=json. False, with advice, for neither "text" nor "json". */
+/* Sets `json_output` if `format` is "json". Prints a hint and returns false if it is neither that
+ * nor "text". */
 bool client_options_format(struct client_options *options, const char *format);
 
-/* SIGINT ends the command with this status, after it has printed `words`. */
-void client_end_when_interrupted(int status, const char *words);
+/* Makes SIGINT print `words` to standard output and exit with `status`. `words` must stay valid. */
+void client_exit_on_interrupt(int status, const char *words);
 
-/* Connects to the agent. On failure, prints an error and returns NULL. */
+/* Connects and authenticates. A local agent gets one second to start listening. On failure, prints
+ * an error and returns NULL. */
 struct rpc_client *client_options_connect(const struct client_options *options);
-/* For SCOPED. */
+/* Frees `*client`, which may be NULL. This is a cleanup function for SCOPED. */
 void client_close(struct rpc_client **client);
 
-/* Prints "PREFIX: MESSAGE" and returns 1, for the caller to return. */
+/* Prints "PREFIX: MESSAGE", and a hint if the message has a known error code. Returns 1, the exit
+ * status. */
 int client_error(const struct client_options *options, const char *prefix, struct buffer *message);
 
-/* Prints a text in one of the formats, unless it or `format` is wrong, and returns the exit status. */
+/* Prints the finished output `text` and returns 0. If `format` is invalid, `text` is incomplete or
+ * `error` is not empty, prints an error instead and returns 1. */
 int client_print(const struct client_options *options, const char *format,
                  const struct buffer *text, struct buffer *error);
 
-/* Prints the message, the command's help, and advice; returns 1. `options` may be NULL. */
+/* Prints the message and the command's help, followed by a hint. Returns 1, the exit status.
+ * `options` may be NULL. */
 int client_usage_error(const struct client_options *options, const struct command *command,
                        const char *message);
 
-/* Appends the msgpack map of tags "KEY=VALUE"; of two with one key the last counts. False when one
- * is malformed or there are too many, which is said. */
+/* Encodes a list of "KEY=VALUE" arguments as a msgpack map. If a key is repeated, the last value
+ * wins. Prints an error and returns false if an argument is malformed or there are more than
+ * CLI_TAGS_MAX. */
 bool client_append_tags(const struct client_options *options, const struct text_list *tags,
                         struct buffer *out);
 

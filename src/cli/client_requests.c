@@ -1,3 +1,4 @@
+/* Thin wrappers around rpc_client_call that decode the common responses. */
 #include "client_requests.h"
 
 bool client_call(struct rpc_client *client, enum rpc_command command, const void *body,

@@ -1,4 +1,7 @@
-/* The commands of `serf`, and how one is picked (agent specification, 1.1). */
+/* The subcommands of `serf`, and the dispatcher that selects one (agent specification, 1.1).
+ *
+ * Each command is a file in commands/ that exports one struct command. Its help text is also the
+ * source of docs/commands.md, the man page and shell completion, so options keep their layout. */
 #ifndef CLI_COMMAND_H
 #define CLI_COMMAND_H
 
@@ -7,11 +10,12 @@
 
 struct command {
     const char *name;
-    const char *synopsis; /* one line of the list of commands */
-    const char *help;     /* without a newline at its end; "" when there is nothing to say */
-    /* argv[0] is the command's name. Returns the exit status. */
+    const char *synopsis; /* one line, for the list of commands */
+    const char *help;     /* has no trailing newline; may be "" */
+    /* Runs the command and returns its exit status. argv[0] is the command's name. */
     int (*run)(int argc, char **argv);
-    int arguments_max; /* beside options; advice names the first beyond them */
+    /* The number of positional arguments that the command uses. Extra ones trigger a hint. */
+    int arguments_max;
 };
 
 enum { ANY_ARGUMENTS = 1 << 30 };
@@ -38,10 +42,10 @@ extern const struct command command_version;
 extern const struct command command_wait;
 extern const struct command command_watch;
 
-enum { EXIT_NO_COMMAND = 127 }; /* no such command, or none */
+enum { EXIT_NO_COMMAND = 127 }; /* the command is missing or unknown */
 
-/* Runs the command that argv names, or prints help. `commands` are in the order of their names.
- * Output that could not be written makes the exit status 1. */
+/* Runs the command that argv names, or prints help, and returns the exit status. `commands` must be
+ * sorted by name. A command that succeeds but whose output could not be written exits with 1. */
 int dispatch(const struct command *const *commands, size_t count, int argc, char **argv);
 
 #endif

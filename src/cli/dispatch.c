@@ -1,5 +1,7 @@
-/* Help and the version are looked for before anything else, wherever they stand in front of a "--",
- * since the rest is often wrong then. */
+/* Finds the subcommand in the arguments and runs it.
+ *
+ * As in Serf, -help and -version are recognized anywhere before "--", and before anything else is
+ * checked, because someone who asks for help has often got the rest of the line wrong. */
 #include "command.h"
 
 #include "advice.h"
@@ -13,8 +15,8 @@
 
 struct request {
     bool help, version;
-    const char *flag; /* the first one before the command; NULL: none */
-    int command;      /* index in argv; 0: none */
+    const char *flag; /* the first option before the command, or NULL */
+    int command;      /* index in argv, or 0 if there is no command */
 };
 
 static bool is_one_of(const char *word, const char *a, const char *b, const char *c)
@@ -86,8 +88,9 @@ static void advise_about_command(const struct command *const *commands, size_t c
         advise("there is no command \"%s\"; the commands are listed above", name);
 }
 
-/* `serf help` and `serf help members` end with the status of an unknown command, as in Serf. */
-static int help_on(const struct command *const *commands, size_t count, const char *name)
+/* Handles `serf help` and `serf help COMMAND`. Serf has no such command, so the exit status is that
+ * of an unknown command, for compatibility. */
+static int print_help(const struct command *const *commands, size_t count, const char *name)
 {
     const struct command *command = name ? find_command(commands, count, name) : NULL;
     if (command)
@@ -99,8 +102,8 @@ static int help_on(const struct command *const *commands, size_t count, const ch
     return EXIT_NO_COMMAND;
 }
 
-static int refuse(const struct command *const *commands, size_t count,
-                  const struct request *request, const char *name)
+static int reject_command(const struct command *const *commands, size_t count,
+                          const struct request *request, const char *name)
 {
     print_usage(commands, count);
     if (*name != '\0')
@@ -118,10 +121,10 @@ static int run(const struct command *const *commands, size_t count, int argc, ch
                                              : "";
     const struct command *command = find_command(commands, count, name);
     if (!command && strcmp(name, "help") == 0)
-        return help_on(commands, count,
-                       request.command + 1 < argc ? argv[request.command + 1] : NULL);
+        return print_help(commands, count,
+                          request.command + 1 < argc ? argv[request.command + 1] : NULL);
     if (!command)
-        return refuse(commands, count, &request, name);
+        return reject_command(commands, count, &request, name);
     if (request.help) {
         fprintf(stderr, "%s\n", command->help);
         return 0;
@@ -141,7 +144,8 @@ static int run(const struct command *const *commands, size_t count, int argc, ch
 
 int dispatch(const struct command *const *commands, size_t count, int argc, char **argv)
 {
-    /* What a pipe takes at once. A reader such as `grep -q` may be gone before a second part comes. */
+    /* Buffer as much as a pipe holds, so that the output is usually one write. A reader such as
+     * `grep -q` may exit after the first write, and a second one would then raise SIGPIPE. */
     static char output[64 * 1024];
     if (!isatty(STDOUT_FILENO))
         setvbuf(stdout, output, _IOFBF, sizeof output);

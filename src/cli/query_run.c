@@ -1,3 +1,5 @@
+/* Sends a query and dispatches the records that follow. Records with the query's sequence number
+ * are its acks and responses; all others belong to an event stream. */
 #include "query_run.h"
 
 #include "loop.h"
@@ -8,7 +10,7 @@ struct query_run {
     bool done;
 };
 
-static void take_answer(struct query_run *run, struct span body)
+static void on_query_record(struct query_run *run, struct span body)
 {
     const struct query_observer *to = run->observer;
     struct rpc_query_record record;
@@ -26,7 +28,7 @@ static void take_answer(struct query_run *run, struct span body)
         to->status(to->context, record.from, record.status, record.payload);
 }
 
-static void take_event(const struct query_run *run, struct span body)
+static void on_member_event(const struct query_run *run, struct span body)
 {
     struct rpc_member_event_record event;
     struct rpc_walker walker;
@@ -37,13 +39,13 @@ static void take_event(const struct query_run *run, struct span body)
             run->observer->gone(run->observer->context, member.name);
 }
 
-static void take_record(void *context, uint64_t seq, struct span body)
+static void on_record(void *context, uint64_t seq, struct span body)
 {
     struct query_run *run = context;
     if (seq == run->seq)
-        take_answer(run, body);
+        on_query_record(run, body);
     else
-        take_event(run, body);
+        on_member_event(run, body);
 }
 
 enum query_end query_run(struct rpc_client *client, const struct rpc_query *query,
@@ -51,7 +53,7 @@ enum query_end query_run(struct rpc_client *client, const struct rpc_query *quer
 {
     struct query_run run = {.observer = observer, .seq = rpc_client_seq(client) + 1};
     enum query_end end = QUERY_DONE;
-    rpc_client_on_record(client, take_record, &run);
+    rpc_client_on_record(client, on_record, &run);
     if (!rpc_client_call(client, RPC_QUERY, query, RPC_ANSWER_TIMEOUT_NS, NULL, error)) {
         end = QUERY_REFUSED;
     } else {

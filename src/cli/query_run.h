@@ -1,31 +1,36 @@
-/* One query over RPC, from the request to the record that says it is done. Records without a
- * sender, which some agents send at the deadline, are skipped. */
+/* Runs one query through the agent and reports its progress to callbacks.
+ *
+ * `serf query`, `serf reachability` and `serf status -all` share this. Records without a sender,
+ * which some agents send at the deadline, are skipped. */
 #ifndef CLI_QUERY_RUN_H
 #define CLI_QUERY_RUN_H
 
 #include "rpc_client.h"
 
-/* Spans are borrowed for the call. A callback may be NULL. */
+/* Any callback may be NULL. The spans are valid only during the call. */
 struct query_observer {
     void *context;
     void (*dispatched)(void *context);
     void (*ack)(void *context, struct span from);
     void (*response)(void *context, struct span from, struct span payload);
-    /* The member's event handler gave no response, and ended with this exit status. */
+    /* The member's event handler exited with this status and did not send a response. */
     void (*status)(void *context, struct span from, uint8_t status, struct span output);
-    /* A member event came on a stream that was opened before; `name` failed, left or was reaped. */
+    /* A member failed, left or was reaped. This is called only if the caller has opened an event
+     * stream on the same connection, as responders_fetch does. */
     void (*gone)(void *context, struct span name);
-    /* Asked after each record: true ends the query early. */
+    /* Called before each wait for a record. Returning true ends the query early. */
     bool (*satisfied)(void *context);
 };
 
 enum query_end {
     QUERY_DONE,
     QUERY_SATISFIED,
-    QUERY_REFUSED, /* the agent's words are in `error` */
-    QUERY_LOST,    /* it was asked, and then the agent went away */
+    QUERY_REFUSED, /* the query was not sent; the reason is in `error` */
+    QUERY_LOST,    /* the query was sent, but the connection ended before it was done */
 };
 
+/* Sends the query and blocks until it ends. Replaces the client's record callback, and clears it
+ * before returning. */
 enum query_end query_run(struct rpc_client *client, const struct rpc_query *query,
                          const struct query_observer *observer, struct buffer *error);
 

@@ -1,8 +1,11 @@
-/* Each request has a connection of its own: requests are half a minute apart, and a kept connection
- * would have to be watched, and renewed with the token.
+/* The life of one request to the API server.
  *
- * The steps follow each other: files, name, connection, handshake, request, answer. One function
- * ends a request, wherever it stands, and is the last thing that the step calls. */
+ * Connections are not reused: requests are about half a minute apart, and an idle connection would
+ * have to be monitored and replaced when the token changes.
+ *
+ * A request goes through these steps: read the files, resolve the name, connect, TLS handshake,
+ * send, receive. Any step can end it by calling finish() or fail(), which must be the last thing it
+ * does, because the callback may free the whole client. */
 #include "kube_api.h"
 
 #include "array.h"
@@ -19,22 +22,23 @@
 #include "time_units.h"
 #include "tls_client.h"
 
-#define TIMEOUT_NS  (10 * NANOSECONDS_PER_S)
-#define FAREWELL_NS (2 * NANOSECONDS_PER_S)
+#define DEFAULT_TIMEOUT_NS (10 * NANOSECONDS_PER_S)
+/* How long a closed connection lingers to deliver the TLS close_notify. */
+#define LINGER_NS (2 * NANOSECONDS_PER_S)
 
 enum {
-    ADDRESSES_MAX = 8,    /* of the server that are tried */
-    HEAD_SIZE_MAX = 1024, /* without path and token */
+    ADDRESSES_MAX = 8,    /* addresses of the server that are tried */
+    HEAD_SIZE_MAX = 1024, /* of the request headers, excluding path and token */
 };
 
 struct request {
     struct request *next, **link;
     struct kube_api *api;
-    struct loop_timer timer; /* the beginning, then the time limit */
-    bool begun;
+    struct loop_timer timer; /* first starts the request, then enforces the timeout */
+    bool started;
     kube_done *done;
     void *context;
-    struct buffer text; /* what is sent; holds the token once it is complete */
+    struct buffer text; /* the serialized request, which contains the token */
     enum kube_method method;
     char *path, *type; /* owned; type may be NULL */
     struct buffer body;
@@ -57,7 +61,7 @@ struct kube_api {
     uint64_t retry_at; /* no request starts before this time of loop_now, because of Retry-After */
 };
 
-/* --- the end of a request --- */
+/* --- ending a request --- */
 
 static void request_free(struct request *request)
 {
@@ -94,7 +98,7 @@ bool kube_api_is_backing_off(const struct kube_api *api)
     return loop_now() < api->retry_at;
 }
 
-/* The last that a step calls: the client may be gone afterwards. */
+/* Frees the request and calls its callback. The client may no longer exist afterward. */
 static void finish(struct request *request, const char *error)
 {
     kube_done *done = request->done;
@@ -108,7 +112,7 @@ static void finish(struct request *request, const char *error)
     http_response_fini(&response);
 }
 
-/* Behind the server's name. */
+/* Ends the request with an error that is prefixed with the server's URL. */
 static void fail(struct request *request, const char *reason)
 {
     BUFFER(error, 4096);
@@ -117,18 +121,18 @@ static void fail(struct request *request, const char *reason)
     finish(request, error.failed ? "out of memory" : buffer_text(&error));
 }
 
-/* --- what is sent --- */
+/* --- building the request --- */
 
-static const char *folder_of(const struct kube_config *config)
+static const char *directory_of(const struct kube_config *config)
 {
-    return config && config->folder ? config->folder : KUBE_ACCOUNT_FOLDER;
+    return config && config->directory ? config->directory : KUBE_ACCOUNT_DIRECTORY;
 }
 
 static bool read_file(const struct kube_config *config, const char *name, struct buffer *out,
                       struct buffer *error)
 {
-    BUFFER(path, strlen(folder_of(config)) + strlen(name) + 2);
-    bool good = buffer_printf(&path, "%s/%s", folder_of(config), name) &&
+    BUFFER(path, strlen(directory_of(config)) + strlen(name) + 2);
+    bool good = buffer_printf(&path, "%s/%s", directory_of(config), name) &&
                 file_read(buffer_text(&path), out, error);
     if (path.failed)
         buffer_append_text(error, "out of memory");
@@ -138,7 +142,7 @@ static bool read_file(const struct kube_config *config, const char *name, struct
     return good;
 }
 
-/* Visible ASCII only: nothing that would end the header's line. */
+/* Accepts only visible ASCII, so that a token cannot inject a header. */
 static bool is_token(struct span token)
 {
     for (size_t i = 0; i < token.size; i++)
@@ -147,8 +151,9 @@ static bool is_token(struct span token)
     return true;
 }
 
-/* In memory that is had at once: growing would leave copies of the token behind. */
-static void write_text(struct request *request, struct span token)
+/* Serializes the request. The buffer is allocated at its full size first, because growing it would
+ * leave copies of the token in freed memory. */
+static void serialize_request(struct request *request, struct span token)
 {
     struct buffer *text = &request->text;
     if (buffer_extend(text,
@@ -174,7 +179,7 @@ static void write_text(struct request *request, struct span token)
     buffer_append_span(text, buffer_span(&request->body));
 }
 
-/* Token and certificates as they are now. False with the reason in `error`. */
+/* Reads the current token and certificates. Returns false with the reason in `error`. */
 static bool prepare(struct request *request, struct buffer *error)
 {
     const struct kube_config *config = &request->api->config;
@@ -186,11 +191,11 @@ static bool prepare(struct request *request, struct buffer *error)
     if (good && !is_token(buffer_span(&token)))
         good = buffer_refuse(error, "the service account's token has characters that no token has");
     if (good) {
-        write_text(request, buffer_span(&token));
+        serialize_request(request, buffer_span(&token));
         request->tls = tls_client_new(buffer_span(&certificates), request->server.host, &wrong);
         good = request->tls != NULL;
         if (!good)
-            buffer_printf(error, "%s/ca.crt: %s", folder_of(config), buffer_text(&wrong));
+            buffer_printf(error, "%s/ca.crt: %s", directory_of(config), buffer_text(&wrong));
     }
     if (good && request->text.failed)
         good = buffer_refuse(error, "out of memory");
@@ -199,21 +204,24 @@ static bool prepare(struct request *request, struct buffer *error)
 
 /* --- the connection --- */
 
+/* Tries the next address. Each but the last gets only a share of the timeout, because it may be
+ * unreachable without ever refusing. */
 static void connect_next(struct request *request);
 
-/* What came or went since the last step; ends the request when it is over. */
+/* Feeds received bytes through TLS into the response parser and sends whatever is due. Ends the
+ * request when the response is complete or anything fails. */
 static void step(struct request *request, struct span received)
 {
     SECRET_BUFFER(plain, CONNECTION_READ_SIZE * 2);
     BUFFER(outgoing, CONNECTION_WRITE_MAX);
     BUFFER(error, 1024);
     enum tls_progress progress = tls_client_step(request->tls, received, &plain, &outgoing, &error);
-    if (progress == TLS_GOING && tls_client_is_open(request->tls) && !request->sent) {
+    if (progress == TLS_OK && tls_client_is_open(request->tls) && !request->sent) {
         request->sent = true;
         if (!tls_client_write(request->tls, buffer_span(&request->text), &error))
             progress = TLS_FAILED;
         buffer_wipe(&request->text);
-        if (progress == TLS_GOING)
+        if (progress == TLS_OK)
             progress = tls_client_step(request->tls, SPAN_EMPTY, &plain, &outgoing, &error);
     }
     bool open = http_response_feed(&request->response, buffer_span(&plain));
@@ -229,7 +237,7 @@ static void step(struct request *request, struct span received)
         request->response.error = "out of memory";
     }
     if (done || wrong || progress == TLS_FAILED) {
-        connection_close(request->connection, FAREWELL_NS);
+        connection_close(request->connection, LINGER_NS);
         request->connection = NULL;
     }
     if (done)
@@ -331,12 +339,12 @@ static void on_timer(void *context)
 {
     struct request *request = context;
     uint64_t timeout = request->api->config.timeout;
-    if (!request->begun && kube_api_is_backing_off(request->api)) {
+    if (!request->started && kube_api_is_backing_off(request->api)) {
         loop_timer_set(&request->timer, request->api->retry_at);
         return;
     }
-    if (!request->begun) {
-        request->begun = true;
+    if (!request->started) {
+        request->started = true;
         loop_timer_set(&request->timer, loop_now() + timeout);
         begin(request);
         return;
@@ -395,7 +403,7 @@ struct kube_api *kube_api_new(struct loop *loop, const struct kube_config *confi
     if (config)
         api->config = *config;
     if (api->config.timeout == 0)
-        api->config.timeout = TIMEOUT_NS;
+        api->config.timeout = DEFAULT_TIMEOUT_NS;
     if (api->config.answer_size_max == 0)
         api->config.answer_size_max = KUBE_ANSWER_SIZE_MAX;
     return api;

@@ -1,5 +1,8 @@
-/* One entry for each text of settings, with its list, and those who wait for it. Each is answered
- * by a task of its own, so that it may do anything in return. */
+/* The cache and the pagination behind kube_discover.
+ *
+ * There is one entry per settings string, with the result of its last list. Concurrent lookups
+ * share the list in progress. Each lookup is completed by its own deferred task, so that its
+ * callback is free to start lookups or to free everything. */
 #include "kube_discovery.h"
 
 #include "array.h"
@@ -12,15 +15,15 @@
 
 enum { ERROR_SIZE_MAX = 2 * KUBE_SETTINGS_SIZE_MAX, PATH_SIZE_MAX = 48 * 1024 };
 
-/* Settings that nobody has asked for in this time don't make others wait. */
+/* An entry that has not been used for this long no longer slows down the others. */
 #define IN_USE_NS (10 * KUBE_JOINED_PAUSE_NS)
 
-struct asker {
-    struct asker *next, **link;
+struct lookup {
+    struct lookup *next, **link;
     struct kube_discovery *discovery;
-    struct entry *entry; /* NULL: it was refused, with `error` */
+    struct entry *entry; /* NULL if the lookup was rejected */
     struct loop_task answer;
-    const char *error; /* static */
+    const char *error; /* a static message that overrides the entry's, or NULL */
     uint16_t port;
     resolver_done *done;
     void *context;
@@ -31,20 +34,20 @@ struct entry {
     struct kube_discovery *discovery;
     struct buffer settings;
     struct kube_provider provider;
-    struct buffer namespace; /* of the service account, where the settings name none */
-    unsigned waiting;        /* askers */
-    uint64_t asked;          /* when somebody last did */
-    uint64_t begun;          /* when the last list began; 0: never */
-    bool listing, wrong;     /* wrong: the settings are, and `error` says how */
+    struct buffer namespace; /* the service account's, if the settings name none */
+    unsigned waiting;        /* the number of pending lookups */
+    uint64_t last_used;      /* the time of the last lookup */
+    uint64_t list_started;   /* when the last list started, or 0 if none has */
+    bool listing, invalid;   /* if the settings are invalid, `error` says why */
 
-    struct kube_addresses found; /* by the list that is under way */
-    struct buffer more;          /* where its next page begins */
+    struct kube_addresses found;  /* collected by the list in progress */
+    struct buffer continue_token; /* the continue token for its next page */
     unsigned pages;
-    bool started_anew;
-    bool warned; /* that addresses are left out */
+    bool restarted;
+    bool warned; /* about a truncated list */
 
-    /* What the last list said: the one or the other. */
-    struct kube_addresses good;
+    /* The result of the last list: either addresses or an error. */
+    struct kube_addresses cached;
     struct buffer error;
 };
 
@@ -54,10 +57,10 @@ struct kube_discovery {
     kube_warn *warn; /* may be NULL */
     void *warn_context;
     struct kube_api *api;
-    struct entry *entries; /* the newest first */
+    struct entry *entries; /* newest first */
     unsigned entry_count;
-    struct asker *askers;
-    unsigned asker_count;
+    struct lookup *lookups;
+    unsigned lookup_count;
 };
 
 /* --- entries --- */
@@ -69,15 +72,15 @@ static void entry_free(struct entry *entry)
     kube_provider_fini(&entry->provider);
     buffer_fini(&entry->settings);
     buffer_fini(&entry->namespace);
-    buffer_fini(&entry->more);
+    buffer_fini(&entry->continue_token);
     buffer_fini(&entry->error);
     kube_addresses_fini(&entry->found);
-    kube_addresses_fini(&entry->good);
+    kube_addresses_fini(&entry->cached);
     free(entry);
 }
 
-/* Makes room by the oldest that nobody needs. */
-static bool make_room(struct kube_discovery *discovery)
+/* If the cache is full, evicts the oldest idle entry. Returns false if there is none. */
+static bool evict_if_full(struct kube_discovery *discovery)
 {
     struct entry *oldest = NULL;
     if (discovery->entry_count < KUBE_SETTINGS_MAX)
@@ -92,13 +95,13 @@ static bool make_room(struct kube_discovery *discovery)
 
 static struct entry *entry_new(struct kube_discovery *discovery, struct span settings)
 {
-    struct entry *entry = make_room(discovery) ? calloc(1, sizeof *entry) : NULL;
+    struct entry *entry = evict_if_full(discovery) ? calloc(1, sizeof *entry) : NULL;
     if (!entry)
         return NULL;
     entry->discovery = discovery;
     buffer_init(&entry->settings, KUBE_SETTINGS_SIZE_MAX);
     buffer_init(&entry->namespace, KUBE_NAMESPACE_SIZE_MAX);
-    buffer_init(&entry->more, KUBE_CONTINUE_SIZE_MAX);
+    buffer_init(&entry->continue_token, KUBE_CONTINUE_SIZE_MAX);
     buffer_init(&entry->error, ERROR_SIZE_MAX);
     LIST_ADD(discovery->entries, entry);
     discovery->entry_count++;
@@ -106,11 +109,12 @@ static struct entry *entry_new(struct kube_discovery *discovery, struct span set
         entry_free(entry);
         return NULL;
     }
-    entry->wrong = !kube_provider_parse(&entry->provider, settings, &entry->error);
+    entry->invalid = !kube_provider_parse(&entry->provider, settings, &entry->error);
     return entry;
 }
 
-/* Settings that were wrong are read again: perhaps there was no memory to read them. */
+/* Finds or creates the entry. Invalid settings are parsed again, in case the failure was a lack of
+ * memory. */
 static struct entry *find_entry(struct kube_discovery *discovery, struct span settings)
 {
     struct entry *entry = discovery->entries;
@@ -118,67 +122,67 @@ static struct entry *find_entry(struct kube_discovery *discovery, struct span se
         entry = entry->next;
     if (!entry)
         return entry_new(discovery, settings);
-    if (entry->wrong) {
+    if (entry->invalid) {
         buffer_reset(&entry->error);
-        entry->wrong = !kube_provider_parse(&entry->provider, settings, &entry->error);
+        entry->invalid = !kube_provider_parse(&entry->provider, settings, &entry->error);
     }
     return entry;
 }
 
-/* --- answers --- */
+/* --- completing lookups --- */
 
-static void asker_free(struct asker *asker)
+static void lookup_free(struct lookup *lookup)
 {
-    LIST_REMOVE(asker);
-    asker->discovery->asker_count--;
-    if (asker->entry)
-        asker->entry->waiting--;
-    loop_task_cancel(&asker->answer);
-    free(asker);
+    LIST_REMOVE(lookup);
+    lookup->discovery->lookup_count--;
+    if (lookup->entry)
+        lookup->entry->waiting--;
+    loop_task_cancel(&lookup->answer);
+    free(lookup);
 }
 
-/* The asker may free everything: it gets copies, and nothing is touched afterwards. */
-static void on_answer(void *context)
+/* The callback may free everything, so it gets copies, and nothing is touched after it. */
+static void complete_lookup(void *context)
 {
-    struct asker *asker = context;
-    struct entry *entry = asker->entry;
-    resolver_done *done = asker->done;
-    void *its_context = asker->context;
+    struct lookup *lookup = context;
+    struct entry *entry = lookup->entry;
+    resolver_done *done = lookup->done;
+    void *done_context = lookup->context;
     struct endpoint *endpoints = NULL;
-    size_t count = entry ? entry->good.count : 0;
+    size_t count = entry ? entry->cached.count : 0;
     BUFFER(error, ERROR_SIZE_MAX);
     if (count > 0)
         endpoints = malloc(count * sizeof *endpoints);
     for (size_t i = 0; endpoints && i < count; i++) {
-        endpoints[i] = entry->good.endpoints[i];
+        endpoints[i] = entry->cached.endpoints[i];
         if (endpoints[i].port == 0)
-            endpoints[i].port = asker->port;
+            endpoints[i].port = lookup->port;
     }
     if (!endpoints)
-        buffer_append_text(&error, asker->error ? asker->error
-                                   : count > 0  ? ""
-                                                : buffer_text(&entry->error));
+        buffer_append_text(&error, lookup->error ? lookup->error
+                                   : count > 0   ? ""
+                                                 : buffer_text(&entry->error));
     const char *reason = error.size > 0 ? buffer_text(&error) : "out of memory";
-    asker_free(asker);
-    done(its_context, endpoints, endpoints ? count : 0, endpoints ? NULL : reason);
+    lookup_free(lookup);
+    done(done_context, endpoints, endpoints ? count : 0, endpoints ? NULL : reason);
     free(endpoints);
 }
 
-static void answer_all(struct entry *entry)
+static void complete_lookups(struct entry *entry)
 {
-    for (struct asker *asker = entry->discovery->askers; asker; asker = asker->next)
-        if (asker->entry == entry)
-            loop_defer(&asker->answer);
+    for (struct lookup *lookup = entry->discovery->lookups; lookup; lookup = lookup->next)
+        if (lookup->entry == entry)
+            loop_defer(&lookup->answer);
 }
 
 /* --- lists --- */
 
-/* A mark that is left says that there are pages which nobody asked for. */
+/* A leftover continue token means that some pages were not fetched. */
 static void warn_of_limits(struct entry *entry)
 {
     struct kube_discovery *discovery = entry->discovery;
     if (!discovery->warn || entry->warned || entry->error.size > 0 ||
-        (!entry->found.left_out && entry->more.size == 0))
+        (!entry->found.left_out && entry->continue_token.size == 0))
         return;
     BUFFER(text, ERROR_SIZE_MAX);
     bool full = entry->found.count == KUBE_ADDRESSES_MAX;
@@ -196,17 +200,17 @@ static void end_list(struct entry *entry)
 {
     warn_of_limits(entry);
     entry->listing = false;
-    kube_addresses_fini(&entry->good);
+    kube_addresses_fini(&entry->cached);
     if (entry->error.size == 0)
-        entry->good = entry->found;
+        entry->cached = entry->found;
     else
         kube_addresses_fini(&entry->found);
     entry->found = (struct kube_addresses){0};
-    buffer_reset(&entry->more);
+    buffer_reset(&entry->continue_token);
 #ifdef __GLIBC__
-    malloc_trim(0); /* pages that were read are megabytes in little pieces */
+    malloc_trim(0); /* parsed pages leave megabytes of small free chunks */
 #endif
-    answer_all(entry);
+    complete_lookups(entry);
 }
 
 static struct span namespace_of(const struct entry *entry)
@@ -237,14 +241,14 @@ static bool write_path(const struct entry *entry, struct buffer *path)
         append_parameter(path, "labelSelector", span_text(provider->label_selector));
     if (provider->field_selector)
         append_parameter(path, "fieldSelector", span_text(provider->field_selector));
-    if (entry->more.size > 0)
-        append_parameter(path, "continue", buffer_span(&entry->more));
+    if (entry->continue_token.size > 0)
+        append_parameter(path, "continue", buffer_span(&entry->continue_token));
     return !path->failed;
 }
 
 static void on_page(void *context, unsigned status, struct span body, const char *error);
 
-static void ask_for_page(struct entry *entry)
+static void request_page(struct entry *entry)
 {
     BUFFER(path, PATH_SIZE_MAX);
     if (!write_path(entry, &path) ||
@@ -258,9 +262,9 @@ static void ask_for_page(struct entry *entry)
 static void begin_pages(struct entry *entry)
 {
     kube_addresses_fini(&entry->found);
-    buffer_reset(&entry->more);
+    buffer_reset(&entry->continue_token);
     entry->pages = 0;
-    ask_for_page(entry);
+    request_page(entry);
 }
 
 static void explain_empty(struct entry *entry)
@@ -276,22 +280,22 @@ static void explain_empty(struct entry *entry)
                       provider->label_selector ? provider->label_selector : "");
 }
 
-/* False when the page is not what it should be. */
+/* Returns false, with the reason in the entry, if the page is invalid. */
 static bool read_page(struct entry *entry, struct span body)
 {
     enum kube_list list = entry->provider.service        ? KUBE_SLICES
                           : entry->provider.host_network ? KUBE_HOST_PODS
                                                          : KUBE_PODS;
-    buffer_reset(&entry->more);
-    return kube_read_list(list, body, &entry->found, &entry->more, &entry->error);
+    buffer_reset(&entry->continue_token);
+    return kube_read_list(list, body, &entry->found, &entry->continue_token, &entry->error);
 }
 
 static void on_page(void *context, unsigned status, struct span body, const char *error)
 {
     struct entry *entry = context;
-    /* The mark is too old: the list has changed too much meanwhile. */
-    if (status == 410 && entry->more.size > 0 && !entry->started_anew) {
-        entry->started_anew = true;
+    /* 410 Gone means that the continue token has expired. Restart the list, but only once. */
+    if (status == 410 && entry->continue_token.size > 0 && !entry->restarted) {
+        entry->restarted = true;
         begin_pages(entry);
         return;
     }
@@ -301,9 +305,9 @@ static void on_page(void *context, unsigned status, struct span body, const char
         buffer_append_text(&entry->error, "the API server says ");
         kube_status_text(status, body, &entry->error);
     } else if (read_page(entry, body)) {
-        if (entry->more.size > 0 && entry->found.count < KUBE_ADDRESSES_MAX &&
+        if (entry->continue_token.size > 0 && entry->found.count < KUBE_ADDRESSES_MAX &&
             ++entry->pages < KUBE_PAGES_MAX) {
-            ask_for_page(entry);
+            request_page(entry);
             return;
         }
         if (entry->found.count == 0)
@@ -317,8 +321,8 @@ static void on_page(void *context, unsigned status, struct span body, const char
 static void begin_list(struct entry *entry)
 {
     entry->listing = true;
-    entry->started_anew = false;
-    entry->begun = loop_now();
+    entry->restarted = false;
+    entry->list_started = loop_now();
     buffer_reset(&entry->error);
     buffer_reset(&entry->namespace);
     if (!entry->provider.namespace &&
@@ -328,60 +332,60 @@ static void begin_list(struct entry *entry)
         begin_pages(entry);
 }
 
-/* --- askers --- */
+/* --- starting lookups --- */
 
-static bool is_answered_from_memory(const struct entry *entry, bool joined)
+static bool is_cache_fresh(const struct entry *entry, bool joined)
 {
     uint64_t now = loop_now(), pause = 0;
     /* A new list would be held back for up to minutes, and the whole join with it. */
     if (kube_api_is_backing_off(entry->discovery->api))
         return true;
     for (const struct entry *each = entry->discovery->entries; each; each = each->next)
-        if (!each->wrong && now - each->asked < IN_USE_NS)
+        if (!each->invalid && now - each->last_used < IN_USE_NS)
             pause += KUBE_JOINED_PAUSE_NS;
     if (!joined || entry->error.size > 0)
         pause = KUBE_ALONE_PAUSE_NS;
-    return entry->begun != 0 && now - entry->begun < pause;
+    return entry->list_started != 0 && now - entry->list_started < pause;
 }
 
 bool kube_discover(struct kube_discovery *discovery, struct span settings, uint16_t port,
                    bool joined, resolver_done *done, void *context)
 {
-    struct asker *asker = calloc(1, sizeof *asker);
-    if (!asker)
+    struct lookup *lookup = calloc(1, sizeof *lookup);
+    if (!lookup)
         return false;
     struct entry *entry = NULL;
     if (settings.size > KUBE_SETTINGS_SIZE_MAX)
-        asker->error = "more than 4096 bytes of settings";
-    else if (discovery->asker_count >= KUBE_DISCOVERIES_MAX)
-        asker->error = "64 other lookups already wait for the API server";
+        lookup->error = "more than 4096 bytes of settings";
+    else if (discovery->lookup_count >= KUBE_DISCOVERIES_MAX)
+        lookup->error = "64 other lookups already wait for the API server";
     else if (!(entry = find_entry(discovery, settings)))
-        asker->error = "out of memory, or 16 other lists are under way";
-    asker->discovery = discovery;
-    asker->entry = entry;
-    asker->port = port;
-    asker->done = done;
-    asker->context = context;
-    loop_task_init(&asker->answer, discovery->loop, on_answer, asker);
-    LIST_ADD(discovery->askers, asker);
-    discovery->asker_count++;
+        lookup->error = "out of memory, or 16 other lists are under way";
+    lookup->discovery = discovery;
+    lookup->entry = entry;
+    lookup->port = port;
+    lookup->done = done;
+    lookup->context = context;
+    loop_task_init(&lookup->answer, discovery->loop, complete_lookup, lookup);
+    LIST_ADD(discovery->lookups, lookup);
+    discovery->lookup_count++;
     if (entry) {
         entry->waiting++;
-        entry->asked = loop_now();
+        entry->last_used = loop_now();
     }
-    if (!entry || entry->wrong) {
-        loop_defer(&asker->answer);
-    } else if (!entry->listing && is_answered_from_memory(entry, joined)) {
-        if (entry->begun == 0) /* nothing is cached yet */
-            asker->error = "the API server is overloaded and has asked for a pause (Retry-After)";
-        loop_defer(&asker->answer);
+    if (!entry || entry->invalid) {
+        loop_defer(&lookup->answer);
+    } else if (!entry->listing && is_cache_fresh(entry, joined)) {
+        if (entry->list_started == 0) /* nothing is cached yet */
+            lookup->error = "the API server is overloaded and has asked for a pause (Retry-After)";
+        loop_defer(&lookup->answer);
     } else if (!entry->listing) {
         begin_list(entry);
     }
     return true;
 }
 
-/* --- life --- */
+/* --- creation and destruction --- */
 
 struct kube_discovery *kube_discovery_new(struct loop *loop, const struct kube_config *config,
                                           kube_warn *warn, void *warn_context)
@@ -409,8 +413,8 @@ void kube_discovery_free(struct kube_discovery *discovery)
     if (!discovery)
         return;
     kube_api_free(discovery->api);
-    while (discovery->askers)
-        asker_free(discovery->askers);
+    while (discovery->lookups)
+        lookup_free(discovery->lookups);
     while (discovery->entries)
         entry_free(discovery->entries);
     free(discovery);

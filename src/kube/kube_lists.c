@@ -1,5 +1,7 @@
-/* What is not there, or is of another type than it should be, reads as absent: fields come and go
- * with versions of Kubernetes. But a page without an array of items is no list. */
+/* Parses lists of pods and of EndpointSlices.
+ *
+ * Fields come and go between Kubernetes versions, so one that is missing or has an unexpected type
+ * reads as absent. Only the "items" array is required. */
 #include "kube_lists.h"
 
 #include <stdlib.h>
@@ -18,6 +20,8 @@ void kube_addresses_fini(struct kube_addresses *addresses)
     *addresses = (struct kube_addresses){0};
 }
 
+/* Adds an address unless it is invalid or a duplicate. The search is bounded by KUBE_ADDRESSES_MAX.
+ * Returns false if memory runs out. */
 static bool add(struct kube_addresses *addresses, const char *text, uint16_t port)
 {
     struct endpoint endpoint;
@@ -38,13 +42,15 @@ static const char *text_of(const json_t *object, const char *key)
     return json_string_value(json_object_get(object, key));
 }
 
-/* Mostly: Jansson has no words for missing memory, or takes it for a key that is no string. */
+/* Best effort: when an allocation fails, Jansson often leaves the message empty, and sometimes
+ * reports an invalid key instead. */
 static bool is_out_of_memory(const json_error_t *problem)
 {
     return !problem->text[0] || json_error_code(problem) == json_error_out_of_memory;
 }
 
-/* The items, borrowed from `list`; NULL with the reason in `error`. */
+/* Returns the items of `list` and appends its continue token to `more`. Returns NULL with the
+ * reason in `error`. */
 static const json_t *open_page(json_t *list, const json_error_t *problem, struct buffer *more,
                                struct buffer *error)
 {
@@ -56,9 +62,9 @@ static const json_t *open_page(json_t *list, const json_error_t *problem, struct
                       problem->position);
     else if (!json_is_array(items))
         buffer_append_text(error, "the API server's answer is no list: it has no items");
-    const char *mark = text_of(json_object_get(list, "metadata"), "continue");
-    if (mark && !buffer_append_text(more, mark)) {
-        buffer_append_text(error, strlen(mark) > more->maximum
+    const char *token = text_of(json_object_get(list, "metadata"), "continue");
+    if (token && !buffer_append_text(more, token)) {
+        buffer_append_text(error, strlen(token) > more->maximum
                                       ? "the mark of the next page is too long"
                                       : "out of memory");
         return NULL;
@@ -88,8 +94,8 @@ static uint16_t port_named(const json_t *pod, const char *name, bool host_networ
         const json_t *ports = json_object_get(json_array_get(containers, i), "ports");
         for (size_t k = 0; k < json_array_size(ports); k++) {
             const json_t *port = json_array_get(ports, k);
-            const char *its_name = text_of(port, "name");
-            if (its_name && strcmp(its_name, name) == 0)
+            const char *port_name = text_of(port, "name");
+            if (port_name && strcmp(port_name, name) == 0)
                 return port_from(json_integer_value(
                     json_object_get(port, host_network ? "hostPort" : "containerPort")));
         }
@@ -109,7 +115,8 @@ static uint16_t port_of(const json_t *pod, bool host_network)
                : port_named(pod, text, host_network);
 }
 
-/* The singular field is older than the plural, which has it as its first. */
+/* Older servers have only podIP and hostIP. The plural fields repeat that address as their
+ * first. */
 static bool add_pod(struct kube_addresses *addresses, const json_t *pod, bool host_network)
 {
     const json_t *status = json_object_get(pod, "status");

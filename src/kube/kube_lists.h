@@ -1,4 +1,5 @@
-/* Addresses out of the lists of the API server (JSON), without any I/O. */
+/* Extracts member addresses from the API server's JSON lists. It does no I/O, so it can be
+ * fuzzed. */
 #ifndef KUBE_KUBE_LISTS_H
 #define KUBE_KUBE_LISTS_H
 
@@ -6,11 +7,11 @@
 #include "endpoint.h"
 
 enum {
-    KUBE_ADDRESSES_MAX = 1024,         /* the first that the lists name; more are left out */
-    KUBE_CONTINUE_SIZE_MAX = 8 * 1024, /* of the mark where the next page begins */
+    KUBE_ADDRESSES_MAX = 1024,         /* further addresses are dropped */
+    KUBE_CONTINUE_SIZE_MAX = 8 * 1024, /* of a continue token */
 };
 
-/* Each address and port once, in the lists' order. */
+/* Distinct endpoints, in the order in which they were listed. A zeroed struct is empty. */
 struct kube_addresses {
     struct endpoint *endpoints; /* owned; NULL when there is none */
     size_t count;
@@ -20,19 +21,19 @@ struct kube_addresses {
 void kube_addresses_fini(struct kube_addresses *addresses);
 
 enum kube_list {
-    KUBE_PODS,      /* their addresses of both families (podIPs) */
-    KUBE_HOST_PODS, /* those of their nodes (hostIPs), for pods in the host's network */
-    KUBE_SLICES,    /* the endpoints' addresses (discovery.k8s.io/v1), but no names */
+    KUBE_PODS,      /* the pods' addresses, of both families (podIPs) */
+    KUBE_HOST_PODS, /* their nodes' addresses (hostIPs), for pods with hostNetwork */
+    KUBE_SLICES,    /* the addresses in EndpointSlices; host names are skipped */
 };
 
-/* Appends the addresses of a page to `addresses`, and the mark of the next page to `more`, which
- * stays empty on the last. False with the reason in `error` when the page is no such list, or
- * memory is out.
+/* Appends the addresses in one page to `addresses`, and the continue token to `more`, which stays
+ * empty on the last page. Returns false with the reason in `error` if the page is not a list or
+ * memory runs out.
  *
- * Pods and endpoints that are not ready count, since a cluster that starts would else wait for
- * itself. Those that have ended or are being deleted do not. The port is 0, or what a pod's
- * annotation consul.hashicorp.com/auto-join-port says: a number, or the name of a container's port
- * (its hostPort for KUBE_HOST_PODS). */
+ * Pods and endpoints that are not ready are included, because a cluster that is starting would
+ * otherwise wait for itself. Those that have terminated or are being deleted are not. The port is 0
+ * unless a pod has the annotation consul.hashicorp.com/auto-join-port, which holds a number or the
+ * name of a container port (its hostPort for KUBE_HOST_PODS). */
 bool kube_read_list(enum kube_list list, struct span page, struct kube_addresses *addresses,
                     struct buffer *more, struct buffer *error);
 

@@ -1,27 +1,29 @@
+/* The tokenizer and the validation of go-discover settings. */
 #include "kube_provider.h"
 
 #include "flags.h"
 
 #include <stdlib.h>
 
-/* One key=value; the key borrowed from the text. */
+/* One key=value pair. The key points into the input, and the value is an unescaped copy. */
 struct setting {
     struct span key;
     struct buffer value;
 };
 
-/* --- the text --- */
+/* --- syntax --- */
 
-static const char blanks[] = " \t\n\r";
+static const char whitespace[] = " \t\n\r";
 
-/* What stands in quotes, up to the closing one. */
+/* Reads a quoted value. The closing quote must be followed by whitespace or the end of the
+ * input. */
 static bool read_quoted(struct span *rest, struct buffer *value)
 {
     for (size_t i = 1; i < rest->size; i++) {
         uint8_t c = rest->data[i];
         if (c == '"') {
             *rest = span_from(*rest, i + 1);
-            return rest->size == 0 || byte_is_one_of(rest->data[0], blanks);
+            return rest->size == 0 || byte_is_one_of(rest->data[0], whitespace);
         }
         if (c == '\\') {
             if (++i == rest->size || (rest->data[i] != '"' && rest->data[i] != '\\'))
@@ -36,7 +38,7 @@ static bool read_quoted(struct span *rest, struct buffer *value)
 static bool read_plain(struct span *rest, struct buffer *value)
 {
     size_t size = 0;
-    while (size < rest->size && !byte_is_one_of(rest->data[size], blanks)) {
+    while (size < rest->size && !byte_is_one_of(rest->data[size], whitespace)) {
         if (rest->data[size] == '"' || rest->data[size] == '\\')
             return false;
         size++;
@@ -46,27 +48,27 @@ static bool read_plain(struct span *rest, struct buffer *value)
     return true;
 }
 
-/* The key, perhaps in quotes, and "=", perhaps with blanks around it. */
+/* Reads an optionally quoted key and the "=", which may be surrounded by whitespace. */
 static bool read_key(struct span *rest, struct span *key)
 {
     size_t quote = rest->data[0] == '"', size = 0;
     struct span text = span_from(*rest, quote);
-    while (size < text.size && !byte_is_one_of(text.data[size], blanks) && text.data[size] != '=' &&
-           text.data[size] != '"')
+    while (size < text.size && !byte_is_one_of(text.data[size], whitespace) &&
+           text.data[size] != '=' && text.data[size] != '"')
         size++;
     *key = span_make(text.data, size);
     text = span_from(text, size);
     if (quote && (text.size == 0 || text.data[0] != '"'))
         return false;
     text = span_from(text, quote);
-    text = span_trim_start(text, blanks);
+    text = span_trim_start(text, whitespace);
     if (size == 0 || text.size == 0 || text.data[0] != '=')
         return false;
-    *rest = span_trim_start(span_from(text, 1), blanks);
+    *rest = span_trim_start(span_from(text, 1), whitespace);
     return true;
 }
 
-/* Takes the next setting from `rest`, which is not empty and begins with no blank. */
+/* Removes the next setting from `rest`, which must start with a character other than whitespace. */
 static bool read_setting(struct span *rest, struct setting *setting, struct buffer *error)
 {
     if (!read_key(rest, &setting->key)) {
@@ -83,33 +85,34 @@ static bool read_setting(struct span *rest, struct setting *setting, struct buff
     return false;
 }
 
-/* --- what it means --- */
+/* --- values --- */
 
-static bool take_text(char **place, struct setting *setting, struct buffer *error)
+static bool set_string(char **field, struct setting *setting, struct buffer *error)
 {
     struct span value = buffer_span(&setting->value);
-    if (*place)
+    if (*field)
         return buffer_refuse(error, "%.*s is given twice", SPAN_PRINT(setting->key));
-    if (value.size == 0) /* the same as none */
+    if (value.size == 0) /* counts as not given */
         return true;
     if (memchr(value.data, '\0', value.size))
         return buffer_refuse(error, "the value of %.*s has a zero byte", SPAN_PRINT(setting->key));
-    *place = strdup(buffer_text(&setting->value));
-    if (!*place)
+    *field = strdup(buffer_text(&setting->value));
+    if (!*field)
         buffer_append_text(error, "out of memory");
-    return *place != NULL;
+    return *field != NULL;
 }
 
-static bool take_truth(bool *place, struct setting *setting, struct buffer *error)
+static bool set_bool(bool *field, struct setting *setting, struct buffer *error)
 {
-    if (flag_read_bool(buffer_span(&setting->value), place))
+    if (flag_read_bool(buffer_span(&setting->value), field))
         return true;
     buffer_append_quoted(error, buffer_span(&setting->value));
     return buffer_refuse(error, " is no value of %.*s, which is true or false",
                          SPAN_PRINT(setting->key));
 }
 
-static bool take_name(struct kube_provider *provider, struct setting *setting, struct buffer *error)
+static bool set_provider(struct kube_provider *provider, struct setting *setting,
+                         struct buffer *error)
 {
     struct span value = buffer_span(&setting->value);
     provider->named = span_equal_text(value, "k8s");
@@ -120,34 +123,35 @@ static bool take_name(struct kube_provider *provider, struct setting *setting, s
     return buffer_refuse(error, ": the only one is k8s");
 }
 
-static bool take(struct kube_provider *provider, struct setting *setting, struct buffer *error)
+static bool apply_setting(struct kube_provider *provider, struct setting *setting,
+                          struct buffer *error)
 {
     if (setting->value.failed)
         return buffer_refuse(error, "out of memory");
     if (span_equal_text(setting->key, "provider"))
-        return take_name(provider, setting, error);
+        return set_provider(provider, setting, error);
     if (span_equal_text(setting->key, "namespace"))
-        return take_text(&provider->namespace, setting, error);
+        return set_string(&provider->namespace, setting, error);
     if (span_equal_text(setting->key, "label_selector"))
-        return take_text(&provider->label_selector, setting, error);
+        return set_string(&provider->label_selector, setting, error);
     if (span_equal_text(setting->key, "field_selector"))
-        return take_text(&provider->field_selector, setting, error);
+        return set_string(&provider->field_selector, setting, error);
     if (span_equal_text(setting->key, "service"))
-        return take_text(&provider->service, setting, error);
+        return set_string(&provider->service, setting, error);
     if (span_equal_text(setting->key, "host_network"))
-        return take_truth(&provider->host_network, setting, error);
+        return set_bool(&provider->host_network, setting, error);
     buffer_append_text(error, "unknown key ");
     buffer_append_quoted(error, setting->key);
     return buffer_refuse(error, ": provider=k8s knows namespace, label_selector, field_selector, "
                                 "host_network and service");
 }
 
-static bool take_all(struct kube_provider *provider, struct span rest, struct buffer *error)
+static bool apply_settings(struct kube_provider *provider, struct span rest, struct buffer *error)
 {
     bool good = true;
-    while (good && (rest = span_trim_start(rest, blanks)).size > 0) {
+    while (good && (rest = span_trim_start(rest, whitespace)).size > 0) {
         struct setting setting = {.value = {.maximum = KUBE_SETTINGS_SIZE_MAX + 1}};
-        good = read_setting(&rest, &setting, error) && take(provider, &setting, error);
+        good = read_setting(&rest, &setting, error) && apply_setting(provider, &setting, error);
         buffer_fini(&setting.value);
     }
     return good;
@@ -158,7 +162,7 @@ bool kube_provider_parse(struct kube_provider *provider, struct span settings, s
     *provider = (struct kube_provider){0};
     if (settings.size > KUBE_SETTINGS_SIZE_MAX)
         return buffer_refuse(error, "more than %d bytes of settings", KUBE_SETTINGS_SIZE_MAX);
-    bool good = take_all(provider, settings, error);
+    bool good = apply_settings(provider, settings, error);
     if (good && !provider->named)
         good = buffer_refuse(error, "no provider is given: provider=k8s was expected");
     if (good && provider->service &&

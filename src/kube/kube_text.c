@@ -1,4 +1,4 @@
-/* Texts from and for the API server: its address, what its errors say, and parts of paths. */
+/* Formats API errors, encodes path segments, and locates the API server. */
 #include "kube_text.h"
 
 #include "address_text.h"
@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 enum {
-    STATUS_SIZE_MAX = 64 * 1024, /* of a Status object that is read */
-    MESSAGE_SIZE_MAX = 512,      /* of its message that is shown */
+    STATUS_SIZE_MAX = 64 * 1024, /* a larger error body is not parsed */
+    MESSAGE_SIZE_MAX = 512,      /* a longer message is truncated */
 };
 
 /* --- errors --- */
@@ -46,7 +46,7 @@ void kube_append_encoded(struct buffer *out, struct span text)
     }
 }
 
-/* --- where the server is --- */
+/* --- locating the server --- */
 
 static bool read_port(struct span text, uint16_t *port)
 {
@@ -65,7 +65,7 @@ static bool read_host(struct kube_server *server, struct span host)
     return true;
 }
 
-/* "https://HOST[:PORT][/]" */
+/* Parses "https://HOST[:PORT][/]". */
 static bool read_url(struct kube_server *server, const char *url)
 {
     static const char scheme[] = "https://";

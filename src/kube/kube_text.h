@@ -1,18 +1,20 @@
+/* Text handling for the Kubernetes client: the server's URL, percent-encoding, and error responses.
+ * Nothing here does network I/O. */
 #ifndef KUBE_KUBE_TEXT_H
 #define KUBE_KUBE_TEXT_H
 
 #include "buffer.h"
 #include "resolver.h"
 
-enum { KUBE_PORT = 443 }; /* by default */
+enum { KUBE_PORT = 443 }; /* the default port of the API server */
 
-/* What an answer that is no success says, for people: `403 Forbidden: pods is forbidden: User ...`
- * from the `message` of a Status object, or the status alone where the body is none. Cut to the
- * room of `out`, control characters escaped. */
+/* Appends a description of an error response, as in `403 Forbidden: pods is forbidden: User ...`.
+ * The last part is the `message` of the Status object in `body`, if there is one, truncated and
+ * with control characters escaped. */
 void kube_status_text(unsigned status, struct span body, struct buffer *out);
 
-/* Appends `text` percent-encoded for a path segment or a query value: all but A-Z a-z 0-9 - . _ ~
- */
+/* Appends `text` percent-encoded, for a path segment or a query value. Only A-Z, a-z, 0-9 and
+ * "-._~" are left as they are. */
 void kube_append_encoded(struct buffer *out, struct span text);
 
 struct kube_server {
@@ -21,8 +23,8 @@ struct kube_server {
     char text[HOST_NAME_SIZE_MAX + 32]; /* "https://[fd00::1]:443" */
 };
 
-/* Where the API server is, from the `server` of struct kube_config. Nothing but https is taken, since a
- * token goes there. False with the reason in `error`. */
+/* Parses `url`, or reads the environment if it is NULL; see `server` in struct kube_config. Only
+ * https is accepted, because the token is sent there. Returns false with the reason in `error`. */
 bool kube_server_find(struct kube_server *server, const char *url, struct buffer *error);
 
 #endif

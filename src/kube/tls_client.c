@@ -1,6 +1,8 @@
-/* OpenSSL between two memory buffers, so that the socket stays the loop's, with its errors in the
- * words that users know, and nothing here ever waits. OpenSSL's own configuration file is not read:
- * what it may load does not exist in a static program. */
+/* OpenSSL between two memory BIOs.
+ *
+ * That way the socket stays with the event loop, its errors are worded like all other socket
+ * errors, and nothing here blocks. OpenSSL's configuration file is not loaded, because the modules
+ * it may name do not exist in a static binary. */
 #include "tls_client.h"
 
 #include <limits.h>
@@ -16,16 +18,17 @@ enum { RECORD_SIZE = 16 * 1024 };
 
 struct tls_client {
     SSL_CTX *context; /* owned */
-    SSL *ssl;         /* owned, with the two below */
+    SSL *ssl;         /* owned; it owns the two BIOs */
     BIO *incoming, *outgoing;
 };
 
-/* --- life --- */
+/* --- setup --- */
 
 static const char out_of_memory[] = "out of memory";
 
-/* The reason of OpenSSL's oldest error, and forgets them all. Memory that was missing at any step
- * is the reason for all: a key that could not be read looks too weak, an issuer unknown. */
+/* Empties OpenSSL's error queue and returns the reason of the oldest error. An allocation failure
+ * anywhere takes precedence, because it causes misleading errors such as a weak key or an unknown
+ * issuer. */
 static const char *library_reason(const char *otherwise)
 {
     const char *reason = NULL;
@@ -38,7 +41,7 @@ static const char *library_reason(const char *otherwise)
     return reason ? reason : otherwise;
 }
 
-/* How many certificates were added; -1 for one that can't be read. */
+/* Returns the number of certificates added, or -1 if one is invalid. */
 static int add_authorities(X509_STORE *store, BIO *pem)
 {
     int count = 0;
@@ -56,8 +59,8 @@ static int add_authorities(X509_STORE *store, BIO *pem)
     return at_end ? count : -1;
 }
 
-/* A certificate that is trusted ends a chain, also where an authority above it has signed it: so
- * does every other client of Kubernetes. */
+/* Any given certificate is a trust anchor, even an intermediate one, as in other Kubernetes
+ * clients. */
 static bool trust(struct tls_client *client, struct span authorities, struct buffer *error)
 {
     X509_STORE *store = SSL_CTX_get_cert_store(client->context);
@@ -95,7 +98,7 @@ static bool prepare(struct tls_client *client, const char *host)
         BIO_free(client->outgoing);
         return false;
     }
-    BIO_set_mem_eof_return(client->incoming, -1); /* empty is not ended */
+    BIO_set_mem_eof_return(client->incoming, -1); /* an empty BIO means "retry", not EOF */
     SSL_set_bio(client->ssl, client->incoming, client->outgoing);
     SSL_set_connect_state(client->ssl);
     return expect_host(client, host);
@@ -135,7 +138,7 @@ void tls_client_free(struct tls_client *client)
     free(client);
 }
 
-/* --- bytes --- */
+/* --- data transfer --- */
 
 static bool move_outgoing(struct tls_client *client, struct buffer *outgoing)
 {
@@ -146,22 +149,23 @@ static bool move_outgoing(struct tls_client *client, struct buffer *outgoing)
     return to && BIO_read_ex(client->outgoing, to, pending, &read) && read == pending;
 }
 
-static enum tls_progress judge(struct tls_client *client, int result, struct buffer *error)
+static enum tls_progress classify_result(struct tls_client *client, int result,
+                                         struct buffer *error)
 {
     switch (SSL_get_error(client->ssl, result)) {
     case SSL_ERROR_WANT_READ:
     case SSL_ERROR_WANT_WRITE:
-        return TLS_GOING;
+        return TLS_OK;
     case SSL_ERROR_ZERO_RETURN:
         return TLS_ENDED;
     default:
         break;
     }
-    long verdict = SSL_get_verify_result(client->ssl);
+    long verify_result = SSL_get_verify_result(client->ssl);
     const char *reason = library_reason("the connection broke");
-    if (verdict != X509_V_OK && reason != out_of_memory)
+    if (verify_result != X509_V_OK && reason != out_of_memory)
         buffer_printf(error, "tls: failed to verify the server's certificate: %s",
-                      X509_verify_cert_error_string(verdict));
+                      X509_verify_cert_error_string(verify_result));
     else
         buffer_printf(error, "tls: %s", reason);
     return TLS_FAILED;
@@ -174,20 +178,20 @@ static enum tls_progress advance(struct tls_client *client, struct buffer *plain
     if (!SSL_is_init_finished(client->ssl)) {
         int result = SSL_do_handshake(client->ssl);
         if (result != 1)
-            return judge(client, result, error);
+            return classify_result(client, result, error);
     }
     for (;;) {
-        size_t room = plain->maximum - plain->size, read = 0;
-        room = room < RECORD_SIZE ? room : RECORD_SIZE;
-        uint8_t *to = room ? buffer_extend(plain, room) : NULL;
+        size_t capacity = plain->maximum - plain->size, read = 0;
+        capacity = capacity < RECORD_SIZE ? capacity : RECORD_SIZE;
+        uint8_t *to = capacity ? buffer_extend(plain, capacity) : NULL;
         if (!to) {
-            buffer_append_text(error, room ? "out of memory" : "more came than was expected");
+            buffer_append_text(error, capacity ? "out of memory" : "more came than was expected");
             return TLS_FAILED;
         }
-        int result = SSL_read_ex(client->ssl, to, room, &read);
-        buffer_truncate(plain, plain->size - room + read);
+        int result = SSL_read_ex(client->ssl, to, capacity, &read);
+        buffer_truncate(plain, plain->size - capacity + read);
         if (result != 1)
-            return judge(client, result, error);
+            return classify_result(client, result, error);
     }
 }
 

@@ -1,3 +1,4 @@
+/* `serf event`: broadcasts a user event. */
 #include "client_options.h"
 
 static const char help[] =

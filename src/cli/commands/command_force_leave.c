@@ -1,3 +1,4 @@
+/* `serf force-leave`: marks a failed member as left. */
 #include "client_options.h"
 
 static const char help[] =
@@ -7,16 +8,17 @@ static const char help[] =
     "Options:\n\n"
     "  -prune                    Also remove the member from the list.\n" CLIENT_OPTIONS_HELP;
 
-/* Reads the list first: like Serf's, an agent does not say that the member is alive or unknown. */
+/* Like Serf, the agent reports success even for a member that is unknown or alive, so the command
+ * checks the member list itself to warn about a mistake. */
 static void advise_about_member(struct rpc_client *client, struct span name)
 {
     SCOPED(member_list_fini) struct member_list list = {0};
     if (!client_read_members(client, &list, IGNORED_ERROR))
         return;
-    size_t place = member_list_find(&list, name);
-    if (place == list.count)
+    size_t position = member_list_find(&list, name);
+    if (position == list.count)
         advise("no member is called \"%.*s\"; \"serf members\" lists them", SPAN_PRINT(name));
-    else if (span_equal_text(list.members[place].status, "alive"))
+    else if (span_equal_text(list.members[position].status, "alive"))
         advise("\"%.*s\" counts as alive. If its agent runs, it stays in the cluster: stop it, or "
                "run \"serf leave\" there; if not, it leaves when that is noticed",
                SPAN_PRINT(name));
@@ -37,7 +39,7 @@ static int run(int argc, char **argv)
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options);
     if (!client)
         return 1;
-    if (advice_is_read())
+    if (stderr_is_terminal())
         advise_about_member(client, body.node);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!rpc_client_call(client, RPC_FORCE_LEAVE, &body, RPC_WAIT, NULL, &error))

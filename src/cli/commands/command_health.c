@@ -1,4 +1,6 @@
-/* Asks this machine's agent by HTTP, like a probe: for images without a shell and curl. */
+/* `serf health`: requests the agent's readiness or liveness route over HTTP.
+ *
+ * It serves as the health check of container images that have neither a shell nor curl. */
 #include "client_options.h"
 
 #include "address_text.h"
@@ -6,6 +8,7 @@
 #include "http_response.h"
 #include "loop.h"
 #include "resolver.h"
+#include "time_units.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -13,9 +16,9 @@
 #include <unistd.h>
 
 enum {
-    ANSWER_SIZE_MAX = 64 * 1024,
+    RESPONSE_SIZE_MAX = 64 * 1024,
     DEFAULT_PORT = 7374,
-    PATIENCE_S = 5,
+    TIMEOUT_S = 5,
 };
 
 static const char help[] =
@@ -26,12 +29,13 @@ static const char help[] =
     "  -http-addr=127.0.0.1:7374 HTTP address of the agent; also SERF_HTTP_ADDR.\n"
     "  -live                     Check only whether the agent answers.";
 
-/* Sends the request, and reads the answer. */
-static bool exchange(int descriptor, const char *path, struct http_response *answer)
+/* Sends the request and reads the response until the connection closes. Returns false on a socket
+ * error or timeout. */
+static bool exchange(int descriptor, const char *path, struct http_response *response)
 {
     uint8_t bytes[4096];
     ssize_t size;
-    uint64_t deadline = loop_now() + PATIENCE_S * UINT64_C(1000000000);
+    uint64_t deadline = loop_now() + TIMEOUT_S * NANOSECONDS_PER_S;
     BUFFER(request, 1024);
     buffer_printf(&request, "GET %s HTTP/1.1\r\nHost: serf\r\nConnection: close\r\n\r\n", path);
     if (send(descriptor, request.data, request.size, MSG_NOSIGNAL) < 0)
@@ -40,29 +44,30 @@ static bool exchange(int descriptor, const char *path, struct http_response *ans
         size = recv(descriptor, bytes, sizeof bytes, 0);
         if ((size < 0 && errno != EINTR) || loop_now() > deadline)
             return false;
-    } while (size < 0 || (size > 0 && http_response_feed(answer, span_make(bytes, (size_t)size))));
-    http_response_end(answer);
+    } while (size < 0 ||
+             (size > 0 && http_response_feed(response, span_make(bytes, (size_t)size))));
+    http_response_end(response);
     return true;
 }
 
-/* Without an answer, the reason is in `error`. */
-static void ask(const struct endpoint *to, const char *path, struct http_response *answer,
-                struct buffer *error)
+/* Performs one GET. If there is no response, the reason is in `error`. */
+static void http_get(const struct endpoint *to, const char *path, struct http_response *response,
+                     struct buffer *error)
 {
-    const struct timeval patience = {.tv_sec = PATIENCE_S};
+    const struct timeval timeout = {.tv_sec = TIMEOUT_S};
     union socket_address address;
     int family = to->address_size == 16 ? AF_INET6 : AF_INET;
     socklen_t size = socket_address_make(&address, family, to);
     int descriptor = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &patience,
-               sizeof patience); /* also connect's */
-    setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &timeout,
+               sizeof timeout); /* SO_SNDTIMEO also limits connect */
+    setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     errno = 0;
     bool connected = connect(descriptor, &address.any, size) == 0;
-    if (!connected || !exchange(descriptor, path, answer)) {
+    if (!connected || !exchange(descriptor, path, response)) {
         const struct endpoint local = bound_socket_endpoint(descriptor);
         if (errno == 0 || errno == EAGAIN || errno == EINPROGRESS)
-            buffer_printf(error, "no answer in %ds", PATIENCE_S);
+            buffer_printf(error, "no answer in %ds", TIMEOUT_S);
         else if (connected)
             stream_error_text(error, "read", &local, to, errno);
         else
@@ -71,7 +76,7 @@ static void ask(const struct endpoint *to, const char *path, struct http_respons
     close(descriptor);
 }
 
-static int refuse(const char *reason)
+static int print_error(const char *reason)
 {
     put_text(stdout, "Error asking the agent: ", span_text(reason), "\n");
     return 1;
@@ -101,20 +106,20 @@ static int run(int argc, char **argv)
         fprintf(stderr, "%s\n", buffer_text(&error));
         return 1;
     }
-    if (first < argc && advice_is_read())
+    if (first < argc && stderr_is_terminal())
         advise("\"%s\" is ignored: this command takes no arguments, only options", argv[first]);
     if (!find_address(address && *address ? address : "127.0.0.1", &endpoint, &error))
-        return refuse(buffer_text(&error));
-    SCOPED(http_response_fini) struct http_response answer;
-    http_response_init(&answer, ANSWER_SIZE_MAX);
-    ask(&endpoint, live ? "/health/live" : "/health/ready", &answer, &error);
-    if (error.size > 0 || answer.state != HTTP_RESPONSE_DONE) {
-        refuse(error.size > 0 ? buffer_text(&error) : "the answer is no HTTP");
+        return print_error(buffer_text(&error));
+    SCOPED(http_response_fini) struct http_response response;
+    http_response_init(&response, RESPONSE_SIZE_MAX);
+    http_get(&endpoint, live ? "/health/live" : "/health/ready", &response, &error);
+    if (error.size > 0 || response.state != HTTP_RESPONSE_DONE) {
+        print_error(error.size > 0 ? buffer_text(&error) : "the answer is no HTTP");
         advise("agents answer over HTTP on the port of http_addr, 7374 by default, if it is set");
         return 1;
     }
-    put_lines(stdout, buffer_span(&answer.body));
-    return answer.status == 200 ? 0 : 1;
+    put_lines(stdout, buffer_span(&response.body));
+    return response.status == 200 ? 0 : 1;
 }
 
 const struct command command_health = {"health", "Checks whether an agent is ready", help, run, 0};

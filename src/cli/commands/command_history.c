@@ -1,8 +1,11 @@
+/* `serf history`: prints the recent membership changes, user events and queries that an agent has
+ * recorded. The agent sends them as JSON, from which the text format is derived. */
 #include "client_options.h"
 
 #include "json_output.h"
 #include "json_tree.h"
 #include "readable_text.h"
+#include "time_units.h"
 
 #include <jansson.h>
 #include <time.h>
@@ -17,9 +20,6 @@ static const char help[] =
 
 enum { TEXT_SIZE_MAX = 64 * 1024 * 1024 };
 
-#define SECOND_NS INT64_C(1000000000)
-#define HOUR_NS   (3600 * SECOND_NS)
-
 static const struct {
     const char *event, *words;
 } verbs[] = {
@@ -28,7 +28,7 @@ static const struct {
     {"member-reap", "was forgotten"},
 };
 
-/* The agent's times are UTC; people compare them with their own clocks. */
+/* Appends a UTC timestamp from the agent in local time, and returns it as a Unix time. */
 static time_t append_local_time(struct buffer *out, const char *utc)
 {
     struct tm parts = {0};
@@ -54,6 +54,9 @@ static void append_entry(struct buffer *out, const char *time, const char *event
     buffer_append_u8(out, '\n');
 }
 
+/* Formats the report for people. The agent's start is mentioned if it is later than `from`, because
+ * it explains why the history is shorter than requested. Returns false if the report is not
+ * JSON. */
 static bool append_text(struct buffer *out, struct span report, time_t from)
 {
     json_t *root = json_tree_parse(report, NULL), *entry;
@@ -74,7 +77,7 @@ static bool append_text(struct buffer *out, struct span report, time_t from)
 static int run(int argc, char **argv)
 {
     const char *format = "text";
-    int64_t since = HOUR_NS;
+    int64_t since = NANOSECONDS_PER_HOUR;
     const struct flag flags[] = {{"format", FLAG_STRING, &format, NULL},
                                  {"since", FLAG_DURATION, &since, NULL}};
     struct client_options options;
@@ -82,10 +85,10 @@ static int run(int argc, char **argv)
         return 1;
     if (!client_options_format(&options, format))
         return 1;
-    if (since < SECOND_NS)
+    int64_t seconds = since / (int64_t)NANOSECONDS_PER_S;
+    if (seconds < 1)
         return client_usage_error(&options, &command_history, "-since must be at least 1s.");
-    const struct rpc_report request = {.name = span_text("history"),
-                                       .seconds = (uint64_t)(since / SECOND_NS)};
+    const struct rpc_report request = {.name = span_text("history"), .seconds = (uint64_t)seconds};
     struct rpc_report_response response;
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options);
     if (!client)
@@ -95,9 +98,9 @@ static int run(int argc, char **argv)
     if (!client_call(client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
                      &rpc_report_response_structure, &response, &error))
         return client_error(&options, "Error querying agent", &error);
-    if (options.clean_output)
+    if (options.json_output)
         json_append_relayed(&out, response.report);
-    else if (!append_text(&out, response.report, time(NULL) - since / SECOND_NS))
+    else if (!append_text(&out, response.report, time(NULL) - seconds))
         buffer_append_text(&error, "malformed answer");
     return client_print(&options, format, &out, &error);
 }

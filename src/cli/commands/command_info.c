@@ -1,3 +1,4 @@
+/* `serf info`: prints the agent's statistics, which are sections of key-value pairs. */
 #include "client_options.h"
 #include "json_output.h"
 #include "readable_text.h"
@@ -52,7 +53,7 @@ static int run(int argc, char **argv)
     struct client_options options;
     if (client_options_parse(&options, &command_info, flags, 1, argc, argv) < 0)
         return 1;
-    options.clean_output = strcmp(format, "json") == 0;
+    options.json_output = strcmp(format, "json") == 0;
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options);
     if (!client)
         return 1;
@@ -63,7 +64,7 @@ static int run(int argc, char **argv)
         return client_error(&options, "Error querying agent", &error);
     SCOPED(pair_list_fini) struct pair_list sections = {0};
     pair_list_read(&sections, answer, true, &error);
-    if (options.clean_output)
+    if (options.json_output)
         append_json(&out, &sections, &error);
     else
         append_text(&out, &sections, &error);

@@ -1,3 +1,5 @@
+/* `serf join`: makes the agent join a cluster. The agent resolves the addresses, not this
+ * command. */
 #include "client_options.h"
 #include "rpc_error.h"
 

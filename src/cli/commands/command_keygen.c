@@ -1,3 +1,4 @@
+/* `serf keygen`: prints a random encryption key. It needs no agent. */
 #include "advice.h"
 #include "command.h"
 
@@ -16,7 +17,7 @@ static const char help[] = "Usage: serf keygen\n\n"
 static int run(int argc, char **argv)
 {
     uint8_t key[KEY_SIZE];
-    if (argc > 1 && advice_is_read())
+    if (argc > 1 && stderr_is_terminal())
         advise("\"%s\" is ignored: every key has %d bytes", argv[1], KEY_SIZE);
     if (getrandom(key, sizeof key, 0) != KEY_SIZE) {
         printf("Error reading random data: the system gave fewer than %d bytes\n", KEY_SIZE);

@@ -1,3 +1,4 @@
+/* `serf keys`: installs, selects, removes or lists the encryption keys of all members. */
 #include "cluster_keys.h"
 #include "readable_text.h"
 #include "rpc_error.h"
@@ -21,7 +22,7 @@ static const char help[] =
 struct key_action {
     enum rpc_command command;
     const char *begin, *end, *failed;
-    const char *absent; /* what to do about members that have failed; NULL: nothing */
+    const char *failed_member_hint; /* the hint to print if there are failed members, or NULL */
 };
 
 static const struct key_action list_action = {
@@ -41,7 +42,8 @@ static const struct key_action remove_action = {
     "failed members that have no other key can't return until you install and use the new one on "
     "them, too"};
 
-/* A row for each pair of the map: a member and its reason, or a key and how many members have it. */
+/* Prints a table row for each entry of `map`. If `keys` is NULL, the entries are members with their
+ * errors. Otherwise they are keys with the number of members that have them. */
 static void print_pairs(struct span map, const struct rpc_key_response *keys)
 {
     SCOPED(pair_list_fini) struct pair_list pairs = {0};
@@ -66,19 +68,20 @@ static void print_pairs(struct span map, const struct rpc_key_response *keys)
     printf("%s\n", buffer_text(&out));
 }
 
-/* The agent asks the live members only, and the others come back with the keys that they had. */
-static void advise_about_the_failed(const struct client_options *options, const char *advice)
+/* Only live members take part in a key operation. Failed members return with their old keys. */
+static void advise_about_failed_members(const struct client_options *options, const char *advice)
 {
     BUFFER(failed, CLI_ERROR_SIZE_MAX);
     if (cluster_list_failed(options, &failed))
         advise("%s: %s", advice, buffer_text(&failed));
 }
 
-/* Somebody who types a command at night is held back. Scripts go on, as with Serf. */
+/* Stops an interactive user from locking out failed members by accident. Scripts are not stopped,
+ * for compatibility with Serf. */
 static bool would_lock_out(const struct client_options *options, const struct key_action *action)
 {
     BUFFER(failed, CLI_ERROR_SIZE_MAX);
-    if ((action != &use_action && action != &remove_action) || !advice_is_read() ||
+    if ((action != &use_action && action != &remove_action) || !stderr_is_terminal() ||
         !cluster_list_failed(options, &failed))
         return false;
     advise("these members have failed, and can't return if they lack the key that the others use: "
@@ -111,15 +114,15 @@ static int perform(const struct client_options *options, struct rpc_client *clie
         print_pairs(response.messages, NULL);
     if (action == &list_action && response.num_resp > response.num_err) {
         putchar('\n');
-        print_pairs(response.keys, &response); /* of the members that reported theirs */
+        print_pairs(response.keys, &response); /* even if some members failed */
     }
     if (!good) {
         putchar('\n');
         client_error(options, action->failed, &error);
         advise_about_messages(response.messages);
     }
-    if (action->absent)
-        advise_about_the_failed(options, action->absent);
+    if (action->failed_member_hint)
+        advise_about_failed_members(options, action->failed_member_hint);
     return !good;
 }
 

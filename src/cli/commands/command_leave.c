@@ -1,3 +1,4 @@
+/* `serf leave`: makes the agent leave the cluster gracefully and exit. */
 #include "client_options.h"
 
 #include <stdlib.h>
@@ -17,7 +18,9 @@ static int run(int argc, char **argv)
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!rpc_client_call(client, RPC_LEAVE, NULL, RPC_WAIT, NULL, &error))
         return client_error(&options, "Error leaving", &error);
-    /* A script may start another agent next, which needs the ports. An event handler's agent may wait for it. */
+    /* Wait until the agent closes the connection, because a script may start another agent next,
+     * which needs the ports. An event handler must not wait: its agent may be waiting for the
+     * handler to finish. */
     if (!getenv("SERF_EVENT"))
         rpc_client_next(client, RPC_WAIT, IGNORED_ERROR);
     printf("Graceful leave complete\n");

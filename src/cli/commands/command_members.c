@@ -1,3 +1,5 @@
+/* `serf members`: lists the members. The agent applies the filters, and the command sorts and
+ * formats the result. */
 #include "client_options.h"
 #include "member_template.h"
 #include "members_output.h"
@@ -42,13 +44,13 @@ static int parse(struct members_options *options, int argc, char **argv)
     };
     int first = client_options_parse(&options->client, &command_members, flags,
                                      sizeof flags / sizeof flags[0], argc, argv);
-    options->client.clean_output = strcmp(options->format, "json") == 0;
-    if (first >= 0 && first < argc && advice_is_read())
+    options->client.json_output = strcmp(options->format, "json") == 0;
+    if (first >= 0 && first < argc && stderr_is_terminal())
         advise("\"%s\" is ignored: -name, -status and -tag select members", argv[first]);
     return first;
 }
 
-/* Appends the map of the tag filters; -role is the last one. */
+/* Encodes the tag filters. -role is added last, so it overrides a -tag with the same key. */
 static bool append_filters(struct members_options *options, struct buffer *out)
 {
     BUFFER(role, RPC_REQUEST_SIZE_MAX);
@@ -57,9 +59,10 @@ static bool append_filters(struct members_options *options, struct buffer *out)
            client_append_tags(&options->client, &options->tags, out);
 }
 
-/* The words of `serf render`, once for each member of the list. */
-static bool write_by_template(const char *format, const struct member_list *list,
-                              struct buffer *out, struct buffer *error)
+/* Treats `format` as the body of a template block that selects every member, whatever its
+ * status. */
+static bool render_format(const char *format, const struct member_list *list, struct buffer *out,
+                          struct buffer *error)
 {
     BUFFER(text, TEMPLATE_SIZE_MAX);
     buffer_printf(&text, "{{each status!=none}}%s\n{{end}}", format);
@@ -69,7 +72,7 @@ static bool write_by_template(const char *format, const struct member_list *list
     return good;
 }
 
-static int ask(const struct members_options *options, struct span filters)
+static int list_members(const struct members_options *options, struct span filters)
 {
     const struct client_options *client_options = &options->client;
     const struct rpc_members_filtered body = {span_text(options->name), span_text(options->status),
@@ -89,17 +92,17 @@ static int ask(const struct members_options *options, struct span filters)
     if (options->first)
         list.count = list.count > 0 && span_equal_text(list.members[0].status, "alive");
     if (strstr(options->format, "{{")) {
-        if (!write_by_template(options->format, &list, &out, &error))
+        if (!render_format(options->format, &list, &out, &error))
             return client_error(client_options, "Invalid format", &error);
         put_buffer(stdout, &out);
         return options->first && list.count == 0;
     }
-    bool good = client_options->clean_output ? members_json(&list, options->detailed, &out)
-                                             : members_text(&list, options->detailed, &out);
+    bool good = client_options->json_output ? members_json(&list, options->detailed, &out)
+                                            : members_text(&list, options->detailed, &out);
     if (!good)
         buffer_append_text(&error, "out of memory, or malformed tags");
     int status = client_print(client_options, options->format, &out, &error);
-    if (status == 0 && list.count == 0 && advice_is_read())
+    if (status == 0 && list.count == 0 && stderr_is_terminal())
         advise("no member matches; a filter must match the whole value, such as -name='web.*'%s",
                *options->status ? "; a status is alive, leaving, left or failed" : "");
     return options->first && list.count == 0 ? 1 : status;
@@ -114,7 +117,7 @@ static int run(int argc, char **argv)
         if (*options.role)
             fprintf(stderr, "Deprecation warning: 'Role' has been replaced with 'Tags'\n");
         if (append_filters(&options, &filters))
-            status = ask(&options, buffer_span(&filters));
+            status = list_members(&options, buffer_span(&filters));
     }
     text_list_fini(&options.tags);
     return status;

@@ -1,3 +1,4 @@
+/* `serf monitor`: prints the agent's log and events, from two streams on one connection. */
 #include "client_options.h"
 #include "event_json.h"
 #include "readable_text.h"
@@ -17,9 +18,9 @@ static const char help[] =
 enum { RECORD_TEXT_SIZE_MAX = 64 * 1024 * 1024 };
 
 struct monitor {
-    uint64_t stream_seq; /* every other record is a log line */
+    uint64_t stream_seq; /* of the event stream; all other records are log lines */
     bool json;
-    bool person; /* reads it on a terminal: there a payload is shown as text */
+    bool terminal; /* on a terminal, payloads are shown as text instead of Go byte slices */
 };
 
 static void append_log(const struct monitor *monitor, struct buffer *out, struct span body)
@@ -40,7 +41,7 @@ static void append_value(const struct monitor *monitor, struct buffer *out, stru
 {
     struct msgpack_reader reader = msgpack_reader_of(value);
     struct span payload;
-    if (monitor->person && span_equal_text(key, "Payload") &&
+    if (monitor->terminal && span_equal_text(key, "Payload") &&
         msgpack_read_bytes(&reader, &payload) == MSGPACK_OK)
         buffer_append_quoted(out, payload);
     else
@@ -85,7 +86,7 @@ static void print_record(void *context, uint64_t seq, struct span body)
 
 static int watch(const struct client_options *options, struct rpc_client *client, const char *level)
 {
-    struct monitor monitor = {.json = options->clean_output, .person = isatty(STDOUT_FILENO) == 1};
+    struct monitor monitor = {.json = options->json_output, .terminal = isatty(STDOUT_FILENO) == 1};
     const struct rpc_stream stream = {span_text("*")};
     const struct rpc_monitor lines = {span_text(level)};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
@@ -96,7 +97,7 @@ static int watch(const struct client_options *options, struct rpc_client *client
     if (!rpc_client_call(client, RPC_MONITOR, &lines, RPC_ANSWER_TIMEOUT_NS, NULL, &error))
         return client_error(options, "Error starting monitor", &error);
     rpc_client_listen(client);
-    fprintf(options->clean_output ? stderr : stdout,
+    fprintf(options->json_output ? stderr : stdout,
             "\nRemote side ended the monitor! This usually means that the\n"
             "remote side has exited or crashed.\n");
     return 1;
@@ -117,7 +118,7 @@ static int run(int argc, char **argv)
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options);
     if (!client)
         return 1;
-    client_end_when_interrupted(0, "");
+    client_exit_on_interrupt(0, "");
     return watch(&options, client, level);
 }
 

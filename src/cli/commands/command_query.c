@@ -1,3 +1,7 @@
+/* `serf query`: sends a query and prints the acks, responses and exit statuses.
+ *
+ * Text is printed as it arrives, and JSON at the end. Standard output is the same as Serf's, so
+ * everything that cserf adds to the text format goes to standard error. */
 #include "client_options.h"
 #include "query_json.h"
 #include "query_run.h"
@@ -39,14 +43,14 @@ struct query_state {
     const struct query_options *options;
     const char *name;
     bool json;
-    uint64_t acks, responses, statuses, failures; /* failures: statuses other than 0 */
+    uint64_t acks, responses, statuses, failures; /* failures counts the nonzero statuses */
     struct query_json results;                    /* only filled with -format=json */
     struct responders responders;
-    bool awaiting; /* ends when all have answered */
-    bool naming;   /* a person reads who has not */
+    bool awaiting;     /* -until-complete or -until-acks: stop once all have answered */
+    bool names_silent; /* otherwise on a terminal: name the silent members at the end */
 };
 
-/* --- as the answers come --- */
+/* --- callbacks of the running query --- */
 
 static void dispatched(void *context)
 {
@@ -57,7 +61,7 @@ static void dispatched(void *context)
     fflush(stdout);
 }
 
-static void take_ack(void *context, struct span from)
+static void on_ack(void *context, struct span from)
 {
     struct query_state *state = context;
     state->acks++;
@@ -71,7 +75,8 @@ static void take_ack(void *context, struct span from)
     fflush(stdout);
 }
 
-/* "Response from 'web-1': fine". Only a terminal has to be protected from other bytes than text. */
+/* Prints a line such as "Response from 'web-1': fine". The payload is escaped only on a terminal,
+ * because scripts need the exact bytes. */
 static void print_answer(FILE *to, const char *kind, struct span from, const char *after,
                          struct span output)
 {
@@ -87,11 +92,11 @@ static void print_answer(FILE *to, const char *kind, struct span from, const cha
     fflush(to);
 }
 
-static void take_response(void *context, struct span from, struct span payload)
+static void on_response(void *context, struct span from, struct span payload)
 {
     struct query_state *state = context;
     state->responses++;
-    if (state->options->until_complete || state->naming)
+    if (state->options->until_complete || state->names_silent)
         responders_mark(&state->responders, from, RESPONDER_ANSWERED);
     if (state->json) {
         query_json_add_response(&state->results, from, payload);
@@ -100,14 +105,14 @@ static void take_response(void *context, struct span from, struct span payload)
     print_answer(stdout, "Response", from, "': ", payload);
 }
 
-/* On standard error: scripts read what Serf prints too on standard output. */
-static void take_status(void *context, struct span from, uint8_t status, struct span output)
+/* Exit statuses go to standard error, so that scripts that parse Serf's output do not see them. */
+static void on_status(void *context, struct span from, uint8_t status, struct span output)
 {
     struct query_state *state = context;
     char kind[32];
     state->statuses++;
     state->failures += status != 0;
-    if (state->options->until_complete || state->naming)
+    if (state->options->until_complete || state->names_silent)
         responders_mark(&state->responders, from, RESPONDER_ANSWERED);
     if (state->json) {
         query_json_add_status(&state->results, from, status, output);
@@ -117,10 +122,10 @@ static void take_status(void *context, struct span from, uint8_t status, struct 
     print_answer(stderr, kind, from, output.size > 0 ? "': " : "'", output);
 }
 
-static void member_gone(void *context, struct span name)
+static void on_gone(void *context, struct span name)
 {
     struct query_state *state = context;
-    if (state->awaiting || state->naming)
+    if (state->awaiting || state->names_silent)
         responders_mark(&state->responders, name, RESPONDER_GONE);
 }
 
@@ -130,7 +135,7 @@ static bool satisfied(void *context)
     return state->awaiting && state->responders.pending == 0;
 }
 
-/* --- at the end --- */
+/* --- the result --- */
 
 static bool print_json(const struct query_state *state, struct buffer *error)
 {
@@ -158,7 +163,9 @@ static void advise_about_silence(const struct query_state *state)
             "no live member has been asked; -node takes a whole name, and -tag the key of a tag");
 }
 
-/* False if the command waited for all, and some are missing. Others may have no handler. */
+/* Names the silent members. Returns false if the command waited for all members and some are
+ * missing or their handlers failed. Without waiting, silence is normal: a member may have no
+ * handler. */
 static bool have_all_answered(const struct query_state *state)
 {
     BUFFER(silent, CLI_ERROR_SIZE_MAX);
@@ -171,7 +178,7 @@ static bool have_all_answered(const struct query_state *state)
            (silent.size == 0 && (state->options->until_acks || state->failures == 0));
 }
 
-/* What came is shown, whatever then happened. */
+/* Prints the results, even if the connection was lost midway, and returns the exit status. */
 static int finish(const struct query_state *state, enum query_end end, struct buffer *lost)
 {
     int status = 0;
@@ -182,7 +189,7 @@ static int finish(const struct query_state *state, enum query_end end, struct bu
         print_totals(state);
     else if (!print_json(state, &error))
         status = client_error(&state->options->client, "Error sending query", &error);
-    if (end == QUERY_DONE && state->responses + state->statuses == 0 && advice_is_read())
+    if (end == QUERY_DONE && state->responses + state->statuses == 0 && stderr_is_terminal())
         advise_about_silence(state);
     if (end != QUERY_LOST)
         return have_all_answered(state) ? status : 1;
@@ -192,7 +199,7 @@ static int finish(const struct query_state *state, enum query_end end, struct bu
     return 1;
 }
 
-/* --- asking --- */
+/* --- sending --- */
 
 /* The list of silent members is only a courtesy, so the query is sent even if it is unavailable.
  * Returns false only if the agent cannot be reached any more, after printing an error. */
@@ -210,27 +217,27 @@ static bool fetch_responders_if_possible(struct query_state *state, struct rpc_c
     return *client != NULL;
 }
 
-static int ask(struct query_state *state, struct rpc_client **client, const struct rpc_query *query,
-               struct buffer *error)
+static int send_query(struct query_state *state, struct rpc_client **client,
+                      const struct rpc_query *query, struct buffer *error)
 {
     const struct query_options *options = state->options;
     const struct query_observer observer = {
         .context = state,
         .dispatched = dispatched,
-        .ack = take_ack,
-        .response = take_response,
-        .status = take_status,
-        .gone = member_gone,
+        .ack = on_ack,
+        .response = on_response,
+        .status = on_status,
+        .gone = on_gone,
         .satisfied = satisfied,
     };
     state->awaiting = options->until_complete || options->until_acks;
-    state->naming = !state->awaiting && advice_is_read();
-    if (state->naming && !fetch_responders_if_possible(state, client, query))
+    state->names_silent = !state->awaiting && stderr_is_terminal();
+    if (state->names_silent && !fetch_responders_if_possible(state, client, query))
         return 1;
     if (state->awaiting &&
         !responders_fetch(&state->responders, *client, query, RPC_ANSWER_TIMEOUT_NS, error))
         return client_error(&options->client, "Error getting members", error);
-    client_end_when_interrupted(1, "");
+    client_exit_on_interrupt(1, "");
     return finish(state, query_run(*client, query, &observer, error), error);
 }
 
@@ -246,13 +253,13 @@ static int run_connected(const struct query_options *options, struct rpc_client 
     struct query_state state = {.options = options, .name = name, .json = json};
     query_json_init(&state.results);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
-    int status = ask(&state, client, query, &error);
+    int status = send_query(&state, client, query, &error);
     responders_fini(&state.responders);
     query_json_fini(&state.results);
     return status;
 }
 
-static int run_query(const struct query_options *options, char **words, int count)
+static int run_query(const struct query_options *options, char **arguments, int count)
 {
     BUFFER(nodes, RPC_REQUEST_SIZE_MAX);
     BUFFER(tags, RPC_REQUEST_SIZE_MAX);
@@ -263,18 +270,18 @@ static int run_query(const struct query_options *options, char **words, int coun
     const struct rpc_query query = {
         .filter_nodes = options->nodes.count > 0 ? buffer_span(&nodes) : SPAN_EMPTY,
         .filter_tags = buffer_span(&tags),
-        .name = span_text(words[0]),
-        .payload = count > 1 ? span_text(words[1]) : SPAN_EMPTY,
+        .name = span_text(arguments[0]),
+        .payload = count > 1 ? span_text(arguments[1]) : SPAN_EMPTY,
         .relay_factor = (uint8_t)options->relay_factor,
         .request_ack = !options->no_ack,
         .timeout = options->timeout,
         .statuses = true,
     };
-    return client ? run_connected(options, &client, words[0], &query) : 1;
+    return client ? run_connected(options, &client, arguments[0], &query) : 1;
 }
 
-/* What can be said before an agent is asked. NULL when all is well. */
-static const char *check(const struct query_options *options)
+/* Validates the options that need no agent. Returns an error message, or NULL. */
+static const char *validate(const struct query_options *options)
 {
     if (options->relay_factor < 0 || options->relay_factor > RELAY_FACTOR_MAX)
         return "Relay factor must be between 0 and 255";
@@ -285,16 +292,16 @@ static const char *check(const struct query_options *options)
     return NULL;
 }
 
-static int run_parsed(struct query_options *options, char **words, int count)
+static int run_parsed(struct query_options *options, char **arguments, int count)
 {
     if (count == 0)
         return client_usage_error(&options->client, &command_query,
                                   "A query name must be specified.");
     if (count > 2)
         return client_usage_error(&options->client, &command_query, CLIENT_TOO_MANY_ARGUMENTS);
-    const char *reason = check(options);
+    const char *reason = validate(options);
     if (!reason)
-        return run_query(options, words, count);
+        return run_query(options, arguments, count);
     printf("%s\n", reason);
     return 1;
 }
@@ -314,7 +321,7 @@ static int run(int argc, char **argv)
     };
     int first = client_options_parse(&options.client, &command_query, flags,
                                      sizeof flags / sizeof flags[0], argc, argv);
-    options.client.clean_output = strcmp(options.format, "json") == 0;
+    options.client.json_output = strcmp(options.format, "json") == 0;
     int status = first < 0 ? 1 : run_parsed(&options, argv + first, argc - first);
     text_list_fini(&options.nodes);
     text_list_fini(&options.tags);

@@ -1,8 +1,11 @@
-/* Compares the members that acknowledge a query with the live ones. If they differ, the list is
- * read again, since members join and leave meanwhile. Only a member that has failed is missing. */
+/* `serf reachability`: sends a ping query and compares the acks with the live members.
+ *
+ * Members may join or leave during the test. If the two sets differ, the list is therefore fetched
+ * again, and only members that are still alive or have failed count as missing. */
 #include "client_options.h"
 #include "loop.h"
 #include "query_run.h"
+#include "time_units.h"
 
 #include <stdlib.h>
 
@@ -29,11 +32,11 @@ enum { NAMES_SIZE_MAX = 64 * 1024 * 1024 };
 struct reachability {
     bool verbose;
     struct member_list members;
-    bool *acked; /* for each member */
+    bool *acked; /* one for each entry of `members` */
     size_t live, acks;
     bool duplicates;
-    struct buffer strangers; /* names of those that acknowledged and are not alive, encoded */
-    uint64_t last;           /* when the last sign of life came */
+    struct buffer unexpected; /* encoded names of members that acked but are not listed as alive */
+    uint64_t last;            /* when the last ack arrived */
 };
 
 static bool is_live(const struct rpc_member *member)
@@ -41,42 +44,42 @@ static bool is_live(const struct rpc_member *member)
     return span_equal_text(member->status, "alive");
 }
 
-static void take_ack(void *context, struct span from)
+static void on_ack(void *context, struct span from)
 {
     struct reachability *state = context;
-    size_t place = member_list_find(&state->members, from);
-    bool known = place < state->members.count;
+    size_t position = member_list_find(&state->members, from);
+    bool known = position < state->members.count;
     if (state->verbose)
         put_text(stdout, "\tAck from '", from, "'\n");
-    if (known && state->acked[place]) {
+    if (known && state->acked[position]) {
         put_text(stdout, "Duplicate response from '", from, "'\n");
         state->duplicates = true;
     } else {
         state->acks++;
-        if (!known || !is_live(&state->members.members[place]))
-            msgpack_write_string(&state->strangers, from);
+        if (!known || !is_live(&state->members.members[position]))
+            msgpack_write_string(&state->unexpected, from);
     }
     if (known)
-        state->acked[place] = true;
+        state->acked[position] = true;
     state->last = loop_now();
     fflush(stdout);
 }
 
-static bool is_missing(const struct reachability *state, size_t place)
+static bool is_missing(const struct reachability *state, size_t position)
 {
-    return is_live(&state->members.members[place]) && !state->acked[place];
+    return is_live(&state->members.members[position]) && !state->acked[position];
 }
 
-/* --- members that came or went during the test --- */
+/* --- members that joined or left during the test --- */
 
-/* NULL: there is no such member. */
+/* Returns the member with this name, or NULL. */
 static const struct rpc_member *find(const struct member_list *list, struct span name)
 {
-    size_t place = member_list_find(list, name);
-    return place < list->count ? &list->members[place] : NULL;
+    size_t position = member_list_find(list, name);
+    return position < list->count ? &list->members[position] : NULL;
 }
 
-static void forgive_left(struct reachability *state, const struct member_list *list)
+static void exclude_departed(struct reachability *state, const struct member_list *list)
 {
     for (size_t i = 0; i < state->members.count; i++) {
         const struct rpc_member *now = find(list, state->members.members[i].name);
@@ -88,37 +91,37 @@ static void forgive_left(struct reachability *state, const struct member_list *l
     }
 }
 
-static void welcome_new(struct reachability *state, const struct member_list *list)
+static void include_joined(struct reachability *state, const struct member_list *list)
 {
-    struct msgpack_reader reader = msgpack_reader_of(buffer_span(&state->strangers));
-    struct buffer strangers = {.maximum = NAMES_SIZE_MAX};
+    struct msgpack_reader reader = msgpack_reader_of(buffer_span(&state->unexpected));
+    struct buffer unexpected = {.maximum = NAMES_SIZE_MAX};
     struct span name;
     while (msgpack_read_bytes(&reader, &name) == MSGPACK_OK) {
         const struct rpc_member *now = find(list, name);
         if (now && is_live(now))
             state->live++;
         else
-            msgpack_write_string(&strangers, name);
+            msgpack_write_string(&unexpected, name);
     }
-    buffer_fini(&state->strangers);
-    state->strangers = strangers;
+    buffer_fini(&state->unexpected);
+    state->unexpected = unexpected;
 }
 
-/* Without an answer the first list counts. */
+/* If the second list cannot be fetched, the first one stands. */
 static void compare_again(struct reachability *state, struct rpc_client *client)
 {
     SCOPED(member_list_fini) struct member_list list = {0};
     if (client_read_members(client, &list, IGNORED_ERROR)) {
-        forgive_left(state, &list);
-        welcome_new(state, &list);
+        exclude_departed(state, &list);
+        include_joined(state, &list);
     }
 }
 
 /* --- the result --- */
 
-static void tell_strangers(const struct reachability *state)
+static void print_unexpected(const struct reachability *state)
 {
-    struct msgpack_reader reader = msgpack_reader_of(buffer_span(&state->strangers));
+    struct msgpack_reader reader = msgpack_reader_of(buffer_span(&state->unexpected));
     struct span name;
     printf("%sAcks from non-live nodes:\n",
            state->acks > state->live ? "Received more acks than live nodes! " : "");
@@ -128,7 +131,7 @@ static void tell_strangers(const struct reachability *state)
            "network issue.\n");
 }
 
-static void tell_missing(const struct reachability *state)
+static void print_missing(const struct reachability *state)
 {
     printf("%sMissing acks from:\n",
            state->acks < state->live ? "Received less acks than live nodes! " : "");
@@ -139,8 +142,9 @@ static void tell_missing(const struct reachability *state)
            "network issue.\n");
 }
 
-/* A stranger's ack makes up for no missing one. */
-static int judge(const struct reachability *state)
+/* Prints the verdict and returns the exit status. The names are compared, not the totals, so an
+ * unexpected ack does not make up for a missing one. */
+static int print_verdict(const struct reachability *state)
 {
     size_t missing = 0;
     for (size_t i = 0; i < state->members.count; i++)
@@ -148,14 +152,14 @@ static int judge(const struct reachability *state)
     if (state->duplicates)
         printf("Duplicate responses means there is a misconfiguration. Verify that node names are "
                "unique.\n");
-    if (missing == 0 && state->strangers.size == 0) {
+    if (missing == 0 && state->unexpected.size == 0) {
         printf("Successfully contacted all live nodes\n");
         return state->duplicates ? 1 : 0;
     }
-    if (state->strangers.size > 0)
-        tell_strangers(state);
+    if (state->unexpected.size > 0)
+        print_unexpected(state);
     if (missing > 0)
-        tell_missing(state);
+        print_missing(state);
     printf("%s", tips);
     return 1;
 }
@@ -164,8 +168,8 @@ static int test(struct reachability *state, const struct client_options *options
                 struct rpc_client *client, struct buffer *error)
 {
     const struct rpc_query ping = {.name = span_text("_serf_ping"), .request_ack = true};
-    const struct query_observer observer = {.context = state, .ack = take_ack};
-    client_end_when_interrupted(1, "Test interrupted\n");
+    const struct query_observer observer = {.context = state, .ack = on_ack};
+    client_exit_on_interrupt(1, "Test interrupted\n");
     printf("Total members: %zu, live members: %zu\n", state->members.count, state->live);
     printf("Starting reachability test...\n");
     fflush(stdout);
@@ -176,14 +180,15 @@ static int test(struct reachability *state, const struct client_options *options
         return client_error(options, "Error sending query", error);
     if (state->verbose)
         printf("Query time: %.2f sec, time to last response: %.2f sec\n",
-               (double)(loop_now() - start) / 1e9, (double)(state->last - start) / 1e9);
-    if (state->acks != state->live || state->strangers.size > 0)
+               (double)(loop_now() - start) / NANOSECONDS_PER_S,
+               (double)(state->last - start) / NANOSECONDS_PER_S);
+    if (state->acks != state->live || state->unexpected.size > 0)
         compare_again(state, client);
-    return judge(state);
+    return print_verdict(state);
 }
 
-static bool take_members(struct reachability *state, struct rpc_client *client,
-                         struct buffer *error)
+static bool fetch_members(struct reachability *state, struct rpc_client *client,
+                          struct buffer *error)
 {
     if (!client_read_members(client, &state->members, error))
         return false;
@@ -198,14 +203,14 @@ static bool take_members(struct reachability *state, struct rpc_client *client,
 static int run_connected(const struct client_options *options, struct rpc_client *client,
                          bool verbose)
 {
-    struct reachability state = {.verbose = verbose, .strangers = {.maximum = NAMES_SIZE_MAX}};
+    struct reachability state = {.verbose = verbose, .unexpected = {.maximum = NAMES_SIZE_MAX}};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
-    int status = take_members(&state, client, &error)
+    int status = fetch_members(&state, client, &error)
                      ? test(&state, options, client, &error)
                      : client_error(options, "Error getting members", &error);
     free(state.acked);
     member_list_fini(&state.members);
-    buffer_fini(&state.strangers);
+    buffer_fini(&state.unexpected);
     return status;
 }
 

@@ -1,5 +1,8 @@
-/* Asks for the members after each change, and once a minute, since an agent drops records that are
- * not read in time. An agent that restarts is called again; until then the file stays. */
+/* `serf render`: keeps a file up to date with the members.
+ *
+ * A member event only triggers a new fetch of the whole list, so no state can drift. The list is
+ * also fetched once a minute, because an agent drops records that a client does not read in time.
+ * While the agent is unreachable, the file is left unchanged. */
 #include "agent_outage.h"
 #include "client_options.h"
 #include "files.h"
@@ -43,13 +46,13 @@ struct rendering {
     const struct member_template *template;
     struct rendered_file file;
     struct agent_outage outage;
-    struct rpc_client *client; /* NULL: not connected */
-    bool changed;              /* since the members were asked for */
+    struct rpc_client *client; /* NULL while disconnected */
+    bool changed;              /* a member event has arrived since the list was fetched */
 };
 
 /* --- the file --- */
 
-/* False with the reason in `error`. */
+/* Renders the list and updates the file. Returns false with the reason in `error`. */
 static bool update_file(struct rendering *rendering, const struct member_list *list,
                         struct buffer *error)
 {
@@ -84,7 +87,8 @@ static bool open_stream(struct rendering *rendering, struct buffer *error)
                            error);
 }
 
-/* Asks for the members, and updates the file. `*lost` says whether the agent failed. */
+/* Fetches the members and updates the file. On failure, `*lost` says whether the agent was the
+ * cause. */
 static bool render(struct rendering *rendering, struct buffer *error, bool *lost)
 {
     SCOPED(member_list_fini) struct member_list list = {0};
@@ -99,7 +103,8 @@ static void disconnect(struct rendering *rendering)
     rendering->client = NULL;
 }
 
-/* Until the next change, or a minute. False when the agent is gone. */
+/* Waits for a member event or the periodic refresh, but at least for -interval. Returns false if
+ * the connection is lost. */
 static bool wait_for_change(struct rendering *rendering, struct buffer *error)
 {
     uint64_t now = loop_now(), pause = now + (uint64_t)rendering->options->interval;
@@ -151,7 +156,7 @@ static int render_connected(const struct render_options *options,
     buffer_init(&rendering.file.printed, RENDERED_SIZE_MAX);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!options->once) {
-        disconnect(&rendering); /* it was there: from now on the stream's connection counts */
+        disconnect(&rendering); /* this one only proved that the agent is reachable */
         status = follow_members(&rendering, &error);
     } else if (!render(&rendering, &error, &lost)) {
         status = client_error(&options->client, "Error rendering", &error);
@@ -163,7 +168,8 @@ static int render_connected(const struct render_options *options,
 
 /* --- arguments --- */
 
-/* False: there is no such form. */
+/* Parses -escape. If `name` is empty, the suffix of `path` decides. Returns false for an unknown
+ * name. */
 static bool find_escape(const char *name, const char *path, enum template_escape *escape)
 {
     static const char *const names[] = {
@@ -200,7 +206,7 @@ static int render_template(const struct render_options *options, const char *pat
     BUFFER(text, TEMPLATE_SIZE_MAX);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     struct member_template *template = read_template(path, &text, &error);
-    rendered_file_end_by_signal(!options->once);
+    rendered_file_exit_on_signal(!options->once);
     int status = template ? render_connected(options, template)
                           : client_error(&options->client, "Error reading the template", &error);
     member_template_free(template);

@@ -1,3 +1,4 @@
+/* `serf rtt`: estimates the round-trip time between two members from their network coordinates. */
 #include "client_options.h"
 #include "member_list.h"
 
@@ -6,9 +7,9 @@ static const char help[] =
     "  Estimates the round-trip time between two members, or one and the agent.\n\n"
     "Options:\n\n" CLIENT_OPTIONS_HELP;
 
-/* Prints the reason when there is none. */
-static bool find(const struct client_options *options, struct rpc_client *client, const char *name,
-                 struct network_coordinate *coordinate)
+/* Fetches the coordinate of a member. Prints an error and returns false if there is none. */
+static bool fetch_coordinate(const struct client_options *options, struct rpc_client *client,
+                             const char *name, struct network_coordinate *coordinate)
 {
     const struct rpc_get_coordinate request = {span_text(name)};
     struct rpc_coordinate_response response;
@@ -32,7 +33,7 @@ static int estimate(const struct client_options *options, struct rpc_client *cli
                     const char *b)
 {
     struct network_coordinate from, to;
-    if (!find(options, client, a, &from) || !find(options, client, b, &to))
+    if (!fetch_coordinate(options, client, a, &from) || !fetch_coordinate(options, client, b, &to))
         return 1;
     put_text(stdout, "Estimated ", span_text(a), " <-> ");
     put_text(stdout, "", span_text(b), " rtt: ");

@@ -1,3 +1,4 @@
+/* `serf status`: parses the options and selects one of the views in status/. */
 #include "agent_outage.h"
 #include "client_options.h"
 #include "json_output.h"
@@ -40,8 +41,8 @@ static void print(const struct status_options *options, const struct status_repo
     const struct status_context context = {
         .address = options->client.address, .now = (uint64_t)time(NULL), .keys = keys};
     BUFFER(out, STATUS_SIZE_MAX);
-    struct styled_text text = {.out = &out, .colour = styled_colour_wanted(STDOUT_FILENO)};
-    if (options->client.clean_output) {
+    struct styled_text text = {.out = &out, .color = styled_color_wanted(STDOUT_FILENO)};
+    if (options->client.json_output) {
         status_write_json(report, &context, &out);
     } else if (options->check) {
         status_write_headline(report, &text);
@@ -53,14 +54,14 @@ static void print(const struct status_options *options, const struct status_repo
     put_buffer(stdout, &out);
 }
 
-static int ask(const struct status_options *options, struct rpc_client *client)
+static int show_status(const struct status_options *options, struct rpc_client *client)
 {
     SCOPED(status_report_fini) struct status_report report;
     struct status_keys keys = {0};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
-    bool asked = status_report_ask(&report, client, &error);
-    bool with_keys = asked && options->keys && status_is_encrypted(&report);
-    if (!asked || (with_keys && !status_keys_ask(&keys, client, &error))) {
+    bool fetched = status_report_fetch(&report, client, &error);
+    bool with_keys = fetched && options->keys && status_is_encrypted(&report);
+    if (!fetched || (with_keys && !status_keys_fetch(&keys, client, &error))) {
         client_error(&options->client, "Error querying agent", &error);
         return options->check ? 2 : 1;
     }
@@ -69,16 +70,16 @@ static int ask(const struct status_options *options, struct rpc_client *client)
     return options->check ? status_check(&report) : 0;
 }
 
-static int ask_all(const struct status_options *options, struct rpc_client *client)
+static int show_all_members(const struct status_options *options, struct rpc_client *client)
 {
     BUFFER(silent, STATUS_SIZE_MAX);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     BUFFER(out, STATUS_SIZE_MAX);
-    struct styled_text text = {.out = &out, .colour = styled_colour_wanted(STDOUT_FILENO)};
-    SCOPED(json_decrefp) json_t *members = status_all_ask(client, &silent, &error);
+    struct styled_text text = {.out = &out, .color = styled_color_wanted(STDOUT_FILENO)};
+    SCOPED(json_decrefp) json_t *members = status_all_fetch(client, &silent, &error);
     if (!members)
         return client_error(&options->client, "Error querying agent", &error);
-    if (options->client.clean_output) {
+    if (options->client.json_output) {
         struct json_writer json = json_writer_make(&out, JSON_STYLE_INDENTED);
         json_write_tree(&json, members, JSON_KEYS_SORTED);
         buffer_append_u8(&out, '\n');
@@ -104,7 +105,7 @@ static int run(int argc, char **argv)
                              sizeof flags / sizeof flags[0], argc, argv) < 0 ||
         !client_options_format(&options.client, options.format))
         return 1;
-    if (options.watch && (options.keys || options.client.clean_output))
+    if (options.watch && (options.keys || options.client.json_output))
         return client_usage_error(&options.client, &command_status,
                                   "-watch can't be combined with -keys or -format=json.");
     if (options.agent_timeout < 0)
@@ -117,7 +118,7 @@ static int run(int argc, char **argv)
         return options.check ? 2 : 1;
     if (options.watch)
         return status_screen_run(&options.client, options.agent_timeout, &client);
-    return options.all ? ask_all(&options, client) : ask(&options, client);
+    return options.all ? show_all_members(&options, client) : show_status(&options, client);
 }
 
 const struct command command_status = {"status", "Shows the state of the cluster and what to do",

@@ -1,3 +1,4 @@
+/* `serf tags`: sets and deletes tags of the agent. */
 #include "client_options.h"
 
 static const char help[] =
@@ -7,11 +8,12 @@ static const char help[] =
     "  -set key=value            Set a tag. Repeatable.\n"
     "  -delete key               Remove a tag. Repeatable.\n" CLIENT_OPTIONS_HELP;
 
-/* Absent tags are no error, as scripts delete twice; but a person may have mistyped the name. */
+/* Deleting a missing tag succeeds, so that scripts are idempotent. On a terminal it gets a hint,
+ * because the name may be a typo. */
 static void advise_about_absent(struct rpc_client *client, const struct text_list *deleted)
 {
     SCOPED(pair_list_fini) struct pair_list tags = {0};
-    if (deleted->count == 0 || !advice_is_read() ||
+    if (deleted->count == 0 || !stderr_is_terminal() ||
         !client_read_section(client, "tags", &tags, IGNORED_ERROR))
         return;
     for (size_t i = 0; i < deleted->count; i++)

@@ -1,4 +1,6 @@
+/* `serf version`: prints the version of the program and the protocol versions it supports. */
 #include "command.h"
+#include "protocol_version.h"
 
 #include <stdio.h>
 
@@ -9,7 +11,8 @@ static int run(int argc, char **argv)
 {
     (void)argc;
     (void)argv;
-    printf("%s\nAgent Protocol: 5 (Understands back to: 2)\n", CSERF_VERSION);
+    printf("%s\nAgent Protocol: %d (Understands back to: %d)\n", CSERF_VERSION, SERF_VERSION_MAX,
+           SERF_VERSION_MIN);
     return 0;
 }
 

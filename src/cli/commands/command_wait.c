@@ -1,9 +1,12 @@
-/* For scripts that start a cluster. The agent may be starting, too, so it is called repeatedly. */
+/* `serf wait`: polls until enough members are alive, for scripts that start a cluster.
+ *
+ * The agent itself may still be starting, so failures to connect are retried too. */
 #include "client_options.h"
 #include "loop.h"
 
 #include "duration.h"
 #include "plural.h"
+#include "time_units.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -19,10 +22,11 @@ static const char help[] =
     "match.\n"
     "  -timeout=1m               Longest time to wait. 0: no limit.\n" CLIENT_OPTIONS_HELP;
 
-enum { ASK_AGAIN_MS = 200 };
+enum { POLL_INTERVAL_MS = 200 };
 
-#define LAST_ATTEMPT_NS UINT64_C(200000000)  /* for an agent that is well to answer */
-#define ADVISE_AFTER_NS UINT64_C(5000000000) /* a port forwarder has found its agent by then */
+#define LAST_ATTEMPT_NS (200 * NANOSECONDS_PER_MS) /* even the last attempt gets this long */
+/* A port forwarder would have reached its agent by then. */
+#define ADVISE_AFTER_NS (5 * NANOSECONDS_PER_S)
 
 struct wait_options {
     struct client_options client;
@@ -33,11 +37,11 @@ struct wait_options {
 struct waiting {
     const struct wait_options *options;
     struct span filters;
-    struct rpc_client *client; /* NULL: not connected */
-    uint64_t deadline;         /* or RPC_WAIT */
-    uint64_t advise_at;        /* RPC_WAIT: the advice is printed */
-    int64_t alive;             /* as last heard */
-    bool shown;                /* a line for a person is on the terminal */
+    struct rpc_client *client; /* NULL while disconnected */
+    uint64_t deadline;         /* a time of loop_now, or RPC_WAIT for no limit */
+    uint64_t advise_at;        /* when to print a hint; RPC_WAIT once it has been printed */
+    int64_t alive;             /* the most recent count */
+    bool shown;                /* the terminal shows an unfinished progress line */
 };
 
 static uint64_t attempt_end(const struct waiting *waiting)
@@ -46,7 +50,7 @@ static uint64_t attempt_end(const struct waiting *waiting)
     return waiting->deadline > least ? waiting->deadline : least;
 }
 
-/* False when that can't succeed later either, with the reason in `error`. */
+/* Tries to connect. Returns false, with the reason in `error`, only if a retry cannot help. */
 static bool connect_agent(struct waiting *waiting, struct buffer *error, struct buffer *advice)
 {
     const struct client_options *options = &waiting->options->client;
@@ -56,7 +60,8 @@ static bool connect_agent(struct waiting *waiting, struct buffer *error, struct 
     return waiting->client || failure.may_recover;
 }
 
-/* The same for one answer. */
+/* Updates the count, or drops the connection if it is lost. Returns false, with the reason in
+ * `error`, only if a retry cannot help. */
 static bool count_members(struct waiting *waiting, struct buffer *error)
 {
     const struct rpc_members_filtered body = {SPAN_EMPTY, span_text("alive"), waiting->filters};
@@ -100,7 +105,8 @@ static void end_line(struct waiting *waiting)
     waiting->shown = false;
 }
 
-/* A wrong port may look like an agent that is yet to start, so advice comes before the end. */
+/* A wrong port can look like an agent that has not started yet. The hint is printed while waiting,
+ * because the timeout may be long or unlimited. */
 static void advise_once(struct waiting *waiting, struct buffer *advice)
 {
     if (advice->size == 0 || waiting->advise_at == RPC_WAIT)
@@ -122,7 +128,7 @@ static void append_state(const struct waiting *waiting, struct buffer *error)
         buffer_printf(error, ": %s", buffer_text(&reason));
 }
 
-/* True when enough are alive; otherwise the reason is in `error`. */
+/* Returns true once enough members are alive, or false with the reason in `error`. */
 static bool wait_for_members(struct waiting *waiting, struct buffer *error, struct buffer *advice)
 {
     for (;;) {
@@ -141,7 +147,7 @@ static bool wait_for_members(struct waiting *waiting, struct buffer *error, stru
         if (loop_now() >= waiting->advise_at)
             advise_once(waiting, advice);
         show_progress(waiting);
-        poll(NULL, 0, ASK_AGAIN_MS);
+        poll(NULL, 0, POLL_INTERVAL_MS);
     }
 }
 
@@ -169,7 +175,7 @@ static int wait_connected(const struct wait_options *options, struct span filter
 
 static int run(int argc, char **argv)
 {
-    struct wait_options options = {.alive = 1, .timeout = INT64_C(60000000000)};
+    struct wait_options options = {.alive = 1, .timeout = NANOSECONDS_PER_MINUTE};
     const struct flag flags[] = {
         {"alive", FLAG_INTEGER, &options.alive, NULL},
         {"tag", FLAG_LIST, &options.tags, NULL},

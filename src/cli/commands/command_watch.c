@@ -1,4 +1,7 @@
-/* A line for each change of the members: text, JSON, or input for a command. */
+/* `serf watch`: reports each membership change as text, as JSON or to a command.
+ *
+ * With -first, it instead reports whether this member is the leader: the first live member by name.
+ * That is best effort, because each side of a partition has its own. */
 #include "agent_outage.h"
 #include "child.h"
 #include "client_options.h"
@@ -33,12 +36,12 @@ struct watch_options {
     bool first;
     int64_t agent_timeout;
     struct text_list tags;
-    struct span filters; /* encoded */
+    struct span filters; /* the -tag options as a msgpack map */
 };
 
-enum place { PLACE_UNKNOWN, PLACE_FIRST, PLACE_LATER };
+enum leadership { LEADERSHIP_UNKNOWN, LEADERSHIP_FIRST, LEADERSHIP_NOT_FIRST };
 
-/* --- one member as a line --- */
+/* --- formatting --- */
 
 static void append_local_time(struct buffer *out)
 {
@@ -63,7 +66,7 @@ static void append_text_line(struct buffer *out, struct span event, const struct
     buffer_append_u8(out, '\n');
 }
 
-/* A field of a line with tabs between the fields (docs/events.md, "Input"). */
+/* Appends one field of the tab-separated input of an event handler (docs/events.md, "Input"). */
 static void append_field(struct buffer *out, struct span text)
 {
     for (size_t i = 0; i < text.size; i++)
@@ -92,7 +95,7 @@ static void append_handler_line(struct buffer *out, const struct rpc_member *mem
     buffer_append_text(out, tags->count > 0 ? "\n" : "\t\n");
 }
 
-/* Waits for the end of the command, so that changes are handled in their order. */
+/* Waits for the command to exit, so that changes are handled in order. */
 static void run_command(const char *command, struct span event, struct span input)
 {
     char name[64];
@@ -120,7 +123,7 @@ static void append_line(const struct watch_options *options, struct buffer *out,
         append_text_line(out, event, member, &tags);
 }
 
-static void take_change(void *context, uint64_t seq, struct span body)
+static void on_member_event(void *context, uint64_t seq, struct span body)
 {
     const struct watch_options *options = context;
     struct rpc_member_event_record change;
@@ -141,11 +144,11 @@ static void take_change(void *context, uint64_t seq, struct span body)
         _exit(1);
 }
 
-/* --- whether this member is the first --- */
+/* --- -first --- */
 
-/* False with the reason in `error`. */
-static bool find_place(const struct watch_options *options, struct rpc_client *client,
-                       enum place *place, struct buffer *error)
+/* Determines whether this member is the leader. Returns false with the reason in `error`. */
+static bool find_leadership(const struct watch_options *options, struct rpc_client *client,
+                            enum leadership *leadership, struct buffer *error)
 {
     const struct rpc_members_filtered alive = {SPAN_EMPTY, span_text("alive"), options->filters};
     SCOPED(member_list_fini) struct member_list list = {0};
@@ -154,19 +157,21 @@ static bool find_place(const struct watch_options *options, struct rpc_client *c
     BUFFER(self, 1024);
     if (!client_read_section(client, "agent", &agent, error))
         return false;
-    buffer_append_span(&self, section_find(&agent, "name")); /* the next answer takes its place */
+    /* The next call invalidates the span. */
+    buffer_append_span(&self, section_find(&agent, "name"));
     if (!rpc_client_call(client, RPC_MEMBERS_FILTERED, &alive, RPC_ANSWER_TIMEOUT_NS, &answer,
                          error) ||
         !member_list_read(&list, answer, error))
         return false;
-    *place = list.count > 0 && span_equal(list.members[0].name, buffer_span(&self)) ? PLACE_FIRST
-                                                                                    : PLACE_LATER;
+    *leadership = list.count > 0 && span_equal(list.members[0].name, buffer_span(&self))
+                      ? LEADERSHIP_FIRST
+                      : LEADERSHIP_NOT_FIRST;
     return true;
 }
 
-static void tell_place(const struct watch_options *options, enum place place)
+static void report_leadership(const struct watch_options *options, enum leadership leadership)
 {
-    struct span event = span_text(place == PLACE_FIRST ? "first" : "not-first");
+    struct span event = span_text(leadership == LEADERSHIP_FIRST ? "first" : "not-first");
     if (options->command)
         run_command(options->command, event, SPAN_EMPTY);
     else
@@ -175,40 +180,44 @@ static void tell_place(const struct watch_options *options, enum place place)
         _exit(1);
 }
 
-/* Looks again after each change of the members, until the agent goes away. */
-static bool watch_place(const struct watch_options *options, struct rpc_client *client)
+/* Reevaluates after each membership change, and reports only changes of the result. Returns like
+ * watch(). */
+static bool watch_leadership(const struct watch_options *options, struct rpc_client *client)
 {
-    static enum place known = PLACE_UNKNOWN; /* over restarts of the agent */
+    /* Static, so that a restart of the agent does not repeat the last report. A leader would start
+     * its service twice. */
+    static enum leadership reported = LEADERSHIP_UNKNOWN;
     bool changed = true;
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     rpc_client_on_record(client, client_note_record, &changed);
     while (changed || rpc_client_next(client, RPC_WAIT, &error)) {
-        enum place place = known;
+        enum leadership leadership = reported;
         changed = false;
-        if (!find_place(options, client, &place, &error)) {
+        if (!find_leadership(options, client, &leadership, &error)) {
             if (rpc_client_failure(client) != RPC_CLIENT_REFUSED)
                 return true;
             client_error(&options->client, "Error retrieving members", &error);
             return false;
         }
-        if (place != known)
-            tell_place(options, place);
-        known = place;
+        if (leadership != reported)
+            report_leadership(options, leadership);
+        reported = leadership;
     }
     return true;
 }
 
-/* Returns when the agent goes away, or with false when it refuses. */
+/* Follows one connection. Returns true when it is lost, or false, after printing an error, if the
+ * command should exit. */
 static bool watch(const struct watch_options *options, struct rpc_client *client)
 {
     const struct rpc_stream stream = {
         span_text("member-join,member-leave,member-failed,member-update,member-reap")};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
-    rpc_client_on_record(client, take_change, (void *)options);
+    rpc_client_on_record(client, on_member_event, (void *)options);
     if (!rpc_client_call(client, RPC_STREAM, &stream, RPC_ANSWER_TIMEOUT_NS, NULL, &error))
         return client_error(&options->client, "Error starting stream", &error) == 0;
     if (options->first)
-        return watch_place(options, client);
+        return watch_leadership(options, client);
     rpc_client_listen(client);
     return true;
 }
@@ -265,7 +274,7 @@ static int run(int argc, char **argv)
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options.client);
     if (!client)
         return 1;
-    client_end_when_interrupted(0, "");
+    client_exit_on_interrupt(0, "");
     signal(SIGPIPE, options.command ? SIG_IGN : SIG_DFL);
     while (client && watch(&options, client)) {
         rpc_client_free(client);

@@ -1,15 +1,18 @@
-/* A command has succeeded when each live member has done it. The agent counts only members in its
- * list, so the list is checked first: an agent that has not joined would only count itself. */
+/* Key operations on the whole cluster.
+ *
+ * An operation succeeds when every live member in the agent's list confirms it. An agent that has
+ * not joined would report success after asking only itself, so each step checks the list first. */
 #include "cluster_keys.h"
 
 #include "base64.h"
+#include "time_units.h"
 
 enum {
     KEY_TEXT_SIZE = 64,
     REASONS_SHOWN = 3,
 };
 
-static const uint64_t patience = UINT64_C(120000000000); /* longer than any query lasts */
+#define KEY_CALL_TIMEOUT_NS (2 * NANOSECONDS_PER_MINUTE) /* longer than any key query takes */
 
 static struct rpc_client *connect_agent(const struct client_options *options, struct buffer *error)
 {
@@ -74,12 +77,13 @@ int64_t cluster_keys_count(const struct pair *key)
     return count;
 }
 
-/* A step of a rotation. The reasons of members follow the error: "; serf-1: No response; ..." */
+/* Like cluster_keys_call, but appends the reasons of the first few members to the error, as in ";
+ * serf-1: No response; ...". */
 static bool call_all(struct rpc_client *client, enum rpc_command command, const char *key,
                      struct rpc_key_response *response, struct buffer *error)
 {
     SCOPED(pair_list_fini) struct pair_list reasons = {0};
-    if (cluster_keys_call(client, command, key, patience, response, error))
+    if (cluster_keys_call(client, command, key, KEY_CALL_TIMEOUT_NS, response, error))
         return true;
     if (response->messages.size > 0)
         pair_list_read(&reasons, response->messages, false, IGNORED_ERROR);
@@ -89,7 +93,7 @@ static bool call_all(struct rpc_client *client, enum rpc_command command, const 
     return false;
 }
 
-/* The keys that any member has, but for `kept`, in copies; each ends with a NUL. */
+/* Copies every key that any member has, except `kept`, to `others`. Each is terminated by a NUL. */
 static bool list_others(struct rpc_client *client, const char *kept, struct buffer *others,
                         int64_t *members, struct buffer *error)
 {
@@ -107,6 +111,8 @@ static bool list_others(struct rpc_client *client, const char *kept, struct buff
     return !others->failed;
 }
 
+/* Lists the keys again at the end, because a member that started meanwhile may have brought an old
+ * key back. */
 static bool remove_others(struct rpc_client *client, const char *kept, int64_t *members,
                           struct buffer *error)
 {

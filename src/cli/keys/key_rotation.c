@@ -1,7 +1,9 @@
-/* A function of the Secret, of the time and of how the steps went, so that a test can stop it
- * anywhere, and a thousand times a second. The rounds of the waits and what follows a failure are
- * one thing: whenever something may have changed, the members begin with `install` again, which
- * costs a query. */
+/* The key rotation state machine.
+ *
+ * It does no I/O and depends only on the Secret, the time and the results of the steps, so a test
+ * can interrupt it at every point. The rounds of a wait and the retries after a failure are the
+ * same mechanism: whenever the membership may have changed, the steps restart with an install,
+ * which costs only one query. */
 #include "key_rotation.h"
 
 #include <assert.h>
@@ -11,23 +13,23 @@ static void begin_round(struct rotation *rotation)
     rotation->installed = rotation->used = rotation->removed = false;
 }
 
-void rotation_secret(struct rotation *rotation, enum rotation_place place, int64_t since,
+void rotation_secret(struct rotation *rotation, enum rotation_position position, int64_t since,
                      int64_t now)
 {
-    since = since < now ? since : now; /* the clock that said it may be ahead */
-    if (place != rotation->place || since != rotation->since) {
+    since = since < now ? since : now; /* the writer's clock may be ahead of ours */
+    if (position != rotation->position || since != rotation->since) {
         rotation->rolled_out = false;
         rotation->failures = 0;
         rotation->wake = now;
     }
-    rotation->place = place;
+    rotation->position = position;
     rotation->since = since;
-    rotation->under_way = rotation->under_way || place != ROTATION_NONE;
+    rotation->in_progress = rotation->in_progress || position != ROTATION_NONE;
     begin_round(rotation);
 }
 
-/* False when the wait that ends at `end` is over. */
-static bool sleep_a_while(struct rotation *rotation, int64_t now, int64_t end)
+/* Schedules the next round of a wait that lasts until `end`. Returns false if the wait is over. */
+static bool schedule_next_round(struct rotation *rotation, int64_t now, int64_t end)
 {
     if (now >= end)
         return false;
@@ -37,23 +39,23 @@ static bool sleep_a_while(struct rotation *rotation, int64_t now, int64_t end)
     return true;
 }
 
-static enum rotation_step next_where_it_is_last(struct rotation *rotation, int64_t now)
+static enum rotation_step next_step_when_last(struct rotation *rotation, int64_t now)
 {
     if (!rotation->installed)
         return ROTATION_INSTALL;
-    if (sleep_a_while(rotation, now, rotation->since + rotation->times.settle))
+    if (schedule_next_round(rotation, now, rotation->since + rotation->times.settle))
         return ROTATION_SLEEP;
     return rotation->used ? ROTATION_PROMOTE : ROTATION_USE;
 }
 
-static enum rotation_step next_where_it_is_first(struct rotation *rotation, int64_t now)
+static enum rotation_step next_step_when_first(struct rotation *rotation, int64_t now)
 {
     if (!rotation->installed)
         return ROTATION_INSTALL;
     if (!rotation->used)
         return ROTATION_USE;
     if (!rotation->rolled_out &&
-        sleep_a_while(rotation, now, rotation->since + rotation->times.wait))
+        schedule_next_round(rotation, now, rotation->since + rotation->times.wait))
         return ROTATION_SLEEP;
     return rotation->removed ? ROTATION_FINISH : ROTATION_REMOVE;
 }
@@ -64,13 +66,13 @@ enum rotation_step rotation_next(struct rotation *rotation, int64_t now)
         return ROTATION_GIVE_UP;
     if (now < rotation->wake)
         return ROTATION_SLEEP;
-    switch (rotation->place) {
+    switch (rotation->position) {
     case ROTATION_LAST:
-        return next_where_it_is_last(rotation, now);
+        return next_step_when_last(rotation, now);
     case ROTATION_FIRST:
-        return next_where_it_is_first(rotation, now);
+        return next_step_when_first(rotation, now);
     default:
-        return rotation->under_way ? ROTATION_DONE : ROTATION_BEGIN;
+        return rotation->in_progress ? ROTATION_DONE : ROTATION_BEGIN;
     }
 }
 

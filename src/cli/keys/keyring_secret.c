@@ -1,4 +1,7 @@
-/* The keys, as in a keyring file. One bad key refuses all: losing it could lock its users out. */
+/* Parses the keyring Secret and builds patches for it.
+ *
+ * One invalid key makes the whole Secret invalid. Skipping it would drop it with the next patch,
+ * and could lock out the members that use it. */
 #include "keyring_secret.h"
 
 #include "base64.h"
@@ -77,7 +80,7 @@ static bool find_new_key(struct keyring_secret *secret, const char *name, struct
     for (size_t i = 0; i < keyring_count(secret->keys); i++)
         if (strcmp(KEY_FINGERPRINT(keyring_key(secret->keys, i)), name) == 0) {
             secret->new_key = i;
-            secret->place = i == 0 ? ROTATION_FIRST : ROTATION_LAST;
+            secret->position = i == 0 ? ROTATION_FIRST : ROTATION_LAST;
             return true;
         }
     buffer_append_text(error, "the Secret's annotation " KEY_ANNOTATION " names the new key ");
@@ -125,18 +128,18 @@ void keyring_secret_fini(struct keyring_secret *secret)
 
 /* --- writing --- */
 
-/* The list with the key in its new place; NULL with the reason in `error`. */
+/* Returns a new keyring with `key` at `position`, or NULL with the reason in `error`. */
 static struct keyring *arrange(const struct keyring_secret *secret, struct span key,
-                               enum rotation_place place, struct buffer *error)
+                               enum rotation_position position, struct buffer *error)
 {
     struct keyring *keys = keyring_new();
     enum keyring_status status = keys ? KEYRING_OK : KEYRING_OUT_OF_MEMORY;
-    size_t others = place == ROTATION_NONE ? 0 : keyring_count(secret->keys);
+    size_t others = position == ROTATION_NONE ? 0 : keyring_count(secret->keys);
     for (size_t i = 0; i < others && status == KEYRING_OK; i++)
         status = keyring_add(keys, keyring_key(secret->keys, i));
     if (status == KEYRING_OK)
         status = keyring_add(keys, key);
-    if (status == KEYRING_OK && place == ROTATION_FIRST)
+    if (status == KEYRING_OK && position == ROTATION_FIRST)
         status = keyring_use(keys, key);
     if (status == KEYRING_OK)
         return keys;
@@ -146,12 +149,12 @@ static struct keyring *arrange(const struct keyring_secret *secret, struct span 
 }
 
 /* In a merge patch, null deletes a field. */
-static void write_annotations(struct json_writer *json, struct span key, enum rotation_place place,
-                              int64_t now)
+static void write_annotations(struct json_writer *json, struct span key,
+                              enum rotation_position position, int64_t now)
 {
     json_key(json, "annotations");
     json_begin_object(json);
-    if (place == ROTATION_NONE) {
+    if (position == ROTATION_NONE) {
         json_field_null(json, KEY_ANNOTATION);
         json_field_null(json, SINCE_ANNOTATION);
     } else {
@@ -162,10 +165,10 @@ static void write_annotations(struct json_writer *json, struct span key, enum ro
 }
 
 bool keyring_secret_patch(const struct keyring_secret *secret, struct span key,
-                          enum rotation_place place, int64_t now, const char *entry,
+                          enum rotation_position position, int64_t now, const char *entry,
                           struct buffer *out, struct buffer *error)
 {
-    struct keyring *keys = arrange(secret, key, place, error);
+    struct keyring *keys = arrange(secret, key, position, error);
     SECRET_BUFFER(list, KEYRING_TEXT_SIZE_MAX);
     if (!keys)
         return false;
@@ -176,7 +179,7 @@ bool keyring_secret_patch(const struct keyring_secret *secret, struct span key,
     json_key(&json, "metadata");
     json_begin_object(&json);
     json_field_text(&json, "resourceVersion", secret->version);
-    write_annotations(&json, key, place, now);
+    write_annotations(&json, key, position, now);
     json_end_object(&json);
     json_key(&json, "data");
     json_begin_object(&json);

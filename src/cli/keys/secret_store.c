@@ -1,3 +1,4 @@
+/* Requests for the keyring Secret, and the decision which failures are worth retrying. */
 #include "secret_store.h"
 
 #include <stdio.h>
@@ -21,9 +22,9 @@ static bool make_path(struct secret_store *store, const char *space, const char 
 }
 
 bool secret_store_init(struct secret_store *store, const char *space, const char *name,
-                       const char *entry, const char *folder, struct buffer *error)
+                       const char *entry, const char *directory, struct buffer *error)
 {
-    *store = (struct secret_store){.entry = entry, .kube_config = {.folder = folder}};
+    *store = (struct secret_store){.entry = entry, .kube_config = {.directory = directory}};
     buffer_init(&store->body, SECRET_SIZE_MAX);
     buffer_init(&store->reason, REASON_SIZE_MAX);
     store->loop = loop_new();
@@ -42,7 +43,7 @@ void secret_store_fini(struct secret_store *store)
     buffer_fini(&store->reason);
 }
 
-static void on_answer(void *context, unsigned status, struct span body, const char *error)
+static void on_response(void *context, unsigned status, struct span body, const char *error)
 {
     struct secret_store *store = context;
     store->asked = false;
@@ -56,23 +57,25 @@ static void on_answer(void *context, unsigned status, struct span body, const ch
     loop_stop(store->loop);
 }
 
-/* Failures that may pass: a server away or busy, a token just replaced, a change by others. */
+/* These failures are transient: no response (0), a token that was just rotated (401), a concurrent
+ * update (409), and an overloaded or failing server (429 and 5xx). */
 static enum store_result result_of(unsigned status)
 {
     if (status == 200)
-        return STORE_GOOD;
+        return STORE_OK;
     return status == 0 || status == 401 || status == 409 || status == 429 || status >= 500
-               ? STORE_LATER
-               : STORE_NEVER;
+               ? STORE_RETRY
+               : STORE_FATAL;
 }
 
-static enum store_result ask(struct secret_store *store, struct span patch,
-                             struct keyring_secret *secret, struct buffer *error)
+/* Sends `patch`, or a GET if it is empty, and parses the Secret in the response. */
+static enum store_result send_request(struct secret_store *store, struct span patch,
+                                      struct keyring_secret *secret, struct buffer *error)
 {
     const char *type = patch.size > 0 ? "application/merge-patch+json" : NULL;
     buffer_reset(&store->reason);
     store->asked = kube_api_request(store->api, type ? KUBE_PATCH : KUBE_GET, store->path, type,
-                                    patch, on_answer, store);
+                                    patch, on_response, store);
     if (!store->asked) {
         store->status = 0;
         buffer_append_text(&store->reason, "out of memory");
@@ -80,32 +83,32 @@ static enum store_result ask(struct secret_store *store, struct span patch,
     while (store->asked)
         loop_run(store->loop);
     enum store_result result = result_of(store->status);
-    if (result == STORE_GOOD &&
+    if (result == STORE_OK &&
         !keyring_secret_read(secret, buffer_span(&store->body), store->entry, &store->reason))
-        result = STORE_NEVER;
-    if (result != STORE_GOOD)
+        result = STORE_FATAL;
+    if (result != STORE_OK)
         buffer_printf(error, "%s the Secret: %s", type ? "changing" : "reading",
                       buffer_text(&store->reason));
-    buffer_wipe(&store->body); /* which can be filled again */
+    buffer_wipe(&store->body); /* it holds keys; the buffer stays usable */
     return result;
 }
 
 enum store_result secret_store_read(struct secret_store *store, struct keyring_secret *secret,
                                     struct buffer *error)
 {
-    return ask(store, SPAN_EMPTY, secret, error);
+    return send_request(store, SPAN_EMPTY, secret, error);
 }
 
 enum store_result secret_store_move(struct secret_store *store, struct keyring_secret *secret,
-                                    struct span key, enum rotation_place place, int64_t now,
+                                    struct span key, enum rotation_position position, int64_t now,
                                     struct buffer *error)
 {
     struct keyring_secret changed;
-    enum store_result result = STORE_NEVER;
+    enum store_result result = STORE_FATAL;
     SECRET_BUFFER(patch, SECRET_SIZE_MAX);
-    if (keyring_secret_patch(secret, key, place, now, store->entry, &patch, error))
-        result = ask(store, buffer_span(&patch), &changed, error);
-    if (result == STORE_GOOD) {
+    if (keyring_secret_patch(secret, key, position, now, store->entry, &patch, error))
+        result = send_request(store, buffer_span(&patch), &changed, error);
+    if (result == STORE_OK) {
         keyring_secret_fini(secret);
         *secret = changed;
     }

@@ -1,3 +1,4 @@
+/* Prints hints, and holds the fix for each error code that has one. */
 #include "advice.h"
 
 #include "text_output.h"
@@ -19,7 +20,7 @@ void advise(const char *format, ...)
     put_text(stderr, "serf: ", span_text(text), "\n");
 }
 
-bool advice_is_read(void)
+bool stderr_is_terminal(void)
 {
     return isatty(STDERR_FILENO);
 }

@@ -1,6 +1,7 @@
-/* What commands print for people. Names and texts of members and agents are made readable
- * (readable_text.h), so that they can't steer a terminal. Texts with -format=json are exact, and are
- * not printed by these functions. */
+/* Hints that tell the user how to fix a problem.
+ *
+ * Standard output has to stay as Serf prints it, because scripts parse it. Everything that cserf
+ * adds therefore goes to standard error, prefixed with "serf: ". */
 #ifndef CLI_ADVICE_H
 #define CLI_ADVICE_H
 
@@ -8,19 +9,18 @@
 
 #include <stdbool.h>
 
-/* Prints "serf: " and the text as a line on standard error, after everything that was printed
- * before. Standard output keeps the words that scripts know from Serf. */
+/* Prints "serf: " and the formatted text as a line on standard error, with control characters
+ * escaped. Standard output is flushed first, so that the hint comes last on a terminal. */
 void advise(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Whether a person is likely to read it. Where a command succeeds, advice is only for people: a
- * script would take the line for an error. */
-bool advice_is_read(void);
+/* Returns true if standard error is a terminal. A command that succeeds gives hints only then,
+ * because a script might treat anything on standard error as a failure. */
+bool stderr_is_terminal(void);
 
-/* Prints what helps against an error of an agent or of the connection, if there is anything beyond
- * the error itself, and `source` after it. */
+/* Prints the fix for an error code, followed by `suffix`. Prints nothing if no fix is known. */
 void advise_about_error(enum error_code code, const char *suffix);
 
-/* Unless `name` is "text" or "json", says that those are the formats. */
+/* Prints the valid values of -format, unless `name` is one of them. */
 void advise_about_format(const char *name);
 
 #endif

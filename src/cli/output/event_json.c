@@ -1,3 +1,4 @@
+/* Formats the records of event and log streams as JSON lines. */
 #include "event_json.h"
 
 #include "members_output.h"
@@ -44,7 +45,7 @@ static void append_members(struct buffer *out, struct span record)
 
 void event_json_record(struct buffer *out, struct span record)
 {
-    struct rpc_user_event_record event; /* a query has the same fields, and an ID */
+    struct rpc_user_event_record event; /* a query has the same fields, plus an ID */
     if (!rpc_read(record, &rpc_user_event_record_structure, &event))
         return;
     bool query = span_equal_text(event.event, "query");

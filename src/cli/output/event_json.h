@@ -1,21 +1,23 @@
+/* The output of `serf watch` and `serf monitor` with -format=json: one object per line.
+ *
+ * Every object starts with "time" and "event". The agent's /v1/events route serves the same
+ * objects. */
 #ifndef CLI_EVENT_JSON_H
 #define CLI_EVENT_JSON_H
 
 #include "member_list.h"
 
-/* One JSON object a line, for `serf watch` and `serf monitor` with -format=json. The agent's page
- * /v1/events has the same objects.
- *
- * {"time", "event", "name", "addr", "port", "status", "tags"}: the member is that of `serf members
- * -format=json`. */
+/* Appends the line for one member of a member event. It has the fields "name", "addr", "port",
+ * "status" and "tags", as in `serf members -format=json`. */
 void event_json_member(struct buffer *out, struct span event, const struct rpc_member *member);
 
-/* A record of a stream: an object for each member, or one for a user event or query, with "ltime"
- * and "payload". What is no UTF-8 can't be in JSON: then "payload_base64" has the exact bytes.
- * Nothing for a record that does not decode. */
+/* Appends the lines for a record of an event stream: one for each member of a member event, or a
+ * single one with "name", "ltime" and "payload" for a user event or query. A payload that is not
+ * UTF-8 is also given exactly, as "payload_base64". Appends nothing if the record does not
+ * decode. */
 void event_json_record(struct buffer *out, struct span record);
 
-/* {"time", "event": "log", "line"} */
+/* Appends a line whose "event" is "log" and whose "line" is the log line. */
 void event_json_log(struct buffer *out, struct span line);
 
 #endif

@@ -1,3 +1,4 @@
+/* Formats single members and the member list. */
 #include "members_output.h"
 
 #include "endpoint.h"
@@ -44,7 +45,7 @@ bool member_append_tags(struct buffer *out, const struct rpc_member *member)
     return good;
 }
 
-/* Scripts expect the versions at the end of the row, so newer facts are in JSON only. */
+/* Scripts expect the versions at the end of the row, so cserf's extra fields are only in JSON. */
 static bool append_row(struct buffer *out, const struct rpc_member *member, bool detailed)
 {
     buffer_append_readable(out, member->name);

@@ -1,4 +1,5 @@
-/* The list of members, for people and for programs (agent specification, 2). */
+/* Formats members as text and as JSON (agent specification, 2). Scripts parse this output, so its
+ * layout is Serf's. */
 #ifndef CLI_MEMBERS_OUTPUT_H
 #define CLI_MEMBERS_OUTPUT_H
 
@@ -7,23 +8,24 @@
 
 enum { MEMBER_ADDRESS_SIZE_MAX = 1024 }; /* for a buffer that holds member_append_address */
 
-/* "10.0.0.5" or "fd00::7"; "?" and the bytes in hexadecimal for an address that is neither. */
+/* Appends the IP address, such as "10.0.0.5" or "fd00::7". An address of invalid length is written
+ * as "?" followed by its bytes in hexadecimal. */
 void member_append_ip(struct buffer *out, const struct rpc_member *member);
 
-/* The same with brackets around IPv6, so that a port may follow. */
+/* Like member_append_ip, but with brackets around an IPv6 address, so that a port can follow. */
 void member_append_host(struct buffer *out, const struct rpc_member *member);
 
-/* "HOST:port". */
+/* Appends "HOST:PORT". */
 void member_append_address(struct buffer *out, const struct rpc_member *member);
 
-/* "dc=east,role=web", made readable (readable_text.h). False when the tags are malformed. */
+/* Appends the tags as "dc=east,role=web", sorted and escaped. Returns false if they are
+ * malformed. */
 bool member_append_tags(struct buffer *out, const struct rpc_member *member);
 
-/* `detailed` adds the protocol versions, which JSON always has, and since when a member has had its
- * status and how often it has failed, where the agent tells that.
- *
- * Each appends the whole output, its last newline included. False when memory is out or a member's
- * tags are malformed. */
+/* Append the whole output of `serf members`, including the final newline. In text, `detailed` adds
+ * the protocol versions, which JSON always has. In JSON, it adds the time of the last status change
+ * and the number of failures, if the agent reports them. Both return false if memory runs out or a
+ * member's tags are malformed. */
 bool members_text(const struct member_list *list, bool detailed, struct buffer *out);
 bool members_json(const struct member_list *list, bool detailed, struct buffer *out);
 

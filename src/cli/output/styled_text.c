@@ -1,6 +1,7 @@
+/* Writes colored text with ANSI escape codes, and truncates it by display width. */
 #include "styled_text.h"
 
-#include "json_reader.h"
+#include "utf8.h"
 #include "readable_text.h"
 #include "text_width.h"
 
@@ -17,15 +18,15 @@ static const char *const codes[] = {
     [STYLE_SELECTED] = "\x1b[7m",
 };
 
-bool styled_colour_wanted(int descriptor)
+bool styled_color_wanted(int descriptor)
 {
-    const char *refused = getenv("NO_COLOR"), *terminal = getenv("TERM");
-    return isatty(descriptor) && !(refused && *refused) && terminal &&
+    const char *no_color = getenv("NO_COLOR"), *terminal = getenv("TERM");
+    return isatty(descriptor) && !(no_color && *no_color) && terminal &&
            strcmp(terminal, "dumb") != 0;
 }
 
-/* As many characters from the beginning as fit into the rest of the line. */
-static struct span fitting(const struct styled_text *text, struct span words)
+/* Returns the longest prefix of `words` that fits in the rest of the line. */
+static struct span truncate_to_width(const struct styled_text *text, struct span words)
 {
     size_t end = 0, used = text->used;
     if (text->width == 0)
@@ -45,11 +46,11 @@ void styled_put(struct styled_text *text, enum text_style style, struct span wor
 {
     BUFFER(readable, PIECE_SIZE_MAX);
     buffer_append_readable(&readable, words);
-    struct span shown = fitting(text, buffer_span(&readable));
-    bool coloured = text->colour && style != STYLE_PLAIN && shown.size > 0;
-    buffer_append_text(text->out, coloured ? codes[style] : "");
+    struct span shown = truncate_to_width(text, buffer_span(&readable));
+    bool colored = text->color && style != STYLE_PLAIN && shown.size > 0;
+    buffer_append_text(text->out, colored ? codes[style] : "");
     buffer_append_span(text->out, shown);
-    buffer_append_text(text->out, coloured ? "\x1b[0m" : "");
+    buffer_append_text(text->out, colored ? "\x1b[0m" : "");
     text->used += readable_width(shown);
 }
 
@@ -65,8 +66,8 @@ void styled_printf(struct styled_text *text, enum text_style style, const char *
 
 void styled_column(struct styled_text *text, size_t column)
 {
-    size_t blanks = text->used + 2 <= column || text->used == 0 ? column - text->used : 2;
-    for (; blanks > 0; blanks--)
+    size_t spaces = text->used + 2 <= column || text->used == 0 ? column - text->used : 2;
+    for (; spaces > 0; spaces--)
         styled_put(text, STYLE_PLAIN, span_text(" "));
 }
 

@@ -1,6 +1,7 @@
-/* Text in lines for a person, with colours where the output is a terminal that wants them, and cut
- * to its width where one line may take only one row. What members wrote is made readable
- * (readable_text.h), so no name can bring a colour or a line of its own. */
+/* Line-oriented text for `serf status`, with optional colors and a maximum width.
+ *
+ * All text passes through readable_text.h before the color codes are added, so a member name cannot
+ * inject a color or a line break. */
 #ifndef CLI_STYLED_TEXT_H
 #define CLI_STYLED_TEXT_H
 
@@ -16,23 +17,27 @@ enum text_style {
     STYLE_SELECTED
 };
 
+/* Set `out`, and optionally `color` and `width`; zero the rest. */
 struct styled_text {
     struct buffer *out;
-    bool colour;
-    size_t width; /* columns of a line; 0: any number */
-    size_t used;  /* columns of the present line */
+    bool color;
+    size_t width; /* lines are truncated to this many columns; 0 means no limit */
+    size_t used;  /* columns written on the current line */
 };
 
-/* Whether colours are wanted: on a terminal, unless NO_COLOR is set (no-color.org) or TERM is
- * "dumb". */
-bool styled_colour_wanted(int descriptor);
+/* Returns true if `descriptor` is a terminal, TERM is set and not "dumb", and NO_COLOR
+ * (no-color.org) is not set. */
+bool styled_color_wanted(int descriptor);
 
+/* Append escaped text in one style to the current line. */
 void styled_put(struct styled_text *text, enum text_style style, struct span words);
 void styled_printf(struct styled_text *text, enum text_style style, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Continues at this column, from 0, or after two blanks where the line is there already. */
+/* Pads the line with spaces up to `column`, counted from 0. If that would leave fewer than two
+ * spaces after earlier text, adds two. */
 void styled_column(struct styled_text *text, size_t column);
+/* Removes trailing spaces and ends the line. */
 void styled_end_line(struct styled_text *text);
 
 #endif

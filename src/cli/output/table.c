@@ -1,3 +1,4 @@
+/* Aligns a table in two passes: one measures the columns, the other pads the fields. */
 #include "table.h"
 
 #include "array.h"
@@ -23,13 +24,13 @@ void table_end_row(struct table *table)
         table->text.failed = true;
 }
 
-static const char blanks[] = " \t\n\v\f\r";
+static const char whitespace[] = " \t\n\v\f\r";
 
-/* Takes the next field off the row; false when it was the row's last. */
+/* Removes the next field from `row`. Returns false if it was the last one. */
 static bool next_field(struct span *row, struct span *field)
 {
     const uint8_t *bar = row->size ? memchr(row->data, '|', row->size) : NULL;
-    *field = span_trim(bar ? span_make(row->data, (size_t)(bar - row->data)) : *row, blanks);
+    *field = span_trim(bar ? span_make(row->data, (size_t)(bar - row->data)) : *row, whitespace);
     *row = bar ? span_make(bar + 1, row->size - (size_t)(bar + 1 - row->data)) : SPAN_EMPTY;
     return bar != NULL;
 }
@@ -68,7 +69,7 @@ static void format_row(struct span row, const size_t *widths, struct buffer *out
 
 static void trim_from(struct buffer *out, size_t start)
 {
-    struct span text = span_trim(span_from(buffer_span(out), start), blanks);
+    struct span text = span_trim(span_from(buffer_span(out), start), whitespace);
     if (text.size > 0)
         memmove(out->data + start, text.data, text.size);
     buffer_truncate(out, start + text.size);
@@ -81,7 +82,7 @@ bool table_format(const struct table *table, struct buffer *out)
     size_t bars = 0;
     for (size_t i = 0; i < table->text.size; i++)
         bars += table->text.data[i] == '|';
-    size_t *widths = calloc(bars + 1, sizeof *widths); /* no row has more columns */
+    size_t *widths = calloc(bars + 1, sizeof *widths); /* an upper bound on the columns */
     if (!widths)
         return false;
     measure(table, widths);

@@ -1,5 +1,7 @@
-/* Text in columns (agent specification, 1.4). The fields of a row are separated by "|", which no
- * field can escape: a "|" in a name starts a new column, as it always did. */
+/* Text aligned in columns (agent specification, 1.4).
+ *
+ * The fields of a row are separated by "|", and there is no way to escape one. A "|" in a member
+ * name therefore starts a new column, exactly as in Serf. */
 #ifndef CLI_TABLE_H
 #define CLI_TABLE_H
 
@@ -8,19 +10,19 @@
 enum { TABLE_SIZE_MAX = 256 * 1024 * 1024 };
 
 struct table {
-    struct buffer text; /* the rows, one behind the other; append fields here */
-    size_t *ends;       /* owned; where each row ends in `text` */
+    struct buffer text; /* all rows, concatenated; the caller appends fields here */
+    size_t *ends;       /* owned; the offset in `text` at which each row ends */
     size_t row_count;
 };
 
 void table_init(struct table *table);
 void table_fini(struct table *table);
 
-/* Ends the row whose fields were appended. Lost memory shows in text.failed. */
+/* Ends the current row. If memory runs out, sets `text.failed`. */
 void table_end_row(struct table *table);
 
-/* Appends the rows with their columns aligned, without white space at the beginning and the end,
- * and no newline. False when memory is out. */
+/* Appends the aligned rows, with no whitespace at the start or the end of the whole table and thus
+ * no final newline. Returns false if memory ran out, now or while the rows were added. */
 bool table_format(const struct table *table, struct buffer *out);
 
 #endif

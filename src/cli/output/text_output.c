@@ -1,26 +1,27 @@
+/* Escapes and writes text, and remembers whether any of it was lost. */
 #include "text_output.h"
 
 #include "readable_text.h"
 
 #include <errno.h>
 
-enum { ESCAPED_SIZE = 4 }; /* of one byte */
+enum { ESCAPED_SIZE = 4 }; /* the longest escape per byte of input, as in "\xff" */
 
-static bool lacks_part;
+static bool output_truncated;
 
 void put_buffer(FILE *out, const struct buffer *text)
 {
-    lacks_part = lacks_part || text->failed;
+    output_truncated = output_truncated || text->failed;
     if (text->size > 0) /* an empty one has no memory */
         fwrite(text->data, 1, text->size, out);
 }
 
 bool output_is_written(void)
 {
-    if (fflush(stdout) == 0 && !ferror(stdout) && !lacks_part)
+    if (fflush(stdout) == 0 && !ferror(stdout) && !output_truncated)
         return true;
     fprintf(stderr, "serf: cannot write to standard output: %s\n",
-            lacks_part ? "out of memory" : strerror(errno));
+            output_truncated ? "out of memory" : strerror(errno));
     return false;
 }
 

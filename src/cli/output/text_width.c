@@ -1,13 +1,18 @@
+/* Computes display widths like wcwidth(3).
+ *
+ * wcwidth itself needs a locale, whose files are often missing in a container. PCRE2 is linked
+ * anyway and has the Unicode properties, so the classes are written as patterns. */
 #include "text_width.h"
 
-#include "json_reader.h"
+#include "utf8.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-/* What one character must match. Emoji modifiers combine, since they colour the emoji before them. */
-enum kind { COMBINING, WIDE };
-static const char *const kinds[] = {
+/* The pattern for each class of character. Skin tone modifiers count as combining, because they
+ * only change the emoji before them. */
+enum width_class { COMBINING, WIDE };
+static const char *const class_patterns[] = {
     [COMBINING] = "[\\p{Mn}\\p{Me}\\x{1160}-\\x{11ff}\\x{d7b0}-\\x{d7fb}\\x{200c}\\x{200d}"
                   "\\x{1f3fb}-\\x{1f3ff}]",
     [WIDE] =
@@ -17,20 +22,20 @@ static const char *const kinds[] = {
         "\\x{ffe0}-\\x{ffe6}\\x{16fe0}-\\x{1b2fb}\\x{1f200}-\\x{1f265}\\x{20000}-\\x{3fffd}]",
 };
 
-/* False also if memory is out. */
-static bool is(enum kind kind, struct span character)
+/* Returns true if `character` is in the class. Returns false if memory runs out. */
+static bool is_in_class(enum width_class width_class, struct span character)
 {
     static pcre2_code *codes[2];
     static pcre2_match_data *found;
     int error;
     size_t offset;
-    if (!codes[kind])
-        codes[kind] = pcre2_compile((PCRE2_SPTR)kinds[kind], PCRE2_ZERO_TERMINATED, PCRE2_UTF,
-                                    &error, &offset, NULL);
+    if (!codes[width_class])
+        codes[width_class] = pcre2_compile((PCRE2_SPTR)class_patterns[width_class],
+                                           PCRE2_ZERO_TERMINATED, PCRE2_UTF, &error, &offset, NULL);
     if (!found)
         found = pcre2_match_data_create(1, NULL);
-    return codes[kind] && found &&
-           pcre2_match(codes[kind], character.data, character.size, 0, 0, found, NULL) > 0;
+    return codes[width_class] && found &&
+           pcre2_match(codes[width_class], character.data, character.size, 0, 0, found, NULL) > 0;
 }
 
 size_t readable_width(struct span text)
@@ -39,8 +44,8 @@ size_t readable_width(struct span text)
     while (text.size > 0) {
         size_t size = utf8_size(text.data, text.size);
         struct span character = span_make(text.data, size);
-        if (size < 2 || !is(COMBINING, character))
-            width += size > 2 && is(WIDE, character) ? 2 : 1;
+        if (size < 2 || !is_in_class(COMBINING, character))
+            width += size > 2 && is_in_class(WIDE, character) ? 2 : 1;
         text = span_from(text, size > 0 ? size : 1);
     }
     return width;

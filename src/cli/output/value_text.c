@@ -1,3 +1,4 @@
+/* Imitates Go's %#v verb for the types that Serf decodes msgpack into. */
 #include "value_text.h"
 
 #include "msgpack.h"
@@ -14,7 +15,7 @@ static void append_bytes(struct buffer *out, struct span bytes, bool outermost)
 
 static bool append_any(struct msgpack_reader *reader, unsigned depth, struct buffer *out);
 
-/* The elements of a list, or the keys and values of a map. */
+/* Appends the elements of an array, or the keys and values of a map. */
 static bool append_elements(struct msgpack_reader *reader, const struct msgpack_token *parent,
                             unsigned depth, struct buffer *out)
 {
@@ -31,14 +32,15 @@ static bool append_elements(struct msgpack_reader *reader, const struct msgpack_
     return buffer_append_u8(out, '}');
 }
 
-/* Values come from the agent, so that their depth has a limit. */
+/* The value comes from the network, so the recursion depth is limited. */
 static bool append_any(struct msgpack_reader *reader, unsigned depth, struct buffer *out)
 {
     struct span rest = msgpack_rest(reader);
     struct msgpack_token token;
     if (depth > MSGPACK_DEPTH_MAX || msgpack_read(reader, &token) != MSGPACK_OK)
         return false;
-    /* Serf shows a number as hexadecimal if it has a type of its own, outside of the first byte. */
+    /* Serf decodes the explicit uint formats (0xcc to 0xcf) as unsigned, which Go prints in
+     * hexadecimal. A fixint is decoded as signed and printed in decimal. */
     bool wide = rest.size > 0 && rest.data[0] >= 0xcc && rest.data[0] <= 0xcf;
     switch (token.type) {
     case MSGPACK_NIL:

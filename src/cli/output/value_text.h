@@ -1,10 +1,12 @@
+/* Prints msgpack values in Go syntax, as the `serf monitor` of HashiCorp Serf does (agent
+ * specification, 2). The format is not a stable interface. */
 #ifndef CLI_VALUE_TEXT_H
 #define CLI_VALUE_TEXT_H
 
 #include "buffer.h"
 
-/* Appends any msgpack value as `serf monitor` of Serf prints it: the literals of the Go language, such
- * as []byte{0x70} (agent specification, 2; not a stable interface). False when it does not decode. */
+/* Appends one encoded value as a Go literal, such as []byte{0x70}. Returns false if it does not
+ * decode or is nested deeper than MSGPACK_DEPTH_MAX. */
 bool value_text(struct span value, struct buffer *out);
 
 #endif

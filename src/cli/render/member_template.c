@@ -1,5 +1,8 @@
-/* A template is a list of parts: pieces of text, values, and the marks of a block. A block can't
- * have another one inside, so a part has at most one member that it is about. */
+/* Parses and renders templates.
+ *
+ * A parsed template is a flat list of parts: literal text, placeholders and the directives that
+ * delimit blocks. Blocks cannot be nested, so no tree is needed, and a placeholder always refers to
+ * the current member of the one open block. */
 #include "member_template.h"
 
 #include "array.h"
@@ -12,6 +15,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* The directives come last, in the order in which they must appear in a block. */
 enum part_kind { PART_TEXT, PART_VALUE, PART_NUMBER, PART_EACH, PART_BETWEEN, PART_ELSE, PART_END };
 
 struct part {
@@ -32,7 +36,7 @@ struct member_template {
 
 /* --- parsing --- */
 
-static const char blanks[] = " \t\r\n";
+static const char whitespace[] = " \t\r\n";
 
 /* Parses "name", "tag.KEY" and so on. Returns false if `word` names no field. */
 static bool parse_field(struct span word, enum member_field *field, struct span *key)
@@ -60,10 +64,10 @@ static bool parse_condition(struct span word, struct member_condition *condition
 struct template_reader {
     struct member_template *template;
     const uint8_t *start; /* of the whole template */
-    struct span text;     /* what is left */
+    struct span text;     /* the part that has not been parsed yet */
     size_t line;
-    size_t block_line;      /* of the open block; 0: none is open */
-    enum part_kind section; /* the last mark of that block */
+    size_t block_line;      /* the line of the open block's {{each}}, or 0 outside blocks */
+    enum part_kind section; /* the most recent directive of that block */
     struct buffer *error;
 };
 
@@ -85,10 +89,10 @@ static bool add(struct template_reader *reader, struct part part)
            buffer_refuse(reader->error, "out of memory");
 }
 
-/* NULL when the members can have this value, else what is wrong with it. */
-static const char *find_fault(enum member_field field, struct span value)
+/* Returns what is wrong with the value of a condition, or NULL if a member could have it. */
+static const char *validate_value(enum member_field field, struct span value)
 {
-    /* No member of a list has the last one, so all of them meet status!=none. */
+    /* No listed member has the status "none", so status!=none selects all of them. */
     static const char *const statuses[] = {"alive", "leaving", "left", "failed", "none"};
     if (value.size > 1 && (value.data[0] == '"' || value.data[0] == '\'') &&
         value.data[value.size - 1] == value.data[0])
@@ -124,7 +128,7 @@ static bool read_conditions(struct template_reader *reader, struct part *each)
             return refuse(reader, word,
                           "is no condition; write one as status=alive, tag.KEY=VALUE "
                           "or name!=VALUE, without blanks");
-        const char *fault = find_fault(condition.field, condition.value);
+        const char *fault = validate_value(condition.field, condition.value);
         if (fault)
             return refuse(reader, word, fault);
         if (!add_condition(reader, condition))
@@ -137,7 +141,7 @@ static bool read_conditions(struct template_reader *reader, struct part *each)
     return true;
 }
 
-static bool refuse_value(const struct template_reader *reader, struct span word)
+static bool refuse_placeholder(const struct template_reader *reader, struct span word)
 {
     static const char *const words[] = {"name",   "ip",   "host",    "port", "address", "status",
                                         "number", "each", "between", "else", "end",     "tag.KEY"};
@@ -154,25 +158,25 @@ static bool refuse_value(const struct template_reader *reader, struct span word)
                   "number, tag.KEY, each, between, else and end");
 }
 
-static bool read_value(struct template_reader *reader, struct span word, struct span rest)
+static bool read_placeholder(struct template_reader *reader, struct span word, struct span rest)
 {
     struct part part = {.kind = span_equal_text(word, "number") ? PART_NUMBER : PART_VALUE};
     if (part.kind == PART_VALUE && !parse_field(word, &part.field, &part.text))
-        return refuse_value(reader, word);
+        return refuse_placeholder(reader, word);
     if (reader->block_line == 0 || reader->section == PART_ELSE)
         return refuse(reader, word,
                       "is about a member, and stands between {{each}} and {{end}} "
                       "or {{else}} only");
     if (rest.size > 0 && part.field == FIELD_TAG && span_equal_text(take_word(&rest), "or"))
-        part.fallback = span_trim_start(rest, blanks);
+        part.fallback = span_trim_start(rest, whitespace);
     else if (rest.size > 0)
         return refuse(reader, rest, "is too much; only a tag may have more: {{tag.KEY or VALUE}}");
     return add(reader, part);
 }
 
-/* The marks of a block, in their order. */
-static bool read_mark(struct template_reader *reader, enum part_kind kind, struct span word,
-                      struct span rest)
+/* Adds a directive, after checking that it is allowed at this point. */
+static bool read_directive(struct template_reader *reader, enum part_kind kind, struct span word,
+                           struct span rest)
 {
     if (kind == PART_EACH && reader->block_line > 0)
         return refuse(reader, word, "within another {{each}}; write {{end}} first");
@@ -190,37 +194,39 @@ static bool read_mark(struct template_reader *reader, enum part_kind kind, struc
     return (kind != PART_EACH || read_conditions(reader, &part)) && add(reader, part);
 }
 
-static enum part_kind find_mark(struct span word)
+static enum part_kind find_directive(struct span word)
 {
-    static const char *const marks[] = {
+    static const char *const directives[] = {
         [PART_EACH] = "each", [PART_BETWEEN] = "between", [PART_ELSE] = "else", [PART_END] = "end"};
     for (enum part_kind kind = PART_EACH; kind <= PART_END; kind++)
-        if (span_equal_text(word, marks[kind]))
+        if (span_equal_text(word, directives[kind]))
             return kind;
     return PART_VALUE;
 }
 
-/* The blanks at the end of `before`, back to its last newline; SIZE_MAX when there is more. */
+/* Returns the number of whitespace bytes after the last newline of `before`, or SIZE_MAX if that
+ * line also has other text. */
 static size_t indentation(struct span before)
 {
     size_t size = 0;
     while (size < before.size && before.data[before.size - 1 - size] != '\n')
-        if (!byte_is_one_of(before.data[before.size - 1 - size++], blanks))
+        if (!byte_is_one_of(before.data[before.size - 1 - size++], whitespace))
             return SIZE_MAX;
     return size;
 }
 
-/* The rest of the line after a mark, with its newline; SIZE_MAX when there is more than blanks. */
+/* Returns the length of the first line of `after`, including its newline, or SIZE_MAX if it has
+ * anything but whitespace. */
 static size_t line_end(struct span after)
 {
     size_t size = 0;
     while (size < after.size && after.data[size] != '\n')
-        if (!byte_is_one_of(after.data[size++], blanks))
+        if (!byte_is_one_of(after.data[size++], whitespace))
             return SIZE_MAX;
     return size < after.size ? size + 1 : size;
 }
 
-/* One text, and the braces after it. */
+/* Parses the literal text up to the next "{{", and the placeholder or directive that follows it. */
 static bool read_part(struct template_reader *reader)
 {
     const uint8_t *open = memmem(reader->text.data, reader->text.size, "{{", 2);
@@ -239,21 +245,22 @@ static bool read_part(struct template_reader *reader)
     struct span inside = span_make(after.data, (size_t)(close - after.data)), rest = inside;
     after = span_from(after, inside.size + 2);
     struct span word = take_word(&rest);
-    rest = span_trim(rest, blanks);
-    enum part_kind kind = find_mark(word);
+    rest = span_trim(rest, whitespace);
+    enum part_kind kind = find_directive(word);
     size_t before = indentation(span_make(reader->start, (size_t)(open - reader->start)));
-    size_t behind = line_end(after);
+    size_t trailing = line_end(after);
     size_t lines = count_lines(text) + count_lines(inside);
-    if (kind != PART_VALUE && before != SIZE_MAX && behind != SIZE_MAX) {
+    /* A directive that is alone on its line takes the whole line with it. */
+    if (kind != PART_VALUE && before != SIZE_MAX && trailing != SIZE_MAX) {
         text.size -= before;
-        lines += count_lines(span_make(after.data, behind));
-        after = span_from(after, behind);
+        lines += count_lines(span_make(after.data, trailing));
+        after = span_from(after, trailing);
     }
     if (text.size > 0 && !add(reader, (struct part){.text = text}))
         return false;
     reader->line += count_lines(text);
-    if (!(kind == PART_VALUE ? read_value(reader, word, rest)
-                             : read_mark(reader, kind, word, rest)))
+    if (!(kind == PART_VALUE ? read_placeholder(reader, word, rest)
+                             : read_directive(reader, kind, word, rest)))
         return false;
     reader->line += lines - count_lines(text);
     reader->text = after;
@@ -334,43 +341,46 @@ struct rendering {
     struct buffer *out;
 };
 
-/* Writes up to the next mark, and returns its place. `number` is the member's in its block. */
-static size_t write_section(const struct rendering *rendering, size_t place,
+/* Writes the parts from `position` up to the next directive, and returns the position of that
+ * directive. `number` counts the members of the block, starting at 1. */
+static size_t write_section(const struct rendering *rendering, size_t position,
                             const struct rpc_member *member, size_t number)
 {
     const struct member_template *template = rendering->template;
-    for (; place < template->count; place++) {
-        const struct part *part = &template->parts[place];
+    for (; position < template->count; position++) {
+        const struct part *part = &template->parts[position];
         if (part->kind == PART_TEXT) {
             buffer_append_span(rendering->out, part->text);
         } else if (part->kind == PART_NUMBER) {
             buffer_printf(rendering->out, "%zu", number);
         } else if (part->kind == PART_VALUE) {
-            assert(member); /* the reader takes values only there */
+            assert(member); /* the parser rejects placeholders elsewhere */
             append_value(rendering->out, member, part, rendering->escape);
         } else {
             break;
         }
     }
-    return place;
+    return position;
 }
 
-static size_t find_section(const struct member_template *template, size_t place)
+/* Returns the position of the next directive. The parser guarantees that every block has an
+ * {{end}}. */
+static size_t next_directive(const struct member_template *template, size_t position)
 {
-    while (template->parts[place].kind < PART_EACH)
-        place++;
-    return place;
+    while (template->parts[position].kind < PART_EACH)
+        position++;
+    return position;
 }
 
-/* Writes the block that begins at this place; returns where the text after it begins. */
+/* Writes the block whose {{each}} is at position `each`. Returns the position after its {{end}}. */
 static size_t write_block(const struct rendering *rendering, size_t each)
 {
     const struct member_template *template = rendering->template;
-    size_t between = find_section(template, each + 1), other = between;
+    size_t between = next_directive(template, each + 1), other = between;
     if (template->parts[between].kind == PART_BETWEEN)
-        other = find_section(template, between + 1);
+        other = next_directive(template, between + 1);
     size_t end =
-        template->parts[other].kind == PART_ELSE ? find_section(template, other + 1) : other;
+        template->parts[other].kind == PART_ELSE ? next_directive(template, other + 1) : other;
     const struct part *block = &template->parts[each];
     const struct member_condition *conditions = &template->conditions[block->first_condition];
     /* A block with nothing to repeat only needs to know whether any member matches. */
@@ -397,10 +407,10 @@ bool member_template_render(const struct member_template *template, const struct
     if (!member_index_init(&index, list))
         return false;
     const struct rendering rendering = {template, list, &index, escape, out};
-    for (size_t place = 0; place < template->count;) {
-        place = write_section(&rendering, place, NULL, 0);
-        if (place < template->count)
-            place = write_block(&rendering, place);
+    for (size_t position = 0; position < template->count;) {
+        position = write_section(&rendering, position, NULL, 0);
+        if (position < template->count)
+            position = write_block(&rendering, position);
     }
     return !out->failed;
 }

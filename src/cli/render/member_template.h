@@ -1,13 +1,15 @@
-/* Templates of `serf render`: text with words in double braces.
+/* The template language of `serf render` and `serf members -format`: text with placeholders and
+ * directives in double braces.
  *
- *     {{each tag.role=web}}            repeated for each member that is alive and has this tag
+ *     {{each tag.role=web}}            repeated for each live member with this tag
  *     server {{name}} {{host}}:{{tag.port or 80}}
  *     {{between}},                     only between two members
- *     {{else}}                         instead, if there is no such member
+ *     {{else}}                         used instead if no member matches
  *     {{end}}
  *
- * A value can't leave its place: it is escaped for the file that it lands in. A line that has only
- * one of each, between, else and end leaves no line behind. */
+ * Names and tags come from other machines, so they are escaped for the kind of file being written
+ * and cannot inject syntax into it. A line that contains only a directive produces no output
+ * line. */
 #ifndef CLI_MEMBER_TEMPLATE_H
 #define CLI_MEMBER_TEMPLATE_H
 
@@ -20,19 +22,20 @@ enum {
 };
 
 enum template_escape {
-    ESCAPE_WORD, /* letters, digits and "_", ".", ":", "-"; anything else becomes "_" */
-    ESCAPE_JSON, /* for a place between double quotes, in YAML, too */
-    ESCAPE_TEXT, /* control characters only, so that a value stays in its line */
+    ESCAPE_WORD, /* keeps letters, digits and "_.:-"; other bytes become "_" */
+    ESCAPE_JSON, /* for use inside double quotes in JSON or YAML */
+    ESCAPE_TEXT, /* escapes only control characters, so a value stays on its line */
 };
 
 struct member_template;
 
-/* The text is borrowed. NULL, with the line, what is wrong and what there is in `error`. */
+/* Parses a template. `text` must outlive the result. Returns NULL with the line number and the
+ * problem in `error`. */
 struct member_template *member_template_new(struct span text, struct buffer *error);
 void member_template_free(struct member_template *template);
 
-/* Appends the text for these members, which are in the order of their names. False when memory is
- * out, or the result is larger than `out` may be. */
+/* Appends the output for the members, in the order of the list. Returns false if memory runs out or
+ * the output exceeds the maximum size of `out`. */
 bool member_template_render(const struct member_template *template, const struct member_list *list,
                             enum template_escape escape, struct buffer *out);
 

@@ -1,3 +1,4 @@
+/* Checks, replaces and reloads the output file of `serf render`. */
 #include "rendered_file.h"
 
 #include "child.h"
@@ -13,8 +14,9 @@
 
 enum { PATH_SIZE_MAX = 8192, FILE_MODE = 0644 };
 
-static char candidate_path[PATH_SIZE_MAX]; /* "": there is none */
-static bool is_done_by_signal;
+/* The temporary copy for -check, or ""; global for the signal handler. */
+static char candidate_path[PATH_SIZE_MAX];
+static bool signal_is_success;
 
 static void remove_candidate(void)
 {
@@ -25,17 +27,17 @@ static void remove_candidate(void)
 static void interrupted(int signal_number)
 {
     remove_candidate();
-    _exit(is_done_by_signal ? 0 : 128 + signal_number);
+    _exit(signal_is_success ? 0 : 128 + signal_number);
 }
 
-void rendered_file_end_by_signal(bool is_done)
+void rendered_file_exit_on_signal(bool is_done)
 {
-    is_done_by_signal = is_done;
+    signal_is_success = is_done;
     signal(SIGINT, interrupted);
     signal(SIGTERM, interrupted);
 }
 
-/* What it prints belongs to the person's or the service's log: standard error. */
+/* The command's output goes to standard error, because standard output may be the rendered file. */
 static bool run_shell(const char *command, const char *path, struct buffer *error)
 {
     int status = child_run_shell(command, path, NULL, STDERR_FILENO);
@@ -44,8 +46,8 @@ static bool run_shell(const char *command, const char *path, struct buffer *erro
     return status == 0 || buffer_refuse(error, "'%s' ended with status %d", command, status);
 }
 
-/* Appends the path of a hidden file beside `path`: DIRECTORY/.NAME and another ending, so that
- * programs that read all files with the ending of NAME ignore it. */
+/* Appends DIRECTORY/.NAME followed by `ending`. The different suffix keeps programs that read all
+ * files like *.json from picking it up. */
 static void append_hidden(struct buffer *out, const char *path, const char *ending)
 {
     const char *slash = strrchr(path, '/');
@@ -86,7 +88,8 @@ static bool check(const struct rendered_file *file, struct span contents, struct
     return good;
 }
 
-/* If it leads to a file, that one is written on, not replaced: it may hold other output. */
+/* Standard output is appended to even if it is redirected to a regular file, because that file may
+ * hold other output. */
 static bool is_standard_output(const char *path)
 {
     static const char *const names[] = {"/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"};
@@ -96,7 +99,7 @@ static bool is_standard_output(const char *path)
     return false;
 }
 
-/* Pipes, terminals and other devices, whose contents can't be compared. */
+/* Returns true for pipes, terminals and other files whose contents cannot be read back. */
 static bool is_device(const char *path)
 {
     struct stat status;
@@ -124,20 +127,21 @@ static bool has_contents(const struct rendered_file *file, struct span contents)
     return file_read(file->path, &old, IGNORED_ERROR) && span_equal(buffer_span(&old), contents);
 }
 
-/* --- whether -run is due --- */
+/* --- retrying -run --- */
 
-/* A hidden file says it to the next process. Where none can be made, only this process knows. */
+/* Records whether -run is due, also in the marker file. If that cannot be created, only this
+ * process will retry. */
 static void set_run_due(struct rendered_file *file, bool due)
 {
-    BUFFER(mark, PATH_SIZE_MAX);
+    BUFFER(marker, PATH_SIZE_MAX);
     if (!file->run)
         return;
     file->run_due = due;
-    append_hidden(&mark, file->path, ".serf-run");
+    append_hidden(&marker, file->path, ".serf-run");
     if (!due) {
-        unlink(buffer_text(&mark));
+        unlink(buffer_text(&marker));
     } else if (!is_device(file->path)) {
-        int descriptor = open(buffer_text(&mark), O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        int descriptor = open(buffer_text(&marker), O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
         if (descriptor >= 0)
             close(descriptor);
     }
@@ -145,9 +149,9 @@ static void set_run_due(struct rendered_file *file, bool due)
 
 static bool is_run_due(const struct rendered_file *file)
 {
-    BUFFER(mark, PATH_SIZE_MAX);
-    append_hidden(&mark, file->path, ".serf-run");
-    return file->run_due || (file->run && access(buffer_text(&mark), F_OK) == 0);
+    BUFFER(marker, PATH_SIZE_MAX);
+    append_hidden(&marker, file->path, ".serf-run");
+    return file->run_due || (file->run && access(buffer_text(&marker), F_OK) == 0);
 }
 
 enum rendered_result rendered_file_update(struct rendered_file *file, struct span contents,
@@ -157,7 +161,7 @@ enum rendered_result rendered_file_update(struct rendered_file *file, struct spa
     if (!has_contents(file, contents)) {
         if (file->check && !check(file, contents, error))
             return RENDERED_FAILED;
-        set_run_due(file, true); /* before the change: this process may end after it */
+        set_run_due(file, true); /* first, because the process may die right after the write */
         if (!replace(file, contents, error)) {
             set_run_due(file, due);
             return RENDERED_FAILED;

@@ -1,5 +1,7 @@
-/* The file that `serf render` keeps: replaced in one step, and only by contents that are new and
- * that a command has found good. */
+/* The output file of `serf render`.
+ *
+ * It usually configures a service, so it is replaced atomically, only when the contents change, and
+ * only after an optional check command has accepted them. */
 #ifndef CLI_RENDERED_FILE_H
 #define CLI_RENDERED_FILE_H
 
@@ -7,23 +9,28 @@
 
 struct rendered_file {
     const char *path;
-    const char *check; /* shell command that gets the path of the new contents as $1; NULL: none */
-    const char *run;   /* shell command for after a change, with the file's path; NULL: none */
-    bool run_due;      /* it has not succeeded since the last change */
-    struct buffer printed; /* the last contents of a pipe or a device, which can't be read back */
+    const char *check; /* -check: shell command that gets a temporary copy as $1, or NULL */
+    const char *run;   /* -run: shell command to run after a change, with `path` as $1, or NULL */
+    bool run_due;      /* `run` has not succeeded since the last change */
+    /* The last contents written to a pipe or device, which cannot be read back. The caller
+     * initializes and frees this buffer. */
+    struct buffer printed;
 };
 
 enum rendered_result { RENDERED_SAME, RENDERED_REPLACED, RENDERED_FAILED };
 
-/* The new contents are in a hidden file beside the old ones while they are checked. On failure the
- * old file stays, and `error` has the reason. A `run` that fails is an error, too, but the file is
- * replaced by then; it is repeated with the next update, even by another process: until it succeeds,
- * a hidden file .NAME.serf-run stands beside the file. Waits for the commands. */
+/* Brings the file up to date, and waits for the commands. If the check or the write fails, the old
+ * file stays, and the result is RENDERED_FAILED with the reason in `error`.
+ *
+ * A failing `run` has the same result, but the file has been replaced by then. The command is
+ * retried at each update until it succeeds, even by a later process: a marker file .NAME.serf-run
+ * next to the file records that it is due. */
 enum rendered_result rendered_file_update(struct rendered_file *file, struct span contents,
                                           struct buffer *error);
 
-/* From now on SIGINT and SIGTERM end the process, and remove the hidden file. `is_done`: that is how
- * it is meant to end, with status 0. Else the status is what a shell gives for the signal. */
-void rendered_file_end_by_signal(bool is_done);
+/* Installs handlers for SIGINT and SIGTERM that remove the temporary copy and exit. If `is_done`, a
+ * signal is the normal way to stop and the status is 0. Otherwise it is 128 plus the signal number,
+ * as a shell reports it. */
+void rendered_file_exit_on_signal(bool is_done);
 
 #endif

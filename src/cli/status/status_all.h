@@ -1,3 +1,4 @@
+/* `serf status -all`: asks every member for its status and shows only the differences. */
 #ifndef CLI_STATUS_ALL_H
 #define CLI_STATUS_ALL_H
 
@@ -6,10 +7,12 @@
 
 #include <jansson.h>
 
-/* Asks every member. {name: what it said, or null}; NULL with the reason in `error`. Appends the names
- * of those that did not answer to `silent`. */
-json_t *status_all_ask(struct rpc_client *client, struct buffer *silent, struct buffer *error);
-/* What differs between them. */
+/* Queries all members. Returns a new object that maps each name to the member's report, or to null
+ * if it only acknowledged the query, as Serf agents do. Appends the names of the members that did
+ * neither to `silent`. Returns NULL with the reason in `error`. */
+json_t *status_all_fetch(struct rpc_client *client, struct buffer *silent, struct buffer *error);
+/* Writes the findings, wrong clocks and minority values in the result of status_all_fetch, or one
+ * line if all members agree. */
 void status_all_write(json_t *members, struct span silent, struct styled_text *text);
 
 #endif

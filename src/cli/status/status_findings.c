@@ -1,12 +1,11 @@
-/* What an agent finds wrong, with its remedies (docs/monitoring.md, findings). Agents of Serf and of
- * cserf before 0.2 have no findings: status_next_steps says what their numbers show. */
+/* Formats findings. They are JSON from an agent of any version, so missing fields read as empty. */
 #include "status_findings.h"
 
 #include "plural.h"
 
 #include <time.h>
 
-enum { NAMES_SHOWN = 8 }; /* of each finding */
+enum { NAMES_SHOWN = 8 }; /* per finding */
 
 static bool is_urgent(const json_t *finding)
 {
@@ -19,12 +18,14 @@ static const char *text_of(const json_t *finding, const char *key)
     return text ? text : "";
 }
 
-/* " at 03:12:44", in the time of this machine; with the day, if that is another one. */
-static void write_moment(const json_t *finding, struct styled_text *text)
+/* Writes the time of a finding in local time, as in " at 03:12:44", with the date if it is not
+ * today. An ongoing condition gets "since" instead of "at". */
+static void write_time(const json_t *finding, struct styled_text *text)
 {
     struct tm then = {0}, today;
     const char *kind = text_of(finding, "kind");
-    bool lasts = strstr(kind, "-differs") || strstr(kind, "-taken");
+    bool is_ongoing =
+        span_ends_with(span_text(kind), "-differs") || span_ends_with(span_text(kind), "-taken");
     time_t now = time(NULL);
     char moment[48];
     if (!strptime(text_of(finding, "since"), "%Y-%m-%dT%H:%M:%SZ", &then))
@@ -34,17 +35,17 @@ static void write_moment(const json_t *finding, struct styled_text *text)
         return;
     strftime(moment, sizeof moment, then.tm_yday == today.tm_yday ? "%T" : "%T on %F", &then);
     styled_printf(text, STYLE_PLAIN, "%s %s",
-                  lasts                           ? " since"
+                  is_ongoing                      ? " since"
                   : strcmp(kind, "flapping") == 0 ? ", last at"
                                                   : " at",
                   moment);
 }
 
-static void write_what(const json_t *finding, struct styled_text *text)
+static void write_title(const json_t *finding, struct styled_text *text)
 {
     styled_put(text, is_urgent(finding) ? STYLE_BAD : STYLE_WARNING,
                span_text(text_of(finding, "what")));
-    write_moment(finding, text);
+    write_time(finding, text);
     styled_end_line(text);
 }
 
@@ -79,7 +80,7 @@ static void write_counts(const struct status_report *report, struct styled_text 
 void status_write_headline(const struct status_report *report, struct styled_text *text)
 {
     if (json_array_size(report->findings) > 0)
-        write_what(json_array_get(report->findings, 0), text);
+        write_title(json_array_get(report->findings, 0), text);
     else
         write_counts(report, text);
 }
@@ -93,7 +94,7 @@ void status_write_findings(const struct status_report *report, struct styled_tex
     if (report->counts[KIND_ALIVE] > 1 && !is_urgent(json_array_get(report->findings, 0)))
         write_counts(report, text);
     json_array_foreach (report->findings, i, finding) {
-        write_what(finding, text);
+        write_title(finding, text);
         const json_t *names = json_object_get(finding, "members");
         if (json_array_size(names) > 1) {
             styled_column(text, 2);

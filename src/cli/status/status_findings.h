@@ -1,20 +1,27 @@
+/* Displays the agent's findings, which are its own diagnosis of what is wrong (docs/monitoring.md).
+ *
+ * Serf and cserf 0.1 have no findings. For those agents the functions fall back on the member
+ * counts, and status_next_steps supplies the recommendations. */
 #ifndef CLI_STATUS_FINDINGS_H
 #define CLI_STATUS_FINDINGS_H
 
 #include "status_report.h"
 
-/* For scripts: 0 when nothing is wrong, 2 when something is urgent, else 1. */
+/* Returns the exit status of `serf status -check`: 0 if nothing is wrong, 2 if anything is urgent,
+ * and 1 if there are only warnings. */
 int status_check(const struct status_report *report);
 
-/* Flapping */
+/* Selects the members that a "flapping" finding names. */
 status_filter status_is_flapping;
 
-/* One line: the most urgent finding, or that all is well. */
+/* Writes one line: the most urgent finding, or the member count if there is none. */
 void status_write_headline(const struct status_report *report, struct styled_text *text);
-/* All findings with their remedies; first, if none is urgent, that all members are alive. */
+/* Writes every finding with its members and its fix. Unless one is urgent, the member count comes
+ * first. */
 void status_write_findings(const struct status_report *report, struct styled_text *text);
 
-/* "a, b and 7 more": the first `shown` names, and how many of `count` are left out. */
+/* Writes at most `shown` strings of the array `names`, and how many of `count` remain, as in "a, b
+ * and 7 more". */
 void status_write_names(const json_t *names, size_t shown, size_t count, struct styled_text *text);
 
 #endif

@@ -1,3 +1,4 @@
+/* Writes the status report as JSON. Field names and their order are a released interface. */
 #include "status_json.h"
 
 #include "cluster_keys.h"
@@ -22,7 +23,7 @@ static void write_counts(struct json_writer *json, const struct status_report *r
     json_begin_object(json);
     json_field_uint(json, "total", report->members.count);
     for (size_t i = 0; i < KIND_OTHER; i++)
-        json_field_uint(json, status_words[i].word, report->counts[i]);
+        json_field_uint(json, status_labels[i].word, report->counts[i]);
     json_end_object(json);
 }
 
@@ -37,7 +38,7 @@ static void write_member(struct json_writer *json, const struct status_report *r
         json_field_time(json, "since", (int64_t)member->since);
     else
         json_field_null(json, "since");
-    if (report->full)
+    if (report->is_cserf)
         json_field_uint(json, "failures", member->failures);
     else
         json_field_null(json, "failures");
@@ -78,7 +79,7 @@ static void write_keys(struct json_writer *json, const struct status_keys *keys)
 static void write_unsaved_files(struct json_writer *json, const struct status_report *report)
 {
     json_key(json, "unsaved");
-    if (!report->full) {
+    if (!report->is_cserf) {
         json_write_null(json);
         return;
     }

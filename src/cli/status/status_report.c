@@ -1,3 +1,5 @@
+/* Fetches the status report, and derives recommendations where the agent has no findings of its
+ * own. */
 #include "status_report.h"
 
 #include "cluster_keys.h"
@@ -9,16 +11,16 @@ const struct status_file status_files[STATUS_FILES] = {
     {"unsaved_snapshot", "snapshot", "snapshot"},
 };
 
-const struct status_word status_words[STATUS_KINDS] = {{"alive", STYLE_GOOD},
-                                                       {"leaving", STYLE_WARNING},
-                                                       {"left", STYLE_FAINT},
-                                                       {"failed", STYLE_BAD},
-                                                       {"other", STYLE_PLAIN}};
+const struct status_label status_labels[STATUS_KINDS] = {{"alive", STYLE_GOOD},
+                                                         {"leaving", STYLE_WARNING},
+                                                         {"left", STYLE_FAINT},
+                                                         {"failed", STYLE_BAD},
+                                                         {"other", STYLE_PLAIN}};
 
 enum status_kind status_kind(const struct rpc_member *member)
 {
     enum status_kind kind = KIND_ALIVE;
-    while (kind < KIND_OTHER && !span_equal_text(member->status, status_words[kind].word))
+    while (kind < KIND_OTHER && !span_equal_text(member->status, status_labels[kind].word))
         kind++;
     return kind;
 }
@@ -43,14 +45,16 @@ bool status_is_encrypted(const struct status_report *report)
     return span_equal_text(section_find(&report->serf, "encrypted"), "true");
 }
 
-/* --- asking --- */
+/* --- fetching --- */
 
+/* Serf and cserf 0.1 do not know the report command, so their findings stay NULL. */
 static bool fetch_findings(struct status_report *report, struct rpc_client *client,
                            struct buffer *error)
 {
     const struct rpc_report request = {.name = span_text("findings")};
     struct rpc_report_response response;
-    if (!report->full || span_starts_with(section_find(&report->runtime, "version"), "cserf 0.1."))
+    if (!report->is_cserf ||
+        span_starts_with(section_find(&report->runtime, "version"), "cserf 0.1."))
         return true;
     if (!client_call(client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
                      &rpc_report_response_structure, &response, error))
@@ -61,8 +65,8 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
     return report->findings || buffer_refuse(error, "malformed answer");
 }
 
-bool status_report_ask(struct status_report *report, struct rpc_client *client,
-                       struct buffer *error)
+bool status_report_fetch(struct status_report *report, struct rpc_client *client,
+                         struct buffer *error)
 {
     struct span answer;
     SCOPED(pair_list_fini) struct pair_list sections = {0};
@@ -79,7 +83,7 @@ bool status_report_ask(struct status_report *report, struct rpc_client *client,
         return false;
     for (size_t i = 0; i < report->members.count; i++)
         report->counts[status_kind(&report->members.members[i])]++;
-    report->full = span_starts_with(section_find(&report->runtime, "version"), "cserf ");
+    report->is_cserf = span_starts_with(section_find(&report->runtime, "version"), "cserf ");
     return fetch_findings(report, client, error);
 }
 
@@ -93,34 +97,37 @@ void status_report_fini(struct status_report *report)
     json_decref(report->findings);
 }
 
-bool status_keys_ask(struct status_keys *keys, struct rpc_client *client, struct buffer *error)
+bool status_keys_fetch(struct status_keys *keys, struct rpc_client *client, struct buffer *error)
 {
     struct rpc_key_response response;
     bool good = cluster_keys_call(client, RPC_LIST_KEYS, "", RPC_WAIT, &response, error);
     if (!good && response.num_nodes == 0)
         return false;
     keys->members = response.num_nodes;
-    keys->told = response.num_resp - response.num_err;
+    keys->responded = response.num_resp - response.num_err;
     return pair_list_read(&keys->keys, response.keys, true, error);
 }
 
 /* --- next steps --- */
 
-/* No step quotes a member: names come from other machines, and people paste commands. */
+/* Returns true if some of the members that responded lack one of the keys. */
 static bool keys_differ(const struct status_keys *keys)
 {
     for (size_t i = 0; i < keys->keys.count; i++)
-        if (cluster_keys_count(&keys->keys.pairs[i]) != keys->told)
+        if (cluster_keys_count(&keys->keys.pairs[i]) != keys->responded)
             return true;
     return false;
 }
 
-/* Members on the other side of a split network run, and return by themselves. */
-static bool may_be_cut_off(const struct status_report *report)
+/* If at least half of the members have failed, a network partition is the likelier cause. They are
+ * then still running and will return without a restart. */
+static bool may_be_partitioned(const struct status_report *report)
 {
     return report->members.count > 2 && report->counts[KIND_FAILED] >= report->counts[KIND_ALIVE];
 }
 
+/* No step contains a member name, because names come from other machines and people paste these
+ * commands into a shell. */
 void status_next_steps(const struct status_report *report, const struct status_context *context,
                        status_step *step, void *step_context)
 {
@@ -131,14 +138,14 @@ void status_next_steps(const struct status_report *report, const struct status_c
     } steps[] = {
         {!known && report->members.count == 1,
          "Join another member: serf join ADDRESS; serf monitor shows why a search finds none"},
-        {!known && may_be_cut_off(report),
+        {!known && may_be_partitioned(report),
          "This agent may be cut off: compare with serf status on a failed member, and check the "
          "network between the two"},
-        {!known && report->counts[KIND_FAILED] > 0 && !may_be_cut_off(report),
+        {!known && report->counts[KIND_FAILED] > 0 && !may_be_partitioned(report),
          "Restart the failed members, or remove them: serf force-leave -prune NAME"},
         {context->keys && keys_differ(context->keys),
          "Some members lack a key: finish the rotation (serf keys -list)"},
-        {context->keys && context->keys->told < context->keys->members,
+        {context->keys && context->keys->responded < context->keys->members,
          "Not all members told their keys: ask again; serf keys -list says who did not, and why"},
     };
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)

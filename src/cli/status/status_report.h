@@ -1,5 +1,7 @@
-/* `serf status`: what an agent reports about its cluster and itself, for people and for programs. An
- * agent of HashiCorp Serf reports less; what it leaves out is shown as unknown, never as good. */
+/* The data behind `serf status`: what an agent reports about itself and its cluster.
+ *
+ * A HashiCorp Serf agent reports less than a cserf agent. Whatever is missing is shown as unknown,
+ * never as healthy. */
 #ifndef CLI_STATUS_REPORT_H
 #define CLI_STATUS_REPORT_H
 
@@ -10,17 +12,18 @@
 
 enum status_kind { KIND_ALIVE, KIND_LEAVING, KIND_LEFT, KIND_FAILED, KIND_OTHER, STATUS_KINDS };
 enum {
-    STATUS_FILES = 3,     /* that an agent keeps */
-    STATUS_ROWS_MAX = 10, /* of a list in the report; the rest is counted */
+    STATUS_FILES = 3,     /* the number of state files that an agent writes */
+    STATUS_ROWS_MAX = 10, /* the rows of a member list; the rest is only counted */
 };
 
-/* By status_kind. */
-extern const struct status_word {
+/* The name and color of each status, indexed by status_kind. */
+extern const struct status_label {
     const char *word;
     enum text_style style;
-} status_words[STATUS_KINDS];
+} status_labels[STATUS_KINDS];
 
-/* A file that lacks changes: the agent's section has the reason under `key`. */
+/* A state file. If it could not be saved, the "agent" section of the report has the reason under
+ * `key`. `word` names the file in JSON and `name` in text. */
 struct status_file {
     const char *key, *word, *name;
 };
@@ -28,48 +31,48 @@ extern const struct status_file status_files[STATUS_FILES];
 
 struct status_report {
     struct member_list members;
-    size_t counts[STATUS_KINDS];           /* of members, by status_kind */
+    size_t counts[STATUS_KINDS];           /* number of members, by status_kind */
     struct pair_list agent, runtime, serf; /* sections of `serf info` */
-    struct buffer stats;                   /* what they point into */
-    bool full;                             /* an agent of cserf, which reports everything */
-    json_t *findings;                      /* what is wrong, the most urgent first; NULL: unknown */
+    struct buffer stats;                   /* the response that the sections point into */
+    bool is_cserf;                         /* the agent is cserf and reports every field */
+    json_t *findings; /* owned array, most urgent first; NULL if the agent reports none */
 };
 
-/* How many members have each key. It borrows from the answer, until the next call of the client. */
+/* The result of listing the keys of all members. It is valid until the client's next call. */
 struct status_keys {
-    struct pair_list keys; /* base64 and an encoded number; never to be shown */
-    int64_t members;       /* that were asked */
-    int64_t told;          /* of those; the others did not answer, or could not */
+    struct pair_list keys; /* secret base64 keys, each with an encoded member count */
+    int64_t members;       /* the number of members that were asked */
+    int64_t responded;     /* how many of them listed their keys */
 };
 
-/* What a report is shown with. */
+/* Information for the output that is not part of the agent's report. */
 struct status_context {
     const char *address;            /* of the agent's RPC server */
-    uint64_t now;                   /* seconds since 1970 */
-    const struct status_keys *keys; /* NULL: not asked for */
+    uint64_t now;                   /* Unix time */
+    const struct status_keys *keys; /* NULL if the keys were not requested */
 };
 
-/* Asks the agent. False with the reason in `error`; status_report_fini is due in any case. */
-bool status_report_ask(struct status_report *report, struct rpc_client *client,
-                       struct buffer *error);
+/* Fetches a report. Returns false with the reason in `error`. Call status_report_fini in either
+ * case. */
+bool status_report_fetch(struct status_report *report, struct rpc_client *client,
+                         struct buffer *error);
 void status_report_fini(struct status_report *report);
 
-/* Asks all members for their keys. False with the reason in `error`; that some members do not report
- * theirs is no error. */
-bool status_keys_ask(struct status_keys *keys, struct rpc_client *client, struct buffer *error);
+/* Lists the keys of all members. The caller frees `keys->keys`. Returns false with the reason in
+ * `error`. It is not an error if only some members respond. */
+bool status_keys_fetch(struct status_keys *keys, struct rpc_client *client, struct buffer *error);
 
 enum status_kind status_kind(const struct rpc_member *member);
 bool status_is_encrypted(const struct status_report *report);
 
-/* A number of a section; 0 when there is none. */
+/* Returns the decimal value of `key` in a section, or 0 if it is missing. */
 uint64_t status_number(const struct pair_list *section, const char *key);
 
-/* Which members of a report a list has: those that have failed, or those that flap, as a finding
- * says. */
+/* Selects the members for one of the lists in the output. */
 typedef bool status_filter(const struct status_report *report, const struct rpc_member *member);
 status_filter status_has_failed;
 
-/* Calls back for each thing that a person should do and no finding says, the most urgent first. */
+/* Calls `step` for each recommended action that no finding covers, the most urgent first. */
 typedef void status_step(void *context, const char *step);
 void status_next_steps(const struct status_report *report, const struct status_context *context,
                        status_step *step, void *step_context);

@@ -1,5 +1,8 @@
-/* Draws over the old screen line by line, which avoids flicker. A signal gives the terminal back
- * and ends the command, even while the agent is silent. */
+/* Terminal handling for `serf status -watch`: input, drawing and the refresh loop.
+ *
+ * Each frame overwrites the previous one line by line instead of clearing the screen, which avoids
+ * flicker. The signal handler restores the terminal and exits by itself, so Ctrl-C works even while
+ * a request to the agent is blocked. */
 #include "status_screen.h"
 
 #include "agent_outage.h"
@@ -25,57 +28,58 @@ enum {
     SCREEN_SIZE_MAX = 4 * 1024 * 1024,
 };
 
+/* Switch to the alternate screen and hide the cursor, and the reverse. */
 #define ENTER_SCREEN "\x1b[?1049h\x1b[?25l"
 #define LEAVE_SCREEN "\x1b[?25h\x1b[?1049l"
 
 struct screen {
     const struct client_options *options;
-    struct rpc_client *client; /* NULL: not connected */
+    struct rpc_client *client; /* NULL while disconnected */
     struct agent_outage outage;
     struct status_report report;
-    bool known; /* there is a report */
+    bool has_report; /* `report` is valid */
     struct buffer problem;
     struct status_view view;
-    bool typing; /* a filter */
-    bool ended;
+    bool typing; /* keys go to the filter */
+    bool quit;
 };
 
-static struct termios before;
+static struct termios saved_termios;
 
-static void give_terminal_back(void)
+static void restore_terminal(void)
 {
-    tcsetattr(STDIN_FILENO, TCSANOW, &before);
+    tcsetattr(STDIN_FILENO, TCSANOW, &saved_termios);
     ssize_t written = write(STDOUT_FILENO, LEAVE_SCREEN, sizeof LEAVE_SCREEN - 1);
     (void)written;
 }
 
 static void interrupted(int signal_number)
 {
-    give_terminal_back();
+    restore_terminal();
     _exit(signal_number == SIGINT ? 0 : 128 + signal_number);
 }
 
 static void resized(int signal_number)
 {
-    (void)signal_number; /* ends the wait for a key */
+    (void)signal_number; /* it only has to interrupt poll, so that the screen is redrawn */
 }
 
-static void catch (int signal_number, void (*handler)(int))
+static void set_handler(int signal_number, void (*handler)(int))
 {
     const struct sigaction action = {.sa_handler = handler};
     sigaction(signal_number, &action, NULL);
 }
 
-static bool take_terminal(void)
+static bool setup_terminal(void)
 {
-    if (!isatty(STDOUT_FILENO) || tcgetattr(STDIN_FILENO, &before) != 0)
+    if (!isatty(STDOUT_FILENO) || tcgetattr(STDIN_FILENO, &saved_termios) != 0)
         return false;
-    struct termios raw = before;
+    struct termios raw = saved_termios;
     raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
-    catch (SIGINT, interrupted);
-    catch (SIGTERM, interrupted);
-    catch (SIGHUP, interrupted);
-    catch (SIGWINCH, resized);
+    set_handler(SIGINT, interrupted);
+    set_handler(SIGTERM, interrupted);
+    set_handler(SIGHUP, interrupted);
+    set_handler(SIGWINCH, resized);
     signal(SIGTSTP, SIG_IGN);
     tcsetattr(STDIN_FILENO, TCSANOW, &raw);
     fputs(ENTER_SCREEN, stdout);
@@ -85,7 +89,7 @@ static bool take_terminal(void)
 
 /* --- the agent --- */
 
-/* The last report stays on the screen while the agent does not answer. */
+/* Fetches a new report, reconnecting if necessary. The old one is kept if that fails. */
 static void refresh(struct screen *screen)
 {
     const struct client_options *options = screen->options;
@@ -95,10 +99,10 @@ static void refresh(struct screen *screen)
         screen->client = agent_outage_connect(&screen->outage, options, NULL, &screen->problem);
     if (!screen->client)
         return;
-    if (status_report_ask(&fresh, screen->client, &screen->problem)) {
+    if (status_report_fetch(&fresh, screen->client, &screen->problem)) {
         status_report_fini(&screen->report);
         screen->report = fresh;
-        screen->known = true;
+        screen->has_report = true;
         return;
     }
     status_report_fini(&fresh);
@@ -108,7 +112,7 @@ static void refresh(struct screen *screen)
 
 /* --- drawing --- */
 
-/* The key that chooses an order, and what the line of keys calls it. */
+/* The key that selects each sort order, and its name in the help line. */
 static const struct {
     char key;
     const char *name;
@@ -119,7 +123,7 @@ static const struct {
     [ORDER_FAILURES] = {'f', "failures"},
 };
 
-static void write_keys_line(const struct screen *screen, struct styled_text *text)
+static void write_help_line(const struct screen *screen, struct styled_text *text)
 {
     if (screen->typing)
         styled_printf(text, STYLE_TITLE, "Filter: %s_  (Enter: done, Esc: show all)",
@@ -142,23 +146,24 @@ static void write_screen(struct screen *screen, size_t height, struct styled_tex
         styled_put(text, STYLE_BAD, buffer_span(&screen->problem));
         styled_end_line(text);
     }
-    size_t findings = screen->known ? json_array_size(screen->report.findings) : 0;
-    if (screen->known)
+    size_t findings = screen->has_report ? json_array_size(screen->report.findings) : 0;
+    if (screen->has_report)
         status_write_headline(&screen->report, text);
     if (findings > 1) {
         styled_printf(text, STYLE_WARNING, "and %zu more, with remedies in serf status",
                       findings - 1);
         styled_end_line(text);
     }
-    if (screen->known)
+    if (screen->has_report)
         status_write_summary(&screen->report, &context, text);
-    write_keys_line(screen, text);
+    write_help_line(screen, text);
     size_t used = count_lines(buffer_span(text->out));
-    if (screen->known && height > used + 1)
+    if (screen->has_report && height > used + 1)
         status_write_table(&screen->report, context.now, &screen->view, height - used - 1, text);
 }
 
-/* Each line clears its rest. The last has no newline, which would scroll. */
+/* Prints a frame. Each line erases what remains of the old one. The last has no newline, which
+ * would scroll the screen. */
 static void show(const struct buffer *text, size_t height)
 {
     fputs("\x1b[H", stdout);
@@ -181,14 +186,14 @@ static void draw(struct screen *screen)
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0 || size.ws_row == 0)
         size = (struct winsize){.ws_col = 80, .ws_row = 24};
     struct styled_text text = {
-        .out = &out, .colour = styled_colour_wanted(STDOUT_FILENO), .width = size.ws_col};
+        .out = &out, .color = styled_color_wanted(STDOUT_FILENO), .width = size.ws_col};
     write_screen(screen, size.ws_row, &text);
     show(&out, size.ws_row);
 }
 
-/* --- keys --- */
+/* --- keyboard input --- */
 
-/* The last character, which may have several bytes. */
+/* Removes the last UTF-8 character. */
 static void erase(char *text)
 {
     size_t size = strlen(text);
@@ -197,7 +202,7 @@ static void erase(char *text)
     text[size > 0 ? size - 1 : 0] = '\0';
 }
 
-static void type(struct screen *screen, char key)
+static void edit_filter(struct screen *screen, char key)
 {
     size_t size = strlen(screen->view.filter);
     if (key == '\n' || key == '\r') {
@@ -222,7 +227,7 @@ static void move(struct status_view *view, long rows)
 static void press(struct screen *screen, char key)
 {
     if (screen->typing) {
-        type(screen, key);
+        edit_filter(screen, key);
         return;
     }
     for (size_t i = 0; i < sizeof orders / sizeof orders[0]; i++)
@@ -238,10 +243,11 @@ static void press(struct screen *screen, char key)
         screen->view.details = false;
     if (key == 'j' || key == 'k')
         move(&screen->view, key == 'j' ? 1 : -1);
-    screen->ended = key == 'q';
+    screen->quit = key == 'q';
 }
 
-/* Arrows and the like, as terminals send them. Returns the bytes of the sequence; 0: it is none. */
+/* Handles the escape sequences of the arrow, page, Home and End keys. Returns the length of the
+ * sequence at the start of `keys`, or 0 if there is none. */
 static size_t press_special(struct screen *screen, const char *keys, size_t count)
 {
     static const struct {
@@ -260,17 +266,17 @@ static size_t press_special(struct screen *screen, const char *keys, size_t coun
     return 0;
 }
 
-/* Until it is time for fresh numbers. */
+/* Handles input until the next refresh is due. */
 static void read_keys(struct screen *screen)
 {
     char keys[64];
     uint64_t deadline = loop_now() + (uint64_t)REFRESH_MS * NANOSECONDS_PER_MS;
-    while (!screen->ended && loop_now() < deadline) {
+    while (!screen->quit && loop_now() < deadline) {
         struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
         if (poll(&input, 1, loop_milliseconds_until(deadline)) > 0) {
             ssize_t count = read(STDIN_FILENO, keys, sizeof keys);
-            screen->ended = count == 0 || (count < 0 && errno != EINTR);
-            for (ssize_t i = 0; i < count && !screen->ended;) {
+            screen->quit = count == 0 || (count < 0 && errno != EINTR);
+            for (ssize_t i = 0; i < count && !screen->quit;) {
                 size_t special = press_special(screen, keys + i, (size_t)(count - i));
                 if (special == 0)
                     press(screen, keys[i]);
@@ -287,13 +293,13 @@ int status_screen_run(const struct client_options *options, int64_t agent_timeou
     struct screen screen = {.options = options,
                             .outage = {.timeout = agent_timeout},
                             .problem = {.maximum = CLI_ERROR_SIZE_MAX}};
-    if (!take_terminal()) {
+    if (!setup_terminal()) {
         advise("-watch needs a terminal; serf watch prints each change as a line");
         return 1;
     }
     screen.client = *client;
     *client = NULL;
-    while (!screen.ended) {
+    while (!screen.quit) {
         refresh(&screen);
         if (screen.client)
             agent_outage_end(&screen.outage);
@@ -304,8 +310,8 @@ int status_screen_run(const struct client_options *options, int64_t agent_timeou
         draw(&screen);
         read_keys(&screen);
     }
-    give_terminal_back();
-    int status = screen.ended ? 0 : agent_outage_give_up(&screen.outage, &screen.problem);
+    restore_terminal();
+    int status = screen.quit ? 0 : agent_outage_give_up(&screen.outage, &screen.problem);
     status_report_fini(&screen.report);
     rpc_client_free(screen.client);
     buffer_fini(&screen.problem);

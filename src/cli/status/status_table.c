@@ -1,3 +1,4 @@
+/* Filters, sorts and lays out the member table. */
 #include "status_table.h"
 
 #include "members_output.h"
@@ -10,14 +11,14 @@
 
 enum { ROW_SIZE_MAX = 64 * 1024 };
 
-/* --- the table of members: its order --- */
+/* --- sorting --- */
 
 struct row {
     const struct rpc_member *member;
-    uint64_t value; /* the largest one comes first */
+    uint64_t value; /* sort key, in descending order */
 };
 
-/* The list is by name, and its places decide where all else is equal. */
+/* Ties are broken by position in the member list, which is sorted by name. */
 static int by_value(const void *a, const void *b)
 {
     const struct row *x = a, *y = b;
@@ -35,7 +36,7 @@ static uint64_t value_of(const struct rpc_member *member, enum status_order orde
                                      : 0;
 }
 
-/* --- the table of members: its rows --- */
+/* --- rows --- */
 
 static bool is_shown(const struct rpc_member *member, const char *filter)
 {
@@ -49,6 +50,7 @@ static bool is_shown(const struct rpc_member *member, const char *filter)
            span_contains(buffer_span(&rest), filter);
 }
 
+/* The terminal column at which each field starts. */
 struct columns {
     size_t address, status, since, failures, tags;
 };
@@ -58,7 +60,7 @@ static size_t larger(size_t a, size_t b)
     return a > b ? a : b;
 }
 
-/* Names may take half of the line: those of pods differ only in their last characters. */
+/* Names get up to half of the width, because pod names differ only in their last characters. */
 static struct columns columns_for(const struct member_list *list, size_t width)
 {
     size_t name = strlen("NAME"), address = strlen("ADDRESS");
@@ -77,8 +79,8 @@ static struct columns columns_for(const struct member_list *list, size_t width)
     return columns;
 }
 
-/* A text that ends before the next column, in any case. */
-static void put_within(struct styled_text *text, enum text_style style, struct span words,
+/* Writes a cell, truncated so that it ends before the column `next`, and moves to that column. */
+static void write_cell(struct styled_text *text, enum text_style style, struct span words,
                        size_t next)
 {
     size_t width = text->width;
@@ -93,13 +95,13 @@ static void write_member(const struct rpc_member *member, uint64_t now,
 {
     char age[AGE_SIZE] = "";
     BUFFER(words, ROW_SIZE_MAX);
-    put_within(text, selected ? STYLE_SELECTED : STYLE_PLAIN, member->name, columns->address);
+    write_cell(text, selected ? STYLE_SELECTED : STYLE_PLAIN, member->name, columns->address);
     member_append_address(&words, member);
-    put_within(text, STYLE_PLAIN, buffer_span(&words), columns->status);
-    put_within(text, status_words[status_kind(member)].style, member->status, columns->since);
+    write_cell(text, STYLE_PLAIN, buffer_span(&words), columns->status);
+    write_cell(text, status_labels[status_kind(member)].style, member->status, columns->since);
     if (member->since > 0)
         status_age(member->since, now, age);
-    put_within(text, STYLE_PLAIN, span_text(age), columns->failures);
+    write_cell(text, STYLE_PLAIN, span_text(age), columns->failures);
     if (member->failures > 0)
         styled_printf(text, STYLE_WARNING, "%" PRIu64, member->failures);
     styled_column(text, columns->tags);
@@ -109,7 +111,7 @@ static void write_member(const struct rpc_member *member, uint64_t now,
     styled_end_line(text);
 }
 
-/* All that is known of one member, a tag a line. */
+/* Writes everything about one member, with one tag per line. */
 static void write_details(const struct rpc_member *member, uint64_t now, struct styled_text *text)
 {
     char age[AGE_SIZE];
@@ -121,7 +123,7 @@ static void write_details(const struct rpc_member *member, uint64_t now, struct 
     styled_end_line(text);
     styled_put(text, STYLE_PLAIN, buffer_span(&address));
     styled_put(text, STYLE_PLAIN, span_text(", "));
-    styled_put(text, status_words[status_kind(member)].style, member->status);
+    styled_put(text, status_labels[status_kind(member)].style, member->status);
     if (member->since > 0)
         styled_printf(text, STYLE_PLAIN, " for %s, %" PRIu64 " %s",
                       status_age(member->since, now, age), member->failures,
@@ -135,7 +137,7 @@ static void write_details(const struct rpc_member *member, uint64_t now, struct 
     }
 }
 
-/* The selected row stays on the screen. */
+/* Scrolls so that the selected row is visible. */
 static void scroll(struct status_view *view, size_t count, size_t rows)
 {
     size_t last = count > rows ? count - rows : 0;
@@ -151,11 +153,11 @@ static void scroll(struct status_view *view, size_t count, size_t rows)
 
 static void write_heading(const struct columns *columns, struct styled_text *text)
 {
-    put_within(text, STYLE_TITLE, span_text("NAME"), columns->address);
-    put_within(text, STYLE_TITLE, span_text("ADDRESS"), columns->status);
-    put_within(text, STYLE_TITLE, span_text("STATUS"), columns->since);
-    put_within(text, STYLE_TITLE, span_text("SINCE"), columns->failures);
-    put_within(text, STYLE_TITLE, span_text("FAILURES"), columns->tags);
+    write_cell(text, STYLE_TITLE, span_text("NAME"), columns->address);
+    write_cell(text, STYLE_TITLE, span_text("ADDRESS"), columns->status);
+    write_cell(text, STYLE_TITLE, span_text("STATUS"), columns->since);
+    write_cell(text, STYLE_TITLE, span_text("SINCE"), columns->failures);
+    write_cell(text, STYLE_TITLE, span_text("FAILURES"), columns->tags);
     styled_put(text, STYLE_TITLE, span_text("TAGS"));
     styled_end_line(text);
 }

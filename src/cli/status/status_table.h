@@ -1,3 +1,5 @@
+/* The scrollable member table of `serf status -watch`. It only produces text, so it can be tested
+ * without a terminal. */
 #ifndef CLI_STATUS_TABLE_H
 #define CLI_STATUS_TABLE_H
 
@@ -8,20 +10,23 @@ enum { STATUS_FILTER_SIZE = 128 };
 enum status_order {
     ORDER_STATUS, /* failed members first, then leaving, alive and left ones */
     ORDER_NAME,
-    ORDER_SINCE,    /* the latest change first */
+    ORDER_SINCE,    /* most recent status change first */
     ORDER_FAILURES, /* most failures first */
 };
 
+/* The user's view of the table. status_write_table clamps `first` and `selected` to the rows that
+ * exist, and sets `rows`. */
 struct status_view {
     enum status_order order;
-    char filter[STATUS_FILTER_SIZE]; /* shows only members whose row has this text; "": all */
-    size_t first;                    /* rows that are scrolled past; lowered when there are fewer */
-    size_t selected;                 /* of the rows, lowered likewise */
-    size_t rows;                     /* that were shown last */
-    bool details;                    /* of the selected member, in place of the others */
+    char filter[STATUS_FILTER_SIZE]; /* only rows containing this text; "" shows all */
+    size_t first;                    /* index of the first visible row */
+    size_t selected;                 /* index of the selected row */
+    size_t rows;                     /* rows per page when last drawn */
+    bool details; /* show the details of the selected member instead of the table */
 };
 
-/* Writes at most `rows` lines: a heading, then members. */
+/* Writes a heading and members in at most `rows` lines, or the details of the selected member.
+ * `now` is a Unix time. */
 void status_write_table(const struct status_report *report, uint64_t now, struct status_view *view,
                         size_t rows, struct styled_text *text);
 

@@ -1,3 +1,4 @@
+/* Writes the summary and the problem lists of `serf status`. */
 #include "status_text.h"
 
 #include "cluster_keys.h"
@@ -38,7 +39,7 @@ static void write_agent(const struct status_report *report, const struct status_
     begin_line(text, "Agent");
     styled_put(text, STYLE_PLAIN, section_find(&report->agent, "name"));
     styled_printf(text, STYLE_PLAIN, " at %s, ", context->address);
-    if (report->full)
+    if (report->is_cserf)
         styled_put(text, STYLE_PLAIN, section_find(&report->runtime, "version"));
     else
         styled_put(text, STYLE_PLAIN, span_text("HashiCorp Serf"));
@@ -54,8 +55,8 @@ static void write_counts(const struct status_report *report, struct styled_text 
         if (report->counts[i] == 0)
             continue;
         styled_put(text, STYLE_PLAIN, span_text(separator));
-        styled_printf(text, status_words[i].style, "%zu %s", report->counts[i],
-                      status_words[i].word);
+        styled_printf(text, status_labels[i].style, "%zu %s", report->counts[i],
+                      status_labels[i].word);
         separator = ", ";
     }
     styled_end_line(text);
@@ -114,8 +115,8 @@ static void write_files(const struct status_report *report, struct styled_text *
     }
     if (!good)
         return;
-    styled_put(text, report->full ? STYLE_GOOD : STYLE_FAINT,
-               span_text(report->full ? "saved" : "not known"));
+    styled_put(text, report->is_cserf ? STYLE_GOOD : STYLE_FAINT,
+               span_text(report->is_cserf ? "saved" : "not known"));
     styled_end_line(text);
 }
 
@@ -174,18 +175,18 @@ static void write_list(const struct status_report *report, uint64_t now, const c
 
 struct steps {
     struct styled_text *text;
-    bool some;
+    bool has_heading;
 };
 
 static void write_step(void *context, const char *step)
 {
     struct steps *steps = context;
-    if (!steps->some) {
+    if (!steps->has_heading) {
         styled_end_line(steps->text);
         styled_put(steps->text, STYLE_TITLE, span_text("Next steps"));
         styled_end_line(steps->text);
     }
-    steps->some = true;
+    steps->has_heading = true;
     styled_printf(steps->text, STYLE_PLAIN, "  %s", step);
     styled_end_line(steps->text);
 }
@@ -197,7 +198,7 @@ void status_write_problems(const struct status_report *report, const struct stat
     write_list(report, context->now, "Failed members", status_has_failed, text);
     write_list(report, context->now, "Flapping members", status_is_flapping, text);
     status_next_steps(report, context, write_step, &steps);
-    if (report->full)
+    if (report->is_cserf)
         return;
     styled_end_line(text);
     styled_put(text, STYLE_FAINT,

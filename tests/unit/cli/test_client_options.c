@@ -39,7 +39,7 @@ static struct rpc_client *connect_to_port(void)
     assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &size), 0);
     snprintf(script.address, sizeof script.address, "127.0.0.1:%u", ntohs(address.sin_port));
     const struct client_options options = {
-        .address = script.address, .auth_key = "", .clean_output = true};
+        .address = script.address, .auth_key = "", .json_output = true};
     struct rpc_client *client = client_options_connect(&options);
     close(listener);
     return client;

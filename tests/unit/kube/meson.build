@@ -9,7 +9,7 @@ foreach name : ['json_tree', 'kube_api', 'kube_discovery', 'kube_lists', 'kube_p
     suite: 'kube')
 endforeach
 
-# Every allocation of the room under test goes through the wrappers in test_kube_allocation.c.
+# Every allocation of the module under test goes through the wrappers in test_kube_allocation.c.
 test('kube_allocation',
   executable('test_kube_allocation', 'test_kube_allocation.c',
     link_args: ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc', '-Wl,--wrap=strdup'],

@@ -38,8 +38,8 @@ static int set_up(void **state)
     if (!loop || api_start(&server) != 0)
         return -1;
     server.answer = hello;
-    config =
-        (struct kube_config){.server = server.url, .folder = server.folder, .timeout = PATIENCE_NS};
+    config = (struct kube_config){
+        .server = server.url, .directory = server.folder, .timeout = PATIENCE_NS};
     api = kube_api_new(loop, &config);
     return api ? 0 : -1;
 }
@@ -261,7 +261,7 @@ TEST_F(what_is_wrong_with_the_account_is_told, set_up, tear_down)
                    "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
     get(*state, "/");
     assert_failed("/ca.crt: the certificates can't be read: ");
-    config.folder = "/nowhere";
+    config.directory = "/nowhere";
     use_config(*state);
     get(*state, "/");
     snprintf(text, sizeof text, "open /nowhere/token: no such file or directory");
@@ -360,7 +360,7 @@ TEST_F(the_account_has_a_namespace, set_up, tear_down)
     buffer_init(&error, 256);
     assert_true(kube_account_namespace(&config, &name, &error));
     assert_string_equal(buffer_text(&name), "prod");
-    config.folder = "/nowhere";
+    config.directory = "/nowhere";
     assert_false(kube_account_namespace(&config, &name, &error));
     assert_string_equal(buffer_text(&error), "open /nowhere/namespace: no such file or directory");
     buffer_fini(&name);

@@ -25,7 +25,7 @@ struct pod {
 
 struct secret {
     unsigned keys, primary, new_key;
-    enum rotation_place place;
+    enum rotation_position position;
     int64_t since;
 };
 
@@ -115,10 +115,10 @@ static void change_secret(struct world *world, enum rotation_step step)
         secret.new_key = 1U << world->keys_made++;
         assert_true(world->keys_made < KEYS_MAX);
         secret.keys |= secret.new_key;
-        secret.place = ROTATION_LAST;
+        secret.position = ROTATION_LAST;
     } else if (step == ROTATION_PROMOTE) {
         secret.primary = secret.new_key;
-        secret.place = ROTATION_FIRST;
+        secret.position = ROTATION_FIRST;
     } else {
         secret = (struct secret){secret.new_key, secret.new_key, 0, ROTATION_NONE, 0};
     }
@@ -133,7 +133,7 @@ static bool changes_secret(enum rotation_step step)
 static void begin_rotation(struct rotation *rotation, const struct world *world)
 {
     *rotation = (struct rotation){.times = times};
-    rotation_secret(rotation, world->secret.place, world->secret.since, world->now);
+    rotation_secret(rotation, world->secret.position, world->secret.since, world->now);
 }
 
 enum outcome {
@@ -163,7 +163,7 @@ static bool perform(struct rotation *rotation, struct world *world, enum rotatio
     if (outcome != GOES_ON)
         return false;
     if (changes_secret(step))
-        rotation_secret(rotation, world->secret.place, world->secret.since, world->now);
+        rotation_secret(rotation, world->secret.position, world->secret.since, world->now);
     else if (good)
         rotation_succeeded(rotation, step);
     else
@@ -192,7 +192,7 @@ static void rotate(struct world *world, unsigned first, enum outcome how, unsign
             second = 0;
             begin_rotation(&rotation, world);
             /* It stopped when all was done but that it knew of it: nothing is begun anew here. */
-            if (world->secret.place == ROTATION_NONE && world->keys_made > OLD_KEYS)
+            if (world->secret.position == ROTATION_NONE && world->keys_made > OLD_KEYS)
                 return;
         }
     }
@@ -203,7 +203,7 @@ static void assert_rotated(const struct world *world)
 {
     const unsigned key = 1U << OLD_KEYS;
     assert_int_equal(world->secret.keys, key);
-    assert_int_equal(world->secret.place, ROTATION_NONE);
+    assert_int_equal(world->secret.position, ROTATION_NONE);
     for (unsigned i = 0; i < MEMBERS; i++)
         assert_int_equal(world->members[i].primary, key);
 }
@@ -306,7 +306,7 @@ TEST(a_member_that_does_not_answer_is_waited_for_and_then_given_up)
         perform(&rotation, &world, step, GOES_ON);
     }
     assert_int_equal(tries, times.attempts);
-    assert_int_equal(world.secret.place, ROTATION_LAST);
+    assert_int_equal(world.secret.position, ROTATION_LAST);
     assert_int_equal(world.members[0].primary, 1);
 }
 

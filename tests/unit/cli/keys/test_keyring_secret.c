@@ -67,18 +67,18 @@ static struct keyring_secret read_secret(struct span text)
 TEST(the_new_key_s_place_in_the_list_says_how_far_a_rotation_is)
 {
     struct keyring_secret secret = read_secret(object("[\"" ONE "\",\"" TWO "\"]", ""));
-    assert_int_equal(secret.place, ROTATION_NONE);
+    assert_int_equal(secret.position, ROTATION_NONE);
     assert_int_equal(keyring_count(secret.keys), 2);
     assert_string_equal(secret.version, "17");
     keyring_secret_fini(&secret);
     const char *notes = annotations(LONG_FINGERPRINT, "1970-01-02T00:00:01Z");
     secret = read_secret(object("[\"" ONE "\",\"" TWO "\",\"" LONG "\"]", notes));
-    assert_int_equal(secret.place, ROTATION_LAST);
+    assert_int_equal(secret.position, ROTATION_LAST);
     assert_int_equal(secret.new_key, 2);
     assert_int_equal(secret.since, 86401);
     keyring_secret_fini(&secret);
     secret = read_secret(object("[\"" LONG "\",\"" ONE "\"]", notes));
-    assert_int_equal(secret.place, ROTATION_FIRST);
+    assert_int_equal(secret.position, ROTATION_FIRST);
     assert_int_equal(secret.new_key, 0);
     keyring_secret_fini(&secret);
 }
@@ -108,7 +108,7 @@ TEST(what_is_no_keyring_is_refused_without_telling_a_key)
 }
 
 /* The list of the patch, as base64 of its JSON has it, without blanks. */
-static void assert_patch(enum rotation_place place, const char *list, const char *key,
+static void assert_patch(enum rotation_position position, const char *list, const char *key,
                          const char *since)
 {
     struct keyring_secret secret = read_secret(object("[\"" ONE "\",\"" TWO "\"]", ""));
@@ -119,7 +119,7 @@ static void assert_patch(enum rotation_place place, const char *list, const char
     buffer_init(&added, 64);
     buffer_init(&text, 4096);
     assert_true(base64_decode(span_text(LONG), &added, &offset));
-    assert_true(keyring_secret_patch(&secret, buffer_span(&added), place, 86401, "keyring.json",
+    assert_true(keyring_secret_patch(&secret, buffer_span(&added), position, 86401, "keyring.json",
                                      &patch, &error));
     json_t *root = json_loads(buffer_text(&patch), 0, NULL);
     const char *encoded, *version;

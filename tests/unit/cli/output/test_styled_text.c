@@ -2,11 +2,11 @@
 
 #include "unit_test.h"
 
-static void shows(bool colour, size_t width, const char *words, const char *wanted)
+static void shows(bool color, size_t width, const char *words, const char *wanted)
 {
     struct buffer out;
     buffer_init(&out, 4096);
-    struct styled_text text = {.out = &out, .colour = colour, .width = width};
+    struct styled_text text = {.out = &out, .color = color, .width = width};
     styled_put(&text, STYLE_BAD, span_text(words));
     assert_string_equal(buffer_text(&out), wanted);
     buffer_fini(&out);

@@ -21,7 +21,7 @@ static void fill(struct status_report *report)
         {.name = span_text("c"), .status = span_text("alive"), .since = NOW - 50, .failures = 7},
         {.name = span_text("d"), .status = span_text("left"), .since = NOW - 3 * DAY},
     };
-    *report = (struct status_report){.full = true};
+    *report = (struct status_report){.is_cserf = true};
     report->members.members = calloc(4, sizeof members[0]);
     assert_non_null(report->members.members);
     memcpy(report->members.members, members, sizeof members);
