@@ -1,4 +1,4 @@
-/* How a command reaches its agent. */
+/* The grace period in which a command waits for a local agent to start. */
 #include "later_clock.h"
 #include "scripted_agent.h"
 
@@ -7,14 +7,15 @@
 #include "client_options.h"
 
 static struct script script;
-static int listener; /* its port is taken, but refuses connections until it listens */
-static bool starts;  /* the agent, during the first pause of the command */
+static int listener; /* bound, so the port refuses connections until listen() */
+static bool starts;  /* whether the agent starts during the command's first pause */
 static unsigned pauses;
 
 int __real_poll(struct pollfd *entries, nfds_t count, int timeout);
 int __wrap_poll(struct pollfd *entries, nfds_t count, int timeout);
 
-/* A poll for nothing is a pause: time passes in it, and an agent may start. */
+/* A poll without descriptors is a sleep. It advances the clock by a second and may start the
+ * agent. */
 int __wrap_poll(struct pollfd *entries, nfds_t count, int timeout)
 {
     if (count > 0)
@@ -45,7 +46,7 @@ static struct rpc_client *connect_to_port(void)
     return client;
 }
 
-TEST(an_agent_that_has_just_been_started_is_waited_for)
+TEST(connect_retries_while_a_local_agent_starts)
 {
     script_init(&script);
     say_header(&script, "", 1);
@@ -57,7 +58,7 @@ TEST(an_agent_that_has_just_been_started_is_waited_for)
     script_end(&script);
 }
 
-TEST(an_agent_that_does_not_start_is_given_up_after_a_second)
+TEST(connect_gives_up_after_one_second)
 {
     starts = false;
     assert_null(connect_to_port());

@@ -1,4 +1,4 @@
-/* Which command runs, with what, and what is printed where. */
+/* Which command the arguments select, what it receives, and what is printed on standard error. */
 #include "advice.h"
 #include "command.h"
 #include "text_output.h"
@@ -14,7 +14,7 @@
 
 static char ran[256];
 
-static int note(const char *name, int argc, char **argv)
+static int record_run(const char *name, int argc, char **argv)
 {
     snprintf(ran, sizeof ran, "%s", name);
     for (int i = 1; i < argc; i++)
@@ -33,19 +33,19 @@ static int run_members(int argc, char **argv)
         put_buffer(stdout, &out);
         buffer_fini(&out);
     }
-    return note("members", argc, argv);
+    return record_run("members", argc, argv);
 }
 
 static int run_version(int argc, char **argv)
 {
-    return note("version", argc, argv);
+    return record_run("version", argc, argv);
 }
 
 static const struct command members = {"members", "Lists", "Usage: serf members", run_members, 0};
 static const struct command version = {"version", "Prints", "", run_version, 0};
 static const struct command *const commands[] = {&members, &version};
 
-static char printed[2048]; /* on standard error */
+static char printed[2048]; /* captured standard error */
 
 static int dispatch_words(const char **argv)
 {
@@ -77,7 +77,7 @@ static const char usage[] = "Usage: serf [--version] [--help] <command> [<args>]
                             "    version    Prints\n"
                             "\n";
 
-TEST(no_command_and_unknown_ones_end_with_127)
+TEST(missing_or_unknown_command_exits_with_127)
 {
     static const char *const words[] = {"help", "bogus", "-bogus", "-version", "MEMBERS", "member"};
     assert_int_equal(dispatch_words((const char *[]){"serf", NULL}), 127);
@@ -90,13 +90,13 @@ TEST(no_command_and_unknown_ones_end_with_127)
     assert_int_equal(DISPATCH("--", "members"), 127);
 }
 
-/* What follows the list of commands. */
+/* Returns the output that follows the usage text. */
 static const char *last_line(void)
 {
     return printed + strlen(usage);
 }
 
-TEST(what_was_wrong_comes_last_with_the_nearest_name)
+TEST(unknown_command_gets_a_spelling_suggestion)
 {
     DISPATCH("memebrs");
     assert_string_equal(last_line(),
@@ -111,7 +111,7 @@ TEST(what_was_wrong_comes_last_with_the_nearest_name)
     assert_string_equal(last_line(), "serf: \"-bogus\" is no command; options come after one\n");
 }
 
-TEST(help_with_a_command_is_the_help_of_that_command)
+TEST(help_command_prints_the_help_of_its_argument)
 {
     assert_int_equal(DISPATCH("help"), 127);
     assert_string_equal(printed, usage);
@@ -122,7 +122,7 @@ TEST(help_with_a_command_is_the_help_of_that_command)
                         "serf: there is no command \"member\"; did you mean \"members\"?\n");
 }
 
-TEST(help_is_found_anywhere_before_two_dashes)
+TEST(help_flag_is_recognized_anywhere_before_two_dashes)
 {
     static const char *const words[] = {"-h", "-help", "--help"};
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
@@ -138,7 +138,7 @@ TEST(help_is_found_anywhere_before_two_dashes)
     }
 }
 
-TEST(the_version_is_found_anywhere_before_two_dashes)
+TEST(version_flag_is_recognized_anywhere_before_two_dashes)
 {
     assert_int_equal(DISPATCH("-v"), 0);
     assert_string_equal(ran, "version");
@@ -148,7 +148,7 @@ TEST(the_version_is_found_anywhere_before_two_dashes)
     assert_string_equal(ran, "members -- -v");
 }
 
-TEST(flags_before_the_command_are_refused)
+TEST(flags_before_the_command_are_rejected)
 {
     assert_int_equal(DISPATCH("-rpc-addr=x", "members"), 1);
     assert_string_equal(printed, "Invalid flags before the subcommand. If these flags are for\n"
@@ -158,7 +158,7 @@ TEST(flags_before_the_command_are_refused)
     assert_string_equal(ran, "");
 }
 
-TEST(a_command_gets_the_words_behind_its_name)
+TEST(command_receives_the_arguments_after_its_name)
 {
     assert_int_equal(DISPATCH("members", "-a", "b", ""), 0);
     assert_string_equal(ran, "members -a b ");
@@ -166,14 +166,14 @@ TEST(a_command_gets_the_words_behind_its_name)
     assert_string_equal(ran, "members");
 }
 
-TEST(an_agent_that_does_not_answer_is_to_be_looked_at)
+TEST(timeout_gets_a_hint_about_the_agent_process)
 {
     DISPATCH("members", "-timed-out");
     assert_string_equal(printed, "serf: the agent is stopped, or has no CPU time: look at its "
                                  "process, and at the load of its machine\n");
 }
 
-TEST(a_command_fails_whose_output_lacks_a_part)
+TEST(truncated_output_fails_the_command)
 {
     assert_int_equal(DISPATCH("members", "-long"), 1);
     assert_string_equal(printed, "serf: cannot write to standard output: out of memory\n");

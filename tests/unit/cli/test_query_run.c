@@ -1,40 +1,40 @@
-/* A query's course as its client sees it, and the members that it waits for. */
+/* The callbacks and the result of query_run, against a scripted agent. */
 #include "scripted_agent.h"
 
 #include "query_run.h"
 
 struct seen {
-    struct buffer text; /* what the observer was told */
-    unsigned wanted;    /* responses after which it is satisfied; 0: never */
+    struct buffer text; /* a log of the callbacks */
+    unsigned wanted;    /* satisfied after this many responses; 0 means never */
     unsigned responses;
 };
 
-static void told_dispatched(void *context)
+static void on_dispatched(void *context)
 {
     struct seen *seen = context;
     buffer_append_text(&seen->text, "dispatched;");
 }
 
-static void told_ack(void *context, struct span from)
+static void on_ack(void *context, struct span from)
 {
     struct seen *seen = context;
     buffer_printf(&seen->text, "ack %.*s;", SPAN_PRINT(from));
 }
 
-static void told_response(void *context, struct span from, struct span payload)
+static void on_response(void *context, struct span from, struct span payload)
 {
     struct seen *seen = context;
     buffer_printf(&seen->text, "%.*s=%.*s;", SPAN_PRINT(from), SPAN_PRINT(payload));
     seen->responses++;
 }
 
-static void told_status(void *context, struct span from, uint8_t status, struct span output)
+static void on_status(void *context, struct span from, uint8_t status, struct span output)
 {
     struct seen *seen = context;
     buffer_printf(&seen->text, "%.*s: %u %.*s;", SPAN_PRINT(from), status, SPAN_PRINT(output));
 }
 
-static void told_gone(void *context, struct span name)
+static void on_gone(void *context, struct span name)
 {
     struct seen *seen = context;
     buffer_printf(&seen->text, "gone %.*s;", SPAN_PRINT(name));
@@ -61,23 +61,23 @@ static void say_member(struct buffer *out, const char *name, const char *status)
     msgpack_write_structure(out, &rpc_member_structure, MSGPACK_RPC, &member);
 }
 
-/* Runs a query against the script; `told` is what the observer must have been told. */
-static void query_ends(struct script *script, unsigned wanted, enum query_end end, const char *told,
-                       const char *words)
+/* Runs a query against the script, and asserts its result, the log of callbacks and the error. */
+static void assert_query(struct script *script, unsigned wanted, enum query_end end,
+                         const char *expected_log, const char *expected_error)
 {
     struct seen seen = {.wanted = wanted};
     struct buffer error;
     buffer_init(&error, 4096);
     buffer_init(&seen.text, 4096);
-    const struct query_observer observer = {
-        &seen, told_dispatched, told_ack, told_response, told_status, told_gone, is_satisfied};
+    const struct query_observer observer = {&seen,     on_dispatched, on_ack,      on_response,
+                                            on_status, on_gone,       is_satisfied};
     const struct rpc_query query = {.name = span_text("q")};
     script_start(script);
     struct rpc_client *client = rpc_client_open(script->address, "", &error, &error);
     assert_non_null(client);
     assert_int_equal(query_run(client, &query, &observer, &error), end);
-    assert_string_equal(buffer_text(&seen.text), told);
-    assert_string_equal(buffer_text(&error), words);
+    assert_string_equal(buffer_text(&seen.text), expected_log);
+    assert_string_equal(buffer_text(&error), expected_error);
     rpc_client_free(client);
     script_end(script);
     buffer_fini(&error);
@@ -91,7 +91,7 @@ static void begin_script(struct script *script, const char *error)
     say_header(script, error, 2);
 }
 
-TEST(answers_come_until_the_query_is_done)
+TEST(records_are_delivered_until_done)
 {
     struct script script;
     begin_script(&script, "");
@@ -100,7 +100,7 @@ TEST(answers_come_until_the_query_is_done)
     say_record(&script, "status", "n2", "silent");
     say_record(&script, "done", "", NULL);
     say_record(&script, "ack", "n2", NULL);
-    query_ends(&script, 0, QUERY_DONE, "dispatched;ack n1;n1=42;n2: 0 silent;", "");
+    assert_query(&script, 0, QUERY_DONE, "dispatched;ack n1;n1=42;n2: 0 silent;", "");
 }
 
 TEST(records_without_a_sender_are_skipped)
@@ -111,35 +111,35 @@ TEST(records_without_a_sender_are_skipped)
     say_record(&script, "response", "", NULL);
     say_record(&script, "response", "n1", "42");
     say_record(&script, "done", "", NULL);
-    query_ends(&script, 0, QUERY_DONE, "dispatched;n1=42;", "");
+    assert_query(&script, 0, QUERY_DONE, "dispatched;n1=42;", "");
 }
 
-TEST(a_query_that_is_satisfied_ends_early)
+TEST(satisfied_query_ends_early)
 {
     struct script script;
     begin_script(&script, "");
     say_record(&script, "response", "n1", "1");
     say_record(&script, "response", "n2", "2");
     say_record(&script, "response", "n3", "3");
-    query_ends(&script, 2, QUERY_SATISFIED, "dispatched;n1=1;n2=2;", "");
+    assert_query(&script, 2, QUERY_SATISFIED, "dispatched;n1=1;n2=2;", "");
 }
 
-TEST(a_refused_query_is_not_dispatched)
+TEST(rejected_query_is_not_reported_as_dispatched)
 {
     struct script script;
     begin_script(&script, "query exceeds limit of 1024 bytes");
-    query_ends(&script, 0, QUERY_REFUSED, "", "query exceeds limit of 1024 bytes");
+    assert_query(&script, 0, QUERY_REFUSED, "", "query exceeds limit of 1024 bytes");
 }
 
-TEST(an_agent_that_goes_away_is_no_end_of_the_query)
+TEST(lost_connection_is_not_reported_as_done)
 {
     struct script script;
     begin_script(&script, "");
     say_record(&script, "ack", "n1", NULL);
-    query_ends(&script, 0, QUERY_LOST, "dispatched;ack n1;", "client closed");
+    assert_query(&script, 0, QUERY_LOST, "dispatched;ack n1;", "client closed");
 }
 
-TEST(members_that_go_are_told_between_the_answers)
+TEST(member_events_are_delivered_during_a_query)
 {
     struct script script;
     begin_script(&script, "");
@@ -152,5 +152,5 @@ TEST(members_that_go_are_told_between_the_answers)
     say_member(&script.said, "n7", "failed");
     say_member(&script.said, "n8", "failed");
     say_record(&script, "done", "", NULL);
-    query_ends(&script, 0, QUERY_DONE, "dispatched;gone n7;gone n8;", "");
+    assert_query(&script, 0, QUERY_DONE, "dispatched;gone n7;gone n8;", "");
 }

@@ -1,5 +1,6 @@
-/* A TLS server at 127.0.0.1 on a thread of its own, with a service account that fits it. It answers
- * one connection after the other with what the test wants. */
+/* A mock Kubernetes API server: a TLS server on 127.0.0.1 in its own thread, and a service account
+ * directory that trusts it. It serves one connection at a time with the responses that the test
+ * sets. */
 #ifndef TESTS_API_FIXTURE_H
 #define TESTS_API_FIXTURE_H
 
@@ -29,18 +30,19 @@ struct authority {
 };
 
 struct api_server {
-    struct authority authority, stranger;
-    SSL_CTX *context; /* replaced between requests only */
+    struct authority authority, untrusted;
+    SSL_CTX *context; /* replace only between requests */
     int listener;
     uint16_t port;
     pthread_t thread;
     char url[64];
-    char folder[64];
-    atomic_uint requests; /* that were answered, or would have been */
+    char directory[64];
+    atomic_uint requests; /* the number of complete requests received */
     char request[REQUEST_SIZE_MAX];
-    /* What it does: writes `answer`, the numbered ones first, or nothing at all. */
+    /* The response to request N is `answers[N]` if that is set, and `answer` otherwise. With
+     * `hang`, there is no response. */
     const char *answer, *answers[8];
-    bool hang, cut; /* cut: closes without TLS's goodbye */
+    bool hang, cut; /* cut: close without a TLS close_notify */
 };
 
 static inline struct authority authority_new(void)
@@ -69,7 +71,8 @@ static inline void authority_free(struct authority *authority)
     X509_free(authority->certificate);
 }
 
-/* `names` as OpenSSL writes them: "IP:127.0.0.1,DNS:localhost". */
+/* Gives the server a new certificate. `names` is in OpenSSL's syntax:
+ * "IP:127.0.0.1,DNS:localhost". */
 static inline void api_use_certificate(struct api_server *server, const struct authority *authority,
                                        const char *names)
 {
@@ -98,7 +101,7 @@ static inline void api_use_certificate(struct api_server *server, const struct a
 static inline void api_write_file(struct api_server *server, const char *name, const char *text)
 {
     char path[128];
-    snprintf(path, sizeof path, "%s/%s", server->folder, name);
+    snprintf(path, sizeof path, "%s/%s", server->directory, name);
     FILE *file = fopen(path, "w");
     assert_non_null(file);
     fputs(text, file);
@@ -108,14 +111,14 @@ static inline void api_write_file(struct api_server *server, const char *name, c
 static inline void api_trust(struct api_server *server, const struct authority *authority)
 {
     char path[128];
-    snprintf(path, sizeof path, "%s/ca.crt", server->folder);
+    snprintf(path, sizeof path, "%s/ca.crt", server->directory);
     FILE *file = fopen(path, "w");
     assert_non_null(file);
     PEM_write_X509(file, authority->certificate);
     fclose(file);
 }
 
-/* Up to the end of the head, and of the body where there is a length. */
+/* Reads the headers, and the body if there is a Content-Length. */
 static inline bool api_read_request(struct api_server *server, SSL *ssl)
 {
     size_t size = 0;
@@ -149,7 +152,7 @@ static inline void api_serve(struct api_server *server, SSL *ssl)
     if (server->cut)
         return;
     SSL_shutdown(ssl);
-    SSL_read(ssl, &byte, 1); /* until the client has gone: no reset overtakes the answer */
+    SSL_read(ssl, &byte, 1); /* wait for the client to close, so no RST discards the response */
 }
 
 static inline void *api_run(void *context)
@@ -173,13 +176,13 @@ static inline int api_start(struct api_server *server)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     socklen_t size = sizeof at;
-    *server = (struct api_server){.answer = "", .folder = "/tmp/test_kube_XXXXXX"};
+    *server = (struct api_server){.answer = "", .directory = "/tmp/test_kube_XXXXXX"};
     signal(SIGPIPE, SIG_IGN);
     server->authority = authority_new();
-    server->stranger = authority_new();
+    server->untrusted = authority_new();
     api_use_certificate(server, &server->authority, "IP:127.0.0.1,DNS:localhost");
     server->listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (!mkdtemp(server->folder) || bind(server->listener, (struct sockaddr *)&at, size) != 0 ||
+    if (!mkdtemp(server->directory) || bind(server->listener, (struct sockaddr *)&at, size) != 0 ||
         listen(server->listener, 16) != 0 ||
         getsockname(server->listener, (struct sockaddr *)&at, &size) != 0)
         return -1;
@@ -191,7 +194,7 @@ static inline int api_start(struct api_server *server)
     return pthread_create(&server->thread, NULL, api_run, server);
 }
 
-/* After the clients: a connection that is open holds the thread up. */
+/* Free the clients first, because an open connection blocks the server thread. */
 static inline void api_stop(struct api_server *server)
 {
     const char *names[] = {"token", "namespace", "ca.crt"};
@@ -200,13 +203,13 @@ static inline void api_stop(struct api_server *server)
     pthread_join(server->thread, NULL);
     close(server->listener);
     for (size_t i = 0; i < 3; i++) {
-        snprintf(path, sizeof path, "%s/%s", server->folder, names[i]);
+        snprintf(path, sizeof path, "%s/%s", server->directory, names[i]);
         unlink(path);
     }
-    rmdir(server->folder);
+    rmdir(server->directory);
     SSL_CTX_free(server->context);
     authority_free(&server->authority);
-    authority_free(&server->stranger);
+    authority_free(&server->untrusted);
 }
 
 #endif

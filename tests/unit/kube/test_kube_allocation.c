@@ -294,7 +294,7 @@ static bool discover_at(struct kube_discovery *discovery)
 /* The whole way of one question: settings, files, TLS, HTTP, list. */
 static bool discover(void)
 {
-    struct kube_config config = {.server = server.url, .directory = server.folder};
+    struct kube_config config = {.server = server.url, .directory = server.directory};
     struct kube_discovery *discovery = kube_discovery_new(loop, &config, NULL, NULL);
     bool good = discovery && discover_at(discovery);
     memory.armed = false;
@@ -343,7 +343,7 @@ TEST_F(a_question_to_the_api_server_inside_openssl, start_server, stop_server)
 
 TEST_F(no_failure_makes_a_stranger_s_certificate_good, start_server, stop_server)
 {
-    api_use_certificate(&server, &server.stranger, "IP:127.0.0.1");
+    api_use_certificate(&server, &server.untrusted, "IP:127.0.0.1");
     use_openssl_s_allocations(true);
     fail_each_allocation(discover, false, ALL);
     use_openssl_s_allocations(false);
@@ -351,7 +351,7 @@ TEST_F(no_failure_makes_a_stranger_s_certificate_good, start_server, stop_server
 
 TEST_F(settings_that_could_not_be_read_are_read_again, start_server, stop_server)
 {
-    struct kube_config config = {.server = server.url, .directory = server.folder};
+    struct kube_config config = {.server = server.url, .directory = server.directory};
     for (memory.allowed = 0; memory.allowed < 4; memory.allowed++) {
         struct kube_discovery *discovery = kube_discovery_new(loop, &config, NULL, NULL);
         answers = 0;

@@ -39,7 +39,7 @@ static int set_up(void **state)
         return -1;
     server.answer = hello;
     config = (struct kube_config){
-        .server = server.url, .directory = server.folder, .timeout = PATIENCE_NS};
+        .server = server.url, .directory = server.directory, .timeout = PATIENCE_NS};
     api = kube_api_new(loop, &config);
     return api ? 0 : -1;
 }
@@ -119,8 +119,8 @@ TEST_F(files_are_read_anew_for_each_request, set_up, tear_down)
 {
     get(*state, "/");
     api_write_file(&server, "token", "second");
-    api_use_certificate(&server, &server.stranger, "IP:127.0.0.1");
-    api_trust(&server, &server.stranger);
+    api_use_certificate(&server, &server.untrusted, "IP:127.0.0.1");
+    api_trust(&server, &server.untrusted);
     get(*state, "/");
     assert_int_equal(outcome.status, 200);
     assert_non_null(strstr(server.request, "Bearer second\r\n"));
@@ -128,7 +128,7 @@ TEST_F(files_are_read_anew_for_each_request, set_up, tear_down)
 
 TEST_F(a_server_without_proof_gets_nothing, set_up, tear_down)
 {
-    api_use_certificate(&server, &server.stranger, "IP:127.0.0.1");
+    api_use_certificate(&server, &server.untrusted, "IP:127.0.0.1");
     get(*state, "/");
     assert_failed(": tls: failed to verify the server's certificate: ");
     api_use_certificate(&server, &server.authority, "IP:127.0.0.2,DNS:127.0.0.1");

@@ -1,4 +1,4 @@
-/* What members have when a key is rotated, as an agent reports it. */
+/* The cluster-wide steps of a key rotation, against a scripted agent. */
 #include "scripted_agent.h"
 
 #include "cluster_keys.h"
@@ -26,7 +26,7 @@ static void say_members(struct script *script, uint64_t seq)
     buffer_fini(&list);
 }
 
-/* Two members have the new key, and `others` the old one. */
+/* Scripts a key list in which two members have the new key and `others` have the old one. */
 static void say_keys(struct script *script, uint64_t seq, unsigned others)
 {
     struct buffer keys;
@@ -45,7 +45,8 @@ static void say_keys(struct script *script, uint64_t seq, unsigned others)
     buffer_fini(&keys);
 }
 
-/* After the handshake: the members, their keys, the removal, and the keys once more. */
+/* Scripts the handshake, the member list, a key list, the removal, and a second key list in which
+ * `left` members have the old key. */
 static bool removes_others(unsigned left, struct buffer *error)
 {
     struct script script;
@@ -67,7 +68,7 @@ static bool removes_others(unsigned left, struct buffer *error)
     return good;
 }
 
-TEST(other_keys_are_removed_when_no_member_has_one_again)
+TEST(removal_fails_if_an_old_key_reappears)
 {
     struct buffer error;
     buffer_init(&error, 1024);

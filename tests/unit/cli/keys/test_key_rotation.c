@@ -1,7 +1,9 @@
-/* A rotation, its Secret and the members in one process, with time as a variable. The one who
- * rotates is stopped at every step, before it, half way and after it, and begins anew; pods start
- * from the Secret, and from the Secret as it was a moment ago; after every step each pod that could
- * start must understand each member, and be understood. */
+/* Checks the rotation state machine against a model of the Secret and the members, on simulated
+ * time.
+ *
+ * The job is killed before, during and after every step, and restarted. Meanwhile pods are
+ * replaced, some of them from a stale copy of the Secret. After each step, every member and every
+ * pod that could start must be able to decrypt each other's messages. */
 #include "key_rotation.h"
 
 #include <setjmp.h>
@@ -14,11 +16,11 @@ enum {
     MEMBERS = 4,
     OLD_KEYS = 2,
     KEYS_MAX = 8,
-    STALE_SECONDS = 90, /* for so long a pod may still start from the Secret as it was before */
+    STALE_SECONDS = 90, /* for this long after an update, pods may start from the old Secret */
     STEPS_MAX = 2000,
 };
 
-/* Sets of keys as bits. */
+/* Sets of keys are bit masks. */
 struct pod {
     unsigned keys, primary;
 };
@@ -31,11 +33,11 @@ struct secret {
 
 struct world {
     int64_t now;
-    struct secret secret, before; /* `before` until `changed` + STALE_SECONDS */
+    struct secret secret, before; /* `before` is visible until `changed` + STALE_SECONDS */
     int64_t changed;
     struct pod members[MEMBERS];
     unsigned keys_made, steps, refused;
-    bool deaf; /* one member does not answer */
+    bool unresponsive; /* the last member does not respond */
 };
 
 static const struct rotation_times times = {
@@ -50,25 +52,25 @@ static void begin_world(struct world *world)
         world->members[i] = (struct pod){3, 1};
 }
 
-static void assert_understood(const struct pod *a, const struct pod *b)
+static void assert_can_decrypt(const struct pod *a, const struct pod *b)
 {
     assert_true(a->keys & b->primary);
     assert_true(b->keys & a->primary);
 }
 
-/* Every pod that starts now, and every member, can talk to every member. */
+/* Asserts the invariant: every member, and any pod that starts now, can talk to every member. */
 static void check(const struct world *world)
 {
     const struct pod fresh = {world->secret.keys, world->secret.primary};
     for (unsigned i = 0; i < MEMBERS; i++) {
         assert_true(world->secret.keys & world->members[i].primary);
-        assert_understood(&fresh, &world->members[i]);
+        assert_can_decrypt(&fresh, &world->members[i]);
         for (unsigned j = 0; j < i; j++)
-            assert_understood(&world->members[i], &world->members[j]);
+            assert_can_decrypt(&world->members[i], &world->members[j]);
     }
 }
 
-/* A pod is replaced by one that has the Secret as it was, while it may. */
+/* Replaces a pod with a new one, which gets the stale Secret whenever that is possible. */
 static void replace_a_pod(struct world *world, unsigned which)
 {
     bool stale = world->now < world->changed + STALE_SECONDS;
@@ -84,13 +86,13 @@ static void put_secret(struct world *world, struct secret secret)
     world->secret = secret;
 }
 
-/* The first `count` members do it; false when one of them can't. */
-static bool tell_members(struct world *world, enum rotation_step step, unsigned count)
+/* Applies a step to the first `count` members. Returns false if one of them fails. */
+static bool apply_to_members(struct world *world, enum rotation_step step, unsigned count)
 {
     unsigned key = world->secret.new_key;
     for (unsigned i = 0; i < count; i++) {
         struct pod *pod = &world->members[i];
-        if (world->deaf && i == MEMBERS - 1)
+        if (world->unresponsive && i == MEMBERS - 1)
             return false;
         if ((step == ROTATION_USE && !(pod->keys & key)) ||
             (step == ROTATION_REMOVE && pod->primary != key)) {
@@ -137,30 +139,30 @@ static void begin_rotation(struct rotation *rotation, const struct world *world)
 }
 
 enum outcome {
-    GOES_ON,
-    STOPS_BEFORE,
-    STOPS_HALF_WAY,
-    STOPS_AFTER,
+    CONTINUES,
+    KILLED_BEFORE,
+    KILLED_HALFWAY,
+    KILLED_AFTER,
 };
 
-/* One step. False when the one who rotates was stopped. */
+/* Performs one step. Returns false if the job was killed. */
 static bool perform(struct rotation *rotation, struct world *world, enum rotation_step step,
                     enum outcome outcome)
 {
     bool good = true;
-    if (outcome == STOPS_BEFORE)
+    if (outcome == KILLED_BEFORE)
         return false;
     if (step == ROTATION_SLEEP) {
         assert_true(rotation->wake > world->now);
         world->now = rotation->wake;
-        return outcome == GOES_ON;
+        return outcome == CONTINUES;
     }
     if (changes_secret(step))
         change_secret(world, step);
     else
-        good = tell_members(world, step, outcome == STOPS_HALF_WAY ? MEMBERS / 2 : MEMBERS);
+        good = apply_to_members(world, step, outcome == KILLED_HALFWAY ? MEMBERS / 2 : MEMBERS);
     check(world);
-    if (outcome != GOES_ON)
+    if (outcome != CONTINUES)
         return false;
     if (changes_secret(step))
         rotation_secret(rotation, world->secret.position, world->secret.since, world->now);
@@ -171,8 +173,8 @@ static bool perform(struct rotation *rotation, struct world *world, enum rotatio
     return true;
 }
 
-/* Rotates until it is done, and stops at step `first` (and `second` steps after it began anew). A
- * pod is replaced before every `every`th step. */
+/* Runs a rotation to its end. The job is killed at step `first`, and again `second` steps after its
+ * restart. A pod is replaced before every `every`th step. Each can be 0 for never. */
 static void rotate(struct world *world, unsigned first, enum outcome how, unsigned second,
                    unsigned every)
 {
@@ -187,11 +189,12 @@ static void rotate(struct world *world, unsigned first, enum outcome how, unsign
             return;
         if (every && world->steps % every == 0)
             replace_a_pod(world, world->steps / every % MEMBERS);
-        if (!perform(&rotation, world, step, --left == 0 ? how : GOES_ON)) {
+        if (!perform(&rotation, world, step, --left == 0 ? how : CONTINUES)) {
             left = second;
             second = 0;
             begin_rotation(&rotation, world);
-            /* It stopped when all was done but that it knew of it: nothing is begun anew here. */
+            /* The job was killed after its last step. Restarting it would begin another
+             * rotation. */
             if (world->secret.position == ROTATION_NONE && world->keys_made > OLD_KEYS)
                 return;
         }
@@ -208,26 +211,26 @@ static void assert_rotated(const struct world *world)
         assert_int_equal(world->members[i].primary, key);
 }
 
-TEST(a_rotation_ends_with_the_new_key_alone_everywhere)
+TEST(rotation_leaves_only_the_new_key)
 {
     struct world world;
     begin_world(&world);
     int64_t began = world.now;
-    rotate(&world, 0, GOES_ON, 0, 0);
+    rotate(&world, 0, CONTINUES, 0, 0);
     assert_rotated(&world);
     for (unsigned i = 0; i < MEMBERS; i++)
         assert_int_equal(world.members[i].keys, world.secret.keys);
     assert_true(world.now - began >= times.settle + times.wait);
 }
 
-TEST(a_rotation_that_stops_anywhere_is_taken_up_there)
+TEST(rotation_resumes_after_a_kill_at_any_step)
 {
     struct world world;
     begin_world(&world);
-    rotate(&world, 0, GOES_ON, 0, 0);
+    rotate(&world, 0, CONTINUES, 0, 0);
     const unsigned steps = world.steps;
     for (unsigned first = 1; first <= steps; first++)
-        for (enum outcome how = STOPS_BEFORE; how <= STOPS_AFTER; how++)
+        for (enum outcome how = KILLED_BEFORE; how <= KILLED_AFTER; how++)
             for (unsigned second = 0; second <= 10; second++) {
                 begin_world(&world);
                 rotate(&world, first, how, second, 0);
@@ -235,19 +238,19 @@ TEST(a_rotation_that_stops_anywhere_is_taken_up_there)
             }
 }
 
-TEST(pods_may_be_replaced_at_any_time_of_a_rotation_that_stops_anywhere)
+TEST(pods_can_be_replaced_at_any_step_of_an_interrupted_rotation)
 {
     struct world world;
     for (unsigned every = 1; every <= 7; every++)
         for (unsigned first = 1; first <= 80; first++)
-            for (enum outcome how = STOPS_BEFORE; how <= STOPS_AFTER; how++) {
+            for (enum outcome how = KILLED_BEFORE; how <= KILLED_AFTER; how++) {
                 begin_world(&world);
                 rotate(&world, first, how, 0, every);
                 assert_rotated(&world);
             }
 }
 
-TEST(members_install_the_key_again_right_before_it_is_used_and_others_are_removed)
+TEST(install_is_repeated_right_before_use_and_remove)
 {
     struct rotation rotation;
     rotation = (struct rotation){.times = times};
@@ -272,7 +275,7 @@ TEST(members_install_the_key_again_right_before_it_is_used_and_others_are_remove
     assert_int_equal(rotation_next(&rotation, 200 + times.wait), ROTATION_REMOVE);
 }
 
-TEST(a_full_rollout_ends_the_second_wait_alone)
+TEST(full_rollout_shortens_only_the_second_wait)
 {
     struct rotation rotation;
     rotation = (struct rotation){.times = times};
@@ -291,26 +294,26 @@ TEST(a_full_rollout_ends_the_second_wait_alone)
     assert_int_equal(rotation_next(&rotation, 230), ROTATION_REMOVE);
 }
 
-TEST(a_member_that_does_not_answer_is_waited_for_and_then_given_up)
+TEST(unresponsive_member_exhausts_the_attempts)
 {
     struct world world;
     struct rotation rotation;
     enum rotation_step step;
     begin_world(&world);
     change_secret(&world, ROTATION_BEGIN);
-    world.deaf = true;
+    world.unresponsive = true;
     begin_rotation(&rotation, &world);
     unsigned tries = 0;
     while ((step = rotation_next(&rotation, world.now)) != ROTATION_GIVE_UP) {
         tries += step == ROTATION_INSTALL;
-        perform(&rotation, &world, step, GOES_ON);
+        perform(&rotation, &world, step, CONTINUES);
     }
     assert_int_equal(tries, times.attempts);
     assert_int_equal(world.secret.position, ROTATION_LAST);
     assert_int_equal(world.members[0].primary, 1);
 }
 
-TEST(a_member_that_answers_late_costs_tries_and_nothing_else)
+TEST(completed_round_resets_the_attempts)
 {
     struct rotation rotation;
     rotation = (struct rotation){.times = times};
@@ -326,9 +329,9 @@ TEST(a_member_that_answers_late_costs_tries_and_nothing_else)
     }
 }
 
-/* A success of an earlier step is no progress: else `install` would renew the patience for `use`.
- */
-TEST(a_step_that_always_fails_is_given_up_although_the_one_before_it_succeeds)
+/* Success of an earlier step is not progress. Otherwise each install would reset the attempts for
+ * use. */
+TEST(successful_install_does_not_reset_the_attempts)
 {
     struct rotation rotation;
     rotation = (struct rotation){.times = times};
@@ -341,7 +344,7 @@ TEST(a_step_that_always_fails_is_given_up_although_the_one_before_it_succeeds)
     assert_int_equal(rotation_next(&rotation, 1000), ROTATION_GIVE_UP);
 }
 
-TEST(a_rotation_that_somebody_else_finished_is_done)
+TEST(rotation_finished_by_another_job_is_done)
 {
     struct rotation rotation;
     rotation = (struct rotation){.times = times};
@@ -351,7 +354,7 @@ TEST(a_rotation_that_somebody_else_finished_is_done)
     assert_int_equal(rotation_next(&rotation, 702), ROTATION_DONE);
 }
 
-TEST(a_time_in_the_future_is_taken_for_now)
+TEST(future_timestamp_is_clamped_to_now)
 {
     struct rotation rotation;
     rotation = (struct rotation){.times = times};
@@ -363,7 +366,7 @@ TEST(a_time_in_the_future_is_taken_for_now)
     assert_int_equal(rotation_next(&rotation, 100 + times.settle), ROTATION_USE);
 }
 
-TEST(a_secret_that_somebody_else_changes_again_and_again_is_given_up)
+TEST(repeated_conflicts_exhaust_the_attempts)
 {
     struct rotation rotation;
     rotation = (struct rotation){.times = times};

@@ -1,3 +1,4 @@
+/* Parsing the keyring Secret, and the patches that a rotation applies to it. */
 #include "keyring_secret.h"
 
 #include "base64.h"
@@ -9,7 +10,7 @@
 #include "unit_test.h"
 #include <jansson.h>
 
-/* 16, 16 and 32 bytes; the fingerprints as `sha256sum` says. */
+/* Keys of 16, 16 and 32 bytes. The fingerprints were computed with sha256sum. */
 #define ONE              "AQEBAQEBAQEBAQEBAQEBAQ=="
 #define TWO              "AgICAgICAgICAgICAgICAg=="
 #define LONG             "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE="
@@ -18,7 +19,7 @@
 
 static char object_text[8192];
 
-/* A Secret with this list, and these annotations (JSON, or ""). */
+/* Returns a Secret with this key list and these annotations, which are JSON or "". */
 static struct span object(const char *list, const char *annotations)
 {
     struct buffer encoded;
@@ -40,7 +41,7 @@ static const char *annotations(const char *key, const char *since)
     return text;
 }
 
-static void assert_refused(struct span text, const char *reason)
+static void assert_rejected(struct span text, const char *reason)
 {
     struct keyring_secret secret;
     struct buffer error;
@@ -64,7 +65,7 @@ static struct keyring_secret read_secret(struct span text)
     return secret;
 }
 
-TEST(the_new_key_s_place_in_the_list_says_how_far_a_rotation_is)
+TEST(position_of_the_new_key_gives_the_rotation_phase)
 {
     struct keyring_secret secret = read_secret(object("[\"" ONE "\",\"" TWO "\"]", ""));
     assert_int_equal(secret.position, ROTATION_NONE);
@@ -83,31 +84,32 @@ TEST(the_new_key_s_place_in_the_list_says_how_far_a_rotation_is)
     keyring_secret_fini(&secret);
 }
 
-TEST(what_is_no_keyring_is_refused_without_telling_a_key)
+TEST(invalid_secret_is_rejected_without_leaking_a_key)
 {
     const char *gone = annotations("01234567", "1970-01-02T00:00:01Z");
-    assert_refused(span_text("rubbish"), "no Secret");
-    assert_refused(span_text("[]"), "no Secret");
-    assert_refused(span_text("{\"metadata\":{\"resourceVersion\":\"1\\\"\"},\"data\":{}}"),
-                   "no Secret");
-    assert_refused(span_text("{\"metadata\":{\"resourceVersion\":\"1\"},\"data\":{}}"),
-                   "no key keyring.json");
-    assert_refused(span_text("{\"metadata\":{\"resourceVersion\":\"1\"},"
-                             "\"data\":{\"keyring.json\":\"?\"}}"),
-                   "not base64");
-    assert_refused(object("[]", ""), "expected a list");
-    assert_refused(object("{\"a\":\"" ONE "\"}", ""), "expected a list");
-    assert_refused(object("[\"" ONE "\",3]", ""), "key 2 of the list");
-    assert_refused(object("[\"" ONE "\",\"AQEBAQ==\"]", ""), "key 2 of the list");
-    assert_refused(object("[\"" ONE "\",\"" LONG LONG "\"]", ""), "key 2 of the list");
-    assert_refused(object("[\"" ONE "\"]", gone), "which is not in its list");
-    assert_refused(object("[\"" ONE "\"]", annotations(ONE_FINGERPRINT, "yesterday")),
-                   "rotation-since");
-    assert_refused(object("[\"" ONE "\"]", "{\"serf/rotation-key\":\"" ONE_FINGERPRINT "\"}"),
-                   "rotation-since");
+    assert_rejected(span_text("rubbish"), "no Secret");
+    assert_rejected(span_text("[]"), "no Secret");
+    assert_rejected(span_text("{\"metadata\":{\"resourceVersion\":\"1\\\"\"},\"data\":{}}"),
+                    "no Secret");
+    assert_rejected(span_text("{\"metadata\":{\"resourceVersion\":\"1\"},\"data\":{}}"),
+                    "no key keyring.json");
+    assert_rejected(span_text("{\"metadata\":{\"resourceVersion\":\"1\"},"
+                              "\"data\":{\"keyring.json\":\"?\"}}"),
+                    "not base64");
+    assert_rejected(object("[]", ""), "expected a list");
+    assert_rejected(object("{\"a\":\"" ONE "\"}", ""), "expected a list");
+    assert_rejected(object("[\"" ONE "\",3]", ""), "key 2 of the list");
+    assert_rejected(object("[\"" ONE "\",\"AQEBAQ==\"]", ""), "key 2 of the list");
+    assert_rejected(object("[\"" ONE "\",\"" LONG LONG "\"]", ""), "key 2 of the list");
+    assert_rejected(object("[\"" ONE "\"]", gone), "which is not in its list");
+    assert_rejected(object("[\"" ONE "\"]", annotations(ONE_FINGERPRINT, "yesterday")),
+                    "rotation-since");
+    assert_rejected(object("[\"" ONE "\"]", "{\"serf/rotation-key\":\"" ONE_FINGERPRINT "\"}"),
+                    "rotation-since");
 }
 
-/* The list of the patch, as base64 of its JSON has it, without blanks. */
+/* Moves the key LONG to `position`, and asserts the patch's decoded key list and its annotations,
+ * where "" stands for null. */
 static void assert_patch(enum rotation_position position, const char *list, const char *key,
                          const char *since)
 {
@@ -142,7 +144,7 @@ static void assert_patch(enum rotation_position position, const char *list, cons
     keyring_secret_fini(&secret);
 }
 
-TEST(a_patch_puts_the_key_in_its_place_and_says_since_when)
+TEST(patch_moves_the_key_and_records_the_time)
 {
     assert_patch(ROTATION_LAST, "[\n  \"" ONE "\",\n  \"" TWO "\",\n  \"" LONG "\"\n]",
                  LONG_FINGERPRINT, "1970-01-02T00:00:01Z");
@@ -150,12 +152,12 @@ TEST(a_patch_puts_the_key_in_its_place_and_says_since_when)
                  LONG_FINGERPRINT, "1970-01-02T00:00:01Z");
 }
 
-TEST(the_last_patch_leaves_the_key_alone_and_no_annotation)
+TEST(final_patch_removes_old_keys_and_annotations)
 {
     assert_patch(ROTATION_NONE, "[\n  \"" LONG "\"\n]", "", "");
 }
 
-TEST(a_full_list_takes_no_new_key)
+TEST(full_keyring_rejects_a_new_key)
 {
     struct keyring_secret secret = {.keys = keyring_new()};
     struct buffer patch, error;

@@ -1,9 +1,11 @@
+/* The text and JSON output of `serf members`. */
 #include "members_output.h"
 
 #include "unit_test.h"
 
-/* {"Members": [...]} with n2 (no tags) before n1 (two tags, not in order). */
-static void append_answer(struct buffer *out)
+/* Appends a members response that is not sorted: n2 comes before n1, whose two tags are also out of
+ * order. */
+static void append_response(struct buffer *out)
 {
     static const uint8_t address[] = {127, 0, 0, 1};
     static const uint8_t address6[16] = {[15] = 1};
@@ -31,14 +33,14 @@ static void append_answer(struct buffer *out)
     msgpack_write_structure(out, &rpc_member_structure, MSGPACK_RPC, &member);
 }
 
-static void prints(bool json, bool detailed, const char *wanted)
+static void assert_output(bool json, bool detailed, const char *wanted)
 {
     struct buffer answer, out, error;
     struct member_list list;
     buffer_init(&answer, 4096);
     buffer_init(&out, 4096);
     buffer_init(&error, 4096);
-    append_answer(&answer);
+    append_response(&answer);
     assert_true(member_list_read(&list, buffer_span(&answer), &error));
     assert_true(json ? members_json(&list, detailed, &out) : members_text(&list, detailed, &out));
     assert_string_equal(buffer_text(&out), wanted);
@@ -50,29 +52,32 @@ static void prints(bool json, bool detailed, const char *wanted)
 
 TEST(members_and_tags_are_sorted)
 {
-    prints(false, false, "n1  127.0.0.1:7946  alive  dc=e<st,role=web\nn2  [::1]:7946      left\n");
-    prints(false, true,
-           "n1  127.0.0.1:7946  alive  dc=e<st,role=web  Protocol Version: 5  Available Protocol "
-           "Range: [2, 5]\n"
-           "n2  [::1]:7946      left                     Protocol Version: 5  Available Protocol "
-           "Range: [2, 5]\n");
+    assert_output(false, false,
+                  "n1  127.0.0.1:7946  alive  dc=e<st,role=web\nn2  [::1]:7946      left\n");
+    assert_output(
+        false, true,
+        "n1  127.0.0.1:7946  alive  dc=e<st,role=web  Protocol Version: 5  Available Protocol "
+        "Range: [2, 5]\n"
+        "n2  [::1]:7946      left                     Protocol Version: 5  Available Protocol "
+        "Range: [2, 5]\n");
 }
 
-TEST(json_is_the_references)
+TEST(json_matches_hashicorp_serf)
 {
-    prints(true, false,
-           "{\n  \"members\": [\n    {\n      \"name\": \"n1\",\n"
-           "      \"addr\": \"127.0.0.1:7946\",\n      \"port\": 7946,\n      \"tags\": {\n"
-           "        \"dc\": \"e\\u003cst\",\n        \"role\": \"web\"\n      },\n"
-           "      \"status\": \"alive\",\n      \"protocol\": {\n        \"max\": 5,\n"
-           "        \"min\": 2,\n        \"version\": 5\n      }\n    },\n    {\n"
-           "      \"name\": \"n2\",\n      \"addr\": \"[::1]:7946\",\n      \"port\": 7946,\n"
-           "      \"tags\": {},\n      \"status\": \"left\",\n      \"protocol\": {\n"
-           "        \"max\": 5,\n        \"min\": 2,\n        \"version\": 5\n      }\n    }\n"
-           "  ]\n}\n");
+    assert_output(
+        true, false,
+        "{\n  \"members\": [\n    {\n      \"name\": \"n1\",\n"
+        "      \"addr\": \"127.0.0.1:7946\",\n      \"port\": 7946,\n      \"tags\": {\n"
+        "        \"dc\": \"e\\u003cst\",\n        \"role\": \"web\"\n      },\n"
+        "      \"status\": \"alive\",\n      \"protocol\": {\n        \"max\": 5,\n"
+        "        \"min\": 2,\n        \"version\": 5\n      }\n    },\n    {\n"
+        "      \"name\": \"n2\",\n      \"addr\": \"[::1]:7946\",\n      \"port\": 7946,\n"
+        "      \"tags\": {},\n      \"status\": \"left\",\n      \"protocol\": {\n"
+        "        \"max\": 5,\n        \"min\": 2,\n        \"version\": 5\n      }\n    }\n"
+        "  ]\n}\n");
 }
 
-/* Scripts take the first member, and count fields from the end of a row. */
+/* Scripts take the first member of the list. */
 TEST(live_members_come_first)
 {
     struct rpc_member members[] = {
@@ -89,7 +94,7 @@ TEST(live_members_come_first)
     assert_string_equal(names, "bdac");
 }
 
-TEST(what_the_agent_saw_is_in_json_only)
+TEST(since_and_failures_appear_only_in_detailed_json)
 {
     struct rpc_member member = {
         .name = span_text("n1"),
@@ -114,7 +119,7 @@ TEST(what_the_agent_saw_is_in_json_only)
     buffer_fini(&out);
 }
 
-TEST(nobody_is_an_empty_line_or_null)
+TEST(empty_list_is_a_blank_line_or_null)
 {
     struct member_list list = {0};
     struct buffer out;
@@ -127,7 +132,7 @@ TEST(nobody_is_an_empty_line_or_null)
     buffer_fini(&out);
 }
 
-TEST(malformed_answers_are_refused)
+TEST(malformed_responses_are_rejected)
 {
     static const struct span bad[] = {
         {(const uint8_t *)"\xc1", 1},

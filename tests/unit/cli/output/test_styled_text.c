@@ -1,8 +1,9 @@
+/* Colors, truncation and padding of styled text. */
 #include "styled_text.h"
 
 #include "unit_test.h"
 
-static void shows(bool color, size_t width, const char *words, const char *wanted)
+static void assert_styled(bool color, size_t width, const char *words, const char *wanted)
 {
     struct buffer out;
     buffer_init(&out, 4096);
@@ -12,20 +13,20 @@ static void shows(bool color, size_t width, const char *words, const char *wante
     buffer_fini(&out);
 }
 
-TEST(a_name_brings_no_colour_of_its_own)
+TEST(text_cannot_inject_escape_sequences)
 {
-    shows(false, 0, "a\x1b[31m\nb", "a\\x1b[31m\\nb");
-    shows(true, 0, "\x1b[0m", "\x1b[31m\\x1b[0m\x1b[0m");
+    assert_styled(false, 0, "a\x1b[31m\nb", "a\\x1b[31m\\nb");
+    assert_styled(true, 0, "\x1b[0m", "\x1b[31m\\x1b[0m\x1b[0m");
 }
 
-TEST(a_line_ends_at_the_width_of_the_terminal)
+TEST(line_is_truncated_at_the_terminal_width)
 {
-    shows(false, 4, "abcdef", "abcd");
-    shows(false, 3, "\u65e5\u672c", "\u65e5"); /* two columns each */
-    shows(true, 2, "abc", "\x1b[31mab\x1b[0m");
+    assert_styled(false, 4, "abcdef", "abcd");
+    assert_styled(false, 3, "\u65e5\u672c", "\u65e5"); /* two columns each */
+    assert_styled(true, 2, "abc", "\x1b[31mab\x1b[0m");
 }
 
-TEST(columns_are_at_least_two_blanks_apart)
+TEST(columns_are_at_least_two_spaces_apart)
 {
     struct buffer out;
     buffer_init(&out, 4096);

@@ -1,8 +1,9 @@
+/* msgpack values in Go syntax, as `serf monitor` prints them. */
 #include "value_text.h"
 
 #include "unit_test.h"
 
-static void prints(const char *bytes, size_t size, const char *wanted)
+static void assert_literal(const char *bytes, size_t size, const char *wanted)
 {
     struct buffer out;
     buffer_init(&out, 4096);
@@ -11,32 +12,32 @@ static void prints(const char *bytes, size_t size, const char *wanted)
     buffer_fini(&out);
 }
 
-#define PRINTS(bytes, wanted) prints((bytes), sizeof(bytes) - 1, (wanted))
+#define ASSERT_LITERAL(bytes, wanted) assert_literal((bytes), sizeof(bytes) - 1, (wanted))
 
 TEST(scalars_are_go_literals)
 {
-    PRINTS("\xa3"
-           "a\"b",
-           "\"a\\\"b\"");
-    PRINTS("\xc4\x02pp", "[]byte{0x70, 0x70}");
-    PRINTS("\xc3", "true");
-    PRINTS("\x07", "7");
-    PRINTS("\xff", "-1");
-    PRINTS("\xcd\x1f\x0a", "0x1f0a");
-    PRINTS("\xc0", "<nil>");
-    PRINTS("\x91\xc0", "[]interface {}{interface {}(nil)}");
+    ASSERT_LITERAL("\xa3"
+                   "a\"b",
+                   "\"a\\\"b\"");
+    ASSERT_LITERAL("\xc4\x02pp", "[]byte{0x70, 0x70}");
+    ASSERT_LITERAL("\xc3", "true");
+    ASSERT_LITERAL("\x07", "7");
+    ASSERT_LITERAL("\xff", "-1");
+    ASSERT_LITERAL("\xcd\x1f\x0a", "0x1f0a");
+    ASSERT_LITERAL("\xc0", "<nil>");
+    ASSERT_LITERAL("\x91\xc0", "[]interface {}{interface {}(nil)}");
 }
 
-TEST(lists_and_maps_nest)
+TEST(arrays_and_maps_nest)
 {
-    PRINTS("\x90", "[]interface {}{}");
-    PRINTS("\x92\x82\xa4"
-           "Addr\xc4\x01\x7f\xa4Tags\x81\xa1x\xa1y\x01",
-           "[]interface {}{map[interface {}]interface {}{\"Addr\":[]uint8{0x7f}, "
-           "\"Tags\":map[interface {}]interface {}{\"x\":\"y\"}}, 1}");
+    ASSERT_LITERAL("\x90", "[]interface {}{}");
+    ASSERT_LITERAL("\x92\x82\xa4"
+                   "Addr\xc4\x01\x7f\xa4Tags\x81\xa1x\xa1y\x01",
+                   "[]interface {}{map[interface {}]interface {}{\"Addr\":[]uint8{0x7f}, "
+                   "\"Tags\":map[interface {}]interface {}{\"x\":\"y\"}}, 1}");
 }
 
-TEST(what_does_not_decode_is_refused)
+TEST(malformed_or_too_deep_values_are_rejected)
 {
     struct buffer out;
     uint8_t deep[40];

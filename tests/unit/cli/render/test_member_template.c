@@ -1,4 +1,4 @@
-/* Templates of `serf render`. */
+/* Parsing and rendering of the templates of `serf render`. */
 #include "member_template.h"
 
 #include <stdio.h>
@@ -8,8 +8,9 @@
 static const uint8_t address[] = {10, 0, 0, 5};
 static const uint8_t address6[16] = {0xfd, [15] = 7};
 
-/* Of a cluster with an evil member, one over IPv6 and a failed one. */
-static void renders(const char *text, enum template_escape escape, const char *wanted)
+/* Renders for three members: one whose name needs escaping, one with IPv6, and one that has
+ * failed. */
+static void assert_renders(const char *text, enum template_escape escape, const char *wanted)
 {
     struct rpc_member members[] = {
         {.name = span_text("a \"x;\n"),
@@ -44,48 +45,50 @@ static void renders(const char *text, enum template_escape escape, const char *w
     buffer_fini(&error);
 }
 
-TEST(a_block_is_repeated_for_live_members)
+TEST(block_is_repeated_for_live_members)
 {
-    renders("<{{each}}{{ip}} {{host}}:{{port}} {{end}}>", ESCAPE_WORD,
-            "<10.0.0.5 10.0.0.5:7946 fd00::7 [fd00::7]:7947 >");
-    renders("", ESCAPE_WORD, "");
+    assert_renders("<{{each}}{{ip}} {{host}}:{{port}} {{end}}>", ESCAPE_WORD,
+                   "<10.0.0.5 10.0.0.5:7946 fd00::7 [fd00::7]:7947 >");
+    assert_renders("", ESCAPE_WORD, "");
 }
 
 TEST(conditions_select_members)
 {
-    renders("{{each status=failed}}{{name}}{{end}}", ESCAPE_WORD, "c");
-    renders("{{each status!=alive}}{{name}}{{end}}", ESCAPE_WORD, "c");
-    renders("{{each tag.role=db port=7947}}{{name}}{{end}}", ESCAPE_WORD, "b");
-    renders("{{each tag.role!=web}}{{name}}{{end}}", ESCAPE_WORD, "b");
-    renders("{{each tag.role=}}{{name}}{{else}}none{{end}}", ESCAPE_WORD, "none");
-    renders("{{each tag.role=web}}{{tag.port or 80}}{{end}}", ESCAPE_WORD, "80");
-    renders("{{each tag.role=db}}{{tag.port or 80}}{{end}}", ESCAPE_WORD, "81");
+    assert_renders("{{each status=failed}}{{name}}{{end}}", ESCAPE_WORD, "c");
+    assert_renders("{{each status!=alive}}{{name}}{{end}}", ESCAPE_WORD, "c");
+    assert_renders("{{each tag.role=db port=7947}}{{name}}{{end}}", ESCAPE_WORD, "b");
+    assert_renders("{{each tag.role!=web}}{{name}}{{end}}", ESCAPE_WORD, "b");
+    assert_renders("{{each tag.role=}}{{name}}{{else}}none{{end}}", ESCAPE_WORD, "none");
+    assert_renders("{{each tag.role=web}}{{tag.port or 80}}{{end}}", ESCAPE_WORD, "80");
+    assert_renders("{{each tag.role=db}}{{tag.port or 80}}{{end}}", ESCAPE_WORD, "81");
 }
 
-TEST(a_value_cannot_leave_its_place)
+TEST(values_are_escaped_for_the_file_format)
 {
-    renders("{{each name!=b}}{{name}}{{end}}", ESCAPE_WORD, "a__x__");
-    renders("{{each name!=b}}\"{{name}}\"{{end}}", ESCAPE_JSON, "\"a \\\"x;\\n\"");
-    renders("{{each name!=b}}{{name}}{{end}}", ESCAPE_TEXT, "a \"x;\\n");
+    assert_renders("{{each name!=b}}{{name}}{{end}}", ESCAPE_WORD, "a__x__");
+    assert_renders("{{each name!=b}}\"{{name}}\"{{end}}", ESCAPE_JSON, "\"a \\\"x;\\n\"");
+    assert_renders("{{each name!=b}}{{name}}{{end}}", ESCAPE_TEXT, "a \"x;\\n");
 }
 
-TEST(a_mark_alone_in_its_line_leaves_no_line)
+TEST(directive_alone_on_a_line_removes_the_line)
 {
-    renders("[\n  {{each}}\n  1\n  {{between}}\n  ,\n  {{else}}\n  none\n  {{end}}\n]\n",
-            ESCAPE_WORD, "[\n  1\n  ,\n  1\n]\n");
-    renders("{{each}}\n1\n{{end}}", ESCAPE_WORD, "1\n1\n");
-    renders("{{each}} 1{{end}}\n", ESCAPE_WORD, " 1 1\n");
+    assert_renders("[\n  {{each}}\n  1\n  {{between}}\n  ,\n  {{else}}\n  none\n  {{end}}\n]\n",
+                   ESCAPE_WORD, "[\n  1\n  ,\n  1\n]\n");
+    assert_renders("{{each}}\n1\n{{end}}", ESCAPE_WORD, "1\n1\n");
+    assert_renders("{{each}} 1{{end}}\n", ESCAPE_WORD, " 1 1\n");
 }
 
-TEST(a_mark_after_other_things_in_its_line_keeps_blanks_and_newline)
+TEST(directive_that_shares_its_line_keeps_the_whitespace)
 {
-    renders("hosts {{each}}{{ip}} {{end}}\nnext\n", ESCAPE_WORD, "hosts 10.0.0.5 fd00::7 \nnext\n");
-    renders("{{each}}{{port}}{{end}}\nnext\n", ESCAPE_WORD, "79467947\nnext\n");
-    renders("{{each}}{{port}}{{between}} \n{{else}} {{end}}\n", ESCAPE_WORD, "7946 \n7947\n");
-    renders("{{each}} {{end}}\n", ESCAPE_WORD, "  \n");
+    assert_renders("hosts {{each}}{{ip}} {{end}}\nnext\n", ESCAPE_WORD,
+                   "hosts 10.0.0.5 fd00::7 \nnext\n");
+    assert_renders("{{each}}{{port}}{{end}}\nnext\n", ESCAPE_WORD, "79467947\nnext\n");
+    assert_renders("{{each}}{{port}}{{between}} \n{{else}} {{end}}\n", ESCAPE_WORD,
+                   "7946 \n7947\n");
+    assert_renders("{{each}} {{end}}\n", ESCAPE_WORD, "  \n");
 }
 
-static void refuses(const char *text, const char *wanted)
+static void assert_rejected(const char *text, const char *wanted)
 {
     struct buffer error;
     buffer_init(&error, 4096);
@@ -95,20 +98,22 @@ static void refuses(const char *text, const char *wanted)
     buffer_fini(&error);
 }
 
-TEST(an_error_names_the_line_and_the_remedy)
+TEST(syntax_error_names_the_line_and_the_fix)
 {
-    refuses("{{each}}\n\n{{nmae}}{{end}}", "line 3: \"nmae\" is no word of templates; did you mean "
-                                           "name");
-    refuses("a\n{{each}}\n{{name}}", "line 2: \"each\" has no {{end}}");
-    refuses("a\n{{name}}", "line 2: \"name\" is about a member");
-    refuses("a\n\n{{name", "line 3: \"{{\" has no }}");
-    refuses("{{each}}{{each}}", "\"each\" within another {{each}}");
-    refuses("{{end}}", "\"end\" is out of place");
-    refuses("{{each}}{{else}}{{between}}", "\"between\" is out of place");
-    refuses("{{each}}{{else}}{{name}}{{end}}", "\"name\" is about a member");
-    refuses("{{each role=web}}{{end}}", "\"role=web\" is no condition; write one as status=alive");
-    refuses("{{each}}{{name or x}}{{end}}", "\"or x\" is too much");
-    refuses("{{each}}{{end x}}", "\"x\" is too much");
+    assert_rejected("{{each}}\n\n{{nmae}}{{end}}",
+                    "line 3: \"nmae\" is no word of templates; did you mean "
+                    "name");
+    assert_rejected("a\n{{each}}\n{{name}}", "line 2: \"each\" has no {{end}}");
+    assert_rejected("a\n{{name}}", "line 2: \"name\" is about a member");
+    assert_rejected("a\n\n{{name", "line 3: \"{{\" has no }}");
+    assert_rejected("{{each}}{{each}}", "\"each\" within another {{each}}");
+    assert_rejected("{{end}}", "\"end\" is out of place");
+    assert_rejected("{{each}}{{else}}{{between}}", "\"between\" is out of place");
+    assert_rejected("{{each}}{{else}}{{name}}{{end}}", "\"name\" is about a member");
+    assert_rejected("{{each role=web}}{{end}}",
+                    "\"role=web\" is no condition; write one as status=alive");
+    assert_rejected("{{each}}{{name or x}}{{end}}", "\"or x\" is too much");
+    assert_rejected("{{each}}{{end x}}", "\"x\" is too much");
 }
 
 /* --- cost --- */

@@ -1,4 +1,4 @@
-/* When `serf render` writes its file, and when it runs the command for after a change. */
+/* When `serf render` writes its file, with which mode, and when it runs -check and -run. */
 #include "rendered_file.h"
 #include "support.h"
 
@@ -30,14 +30,14 @@ static void assert_file(const char *name, const char *expected)
     assert_string_equal(text, expected);
 }
 
-/* Appends a line to the file `runs`, and then does `then`. */
+/* Builds a shell command that logs its run to the file `runs` and then executes `then`. */
 static const char *command(char text[256], const char *then)
 {
     snprintf(text, 256, "echo run >> %s/runs; %s", test_directory, then);
     return text;
 }
 
-TEST_F(a_command_that_failed_runs_again_in_the_next_process, set_up, tear_down)
+TEST_F(failed_run_command_is_retried_by_the_next_process, set_up, tear_down)
 {
     char path[128], fails[256], works[256];
     snprintf(path, sizeof path, "%s/hosts", test_directory);
@@ -50,7 +50,7 @@ TEST_F(a_command_that_failed_runs_again_in_the_next_process, set_up, tear_down)
     assert_file("runs", "run\nrun\n");
 }
 
-TEST_F(a_command_does_not_run_for_a_change_that_could_not_be_made, set_up, tear_down)
+TEST_F(run_command_is_not_due_after_a_failed_write, set_up, tear_down)
 {
     char path[128], works[256];
     snprintf(path, sizeof path, "%s/hosts", test_directory);
@@ -62,8 +62,8 @@ TEST_F(a_command_does_not_run_for_a_change_that_could_not_be_made, set_up, tear_
     assert_int_equal(rendered_file_update(&file, span_text("a"), &error), RENDERED_SAME);
 }
 
-/* What they received can't be read back. */
-TEST_F(a_pipe_receives_each_text_once, set_up, tear_down)
+/* A pipe cannot be read back to see whether the contents have changed. */
+TEST_F(pipe_is_written_only_when_the_contents_change, set_up, tear_down)
 {
     char works[256], received[16] = "";
     int ends[2];
@@ -86,8 +86,8 @@ TEST_F(a_pipe_receives_each_text_once, set_up, tear_down)
     assert_file("runs", "run\nrun\nrun\n");
 }
 
-/* Prometheus reads all of *.json, also while the check decides. */
-TEST_F(the_file_that_is_checked_has_another_ending, set_up, tear_down)
+/* Prometheus reads every *.json file, even while the check is running. */
+TEST_F(checked_copy_has_a_different_suffix, set_up, tear_down)
 {
     char path[128], check[256];
     snprintf(path, sizeof path, "%s/targets.json", test_directory);

@@ -1,0 +1,54 @@
+/* How `serf status -all` compares the reports of the members. */
+#include "status_all.h"
+
+#include "unit_test.h"
+
+/* A report comes from another machine and may have any shape. */
+TEST(finding_that_is_not_a_string_is_skipped)
+{
+    struct buffer out;
+    buffer_init(&out, 64 * 1024);
+    struct styled_text text = {.out = &out};
+    json_t *members = json_pack("{s:{s:[i, s]}}", "web-1", "findings", 7, "slow");
+    status_all_write(members, SPAN_EMPTY, &text);
+    assert_string_equal(buffer_text(&out), "Finding         slow, says web-1\n");
+    json_decref(members);
+    buffer_fini(&out);
+}
+
+/* Takes ownership of `members`. */
+static void assert_comparison(json_t *members, const char *expected)
+{
+    BUFFER(out, 4096);
+    struct styled_text text = {.out = &out};
+    status_all_write(members, SPAN_EMPTY, &text);
+    json_decref(members);
+    assert_string_equal(buffer_text(&out), expected);
+}
+
+static json_t *three_clocks(int a, int b, int c)
+{
+    return json_pack("{s:{s:i}, s:{s:i}, s:{s:i}}", "a", "clock_ahead", a, "b", "clock_ahead", b,
+                     "c", "clock_ahead", c);
+}
+
+/* The wrong clock is the only group of its kind, so it must not be dropped as the majority. */
+TEST(single_wrong_clock_is_shown)
+{
+    assert_comparison(three_clocks(0, 600, 0), "Clock           600 s ahead on b\n");
+    assert_comparison(three_clocks(0, 0, -10), "Clock           10 s behind on c\n");
+    assert_comparison(three_clocks(0, 9, 0), "All 3 members agree, and find nothing wrong\n");
+}
+
+TEST(clocks_are_compared_with_the_median_not_with_the_local_clock)
+{
+    assert_comparison(three_clocks(0, -600, -600), "Clock           600 s ahead on a\n");
+}
+
+TEST(single_reporting_member_is_not_described_in_the_plural)
+{
+    assert_comparison(json_pack("{s:{}}", "a"), "The only member finds nothing wrong\n");
+    assert_comparison(json_pack("{s:{}, s:n}", "a", "b"),
+                      "No report       from agents of HashiCorp Serf: b\n"
+                      "The only other member finds nothing wrong\n");
+}
