@@ -7,6 +7,9 @@
  * Everything that the child needs is set up in the child. The descriptor limit, descriptor flags
  * and signal dispositions belong to the whole process, so changing them in the parent, however
  * briefly, would race with the threads that write files. */
+/* musl declares getdents64 only with this macro. */
+#define _LARGEFILE64_SOURCE 1
+
 #include "child.h"
 
 #include "files.h"
@@ -58,7 +61,7 @@ static void close_all_on_exec(void)
     int directory = open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     _Alignas(struct dirent64) char entries[4096];
     for (ssize_t size;
-         directory >= 0 && (size = getdents64(directory, entries, sizeof entries)) > 0;)
+         directory >= 0 && (size = getdents64(directory, (void *)entries, sizeof entries)) > 0;)
         for (ssize_t offset = 0; offset < size;) {
             const struct dirent64 *entry = (const struct dirent64 *)(entries + offset);
             int descriptor = (int)strtol(entry->d_name, NULL, 10);

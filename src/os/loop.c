@@ -104,7 +104,13 @@ static void run_tasks(struct loop_task **list)
     struct loop_task *batch = NULL, *task;
     while ((task = *list)) {
         LIST_REMOVE(task);
+        /* GCC cannot see that the second loop removes every task from `batch` again. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 12
+#pragma GCC diagnostic ignored "-Wdangling-pointer"
+#endif
         LIST_ADD(batch, task);
+#pragma GCC diagnostic pop
     }
     while ((task = batch)) {
         loop_task_cancel(task);
