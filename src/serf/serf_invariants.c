@@ -125,7 +125,7 @@ static void check_reconnect(const struct serf *serf)
     assert(reconnect->rejoin_probes <= reconnect->probes.count);
     assert(reconnect->probes.count <= RECONNECT_PROBES_MAX);
     assert(!timer_armed(&reconnect->rejoin_timer) ||
-           (!reconnect->rejoined && !reconnect->candidate));
+           (reconnect->rejoining && !reconnect->candidate));
     assert(serf->state == SERF_ALIVE || reconnect->probes.count == 0);
 }
 

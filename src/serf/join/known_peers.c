@@ -98,15 +98,13 @@ bool known_peers_load(struct serf *serf, const struct snapshot *snapshot)
     return rebuild_index(known);
 }
 
-bool known_peers_restart_sweep(struct serf *serf)
+void known_peers_restart_sweep(struct serf *serf)
 {
     struct known_peers *known = &serf->known_peers;
     shuffle(serf, 0, known->count);
     known->next = 0;
-    if (rebuild_index(known))
-        return true;
-    known_peers_fini(serf);
-    return false;
+    if (!rebuild_index(known))
+        known_peers_fini(serf);
 }
 
 void known_peers_requeue(struct serf *serf, struct span name)

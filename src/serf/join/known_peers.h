@@ -27,8 +27,8 @@ bool known_peers_load(struct serf *serf, const struct snapshot *snapshot);
  * time is 0 or the wall clock is unknown. */
 bool known_peers_timed_out(const struct serf *serf, uint64_t since);
 
-/* Shuffles all peers for a new sweep. When out of memory, it forgets them and returns false. */
-bool known_peers_restart_sweep(struct serf *serf);
+/* Shuffles all peers for a new sweep. When out of memory, it forgets them. */
+void known_peers_restart_sweep(struct serf *serf);
 
 /* Makes a peer that was already contacted in this sweep the next one again. */
 void known_peers_requeue(struct serf *serf, struct span name);

@@ -80,6 +80,14 @@ static struct reconnect_probe *find_probe(const struct serf *serf, struct span n
 
 /* --- the sweep after a restart --- */
 
+/* Starts a sweep, or continues one that was waiting for a probe or a join. */
+static void resume_sweep(struct serf *serf)
+{
+    struct reconnect *reconnect = &serf->reconnect;
+    if (reconnect->rejoining && !reconnect->candidate && !timer_armed(&reconnect->rejoin_timer))
+        timer_set(&serf->core.timers, &reconnect->rejoin_timer, serf->core.now);
+}
+
 bool reconnect_restore(struct serf *serf, const struct snapshot *snapshot)
 {
     if (snapshot->peer_count == 0)
@@ -96,8 +104,8 @@ bool reconnect_restore(struct serf *serf, const struct snapshot *snapshot)
     serf->cutoff.was_in_cluster =
         !reaped && (serf->known_peers.count > 0 || snapshot->event_clock > 0);
     serf->cutoff.returning = serf->cutoff.was_in_cluster;
-    if (serf->known_peers.count > 0)
-        timer_set(&serf->core.timers, &serf->reconnect.rejoin_timer, serf->core.now);
+    serf->reconnect.rejoining = serf->known_peers.count > 0;
+    resume_sweep(serf);
     return true;
 }
 
@@ -105,16 +113,8 @@ bool reconnect_restore(struct serf *serf, const struct snapshot *snapshot)
  * of the cluster may have come back separately. */
 static void end_rejoin(struct serf *serf)
 {
-    serf->reconnect.rejoined = true;
+    serf->reconnect.rejoining = false;
     timer_cancel(&serf->core.timers, &serf->reconnect.rejoin_timer);
-}
-
-/* Continues a sweep that was waiting for a probe or a join. */
-static void resume_sweep(struct serf *serf)
-{
-    struct reconnect *reconnect = &serf->reconnect;
-    if (!reconnect->rejoined && !reconnect->candidate && !timer_armed(&reconnect->rejoin_timer))
-        timer_set(&serf->core.timers, &reconnect->rejoin_timer, serf->core.now);
 }
 
 /* Every known peer has either failed to answer, or appeared before it was contacted. */
@@ -129,18 +129,14 @@ static void sweep_exhausted(struct serf *serf)
     }
     serf_log(serf, LOG_LEVEL_WARN, "serf: Failed to re-join any previously known node");
     serf->cutoff.returning = false;
-    if (!known_peers_restart_sweep(serf))
-        return;
-    uint64_t wait = serf->config.reconnect_interval ? serf->config.reconnect_interval
-                                                    : serf->config.swim.tcp_timeout;
-    timer_set(&serf->core.timers, &serf->reconnect.rejoin_timer,
-              serf->core.now + wait / 2 + random_below(&serf->core.random, wait / 2 + 1));
+    /* The next periodic reconnect starts the new sweep. */
+    known_peers_restart_sweep(serf);
 }
 
 void reconnect_rejoin_timer(struct serf *serf)
 {
     struct known_peers *known = &serf->known_peers;
-    assert(!serf->reconnect.rejoined && !serf->reconnect.candidate);
+    assert(serf->reconnect.rejoining && !serf->reconnect.candidate);
     if (known->next == known->count) {
         /* If probes are still running, each one resumes the sweep when it ends. */
         if (serf->reconnect.rejoin_probes == 0)
@@ -177,7 +173,7 @@ static void rejoin_done(struct serf *serf, const struct join *join)
 static void rejoin_peer(struct serf *serf, const struct reconnect_probe *probe)
 {
     struct reconnect *reconnect = &serf->reconnect;
-    if (reconnect->rejoined)
+    if (!reconnect->rejoining)
         return;
     if (reconnect->candidate) { /* this one is next if the join in progress fails */
         known_peers_requeue(serf, atom_span(probe->name));
@@ -218,11 +214,12 @@ static void reconnect_to(struct serf *serf, struct span name, const struct endpo
         swim_join(serf->swim, to, serf->config.swim.tcp_timeout, serf->config.swim.tcp_timeout);
 }
 
-void reconnect_timer(struct serf *serf)
+/* Contacts one failed member or known peer, or none, at random. */
+static void reconnect_to_random_member(struct serf *serf)
 {
     const struct member_table *table = &serf->core.table;
     uint32_t failed = table->status_count[STATUS_FAILED];
-    uint32_t candidates = failed + (serf->reconnect.rejoined ? serf->known_peers.count : 0);
+    uint32_t candidates = failed + (serf->reconnect.rejoining ? 0 : serf->known_peers.count);
     if (candidates == 0 || serf->state != SERF_ALIVE)
         return;
     uint32_t present = table->serf_count - failed - table->status_count[STATUS_LEFT];
@@ -241,6 +238,12 @@ void reconnect_timer(struct serf *serf)
         struct endpoint to = member_endpoint(table, member);
         reconnect_to(serf, member_name(table, member), &to);
     }
+}
+
+void reconnect_timer(struct serf *serf)
+{
+    resume_sweep(serf);
+    reconnect_to_random_member(serf);
 }
 
 /* --- results --- */

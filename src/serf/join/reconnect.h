@@ -9,7 +9,8 @@
  * known peers in quick succession until one answers. It sends no join intent, because its status
  * has not changed, and it accepts the events that it missed. HashiCorp Serf sweeps once and skips
  * failed peers. But when a whole cluster loses power, the last members to stop have seen the others
- * fail. So here the sweep includes them, and is repeated while the member is alone.
+ * fail. So here the sweep includes them, and the periodic reconnect repeats it while the member is
+ * alone.
  *
  * A remembered address may belong to another cluster by now, and a push/pull with it would merge
  * the two. So each contact starts with an identity probe: a member, including a HashiCorp Serf
@@ -34,7 +35,7 @@ struct reconnect {
     struct timer rejoin_timer; /* probes the next known peer */
     uint32_t rejoin_probes;    /* how many of `probes` belong to the sweep */
     struct atom *candidate;    /* the name of the peer being joined (reference held), or NULL */
-    bool rejoined;             /* the sweep is over for good */
+    bool rejoining;            /* no peer has been found since the restart */
 };
 
 /* Loads the known peers from a snapshot, and schedules the sweep. Returns false when out of
