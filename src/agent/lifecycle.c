@@ -1,8 +1,7 @@
 /* The agent's phases and its shutdown sequence. Exit status 0 means that the cluster was told about
  * the leave. */
 #include "lifecycle.h"
-
-#include "tcp.h"
+#include "connection.h"
 
 #include <signal.h>
 #include <unistd.h>

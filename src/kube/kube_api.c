@@ -18,7 +18,7 @@
 #include "files.h"
 #include "http_response.h"
 #include "resolver.h"
-#include "tcp.h"
+#include "connection.h"
 #include "time_units.h"
 #include "tls_client.h"
 

@@ -1,5 +1,7 @@
+/* Parses and matches event filters. */
 #include "event_filter.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 struct event_key event_key_of(const struct effect *event)
@@ -11,6 +13,7 @@ struct event_key event_key_of(const struct effect *event)
     return (struct event_key){.subject = EVENT_QUERY, .name = event->query.name};
 }
 
+/* Parses "KIND" or "KIND:NAME". */
 static bool read_named(struct event_key *filter, struct span word, const char *kind,
                        enum event_subject subject)
 {
@@ -64,7 +67,7 @@ enum event_filters_status event_filters_read(struct event_filters *filters, stru
     return EVENT_FILTERS_OK;
 }
 
-static bool wants(const struct event_key *filter, const struct event_key *event)
+static bool matches(const struct event_key *filter, const struct event_key *event)
 {
     if (filter->subject == EVENT_ANY)
         return true;
@@ -77,8 +80,9 @@ static bool wants(const struct event_key *filter, const struct event_key *event)
 
 size_t event_filters_match(const struct event_filters *filters, const struct event_key *event)
 {
+    assert(event->subject != EVENT_ANY);
     size_t count = 0;
     for (size_t i = 0; i < filters->count; i++)
-        count += wants(&filters->items[i], event);
+        count += matches(&filters->items[i], event);
     return count;
 }

@@ -1,5 +1,6 @@
-/* Which events an event handler or an RPC client wants: a comma list of "*", "member-join" and its
- * like, "user", "user:NAME", "query" and "query:NAME" (docs/events.md; agent specification, 4.6). */
+/* Filters that select events for a handler or an RPC stream. A filter list is comma-separated, and
+ * each item is "*", a membership event such as "member-join", "user", "user:NAME", "query" or
+ * "query:NAME" (docs/events.md; agent specification, 4.6). */
 #ifndef NODE_EVENT_FILTER_H
 #define NODE_EVENT_FILTER_H
 
@@ -7,37 +8,39 @@
 
 enum event_subject { EVENT_ANY, EVENT_MEMBER, EVENT_USER, EVENT_QUERY };
 
-/* What an event is, or what a filter wants. */
+/* Identifies an event, or the events that a filter selects. */
 struct event_key {
-    enum event_subject subject;  /* EVENT_ANY: only of a filter */
-    enum member_event_type type; /* of EVENT_MEMBER */
-    struct span name;            /* of EVENT_USER and EVENT_QUERY; empty in a filter: any */
+    enum event_subject subject;  /* EVENT_ANY occurs only in filters */
+    enum member_event_type type; /* for EVENT_MEMBER */
+    struct span name;            /* for user events and queries; in a filter, empty matches all */
 };
 
-/* The key of EFFECT_MEMBER_EVENT, _USER_EVENT or _QUERY. */
+/* Returns the key of an EFFECT_MEMBER_EVENT, EFFECT_USER_EVENT or EFFECT_QUERY. The name is
+ * borrowed from the effect. */
 struct event_key event_key_of(const struct effect *event);
 
 struct event_filters {
-    struct event_key *items; /* owned, to be freed */
+    struct event_key *items; /* owned; the caller frees it */
     size_t count;
 };
 
 enum event_filters_status {
     EVENT_FILTERS_OK,
-    EVENT_FILTERS_UNKNOWN,  /* a word is no event */
-    EVENT_FILTERS_TOO_MANY, /* `count` is right all the same */
+    EVENT_FILTERS_UNKNOWN,  /* an item is not an event type */
+    EVENT_FILTERS_TOO_MANY, /* `count` still says how many there are */
     EVENT_FILTERS_NO_MEMORY,
 };
 
-/* False when the word is no event. The name is borrowed from it. */
+/* Parses one item, and borrows the name from it. Returns false if it is not an event type. */
 bool event_filter_read(struct event_key *filter, struct span word);
 
-/* Reads a list, from which the names are borrowed. An empty list is "*". Unless the status is good,
- * there is nothing to free, and `*unknown` is the word that is no event. */
+/* Parses a list of at most `maximum` items, and borrows the names from it. An empty list means "*".
+ * On failure there is nothing to free. With EVENT_FILTERS_UNKNOWN, `*unknown` is the invalid
+ * item. */
 enum event_filters_status event_filters_read(struct event_filters *filters, struct span list,
                                              size_t maximum, struct span *unknown);
 
-/* How many of the filters want the event. */
+/* Returns how many of the filters match the event. */
 size_t event_filters_match(const struct event_filters *filters, const struct event_key *event);
 
 #endif

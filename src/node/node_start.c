@@ -1,5 +1,7 @@
-/* TCP first, then UDP on the port that TCP got: a port of 0 is the system's choice among TCP's free
- * ports, and UDP may have lost it meanwhile, so that a few tries are made. */
+/* Binds the node's sockets and chooses the address to advertise.
+ *
+ * TCP is bound first, and UDP then takes the same port. With port 0, the kernel picks a port that
+ * is free for TCP but may be in use for UDP, so binding is retried a few times. */
 #include "sockets.h"
 #include "interfaces.h"
 #include "node_internal.h"
@@ -20,6 +22,7 @@ static bool bind_text(const struct node_config *config, struct endpoint *address
     return buffer_refuse(error, "\"%s\" is not a numeric address", text);
 }
 
+/* Appends `reason` to `error` in the context that memberlist gives it, and passes its code on. */
 static void wrap(struct buffer *error, const char *what, const struct node_config *config,
                  uint16_t port, struct buffer *reason)
 {
@@ -47,7 +50,7 @@ static bool open_udp(struct node *node, const struct endpoint *address, struct b
     return node->udp != NULL;
 }
 
-/* One try; leaves nothing open when it fails. */
+/* Makes one attempt. On failure, leaves neither socket open. */
 static bool open_both(struct node *node, const struct node_config *config, struct buffer *error)
 {
     struct endpoint address;
@@ -122,7 +125,7 @@ static bool find_private_address(struct endpoint *address, struct buffer *error)
     return found;
 }
 
-/* memberlist specification, 9.4. */
+/* Chooses the address to advertise (memberlist specification, 9.4). */
 static bool choose_advertise(struct node *node, const struct node_config *config,
                              struct swim_config *swim, struct buffer *error)
 {
@@ -149,7 +152,7 @@ static bool check_address(struct node *node, const struct node_config *config, s
         bind_text(config, &node->bound, &reason) && bound_socket_check(&node->bound, &reason);
     if (!good)
         wrap(error, "TCP", config, config->bind_port, &reason);
-    if (node->bound.port == 0) /* the start gets a free one; here any stands for it */
+    if (node->bound.port == 0) /* a real start would get a free port; any port will do here */
         node->bound.port = 1;
     return good;
 }

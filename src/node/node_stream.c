@@ -1,6 +1,8 @@
-/* The core knows a stream by a number, and a number that it closed may still be on its way here
- * from the network; so every event looks its number up, and a stream leaves the table before the
- * core hears of its end. */
+/* Connects the core's streams to TCP connections.
+ *
+ * The core refers to a stream by ID, and may still have effects queued for one whose connection has
+ * failed. So every effect looks its ID up, and a stream is removed from the table before the core
+ * is told that it failed. */
 #include "node_internal.h"
 
 #include "array.h"
@@ -18,7 +20,7 @@ static void stream_remove(struct node_stream *stream)
     free(stream);
 }
 
-/* --- what happens to a stream --- */
+/* --- connection callbacks --- */
 
 static void on_opened(void *context)
 {
@@ -83,7 +85,7 @@ static struct connection_callbacks callbacks_for(struct node_stream *stream)
 
 /* --- the table --- */
 
-/* NULL when memory is out. */
+/* Returns NULL if memory runs out. */
 static struct node_stream *stream_add(struct node *node, uint32_t id)
 {
     struct node_stream *stream = calloc(1, sizeof *stream);
@@ -122,9 +124,9 @@ bool node_streams_receive(struct node *node, uint64_t end)
     return more;
 }
 
-/* --- what the core wants --- */
+/* --- effects --- */
 
-/* Without memory for the table the core is left to its own deadline for the connect. */
+/* If the stream cannot even be added to the table, the core's own connect timeout ends it. */
 static void open_stream(struct node *node, const struct effect *effect)
 {
     struct node_stream *stream = stream_add(node, effect->open.stream);
@@ -148,10 +150,10 @@ static void write_stream(struct node_stream *stream, struct span bytes)
 static void close_stream(struct node_stream *stream)
 {
     struct connection *connection = stream->connection;
-    uint64_t patience = stream->node->close_timeout;
+    uint64_t timeout = stream->node->close_timeout;
     stream_remove(stream);
     if (connection)
-        connection_close(connection, patience);
+        connection_close(connection, timeout);
 }
 
 void node_stream_perform(struct node *node, const struct effect *effect)
@@ -171,9 +173,9 @@ void node_stream_perform(struct node *node, const struct effect *effect)
         close_stream(stream);
 }
 
-/* --- peers that connect --- */
+/* --- incoming connections --- */
 
-/* False when the core refuses it, or memory is out. */
+/* Returns false if the core refuses the connection or memory runs out. */
 static bool accept_stream(struct node *node, struct connection *connection)
 {
     struct endpoint from = connection_remote(connection);

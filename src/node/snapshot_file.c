@@ -1,13 +1,15 @@
-/* After the start, only another thread touches the disk: a disk that hangs must not make a member fail. The loop gives
- * that thread one job at a time, with the lines that have come since the last one. */
+/* Snapshot I/O. After startup, only a background thread touches the disk, so that a hung disk
+ * cannot make the member miss probes. The loop gives that thread one job at a time, with the lines
+ * that have accumulated since the previous one. */
 #include "snapshot_file.h"
 
 #include "background.h"
 #include "files.h"
 #include "persistent_file.h"
-#include "sockets.h"
-#include "swim_config.h"
+#include "system_error.h"
+#include "time_units.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -16,31 +18,32 @@
 
 enum {
     FILE_MODE = 0644,
-    PENDING_MAX = 16 * 1024 * 1024,    /* bytes that wait for the disk */
-    FILE_SIZE_MAX = 512 * 1024 * 1024, /* of a file that is read */
-    COMPACT_MIN = 128 * 1024,          /* a smaller file is left alone */
-    LINE_SIZE_TYPICAL = 128,           /* for the size of a file before it was rewritten once */
-    COMPACT_FACTOR = 2,                /* of what the file would be when written anew */
+    PENDING_MAX = 16 * 1024 * 1024,    /* bytes waiting to be written */
+    FILE_SIZE_MAX = 512 * 1024 * 1024, /* the largest file that is read */
+    COMPACT_MIN = 128 * 1024,          /* a smaller file is never compacted */
+    LINE_SIZE_TYPICAL = 128, /* estimates the compacted size before the first compaction */
+    COMPACT_FACTOR = 2,      /* compact at this multiple of the compacted size */
     REASON_SIZE_MAX = 1024,
     WAIT_SHARE = NANOSECONDS_PER_S / SNAPSHOT_WAIT_BUDGET_NS,
 };
 
 static const uint64_t retry_delay = 30 * NANOSECONDS_PER_S;
 static const uint64_t slow_job = 2 * NANOSECONDS_PER_S;
-/* The time of the file shows how long a member was away, also after months in which nothing was recorded. */
+/* The file's modification time tells the next start how long the member was down. It is touched
+ * regularly, so that this also works after months without any change to record. */
 static const uint64_t touch_interval = 300 * NANOSECONDS_PER_S;
 
-/* During a job, it belongs to the other thread. */
+/* The state of the file on disk. The background thread owns it during a job. */
 struct disk {
     struct snapshot_file *file; /* for the loop's thread only */
     char *path;
-    int descriptor;      /* -1: what it led to can't be appended to */
-    bool findable;       /* `path` led to the descriptor's file when that was opened */
-    struct buffer lack;  /* why the file lacks lines until it is rewritten; else empty */
-    struct buffer lines; /* to be appended; without any, the file is touched */
-    bool rewrites;       /* afterwards, the file is replaced by `whole` */
-    struct buffer whole;
-    struct buffer error; /* why that failed; else empty */
+    int descriptor;             /* -1 if appending is impossible until the next rewrite */
+    bool at_path;               /* `path` named this file when it was opened */
+    struct buffer stale_reason; /* why lines are missing until the next rewrite; or empty */
+    struct buffer lines;        /* to append; if empty, the file is only touched */
+    bool rewrites;              /* then replace the file with `compacted` */
+    struct buffer compacted;
+    struct buffer error; /* why the rewrite failed; or empty */
     bool syncs;
     int sync_error; /* errno, or 0 */
 };
@@ -49,31 +52,31 @@ struct snapshot_file {
     struct snapshot_file_callbacks callbacks;
     struct loop *loop;
     struct disk *disk;
-    struct background *thread; /* NULL until the first job, or if none can be had */
-    struct loop_timer timer;   /* the next job; during one, the time at which it is slow */
-    bool busy;                 /* with a job */
-    uint64_t began;            /* when the last job did */
-    uint64_t waited_until;     /* the share of waiting is used up until then */
-    uint64_t rewrite_at;       /* TIMER_NEVER: there is no need */
-    bool rewrite_failed;       /* the last one */
+    struct background *thread; /* NULL before the first job, or if it cannot be created */
+    struct loop_timer timer;   /* starts the next job, or reports a slow one */
+    bool busy;                 /* a job is in progress */
+    uint64_t began;            /* when the last job began */
+    uint64_t waited_until;     /* the waiting budget is spent up to this time */
+    uint64_t rewrite_at;       /* when to rewrite the file; TIMER_NEVER if not needed */
+    bool rewrite_failed;       /* the last rewrite failed */
     uint64_t size, compact_at; /* bytes */
     struct buffer pending;     /* lines for the next job */
-    struct buffer problem;     /* what the log has said of `lack` */
+    struct buffer problem;     /* the loop's copy of stale_reason, already logged */
 };
 
-static void complain(struct snapshot_file *file, const char *before, const char *reason)
+static void log_error(struct snapshot_file *file, const char *before, const char *reason)
 {
     BUFFER(line, 2048);
     buffer_printf(&line, "%s%s", before, reason);
     file->callbacks.log(file->callbacks.context, LOG_LEVEL_ERR, buffer_text(&line));
 }
 
-static void inform(struct snapshot_file *file, const char *text)
+static void log_info(struct snapshot_file *file, const char *text)
 {
     file->callbacks.log(file->callbacks.context, LOG_LEVEL_INFO, text);
 }
 
-/* --- on the other thread --- */
+/* --- on the background thread --- */
 
 static void close_descriptor(struct disk *disk)
 {
@@ -82,7 +85,8 @@ static void close_descriptor(struct disk *disk)
     disk->descriptor = -1;
 }
 
-/* Whoever removes the directory, or puts another file there, takes the lines with it. */
+/* Returns whether the path still names our open file. If the file was removed or replaced, appended
+ * lines would be lost without any error. */
 static bool is_in_place(const struct disk *disk)
 {
     struct stat there, ours;
@@ -90,41 +94,42 @@ static bool is_in_place(const struct disk *disk)
            there.st_dev == ours.st_dev && there.st_ino == ours.st_ino;
 }
 
-static void note_lack(struct disk *disk, const char *operation, const char *reason)
+static void mark_stale(struct disk *disk, const char *operation, const char *reason)
 {
-    if (disk->lack.size == 0)
-        buffer_printf(&disk->lack, "%s %s: %s", operation, disk->path, reason);
+    if (disk->stale_reason.size == 0)
+        buffer_printf(&disk->stale_reason, "%s %s: %s", operation, disk->path, reason);
 }
 
-/* After a failure the file may end with half a line, so only a rewrite can add more. */
+/* A failed write may leave half a line, so nothing more is appended until the file is rewritten. */
 static void append_lines(struct disk *disk)
 {
     if (disk->lines.size == 0) {
         futimens(disk->descriptor, NULL);
     } else if (!descriptor_write(disk->descriptor, buffer_span(&disk->lines))) {
-        note_lack(disk, "write", system_error_text(errno));
+        mark_stale(disk, "write", system_error_text(errno));
         close_descriptor(disk);
-    } else if (disk->findable && !is_in_place(disk)) {
-        note_lack(disk, "write", "the file was removed or replaced");
+    } else if (disk->at_path && !is_in_place(disk)) {
+        mark_stale(disk, "write", "the file was removed or replaced");
     }
 }
 
-/* False when the old file is still there. One that may be replaced but not written is replaced every so often. */
+/* Replaces the file, and returns false if the old one is still there. A file that we may replace
+ * but not open for writing is kept current by periodic rewrites. */
 static bool rewrite(struct disk *disk)
 {
     if (disk->error.size > 0 ||
-        !file_write(disk->path, buffer_span(&disk->whole), FILE_MODE, &disk->error))
+        !file_write(disk->path, buffer_span(&disk->compacted), FILE_MODE, &disk->error))
         return false;
     close_descriptor(disk);
-    buffer_reset(&disk->lack);
+    buffer_reset(&disk->stale_reason);
     disk->descriptor = open(disk->path, O_WRONLY | O_APPEND | O_CLOEXEC);
     if (disk->descriptor < 0)
-        note_lack(disk, "open", system_error_text(errno));
-    disk->findable = is_in_place(disk);
+        mark_stale(disk, "open", system_error_text(errno));
+    disk->at_path = is_in_place(disk);
     return true;
 }
 
-/* The lines come first: the old file must be complete, should the new one fail. */
+/* Appends before it rewrites, so that the old file is complete if the rewrite fails. */
 static void work(void *context)
 {
     struct disk *disk = context;
@@ -139,9 +144,9 @@ static void free_disk(void *context)
 {
     struct disk *disk = context;
     close_descriptor(disk);
-    buffer_fini(&disk->lack);
+    buffer_fini(&disk->stale_reason);
     buffer_fini(&disk->lines);
-    buffer_fini(&disk->whole);
+    buffer_fini(&disk->compacted);
     buffer_fini(&disk->error);
     free(disk->path);
     free(disk);
@@ -156,24 +161,24 @@ static void set_threshold(struct snapshot_file *file, uint64_t needed)
         file->compact_at = COMPACT_MIN;
 }
 
-/* The log says once that something is wrong, and once that it is over. */
+/* Logs a failure once when it begins, and once when it is over. */
 static void report_result(struct snapshot_file *file)
 {
     struct disk *disk = file->disk;
-    bool was_wrong = file->problem.size > 0 || file->rewrite_failed;
-    if (disk->lack.size > 0 && file->problem.size == 0) {
+    bool was_failing = file->problem.size > 0 || file->rewrite_failed;
+    if (disk->stale_reason.size > 0 && file->problem.size == 0) {
         BUFFER(text, 2 * REASON_SIZE_MAX);
-        buffer_printf(&text, "%s; trying again in 30s", buffer_text(&disk->lack));
-        complain(file, "Failed to update snapshot: ", buffer_text(&text));
-    } else if (disk->error.size > 0 && !was_wrong) {
-        complain(file, "Compaction failed, will reattempt after 30s: ", buffer_text(&disk->error));
+        buffer_printf(&text, "%s; trying again in 30s", buffer_text(&disk->stale_reason));
+        log_error(file, "Failed to update snapshot: ", buffer_text(&text));
+    } else if (disk->error.size > 0 && !was_failing) {
+        log_error(file, "Compaction failed, will reattempt after 30s: ", buffer_text(&disk->error));
     }
     buffer_reset(&file->problem);
-    buffer_append_span(&file->problem, buffer_span(&disk->lack));
+    buffer_append_span(&file->problem, buffer_span(&disk->stale_reason));
     if (disk->rewrites)
         file->rewrite_failed = disk->error.size > 0;
-    if (was_wrong && file->problem.size == 0 && !file->rewrite_failed)
-        inform(file, "Snapshot is being kept again");
+    if (was_failing && file->problem.size == 0 && !file->rewrite_failed)
+        log_info(file, "Snapshot is being kept again");
 }
 
 static void plan_next_job(struct snapshot_file *file)
@@ -190,20 +195,20 @@ static void end_job(void *context)
     file->busy = false;
     file->size += disk->lines.size;
     if (disk->rewrites && disk->error.size == 0) {
-        file->size = disk->whole.size;
+        file->size = disk->compacted.size;
         set_threshold(file, file->size);
         measure(file->callbacks.compact_times, loop_now() - file->began);
     }
     report_result(file);
     if (file->rewrite_at == TIMER_NEVER &&
-        (disk->lack.size > 0 || file->rewrite_failed || file->size > file->compact_at))
+        (disk->stale_reason.size > 0 || file->rewrite_failed || file->size > file->compact_at))
         file->rewrite_at = loop_now() + (disk->rewrites ? retry_delay : 0);
     buffer_fini(&disk->lines);
-    buffer_fini(&disk->whole);
+    buffer_fini(&disk->compacted);
     plan_next_job(file);
 }
 
-/* Lines that come from here on go behind what is written anew. */
+/* Starts a job with the pending lines. Lines that arrive later are appended after any rewrite. */
 static void begin_job(struct snapshot_file *file, bool rewrites)
 {
     struct disk *disk = file->disk;
@@ -211,12 +216,12 @@ static void begin_job(struct snapshot_file *file, bool rewrites)
     file->began = loop_now();
     disk->lines = file->pending;
     buffer_init(&file->pending, PENDING_MAX);
-    buffer_init(&disk->whole, FILE_SIZE_MAX);
+    buffer_init(&disk->compacted, FILE_SIZE_MAX);
     buffer_reset(&disk->error);
     disk->rewrites = rewrites;
     if (rewrites) {
         file->rewrite_at = TIMER_NEVER;
-        if (!file->callbacks.write_anew(file->callbacks.context, &disk->whole))
+        if (!file->callbacks.write_compacted(file->callbacks.context, &disk->compacted))
             buffer_append_text(&disk->error, "out of memory");
     }
     loop_timer_set(&file->timer, file->began + slow_job);
@@ -224,13 +229,13 @@ static void begin_job(struct snapshot_file *file, bool rewrites)
         file->thread = background_new(file->loop, work, end_job, disk);
     if (file->thread) {
         background_run(file->thread);
-    } else { /* better late than never */
+    } else { /* without a thread, blocking the loop is better than not saving */
         work(disk);
         end_job(disk);
     }
 }
 
-/* False when a job is still under way at the deadline. */
+/* Returns false if a job is still running at the deadline. */
 static bool wait_for_job(struct snapshot_file *file, uint64_t deadline)
 {
     if (file->busy && background_wait(file->thread, deadline))
@@ -238,21 +243,22 @@ static bool wait_for_job(struct snapshot_file *file, uint64_t deadline)
     return !file->busy;
 }
 
-/* A rewrite begins only here, between turns: the new file knows all that has happened, and amid a turn, lines about that
- * may still come. */
+/* A rewrite starts only here, between calls of the core. The compacted snapshot reflects everything
+ * that the core knows, and in the middle of a call, lines for some of that may still be queued. */
 static void on_timer(void *context)
 {
     struct snapshot_file *file = context;
     if (!file->busy)
         begin_job(file, file->rewrite_at <= loop_now());
     else if (!wait_for_job(file, 0))
-        complain(file,
-                 "The snapshot lags behind, because the disk does not answer; move snapshot_path "
-                 "to another disk: ",
-                 file->disk->path);
+        log_error(file,
+                  "The snapshot lags behind, because the disk does not answer; move snapshot_path "
+                  "to another disk: ",
+                  file->disk->path);
 }
 
-/* The loop has a share of each second to wait in, so neither a slow disk nor a flood of events holds it up. */
+/* Blocks until the pending lines are written. A token bucket limits the waiting to a share of each
+ * second, so neither a slow disk nor a flood of events can stall the loop. */
 static void write_urgently(struct snapshot_file *file)
 {
     uint64_t begin = loop_now();
@@ -270,14 +276,16 @@ static void write_urgently(struct snapshot_file *file)
 
 void snapshot_file_append(struct snapshot_file *file, struct span lines, bool urgent)
 {
-    if (!buffer_append_span(&file->pending, lines)) { /* too many for a disk that hangs */
+    assert(file);
+    /* The disk is stuck; a rewrite replaces them. */
+    if (!buffer_append_span(&file->pending, lines)) {
         buffer_reset(&file->pending);
         file->rewrite_at = loop_now();
     }
     if (urgent)
         write_urgently(file);
     else if (!file->busy && file->pending.size <= lines.size)
-        plan_next_job(file); /* with what else this turn brings */
+        plan_next_job(file); /* the job also takes later lines of this turn */
 }
 
 const char *snapshot_file_problem(struct snapshot_file *file)
@@ -298,24 +306,24 @@ static bool open_file(struct disk *disk, struct buffer *contents, struct buffer 
                          system_error_text(errno));
 }
 
-static void tell_what_was_read(struct snapshot_file *file, const struct snapshot *snapshot)
+static void log_restore(struct snapshot_file *file, const struct snapshot *snapshot)
 {
     BUFFER(text, 1024);
     for (uint32_t i = 0; i < snapshot->leaves_ignored; i++)
-        inform(file, "Ignoring previous leave in snapshot");
+        log_info(file, "Ignoring previous leave in snapshot");
     if (snapshot->peers_forgotten > 1 &&
-        snapshot->peer_count <= 1) /* this one is on the list, too */
-        inform(file, "Not rejoining from the snapshot after a leave; rejoin_after_leave (-rejoin) "
-                     "does so");
+        snapshot->peer_count <= 1) /* the local member is one of the peers */
+        log_info(file,
+                 "Not rejoining from the snapshot after a leave; rejoin_after_leave (-rejoin) "
+                 "does so");
     buffer_printf(&text, "%u in %s, the first is line %u; they are skipped", snapshot->bad_lines,
                   file->disk->path, snapshot->first_bad_line);
     if (snapshot->bad_lines > 0)
-        complain(file, "Unrecognized snapshot lines: ", buffer_text(&text));
+        log_error(file, "Unrecognized snapshot lines: ", buffer_text(&text));
 }
 
-/* Reads the file; what was torn at its end is cut off, or the next line would be glued to it. */
-static bool take_over(struct disk *disk, bool rejoin, struct snapshot *snapshot,
-                      struct buffer *error)
+/* Reads the file. A torn last line is truncated, or the next append would be joined to it. */
+static bool load(struct disk *disk, bool rejoin, struct snapshot *snapshot, struct buffer *error)
 {
     BUFFER(contents, FILE_SIZE_MAX);
     struct stat status;
@@ -328,7 +336,7 @@ static bool take_over(struct disk *disk, bool rejoin, struct snapshot *snapshot,
         ftruncate(disk->descriptor, (off_t)snapshot->complete_bytes) != 0)
         return buffer_refuse(error, "truncate %s: %s", disk->path, system_error_text(errno));
     snapshot->ended_by = dated ? (uint64_t)status.st_mtime + touch_interval / NANOSECONDS_PER_S : 0;
-    disk->findable = is_in_place(disk);
+    disk->at_path = is_in_place(disk);
     futimens(disk->descriptor, NULL);
     return true;
 }
@@ -352,7 +360,7 @@ static void free_file(struct snapshot_file *file)
     free(file);
 }
 
-/* NULL when memory is out. */
+/* Returns NULL if memory runs out. */
 static struct snapshot_file *new_file(struct loop *loop, const char *path)
 {
     struct snapshot_file *file = malloc(sizeof *file);
@@ -366,7 +374,7 @@ static struct snapshot_file *new_file(struct loop *loop, const char *path)
     *disk = (struct disk){.file = file, .path = strdup(path), .descriptor = -1};
     buffer_init(&file->pending, PENDING_MAX);
     buffer_init(&file->problem, REASON_SIZE_MAX);
-    buffer_init(&disk->lack, REASON_SIZE_MAX);
+    buffer_init(&disk->stale_reason, REASON_SIZE_MAX);
     buffer_init(&disk->error, REASON_SIZE_MAX);
     if (disk->path && loop_timer_init(&file->timer, loop, on_timer, file))
         return file;
@@ -384,7 +392,7 @@ struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
         buffer_append_text(error, "out of memory");
         return NULL;
     }
-    if (!take_over(file->disk, rejoin_after_leave, snapshot, error)) {
+    if (!load(file->disk, rejoin_after_leave, snapshot, error)) {
         error->code = ERROR_SNAPSHOT_UNUSABLE;
         free_file(file);
         return NULL;
@@ -392,15 +400,16 @@ struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
     file->callbacks = *callbacks;
     file->size = snapshot->complete_bytes;
     set_threshold(file, (uint64_t)snapshot->peer_count * LINE_SIZE_TYPICAL);
-    tell_what_was_read(file, snapshot);
+    log_restore(file, snapshot);
     if (snapshot->newline_missing)
         buffer_append_u8(&file->pending, '\n');
     plan_next_job(file);
     return file;
 }
 
-/* Lines that the disk has lost are still known: the file is then written anew. False when the disk does not answer. */
-static bool write_the_rest(struct snapshot_file *file, uint64_t deadline)
+/* Writes and syncs the pending lines. If any were lost, rewrites the file from the core's state.
+ * Returns false if the deadline passes first. */
+static bool flush_on_close(struct snapshot_file *file, uint64_t deadline)
 {
     struct disk *disk = file->disk;
     if (!wait_for_job(file, deadline))
@@ -410,11 +419,11 @@ static bool write_the_rest(struct snapshot_file *file, uint64_t deadline)
     if (!wait_for_job(file, deadline))
         return false;
     if (disk->sync_error != 0) {
-        complain(file, "failed to sync snapshot: ", system_error_text(disk->sync_error));
-        note_lack(disk, "sync", system_error_text(disk->sync_error));
-        buffer_append_span(&file->problem, buffer_span(&disk->lack));
+        log_error(file, "failed to sync snapshot: ", system_error_text(disk->sync_error));
+        mark_stale(disk, "sync", system_error_text(disk->sync_error));
+        buffer_append_span(&file->problem, buffer_span(&disk->stale_reason));
     }
-    if (disk->lack.size > 0 && !disk->rewrites)
+    if (disk->stale_reason.size > 0 && !disk->rewrites)
         begin_job(file, true);
     return wait_for_job(file, deadline);
 }
@@ -423,15 +432,15 @@ void snapshot_file_close(struct snapshot_file *file)
 {
     if (!file)
         return;
-    if (!write_the_rest(file, loop_now() + PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS)) {
-        complain(file, "failed to sync snapshot: ", "the disk does not answer");
+    if (!flush_on_close(file, loop_now() + PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS)) {
+        log_error(file, "failed to sync snapshot: ", "the disk does not answer");
     } else if (file->problem.size > 0 && file->rewrite_failed) {
         BUFFER(text, 2 * REASON_SIZE_MAX);
         buffer_printf(&text,
                       "%s. This member's next start may miss members, or join a cluster that was "
                       "left; to start without memory, remove %s",
                       buffer_text(&file->disk->error), file->disk->path);
-        complain(file, "The snapshot lacks what happened last: ", buffer_text(&text));
+        log_error(file, "The snapshot lacks what happened last: ", buffer_text(&text));
     }
     free_file(file);
 }

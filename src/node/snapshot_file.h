@@ -1,9 +1,10 @@
-/* The file behind a member's snapshot (Serf specification, section 8; the lines are snapshot.h's).
+/* The snapshot file (Serf specification, section 8). snapshot.h defines its lines; this module does
+ * the I/O.
  *
- * The lines of one turn of the loop are written together, in the next one: a process that is killed
- * loses hardly anything. A file that has grown too much is written anew, and renamed over the old
- * one. If the disk is full or the directory is gone, the log says so once; the file is
- * rewritten as soon as that works, which is tried every half minute, and at the end. */
+ * The lines of one loop turn are appended together in the next, so a killed process loses almost
+ * nothing. A file that has grown too large is compacted: rewritten and renamed over the old one. If
+ * the disk is full or the directory is gone, that is logged once, and a rewrite is attempted every
+ * 30 seconds and at shutdown. */
 #ifndef NODE_SNAPSHOT_FILE_H
 #define NODE_SNAPSHOT_FILE_H
 
@@ -11,37 +12,44 @@
 #include "loop.h"
 #include "measurements.h"
 #include "snapshot.h"
+#include "time_units.h"
 
-/* How long urgent lines hold up the loop in each second, at most. */
-#define SNAPSHOT_WAIT_BUDGET_NS UINT64_C(100000000)
+/* The longest that urgent appends may block the loop in each second. */
+#define SNAPSHOT_WAIT_BUDGET_NS (100 * NANOSECONDS_PER_MS)
 
 struct snapshot_file;
 
 struct snapshot_file_callbacks {
     void *context;
-    /* Appends the whole snapshot, anew (serf_write_snapshot). False when memory is out. */
-    bool (*write_anew)(void *context, struct buffer *out);
+    /* Appends a complete, compacted snapshot (serf_write_snapshot). Returns false if memory runs
+     * out. */
+    bool (*write_compacted)(void *context, struct buffer *out);
     void (*log)(void *context, enum log_level level, const char *text);
-    struct measurements *compact_times; /* nanoseconds of each rewrite */
+    struct measurements *compact_times; /* receives the nanoseconds of each compaction */
 };
 
-/* Opens or creates the file, mode 0644, reads it into `snapshot`, and cuts off a torn last line.
- * NULL with an error such as "failed to open snapshot: open PATH: permission denied". */
+/* Opens or creates the file with mode 0644, reads it into `snapshot`, and truncates a torn last
+ * line. On failure, returns NULL and appends an error such as "failed to open snapshot: open PATH:
+ * permission denied", with the code ERROR_SNAPSHOT_UNUSABLE. */
 struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
                                          bool rejoin_after_leave,
                                          const struct snapshot_file_callbacks *callbacks,
                                          struct snapshot *snapshot, struct buffer *error);
 
-/* Whether the file could be opened or created, with the same reason, and without doing either. */
+/* Returns whether the file could be opened or created, without doing either. Fails like
+ * snapshot_file_open. */
 bool snapshot_file_check(const char *path, struct buffer *error);
 
-/* `urgent`: the call returns when the lines are in the file, unless SNAPSHOT_WAIT_BUDGET_NS is used up. */
+/* Queues complete lines. With `urgent`, blocks until they have been written to the file, unless
+ * SNAPSHOT_WAIT_BUDGET_NS is used up. */
 void snapshot_file_append(struct snapshot_file *file, struct span lines, bool urgent);
 
-/* Writes and syncs what is left within PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS; may call back. NULL is ignored. */
+/* Writes and syncs the remaining lines, waiting at most PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS, and
+ * frees the object. It may call the callbacks. NULL is ignored. */
 void snapshot_file_close(struct snapshot_file *file);
 
-/* For people: why the file lacks lines at present, else NULL. Borrowed until the next call. */
+/* Returns a message if the file is out of date because a write failed or is slow, and otherwise
+ * NULL. It is valid until the next call. */
 const char *snapshot_file_problem(struct snapshot_file *file);
 
 #endif

@@ -1,6 +1,10 @@
-/* A disk may never answer, so the waiting side can go away first, and the other one cleans up. */
+/* A worker thread that is woken by a semaphore and reports back through an eventfd.
+ *
+ * A disk can hang forever, so the owner must be able to leave without joining the thread. An atomic
+ * state decides which side cleans up. */
 #include "background.h"
 
+#include <assert.h>
 #include <poll.h>
 #include <semaphore.h>
 #include <signal.h>
@@ -14,12 +18,12 @@ enum state { IDLE, WORKING, ABANDONED };
 struct background {
     pthread_t thread;
     atomic_int state;
-    sem_t wake;     /* while the state is IDLE, it ends the thread */
-    int descriptor; /* readable when the work is done */
+    sem_t wake;     /* posted for each job; a post in state IDLE stops the thread */
+    int descriptor; /* an eventfd that is readable when a job has completed */
     struct loop_watch watch;
     background_work *work;
     loop_callback *done;
-    background_work *abandoned; /* set before the state is */
+    background_work *abandoned; /* set before the state becomes ABANDONED */
     void *context;
 };
 
@@ -41,7 +45,7 @@ static void release(struct background *background)
     free(background);
 }
 
-static void *serve(void *argument)
+static void *run_worker(void *argument)
 {
     struct background *background = argument;
     for (;;) {
@@ -59,8 +63,8 @@ static void *serve(void *argument)
     return NULL;
 }
 
-/* True once for each piece of work. */
-static bool has_ended(const struct background *background)
+/* Returns true once for each completed job. */
+static bool take_completion(const struct background *background)
 {
     eventfd_t count;
     return eventfd_read(background->descriptor, &count) == 0;
@@ -69,7 +73,7 @@ static bool has_ended(const struct background *background)
 static void on_ready(void *context)
 {
     struct background *background = context;
-    if (has_ended(background))
+    if (take_completion(background))
         background->done(background->context);
 }
 
@@ -85,7 +89,7 @@ struct background *background_new(struct loop *loop, background_work *work, loop
     if (background->descriptor >= 0 &&
         loop_watch_init(&background->watch, loop, background->descriptor, on_ready, background) &&
         loop_watch_set(&background->watch, LOOP_READ) &&
-        thread_start(&background->thread, serve, background))
+        thread_start(&background->thread, run_worker, background))
         return background;
     loop_watch_fini(&background->watch);
     release(background);
@@ -94,6 +98,7 @@ struct background *background_new(struct loop *loop, background_work *work, loop
 
 void background_run(struct background *background)
 {
+    assert(background->state == IDLE);
     background->state = WORKING;
     sem_post(&background->wake);
 }
@@ -103,7 +108,7 @@ bool background_wait(struct background *background, uint64_t deadline)
     struct pollfd ready = {.fd = background->descriptor, .events = POLLIN};
     while (poll(&ready, 1, loop_milliseconds_until(deadline)) <= 0 && loop_now() < deadline)
         ;
-    return has_ended(background);
+    return take_completion(background);
 }
 
 bool background_free(struct background *background, background_work *abandoned)

@@ -1,5 +1,5 @@
-/* Work that may block, such as waiting for a disk, on a thread of its own. Its end comes back as a
- * turn of the loop. */
+/* A worker thread for blocking work, such as disk I/O. It runs one job at a time and reports
+ * completion through the event loop, so the loop itself never waits for the disk. */
 #ifndef OS_BACKGROUND_H
 #define OS_BACKGROUND_H
 
@@ -7,29 +7,31 @@
 
 #include "loop.h"
 
-/* Starts a thread that gets no signals: these are for the loop's thread. */
+/* Starts a thread with all signals blocked, so that they go to the loop's thread. Returns false if
+ * no thread can be created. */
 bool thread_start(pthread_t *thread, void *(*work)(void *), void *context);
 
 struct background;
 
-/* Runs on the other thread: it may use what `context` leads to, which nobody else touches
- * meanwhile, and nothing of the loop. */
+/* Runs on the worker thread. It has exclusive use of `context` while it runs, and must not touch
+ * the loop. */
 typedef void background_work(void *context);
 
-/* Starts a thread that waits for background_run. NULL when the system has no thread, memory or
- * descriptors to give. */
+/* Starts a worker that waits for background_run. Returns NULL if threads, memory or descriptors run
+ * out. */
 struct background *background_new(struct loop *loop, background_work *work, loop_callback *done,
                                   void *context);
 
-/* Has the work done once; `done` is called from the loop when it has ended. Not while it goes on. */
+/* Runs `work` once; `done` is then called from the loop. No earlier job may still be running. */
 void background_run(struct background *background);
 
-/* Waits for the end of the work, at the latest until `deadline` (loop_now's time). True when it has
- * ended: `done` is not called for it. */
+/* Blocks until the job completes, or until `deadline` on the loop_now clock. Returns true if it
+ * completed, in which case `done` is not called for it. */
 bool background_wait(struct background *background, uint64_t deadline);
 
-/* Ends the thread; `done` may call this. False when the work goes on: what `context` leads to stays
- * the other thread's, which calls `abandoned` with it at the end. NULL is ignored. */
+/* Stops and frees the worker; `done` may call this. If a job is still running, returns false
+ * without waiting: the worker then keeps `context`, and passes it to `abandoned` when the job
+ * completes. NULL is ignored. */
 bool background_free(struct background *background, background_work *abandoned);
 
 #endif

@@ -32,19 +32,20 @@ enum {
     STATUS_NOT_EXECUTED = 127, /* as in a shell */
 };
 
-/* --- the limit of descriptors --- */
+/* --- the descriptor limit --- */
 
-static rlim_t inherited; /* the original soft limit, or 0 if it was never raised */
+static rlim_t original_limit; /* the original soft limit, or 0 if it was never raised */
 
 void descriptor_limit_raise(void)
 {
     struct rlimit limit;
-    if (inherited > 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == limit.rlim_max)
+    if (original_limit > 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0 ||
+        limit.rlim_cur == limit.rlim_max)
         return;
     rlim_t before = limit.rlim_cur;
     limit.rlim_cur = limit.rlim_max;
     if (setrlimit(RLIMIT_NOFILE, &limit) == 0)
-        inherited = before;
+        original_limit = before;
 }
 
 /* --- in the child, between vfork and exec ---
@@ -74,9 +75,9 @@ static void close_all_on_exec(void)
 static void restore_descriptor_limit(void)
 {
     struct rlimit limit;
-    if (inherited == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0)
+    if (original_limit == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0)
         return;
-    limit.rlim_cur = inherited;
+    limit.rlim_cur = original_limit;
     setrlimit(RLIMIT_NOFILE, &limit);
 }
 
@@ -115,7 +116,8 @@ static void close_both(const int ends[2])
     close(ends[1]);
 }
 
-/* Without standard input, a pipe could get its number, and the child's dup2 would close it. */
+/* If we were started without a standard descriptor, a pipe can get its number, and the child's dup2
+ * would then close that pipe. */
 static bool move_beyond_standard(int *end)
 {
     if (*end >= FIRST_BEYOND_STANDARD)
@@ -199,7 +201,7 @@ static size_t fill_pipe(int end, struct span input)
 
 pid_t child_start(const struct child_program *program, struct child_pipes *pipes)
 {
-    assert(program->path && program->arguments && program->environment);
+    assert(program->path && program->arguments);
     int input[2], output[2];
     if (!open_pipe(input, 1))
         return -1;
@@ -243,7 +245,8 @@ int child_run_shell(const char *command, const char *argument, const struct span
     int error = errno;
     if (input) {
         close(ends[0]);
-        descriptor_write(ends[1], child > 0 ? *input : SPAN_EMPTY); /* which it may not read */
+        /* The command need not read it. */
+        descriptor_write(ends[1], child > 0 ? *input : SPAN_EMPTY);
         close(ends[1]);
     }
     while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)

@@ -1,9 +1,13 @@
-/* Callbacks may free the connection that calls them. Every entry from the loop therefore holds it
- * (enter, leave): freeing a held connection closes the socket now, and frees the memory later.
+/* Stream connections.
  *
- * A closed connection that has unsent bytes outlives its owner. The number and bytes of such
- * connections are limited, and the oldest give way: a peer may ask for much and read nothing. */
-#include "tcp.h"
+ * A callback may free the connection that called it. Every call from the loop is therefore
+ * bracketed by enter and leave: freeing a connection in between closes its socket at once, but
+ * releases its memory only in leave.
+ *
+ * A gracefully closed connection lingers after its owner is gone. A peer could request a lot and
+ * read nothing, so the number and the bytes of lingering connections are limited, and the oldest
+ * are evicted. */
+#include "connection.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -22,16 +26,16 @@
 #include "unix_socket.h"
 
 enum {
-    WRITE_PARTS = 16, /* chunks of the write buffer handed to one system call */
+    WRITE_PARTS = 16, /* write buffer segments passed to one sendmsg */
     RECEIVES_BEFORE_FAILURE = 16,
     LINGERING_MAX = 256,
     LINGERING_BYTES_MAX = 64 * 1024 * 1024,
-    SEGMENT_SIZE = 1220, /* fits a packet on every path (IPv6's 1280): tunnels drop larger ones */
+    SEGMENT_SIZE = 1220, /* fits the minimum IPv6 MTU of 1280; tunnels may drop larger segments */
 };
 
 enum state {
     CONNECTING,
-    ACCEPTED, /* not started */
+    ACCEPTED, /* waiting for connection_start */
     OPEN,
     FAILED,
 };
@@ -39,12 +43,12 @@ enum state {
 struct connection {
     int descriptor;
     enum state state;
-    int failure; /* errno of a connect that failed at once */
+    int failure; /* errno of a connect that failed immediately */
     const char *failed_step;
     struct loop *loop;
-    struct shared *shared; /* the loop's */
+    struct shared *shared; /* shared by all connections of the loop */
     struct loop_watch watch;
-    struct loop_timer timer; /* connecting: the deadline; lingering: the end of patience */
+    struct loop_timer timer; /* the deadline for connecting, or for lingering */
     struct loop_task flush, on_free;
     struct connection_callbacks callbacks;
     struct endpoint local, remote;
@@ -52,24 +56,25 @@ struct connection {
     size_t write_limit;
     unsigned held;
     bool freed;
-    bool reading; /* wanted by the owner */
-    bool ended;   /* the peer sends no more */
-    bool wrote;   /* anything, ever */
-    bool shut;    /* our side is ended */
+    bool reading; /* the owner has not paused reading */
+    bool ended;   /* the peer has closed its side */
+    bool wrote;   /* something has been written */
+    bool shut;    /* we have called shutdown(SHUT_WR) */
     bool lingering;
-    struct connection *older, *newer; /* of those that linger */
+    struct connection *older, *newer; /* the list of lingering connections */
 };
 
-/* One for each loop, since loops may run on different threads. */
+/* There is one of these per loop, because loops may run on different threads. */
 struct shared {
-    struct connection *oldest, *newest; /* of those that linger */
+    struct connection *oldest, *newest; /* the list of lingering connections */
     unsigned lingering_count;
     bool scratch_used;
-    uint8_t scratch[CONNECTION_READ_SIZE]; /* what is read, until `received` returns; untouched,
-                                              these pages cost nothing */
+    /* The read buffer, valid until `received` returns; its pages cost nothing until they are
+     * used. */
+    uint8_t scratch[CONNECTION_READ_SIZE];
 };
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static void linger_remove(struct connection *c)
 {
@@ -154,7 +159,8 @@ static void fail_stream(struct connection *c, const char *operation, int error_n
     fail(c, &reason);
 }
 
-/* What the end of this turn writes needs no watch: a watch costs two system calls. */
+/* Returns whether to watch for writability. A flush that is queued for the end of this turn needs
+ * no watch, which would cost two system calls. */
 static bool must_wait_to_write(const struct connection *c)
 {
     return connection_unsent(c) > 0 && !c->flush.link;
@@ -174,8 +180,9 @@ static void watch_for(struct connection *c)
 
 /* --- lingering --- */
 
-/* What a closed connection does next. */
-static void linger_on(struct connection *c)
+/* Once a lingering connection has flushed, shuts down our side, and frees it if the peer has closed
+ * too. */
+static void continue_lingering(struct connection *c)
 {
     if (!c->lingering || c->state != OPEN || connection_unsent(c) > 0)
         return;
@@ -208,7 +215,7 @@ static void linger_add(struct connection *c)
         connection_free(shared->oldest);
 }
 
-void connection_close(struct connection *c, uint64_t patience)
+void connection_close(struct connection *c, uint64_t timeout)
 {
     if (!c || c->freed)
         return;
@@ -224,9 +231,9 @@ void connection_close(struct connection *c, uint64_t patience)
     c->reading = true;
     linger_add(c);
     loop_on_free(&c->on_free);
-    loop_timer_set(&c->timer, loop_now() + patience);
+    loop_timer_set(&c->timer, loop_now() + timeout);
     watch_for(c);
-    linger_on(c);
+    continue_lingering(c);
     leave(c);
 }
 
@@ -239,10 +246,10 @@ static void end(struct connection *c)
     if (alive(c) && c->callbacks.ended)
         c->callbacks.ended(c->callbacks.context);
     if (alive(c))
-        linger_on(c);
+        continue_lingering(c);
 }
 
-/* True when more may be there. */
+/* Reads once. Returns true if more may be waiting. */
 static bool receive(struct connection *c)
 {
     struct shared *shared = c->shared;
@@ -286,7 +293,7 @@ static ssize_t send_part(struct connection *c)
     int count = evbuffer_peek(c->out, -1, NULL, parts, WRITE_PARTS);
     if (count > WRITE_PARTS)
         count = WRITE_PARTS;
-    /* sendmsg rather than writev: a peer that is gone must not raise SIGPIPE. */
+    /* Unlike writev, sendmsg can suppress SIGPIPE. */
     struct msghdr message = {.msg_iov = parts, .msg_iovlen = (size_t)count};
     ssize_t size;
     do
@@ -295,7 +302,8 @@ static ssize_t send_part(struct connection *c)
     return size;
 }
 
-/* A peer that refuses more may have said why before: that comes first. */
+/* A peer that resets the connection may have sent an error message first, so pending input is
+ * delivered before the failure. */
 static void fail_write(struct connection *c, int error_number)
 {
     for (int i = 0; i < RECEIVES_BEFORE_FAILURE && c->reading && !c->ended && receive(c); i++) {
@@ -323,7 +331,7 @@ static void flush(struct connection *c)
     if (c->callbacks.drained)
         c->callbacks.drained(c->callbacks.context);
     if (alive(c))
-        linger_on(c);
+        continue_lingering(c);
 }
 
 static void on_flush(void *context)
@@ -334,7 +342,7 @@ static void on_flush(void *context)
     leave(c);
 }
 
-/* What is still unsent goes to the kernel, which sends it after the process has ended. */
+/* Passes as many unsent bytes as possible to the kernel, which still sends them after we exit. */
 static void on_loop_free(void *context)
 {
     struct connection *c = context;
@@ -346,6 +354,7 @@ static void on_loop_free(void *context)
 
 bool connection_write(struct connection *c, struct span bytes)
 {
+    assert(!c->freed && !c->lingering);
     if (c->state == FAILED || bytes.size == 0)
         return true;
     size_t unsent = connection_unsent(c);
@@ -365,7 +374,7 @@ void connection_set_write_limit(struct connection *c, size_t limit)
     c->write_limit = limit;
 }
 
-/* The kernel doubles the size, for what it needs itself. */
+/* The kernel doubles this value, to allow for its own bookkeeping. */
 void connection_set_kernel_limit(struct connection *c, size_t size)
 {
     int bytes = size < INT_MAX ? (int)size : INT_MAX;
@@ -414,7 +423,8 @@ static void connected(struct connection *c)
         return;
     }
     opened(c);
-    /* The kernel may choose the very port we call, and the socket then connects to itself. */
+    /* If nothing listens on a local port, the kernel can pick that very port as the source, and the
+     * socket then connects to itself. */
     if (endpoint_equal(&c->local, &c->remote)) {
         fail_dial(c, "connect", ECONNREFUSED);
         return;
@@ -455,7 +465,7 @@ static void on_timer(void *context)
     leave(c);
 }
 
-/* NULL when memory is out. */
+/* Returns the loop's shared state, allocating it on first use, or NULL if memory runs out. */
 static struct shared *shared_of(struct loop *loop)
 {
     void **place = loop_connections(loop);
@@ -517,7 +527,7 @@ void connection_start(struct connection *c, const struct connection_callbacks *c
     watch_for(c);
 }
 
-/* Starts connecting; a failure at once is kept for the loop to report. */
+/* Starts connecting. An immediate failure is saved, and reported from the loop. */
 static void dial(struct connection *c, uint64_t deadline)
 {
     union socket_address address;
@@ -549,7 +559,8 @@ struct connection *connection_open(struct loop *loop, const struct endpoint *rem
     }
     if (descriptor >= 0) {
         tcp_set_options(descriptor);
-        setsockopt(descriptor, IPPROTO_TCP, TCP_MAXSEG, &segment, sizeof segment); /* both ways */
+        /* Limits both directions. */
+        setsockopt(descriptor, IPPROTO_TCP, TCP_MAXSEG, &segment, sizeof segment);
     }
     c->failure = reason;
     c->callbacks = *callbacks;

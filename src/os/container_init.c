@@ -9,8 +9,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* Collects the processes that have ended. If `child` is one of them, this process ends, too. */
-static void collect(pid_t child)
+/* Reaps all processes that have exited. If `child` is among them, exits with its status. */
+static void reap_all(pid_t child)
 {
     int status;
     for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
@@ -25,9 +25,9 @@ void container_init_fork(void)
         return;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, &before);
-    signal(SIGCHLD, SIG_DFL); /* when ignored, the kernel would collect the child and its status */
+    signal(SIGCHLD, SIG_DFL); /* if SIGCHLD is ignored, the kernel discards the child's status */
     pid_t child = fork();
-    if (child <= 0) { /* without a child, process 1 has to do it all */
+    if (child <= 0) { /* if fork failed, the program continues as process 1 */
         sigprocmask(SIG_SETMASK, &before, NULL);
         return;
     }
@@ -35,8 +35,8 @@ void container_init_fork(void)
         siginfo_t info;
         int number = sigwaitinfo(&all, &info);
         if (number == SIGCHLD)
-            collect(child);
-        else if (number > 0 && info.si_code != SI_KERNEL) /* a terminal's go to both processes */
+            reap_all(child);
+        else if (number > 0 && info.si_code != SI_KERNEL) /* the terminal already signals both */
             kill(child, number);
     }
 }

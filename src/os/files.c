@@ -1,15 +1,16 @@
-/* Whole files. New contents go into a new file beside the old one, which is renamed over it: that
- * can't end half done. The new file has the owner, mode, access list and other attributes of the
- * old one.
+/* Atomic file replacement. The new contents go into a temporary file in the same directory, which
+ * gets the owner, mode, ACL and other extended attributes of the old file and is then renamed over
+ * it.
  *
- * Some files can't be replaced like this, and are written in place: one that is mounted by itself
- * into a container, has several hard links, or has an owner or attributes that this process can't
- * give, and one in a directory that takes no new files. Such a file is never cut short before it is
- * written. Room beyond its old size is taken first, as newlines, which change no text, so a full
- * disk leaves the old contents. Only a crash of the machine can still tear it. Until it is written,
- * the new contents are also in a copy beside it, PATH.serf-new. */
+ * Some files cannot be replaced that way, and are written in place: a file that is bind-mounted
+ * into a container, one with several hard links, one whose owner or attributes we cannot reproduce,
+ * and one in a directory where we cannot create files. Such a file is never truncated first. If it
+ * has to grow, it is first padded with newlines, which do not change the meaning of its text, so a
+ * full disk leaves the old contents intact. Only a machine crash can still cause a torn write. For
+ * that case, a copy of the new contents is kept in PATH.serf-new until the write is complete. */
 #include "files.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/limits.h>
@@ -20,15 +21,15 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "sockets.h"
+#include "system_error.h"
 
 enum {
-    LINKS_MAX = 40, /* symbolic links to symbolic links; the kernel's limit */
+    LINKS_MAX = 40, /* the longest chain of symbolic links, as in the kernel */
     NAME_TRIES = 100,
     READ_STEP = 16 * 1024,
-    RIGHTS = 07777,
-    RIGHTS_OF_OTHERS = 0007,
-    RIGHTS_OF_GROUP = 0070,
+    PERMISSIONS = 07777,
+    OTHER_PERMISSIONS = 0007,
+    GROUP_PERMISSIONS = 0070,
 };
 
 /* --- reading --- */
@@ -69,17 +70,17 @@ bool file_read(const char *path, struct buffer *out, struct buffer *error)
 
 /* --- links --- */
 
-/* The file at the end of all links. */
+/* The file to be written, after following all symbolic links. */
 struct target {
     char path[PATH_MAX];
     bool exists;
-    struct stat status;    /* when it exists */
-    mode_t mode;           /* that it is to have */
-    const char *operation; /* for the error: what was tried last */
-    bool torn;             /* it may have neither the old contents nor the new ones */
+    struct stat status;    /* valid if it exists */
+    mode_t mode;           /* the mode that it will get */
+    const char *operation; /* the last operation attempted, for the error message */
+    bool torn;             /* a failed write may have left a mix of old and new contents */
 };
 
-/* Replaces the last name of `path` by `link`, which may be a path of its own. */
+/* Replaces the last component of `path` with `link`, or all of it if `link` is absolute. */
 static bool set_last_name(char path[PATH_MAX], const char *link)
 {
     char *slash = strrchr(path, '/');
@@ -93,14 +94,14 @@ static bool set_last_name(char path[PATH_MAX], const char *link)
     return true;
 }
 
-/* A link that leads nowhere yet is followed, too: its file is made. */
+/* Follows dangling links too, so that the file is created where they point. */
 static bool follow_links(char path[PATH_MAX])
 {
     for (int i = 0; i < LINKS_MAX; i++) {
         char link[PATH_MAX];
         ssize_t size = readlink(path, link, sizeof link - 1);
         if (size < 0)
-            return true; /* no link; what is wrong with it shows when it is opened */
+            return true; /* not a link; any other error will show when it is opened */
         link[size] = '\0';
         if (!set_last_name(path, link))
             return false;
@@ -109,8 +110,9 @@ static bool follow_links(char path[PATH_MAX])
     return false;
 }
 
-/* stat comes first, because the kernel refuses others' links in shared directories. Links to a
- * pipe, such as /dev/stdout, have no name that could be opened. */
+/* Calls stat before following links by hand, so that the kernel's protected_symlinks check applies.
+ * Links to anything but a regular file are not followed: /dev/stdout can point to a pipe, which has
+ * no path that could be opened. */
 static bool find_target(struct target *target, const char *path, mode_t mode)
 {
     target->operation = "open";
@@ -121,8 +123,8 @@ static bool find_target(struct target *target, const char *path, mode_t mode)
     bool device = target->exists && !S_ISREG(target->status.st_mode);
     if (!set_last_name(target->path, path) || (!device && !follow_links(target->path)))
         return false;
-    mode_t old = target->exists ? target->status.st_mode & RIGHTS : mode;
-    bool exposed = (old & RIGHTS_OF_OTHERS) && !(mode & RIGHTS_OF_OTHERS);
+    mode_t old = target->exists ? target->status.st_mode & PERMISSIONS : mode;
+    bool exposed = (old & OTHER_PERMISSIONS) && !(mode & OTHER_PERMISSIONS);
     target->mode = exposed ? mode : old;
     if (target->exists && S_ISDIR(target->status.st_mode)) {
         errno = EISDIR;
@@ -149,27 +151,29 @@ static bool write_at(int descriptor, struct span bytes, size_t offset)
     return lseek(descriptor, (off_t)offset, SEEK_SET) >= 0 && descriptor_write(descriptor, bytes);
 }
 
-/* The folder that `path` is in. */
-static int open_folder(const char *path, int flags)
+/* Opens the directory that contains `path`. */
+static int open_parent(const char *path, int flags)
 {
-    char folder[PATH_MAX] = "";
-    set_last_name(folder, path);
-    char *slash = strrchr(folder, '/');
+    char directory[PATH_MAX] = "";
+    set_last_name(directory, path);
+    char *slash = strrchr(directory, '/');
     if (slash)
         slash[1] = '\0';
-    return open(slash ? folder : ".", flags | O_CLOEXEC, 0600);
+    return open(slash ? directory : ".", flags | O_CLOEXEC, 0600);
 }
 
-/* Best effort: some filesystems can't sync a folder, and the file's contents are safe by now. */
-static void sync_folder(const char *path)
+/* Makes a rename durable. Errors are ignored, because some file systems cannot sync a directory and
+ * the file's contents are already on disk. */
+static void sync_parent(const char *path)
 {
-    int descriptor = open_folder(path, O_RDONLY | O_DIRECTORY);
+    int descriptor = open_parent(path, O_RDONLY | O_DIRECTORY);
     if (descriptor >= 0) {
         fsync(descriptor);
         close(descriptor);
     }
 }
 
+/* Closes a descriptor after a write. Returns false if either failed; errno has the first error. */
 static bool close_written(int descriptor, bool written)
 {
     int reason = errno;
@@ -179,10 +183,10 @@ static bool close_written(int descriptor, bool written)
     return written;
 }
 
-/* --- in place --- */
+/* --- writing in place --- */
 
-/* Grows the file by newlines, or leaves it as it was. */
-static bool make_room(int descriptor, size_t old_size, size_t size)
+/* Pads the file with newlines up to `size`. On failure, restores its old size. */
+static bool preallocate(int descriptor, size_t old_size, size_t size)
 {
     uint8_t *newlines = malloc(size - old_size);
     if (!newlines) {
@@ -202,26 +206,27 @@ static bool make_room(int descriptor, size_t old_size, size_t size)
     return done;
 }
 
-/* Newlines cover the rest of longer contents: after this one write the file means the new ones. */
+/* If the old contents are longer, the new ones are padded with newlines, so that the file already
+ * has its new meaning after a single write, before it is truncated. */
 static bool overwrite(struct target *target, int descriptor, size_t old_size, struct span contents)
 {
     size_t size = contents.size > old_size ? contents.size : old_size;
-    if (size > old_size && !make_room(descriptor, old_size, size))
+    if (size > old_size && !preallocate(descriptor, old_size, size))
         return false;
-    uint8_t *covering = malloc(size + 1);
-    if (!covering) {
+    uint8_t *padded = malloc(size + 1);
+    if (!padded) {
         errno = ENOMEM;
         return false;
     }
-    memset(covering, '\n', size);
+    memset(padded, '\n', size);
     if (contents.size > 0)
-        memcpy(covering, contents.data, contents.size);
+        memcpy(padded, contents.data, contents.size);
     target->torn = true;
-    bool done = write_at(descriptor, span_make(covering, size), 0) &&
+    bool done = write_at(descriptor, span_make(padded, size), 0) &&
                 ftruncate(descriptor, (off_t)contents.size) == 0 && fsync(descriptor) == 0;
     target->torn = !done;
-    explicit_bzero(covering, size);
-    free(covering);
+    explicit_bzero(padded, size);
+    free(padded);
     return done;
 }
 
@@ -234,8 +239,8 @@ static bool write_in_place(struct target *target, int descriptor, struct span co
     if (fstat(descriptor, &now) != 0 ||
         !overwrite(target, descriptor, (size_t)now.st_size, contents))
         return false;
-    if ((now.st_mode & RIGHTS) != target->mode)
-        (void)!fchmod(descriptor, target->mode); /* its owner's business, where that is not us */
+    if ((now.st_mode & PERMISSIONS) != target->mode)
+        (void)!fchmod(descriptor, target->mode); /* fails, harmlessly, if we are not the owner */
     return true;
 }
 
@@ -247,9 +252,9 @@ static bool open_and_write(struct target *target, struct span contents)
            close_written(descriptor, write_in_place(target, descriptor, contents));
 }
 
-/* --- beside it --- */
+/* --- the temporary file --- */
 
-static bool give_owner(const struct target *target, int descriptor)
+static bool copy_owner(const struct target *target, int descriptor)
 {
     struct stat own;
     return fstat(descriptor, &own) == 0 &&
@@ -262,7 +267,7 @@ struct attributes {
     uint8_t wanted[XATTR_SIZE_MAX], given[XATTR_SIZE_MAX];
 };
 
-static bool give_attribute(struct attributes *space, const char *name, const char *path,
+static bool copy_attribute(struct attributes *space, const char *name, const char *path,
                            int descriptor)
 {
     ssize_t size = getxattr(path, name, space->wanted, sizeof space->wanted);
@@ -273,44 +278,46 @@ static bool give_attribute(struct attributes *space, const char *name, const cha
     return given || fsetxattr(descriptor, name, space->wanted, (size_t)size, 0) == 0;
 }
 
-/* The access list, the label of SELinux, and the like. */
-static bool give_attributes(const struct target *target, int descriptor)
+/* Copies the extended attributes, which include the ACL and the SELinux label. */
+static bool copy_attributes(const struct target *target, int descriptor)
 {
     struct attributes *attributes = malloc(sizeof *attributes);
     if (!attributes)
         return false;
-    fremovexattr(descriptor, "system.posix_acl_access"); /* a directory can give one to new files */
+    fremovexattr(descriptor, "system.posix_acl_access"); /* it may have inherited a default ACL */
     ssize_t size = listxattr(target->path, attributes->names, sizeof attributes->names);
     bool given = size >= 0 || errno == ENOTSUP;
     for (ssize_t at = 0; given && at < size; at += (ssize_t)strlen(attributes->names + at) + 1)
-        given = give_attribute(attributes, attributes->names + at, target->path, descriptor);
+        given = copy_attribute(attributes, attributes->names + at, target->path, descriptor);
     free(attributes);
     return given;
 }
 
-struct sibling {
+struct temporary {
     char path[PATH_MAX];
-    bool equivalent; /* see fill */
+    bool equivalent; /* it has the old file's owner and attributes */
 };
 
-enum sibling_result {
-    SIBLING_WRITTEN,
-    SIBLING_FORBIDDEN, /* this directory takes no new file */
-    SIBLING_FAILED,
+enum temporary_result {
+    TEMPORARY_WRITTEN,
+    TEMPORARY_FORBIDDEN, /* we cannot create a file in this directory */
+    TEMPORARY_FAILED,
 };
 
-/* The mode for a file whose group or access list may differ: its group gets what everybody has. */
+/* Returns a safe mode for a file whose group or ACL may differ from the original's: the group gets
+ * no more access than others have. */
 static mode_t without_group(mode_t mode)
 {
-    return (mode & ~(mode_t)RIGHTS_OF_GROUP) | (mode & (mode & RIGHTS_OF_OTHERS) << 3);
+    return (mode & ~(mode_t)GROUP_PERMISSIONS) | (mode & (mode & OTHER_PERMISSIONS) << 3);
 }
 
-/* `*equivalent`: to the old file, but for the contents. */
+/* Writes and syncs the temporary file. Sets `*equivalent` if it could be given the old file's owner
+ * and attributes. */
 static bool fill(int descriptor, const struct target *target, struct span contents,
                  bool *equivalent)
 {
     *equivalent =
-        !target->exists || (give_owner(target, descriptor) && give_attributes(target, descriptor));
+        !target->exists || (copy_owner(target, descriptor) && copy_attributes(target, descriptor));
     mode_t mode = *equivalent ? target->mode : without_group(target->mode);
     return descriptor_write(descriptor, contents) && fchmod(descriptor, mode) == 0 &&
            fsync(descriptor) == 0;
@@ -327,17 +334,17 @@ bool file_fill(int descriptor, const char *path, struct span contents, mode_t mo
     return done;
 }
 
-static bool give_name(struct sibling *sibling, const struct target *target, int descriptor)
+static bool link_temporary(struct temporary *temporary, const struct target *target, int descriptor)
 {
     char from[32];
     snprintf(from, sizeof from, "/proc/self/fd/%d", descriptor);
     for (int tries = 0; tries < NAME_TRIES; tries++) {
         uint32_t number;
         if (getrandom(&number, sizeof number, 0) != sizeof number ||
-            snprintf(sibling->path, sizeof sibling->path, "%s.%08x", target->path, number) >=
+            snprintf(temporary->path, sizeof temporary->path, "%s.%08x", target->path, number) >=
                 PATH_MAX)
             return false;
-        if (linkat(AT_FDCWD, from, AT_FDCWD, sibling->path, AT_SYMLINK_FOLLOW) == 0)
+        if (linkat(AT_FDCWD, from, AT_FDCWD, temporary->path, AT_SYMLINK_FOLLOW) == 0)
             return true;
         if (errno != EEXIST)
             return false;
@@ -345,122 +352,124 @@ static bool give_name(struct sibling *sibling, const struct target *target, int 
     return false;
 }
 
-/* The file gets its name when it is complete. False if that is impossible, or the write fails. */
-static bool write_unnamed_sibling(struct sibling *sibling, const struct target *target,
-                                  struct span contents)
+/* Uses O_TMPFILE, so that the file has no name until it is complete and a crash leaves nothing
+ * behind. Returns false if that is unsupported or the write fails. */
+static bool write_unnamed_temporary(struct temporary *temporary, const struct target *target,
+                                    struct span contents)
 {
-    int descriptor = open_folder(target->path, O_TMPFILE | O_WRONLY);
+    int descriptor = open_parent(target->path, O_TMPFILE | O_WRONLY);
     if (descriptor < 0)
         return false;
-    bool done = fill(descriptor, target, contents, &sibling->equivalent) &&
-                give_name(sibling, target, descriptor);
+    bool done = fill(descriptor, target, contents, &temporary->equivalent) &&
+                link_temporary(temporary, target, descriptor);
     close(descriptor);
     return done;
 }
 
-static void remove_sibling(const struct sibling *sibling)
+static void remove_temporary(const struct temporary *temporary)
 {
     int reason = errno;
-    unlink(sibling->path);
+    unlink(temporary->path);
     errno = reason;
 }
 
-static enum sibling_result write_sibling(struct sibling *sibling, struct target *target,
-                                         struct span contents)
+static enum temporary_result write_temporary(struct temporary *temporary, struct target *target,
+                                             struct span contents)
 {
-    if (write_unnamed_sibling(sibling, target, contents))
-        return SIBLING_WRITTEN;
+    if (write_unnamed_temporary(temporary, target, contents))
+        return TEMPORARY_WRITTEN;
     target->operation = "open";
-    int length = snprintf(sibling->path, sizeof sibling->path, "%s.XXXXXX", target->path);
+    int length = snprintf(temporary->path, sizeof temporary->path, "%s.XXXXXX", target->path);
     if (length >= PATH_MAX) {
         errno = ENAMETOOLONG;
-        return SIBLING_FORBIDDEN;
+        return TEMPORARY_FORBIDDEN;
     }
-    int descriptor = mkostemp(sibling->path, O_CLOEXEC);
+    int descriptor = mkostemp(temporary->path, O_CLOEXEC);
     if (descriptor < 0)
         return errno == EACCES || errno == EPERM || errno == EROFS || errno == ENAMETOOLONG
-                   ? SIBLING_FORBIDDEN
-                   : SIBLING_FAILED;
+                   ? TEMPORARY_FORBIDDEN
+                   : TEMPORARY_FAILED;
     target->operation = "write";
-    if (close_written(descriptor, fill(descriptor, target, contents, &sibling->equivalent)))
-        return SIBLING_WRITTEN;
-    remove_sibling(sibling);
-    return SIBLING_FAILED;
+    if (close_written(descriptor, fill(descriptor, target, contents, &temporary->equivalent)))
+        return TEMPORARY_WRITTEN;
+    remove_temporary(temporary);
+    return TEMPORARY_FAILED;
 }
 
-/* Where contents are looked for after a crash. No other program gives a file such a name. */
+/* The path of the recovery copy. The suffix is one that no other program uses. */
 static bool copy_path(char copy[PATH_MAX], const char *path)
 {
     return snprintf(copy, PATH_MAX, "%s.serf-new", path) < PATH_MAX;
 }
 
-static void keep_as_copy(struct sibling *sibling, const struct target *target)
+static void keep_as_copy(struct temporary *temporary, const struct target *target)
 {
     char copy[PATH_MAX];
-    if (!copy_path(copy, target->path) || rename(sibling->path, copy) != 0)
+    if (!copy_path(copy, target->path) || rename(temporary->path, copy) != 0)
         return;
-    memcpy(sibling->path, copy, sizeof copy);
-    sync_folder(copy);
+    memcpy(temporary->path, copy, sizeof copy);
+    sync_parent(copy);
 }
 
-/* --- all of it --- */
+/* --- choosing how to write --- */
 
-static bool replace(struct target *target, const struct sibling *sibling)
+static bool replace(struct target *target, const struct temporary *temporary)
 {
     char copy[PATH_MAX];
     target->operation = "rename";
-    if (rename(sibling->path, target->path) != 0)
+    if (rename(temporary->path, target->path) != 0)
         return false;
     if (copy_path(copy, target->path))
-        unlink(copy); /* of a crash long ago */
-    sync_folder(target->path);
+        unlink(copy); /* a recovery copy from an earlier crash */
+    sync_parent(target->path);
     return true;
 }
 
-static bool write_with_copy(struct target *target, struct sibling *sibling, struct span contents)
+static bool write_with_copy(struct target *target, struct temporary *temporary,
+                            struct span contents)
 {
-    keep_as_copy(sibling, target);
+    keep_as_copy(temporary, target);
     bool done = open_and_write(target, contents);
     if (!target->torn)
-        remove_sibling(sibling);
+        remove_temporary(temporary);
     return done;
 }
 
-/* A file that this process may not write can still be replaced in a directory of its own. */
-static bool replace_forbidden(struct target *target, struct sibling *sibling)
+/* A file that we may not write can still be replaced if we may write its directory. */
+static bool replace_forbidden(struct target *target, struct temporary *temporary)
 {
     int reason = errno;
-    if (replace(target, sibling))
+    if (replace(target, temporary))
         return true;
     target->operation = "open";
     errno = reason;
-    remove_sibling(sibling);
+    remove_temporary(temporary);
     return false;
 }
 
 static bool write_target(struct target *target, struct span contents)
 {
-    struct sibling sibling;
+    struct temporary temporary;
     if (target->exists && !S_ISREG(target->status.st_mode))
         return open_and_write(target, contents);
-    enum sibling_result result = write_sibling(&sibling, target, contents);
-    if (result == SIBLING_FORBIDDEN && target->exists)
+    enum temporary_result result = write_temporary(&temporary, target, contents);
+    if (result == TEMPORARY_FORBIDDEN && target->exists)
         return open_and_write(target, contents);
-    if (result != SIBLING_WRITTEN)
+    if (result != TEMPORARY_WRITTEN)
         return false;
-    bool replaceable = !target->exists || (target->status.st_nlink == 1 && sibling.equivalent);
-    if (replaceable && replace(target, &sibling))
+    bool replaceable = !target->exists || (target->status.st_nlink == 1 && temporary.equivalent);
+    if (replaceable && replace(target, &temporary))
         return true;
     if (!target->exists) {
-        remove_sibling(&sibling);
+        remove_temporary(&temporary);
         return false;
     }
     if (faccessat(AT_FDCWD, target->path, R_OK | W_OK, AT_EACCESS) != 0)
-        return replace_forbidden(target, &sibling);
-    return write_with_copy(target, &sibling, contents);
+        return replace_forbidden(target, &temporary);
+    return write_with_copy(target, &temporary, contents);
 }
 
-/* Where nothing could be written, but nothing is to be changed either. */
+/* Returns whether the file already has these contents. Preserves errno. */
 static bool has_contents(const struct target *target, struct span contents)
 {
     if (target->torn || !target->exists || (size_t)target->status.st_size != contents.size ||
@@ -492,13 +501,14 @@ bool file_is_current(const char *path, struct span contents, mode_t mode)
 {
     struct target *target = calloc(1, sizeof *target);
     bool holds = target && find_target(target, path, mode) && has_contents(target, contents) &&
-                 (target->status.st_mode & RIGHTS) == target->mode;
+                 (target->status.st_mode & PERMISSIONS) == target->mode;
     free(target);
     return holds;
 }
 
 bool file_write(const char *path, struct span contents, mode_t mode, struct buffer *error)
 {
+    assert(path && error);
     struct target *target = calloc(1, sizeof *target);
     if (!target)
         errno = ENOMEM;
@@ -520,10 +530,10 @@ void file_add_copy_hint(const char *path, struct buffer *error)
             error, "; writing it was interrupted, and %s has all of it: copy that over it", copy);
 }
 
-/* --- only looking --- */
+/* --- checking without writing --- */
 
-/* The path of a file is cut to that of its directory. */
-static bool takes_files(char path[PATH_MAX])
+/* Truncates `path` to its directory, and returns whether we may create files there. */
+static bool parent_is_writable(char path[PATH_MAX])
 {
     char *slash = strrchr(path, '/');
     if (slash)
@@ -539,7 +549,8 @@ bool file_check_write(const char *path, bool replaced, struct buffer *error)
         return close(descriptor) == 0;
     int reason = errno;
     bool by_directory = reason == ENOENT || (replaced && reason == EACCES);
-    if (by_directory && set_last_name(target, path) && follow_links(target) && takes_files(target))
+    if (by_directory && set_last_name(target, path) && follow_links(target) &&
+        parent_is_writable(target))
         return true;
     return buffer_refuse(error, "open %s: %s", path,
                          system_error_text(by_directory ? errno : reason));

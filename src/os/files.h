@@ -1,5 +1,6 @@
-/* Whole files: read with a limit, replaced in one step where that is possible. Errors as the
- * reference words them, such as "open /etc/serf/keys: no such file or directory". */
+/* Reads and writes whole files. Reads have a size limit, and writes are atomic and durable wherever
+ * the file system allows. Errors are worded as in Go, and therefore as in Serf: "open
+ * /etc/serf/keys: no such file or directory". */
 #ifndef OS_FILES_H
 #define OS_FILES_H
 
@@ -7,41 +8,47 @@
 
 #include "buffer.h"
 
-/* Appends the file's contents to `out`. False, with the reason in `error`, when it can't be read or
- * has more bytes than `out` may still take ("read PATH: larger than the limit of N bytes"). */
+/* Appends the file's contents to `out`. Returns false and appends the reason to `error` if the file
+ * cannot be read or exceeds the buffer's maximum ("read PATH: larger than the limit of N
+ * bytes"). */
 bool file_read(const char *path, struct buffer *out, struct buffer *error);
 
-/* Makes `contents` the contents of the file, and waits until they are safe on the disk. Symbolic
- * links are followed, to a file that is yet to be made, too. A new file replaces the old one, so
- * that a reader, and a machine that loses power, see all of either; files.c says which files
- * are written in place, and how. They hold text: a reader may see newlines at their end. Where
- * nothing can be written, a file that has these contents already is no failure.
+/* Replaces the file's contents and syncs them to disk. Symbolic links are followed, including
+ * dangling ones. Normally a new file is renamed over the old one, so that readers and a power
+ * failure see either the old or the new contents in full. Some files must be written in place
+ * instead (see files.c); a reader may then briefly see extra trailing newlines, so use this for
+ * text only. If the file cannot be written but already has these contents, the call succeeds.
  *
- * A new file has exactly `mode`. An old one keeps its owner and its mode; but where `mode` gives
- * others no rights and the old mode does, it gets `mode`. */
+ * A new file gets exactly `mode`, regardless of the umask. An existing file keeps its owner and
+ * mode, with one exception: if `mode` gives others no access and the existing mode does, the file
+ * gets `mode`. Returns false and appends the reason to `error` on failure. */
 bool file_write(const char *path, struct span contents, mode_t mode, struct buffer *error);
 
-/* Whether the file could be written, or made, without doing either: for -check-config. With
- * `replaced` it would be written by file_write, else by open(2). The reason is in `error`. */
+/* Returns whether the file could be written or created, without doing either; -check-config uses
+ * this. Set `replaced` if it will be written by file_write, and not by open(2). On failure, appends
+ * the reason to `error`. */
 bool file_check_write(const char *path, bool replaced, struct buffer *error);
 
-/* For a new file that is to take the place of the one at `path`: writes `contents`, and gives it the
- * owner, the attributes and the mode that file_write would. False with the reason in errno. */
+/* Fills a temporary file that the caller will rename to `path`: writes and syncs `contents`, and
+ * applies the owner, extended attributes and mode that file_write would. Returns false and sets
+ * errno on failure. */
 bool file_fill(int descriptor, const char *path, struct span contents, mode_t mode);
 
-/* Writes all of it, and waits where need be. False with the reason in errno. */
+/* Writes all bytes to a blocking descriptor. Returns false and sets errno on failure. */
 bool descriptor_write(int descriptor, struct span bytes);
 
+/* Follows symbolic links. Returns false if the path does not exist. */
 bool is_directory(const char *path);
-/* Whether both paths lead to one file, by way of links, too. */
+/* Returns whether both paths name the same file, through hard or symbolic links too. */
 bool is_same_file(const char *path, const char *other);
 
-/* Whether file_write would change neither the contents nor the mode. They may not be safe on the
- * disk. */
+/* Returns whether file_write would change neither the contents nor the mode. This does not mean
+ * that the file has been synced. */
 bool file_is_current(const char *path, struct span contents, mode_t mode);
 
-/* For a reader that finds the file damaged: if a crash interrupted a write in place, and left a
- * copy of the new contents, appends "; ..." with the copy's name and what to do. */
+/* For a caller that finds the file corrupt. If a crash interrupted an in-place write and left a
+ * copy of the new contents, appends "; ..." to `error`, with the name of the copy and how to
+ * restore it. */
 void file_add_copy_hint(const char *path, struct buffer *error);
 
 #endif

@@ -1,4 +1,5 @@
-/* A server that has proved its name may still be broken, so all lengths and sizes are checked. */
+/* The HTTP response parser. Even an authenticated server can be broken, so every length is
+ * checked. */
 #include "http_response.h"
 
 #include "words.h"
@@ -59,10 +60,10 @@ const char *http_reason(unsigned status)
     return NULL;
 }
 
-static void fail(struct http_response *response, const char *wrong)
+static void fail(struct http_response *response, const char *reason)
 {
     response->state = HTTP_RESPONSE_INVALID;
-    response->error = wrong;
+    response->error = reason;
 }
 
 /* --- lines --- */
@@ -81,7 +82,7 @@ static bool digits_value(struct span text, unsigned base, size_t digits_max, uin
     return true;
 }
 
-/* "HTTP/1.1 200 OK" */
+/* Parses a status line such as "HTTP/1.1 200 OK". */
 static void read_status(struct http_response *response, struct span line)
 {
     uint64_t status;
@@ -126,7 +127,7 @@ static void read_header(struct http_response *response, struct span line)
     }
 }
 
-/* The empty line behind the headers. */
+/* Chooses how to read the body, at the empty line that ends the headers. */
 static void begin_body(struct http_response *response)
 {
     if (response->status < 200)
@@ -143,8 +144,8 @@ static void begin_body(struct http_response *response)
         response->state = response->left > 0 ? HTTP_RESPONSE_SIZED : HTTP_RESPONSE_DONE;
 }
 
-/* "1a3f" or "1a3f;extension" */
-static void read_chunk_head(struct http_response *response, struct span line)
+/* Parses a chunk size line: "1a3f" or "1a3f;extension". */
+static void read_chunk_size(struct http_response *response, struct span line)
 {
     const uint8_t *semicolon = line.size ? memchr(line.data, ';', line.size) : NULL;
     if (semicolon)
@@ -173,7 +174,7 @@ static void read_line(struct http_response *response, struct span line)
             read_header(response, line);
         break;
     case HTTP_RESPONSE_CHUNK_HEAD:
-        read_chunk_head(response, line);
+        read_chunk_size(response, line);
         break;
     case HTTP_RESPONSE_CHUNK_END:
         if (empty)
@@ -181,14 +182,15 @@ static void read_line(struct http_response *response, struct span line)
         else
             fail(response, "a chunk of the answer is longer than its size");
         break;
-    default: /* trailers, which say nothing that matters here */
+    default: /* trailers are ignored */
         if (empty)
             response->state = HTTP_RESPONSE_DONE;
         break;
     }
 }
 
-/* Takes bytes up to the end of a line, and reads the line when it is there. */
+/* Buffers bytes up to the next newline, and parses the line once it is complete. Returns the unused
+ * bytes. */
 static struct span take_head(struct http_response *response, struct span bytes)
 {
     const uint8_t *newline = memchr(bytes.data, '\n', bytes.size);

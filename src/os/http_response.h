@@ -1,13 +1,13 @@
-/* One answer of an HTTP/1.1 server (RFC 9112), from bytes as they come. The body may have a length,
- * come in chunks, or end with the connection. Interim answers (1xx) are ignored. */
+/* An incremental parser for one HTTP/1.1 response (RFC 9112). The body may have a Content-Length,
+ * be chunked, or end with the connection. Informational (1xx) responses are skipped. */
 #ifndef OS_HTTP_RESPONSE_H
 #define OS_HTTP_RESPONSE_H
 
 #include "buffer.h"
 
 enum {
-    HTTP_RESPONSE_LINE_MAX = 8 * 1024,  /* of a status line, header or chunk head */
-    HTTP_RESPONSE_HEAD_MAX = 64 * 1024, /* all lines outside of the body, beside chunk heads */
+    HTTP_RESPONSE_LINE_MAX = 8 * 1024,  /* a status line, header or chunk size line */
+    HTTP_RESPONSE_HEAD_MAX = 64 * 1024, /* the status line, headers and trailers together */
 };
 
 enum { HTTP_DATE_SIZE = 40 }; /* fits every date format of HTTP, with a NUL */
@@ -27,9 +27,9 @@ enum http_response_state {
 
 struct http_response {
     enum http_response_state state;
-    unsigned status; /* 200 to 599 when done */
+    unsigned status; /* 200 to 599, once the state is HTTP_RESPONSE_DONE */
     struct buffer body;
-    const char *error; /* static: what is wrong, when it is */
+    const char *error; /* a static message, once the state is HTTP_RESPONSE_INVALID */
     /* private */
     struct buffer line;
     size_t head_size;
@@ -39,16 +39,18 @@ struct http_response {
     char retry_after[HTTP_DATE_SIZE], date[HTTP_DATE_SIZE];
 };
 
+/* A body of more than `body_max` bytes makes the response invalid. */
 void http_response_init(struct http_response *response, size_t body_max);
-void http_response_fini(struct http_response *response); /* wipes the body */
+void http_response_fini(struct http_response *response); /* wipes the body, which may be secret */
 
-/* "Not Found" for 404; NULL for a status that this program has no name for. */
+/* Returns the reason phrase, such as "Not Found" for 404, or NULL for a status that is not
+ * listed. */
 const char *http_reason(unsigned status);
 
-/* True as long as more may come. What follows a complete answer is ignored. */
+/* Parses the next bytes. Returns true while it needs more. Bytes after the response are ignored. */
 bool http_response_feed(struct http_response *response, struct span bytes);
 
-/* The connection has ended in order: the answer is complete or wrong from here on. */
+/* Reports a clean end of the connection. The response is then either done or invalid. */
 void http_response_end(struct http_response *response);
 
 /* Returns the number of seconds that the Retry-After header asks the client to wait (RFC 9110,

@@ -1,5 +1,6 @@
-/* The machine's addresses, and the choice of the address to advertise. Only the reading asks the
- * system. Routes come from /proc, since most containers lack Serf's `ip route`. */
+/* Interface addresses, and the choice of the one to advertise. The choice is a pure function of the
+ * table, so it can be tested without the interfaces. Routes are read from /proc, because most
+ * containers lack the `ip route` command that Serf runs. */
 #include "interfaces.h"
 
 #include <arpa/inet.h>
@@ -30,7 +31,8 @@ struct network {
         {a, b, c, d}, 4, length                                                                    \
     }
 
-/* memberlist specification, 9.4. IPv4-mapped addresses have become IPv4 endpoints before. */
+/* From the memberlist specification, 9.4. IPv4-mapped addresses have already been converted to
+ * IPv4. */
 static const struct network private_networks[] = {
     V4(0, 0, 0, 0, 8),
     V4(10, 0, 0, 0, 8),
@@ -102,25 +104,26 @@ bool address_is_private(const struct endpoint *address)
     return IN_LIST(address, private_networks);
 }
 
-/* --- the choice --- */
+/* --- choosing an address --- */
 
-/* Docker calls the bridge of each further network "br-" and 12 digits of its number. */
-static bool is_inner_bridge(const char *name)
+/* Recognizes bridges to local containers and virtual machines by name. Docker names the bridge of a
+ * user-defined network "br-" followed by 12 hexadecimal digits. */
+static bool is_container_bridge(const char *name)
 {
-    static const char *const begins[] = {"docker", "podman", "cni",    "virbr",
-                                         "lxcbr",  "lxdbr",  "incusbr"};
+    static const char *const prefixes[] = {"docker", "podman", "cni",    "virbr",
+                                           "lxcbr",  "lxdbr",  "incusbr"};
     if (strncmp(name, "br-", 3) == 0)
         return strlen(name) == 15 && strspn(name + 3, "0123456789abcdef") == 12;
-    size_t i = 0, count = sizeof begins / sizeof *begins;
-    while (i < count && strncmp(name, begins[i], strlen(begins[i])) != 0)
+    size_t i = 0, count = sizeof prefixes / sizeof *prefixes;
+    while (i < count && strncmp(name, prefixes[i], strlen(prefixes[i])) != 0)
         i++;
     return i < count;
 }
 
 static bool better(const struct interface_address *a, const struct interface_address *b)
 {
-    if (is_inner_bridge(a->interface) != is_inner_bridge(b->interface))
-        return is_inner_bridge(b->interface);
+    if (is_container_bridge(a->interface) != is_container_bridge(b->interface))
+        return is_container_bridge(b->interface);
     if (a->default_route != b->default_route)
         return a->default_route;
     if (a->address.address_size != b->address.address_size)
@@ -143,9 +146,9 @@ static const struct interface_address *choose(const struct interface_table *tabl
 
 bool private_address_choose(const struct interface_table *table, struct endpoint *address)
 {
-    const struct interface_address *best = choose(table, true), *outer = choose(table, false);
-    if (best && outer && is_inner_bridge(best->interface))
-        best = outer;
+    const struct interface_address *best = choose(table, true), *routed = choose(table, false);
+    if (best && routed && is_container_bridge(best->interface))
+        best = routed;
     if (best)
         *address = best->address;
     return best != NULL;
@@ -155,7 +158,7 @@ bool interface_is_bridge(const struct interface_table *table, const struct endpo
 {
     for (size_t i = 0; i < table->count; i++)
         if (endpoint_address_equal(&table->addresses[i].address, address) &&
-            is_inner_bridge(table->addresses[i].interface))
+            is_container_bridge(table->addresses[i].interface))
             return true;
     return false;
 }
@@ -199,7 +202,8 @@ bool interface_exists(const char *name)
 
 enum { ROUTE_FIELDS = 11 };
 
-/* The next line's fields; those that it lacks are empty. False at the end. */
+/* Splits the next line into fields; missing ones are empty. Returns false at the end of the
+ * text. */
 static bool next_route(struct span *text, struct span fields[ROUTE_FIELDS])
 {
     struct span line;
@@ -242,11 +246,11 @@ bool default_route_interface(struct span ipv4_routes, struct span ipv6_routes,
 {
     struct best_route best = {.interface = interface};
     struct span fields[ROUTE_FIELDS];
-    /* Iface Destination Gateway Flags RefCnt Use Metric Mask; metric in decimal */
+    /* Columns: Iface Destination Gateway Flags RefCnt Use Metric Mask. The metric is decimal. */
     while (next_route(&ipv4_routes, fields))
         if (all_zeros(fields[1]) && all_zeros(fields[7]))
             consider(&best, fields[0], number_of(fields[6], 10), number_of(fields[3], 16));
-    /* destination length source length gateway metric refcnt use flags interface */
+    /* Columns: destination length source length gateway metric refcnt use flags interface. */
     while (!best.found && next_route(&ipv6_routes, fields))
         if (all_zeros(fields[0]) && all_zeros(fields[1]) && fields[9].size > 0)
             consider(&best, fields[9], number_of(fields[5], 16), number_of(fields[8], 16));
@@ -304,9 +308,9 @@ uint32_t interface_index_of(const struct endpoint *address)
     if (getifaddrs(&list) != 0)
         return 0;
     for (struct ifaddrs *entry = list; entry && index == 0; entry = entry->ifa_next) {
-        struct interface_address its;
-        if (read_entry(&its, entry) && endpoint_address_equal(&its.address, address))
-            index = if_nametoindex(its.interface);
+        struct interface_address candidate;
+        if (read_entry(&candidate, entry) && endpoint_address_equal(&candidate.address, address))
+            index = if_nametoindex(candidate.interface);
     }
     freeifaddrs(list);
     return index;

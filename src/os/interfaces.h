@@ -1,4 +1,5 @@
-/* The machine's own addresses, and which of them to tell others (memberlist specification, 9.4). */
+/* Lists this machine's IP addresses, and chooses the one to advertise (memberlist specification,
+ * 9.4). */
 #ifndef OS_INTERFACES_H
 #define OS_INTERFACES_H
 
@@ -11,11 +12,11 @@ enum { INTERFACE_ADDRESSES_MAX = 1024 };
 
 struct interface_address {
     char interface[IF_NAMESIZE];
-    char label[IF_NAMESIZE]; /* eth0:1 where the address has been given one, else the interface */
-    struct endpoint address; /* port 0 */
-    uint8_t prefix_length;   /* of its network */
+    char label[IF_NAMESIZE]; /* an alias such as eth0:1, or else the interface's name */
+    struct endpoint address; /* with port 0 */
+    uint8_t prefix_length;   /* of its subnet */
     bool up;
-    bool default_route; /* the machine's default route leads through this interface */
+    bool default_route; /* the default route uses this interface */
 };
 
 struct interface_table {
@@ -23,44 +24,47 @@ struct interface_table {
     size_t count;
 };
 
-/* Reads the addresses of all interfaces, in the kernel's order. False with the system's reason in
- * `error`. */
+/* Reads the addresses of all interfaces, in the kernel's order. On failure, returns false and
+ * appends the reason to `error`. */
 bool interface_table_read(struct interface_table *table, struct buffer *error);
 void interface_table_fini(struct interface_table *table);
 
 bool interface_exists(const char *name);
 
-/* The index of the interface that has this address of IPv6, without which the kernel binds no
- * link-local one. 0 when there is none. */
+/* Returns the index of the interface that has this IPv6 address, or 0 if there is none. The kernel
+ * needs it to bind a link-local address. */
 uint32_t interface_index_of(const struct endpoint *address);
 
-/* In these two, `interface` may also be the label of an address. */
+/* In the next two functions, `interface` may also be an alias such as eth0:1. */
 
-/* The first address of the interface that is not link-local; false when it has none. */
+/* Finds the interface's first address that is not link-local. Returns false if it has none. */
 bool interface_first_address(const struct interface_table *table, const char *interface,
                              struct endpoint *address);
-/* Whether any address (NULL) or this address is on the interface. */
+/* Returns whether the interface has this address, or any address if `address` is NULL. */
 bool interface_has_address(const struct interface_table *table, const char *interface,
                            const struct endpoint *address);
 
-/* A descriptor that is readable when an address of the machine comes or goes. -1: there is none. */
+/* Returns a netlink socket that becomes readable when an address is added or removed, or -1. */
 int interface_changes_open(void);
 
-/* The address that a member bound to every address tells others: of the private, forwardable
- * addresses of interfaces that are up, the interface of the default route first, IPv4 before IPv6,
- * the larger network first, and then the table's order. Bridges to containers and virtual machines
- * come last, since other machines don't reach them: the public address of the default route comes
- * before. False when there is none. */
+/* Chooses the address to advertise for a member that is bound to all addresses. The candidates are
+ * the private, forwardable addresses of interfaces that are up. It prefers the interface of the
+ * default route, then IPv4, then the larger subnet, then the table's order. Bridges to local
+ * containers and virtual machines come last, because other machines cannot reach them; even a
+ * public address on the default route is preferred to those. Returns false if there is no
+ * candidate. */
 bool private_address_choose(const struct interface_table *table, struct endpoint *address);
 
-/* Whether this address is on such a bridge. */
+/* Returns whether the address belongs to such a bridge. */
 bool interface_is_bridge(const struct interface_table *table, const struct endpoint *address);
 
-/* Whether the address is in the list of RFC 6890, as Serf interprets it. */
+/* Returns whether the address is in one of the special-purpose ranges of RFC 6890, as Serf lists
+ * them. */
 bool address_is_private(const struct endpoint *address);
 
-/* The interface of the default route with the lowest metric, from the text of /proc/net/route and
- * /proc/net/ipv6_route (IPv4's counts first). False when there is none. */
+/* Finds the interface of the default route with the lowest metric, given the contents of
+ * /proc/net/route and /proc/net/ipv6_route. IPv4 takes precedence. Returns false if there is no
+ * default route. */
 bool default_route_interface(struct span ipv4_routes, struct span ipv6_routes,
                              char interface[IF_NAMESIZE]);
 

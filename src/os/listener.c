@@ -1,11 +1,13 @@
-/* When no descriptor is left, the socket is not watched for a while: the loop would spin. */
-#include "plural.h"
-#include "tcp.h"
+/* Accepts connections in batches. After an error such as EMFILE the socket stays readable, so it is
+ * not watched for a while; otherwise the loop would spin. */
+#include "listener.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "plural.h"
 #include "sockets.h"
 #include "unix_socket.h"
 
@@ -19,9 +21,9 @@ struct listener {
     struct listener_callbacks callbacks;
     uint64_t pause;
     struct accept_reports reports;
-    struct unix_socket_file file; /* of a Unix socket */
+    struct unix_socket_file file; /* set for a Unix socket */
     bool accepting;               /* inside on_ready */
-    bool freed;                   /* meanwhile */
+    bool freed;                   /* listener_free was called during that */
 };
 
 uint64_t accept_backoff_next(uint64_t pause)
@@ -38,7 +40,7 @@ bool accept_report_allowed(struct accept_reports *reports, uint64_t now)
         reports->count = 0;
     }
     if (reports->count == ACCEPT_REPORTS) {
-        reports->left_out++;
+        reports->suppressed++;
         return false;
     }
     reports->count++;
@@ -65,11 +67,11 @@ static void report_failure(struct listener *listener, int error_number)
     buffer_printf(&reason, "accept %s %s: accept4: %s", listener->file.path ? "unix" : "tcp",
                   listener->file.path ? listener->file.path : ENDPOINT_TEXT(&bound),
                   system_error_text(error_number));
-    if (listener->reports.left_out > 0)
+    if (listener->reports.suppressed > 0)
         buffer_printf(&reason, " (and %u %s more since the last such line)",
-                      listener->reports.left_out,
-                      plural(listener->reports.left_out, "time", "times"));
-    listener->reports.left_out = 0;
+                      listener->reports.suppressed,
+                      plural(listener->reports.suppressed, "time", "times"));
+    listener->reports.suppressed = 0;
     listener->callbacks.accept_failed(listener->callbacks.context, buffer_text(&reason));
 }
 
@@ -80,7 +82,7 @@ static void pause_accepting(struct listener *listener)
     loop_timer_set(&listener->retry, loop_now() + listener->pause);
 }
 
-/* False when there is nothing more to accept now. */
+/* Returns false if there is nothing more to accept for now. */
 static bool accept_one(struct listener *listener)
 {
     union socket_address address;
@@ -141,6 +143,7 @@ static bool attach(struct listener *listener, struct buffer *error)
 static struct listener *allocate(struct loop *loop, const struct listener_callbacks *callbacks,
                                  struct buffer *error)
 {
+    assert(loop && callbacks);
     struct listener *listener = allocate_or_refuse(sizeof *listener, error);
     if (!listener)
         return NULL;

@@ -1,15 +1,17 @@
-/* libevent watches the descriptors. The order of a turn is ours, because after a stall a due timer
- * and a waiting datagram are ready together, and the datagram must come first: event_base_loop runs
- * one round at a time, and this file adds timers, deferred work and the work that ends a turn.
+/* The event loop. libevent only polls the descriptors, one round at a time; this file adds timers
+ * and tasks. We need to control the order: after a stall, a probe's timeout and its ack can be
+ * ready together, and the ack must be handled first.
  *
- * A timerfd wakes the base for the next timer, and is set only when that changes. libevent's
- * precise timers cost a system call for each wait, and its coarse ones may be milliseconds late.
+ * A timerfd wakes libevent for the next timer, and is reprogrammed only when that deadline changes.
+ * libevent's precise timers would cost a system call on every wait, and its coarse ones can be
+ * milliseconds late.
  *
- * libevent hides the descriptor that it waits on. So a loop that runs inside another one has a
- * second epoll set of the same descriptors, which is never waited on here. */
+ * libevent does not expose its epoll descriptor. A loop that is embedded in another therefore keeps
+ * a second epoll set of the same descriptors, which only the outer loop waits on. */
 #include "loop.h"
 
 #include "array.h"
+#include "time_units.h"
 
 #include <assert.h>
 #include <limits.h>
@@ -22,20 +24,20 @@
 
 #include <event2/event.h>
 
-#define NS_PER_SECOND UINT64_C(1000000000)
-#define WAKE_EXPIRED  0 /* set again before the next wait, which also makes it unreadable */
-#define LONG_PAST     1 /* a deadline: at once */
+#define WAKE_EXPIRED 0 /* the timerfd has fired; reprogramming it also clears it */
+#define LONG_PAST    1 /* a deadline that is always due */
 
 struct loop {
     struct event_base *base;
-    struct event *wake;     /* always added */
+    struct event *wake;     /* watches wake_descriptor for the life of the loop */
     int wake_descriptor;    /* a timerfd */
-    uint64_t wake_deadline; /* what it is set to, or WAKE_EXPIRED */
+    uint64_t wake_deadline; /* the timerfd's deadline, or WAKE_EXPIRED */
     struct timer_heap timers;
-    uint32_t timer_count; /* initialised, armed or not: places kept in the heap */
+    uint32_t timer_count; /* initialized timers; each has a place reserved in the heap */
     struct loop_task *deferred, *finishing, *on_free;
+    struct loop_task *batch; /* the tasks that run_tasks has yet to run */
     bool stopped;
-    int nest; /* an epoll set of all that is waited for; -1: nobody else waits for it */
+    int outer_epoll; /* see loop_descriptor; -1 if the loop is not embedded */
     void *connections;
 };
 
@@ -43,7 +45,7 @@ uint64_t loop_now(void)
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * NS_PER_SECOND + (uint64_t)now.tv_nsec;
+    return (uint64_t)now.tv_sec * NANOSECONDS_PER_S + (uint64_t)now.tv_nsec;
 }
 
 int loop_milliseconds_until(uint64_t deadline)
@@ -53,7 +55,7 @@ int loop_milliseconds_until(uint64_t deadline)
         return -1;
     if (now >= deadline)
         return 0;
-    uint64_t left = (deadline - now - 1) / 1000000 + 1;
+    uint64_t left = (deadline - now - 1) / NANOSECONDS_PER_MS + 1;
     return left < INT_MAX ? (int)left : INT_MAX;
 }
 
@@ -83,7 +85,7 @@ struct loop *loop_new(void)
         return NULL;
     timer_heap_init(&loop->timers);
     loop->wake_deadline = TIMER_NEVER;
-    loop->nest = -1;
+    loop->outer_epoll = -1;
     loop->wake_descriptor = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
     loop->base = base_new();
     if (loop->base && loop->wake_descriptor >= 0)
@@ -96,23 +98,17 @@ struct loop *loop_new(void)
     return loop;
 }
 
-/* Runs the tasks in the order in which they were queued. They first move to a local list, so that
+/* Runs the tasks in the order in which they were queued. They first move to `loop->batch`, so that
  * tasks queued meanwhile wait for the next turn. The move also reverses the list, which is newest
  * first. */
-static void run_tasks(struct loop_task **list)
+static void run_tasks(struct loop *loop, struct loop_task **list)
 {
-    struct loop_task *batch = NULL, *task;
+    struct loop_task *task;
     while ((task = *list)) {
         LIST_REMOVE(task);
-        /* GCC cannot see that the second loop removes every task from `batch` again. */
-#pragma GCC diagnostic push
-#if __GNUC__ >= 12
-#pragma GCC diagnostic ignored "-Wdangling-pointer"
-#endif
-        LIST_ADD(batch, task);
-#pragma GCC diagnostic pop
+        LIST_ADD(loop->batch, task);
     }
-    while ((task = batch)) {
+    while ((task = loop->batch)) {
         loop_task_cancel(task);
         task->callback(task->context);
     }
@@ -122,15 +118,15 @@ void loop_free(struct loop *loop)
 {
     if (!loop)
         return;
-    run_tasks(&loop->on_free);
+    run_tasks(loop, &loop->on_free);
     if (loop->wake)
         event_free(loop->wake);
     if (loop->base)
         event_base_free(loop->base);
     if (loop->wake_descriptor >= 0)
         close(loop->wake_descriptor);
-    if (loop->nest >= 0)
-        close(loop->nest);
+    if (loop->outer_epoll >= 0)
+        close(loop->outer_epoll);
     free(loop->connections);
     timer_heap_fini(&loop->timers);
     free(loop);
@@ -148,11 +144,11 @@ static void set_wake(struct loop *loop, uint64_t deadline)
     if (deadline == loop->wake_deadline)
         return;
     loop->wake_deadline = deadline;
-    struct itimerspec when = {0}; /* zero: never; in the past: at once */
+    struct itimerspec when = {0}; /* zero disarms the timerfd */
     if (deadline != TIMER_NEVER) {
         uint64_t due = deadline > 0 ? deadline : 1;
-        when.it_value.tv_sec = (time_t)(due / NS_PER_SECOND);
-        when.it_value.tv_nsec = (long)(due % NS_PER_SECOND);
+        when.it_value.tv_sec = (time_t)(due / NANOSECONDS_PER_S);
+        when.it_value.tv_nsec = (long)(due % NANOSECONDS_PER_S);
     }
     int status = timerfd_settime(loop->wake_descriptor, TFD_TIMER_ABSTIME, &when, NULL);
     assert(status == 0);
@@ -164,7 +160,7 @@ static void arm_wake(struct loop *loop)
     set_wake(loop, timer_heap_next(&loop->timers));
 }
 
-/* Nothing but our own timerfd, and that is not set. */
+/* Returns true if the only event left is our own timerfd, and that is disarmed. */
 static bool has_nothing_to_wait_for(const struct loop *loop)
 {
     return !loop->deferred && !loop->finishing && loop->wake_deadline == TIMER_NEVER &&
@@ -172,7 +168,8 @@ static bool has_nothing_to_wait_for(const struct loop *loop)
                                      EVENT_BASE_COUNT_ADDED | EVENT_BASE_COUNT_VIRTUAL) <= 1;
 }
 
-/* Fires what was due before this call: a timer re-armed for now waits for the next turn. */
+/* Fires the timers that were armed before this call and are due. A timer that rearms itself for
+ * "now" waits for the next turn, so it cannot starve the sockets. */
 static void fire_timers(struct loop *loop)
 {
     uint64_t now = loop_now();
@@ -189,7 +186,7 @@ static void fire_timers(struct loop *loop)
     }
 }
 
-/* False when there is nothing to wait for. */
+/* Runs one turn. Returns false if there is nothing left to wait for. */
 static bool turn(struct loop *loop, bool wait)
 {
     arm_wake(loop);
@@ -199,23 +196,23 @@ static bool turn(struct loop *loop, bool wait)
     bool idle = has_nothing_to_wait_for(loop);
     if (!idle)
         event_base_loop(loop->base, flags);
-    run_tasks(&loop->deferred);
+    run_tasks(loop, &loop->deferred);
     fire_timers(loop);
-    run_tasks(&loop->finishing);
+    run_tasks(loop, &loop->finishing);
     return !idle;
 }
 
 void loop_turn(struct loop *loop, bool wait)
 {
     bool unfinished = loop->finishing != NULL;
-    run_tasks(&loop->finishing);
+    run_tasks(loop, &loop->finishing);
     turn(loop, wait && !unfinished);
 }
 
 void loop_run(struct loop *loop)
 {
     loop->stopped = false;
-    run_tasks(&loop->finishing);
+    run_tasks(loop, &loop->finishing);
     while (!loop->stopped && turn(loop, true)) {
     }
 }
@@ -225,32 +222,35 @@ void loop_stop(struct loop *loop)
     loop->stopped = true;
 }
 
-/* --- inside another event loop --- */
+/* --- embedding in another event loop --- */
 
-static bool nest_watch(struct loop *loop, int descriptor, int wanted, bool is_new)
+static bool update_outer_epoll(struct loop *loop, int descriptor, int wanted, bool is_new)
 {
     struct epoll_event event = {.data.fd = descriptor};
     event.events = (wanted & LOOP_READ ? EPOLLIN : 0u) | (wanted & LOOP_WRITE ? EPOLLOUT : 0u);
     int operation = !wanted ? EPOLL_CTL_DEL : is_new ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
-    return loop->nest < 0 || epoll_ctl(loop->nest, operation, descriptor, &event) == 0;
+    return loop->outer_epoll < 0 ||
+           epoll_ctl(loop->outer_epoll, operation, descriptor, &event) == 0;
 }
 
 int loop_descriptor(struct loop *loop)
 {
-    if (loop->nest >= 0)
-        return loop->nest;
-    loop->nest = epoll_create1(EPOLL_CLOEXEC);
-    if (loop->nest >= 0 && !nest_watch(loop, loop->wake_descriptor, LOOP_READ, true)) {
-        close(loop->nest);
-        loop->nest = -1;
+    if (loop->outer_epoll >= 0)
+        return loop->outer_epoll;
+    loop->outer_epoll = epoll_create1(EPOLL_CLOEXEC);
+    if (loop->outer_epoll >= 0 &&
+        !update_outer_epoll(loop, loop->wake_descriptor, LOOP_READ, true)) {
+        close(loop->outer_epoll);
+        loop->outer_epoll = -1;
     }
-    return loop->nest;
+    return loop->outer_epoll;
 }
 
-/* Data that a turn left in a socket causes no new edge in the outer loop. So the timer wakes it. */
+/* Data that a turn left unread in a socket causes no new edge in an edge-triggered outer loop, so
+ * the timerfd has to wake it. */
 void loop_arm(struct loop *loop)
 {
-    struct pollfd rest = {.fd = loop->nest, .events = POLLIN};
+    struct pollfd rest = {.fd = loop->outer_epoll, .events = POLLIN};
     arm_wake(loop);
     if (loop->deferred || loop->finishing || poll(&rest, 1, 0) > 0)
         set_wake(loop, LONG_PAST);
@@ -280,11 +280,13 @@ void loop_timer_fini(struct loop_timer *timer)
 
 void loop_timer_set(struct loop_timer *timer, uint64_t deadline)
 {
+    assert(timer->loop);
     if (deadline == TIMER_NEVER) {
         loop_timer_cancel(timer);
         return;
     }
-    /* The past counts as now: a timer that is always late must not overtake those due since. */
+    /* Past deadlines are moved up to now. Otherwise a timer that is always overdue would keep
+     * overtaking the timers that have become due since. */
     uint64_t now = loop_now();
     bool placed = timer_set(&timer->loop->timers, &timer->timer, deadline > now ? deadline : now);
     assert(placed);
@@ -316,6 +318,7 @@ void loop_task_cancel(struct loop_task *task)
 
 static void enqueue(struct loop_task **list, struct loop_task *task)
 {
+    assert(task->callback);
     if (!task->link)
         LIST_ADD(*list, task);
 }
@@ -358,7 +361,7 @@ bool loop_watch_init(struct loop_watch *watch, struct loop *loop, int descriptor
 void loop_watch_fini(struct loop_watch *watch)
 {
     if (watch->event && watch->wanted)
-        nest_watch(watch->loop, watch->descriptor, 0, false);
+        update_outer_epoll(watch->loop, watch->descriptor, 0, false);
     if (watch->event)
         event_free(watch->event);
     watch->event = NULL;
@@ -366,13 +369,14 @@ void loop_watch_fini(struct loop_watch *watch)
 
 bool loop_watch_set(struct loop_watch *watch, int wanted)
 {
+    assert((wanted & ~(LOOP_READ | LOOP_WRITE)) == 0);
     if (wanted == watch->wanted)
         return true;
     bool is_new = watch->wanted == 0;
     if (!is_new)
         event_del(watch->event);
     watch->wanted = 0;
-    bool nested = nest_watch(watch->loop, watch->descriptor, wanted, is_new);
+    bool nested = update_outer_epoll(watch->loop, watch->descriptor, wanted, is_new);
     if (!wanted)
         return true;
     short events = (short)(EV_PERSIST | (wanted & LOOP_READ ? EV_READ : 0) |
@@ -381,7 +385,7 @@ bool loop_watch_set(struct loop_watch *watch, int wanted)
         event_assign(watch->event, watch->loop->base, watch->descriptor, events, on_ready, watch) !=
             0 ||
         event_add(watch->event, NULL) != 0) {
-        nest_watch(watch->loop, watch->descriptor, 0, false);
+        update_outer_epoll(watch->loop, watch->descriptor, 0, false);
         return false;
     }
     watch->wanted = wanted;

@@ -1,11 +1,11 @@
-/* The event loop: one thread, file descriptors, timers and work put off.
+/* The event loop: descriptor watches, timers and deferred tasks on one thread, on top of libevent.
  *
- * It wraps a libevent base. A turn of the loop is, in this order: ready file descriptors, deferred
- * work, due timers, and the work that finishes a turn (such as sending what was collected). So
- * sockets are always read before timers expire.
+ * One iteration is called a turn. It runs, in this order, the callbacks of ready descriptors,
+ * deferred tasks, due timers, and end-of-turn tasks such as flushing batched writes. Sockets are
+ * thus always read before timers fire.
  *
- * Structs are embedded in their owners and their fields are private. A loop belongs to one thread.
- * Every callback may arm, cancel or finish anything, itself included. */
+ * Timers, tasks and watches are embedded in their owners, and their fields are private. A loop
+ * belongs to one thread. Any callback may arm, cancel or finalize anything, including itself. */
 #ifndef OS_LOOP_H
 #define OS_LOOP_H
 
@@ -16,44 +16,49 @@ struct loop;
 
 typedef void loop_callback(void *context);
 
-/* NULL when memory or file descriptors are out. */
+/* Returns NULL if memory or descriptors run out. */
 struct loop *loop_new(void);
 
-/* Also frees connections that still send their last bytes. Timers and watches must be finished. */
+/* Frees the loop, and any closed connections that are still flushing. All timers and watches must
+ * have been finalized. NULL is ignored. */
 void loop_free(struct loop *loop);
 
 /* Runs until loop_stop, or until there is nothing left to wait for. */
 void loop_run(struct loop *loop);
 
-/* One turn: waits for something to happen when `wait` is set, otherwise does what is ready now. A
- * turn that was left unfinished is finished first, and nothing is then waited for. */
+/* Runs one turn. If `wait` is set, blocks until something happens; otherwise handles only what is
+ * ready. End-of-turn tasks that were queued outside the loop run first, and if there were any, the
+ * turn does not block. */
 void loop_turn(struct loop *loop, bool wait);
 
-/* Makes loop_run return after the present turn. */
+/* Makes loop_run return after the current turn. */
 void loop_stop(struct loop *loop);
 
-/* Nanoseconds of CLOCK_MONOTONIC. */
+/* Returns CLOCK_MONOTONIC in nanoseconds. All deadlines use this clock. */
 uint64_t loop_now(void);
 
-/* For poll(2): milliseconds until `deadline` and no less, 0 when it has passed, -1 for TIMER_NEVER. */
+/* Returns a timeout for poll(2): the milliseconds until `deadline`, rounded up. It is 0 if the
+ * deadline has passed, and -1 for TIMER_NEVER. */
 int loop_milliseconds_until(uint64_t deadline);
 
-/* --- inside another event loop --- */
+/* --- embedding in another event loop --- */
 
-/* A descriptor for the poll of another event loop, level-triggered or edge-triggered. It is
- * readable when a turn of this loop has something to do. loop_free closes it. -1 if descriptors
- * are out. Call this before anything is watched, and loop_arm before each wait. */
+/* Returns a descriptor that another event loop can poll, level-triggered or edge-triggered. It is
+ * readable when a turn of this loop has work to do. loop_free closes it. Returns -1 if descriptors
+ * run out. Call this before adding any watch, and call loop_arm before each wait. */
 int loop_descriptor(struct loop *loop);
 
-/* Has the descriptor wake its waiter in time for the next timer, and at once for work put off. */
+/* Makes that descriptor become readable when the next timer is due, or immediately if work is
+ * pending. */
 void loop_arm(struct loop *loop);
 
-/* What the loop's connections share (connection.c). NULL at first; freed with the loop. */
+/* Returns the slot for state that the loop's connections share (connection.c). It starts as NULL,
+ * and loop_free passes it to free. */
 void **loop_connections(struct loop *loop);
 
 /* --- timers --- */
 
-/* One-shot, never early. */
+/* A one-shot timer. It never fires early. */
 struct loop_timer {
     struct timer timer;
     struct loop *loop;
@@ -61,20 +66,22 @@ struct loop_timer {
     void *context;
 };
 
-/* False when memory is out; afterwards setting can't fail. */
+/* Returns false if memory runs out. It reserves all that the timer needs, so arming cannot fail. */
 bool loop_timer_init(struct loop_timer *timer, struct loop *loop, loop_callback *callback,
                      void *context);
 void loop_timer_fini(struct loop_timer *timer);
 
-/* Arms or moves it, in loop_now's time. The past fires in the next turn, TIMER_NEVER cancels. */
+/* Arms or reschedules the timer. A deadline in the past fires in the next turn, and TIMER_NEVER
+ * cancels it. */
 void loop_timer_set(struct loop_timer *timer, uint64_t deadline);
 void loop_timer_cancel(struct loop_timer *timer);
 
-/* --- work put off --- */
+/* --- tasks --- */
 
+/* A callback that can be queued to run later. Queueing a task that is already queued does nothing.
+ * Tasks run in the order in which they were queued. */
 struct loop_task {
-    struct loop_task *next,
-        **link; /* of the list it waits in; link is NULL when it waits in none */
+    struct loop_task *next, **link; /* `link` is NULL while the task is not queued */
     struct loop *loop;
     loop_callback *callback;
     void *context;
@@ -82,14 +89,14 @@ struct loop_task {
 
 void loop_task_init(struct loop_task *task, struct loop *loop, loop_callback *callback,
                     void *context);
-/* Takes it out of its list, if it waits in one; also how a task is finished. */
+/* Dequeues the task if it is queued. A task needs no other cleanup. */
 void loop_task_cancel(struct loop_task *task);
 
-/* Runs the task once, from the loop, after the sockets have been looked at again. */
+/* Runs the task once, after the next poll of the descriptors. */
 void loop_defer(struct loop_task *task);
-/* Runs the task once, at the end of the present turn, before the loop sleeps. */
+/* Runs the task once, at the end of the current turn and before the loop sleeps. */
 void loop_finish_turn(struct loop_task *task);
-/* Runs the task when the loop is freed: for things that outlive their owner. */
+/* Runs the task when the loop is freed. This is for objects that outlive their owner. */
 void loop_on_free(struct loop_task *task);
 
 /* --- file descriptors --- */
@@ -109,12 +116,14 @@ struct loop_watch {
     void *context;
 };
 
-/* The descriptor stays open, and the caller's, until loop_watch_fini. False when memory is out. */
+/* Prepares a watch that waits for nothing yet. The caller owns the descriptor, and must keep it
+ * open until loop_watch_fini. Returns false if memory runs out. */
 bool loop_watch_init(struct loop_watch *watch, struct loop *loop, int descriptor,
                      loop_callback *callback, void *context);
 void loop_watch_fini(struct loop_watch *watch);
 
-/* Level-triggered: LOOP_READ, LOOP_WRITE, both, or 0. False when the system refused. */
+/* Sets the events to wait for, level-triggered: LOOP_READ, LOOP_WRITE, both, or 0. Returns false if
+ * the kernel refuses; the watch then waits for nothing. */
 bool loop_watch_set(struct loop_watch *watch, int wanted);
 
 #endif

@@ -1,11 +1,15 @@
-/* The port is shared with every other speaker of multicast DNS on this machine, and open to others.
- * Only what was sent to the group is taken, so that nobody beyond the link can direct answers.
+/* Multicast sockets.
  *
- * The group is joined, and questions go out, on each interface by its index, since the routing
- * table may choose any for a multicast address.
+ * The well-known port is shared with other mDNS responders on this machine, and anyone can send to
+ * it. Only datagrams addressed to the group are accepted there, so a host beyond the link cannot
+ * trigger responses.
  *
- * Each membership has a socket of its own, since one socket may join on 20 interfaces only
- * (igmp_max_memberships), counting those that are gone. The socket that listens gets all. */
+ * Groups are joined and queries are sent on each interface explicitly, because the routing table
+ * could pick any one interface for a multicast address.
+ *
+ * Each membership has a socket of its own. A single socket can join on only 20 interfaces
+ * (igmp_max_memberships), and interfaces that have disappeared still count. The listening socket
+ * receives the traffic of all memberships regardless. */
 #include "multicast.h"
 
 #include <errno.h>
@@ -22,24 +26,24 @@ struct multicast_socket {
     struct multicast *owner;
     int family; /* V4 or V6 */
     int descriptor;
-    bool asks; /* the port of its own */
+    bool queries; /* it is the query socket, on an ephemeral port */
     struct loop_watch watch;
 };
 
 /* The groups joined on one interface. */
 struct membership {
-    unsigned interface;        /* index */
-    int descriptors[FAMILIES]; /* closed to leave; -1: not joined */
+    unsigned interface;        /* the interface index */
+    int descriptors[FAMILIES]; /* closing one leaves the group; -1 if not joined */
 };
 
 struct multicast {
     struct multicast_config config;
-    char interface[IF_NAMESIZE]; /* "": all */
-    struct multicast_socket listens[FAMILIES], asks[FAMILIES];
+    char interface[IF_NAMESIZE]; /* empty for all interfaces */
+    struct multicast_socket listeners[FAMILIES], queries[FAMILIES];
     struct membership memberships[MULTICAST_INTERFACES_MAX];
     size_t membership_count;
-    bool active; /* inside a callback */
-    bool freed;  /* meanwhile */
+    bool active; /* a callback is running */
+    bool freed;  /* multicast_free was called during it */
 };
 
 static const struct endpoint groups[FAMILIES] = {
@@ -61,7 +65,7 @@ static bool set(int descriptor, int level, int option, int value)
     return setsockopt(descriptor, level, option, &value, sizeof value) == 0;
 }
 
-/* RFC 6762, 11: answers have the highest hop limit; routers do not pass these groups on. */
+/* RFC 6762, section 11, asks for a hop limit of 255. Routers never forward these groups anyway. */
 static bool prepare(int descriptor, int family)
 {
     if (family == V4)
@@ -93,10 +97,10 @@ static int open_socket(int family, uint16_t port)
 static void on_ready(void *context);
 
 static bool socket_init(struct multicast *multicast, struct multicast_socket *sock, int family,
-                        bool asks)
+                        bool queries)
 {
-    *sock = (struct multicast_socket){.owner = multicast, .family = family, .asks = asks};
-    sock->descriptor = open_socket(family, asks ? 0 : MULTICAST_PORT);
+    *sock = (struct multicast_socket){.owner = multicast, .family = family, .queries = queries};
+    sock->descriptor = open_socket(family, queries ? 0 : MULTICAST_PORT);
     return sock->descriptor >= 0 &&
            loop_watch_init(&sock->watch, multicast->config.loop, sock->descriptor, on_ready,
                            sock) &&
@@ -126,10 +130,10 @@ static bool join_group(int descriptor, int family, unsigned interface)
     return setsockopt(descriptor, IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP, &request, sizeof request) == 0;
 }
 
-/* The descriptor of the membership, or -1. */
+/* Returns the socket that holds the new membership, or -1. */
 static int join(const struct multicast *multicast, int family, unsigned interface)
 {
-    if (multicast->listens[family].descriptor < 0)
+    if (multicast->listeners[family].descriptor < 0)
         return -1;
     int descriptor = socket(domains[family], SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (descriptor < 0 || join_group(descriptor, family, interface))
@@ -162,7 +166,8 @@ static bool is_joined(const struct multicast *multicast, unsigned interface)
     return false;
 }
 
-/* Takes the descriptor of a membership that can't be had anew: there may be none left. */
+/* Takes over the old socket of a membership that could not be renewed, for example because
+ * descriptors have run out. Returns -1 if there is none. */
 static int keep(struct membership *before, size_t count, int family, unsigned interface)
 {
     for (size_t i = 0; i < count; i++)
@@ -188,7 +193,8 @@ static void add_interface(struct multicast *multicast, unsigned interface,
         multicast->memberships[multicast->membership_count++] = membership;
 }
 
-/* The new memberships begin before the old ones end: where both exist, the link notices nothing. */
+/* New memberships are created before the old ones are closed, so an interface that stays joined
+ * sends no IGMP or MLD report. */
 size_t multicast_refresh(struct multicast *multicast)
 {
     struct ifaddrs *entries = NULL;
@@ -208,14 +214,14 @@ size_t multicast_refresh(struct multicast *multicast)
     return multicast->membership_count;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 static void destroy(struct multicast *multicast)
 {
     leave(multicast->memberships, multicast->membership_count);
     for (int family = 0; family < FAMILIES; family++) {
-        socket_fini(&multicast->listens[family]);
-        socket_fini(&multicast->asks[family]);
+        socket_fini(&multicast->listeners[family]);
+        socket_fini(&multicast->queries[family]);
     }
     free(multicast);
 }
@@ -230,23 +236,23 @@ void multicast_free(struct multicast *multicast)
         destroy(multicast);
 }
 
-/* A kernel without IPv6 leaves IPv4, and the other way round. */
+/* Succeeds if at least one family works, since the kernel may lack either. */
 static bool open_families(struct multicast *multicast, struct buffer *error)
 {
     bool any = false;
     int reason = EAFNOSUPPORT;
     for (int family = 0; family < FAMILIES; family++) {
-        multicast->listens[family].descriptor = multicast->asks[family].descriptor = -1;
+        multicast->listeners[family].descriptor = multicast->queries[family].descriptor = -1;
         if (family == V4 ? !multicast->config.ipv4 : !multicast->config.ipv6)
             continue;
-        if (socket_init(multicast, &multicast->listens[family], family, false) &&
-            socket_init(multicast, &multicast->asks[family], family, true)) {
+        if (socket_init(multicast, &multicast->listeners[family], family, false) &&
+            socket_init(multicast, &multicast->queries[family], family, true)) {
             any = true;
             continue;
         }
         reason = errno;
-        socket_fini(&multicast->listens[family]);
-        socket_fini(&multicast->asks[family]);
+        socket_fini(&multicast->listeners[family]);
+        socket_fini(&multicast->queries[family]);
     }
     return any || buffer_refuse(error, "listen udp :%d: bind: %s", MULTICAST_PORT,
                                 system_error_text(reason));
@@ -273,7 +279,7 @@ struct multicast *multicast_new(const struct multicast_config *config, struct bu
 
 /* --- receiving --- */
 
-/* Which address a datagram was sent to, and where it came in. */
+/* Whether a datagram was addressed to the group, and the interface on which it arrived. */
 struct arrival {
     bool to_group;
     unsigned interface;
@@ -298,7 +304,7 @@ static struct arrival read_arrival(struct msghdr *header)
     return arrival;
 }
 
-/* False when nothing more has arrived. */
+/* Returns false once the socket is drained. */
 static bool receive_one(struct multicast_socket *sock)
 {
     struct multicast *multicast = sock->owner;
@@ -321,10 +327,10 @@ static bool receive_one(struct multicast_socket *sock)
     struct arrival arrival = read_arrival(&header);
     from.interface = arrival.interface;
     if ((header.msg_flags & MSG_TRUNC) ||
-        (!sock->asks && !(arrival.to_group && is_joined(multicast, arrival.interface))))
+        (!sock->queries && !(arrival.to_group && is_joined(multicast, arrival.interface))))
         return true;
     multicast->config.callbacks.received(multicast->config.callbacks.context, &from,
-                                         span_make(bytes, (size_t)size), sock->asks);
+                                         span_make(bytes, (size_t)size), sock->queries);
     return true;
 }
 
@@ -343,7 +349,7 @@ static void on_ready(void *context)
 
 /* --- sending --- */
 
-/* What can't be sent is lost, as any datagram may be. */
+/* Send errors are ignored, since any datagram can be lost anyway. */
 static void send_on(int descriptor, int family, unsigned interface, union socket_address *to,
                     struct span datagram)
 {
@@ -370,7 +376,7 @@ static void send_on(int descriptor, int family, unsigned interface, union socket
 void multicast_send_query(struct multicast *multicast, struct span datagram)
 {
     for (int family = 0; family < FAMILIES; family++) {
-        int descriptor = multicast->asks[family].descriptor;
+        int descriptor = multicast->queries[family].descriptor;
         for (size_t i = 0; descriptor >= 0 && i < multicast->membership_count; i++) {
             union socket_address group;
             unsigned interface = multicast->memberships[i].interface;
@@ -385,9 +391,9 @@ void multicast_send_response(struct multicast *multicast, const struct multicast
 {
     int family = to->address.any.sa_family == AF_INET ? V4 : V6;
     union socket_address address = to->address;
-    if (multicast->listens[family].descriptor < 0)
+    if (multicast->listeners[family].descriptor < 0)
         return;
     if (group)
         group_address(&address, family, to->interface);
-    send_on(multicast->listens[family].descriptor, family, to->interface, &address, datagram);
+    send_on(multicast->listeners[family].descriptor, family, to->interface, &address, datagram);
 }

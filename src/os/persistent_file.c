@@ -1,40 +1,44 @@
-/* One write at a time, each of the newest contents, so the file never goes back. Contents that the
- * last write saved are not written again: a command that is repeated after "the disk is too slow"
- * then succeeds. */
+/* A persistent file and its background writer.
+ *
+ * Only one write runs at a time, always with the latest contents, so the file never reverts to an
+ * older state. Contents that the previous write saved are not written again. A command that timed
+ * out on a slow disk therefore succeeds when it is repeated. */
 #include "persistent_file.h"
 
 #include "background.h"
 #include "files.h"
+#include "time_units.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { ERROR_SIZE_MAX = 8192 };
 
 static const char out_of_memory[] = "out of memory";
 
-/* A write that takes longer is a problem of its own. */
-static const uint64_t slow_write = UINT64_C(2000000000);
+/* A write that takes longer than this is reported as a problem. */
+static const uint64_t slow_write = 2 * NANOSECONDS_PER_S;
 
-/* What the other thread works on; nobody else touches it meanwhile. */
+/* One write. The worker thread owns it while the write is in progress. */
 struct write_job {
     struct persistent_file *file; /* for the loop's thread only */
     char *path;
     mode_t mode;
     struct buffer contents, error;
-    bool saved_before; /* what the file holds is safe on the disk */
+    bool saved_before; /* the previous write succeeded, so the file is synced */
     bool done;
 };
 
 struct persistent_file {
     struct persistent_file_config config;
-    char *path;                    /* owned */
-    struct loop_timer timer;       /* the next write */
-    bool saved;                    /* the last write was good */
-    bool unsaved;                  /* no write has begun to save these contents, or it failed */
-    struct buffer problem;         /* why the last write failed; empty when it did not */
-    struct background *background; /* the write under way, or NULL */
-    struct write_job *job;         /* the same */
-    uint64_t began;                /* when it did */
+    char *path;              /* owned */
+    struct loop_timer timer; /* starts the next write */
+    bool saved;              /* the last write succeeded */
+    bool unsaved;            /* the latest contents are not being written, or their write failed */
+    struct buffer problem;   /* why the last write failed; empty if it succeeded */
+    struct background *background; /* the worker of the write in progress, or NULL */
+    struct write_job *job;         /* the write in progress, or NULL */
+    uint64_t began;                /* when that write began */
 };
 
 /* --- one write --- */
@@ -44,7 +48,7 @@ static void free_job(void *context)
     struct write_job *job = context;
     if (!job)
         return;
-    buffer_wipe(&job->contents); /* they may be secret */
+    buffer_wipe(&job->contents); /* it may hold keys */
     buffer_fini(&job->error);
     free(job->path);
     free(job);
@@ -58,7 +62,7 @@ static void work(void *context)
                 file_write(job->path, contents, job->mode, &job->error);
 }
 
-/* NULL when memory is out. */
+/* Captures the current contents. Returns NULL if memory runs out. */
 static struct write_job *make_job(struct persistent_file *file)
 {
     struct write_job *job = calloc(1, sizeof *job);
@@ -77,7 +81,7 @@ static struct write_job *make_job(struct persistent_file *file)
     return NULL;
 }
 
-/* --- one after the other --- */
+/* --- scheduling writes --- */
 
 static void end_write(struct persistent_file *file, const char *error)
 {
@@ -104,20 +108,21 @@ static void on_written(void *context)
     free_job(job);
 }
 
-/* False when memory is out. */
+/* Starts a write. Returns false if memory runs out. */
 static bool start(struct persistent_file *file)
 {
     file->unsaved = false;
     file->began = loop_now();
     file->job = make_job(file);
-    /* `contents` may have set it: the next write waits for this one. */
+    /* The `contents` callback may have armed the timer, but the next write must wait for this
+     * one. */
     loop_timer_cancel(&file->timer);
     if (!file->job)
         return false;
     file->background = background_new(file->config.loop, work, on_written, file->job);
     if (file->background)
         background_run(file->background);
-    else /* no thread can be had: better late than never */
+    else /* without a thread, blocking the loop is better than not saving */
         work(file->job);
     return true;
 }
@@ -138,9 +143,10 @@ void persistent_file_save(struct persistent_file *file)
         loop_timer_set(&file->timer, loop_now());
 }
 
-/* --- the end --- */
+/* --- shutdown --- */
 
-/* False when it goes on: another write beside it could come first. */
+/* Returns false if the write is still running at the deadline. No further write may start then,
+ * because the abandoned one could overwrite it. */
 static bool wait_for_write(struct persistent_file *file, uint64_t deadline)
 {
     struct write_job *job = file->job;
@@ -171,10 +177,11 @@ bool persistent_file_finish(struct persistent_file *file, uint64_t deadline, str
     return !file->unsaved;
 }
 
-/* --- the whole --- */
+/* --- lifecycle and status --- */
 
 struct persistent_file *persistent_file_new(const struct persistent_file_config *config)
 {
+    assert(config->path && config->contents && config->written);
     struct persistent_file *file = calloc(1, sizeof *file);
     if (!file)
         return NULL;

@@ -1,6 +1,6 @@
-/* A file that follows what the program holds in memory. Another thread writes it, so that a slow
- * disk delays nothing else. Changes that come meanwhile are written together. A write that fails is
- * repeated. */
+/* A file that mirrors some state in memory, such as the tags or the keyring. A background thread
+ * writes it, so a slow disk never stalls the event loop. Changes made during a write are combined
+ * into the next one, and a failed write is retried. */
 #ifndef OS_PERSISTENT_FILE_H
 #define OS_PERSISTENT_FILE_H
 
@@ -8,13 +8,15 @@
 
 #include "buffer.h"
 #include "loop.h"
+#include "time_units.h"
 
-/* How long the end of a program waits for each file. A disk that is only slow is done by then, and
- * most service managers are still patient. */
-#define PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS UINT64_C(10000000000)
+/* How long shutdown waits for files to be saved. That is enough for a disk that is merely slow, and
+ * less than the stop timeout of most service managers. */
+#define PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS (10 * NANOSECONDS_PER_S)
 
-/* For `retry_delay`: soon enough for an operator who has made room and waits. */
-#define PERSISTENT_FILE_RETRY_DELAY_NS UINT64_C(10000000000)
+/* The usual `retry_delay`: short enough for an operator who has freed disk space and is
+ * watching. */
+#define PERSISTENT_FILE_RETRY_DELAY_NS (10 * NANOSECONDS_PER_S)
 
 struct persistent_file;
 
@@ -23,40 +25,41 @@ struct persistent_file_config {
     const char *path; /* copied */
     mode_t mode;      /* see file_write */
     size_t size_max;
-    uint64_t retry_delay; /* nanoseconds after a failure */
+    uint64_t retry_delay; /* nanoseconds from a failed write to the next attempt */
     void *context;
-    /* A write begins: appends the contents as they are now. False when memory is out. It may ask
-     * for another write. */
+    /* Called when a write begins, to append the current contents to `out`, which holds at most
+     * `size_max` bytes. Returns false if memory runs out. It may call persistent_file_save. */
     bool (*contents)(void *context, struct buffer *out);
-    /* It has ended. `error` is NULL when what `contents` gave is safe on the disk. `news`: it did
-     * not end as the write before it, or as the first one should. */
-    void (*written)(void *context, const char *error, bool news);
+    /* Called when a write has finished. `error` is NULL if the contents are safely on disk.
+     * `changed` is set on the first failure after a success (or after the start), and on the first
+     * success after a failure, which are the moments worth logging. */
+    void (*written)(void *context, const char *error, bool changed);
 };
 
-/* NULL when memory is out. */
+/* Writes nothing until persistent_file_save is called. Returns NULL if memory runs out. */
 struct persistent_file *persistent_file_new(const struct persistent_file_config *config);
 
-/* What has not been written is lost: see persistent_file_finish. NULL is ignored. Not for the callbacks.
- */
+/* Discards unsaved changes; call persistent_file_finish first to save them. Must not be called from
+ * a callback. NULL is ignored. */
 void persistent_file_free(struct persistent_file *file);
 
-/* There are new contents: they are written from the next turn of the loop on, or after the write
- * under way. */
+/* Marks the contents as changed. A write starts in the next loop turn, or after the one in
+ * progress. */
 void persistent_file_save(struct persistent_file *file);
 
-/* For the end of the program: writes what is unsaved, and waits for the disk until `deadline`
- * (loop_now's time) at the latest; `written` is called from here. False when contents are lost,
- * with the reason in `error`. */
+/* For shutdown: writes any unsaved changes and blocks until they are on disk, or until `deadline`
+ * on the loop_now clock. Calls `written` directly. Returns false and appends the reason to `error`
+ * if changes could not be saved. */
 bool persistent_file_finish(struct persistent_file *file, uint64_t deadline, struct buffer *error);
 
-/* Whether a write is under way. */
+/* Returns whether a write is in progress. */
 bool persistent_file_is_writing(const struct persistent_file *file);
 
-/* Whether contents wait for a write, are being written, or could not be written. */
+/* Returns whether there are changes that are waiting, being written, or could not be written. */
 bool persistent_file_is_unsaved(const struct persistent_file *file);
 
-/* For people: why the file lacks contents, when the last write failed or takes unusually long; else
- * NULL. Borrowed until the next call or turn of the loop. */
+/* Returns a message if the last write failed or the current one is unusually slow, and otherwise
+ * NULL. It is valid until the next call or loop turn. */
 const char *persistent_file_problem(struct persistent_file *file);
 
 #endif

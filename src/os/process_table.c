@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* /proc/PID/stat is "PID (NAME) STATE PARENT GROUP ...". The name may contain anything, parentheses
- * and spaces too, so the rest begins after the last parenthesis. */
+/* /proc/PID/stat reads "PID (NAME) STATE PARENT GROUP ...". The name can contain anything,
+ * including spaces and parentheses, so the other fields start after the last parenthesis. */
 enum { STAT_SIZE_MAX = 512, PATH_SIZE = 64 };
 
 static bool parse(char *text, struct process_entry *entry)
@@ -60,7 +60,7 @@ bool process_visit_all(process_visit *visit, void *context)
         if (!isdigit((unsigned char)item->d_name[0]))
             continue;
         if (!process_find((pid_t)strtol(item->d_name, NULL, 10), &entry))
-            continue; /* it has just ended */
+            continue; /* it has exited since readdir */
         found = true;
         more = visit(context, &entry);
     }
@@ -70,11 +70,11 @@ bool process_visit_all(process_visit *visit, void *context)
 
 /* --- the owner of a socket --- */
 
-/* The kernel's tables of sockets (/proc/net/tcp, tcp6) name each by its inode, and a process that
- * has it open has a link "socket:[INODE]" among its descriptors. */
+/* /proc/net/tcp and /proc/net/tcp6 give each socket's inode. A process that holds the socket has a
+ * link to "socket:[INODE]" in /proc/PID/fd. */
 enum { LINE_SIZE_MAX = 512, LINK_SIZE_MAX = 64 };
 
-/* As the tables write it: the address as numbers of this machine, in hexadecimal digits. */
+/* Formats an endpoint as those tables do: 32-bit words in host byte order, in hexadecimal. */
 static void table_text(char *text, size_t size, int family, const struct endpoint *endpoint)
 {
     union socket_address address;
@@ -90,10 +90,10 @@ static void table_text(char *text, size_t size, int family, const struct endpoin
     snprintf(text + used, size - used, ":%04X", endpoint->port);
 }
 
-/* The fields of a line that count: its addresses, and the inode. */
+/* The columns of those tables that are used here. */
 enum { LOCAL_FIELD = 1, REMOTE_FIELD = 2, INODE_FIELD = 9, FIELDS_READ };
 
-/* 0 when the table has no such socket. */
+/* Returns the socket's inode, or 0 if the table has no such socket. */
 static unsigned long find_inode(const char *table, int family, const struct endpoint *local,
                                 const struct endpoint *remote)
 {

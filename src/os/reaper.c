@@ -11,6 +11,7 @@
 #include "array.h"
 #include "process_table.h"
 
+#include <assert.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/signalfd.h>
@@ -25,7 +26,7 @@ struct reaper {
     bool orphans;
 };
 
-/* As waitpid gives it. */
+/* Converts the result of waitid into the status encoding of waitpid. */
 static int wait_status(const siginfo_t *info)
 {
     if (info->si_code == CLD_EXITED)
@@ -33,7 +34,7 @@ static int wait_status(const siginfo_t *info)
     return info->si_status | (info->si_code == CLD_DUMPED ? CORE_DUMPED : 0);
 }
 
-/* Whether one of these has ended. It stays there to be collected. */
+/* Returns whether a child selected by `which` and `pid` has exited, without reaping it. */
 static bool has_ended(idtype_t which, pid_t pid, siginfo_t *info)
 {
     *info = (siginfo_t){0};
@@ -48,26 +49,27 @@ static bool is_watched(const struct reaper *reaper, pid_t pid)
     return child != NULL;
 }
 
-static bool collect_if_orphan(void *context, const struct process_entry *entry)
+static bool reap_if_orphan(void *context, const struct process_entry *entry)
 {
     if (entry->ended && entry->parent == getpid() && !is_watched(context, entry->pid))
         waitpid(entry->pid, NULL, WNOHANG);
     return true;
 }
 
-static void collect_orphans(struct reaper *reaper)
+static void reap_orphans(struct reaper *reaper)
 {
     siginfo_t info;
     while (has_ended(P_ALL, 0, &info)) {
         if (is_watched(reaper, info.si_pid)) {
-            process_visit_all(collect_if_orphan, reaper);
+            process_visit_all(reap_if_orphan, reaper);
             return;
         }
         waitpid(info.si_pid, NULL, WNOHANG);
     }
 }
 
-/* The next child that has ended, or NULL. Searches start anew, since callbacks change the list. */
+/* Returns a watched child whose exit has not been reported yet, or NULL. Each search starts from
+ * the head of the list, because callbacks may change it. */
 static struct child *next_ended(struct reaper *reaper, siginfo_t *info)
 {
     struct child *child = reaper->children;
@@ -79,17 +81,17 @@ static struct child *next_ended(struct reaper *reaper, siginfo_t *info)
 static void on_child(void *context)
 {
     struct reaper *reaper = context;
-    struct signalfd_siginfo news;
+    struct signalfd_siginfo signal_info;
     struct child *child;
     siginfo_t info;
-    while (read(reaper->signals.descriptor, &news, sizeof news) > 0)
+    while (read(reaper->signals.descriptor, &signal_info, sizeof signal_info) > 0)
         ;
     while ((child = next_ended(reaper, &info))) {
         child->ended = true;
         child->callback(child->context, wait_status(&info));
     }
     if (reaper->orphans)
-        collect_orphans(reaper);
+        reap_orphans(reaper);
 }
 
 struct reaper *reaper_new(struct loop *loop, bool orphans)
@@ -101,7 +103,7 @@ struct reaper *reaper_new(struct loop *loop, bool orphans)
     reaper->orphans = orphans || getpid() == 1;
     sigemptyset(&child);
     sigaddset(&child, SIGCHLD);
-    signal(SIGCHLD, SIG_DFL); /* when ignored, the kernel would collect the children */
+    signal(SIGCHLD, SIG_DFL); /* if SIGCHLD is ignored, the kernel reaps children itself */
     sigprocmask(SIG_BLOCK, &child, NULL);
     int descriptor = signalfd(-1, &child, SFD_NONBLOCK | SFD_CLOEXEC);
     if (descriptor >= 0 && loop_watch_init(&reaper->signals, loop, descriptor, on_child, reaper) &&
@@ -127,6 +129,7 @@ void reaper_free(struct reaper *reaper)
 void reaper_watch(struct reaper *reaper, struct child *child, pid_t pid, child_ended *callback,
                   void *context)
 {
+    assert(pid > 0 && callback);
     *child = (struct child){.pid = pid, .callback = callback, .context = context};
     LIST_ADD(reaper->children, child);
 }

@@ -1,11 +1,14 @@
-/* A name may stand for several, by the domains to search, which are tried one after the other.
+/* The resolver. With search domains, one name has several candidates, which are tried in order.
  *
- * The lookup is ours and ends with the answer or its time limit. The question is c-ares's, which
- * can't take a single one back, and ends when c-ares says so. Answers always come from the loop.
+ * A lookup is the caller's request, and ends with its result or its deadline. A DNS query belongs
+ * to c-ares, which cannot cancel a single one, so a query can outlive its lookup. Results are
+ * always delivered from a loop timer, never from inside c-ares or the caller's own call.
  *
- * The lookup of a service has one for each host that its records name, and ends with the last. */
+ * A service lookup starts a child lookup for each SRV target, and ends when the last of them
+ * does. */
 #include "resolver.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -15,6 +18,7 @@
 #include "address_text.h"
 #include "array.h"
 #include "error_text.h"
+#include "hosts_file.h"
 #include "resolver_channel.h"
 #include "sockets.h"
 #include "words.h"
@@ -22,25 +26,25 @@
 #define HOSTS_FILE "/etc/hosts"
 
 enum {
-    NAMES_SIZE_MAX = 128 * 1024, /* of all names that one lookup may mean */
+    NAMES_SIZE_MAX = 128 * 1024, /* bytes of all candidate names of one lookup */
     TIMED_OUT = -1,
     UNKNOWN_PORT = -2,
 };
 
 struct lookup;
 
-struct question {
-    struct resolver *resolver; /* NULL: the resolver is being freed */
-    struct lookup *lookup;     /* NULL: it ended before */
+struct dns_query {
+    struct resolver *resolver; /* NULL while the resolver is being freed */
+    struct lookup *lookup;     /* NULL if the lookup has already ended */
 };
 
-/* A host that a service's record names. */
+/* The host that one SRV record points to. */
 struct target {
-    struct lookup *lookup; /* of its addresses; NULL when it has ended, or not begun */
-    int status;            /* of c-ares, or TIMED_OUT */
+    struct lookup *lookup; /* resolves its addresses; NULL unless that is in progress */
+    int status;            /* a c-ares status, or TIMED_OUT */
     uint16_t port, priority;
-    uint32_t order; /* random */
-    bool left_out;  /* some of its addresses */
+    uint32_t order; /* random, to shuffle targets of equal priority */
+    bool left_out;  /* it had more than RESOLVER_ADDRESSES_MAX addresses */
     size_t count;
     struct endpoint *endpoints; /* owned */
     char host[HOST_NAME_SIZE_MAX + 1];
@@ -49,22 +53,22 @@ struct target {
 struct lookup {
     struct lookup *next, **link;
     struct resolver *resolver;
-    struct question *question; /* NULL when c-ares has answered */
-    struct loop_timer timer;   /* the time limit, then the delivery */
+    struct dns_query *dns_query; /* the query in flight, or NULL */
+    struct loop_timer timer;     /* fires at the deadline, or at once for the next step */
     uint64_t deadline;
-    struct lookup *service; /* NULL: somebody else asked for it */
-    struct target *target;  /* then: of `service` */
-    struct target *targets; /* of a service, owned; NULL as long as they are not known */
+    struct lookup *service; /* the parent, if this resolves an SRV target; else NULL */
+    struct target *target;  /* that target */
+    struct target *targets; /* owned; NULL until a service's SRV records arrive */
     size_t target_count, targets_open;
-    bool targets_asked;
-    bool is_service;          /* asks for its records */
-    struct span alternatives; /* the end of `host` that was not asked for */
-    struct buffer names;      /* absolute: the one that is asked for, and those behind it */
-    bool ipv6_waits;          /* until the question after IPv4 addresses has ended */
-    bool ask_soon;
-    bool answered;
+    bool targets_started;
+    bool is_service;          /* it queries SRV records */
+    struct span alternatives; /* the "|"-separated rest of `host`, not yet tried */
+    struct buffer names;      /* the remaining candidates, fully qualified; the current one first */
+    bool ipv6_waits;          /* the AAAA query follows once the A query has ended */
+    bool query_soon;
+    bool completed;
     bool addresses_left_out, targets_left_out;
-    int status; /* of c-ares, or TIMED_OUT */
+    int status; /* a c-ares status, or TIMED_OUT */
     resolver_done *done;
     void *context;
     size_t count;
@@ -77,10 +81,10 @@ struct resolver {
     struct resolver_channel channel;
     struct lookup *lookups;
     enum error_code last_failure; /* of the lookup that was delivered last, for resolve_now */
-    bool warned;                  /* that an answer has more than is used */
+    bool warned;                  /* config.warn has been called */
 };
 
-/* --- answers --- */
+/* --- results --- */
 
 static void lookup_free(struct lookup *lookup)
 {
@@ -95,8 +99,8 @@ static void lookup_free(struct lookup *lookup)
         lookup->target->lookup = NULL;
     LIST_REMOVE(lookup);
     lookup->resolver->channel.lookup_count--;
-    if (lookup->question)
-        lookup->question->lookup = NULL;
+    if (lookup->dns_query)
+        lookup->dns_query->lookup = NULL;
     loop_timer_fini(&lookup->timer);
     buffer_fini(&lookup->names);
     free(lookup->endpoints);
@@ -141,59 +145,60 @@ static bool is_missing(int status)
     return status == ARES_ENOTFOUND || status == ARES_ENODATA || status == ARES_EBADNAME;
 }
 
-static void answer(struct lookup *lookup, int status)
+static void complete(struct lookup *lookup, int status)
 {
-    if (lookup->answered)
+    if (lookup->completed)
         return;
-    lookup->answered = true;
+    lookup->completed = true;
     lookup->status = status;
     loop_timer_set(&lookup->timer, 0);
 }
 
-/* Puts the next question, but not from inside c-ares. */
-static void ask_soon(struct lookup *lookup)
+/* Schedules the next query. It must not be sent from inside a c-ares callback. */
+static void query_soon(struct lookup *lookup)
 {
-    lookup->ask_soon = true;
+    lookup->query_soon = true;
     loop_timer_set(&lookup->timer, 0);
 }
 
-/* A server that failed says more than one that does not have the name. */
+/* Records why a candidate failed. A server failure is more informative than "no such name", so it
+ * is kept. */
 static void note_failure(struct lookup *lookup, int status)
 {
     if (lookup->status == ARES_SUCCESS || is_missing(lookup->status))
         lookup->status = status;
 }
 
-/* The name that was asked for has no answer: the next one may have. */
-static void answer_nothing(struct lookup *lookup, int status)
+/* The current candidate has no records. Moves on to the next one, or fails the lookup. */
+static void try_next_name(struct lookup *lookup, int status)
 {
     struct span rest = buffer_span(&lookup->names);
     note_failure(lookup, status);
-    size_t size = take_word(&rest).size + 1; /* and a blank */
+    size_t size = take_word(&rest).size + 1; /* with its trailing space */
     buffer_consume(&lookup->names, size);
     if (lookup->names.size > 0 || lookup->alternatives.size > 0)
-        ask_soon(lookup);
+        query_soon(lookup);
     else
-        answer(lookup, lookup->status);
+        complete(lookup, lookup->status);
 }
 
 static void add_endpoint(struct lookup *lookup, const struct endpoint *endpoint)
 {
     if (lookup->addresses_left_out)
         return;
-    /* A name of /etc/hosts may come twice. */
+    /* /etc/hosts can list the same address twice. */
     for (size_t i = 0; i < lookup->count; i++) {
         if (endpoint_equal(&lookup->endpoints[i], endpoint))
             return;
     }
     if (lookup->count == RESOLVER_ADDRESSES_MAX)
         lookup->addresses_left_out = true;
-    else /* without memory, the answer has fewer addresses */
+    else /* if memory runs out, the result is merely shorter */
         array_append(&lookup->endpoints, &lookup->count, endpoint, sizeof *endpoint);
 }
 
-/* What the hosts of a service have, in the order of the records. */
-static void gather(struct lookup *lookup)
+/* Merges the addresses of a service's targets, in the order of the targets. */
+static void merge_targets(struct lookup *lookup)
 {
     for (size_t i = 0; i < lookup->target_count; i++)
         for (size_t k = 0; k < lookup->targets[i].count; k++)
@@ -202,15 +207,17 @@ static void gather(struct lookup *lookup)
         lookup->addresses_left_out |= lookup->targets[i].left_out;
 }
 
-/* Why there is no address, or not one of each host that a service has; else nothing. */
+/* Appends why the lookup, or the first of its SRV targets, found no address. Appends nothing on
+ * success. */
 static void write_error(const struct lookup *lookup, struct buffer *error)
 {
-    const struct target *lost = lookup->targets_asked ? lookup->targets : NULL;
-    while (lost && lost < lookup->targets + lookup->target_count && lost->count > 0)
-        lost++;
-    if (lost && lost < lookup->targets + lookup->target_count)
-        buffer_printf(error, ERROR_TEXT_LOOKUP "%s: %s", lost->host,
-                      failure_of(lost->lookup ? TIMED_OUT : lost->status).text);
+    const struct target *failed_target = lookup->targets_started ? lookup->targets : NULL;
+    while (failed_target && failed_target < lookup->targets + lookup->target_count &&
+           failed_target->count > 0)
+        failed_target++;
+    if (failed_target && failed_target < lookup->targets + lookup->target_count)
+        buffer_printf(error, ERROR_TEXT_LOOKUP "%s: %s", failed_target->host,
+                      failure_of(failed_target->lookup ? TIMED_OUT : failed_target->status).text);
     else if (lookup->count == 0)
         buffer_printf(error, ERROR_TEXT_LOOKUP "%s: %s", lookup->host,
                       failure_of(lookup->status).text);
@@ -233,7 +240,7 @@ static void warn_of_limits(const struct lookup *lookup)
 
 static void deliver(struct lookup *lookup)
 {
-    gather(lookup);
+    merge_targets(lookup);
     warn_of_limits(lookup);
     resolver_done *done = lookup->done;
     void *context = lookup->context;
@@ -251,7 +258,7 @@ static void deliver(struct lookup *lookup)
     free(endpoints);
 }
 
-/* The last one answers for its service. */
+/* Hands a child lookup's result to its parent. The last child completes the parent. */
 static void deliver_target(struct lookup *lookup)
 {
     struct lookup *service = lookup->service;
@@ -262,26 +269,26 @@ static void deliver_target(struct lookup *lookup)
     lookup->endpoints = NULL;
     lookup_free(lookup);
     if (--service->targets_open == 0)
-        answer(service, ARES_SUCCESS);
+        complete(service, ARES_SUCCESS);
 }
 
-/* c-ares has answered. The lookup, if it has not ended before. */
-static struct lookup *question_end(struct question *question, int status, int timeouts)
+/* Frees a query that c-ares has finished. Returns its lookup, or NULL if that has already ended. */
+static struct lookup *dns_query_end(struct dns_query *dns_query, int status, int timeouts)
 {
-    struct lookup *lookup = question->lookup;
-    if (question->resolver) {
-        question->resolver->channel.question_count--;
-        question->resolver->channel.first_is_late |= timeouts > 0 && status != ARES_ETIMEOUT;
+    struct lookup *lookup = dns_query->lookup;
+    if (dns_query->resolver) {
+        dns_query->resolver->channel.query_count--;
+        dns_query->resolver->channel.first_is_slow |= timeouts > 0 && status != ARES_ETIMEOUT;
     }
-    free(question);
+    free(dns_query);
     if (lookup)
-        lookup->question = NULL;
+        lookup->dns_query = NULL;
     return lookup;
 }
 
 static void on_addresses(void *context, int status, int timeouts, struct ares_addrinfo *result)
 {
-    struct lookup *lookup = question_end(context, status, timeouts);
+    struct lookup *lookup = dns_query_end(context, status, timeouts);
     if (lookup) {
         for (struct ares_addrinfo_node *node = result ? result->nodes : NULL; node;
              node = node->ai_next) {
@@ -299,11 +306,11 @@ static void on_addresses(void *context, int status, int timeouts, struct ares_ad
             status = ARES_ENODATA;
         if (lookup->ipv6_waits) {
             note_failure(lookup, status);
-            ask_soon(lookup);
+            query_soon(lookup);
         } else if (lookup->count > 0) {
-            answer(lookup, ARES_SUCCESS);
+            complete(lookup, ARES_SUCCESS);
         } else {
-            answer_nothing(lookup, status);
+            try_next_name(lookup, status);
         }
     }
     if (result)
@@ -318,8 +325,8 @@ static int compare_targets(const void *left, const void *right)
     return (a->order > b->order) - (a->order < b->order);
 }
 
-/* The records' targets in the order in which they are wanted; false when memory is out. The root
- * means that there is no such service (RFC 2782). */
+/* Stores the records' targets in order of preference. Returns false if memory runs out. A target of
+ * "." means that the service is not available (RFC 2782). */
 static bool read_records(struct lookup *lookup, const struct ares_srv_reply *records)
 {
     size_t count = 0, used = 0;
@@ -349,7 +356,7 @@ static bool read_records(struct lookup *lookup, const struct ares_srv_reply *rec
 
 static void on_records(void *context, int status, int timeouts, unsigned char *message, int size)
 {
-    struct lookup *lookup = question_end(context, status, timeouts);
+    struct lookup *lookup = dns_query_end(context, status, timeouts);
     struct ares_srv_reply *records = NULL;
     if (!lookup)
         return;
@@ -359,16 +366,16 @@ static void on_records(void *context, int status, int timeouts, unsigned char *m
         status = ARES_ENOMEM;
     ares_free_data(records);
     if (status != ARES_SUCCESS)
-        answer_nothing(lookup, status);
+        try_next_name(lookup, status);
     else if (lookup->target_count == 0)
-        answer(lookup, status);
+        complete(lookup, status);
     else
-        loop_timer_set(&lookup->timer, 0); /* no question is put from inside c-ares */
+        loop_timer_set(&lookup->timer, 0); /* no query may be sent from inside c-ares */
 }
 
-/* --- questions --- */
+/* --- queries --- */
 
-/* Both at once, where the settings don't say otherwise. */
+/* Returns the address family to query next: both at once, unless resolv.conf says otherwise. */
 static int next_family(struct lookup *lookup)
 {
     const struct resolver_settings *settings = &lookup->resolver->channel.settings;
@@ -377,41 +384,42 @@ static int next_family(struct lookup *lookup)
     return second ? AF_INET6 : settings->no_ipv6 || lookup->ipv6_waits ? AF_INET : AF_UNSPEC;
 }
 
-static void ask(struct lookup *lookup, const char *name)
+static void send_query(struct lookup *lookup, const char *name)
 {
     struct resolver *resolver = lookup->resolver;
-    struct question *question = malloc(sizeof *question);
+    struct dns_query *dns_query = malloc(sizeof *dns_query);
     struct ares_addrinfo_hints hints = {.ai_socktype = SOCK_STREAM};
-    if (!question) {
-        answer(lookup, ARES_ENOMEM);
+    if (!dns_query) {
+        complete(lookup, ARES_ENOMEM);
         return;
     }
     resolver_channel_skip_slow_server(&resolver->channel);
-    *question = (struct question){resolver, lookup};
-    lookup->question = question;
-    resolver->channel.question_count++;
+    *dns_query = (struct dns_query){resolver, lookup};
+    lookup->dns_query = dns_query;
+    resolver->channel.query_count++;
     if (lookup->is_service) {
-        ares_query(resolver->channel.ares, name, C_IN, T_SRV, on_records, question);
+        ares_query(resolver->channel.ares, name, C_IN, T_SRV, on_records, dns_query);
     } else {
         hints.ai_family = next_family(lookup);
-        ares_getaddrinfo(resolver->channel.ares, name, NULL, &hints, on_addresses, question);
+        ares_getaddrinfo(resolver->channel.ares, name, NULL, &hints, on_addresses, dns_query);
     }
     resolver_channel_update(&resolver->channel);
 }
 
-static void ask_for_name(struct lookup *lookup)
+static void query_next_name(struct lookup *lookup)
 {
     char name[HOST_NAME_SIZE_MAX + 1];
     struct span names = buffer_span(&lookup->names), word = take_word(&names);
-    lookup->ask_soon = false;
+    lookup->query_soon = false;
     snprintf(name, sizeof name, "%.*s", SPAN_PRINT(word));
     loop_timer_set(&lookup->timer, lookup->deadline);
-    ask(lookup, name);
+    send_query(lookup, name);
 }
 
-/* Whether a name server may have it: "*", "${HOST}" and "7946" are mistakes, which an unreachable
- * server would hide. Letters of other scripts are left to the servers. */
-static bool can_be_asked_for(struct span name)
+/* Returns whether DNS could have this name. "*", "${HOST}" and "7946" are configuration mistakes,
+ * and a timeout from an unreachable server would hide that. Non-ASCII names are left to the
+ * server. */
+static bool is_plausible_name(struct span name)
 {
     bool numeric = true;
     for (size_t i = 0; i < name.size; i++) {
@@ -425,24 +433,24 @@ static bool can_be_asked_for(struct span name)
     return !numeric;
 }
 
-static void ask_name_servers(struct lookup *lookup, struct span name)
+static void query_name_servers(struct lookup *lookup, struct span name)
 {
     struct resolver *resolver = lookup->resolver;
     int status = resolver_channel_open(&resolver->channel);
     if (status != ARES_SUCCESS) {
-        answer(lookup, status);
+        complete(lookup, status);
         return;
     }
     if (lookup->deadline == 0)
         lookup->deadline = loop_now() + resolver_channel_lookup_timeout(&resolver->channel);
-    if (lookup->service) /* a record's host is written in full, without the last dot */
+    if (lookup->service) /* an SRV target is fully qualified, but has no trailing dot */
         buffer_printf(&lookup->names, "%.*s. ", SPAN_PRINT(name));
-    else if (can_be_asked_for(name))
+    else if (is_plausible_name(name))
         resolver_settings_names(&resolver->channel.settings, name, &lookup->names);
     if (lookup->names.size > 0)
-        ask_for_name(lookup);
+        query_next_name(lookup);
     else
-        answer_nothing(lookup, lookup->names.failed ? ARES_ENOMEM : ARES_ENOTFOUND);
+        try_next_name(lookup, lookup->names.failed ? ARES_ENOMEM : ARES_ENOTFOUND);
 }
 
 static void on_lookup_timer(void *context);
@@ -487,29 +495,29 @@ static void on_host(void *context, const struct endpoint *address)
     add_endpoint(lookup, &endpoint);
 }
 
-/* Numeric addresses and the names of this machine's file need nobody else. */
-static bool find_here(struct lookup *lookup, struct span name)
+/* Resolves numeric addresses and names in the hosts file. Returns whether it found any address. */
+static bool resolve_without_dns(struct lookup *lookup, struct span name)
 {
     struct endpoint endpoint;
     if (address_numeric(name, lookup->port, &endpoint) && endpoint.address_size > 0)
         add_endpoint(lookup, &endpoint);
     else
-        resolver_hosts_find(lookup->resolver->channel.config.hosts_file, name, on_host, lookup);
+        hosts_file_find(lookup->resolver->channel.config.hosts_file, name, on_host, lookup);
     return lookup->count > 0;
 }
 
-/* Begins with the first of the alternatives that are left. */
+/* Starts on the next "|"-separated alternative. */
 static void start(struct lookup *lookup)
 {
     struct span name = cut_comment(lookup->alternatives, "|");
     lookup->alternatives = span_from(lookup->alternatives, name.size + 1);
-    lookup->ask_soon = false;
-    if (!lookup->is_service && find_here(lookup, name))
-        answer(lookup, ARES_SUCCESS);
+    lookup->query_soon = false;
+    if (!lookup->is_service && resolve_without_dns(lookup, name))
+        complete(lookup, ARES_SUCCESS);
     else if (lookup->resolver->channel.lookup_count > RESOLVER_LOOKUPS_MAX)
-        answer(lookup, ARES_ENOMEM);
+        complete(lookup, ARES_ENOMEM);
     else
-        ask_name_servers(lookup, name);
+        query_name_servers(lookup, name);
 }
 
 static void start_target(struct lookup *service, struct target *target)
@@ -530,27 +538,27 @@ static void start_target(struct lookup *service, struct target *target)
 
 static void start_targets(struct lookup *service)
 {
-    service->targets_asked = true;
+    service->targets_started = true;
     loop_timer_set(&service->timer, service->deadline);
     for (size_t i = 0; i < service->target_count; i++)
         start_target(service, &service->targets[i]);
     if (service->targets_open == 0)
-        answer(service, ARES_ENOMEM);
+        complete(service, ARES_ENOMEM);
 }
 
 static void on_lookup_timer(void *context)
 {
     struct lookup *lookup = context;
-    if (lookup->target_count > 0 && !lookup->targets_asked) {
+    if (lookup->target_count > 0 && !lookup->targets_started) {
         start_targets(lookup);
         return;
     }
-    if (lookup->ask_soon && loop_now() < lookup->deadline) {
-        (lookup->names.size > 0 ? ask_for_name : start)(lookup);
+    if (lookup->query_soon && loop_now() < lookup->deadline) {
+        (lookup->names.size > 0 ? query_next_name : start)(lookup);
         return;
     }
-    if (!lookup->answered) {
-        lookup->answered = true;
+    if (!lookup->completed) {
+        lookup->completed = true;
         lookup->status = TIMED_OUT;
     }
     if (lookup->service)
@@ -562,13 +570,14 @@ static void on_lookup_timer(void *context)
 bool resolver_lookup(struct resolver *resolver, struct span host, uint16_t port,
                      resolver_done *done, void *context)
 {
+    assert(done);
     struct lookup *lookup = lookup_new(resolver, host, port, done, context);
     if (!lookup)
         return false;
     if (is_name(host))
         start(lookup);
     else
-        answer(lookup, ARES_ENOTFOUND);
+        complete(lookup, ARES_ENOTFOUND);
     return true;
 }
 
@@ -581,13 +590,14 @@ bool resolver_lookup_address(struct resolver *resolver, struct span text, uint16
         return resolver_lookup(resolver, parts.host, port, done, context);
     struct lookup *lookup = lookup_new(resolver, text, port, done, context);
     if (lookup)
-        answer(lookup, UNKNOWN_PORT);
+        complete(lookup, UNKNOWN_PORT);
     return lookup != NULL;
 }
 
 bool resolver_lookup_service(struct resolver *resolver, struct span name, uint16_t port,
                              resolver_done *done, void *context)
 {
+    assert(done);
     struct lookup *lookup = lookup_new(resolver, name, port, done, context);
     if (!lookup)
         return false;
@@ -595,7 +605,7 @@ bool resolver_lookup_service(struct resolver *resolver, struct span name, uint16
     if (is_name(name))
         start(lookup);
     else
-        answer(lookup, ARES_ENOTFOUND);
+        complete(lookup, ARES_ENOTFOUND);
     return true;
 }
 
@@ -623,7 +633,7 @@ void resolver_free(struct resolver *resolver)
     free(resolver);
 }
 
-/* --- while waiting --- */
+/* --- blocking lookups --- */
 
 struct waiting {
     bool finished;

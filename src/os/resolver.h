@@ -1,10 +1,10 @@
-/* Names to addresses, without blocking. Numeric addresses answer themselves; names of hosts are
- * looked for in /etc/hosts and then in DNS (A and AAAA, EDNS, retries over TCP), names of services
- * in DNS (SRV), by c-ares. The domains of /etc/resolv.conf are searched in turn; one whose server
- * fails is passed over, as one that does not have the name.
+/* An asynchronous name resolver. Numeric addresses need no lookup. Host names are looked up in
+ * /etc/hosts and then in DNS (A and AAAA records, with EDNS and fallback to TCP), and service names
+ * in DNS (SRV records). c-ares speaks the DNS protocol. The search domains of /etc/resolv.conf are
+ * tried in order, and a domain whose server fails is skipped like one that lacks the name.
  *
- * Nothing is cached: every question is asked anew, with the files of that time. c-ares is not
- * touched before the first real name, and its memory is given back after the last answer. */
+ * Nothing is cached: each lookup sends new queries and uses the current files. c-ares is
+ * initialized only for the first name that needs DNS, and released after the last answer. */
 #ifndef OS_RESOLVER_H
 #define OS_RESOLVER_H
 
@@ -13,68 +13,67 @@
 #include "loop.h"
 
 enum {
-    RESOLVER_ADDRESSES_MAX = 1024, /* of one name; more are dropped */
-    RESOLVER_TARGETS_MAX = 64,     /* hosts of one service that are looked up, see below */
-    RESOLVER_LOOKUPS_MAX = 1024,   /* at once; more are answered "out of memory" */
+    RESOLVER_ADDRESSES_MAX = 1024, /* per name; the rest are dropped */
+    RESOLVER_TARGETS_MAX = 64,     /* SRV targets resolved per service */
+    RESOLVER_LOOKUPS_MAX = 1024,   /* concurrent; any more fail with "out of memory" */
     HOST_NAME_SIZE_MAX = 255,
 };
 
 struct resolver_config {
-    const char *servers;       /* "127.0.0.1:5353,[::1]:53"; NULL: those of the settings' file */
-    const char *settings_file; /* NULL: /etc/resolv.conf */
-    const char *hosts_file;    /* NULL: /etc/hosts */
-    uint64_t try_timeout;      /* of one question to one server; 0: the file's, or 2 s */
-    uint32_t tries;            /* rounds over all servers; 0: the file's, or 2 */
-    uint64_t timeout;          /* of one lookup in all; 0: 10 s, or more if the file wants it */
-    /* What an operator should know, once in the resolver's life: that an answer has more addresses
-     * or services than are used, "lookup NAME: more than 1024 addresses: ...". From the loop; may
-     * not call back in. NULL: nobody is told. */
+    const char *servers;       /* such as "127.0.0.1:5353,[::1]:53"; NULL uses settings_file */
+    const char *settings_file; /* NULL means /etc/resolv.conf */
+    const char *hosts_file;    /* NULL means /etc/hosts */
+    uint64_t try_timeout;      /* nanoseconds per query and server; 0 uses settings_file, or 2 s */
+    uint32_t tries;            /* rounds over all servers; 0 uses settings_file, or 2 */
+    uint64_t timeout; /* nanoseconds per lookup; 0 means 10 s, or more if settings_file needs it */
+    /* Called at most once in the resolver's life, when an answer exceeds a limit above: "lookup
+     * NAME: more than 1024 addresses: ...". It is called from the loop, and must not call the
+     * resolver. May be NULL. */
     void (*warn)(void *context, const char *text);
     void *warn_context;
 };
 
 struct resolver;
 
-/* Comes once for every lookup, from the loop. Endpoints are borrowed; count is 0 on failure, with
- * "lookup nohost: no such host" (or ": i/o timeout", ": server misbehaving") in `error`. That is
- * there beside endpoints, too, when of a service some hosts have no address; otherwise NULL. */
+/* Called once for each lookup, from the loop. `endpoints` is borrowed. On failure, `count` is 0 and
+ * `error` reads "lookup nohost: no such host" (or ": i/o timeout", ": server misbehaving"). If only
+ * some SRV targets of a service have an address, both are set. Otherwise `error` is NULL. */
 typedef void resolver_done(void *context, const struct endpoint *endpoints, size_t count,
                            const char *error);
 
-/* `config` may be NULL; its strings are borrowed for the resolver's life. NULL when memory is out.
- */
+/* `config` may be NULL. Its strings must outlive the resolver. Returns NULL if memory runs out. */
 struct resolver *resolver_new(struct loop *loop, const struct resolver_config *config);
 
-/* Lookups still running are not called back. Allowed inside `done`. */
+/* Cancels pending lookups without calling them back. It may be called from `done`. NULL is
+ * ignored. */
 void resolver_free(struct resolver *resolver);
 
-/* `host` is a name or a numeric address without brackets, whose zone is left out. Of several with "|"
- * between them the first that has an address is meant. Every endpoint gets `port`. False when memory
- * is out: `done` is then never called. */
+/* Resolves `host`: a name, or a numeric address without brackets, whose IPv6 zone is ignored. Given
+ * several, separated by "|", it uses the first one that resolves. Every endpoint gets `port`.
+ * Returns false if memory runs out, and `done` is then never called. */
 bool resolver_lookup(struct resolver *resolver, struct span host, uint16_t port,
                      resolver_done *done, void *context);
 
-/* The same for a text as address_text.h describes, whose port may be the name of a service. */
+/* Like resolver_lookup, for "host:port" as in address_text.h. The port may be a service name. */
 bool resolver_lookup_address(struct resolver *resolver, struct span text, uint16_t default_port,
                              resolver_done *done, void *context);
 
-/* The addresses of the hosts that the SRV records of `name` name (RFC 2782), each with its record's
- * port: lower priorities first, in random order where they are equal; weights are not heeded. Of
- * more than RESOLVER_TARGETS_MAX records the first in that order are taken. Hosts that have no
- * address are left out, and the error is the first one's, "lookup HOST: ...". `port` is for records
- * with port 0. */
+/* Resolves the SRV records of `name` (RFC 2782) to their targets' addresses, each with the port of
+ * its record, or with `port` if that is 0. They are ordered by priority, and randomly within a
+ * priority; weights are ignored. Only the first RESOLVER_TARGETS_MAX targets are resolved. Targets
+ * without an address are left out, and the error names the first of them: "lookup HOST: ...". */
 bool resolver_lookup_service(struct resolver *resolver, struct span name, uint16_t port,
                              resolver_done *done, void *context);
 
-/* --- while waiting, for start-up and for commands --- */
+/* --- blocking lookups, for startup and CLI commands --- */
 
-/* Returns the number of endpoints written, at most `max`, in the order of preference; 0 with the
- * reason in `error`. Every endpoint gets `port`. */
+/* Writes up to `max` endpoints in order of preference, each with `port`, and returns how many. On
+ * failure, returns 0, appends the reason to `error` and sets its code (error_code.h). */
 size_t resolve_now(const char *host, uint16_t port, struct endpoint *endpoints, size_t max,
                    struct buffer *error);
 
-/* The same for an address of this machine, to listen at or to give to others: the name's first IPv4
- * address, else its first one, as Serf takes. False with the reason in `error`. */
+/* Resolves an address to bind or advertise. Like Serf, it takes the first IPv4 address, or else the
+ * first address. Fails like resolve_now. */
 bool resolve_local(const char *host, uint16_t port, struct endpoint *endpoint,
                    struct buffer *error);
 

@@ -1,5 +1,6 @@
-/* c-ares asks for absolute names only, and reads no files: it would end a search at the first
- * domain whose zone is broken, and it takes the domain "." for a name of its own. */
+/* The c-ares channel. c-ares is given only fully qualified names, and its handling of search
+ * domains and the hosts file is turned off: it would abort a search at the first domain whose
+ * server fails, and it mistakes the search domain "." for a name. */
 #include "resolver_channel.h"
 
 #include <assert.h>
@@ -14,18 +15,18 @@
 #include "time_units.h"
 
 #define SETTINGS_FILE  "/etc/resolv.conf"
-#define SECOND_NS      UINT64_C(1000000000)
-#define TRY_TIMEOUT_NS (2 * SECOND_NS)
-#define TIMEOUT_NS     (10 * SECOND_NS)
+#define TRY_TIMEOUT_NS (2 * NANOSECONDS_PER_S)
+#define TIMEOUT_NS     (10 * NANOSECONDS_PER_S)
 
 enum {
     TRIES = 2,
-    DATAGRAM_SIZE_MAX = 1232, /* of an answer over UDP: fits a packet on every path (IPv6's 1280) */
+    DATAGRAM_SIZE_MAX = 1232, /* the EDNS payload size: fits the minimum IPv6 MTU of 1280 */
 };
 
 /* --- sockets --- */
 
-/* c-ares 1.18 has no place for the interface of a link-local name server ("fe80::1%eth0"). */
+/* c-ares 1.18 cannot store the interface of a link-local name server ("fe80::1%eth0"). It gets
+ * these socket functions so that connect_socket can add it. */
 static ares_socket_t open_socket(int family, int type, int protocol, void *context)
 {
     (void)context;
@@ -78,7 +79,7 @@ static ares_ssize_t send_pieces(ares_socket_t descriptor, const struct iovec *pi
     return sendmsg(descriptor, &message, MSG_NOSIGNAL);
 }
 
-/* Of two interfaces with the same server address the first is used. */
+/* If the same server address is listed for two interfaces, the first one is used. */
 static void set_sockets(ares_channel channel, struct resolver_settings *settings)
 {
     static const struct ares_socket_functions functions = {open_socket, close_socket,
@@ -88,7 +89,7 @@ static void set_sockets(ares_channel channel, struct resolver_settings *settings
 
 /* --- the loop --- */
 
-/* A descriptor of c-ares. */
+/* The loop's watch on one of c-ares's sockets. */
 struct ares_watch {
     struct ares_watch *next;
     struct resolver_channel *channel;
@@ -120,7 +121,8 @@ static struct ares_watch *watch_new(struct resolver_channel *channel, int descri
     return watch;
 }
 
-/* What c-ares wants of a socket. Without memory for a watch, the question runs into its timeout. */
+/* Called when c-ares changes the events that it waits for. If memory for a watch runs out, the
+ * query times out. */
 static void on_socket_state(void *context, ares_socket_t descriptor, int readable, int writable)
 {
     struct resolver_channel *channel = context;
@@ -138,7 +140,7 @@ static void on_socket_state(void *context, ares_socket_t descriptor, int readabl
     }
 }
 
-/* c-ares counts its users without a lock. */
+/* c-ares counts its initializations without a lock, and library users may run several loops. */
 static pthread_mutex_t library_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static int library_init(void)
@@ -160,7 +162,7 @@ static uint64_t try_timeout(const struct resolver_channel *channel)
 {
     if (channel->config.try_timeout > 0)
         return channel->config.try_timeout;
-    return channel->settings.try_seconds > 0 ? channel->settings.try_seconds * SECOND_NS
+    return channel->settings.try_seconds > 0 ? channel->settings.try_seconds * NANOSECONDS_PER_S
                                              : TRY_TIMEOUT_NS;
 }
 
@@ -191,14 +193,15 @@ static int set_servers(struct resolver_channel *channel)
 
 void resolver_channel_skip_slow_server(struct resolver_channel *channel)
 {
-    if (!channel->first_is_late || channel->question_count > 0)
+    if (!channel->first_is_slow || channel->query_count > 0)
         return;
-    channel->first_is_late = false;
+    channel->first_is_slow = false;
     channel->first_server++;
     set_servers(channel);
 }
 
-/* Domains and files are the resolver's business. */
+/* Creates the channel with DNS as its only source and without search domains; resolver.c handles
+ * both. */
 static int new_channel(struct resolver_channel *channel)
 {
     const struct resolver_settings *settings = &channel->settings;
@@ -206,7 +209,7 @@ static int new_channel(struct resolver_channel *channel)
     struct ares_options options = {
         .flags = ARES_FLAG_EDNS | (settings->use_tcp ? ARES_FLAG_USEVC : 0),
         .ednspsz = DATAGRAM_SIZE_MAX,
-        .timeout = (int)(try_timeout(channel) / 1000000),
+        .timeout = (int)(try_timeout(channel) / NANOSECONDS_PER_MS),
         .tries = (int)tries(channel),
         .lookups = lookups,
         .sock_state_cb = on_socket_state,
@@ -230,7 +233,7 @@ int resolver_channel_open(struct resolver_channel *channel)
     bool read = resolver_settings_read(&channel->settings, file ? file : SETTINGS_FILE);
     status = read ? new_channel(channel) : ARES_ENOMEM;
     channel->first_server = 0;
-    channel->first_is_late = false;
+    channel->first_is_slow = false;
     if (status != ARES_SUCCESS) {
         resolver_settings_fini(&channel->settings);
         library_cleanup();
@@ -252,7 +255,7 @@ static void close_channel(struct resolver_channel *channel)
 
 void resolver_channel_update(struct resolver_channel *channel)
 {
-    if (channel->question_count == 0) {
+    if (channel->query_count == 0) {
         loop_timer_cancel(&channel->timer);
         if (channel->lookup_count == 0)
             close_channel(channel);
@@ -272,8 +275,8 @@ static void on_ares_timer(void *context)
 
 uint64_t resolver_channel_lookup_timeout(const struct resolver_channel *channel)
 {
-    /* The file may give the servers more time than a lookup has. */
-    uint64_t needed = (uint64_t)channel->settings.try_seconds * tries(channel) * SECOND_NS;
+    /* resolv.conf may allow the servers more time than our default for a lookup. */
+    uint64_t needed = (uint64_t)channel->settings.try_seconds * tries(channel) * NANOSECONDS_PER_S;
     if (channel->config.timeout > 0)
         return channel->config.timeout;
     return needed > TIMEOUT_NS ? needed : TIMEOUT_NS;
@@ -291,6 +294,6 @@ bool resolver_channel_init(struct resolver_channel *channel, struct loop *loop,
 void resolver_channel_fini(struct resolver_channel *channel)
 {
     close_channel(channel);
-    assert(channel->question_count == 0 && !channel->watches);
+    assert(channel->query_count == 0 && !channel->watches);
     loop_timer_fini(&channel->timer);
 }

@@ -1,5 +1,5 @@
-/* c-ares on a loop: for the resolver alone, which puts the questions. The channel is opened for the
- * first question, reads the settings then, and goes when nobody needs it. */
+/* Runs a c-ares channel on the event loop. Only resolver.c uses this. The channel is opened for the
+ * first query, which is when resolv.conf is read, and closed when no lookup needs it. */
 #ifndef OS_RESOLVER_CHANNEL_H
 #define OS_RESOLVER_CHANNEL_H
 
@@ -11,35 +11,35 @@
 struct resolver_channel {
     struct loop *loop;
     struct resolver_config config;
-    size_t lookup_count;               /* the owner's, that may still have questions */
-    size_t question_count;             /* the owner's, that c-ares has not answered */
+    size_t lookup_count;               /* lookups in progress; maintained by the owner */
+    size_t query_count;                /* queries in flight; maintained by the owner */
     ares_channel ares;                 /* NULL while it is closed */
-    struct resolver_settings settings; /* while it is open */
-    size_t first_server;               /* of the settings, by which c-ares begins */
-    bool first_is_late;                /* another one has answered in its place */
+    struct resolver_settings settings; /* valid while it is open */
+    size_t first_server;               /* the index of the server that c-ares tries first */
+    bool first_is_slow;                /* that server timed out, and another one answered */
     struct ares_watch *watches;
-    struct loop_timer timer; /* c-ares's own timeouts */
+    struct loop_timer timer; /* drives c-ares's timeouts */
 };
 
-/* False when memory is out. */
+/* `config` may be NULL. Returns false if memory runs out. */
 bool resolver_channel_init(struct resolver_channel *channel, struct loop *loop,
                            const struct resolver_config *config);
 
-/* Ends all questions with ARES_EDESTRUCTION. */
+/* Ends all queries in flight with ARES_EDESTRUCTION. */
 void resolver_channel_fini(struct resolver_channel *channel);
 
-/* Does nothing when it is open. Returns a status of c-ares. */
+/* Opens the channel unless it is open already. Returns a c-ares status. */
 int resolver_channel_open(struct resolver_channel *channel);
 
-/* Before a question: begins with the next server if the first one is late. A search would else wait for
- * it at each of its names. */
+/* Call this before a query. If the first server has been timing out, it moves that server to the
+ * end. Otherwise a search would wait for it again for every candidate name. */
 void resolver_channel_skip_slow_server(struct resolver_channel *channel);
 
-/* Needed whenever a question was put or a lookup has ended, but never from inside c-ares: sets the
- * next timeout, or closes the channel when nobody needs it. */
+/* Arms the timer for c-ares's next timeout, or closes the channel if it is idle. Call this after
+ * sending a query and after ending a lookup, but never from inside c-ares. */
 void resolver_channel_update(struct resolver_channel *channel);
 
-/* How long a lookup may take in all. */
+/* Returns the time limit for a whole lookup, in nanoseconds. */
 uint64_t resolver_channel_lookup_timeout(const struct resolver_channel *channel);
 
 #endif

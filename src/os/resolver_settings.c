@@ -1,3 +1,4 @@
+/* Parses resolv.conf, and expands a name with its search list. */
 #include "resolver_settings.h"
 
 #include <net/if.h>
@@ -8,11 +9,11 @@
 #include "files.h"
 #include "words.h"
 
-enum { FILE_SIZE_MAX = 256 * 1024, NAME_SIZE_MAX = 254 /* with the dot at its end */ };
+enum { FILE_SIZE_MAX = 256 * 1024, NAME_SIZE_MAX = 254 /* including the trailing dot */ };
 
 /* --- servers --- */
 
-/* An address of IPv6 may have the interface behind it: "fe80::1%eth0", "fe80::1%2". */
+/* Reads a name server's address. An IPv6 address may have a zone: "fe80::1%eth0" or "fe80::1%2". */
 static bool read_server(struct resolver_server *server, struct span word)
 {
     char text[ADDRESS_TEXT_SIZE + IF_NAMESIZE + 1];
@@ -41,7 +42,7 @@ static void add_server(struct resolver_settings *settings, struct span line)
 
 /* --- domains --- */
 
-/* A line without a domain changes nothing. */
+/* Replaces the search list with up to `maximum` domains. An empty line changes nothing. */
 static void set_domains(struct resolver_settings *settings, struct span line, size_t maximum)
 {
     struct span word = take_word(&line);
@@ -54,7 +55,7 @@ static void set_domains(struct resolver_settings *settings, struct span line, si
     }
 }
 
-/* What follows the first dot of the machine's name; without one, the root. */
+/* Uses the part of the host name after its first dot, or the root if there is none. */
 static void set_domain_of_machine(struct resolver_settings *settings)
 {
     char name[256] = "";
@@ -98,7 +99,7 @@ static void set_options(struct resolver_settings *settings, struct span line)
 static void read_line(struct resolver_settings *settings, struct span line)
 {
     struct span rest = line, keyword = take_word(&rest);
-    if (line.size == 0 || keyword.data != line.data) /* a keyword begins its line */
+    if (line.size == 0 || keyword.data != line.data) /* a keyword must start in the first column */
         return;
     if (span_equal_text(keyword, "nameserver"))
         add_server(settings, cut_comment(rest, "#;"));
@@ -153,7 +154,8 @@ static bool has_word(struct span text, struct span wanted)
     return word.size > 0;
 }
 
-/* "name." or "name.domain.", perhaps with dots around the domain. Not if too long, or there. */
+/* Appends "name." or "name.domain.", unless it is too long or already listed. Dots around `domain`
+ * are ignored. */
 static void add_name(struct buffer *names, struct span name, struct span domain)
 {
     char text[NAME_SIZE_MAX + 2];
@@ -184,58 +186,4 @@ void resolver_settings_names(const struct resolver_settings *settings, struct sp
         add_name(names, name, domain);
     if (dots > 0 || !settings->no_bare_tld)
         add_name(names, name, SPAN_EMPTY);
-}
-
-/* --- hosts --- */
-
-enum { LINE_SIZE = 8192 }; /* names behind it are passed over */
-
-/* "address name alias ... # comment" */
-static bool read_host(struct span line, struct span wanted, struct endpoint *endpoint)
-{
-    char address[ADDRESS_TEXT_SIZE];
-    line = cut_comment(line, "#");
-    struct span word = take_word(&line);
-    if (word.size == 0 || word.size >= sizeof address || !has_word(line, wanted))
-        return false;
-    snprintf(address, sizeof address, "%.*s", SPAN_PRINT(word));
-    return endpoint_from_text(endpoint, address, 0);
-}
-
-static bool is_localhost(struct span name)
-{
-    const struct span localhost = span_text("localhost");
-    struct span end =
-        name.size < localhost.size ? name : span_from(name, name.size - localhost.size);
-    return same_name(end, localhost) &&
-           (name.size == localhost.size || name.data[name.size - localhost.size - 1] == '.');
-}
-
-/* Read a line at a time and not kept: lists that block advertisements have 100,000 lines. */
-void resolver_hosts_find(const char *path, struct span name, resolver_host_found *found,
-                         void *context)
-{
-    char line[LINE_SIZE];
-    struct endpoint endpoint;
-    bool any = false, whole = true;
-    FILE *file = fopen(path, "re");
-    if (name.size > 0 && name.data[name.size - 1] == '.')
-        name.size--;
-    while (file && fgets(line, sizeof line, file)) {
-        struct span text = span_text(line);
-        bool begins = whole;
-        whole = text.size > 0 && text.data[text.size - 1] == '\n';
-        if (begins && read_host(text, name, &endpoint)) {
-            found(context, &endpoint);
-            any = true;
-        }
-    }
-    if (file)
-        fclose(file);
-    if (any || !is_localhost(name))
-        return;
-    endpoint_from_text(&endpoint, "127.0.0.1", 0);
-    found(context, &endpoint);
-    endpoint_from_text(&endpoint, "::1", 0);
-    found(context, &endpoint);
 }

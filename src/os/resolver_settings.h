@@ -1,13 +1,13 @@
-/* The files that resolvers read. The first is /etc/resolv.conf, with its environment variables, as
- * resolv.conf(5) of glibc describes them: the last of all "search" and "domain" lines counts, LOCALDOMAIN replaces it, and
- * RES_OPTIONS adds to the options. Without any of them the domain is that of the machine's name. */
+/* Reads /etc/resolv.conf and its environment variables, as glibc's resolv.conf(5) describes. The
+ * last "search" or "domain" line wins, LOCALDOMAIN overrides it, and RES_OPTIONS adds options.
+ * Without any search domain, the domain part of the host name is used. */
 #ifndef OS_RESOLVER_SETTINGS_H
 #define OS_RESOLVER_SETTINGS_H
 
 #include "buffer.h"
 #include "endpoint.h"
 
-/* What glibc takes at most; later servers are passed over, and larger numbers are cut. */
+/* glibc's limits. Further servers are ignored, and larger values are clamped. */
 enum {
     RESOLVER_SERVERS_MAX = 3,
     RESOLVER_NDOTS_MAX = 15,
@@ -15,46 +15,36 @@ enum {
     RESOLVER_TRIES_MAX = 5,
 };
 
-/* glibc has no limit here. Kubernetes takes 32 domains. */
+/* glibc has no limit on search domains. Kubernetes allows 32. */
 enum { RESOLVER_DOMAINS_MAX = 256 };
 
 struct resolver_server {
     struct endpoint endpoint;
-    uint32_t interface; /* the index of a link-local address's interface, else 0 */
+    uint32_t interface; /* the interface index for a link-local address; otherwise 0 */
 };
 
 struct resolver_settings {
     struct resolver_server servers[RESOLVER_SERVERS_MAX];
-    size_t server_count;   /* never 0: this machine's own is meant when the file names none */
-    struct buffer domains; /* to search, each with a blank behind it; "." is the root */
-    uint32_t ndots;        /* names with as many dots are first asked for as they are */
-    uint32_t try_seconds;  /* of one question to one server; 0: not set */
-    uint32_t tries;        /* rounds over all servers; 0: not set */
-    bool rotate;           /* the servers take turns */
+    size_t server_count;   /* never 0: the default is 127.0.0.1 */
+    struct buffer domains; /* the search list, each followed by a space; "." is the root */
+    uint32_t ndots;        /* a name with at least this many dots is first tried as it is */
+    uint32_t try_seconds;  /* the timeout per query and server; 0 if unset */
+    uint32_t tries;        /* rounds over all servers; 0 if unset */
+    bool rotate;           /* use the servers in round-robin order */
     bool use_tcp;
-    bool single_request; /* don't ask for IPv4 and IPv6 addresses at the same time */
-    bool no_ipv6;        /* don't ask for IPv6 addresses */
-    bool no_bare_tld;    /* don't ask for a name without a dot as it is */
+    bool single_request; /* send the A and AAAA queries one after the other */
+    bool no_ipv6;        /* send no AAAA queries */
+    bool no_bare_tld;    /* never query a name without dots as it is */
 };
 
-/* A file that can't be read is an empty one. False when memory is out. resolver_settings_fini is
- * needed in either case. */
+/* Reads the settings. An unreadable file counts as empty. Returns false if memory runs out. Call
+ * resolver_settings_fini either way. */
 bool resolver_settings_read(struct resolver_settings *settings, const char *path);
 void resolver_settings_fini(struct resolver_settings *settings);
 
-/* Appends the absolute names ("db.example.") that `name` may stand for, in the order in which they
- * are to be asked for, each with a blank behind it. */
+/* Appends the fully qualified candidates for `name` ("db.example."), in the order in which to query
+ * them, each followed by a space. */
 void resolver_settings_names(const struct resolver_settings *settings, struct span name,
                              struct buffer *names);
-
-/* --- names that need no name server: those of /etc/hosts, and localhost --- */
-
-typedef void resolver_host_found(void *context, const struct endpoint *address);
-
-/* Calls `found` for each address that the file has for the name, in the file's order, with port 0.
- * A dot at the end of the name does not count. "localhost" and names below it are this machine
- * even if the file does not have them (RFC 6761, 6.3). */
-void resolver_hosts_find(const char *path, struct span name, resolver_host_found *found,
-                         void *context);
 
 #endif

@@ -1,8 +1,9 @@
-/* Each datagram tells the whole state and not only what changed, so that the latest one makes those
- * before it superfluous: one message of memory is enough to try again with. */
+/* An sd_notify(3) client. Each datagram carries the complete state, so the latest one supersedes
+ * all earlier ones, and only one message needs to be kept for retries. */
 #include "service_manager.h"
 
 #include "buffer.h"
+#include "time_units.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -13,11 +14,11 @@
 
 enum { MESSAGE_SIZE_MAX = SERVICE_STATUS_SIZE_MAX + 128 };
 
-#define RETRY_NS UINT64_C(100000000)
+#define RETRY_NS (100 * NANOSECONDS_PER_MS)
 
 struct service_manager {
     struct loop_timer retry;
-    struct buffer message; /* the latest; empty when it has been sent */
+    struct buffer message; /* the latest message; empty once it has been sent */
     struct sockaddr_un address;
     socklen_t address_size;
     int descriptor;
@@ -41,7 +42,7 @@ static bool read_address(struct service_manager *manager, const char *socket)
     return true;
 }
 
-/* Not connected: a manager that starts anew has another socket under the same name. */
+/* The socket is not connected, because a restarted manager has a new socket under the same name. */
 static void send_message(void *context)
 {
     struct service_manager *manager = context;
@@ -94,14 +95,14 @@ static void append_state(struct buffer *message, enum service_state state)
         buffer_printf(message, "EXTEND_TIMEOUT_USEC=%d000000\n", SERVICE_START_EXTENSION_S);
     if (state == SERVICE_READY)
         buffer_append_text(message, "READY=1\n");
-    if (state ==
-        SERVICE_RELOADING) /* the time tells one reload from the next (Type=notify-reload) */
-        buffer_printf(message, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64 "\n", loop_now() / 1000);
+    if (state == SERVICE_RELOADING) /* Type=notify-reload needs the time */
+        buffer_printf(message, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64 "\n",
+                      loop_now() / NANOSECONDS_PER_US);
     if (state == SERVICE_STOPPING)
         buffer_append_text(message, "STOPPING=1\n");
 }
 
-/* A control character would begin another line, and mean something. */
+/* Control characters become spaces, because a newline would start another assignment. */
 static void append_status(struct buffer *message, const char *status)
 {
     buffer_append_text(message, "STATUS=");

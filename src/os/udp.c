@@ -1,10 +1,14 @@
-/* One system call moves a batch of datagrams each way. The slots for received ones have 64 KiB each, but gossip touches
- * only a page of each. The pages of larger ones go back later. Datagrams to send are collected, and leave at the end of
- * the turn. Failures are reported then, too, so that udp_send never calls its caller back.
+/* Batched UDP with recvmmsg and sendmmsg.
  *
- * A datagram may be expensive (a decompression, a merge), so a turn is limited in time as well as in number; the rest
- * waits in its slots for the next turn. To wake up for one datagram costs more than to handle five. So above a thousand
- * wakes a second, a timer reads the socket every few milliseconds. */
+ * Each receive slot is 64 KiB of mapped memory, but gossip only touches its first page. Pages
+ * touched by larger datagrams are returned to the kernel once the socket is drained. Outgoing
+ * datagrams are queued and sent at the end of the turn. Failures are reported then too, so udp_send
+ * never calls back into its caller.
+ *
+ * A datagram can be expensive to handle (decompression, a merge), so a turn is limited in time as
+ * well as in count, and the rest stays in its slots until the next turn. Waking up costs more than
+ * handling five datagrams. Above a thousand wakeups a second, the socket is therefore polled by a
+ * timer every few milliseconds instead. */
 #include "udp.h"
 
 #include <assert.h>
@@ -14,29 +18,31 @@
 #include <unistd.h>
 
 #include "sockets.h"
+#include "time_units.h"
 
 enum {
     SLOTS_SIZE = UDP_BATCH * UDP_DATAGRAM_SIZE_MAX,
-    USUAL_SIZE = 4096, /* a datagram up to here leaves its slot's first page only */
+    USUAL_SIZE = 4096, /* a datagram of up to this size touches only one page */
     ARENA_SIZE = 128 * 1024,
-    REFUSED_MAX = 64, /* refusals remembered until the end of a turn; more are only counted */
+    REFUSED_MAX = 64, /* send failures reported per turn; any more are only counted */
     WAKES_COUNTED = 32,
-    GATHERED_MIN = 2, /* with fewer, the kernel wakes us again */
+    POLLED_MIN = 2, /* polling stops when an interval brings fewer datagrams */
 };
 
-#define WAKES_NS  (WAKES_COUNTED * UINT64_C(1000000)) /* WAKES_COUNTED in less are too many */
-#define GATHER_NS UINT64_C(4000000)
+/* Polling starts if WAKES_COUNTED wakeups take less time than this. */
+#define WAKES_NS         (WAKES_COUNTED * NANOSECONDS_PER_MS)
+#define POLL_INTERVAL_NS (4 * NANOSECONDS_PER_MS)
 
 struct receiver {
     uint8_t *slots; /* SLOTS_SIZE bytes, mapped */
     struct mmsghdr headers[UDP_BATCH];
     struct iovec parts[UDP_BATCH];
     union socket_address sources[UDP_BATCH];
-    unsigned next, count; /* of the batch: handed over, and read */
-    bool emptied;         /* the batch was smaller than asked for: nothing more had arrived */
-    bool grown;           /* pages beyond the usual were touched */
-    bool active;          /* inside a callback */
-    bool freed;           /* meanwhile */
+    unsigned next, count; /* datagrams of the batch that were delivered, and that were read */
+    bool emptied;         /* the batch was not full, so the socket is drained */
+    bool grown;           /* a datagram larger than USUAL_SIZE touched extra pages */
+    bool active;          /* a callback is running */
+    bool freed;           /* udp_free was called during it */
 };
 
 struct refusal {
@@ -44,11 +50,11 @@ struct refusal {
     int error_number;
 };
 
-struct gathering {
-    struct loop_timer timer; /* while it is armed, the kernel wakes nobody */
+struct polling {
+    struct loop_timer timer; /* while it is armed, the socket is not watched */
     uint64_t counted_since;
-    unsigned wakes;    /* since then */
-    uint64_t received; /* of the counters, when the timer was set */
+    unsigned wakes;    /* since counted_since */
+    uint64_t received; /* counters.received when the timer was armed */
 };
 
 struct sender {
@@ -71,7 +77,7 @@ struct udp {
     struct udp_callbacks callbacks;
     struct udp_counters counters;
     struct receiver in;
-    struct gathering gathering;
+    struct polling polling;
     struct sender out;
 };
 
@@ -94,19 +100,19 @@ static bool request_receive_buffer(int descriptor, struct buffer *error)
                          system_error_text(errno));
 }
 
-static void gather(struct udp *udp, uint64_t now)
+static void schedule_poll(struct udp *udp, uint64_t now)
 {
-    udp->gathering.received = udp->counters.received;
-    loop_timer_set(&udp->gathering.timer, now + GATHER_NS);
+    udp->polling.received = udp->counters.received;
+    loop_timer_set(&udp->polling.timer, now + POLL_INTERVAL_NS);
 }
 
-static bool is_woken_too_often(struct gathering *gathering, uint64_t now)
+static bool is_woken_too_often(struct polling *polling, uint64_t now)
 {
-    if (++gathering->wakes < WAKES_COUNTED)
+    if (++polling->wakes < WAKES_COUNTED)
         return false;
-    bool often = now - gathering->counted_since < WAKES_NS;
-    gathering->counted_since = now;
-    gathering->wakes = 0;
+    bool often = now - polling->counted_since < WAKES_NS;
+    polling->counted_since = now;
+    polling->wakes = 0;
     return often;
 }
 
@@ -114,19 +120,19 @@ static void on_ready(void *context)
 {
     struct udp *udp = context;
     uint64_t now = loop_now();
-    if (is_woken_too_often(&udp->gathering, now) && loop_watch_set(&udp->watch, 0)) {
-        gather(udp, now);
-        udp->gathering.received -= GATHERED_MIN; /* the first time says nothing yet */
+    if (is_woken_too_often(&udp->polling, now) && loop_watch_set(&udp->watch, 0)) {
+        schedule_poll(udp, now);
+        udp->polling.received -= POLLED_MIN; /* always poll at least twice */
     }
     udp_receive(udp);
 }
 
-static void on_gathered(void *context)
+static void on_poll(void *context)
 {
     struct udp *udp = context;
-    bool few = udp->counters.received - udp->gathering.received < GATHERED_MIN;
+    bool few = udp->counters.received - udp->polling.received < POLLED_MIN;
     if (!few || !loop_watch_set(&udp->watch, LOOP_READ))
-        gather(udp, loop_now());
+        schedule_poll(udp, loop_now());
     udp_receive(udp);
 }
 
@@ -138,7 +144,7 @@ static void on_more(void *context)
 static void report_refusals(struct udp *udp)
 {
     struct sender *out = &udp->out;
-    /* The callback may send, and so add refusals; those are reported in the next turn. */
+    /* The callback may send and so cause new failures, which are reported in the next turn. */
     struct refusal refusals[REFUSED_MAX];
     unsigned count = out->refusal_count;
     memcpy(refusals, out->refusals, count * sizeof *refusals);
@@ -185,7 +191,7 @@ static bool attach(struct udp *udp, struct loop *loop, struct buffer *error)
     udp->in.slots = map(SLOTS_SIZE);
     udp->out.arena = map(ARENA_SIZE);
     if (!udp->in.slots || !udp->out.arena ||
-        !loop_timer_init(&udp->gathering.timer, loop, on_gathered, udp) ||
+        !loop_timer_init(&udp->polling.timer, loop, on_poll, udp) ||
         !loop_watch_init(&udp->watch, loop, udp->descriptor, on_ready, udp) ||
         !loop_watch_set(&udp->watch, LOOP_READ))
         return buffer_refuse(error, "out of memory");
@@ -223,7 +229,7 @@ void udp_free(struct udp *udp)
         udp_flush(udp);
     loop_task_cancel(&udp->flush);
     loop_task_cancel(&udp->more);
-    loop_timer_fini(&udp->gathering.timer);
+    loop_timer_fini(&udp->polling.timer);
     loop_watch_fini(&udp->watch);
     if (udp->descriptor >= 0)
         close(udp->descriptor);
@@ -268,7 +274,7 @@ static bool read_batch(struct udp *udp)
     return in->count > 0;
 }
 
-static void hand_over(struct udp *udp)
+static void deliver_next(struct udp *udp)
 {
     struct receiver *in = &udp->in;
     unsigned i = in->next++;
@@ -282,7 +288,7 @@ static void hand_over(struct udp *udp)
     udp->callbacks.received(udp->callbacks.context, &from, span_make(in->parts[i].iov_base, size));
 }
 
-static void give_pages_back(struct receiver *in)
+static void release_pages(struct receiver *in)
 {
     if (in->grown)
         madvise(in->slots, SLOTS_SIZE, MADV_DONTNEED);
@@ -296,22 +302,22 @@ bool udp_receive(struct udp *udp)
     in->active = true;
     uint64_t end = loop_now() + UDP_TURN_NS;
     bool more = true;
-    for (unsigned handed = 0; handed < UDP_TURN_DATAGRAMS && !in->freed && loop_now() < end;
-         handed++) {
-        if (in->next == in->count && ((handed > 0 && in->emptied) || !read_batch(udp))) {
+    for (unsigned delivered = 0; delivered < UDP_TURN_DATAGRAMS && !in->freed && loop_now() < end;
+         delivered++) {
+        if (in->next == in->count && ((delivered > 0 && in->emptied) || !read_batch(udp))) {
             more = false;
-            give_pages_back(in);
+            release_pages(in);
             break;
         }
-        hand_over(udp);
+        deliver_next(udp);
     }
     in->active = false;
     if (in->freed) {
         udp_free(udp);
         return false;
     }
-    /* The kernel wakes nobody for what waits in the slots, nor while we gather. */
-    if (in->next < in->count || (more && timer_armed(&udp->gathering.timer.timer)))
+    /* No wakeup will come for datagrams that are already in the slots, or while we are polling. */
+    if (in->next < in->count || (more && timer_armed(&udp->polling.timer.timer)))
         loop_defer(&udp->more);
     return more;
 }
@@ -326,7 +332,7 @@ static void refuse(struct udp *udp, const struct endpoint *to, int error_number)
     loop_finish_turn(&udp->flush);
 }
 
-/* Sends from `first` on; returns the index to go on from. */
+/* Sends the queued datagrams from index `first` on. Returns the index at which to continue. */
 static unsigned send_some(struct udp *udp, unsigned first)
 {
     struct sender *out = &udp->out;
@@ -338,11 +344,11 @@ static unsigned send_some(struct udp *udp, unsigned first)
     }
     if (errno == EINTR)
         return first;
-    if (errno == EAGAIN) { /* the socket's own buffer is full, so no datagram can leave */
+    if (errno == EAGAIN) { /* the send buffer is full, so the rest would fail too */
         udp->counters.dropped += out->count - first;
         return out->count;
     }
-    if (errno == ENOBUFS || errno == ENOMEM) { /* one interface is full: others may have room */
+    if (errno == ENOBUFS || errno == ENOMEM) { /* one device queue is full; others may not be */
         udp->counters.dropped++;
         return first + 1;
     }

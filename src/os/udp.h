@@ -1,66 +1,69 @@
-/* A bound UDP socket that reads and writes in batches. */
+/* A bound UDP socket that receives and sends in batches, to save system calls. */
 #ifndef OS_UDP_H
 #define OS_UDP_H
 
 #include "buffer.h"
 #include "endpoint.h"
 #include "loop.h"
+#include "time_units.h"
 
 enum {
     UDP_BATCH = 16,                       /* datagrams read with one system call */
     UDP_SEND_BATCH = 64,                  /* datagrams sent with one system call */
     UDP_DATAGRAM_SIZE_MAX = 65536,        /* memberlist specification, 8: UDP read buffer */
-    UDP_RECEIVE_BUFFER = 4 * 1024 * 1024, /* asked of the kernel, which may grant less */
-    UDP_RECEIVE_BUFFER_MIN = 1024,        /* a kernel that refuses this much refuses to start */
-    UDP_TURN_DATAGRAMS = 256,             /* handed over in one turn of the loop, at most */
+    UDP_RECEIVE_BUFFER = 4 * 1024 * 1024, /* requested; the kernel may grant less */
+    UDP_RECEIVE_BUFFER_MIN = 1024,        /* udp_new fails if even this is refused */
+    UDP_TURN_DATAGRAMS = 256,             /* the most that are delivered in one loop turn */
 };
 
-/* What the receive buffer holds at most: the kernel doubles its size, and counts at least 768 bytes
- * for each datagram. */
+/* The most datagrams that the receive buffer can hold: the kernel doubles the requested size, and
+ * charges at least 768 bytes for each. */
 #define UDP_BUFFERED_MAX (2 * UDP_RECEIVE_BUFFER / 768)
 
-#define UDP_TURN_NS UINT64_C(5000000) /* and for no longer than this */
+#define UDP_TURN_NS (5 * NANOSECONDS_PER_MS) /* the longest that one turn delivers datagrams */
 
 struct udp;
 
 struct udp_callbacks {
     void *context;
-    /* `datagram` is borrowed during the call, and may be empty. */
+    /* `datagram` is borrowed for the call, and may be empty. */
     void (*received)(void *context, const struct endpoint *from, struct span datagram);
-    /* The system refused to send to this destination (no route, a firewall, a wrong family).
-     * Comes at the end of a turn, never from inside udp_send. A full send buffer is not reported:
-     * the datagrams are dropped and counted, UDP being lossy. May be NULL. */
+    /* The kernel refused to send to this destination: no route, a firewall, or the wrong address
+     * family. Called at the end of the turn, never from inside udp_send. A full send buffer is not
+     * reported; those datagrams are only counted as dropped. May be NULL. */
     void (*send_failed)(void *context, const struct endpoint *to, int error_number);
 };
 
 struct udp_counters {
     uint64_t received, sent;
-    uint64_t dropped; /* the socket's buffer or an interface was full, or memory was out */
+    uint64_t dropped; /* a send buffer or device queue was full, or memory ran out */
     uint64_t refused; /* reported by send_failed */
 };
 
-/* Binds. An address that is unset, 0.0.0.0 or :: means every address of both families, through one
- * socket where the kernel has IPv6 (as in Serf), else of IPv4 alone. Port 0: the system
- * chooses. NULL on failure, with "listen udp 127.0.0.1:7946: bind: address already in use" or
- * "failed to resize UDP buffer: ..." in `error`. */
+/* Binds a socket. An unset address, 0.0.0.0 or :: means all addresses: one dual-stack socket, as in
+ * Serf, or IPv4 alone if the kernel has no IPv6. With port 0 the kernel picks one. On failure,
+ * returns NULL and appends "listen udp 127.0.0.1:7946: bind: address already in use" or "failed to
+ * resize UDP buffer: ..." to `error`. */
 struct udp *udp_new(struct loop *loop, const struct endpoint *address,
                     const struct udp_callbacks *callbacks, struct buffer *error);
-/* Sends what is collected, and closes. Allowed inside the callbacks, which then come no more. */
+/* Flushes queued datagrams and closes the socket. It may be called from a callback, and no further
+ * callback follows. NULL is ignored. */
 void udp_free(struct udp *udp);
 
-/* The address and port that the kernel bound; unset address (size 16, zeros) when bound to all. */
+/* Returns the bound address and port. A dual-stack wildcard socket has 16 zero bytes as its
+ * address. */
 struct endpoint udp_bound(const struct udp *udp);
 
-/* Copies the datagram; it leaves at the end of the turn, or when the batch is full. One longer
- * than the kernel takes ends in send_failed with EMSGSIZE. */
+/* Queues a copy of the datagram, which is sent at the end of the turn or when the batch is full.
+ * One that is too long is reported to send_failed with EMSGSIZE. */
 void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram);
 
-/* Sends what is collected now. */
+/* Sends the queued datagrams now. */
 void udp_flush(struct udp *udp);
 
-/* Hands over what has arrived, up to the limits of one turn, without waiting. True when more may
- * be there. The loop calls this by itself; a host calls it before it lets its timers expire. Must
- * not be called from inside a callback. */
+/* Delivers the datagrams that have arrived, up to the limits of one turn, without blocking. Returns
+ * true if more may be waiting. The loop does this by itself, but the node also calls it before it
+ * fires protocol timers. Must not be called from a callback. */
 bool udp_receive(struct udp *udp);
 
 const struct udp_counters *udp_counters(const struct udp *udp);

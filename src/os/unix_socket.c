@@ -1,9 +1,13 @@
-/* A socket file outlives a process that was killed, and bind(2) then fails for its successor. To
- * remove whatever is there would steal the place of an agent that is alive: its file would be gone,
- * and nobody could tell it so. So the file is asked first. Between the question and the answer's
- * use another process could do the same, and remove the file that was just made: whoever asks holds
- * a lock on the directory, which leaves nothing behind. The mode is set on the socket before it has
- * a name (Linux takes the file's from there): there is no moment at which others may connect. */
+/* Unix domain sockets.
+ *
+ * A killed process leaves its socket file behind, and bind(2) then fails for its successor.
+ * Removing the file blindly could take the path from a running agent, which would never notice. So
+ * we connect first, and remove the file only if the connection is refused. Two processes doing this
+ * at once could remove each other's new socket, so the whole sequence runs under flock(2) on the
+ * directory, which needs no lock file.
+ *
+ * The mode is set on the socket before it is bound, and Linux copies it to the file. There is thus
+ * no moment at which other users can connect. */
 #include "unix_socket.h"
 
 #include <errno.h>
@@ -11,16 +15,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "sockets.h"
+#include "system_error.h"
+#include "time_units.h"
 
 enum {
-    LOCK_TRIES = 100, /* this far apart: a second in all */
-    LOCK_WAIT_NS = 10 * 1000 * 1000,
+    LOCK_TRIES = 100, /* one second in total */
+    LOCK_WAIT_NS = 10 * NANOSECONDS_PER_MS,
 };
 
 static int open_socket(int type)
@@ -81,14 +87,14 @@ const char *unix_peer_text(int descriptor, char *text)
     return text;
 }
 
-/* --- the place of another --- */
+/* --- replacing a stale socket --- */
 
 static void refuse(struct buffer *error, const char *path, const char *step, int error_number)
 {
     buffer_printf(error, "listen unix %s: %s: %s", path, step, system_error_text(error_number));
 }
 
-static bool refuse_living(struct buffer *error, const char *path, int descriptor)
+static bool refuse_live_socket(struct buffer *error, const char *path, int descriptor)
 {
     struct ucred peer;
     refuse(error, path, "bind", EADDRINUSE);
@@ -108,17 +114,17 @@ static bool refuse_other_file(struct buffer *error, const char *path)
                          ": the file exists and is no socket; remove it, or choose another path");
 }
 
-/* Makes room for the socket file. */
+/* Removes a stale socket file. Returns false if something else is in the way. */
 static bool clear_path(const char *path, struct buffer *error)
 {
     struct stat status;
     if (lstat(path, &status) != 0)
-        return true; /* bind says what there is to say */
+        return true; /* if anything is wrong, bind will report it */
     if (!S_ISSOCK(status.st_mode))
         return refuse_other_file(error, path);
     int descriptor = unix_socket_connect(path, SOCK_STREAM);
     if (descriptor >= 0)
-        return refuse_living(error, path, descriptor);
+        return refuse_live_socket(error, path, descriptor);
     if (errno == EAGAIN) {
         refuse(error, path, "bind", EADDRINUSE);
         return buffer_refuse(error, ": another process listens there, and its queue is full");
@@ -142,8 +148,8 @@ static void directory_of(const char *path, char directory[UNIX_SOCKET_PATH_MAX +
     snprintf(directory, UNIX_SOCKET_PATH_MAX + 1, "%.*s", size, slash ? path : ".");
 }
 
-/* A descriptor of the locked directory, or -1. Without the right to read the directory, or while
- * another process keeps the lock, the work goes on without it. */
+/* Locks the socket's directory and returns its descriptor, or -1. If the directory is unreadable or
+ * another process holds the lock for too long, we proceed without it. */
 static int lock_directory(const char *path)
 {
     char directory[UNIX_SOCKET_PATH_MAX + 1];

@@ -1,4 +1,5 @@
-/* Unix sockets in the file system: taking the place of one whose owner died, and leaving none. */
+/* Unix domain sockets in the file system. A stale socket file from a dead process is replaced, and
+ * our own is removed on shutdown. */
 #ifndef OS_UNIX_SOCKET_H
 #define OS_UNIX_SOCKET_H
 
@@ -7,41 +8,41 @@
 #include "buffer.h"
 
 enum {
-    UNIX_SOCKET_PATH_MAX = 107, /* bytes; sun_path without the byte that ends it */
+    UNIX_SOCKET_PATH_MAX = 107, /* bytes: the size of sun_path without the terminating NUL */
     UNIX_PEER_TEXT_SIZE = 56,
 };
 
-/* Identifies the file that was made, so that no other file is removed. */
+/* Identifies the socket file that we created, so that we never remove a successor's. */
 struct unix_socket_file {
-    char *path; /* owned; NULL: none */
+    char *path; /* owned; NULL if there is no file */
     dev_t device;
     ino_t inode;
 };
 
-/* A listening, non-blocking socket whose file has mode 0600. A socket file at `path` on which
- * nobody listens is replaced; one on which somebody does, and anything else that is there, is an
- * error. -1 with, for example, "listen unix /run/serf.sock: bind: address already in use: process
- * 4711 listens there; ..." in `error`. May wait for a second while another process does the same.
- */
+/* Returns a listening, non-blocking socket whose file has mode 0600. A stale socket file at `path`
+ * is replaced. A live socket, or any other kind of file, is an error. On failure, returns -1 and
+ * appends a message with the fix to `error`, such as "listen unix /run/serf.sock: bind: address
+ * already in use: process 4711 listens there; ...". May block for up to a second if another process
+ * is doing the same. */
 int unix_socket_listen(const char *path, int backlog, struct unix_socket_file *file,
                        struct buffer *error);
 
-/* Whether unix_socket_listen could make the file, or replace a socket. Makes nothing, and
- * connects to nothing. `error` is the same. */
+/* Returns whether unix_socket_listen could create the file or replace a socket, with the same
+ * errors. It creates nothing and does not connect. */
 bool unix_socket_check(const char *path, struct buffer *error);
 
-/* Removes the file if it is still the one that was made, and forgets it. */
+/* Removes the socket file if it is still the one we created, and clears `file`. */
 void unix_socket_remove(struct unix_socket_file *file);
 
-/* A connected, non-blocking socket of `type` (SOCK_STREAM or SOCK_DGRAM), or -1 with errno: EAGAIN if
- * so many clients wait that the kernel takes no more. */
+/* Returns a connected, non-blocking socket of `type` (SOCK_STREAM or SOCK_DGRAM), or -1 with errno.
+ * EAGAIN means that the listener's backlog is full. */
 int unix_socket_connect(const char *path, int type);
 
-/* "unix pid 4711 uid 1000": who is at the other end. Returns `text`, of UNIX_PEER_TEXT_SIZE bytes.
- */
+/* Describes the peer as "unix pid 4711 uid 1000". Returns `text`, which must have
+ * UNIX_PEER_TEXT_SIZE bytes. */
 const char *unix_peer_text(int descriptor, char *text);
 
-/* The process that connected; 0 when it can't be seen from here. */
+/* Returns the peer's PID, or 0 if it is not visible in our PID namespace. */
 pid_t unix_peer_process(int descriptor);
 
 #endif

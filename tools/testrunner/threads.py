@@ -7,6 +7,7 @@ import json
 import os
 import shutil
 import tempfile
+from typing import Any
 
 from testrunner.tally import ROOT, Tally, run
 from testrunner.unit import THREAD_SANITIZED, build, unit_tests
@@ -47,7 +48,7 @@ def find_wrapper() -> tuple[list[str] | None, str]:
 
 def programs() -> dict[str, str]:
     """Returns {Meson's name of the test: its program}, for the sources in THREADED."""
-    def read(name: str) -> list[dict]:
+    def read(name: str) -> list[dict[str, Any]]:
         with open(os.path.join(ROOT, THREAD_SANITIZED, "meson-info", name), encoding="utf-8") as file:
             return list(json.load(file))
 

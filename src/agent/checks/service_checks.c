@@ -2,9 +2,9 @@
 
 #include "check_target.h"
 #include "config_address.h"
+#include "connection.h"
 #include "handler_environment.h"
 #include "invoke.h"
-#include "tcp.h"
 
 #include <stdio.h>
 #include <stdlib.h>

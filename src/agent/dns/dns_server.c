@@ -3,8 +3,9 @@
 #include "dns_server.h"
 
 #include "array.h"
+#include "connection.h"
 #include "dns_answers.h"
-#include "tcp.h"
+#include "listener.h"
 #include "time_units.h"
 #include "udp.h"
 

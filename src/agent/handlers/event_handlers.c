@@ -1,8 +1,9 @@
-/* Events are queued, and a task of the loop runs their scripts, since the node's callbacks, which
- * bring the events, must not call the node.
+/* Schedules handler runs. Events are only queued when they arrive, and a loop task starts the
+ * scripts. Events arrive in the node's callbacks, which must not call back into the node as a
+ * response would.
  *
- * The log says when event handlers are too slow: which events their queue has dropped, and which
- * script others wait for. Without handler_timeout nothing ends such a script. */
+ * When handlers cannot keep up, the log says how many events were dropped, and which script is
+ * blocking the others. Only handler_timeout kills such a script. */
 #include "event_handlers.h"
 
 #include "array.h"
@@ -10,16 +11,17 @@
 #include "handler_process.h"
 #include "plural.h"
 #include "process_table.h"
-#include "sockets.h"
-#include "swim_config.h"
+#include "system_error.h"
+#include "time_units.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define SHORTAGE_WAIT_NS   NANOSECONDS_PER_S
-#define REPORT_INTERVAL_NS (10 * NANOSECONDS_PER_S) /* between two lines about dropped events */
+#define REPORT_INTERVAL_NS (10 * NANOSECONDS_PER_S) /* between log lines about drops */
 #define HANG_AFTER_NS      (60 * NANOSECONDS_PER_S)
 
 struct event_handlers {
@@ -30,22 +32,22 @@ struct event_handlers {
     size_t concurrency;
     uint64_t time_limit;
     struct loop_task work;
-    struct loop_timer shortage; /* armed: the system has no room for another process */
-    bool shortage_told;
-    struct loop_timer hang_timer;             /* armed while a script runs */
-    struct loop_timer drop_timer;             /* armed: the next line about drops waits for it */
-    struct handler_queue_counts told_dropped; /* by the last one */
-    bool closed;                              /* takes no more events */
+    struct loop_timer shortage; /* armed while a lack of resources delays the next start */
+    bool shortage_logged;
+    struct loop_timer hang_timer; /* armed while a script is running */
+    struct loop_timer drop_timer; /* armed while log lines about drops are rate limited */
+    struct handler_queue_counts logged_drops; /* the counts at the last such line */
+    bool closed;                              /* no more events are accepted */
     uint64_t since;
     loop_callback *finished;
     void *finished_context;
 };
 
-/* --- what the log says --- */
+/* --- logging overload --- */
 
 static void log_drops(const struct event_handlers *handlers, const struct handler_queue_counts *now)
 {
-    const struct handler_queue_counts *before = &handlers->told_dropped;
+    const struct handler_queue_counts *before = &handlers->logged_drops;
     uint64_t user = now->dropped_user_events - before->dropped_user_events;
     uint64_t queries = now->dropped_queries - before->dropped_queries;
     uint64_t late = now->late_queries - before->late_queries;
@@ -68,19 +70,20 @@ static void log_drops(const struct event_handlers *handlers, const struct handle
                          now->lost - before->lost);
 }
 
-/* Logs how many were dropped, once in REPORT_INTERVAL_NS: a line for each would add to the load. */
+/* Logs dropped events at most once per REPORT_INTERVAL_NS. A line for each would add to the
+ * load. */
 static void report_drops(void *context)
 {
     struct event_handlers *handlers = context;
     struct handler_queue_counts now = handler_queue_counts(handlers->queue);
-    const struct handler_queue_counts *before = &handlers->told_dropped;
-    bool news = now.dropped_user_events != before->dropped_user_events ||
-                now.dropped_queries != before->dropped_queries ||
-                now.late_queries != before->late_queries || now.lost != before->lost;
-    if (!news || timer_armed(&handlers->drop_timer.timer))
+    const struct handler_queue_counts *before = &handlers->logged_drops;
+    bool changed = now.dropped_user_events != before->dropped_user_events ||
+                   now.dropped_queries != before->dropped_queries ||
+                   now.late_queries != before->late_queries || now.lost != before->lost;
+    if (!changed || timer_armed(&handlers->drop_timer.timer))
         return;
     log_drops(handlers, &now);
-    handlers->told_dropped = now;
+    handlers->logged_drops = now;
     loop_timer_set(&handlers->drop_timer, loop_now() + REPORT_INTERVAL_NS);
 }
 
@@ -101,7 +104,8 @@ size_t event_handlers_blocked(const struct event_handlers *handlers)
     return hangs ? handler_queue_waiting(handlers->queue) : 0;
 }
 
-/* Looks again when a script may have to be named, and after `hang_after` at the latest. */
+/* Schedules the next check for when a script is due to be reported, or after `hang_after` at the
+ * latest. */
 static void set_hang_timer(struct event_handlers *handlers)
 {
     uint64_t now = loop_now(), next = now + handlers->shared.config.hang_after;
@@ -112,7 +116,7 @@ static void set_hang_timer(struct event_handlers *handlers)
     loop_timer_set(&handlers->hang_timer, next);
 }
 
-/* Each line about a script comes after twice as long as the one before. */
+/* Logs a stuck script that blocks others. The interval between its log lines doubles each time. */
 static void report_hanging(void *context)
 {
     struct event_handlers *handlers = context;
@@ -132,7 +136,7 @@ static void report_hanging(void *context)
     set_hang_timer(handlers);
 }
 
-/* --- runs --- */
+/* --- running scripts --- */
 
 static void process_free(struct event_handlers *handlers, struct handler_process *process)
 {
@@ -149,14 +153,14 @@ static void on_ended(void *context, struct handler_process *process)
     loop_defer(&handlers->work);
 }
 
-static void wait_for_room(struct event_handlers *handlers, const struct handler_run *run,
-                          int shortage)
+static void retry_later(struct event_handlers *handlers, const struct handler_run *run,
+                        int shortage)
 {
-    if (!handlers->shortage_told)
+    if (!handlers->shortage_logged)
         agent_log_printf(handlers->shared.config.log, LOG_LEVEL_ERR,
                          "agent: No script can be started now: %s; trying '%s' again every second",
                          system_error_text(shortage), run->script);
-    handlers->shortage_told = true;
+    handlers->shortage_logged = true;
     handler_queue_put_back(run);
     loop_timer_set(&handlers->shortage, loop_now() + SHORTAGE_WAIT_NS);
 }
@@ -167,10 +171,10 @@ static void run_one(struct event_handlers *handlers, const struct handler_run *r
     struct handler_process *process = handler_process_start(
         &handlers->shared, run, handlers->time_limit, on_ended, handlers, &shortage);
     if (shortage != 0) {
-        wait_for_room(handlers, run, shortage);
+        retry_later(handlers, run, shortage);
         return;
     }
-    handlers->shortage_told = false;
+    handlers->shortage_logged = false;
     if (!process) {
         handler_queue_finished(handlers->queue, run->handler);
         return;
@@ -196,7 +200,8 @@ static bool has_finished(const struct event_handlers *handlers)
     return !process && handler_queue_empty(handlers->queue);
 }
 
-/* Starts what may start. One run a turn, since each start takes a while. */
+/* Starts the next run, if one may start. It starts only one per loop turn, because each start
+ * blocks the loop briefly. */
 static void work(void *context)
 {
     struct event_handlers *handlers = context;
@@ -214,7 +219,7 @@ static void work(void *context)
     }
 }
 
-/* --- the whole --- */
+/* --- lifecycle and settings --- */
 
 struct event_handlers *event_handlers_new(const struct event_handlers_config *config)
 {
@@ -280,7 +285,7 @@ bool event_handlers_set(struct event_handlers *handlers,
 void event_handlers_enqueue(struct event_handlers *handlers, const struct effect *event)
 {
     struct event_key key = event_key_of(event);
-    /* An event that no handler wants is not even composed. */
+    /* Do not even format an event that no handler wants. */
     if (handlers->closed || !handler_queue_wants(handlers->queue, &key))
         return;
     handler_queue_push(handlers->queue, handler_event_new(event), loop_now());
@@ -297,9 +302,9 @@ size_t event_handlers_waiting(const struct event_handlers *handlers)
     return handler_queue_waiting(handlers->queue);
 }
 
-/* --- the agent's end --- */
+/* --- shutdown --- */
 
-/* Programs that ask a service manager for something and wait until it is done. */
+/* Recognizes the commands that send a request to a service manager and wait for it to complete. */
 static bool is_manager_client(const struct process_entry *entry)
 {
     static const char *const names[] = {"systemctl", "service",       "rc-service", "initctl",
@@ -310,7 +315,7 @@ static bool is_manager_client(const struct process_entry *entry)
     return false;
 }
 
-/* The script waits for the agent's end, so events that wait for the script would never run. */
+/* This script is waiting for the agent to exit, so the events queued behind it can never run. */
 static void give_up_on(struct event_handlers *handlers, struct handler_process *process)
 {
     handler_queue_give_up(process->handler);
@@ -320,8 +325,9 @@ static void give_up_on(struct event_handlers *handlers, struct handler_process *
                      process->script);
 }
 
-/* At the end: logs that the agent waits for the script, or makes room for others beside it. */
-static void settle(struct event_handlers *handlers, struct handler_process *process)
+/* During shutdown, either logs that the agent waits for this script, or raises the concurrency so
+ * that queued events do not have to wait for it. */
+static void classify_for_shutdown(struct event_handlers *handlers, struct handler_process *process)
 {
     if (is_waited_for(handlers, process)) {
         agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,
@@ -333,24 +339,24 @@ static void settle(struct event_handlers *handlers, struct handler_process *proc
         give_up_on(handlers, process);
 }
 
-static void note_asker(struct event_handlers *handlers, struct handler_process *process)
+static void note_requester(struct event_handlers *handlers, struct handler_process *process)
 {
     if (process->requested_shutdown)
         return;
     process->requested_shutdown = true;
     if (handlers->closed)
-        settle(handlers, process);
+        classify_for_shutdown(handlers, process);
     loop_defer(&handlers->work);
 }
 
-/* True when the process belongs to a script. */
-static bool find_asker(struct event_handlers *handlers, pid_t asker)
+/* Marks the script that the process belongs to. Returns false if there is none. */
+static bool find_requester(struct event_handlers *handlers, pid_t requester)
 {
     bool found = false;
     for (struct handler_process *process = handlers->processes; process; process = process->next) {
-        if (!invocation_includes(process->invocation, asker))
+        if (!invocation_includes(process->invocation, requester))
             continue;
-        note_asker(handlers, process);
+        note_requester(handlers, process);
         found = true;
     }
     return found;
@@ -359,20 +365,20 @@ static bool find_asker(struct event_handlers *handlers, pid_t asker)
 static bool find_manager_client(void *context, const struct process_entry *entry)
 {
     if (is_manager_client(entry))
-        find_asker(context, entry->pid);
+        find_requester(context, entry->pid);
     return true;
 }
 
-bool event_handlers_shutdown_requested(struct event_handlers *handlers, pid_t asker)
+bool event_handlers_shutdown_requested(struct event_handlers *handlers, pid_t requester)
 {
     struct process_entry entry;
-    if (asker <= 0 || !handlers->processes)
+    if (requester <= 0 || !handlers->processes)
         return false;
-    if (find_asker(handlers, asker))
+    if (find_requester(handlers, requester))
         return true;
-    if (asker == 1 || asker == getppid())
+    if (requester == 1 || requester == getppid())
         process_visit_all(find_manager_client, handlers);
-    else if (process_find(asker, &entry))
+    else if (process_find(requester, &entry))
         return false;
     for (struct handler_process *process = handlers->processes; process; process = process->next)
         invocation_lift_limit(process->invocation);
@@ -382,12 +388,13 @@ bool event_handlers_shutdown_requested(struct event_handlers *handlers, pid_t as
 void event_handlers_finish(struct event_handlers *handlers, uint64_t since, loop_callback *finished,
                            void *context)
 {
+    assert(finished);
     handlers->closed = true;
     handlers->since = since;
     handlers->finished = finished;
     handlers->finished_context = context;
     for (struct handler_process *process = handlers->processes; process; process = process->next)
-        settle(handlers, process);
+        classify_for_shutdown(handlers, process);
     loop_defer(&handlers->work);
 }
 

@@ -1,4 +1,4 @@
-/* The agent's event handlers: runs scripts for events of the cluster, logs their output, and answers
+/* The agent's event handlers: runs scripts for cluster events, logs their output, and responds to
  * queries with it (docs/events.md). */
 #ifndef AGENT_EVENT_HANDLERS_H
 #define AGENT_EVENT_HANDLERS_H
@@ -17,76 +17,82 @@ struct event_handlers_config {
     struct reaper *reaper;
     struct agent_log *log;
     const char *self_name;       /* borrowed */
-    const struct text_map *tags; /* borrowed; those of this member, which may change */
+    const struct text_map *tags; /* borrowed; the local member's tags, which may change */
     void *context;
-    /* Answers a query. False with the reason in `error`. Called from the loop. */
+    /* Sends a query response. On failure, returns false and appends the reason to `error`. Called
+     * from the loop. */
     bool (*respond)(void *context, uint32_t query, struct span payload, struct buffer *error);
-    /* All handlers of the query have ended. If there was no answer, this is the exit status and the
-     * output of the first that failed, or 0. */
+    /* Called when all handlers of a query have exited, with the exit status and output of the first
+     * one that failed, or with status 0. The status is only of use if no response was sent. */
     void (*report_status)(void *context, uint32_t query, uint8_t status, struct span output);
     struct agent_metrics *metrics;
-    uint64_t hang_after; /* nanoseconds until a script is reported as hanging; 0: a minute */
+    uint64_t hang_after; /* nanoseconds until a script counts as stuck; 0 means one minute */
 };
 
 struct event_handlers_settings {
     const struct text_list *handlers;
-    int64_t concurrency;     /* handlers that run side by side, each of them one event at a time */
-    int64_t time_limit;      /* nanoseconds; 0: none */
-    const char *directory;   /* of further handlers, after the others: handler_spec.h; NULL: none */
+    int64_t concurrency;     /* how many handlers may run at once, each on one event */
+    int64_t time_limit;      /* nanoseconds; 0 means no limit */
+    const char *directory;   /* has more handlers, which come last (handler_spec.h); or NULL */
     bool hide_failed_output; /* report only the exit status of a failed query handler */
 };
 
-/* Begins without handlers. NULL when memory is out. */
+/* Starts with no handlers configured. Returns NULL if memory runs out. */
 struct event_handlers *event_handlers_new(const struct event_handlers_config *config);
 
-/* Scripts that run go on, and can still write. NULL is ignored. */
+/* Running scripts are not killed, and can keep writing output. NULL is ignored. */
 void event_handlers_free(struct event_handlers *handlers);
 
-/* Replaces the handlers; see handler_queue_set. Scripts that run keep their time limit. */
+/* Applies the settings; handler_queue_set says what happens to queued events. Running scripts keep
+ * their time limit. On failure, returns false, appends the reason to `error` and changes
+ * nothing. */
 bool event_handlers_set(struct event_handlers *handlers,
                         const struct event_handlers_settings *settings, struct buffer *error);
 
-/* Queues an event of the cluster (event_key_of). The loop runs the scripts. */
+/* Queues a membership event, user event or query. Its scripts start from the loop. */
 void event_handlers_enqueue(struct event_handlers *handlers, const struct effect *event);
 
-/* Scripts that run at present. */
+/* Returns the number of running scripts. */
 size_t event_handlers_running(const struct event_handlers *handlers);
 
-/* Runs of handlers that wait at present. */
+/* Returns the number of queued handler runs. */
 size_t event_handlers_waiting(const struct event_handlers *handlers);
-/* The same while a script hangs, else 0. */
+/* Returns the number of queued runs if a script is stuck, and otherwise 0. */
 size_t event_handlers_blocked(const struct event_handlers *handlers);
 
-/* --- the agent's end ---
+/* --- shutdown ---
  *
- * The agent waits for its scripts before it ends. It does not wait for a script that asked for the
- * end, for example to install another version: that script waits for the agent. It runs on after
- * the end, and is never stopped. */
+ * The agent waits for its scripts before it exits. The exception is a script that requested the
+ * shutdown itself, for example to upgrade the agent: it is waiting for the agent, so waiting for it
+ * would deadlock. Such a script keeps running afterwards, and is never killed. */
 
-/* The process `asker` has asked for the agent's end, by a signal or over RPC. True when it belongs
- * to a script. If that can't be known, since the process is gone or is the service manager, the
- * agent waits for the scripts that run, but does not stop them. 0: a process of another container,
- * or the terminal. */
-bool event_handlers_shutdown_requested(struct event_handlers *handlers, pid_t asker);
+/* Reports that the process `requester` has requested shutdown, by signal or over RPC. Returns true
+ * if it belongs to a script. If that cannot be determined, because the process is gone or is the
+ * service manager, the agent still waits for the running scripts but lifts their time limit. Pass 0
+ * for the terminal or a process in another PID namespace. */
+bool event_handlers_shutdown_requested(struct event_handlers *handlers, pid_t requester);
 
-/* To be called once. Takes no more events. Calls back once, from the loop, when no event waits for
- * its handler, and all scripts have ended that began at `since` (loop_now's time) or later. */
+/* Stops accepting events; call it only once. Calls `finished` once, from the loop, when the queues
+ * are empty and all scripts have exited that started at or after `since` (on the loop_now
+ * clock). */
 void event_handlers_finish(struct event_handlers *handlers, uint64_t since, loop_callback *finished,
                            void *context);
 
-/* Logs each script that event_handlers_finish still waits for. Returns how many run. */
+/* Logs each script that event_handlers_finish is still waiting for, and returns how many there
+ * are. */
 size_t event_handlers_log_running(const struct event_handlers *handlers);
 
 struct handler_event;
 
-/* Gives up what waits. Events that no script has got go to `keep`, which returns whether they come again after the
- * next start. The log says what is lost. NULL: none is kept. */
+/* Abandons the queued events, and logs how many are lost. Each event that no script has started on
+ * is passed to `keep`, which returns whether it will be delivered again after the next start.
+ * `keep` may be NULL. */
 void event_handlers_abandon_pending(struct event_handlers *handlers,
                                     bool (*keep)(void *context, const struct handler_event *event),
                                     void *context);
 
-/* Appends the section "event_handlers" of `serf info`: a map from "user:deploy" to the script, the
- * last script where several have one filter. */
+/* Appends the "event_handlers" section of `serf info` as a msgpack map from filter ("user:deploy")
+ * to script. If several scripts have the same filter, the last one is listed. */
 void event_handlers_describe(const struct event_handlers *handlers, struct buffer *out);
 
 #endif

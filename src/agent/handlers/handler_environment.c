@@ -57,8 +57,9 @@ static void add_number(struct variables *variables, const char *name, uint64_t n
     add_text(variables, name, text);
 }
 
-/* Upper case, and "_" for what then is no letter, digit or "_" of ASCII. Two letters beyond ASCII
- * have an upper case within it: the dotless i and the long s. */
+/* Converts a tag name as Serf does: to upper case, with "_" for every character that is then not an
+ * ASCII letter or digit. Two non-ASCII letters have an ASCII upper case: the dotless i and the long
+ * s. */
 static void append_variable_name(struct buffer *out, struct span tag)
 {
     while (tag.size > 0) {

@@ -1,11 +1,13 @@
-/* The formats are Serf's to the byte, since scripts parse them: in names and tags, only tabs and
- * newlines are escaped, and a payload gets a newline if it has none. */
+/* Formats events for handlers. Scripts parse this text, so it matches Serf's byte for byte: only
+ * tabs and newlines are escaped in names and tags, and a payload gets a trailing newline if it has
+ * none. */
 #include "handler_event.h"
 
 #include "endpoint.h"
 #include "serf_message.h"
 #include "snapshot.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 static struct handler_event *event_new(enum event_subject subject, enum member_event_type type)
@@ -21,7 +23,7 @@ static struct handler_event *event_new(enum event_subject subject, enum member_e
     return event;
 }
 
-static void append_cleaned(struct buffer *out, struct span text)
+static void append_escaped(struct buffer *out, struct span text)
 {
     for (size_t i = 0; i < text.size;) {
         size_t plain = i;
@@ -45,19 +47,19 @@ static void append_tags(struct buffer *out, struct span meta)
         if (!first)
             buffer_append_u8(out, ',');
         first = false;
-        append_cleaned(out, key);
+        append_escaped(out, key);
         buffer_append_u8(out, '=');
-        append_cleaned(out, value);
+        append_escaped(out, value);
     }
 }
 
 static void append_member(struct buffer *out, const struct member_view *member)
 {
-    append_cleaned(out, member->name);
+    append_escaped(out, member->name);
     buffer_append_u8(out, '\t');
     buffer_append_text(out, ADDRESS_TEXT(&member->endpoint));
     buffer_append_u8(out, '\t');
-    append_cleaned(out, tag_find(member->meta, span_text("role")));
+    append_escaped(out, tag_find(member->meta, span_text("role")));
     buffer_append_u8(out, '\t');
     append_tags(out, member->meta);
     buffer_append_u8(out, '\n');
@@ -123,6 +125,7 @@ struct handler_event *handler_event_hold(struct handler_event *event)
 
 void handler_event_release(struct handler_event *event)
 {
+    assert(event->references > 0);
     if (--event->references > 0)
         return;
     buffer_fini(&event->name);

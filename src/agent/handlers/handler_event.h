@@ -1,5 +1,5 @@
-/* An event as handlers get it: the text for their standard input, made when the event comes, and
- * the environment, made when a handler starts (docs/events.md). */
+/* An event as handlers see it. The text for their standard input is formatted once, when the event
+ * arrives (docs/events.md). */
 #ifndef AGENT_HANDLER_EVENT_H
 #define AGENT_HANDLER_EVENT_H
 
@@ -7,40 +7,43 @@
 #include "event_filter.h"
 #include "effect.h"
 
-enum { HANDLER_INPUT_SIZE_MAX = 256 * 1024 * 1024 }; /* a cluster's worth of members */
+enum { HANDLER_INPUT_SIZE_MAX = 256 * 1024 * 1024 }; /* fits every member of a cluster */
 
-/* Shared by the queues it waits in. */
+/* Reference counted, because it can wait in the queues of several handlers. */
 struct handler_event {
     uint32_t references;
-    uint64_t sequence;    /* the queue's: older events have smaller numbers */
-    bool started;         /* some handler has got it */
-    bool folded;          /* made of several; other queues may have the same changes */
-    struct event_key key; /* its name is in `name` */
-    uint64_t ltime;       /* of EVENT_USER and EVENT_QUERY */
-    uint32_t mark;        /* of EVENT_USER: see event_mark */
-    uint32_t query;       /* of EVENT_QUERY */
-    uint64_t deadline;    /* of EVENT_QUERY, in the loop's time */
+    uint64_t sequence;    /* assigned by the queue, in order of arrival */
+    bool started;         /* a handler has started on it */
+    bool folded;          /* merged from several; other queues may hold the same changes */
+    struct event_key key; /* its name points into `name` */
+    uint64_t ltime;       /* the Lamport time of a user event or query */
+    uint32_t mark;        /* identifies a user event; see event_mark */
+    uint32_t query;       /* the core's ID of a query */
+    uint64_t deadline;    /* of a query, on the loop_now clock */
     struct buffer name;
-    struct buffer input;  /* what the handler reads */
-    uint8_t status;       /* of EVENT_QUERY: of the first handler that failed, or 0 */
-    struct buffer output; /* likewise */
+    struct buffer input;  /* the handler's standard input */
+    uint8_t status;       /* the exit status of a query's first failed handler, or 0 */
+    struct buffer output; /* the output that is reported with `status` */
 };
 
-/* The event that the node reports, with one reference. NULL when memory is out. */
+/* Creates an event from one of the node's effects, with one reference. Returns NULL if memory runs
+ * out. */
 struct handler_event *handler_event_new(const struct effect *from);
-/* A membership event whose lines are appended to `input` by the caller. */
+/* Creates a membership event without members. The caller appends their lines to `input`. */
 struct handler_event *handler_event_empty(enum member_event_type type);
 
-/* Reads the next line of a membership event's input: false at its end. The name is escaped as in the input. */
+/* Takes the next member's line from `rest`, a membership event's input. `name` is still escaped.
+ * Returns false at the end. */
 bool handler_event_next_member(struct span *rest, struct span *name, struct span *line);
 
+/* Add and drop a reference. Dropping the last one frees the event. */
 struct handler_event *handler_event_hold(struct handler_event *event);
 void handler_event_release(struct handler_event *event);
 
-/* The memory it takes. */
+/* Returns the bytes of memory that the event uses. */
 size_t handler_event_size(const struct handler_event *event);
 
-/* "member-join", "user" or "query": SERF_EVENT, and what the log calls the event. */
+/* Returns "member-join", "user", "query" and so on, as in SERF_EVENT and the log. */
 const char *handler_event_type_name(const struct handler_event *event);
 
 #endif

@@ -1,16 +1,18 @@
+/* Turns the result of a script (invoke.h) into log lines, metrics and the reply to a query. */
 #include "handler_process.h"
 
 #include "duration.h"
 #include "handler_environment.h"
 #include "metrics.h"
+#include "time_units.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define SLOW_AFTER_NS UINT64_C(1000000000) /* agent specification, 6 */
-#define GRACE_NS      UINT64_C(5000000000)
+#define SLOW_AFTER_NS NANOSECONDS_PER_S /* agent specification, 6 */
+#define GRACE_NS      (5 * NANOSECONDS_PER_S)
 
 static void on_slow(void *context)
 {
@@ -37,7 +39,8 @@ static void respond(struct handler_process *process, struct span output)
                          SPAN_PRINT(buffer_span(&process->event->name)), buffer_text(&error));
 }
 
-/* An answer of a later handler is better than a status, so the status waits for the last one. */
+/* Responds with the output of a successful handler. The exit status is reported only after the
+ * query's last handler, because a later one may still produce a response. */
 static void take_query_result(struct handler_process *process,
                               const struct invocation_result *result)
 {
@@ -76,7 +79,7 @@ static void log_result(struct handler_process *process, const struct invocation_
                          " bytes of output, truncated to %d",
                          process->script, result->output_size, INVOKE_OUTPUT_SIZE_MAX);
     if (output.size > 0 && output.data[output.size - 1] == '\n')
-        output.size--; /* the line ends with one of its own */
+        output.size--; /* the log adds its own newline */
     agent_log_printf(log, LOG_LEVEL_DEBUG, "agent: Event '%s' script output: %.*s",
                      handler_event_type_name(process->event), SPAN_PRINT(output));
 }
@@ -95,7 +98,8 @@ static void on_ended(void *context, const struct invocation_result *result)
     process->ended(process->context, process);
 }
 
-/* Of descriptors, processes or memory: it may be over soon. 0: something else is wrong. */
+/* Returns `reason` if it is a lack of descriptors, processes or memory, which may pass, and
+ * otherwise 0. */
 static int shortage_in(int reason)
 {
     return reason == EAGAIN || reason == EMFILE || reason == ENFILE || reason == ENOMEM ? reason
@@ -161,7 +165,7 @@ struct handler_process *handler_process_start(
         log_failure(&shared->config, run->script, buffer_text(&error));
         if (run->event->key.subject == EVENT_QUERY)
             take_query_result(
-                process, /* as of a shell that does not find a command */
+                process, /* as when a shell cannot find a command */
                 &(struct invocation_result){.status = 127, .output = buffer_span(&error)});
     }
     if (!started)

@@ -1,4 +1,5 @@
-/* Runs a handler's script for one event, logs how it went, and answers a query with the output. */
+/* Runs one handler on one event: starts the script, logs the outcome, and responds to a query with
+ * the output. */
 #ifndef HANDLERS_HANDLER_PROCESS_H
 #define HANDLERS_HANDLER_PROCESS_H
 
@@ -13,29 +14,31 @@ struct handler_context {
 };
 
 struct handler_process {
-    struct handler_process *next, **link; /* the owner's */
+    struct handler_process *next, **link; /* for the owner's list */
     const struct handler_context *shared;
     struct handler *handler;
-    struct handler_event *event; /* a reference */
-    char *script;                /* owned, since a reload may take the handler away */
+    struct handler_event *event; /* holds a reference */
+    char *script;                /* a copy, because a reload may remove the handler */
     struct invocation *invocation;
     uint64_t time_limit;
     uint64_t began;
-    uint64_t report_at;      /* when the log says next that it hangs: the owner's */
-    bool requested_shutdown; /* of the agent: the owner's */
+    uint64_t report_at;      /* for the owner: when to log next that it is stuck */
+    bool requested_shutdown; /* for the owner: the script requested the agent's shutdown */
     void (*ended)(void *context, struct handler_process *process);
     void *context;
 };
 
-/* Takes the run's event over; `config` is borrowed. `ended` comes from the loop when the script is
- * over, and frees. NULL when it can't be started, which the log then says. Or `*shortage` is the
- * system's error number: there is no room for another process now, and the event is still the run's.
- */
+/* Starts the script, and takes over the run's reference to the event. `shared` is borrowed. `ended`
+ * is called from the loop when the script has exited, and must free the process.
+ *
+ * Returns NULL if the script cannot be started. If the cause is a temporary lack of processes,
+ * descriptors or memory, `*shortage` is its errno and the run keeps its reference, so that it can
+ * be retried. Otherwise `*shortage` is 0 and the failure has been logged. */
 struct handler_process *handler_process_start(
     const struct handler_context *shared, const struct handler_run *run, uint64_t time_limit,
     void (*ended)(void *context, struct handler_process *process), void *context, int *shortage);
 
-/* A script that runs is left to itself: it can still write. */
+/* A script that is still running is not killed, and can keep writing output. */
 void handler_process_free(struct handler_process *process);
 
 #endif

@@ -1,19 +1,24 @@
-/* A run ends when its process and its output have ended, in either order, as in Serf: a script may
- * leave something in the background that still writes. After KILL, the output does not count.
+/* Runs one script.
  *
- * A shell that has ended is collected only when no signal to its group can follow: until then the
- * group's number can't become another's.
+ * As in Serf, a run ends when the shell has exited and its output has reached end of file, in
+ * either order, because a script may leave a background process that still writes. After SIGKILL,
+ * the output is no longer waited for.
  *
- * A script need not read its input. What fits into the pipe is there before it starts, and the rest
- * is written as it reads. If it ends before that, the log says so. */
+ * The shell is reaped only once no signal to its process group can follow. Until then, the kernel
+ * cannot reuse the group's ID.
+ *
+ * A script need not read its input. As much as fits into the pipe is written before it starts, and
+ * the rest as it reads. If it exits before all was written, the result reports that. */
 #include "invoke.h"
 
 #include "handler_spec.h"
 #include "child.h"
 #include "process_table.h"
 #include "reaper.h"
-#include "sockets.h"
+#include "system_error.h"
+#include "time_units.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -24,11 +29,12 @@
 
 enum {
     READ_SIZE = 16 * 1024,
-    READS_PER_TURN = 4, /* a flood must not hold the loop */
+    READS_PER_TURN = 4, /* so that a flood of output cannot stall the loop */
     ANCESTORS_MAX = 64,
 };
 
-#define GROUP_INTERVAL_NS UINT64_C(50000000) /* the first; each is twice the one before */
+/* The first delay between polls of the process group; it doubles each time. */
+#define GROUP_INTERVAL_NS (50 * NANOSECONDS_PER_MS)
 
 enum limit_stage {
     WITHIN_LIMIT,
@@ -41,20 +47,20 @@ struct invocation {
     pid_t pid;
     struct child child;
     bool exited;
-    int status;        /* as waitpid gives it */
-    int input, output; /* -1: closed */
+    int status;        /* encoded as by waitpid */
+    int input, output; /* -1 once closed */
     struct loop_watch input_watch, output_watch;
     size_t written;
     char input_error[INVOKE_ERROR_SIZE_MAX];
-    struct loop_timer slow_timer; /* after TERM: until the group is looked at again */
+    struct loop_timer slow_timer; /* after SIGTERM, it polls the process group instead */
     struct loop_timer limit_timer;
     enum limit_stage stage;
     uint64_t group_interval;
     uint64_t output_size;
-    uint8_t ring[INVOKE_OUTPUT_SIZE_MAX]; /* byte n of the output is at n modulo its size */
+    uint8_t ring[INVOKE_OUTPUT_SIZE_MAX]; /* a ring buffer of the latest output */
 };
 
-/* --- the end --- */
+/* --- finishing --- */
 
 static void close_input(struct invocation *invocation)
 {
@@ -93,7 +99,7 @@ void invocation_abandon(struct invocation *invocation)
     free_invocation(invocation);
 }
 
-/* The words of Serf, for scripts that watch the log. */
+/* Describes a signal in Go's wording, because people match these lines in Serf's log. */
 static const char *signal_text(int number, char *text, size_t size)
 {
     static const char *const names[] = {
@@ -136,8 +142,8 @@ static const char *ending_text(int status, char *text, size_t size)
     return text;
 }
 
-/* The ring, turned so that it begins with the oldest byte that is left. */
-static struct span straighten(struct invocation *invocation, uint8_t *out)
+/* Returns the output in order. If the ring buffer has wrapped around, it is copied into `out`. */
+static struct span unwrap_output(struct invocation *invocation, uint8_t *out)
 {
     if (invocation->output_size <= sizeof(invocation->ring))
         return span_make(invocation->ring, (size_t)invocation->output_size);
@@ -149,7 +155,7 @@ static struct span straighten(struct invocation *invocation, uint8_t *out)
 
 static void finish(struct invocation *invocation)
 {
-    uint8_t straight[INVOKE_OUTPUT_SIZE_MAX];
+    uint8_t unwrapped[INVOKE_OUTPUT_SIZE_MAX];
     char ending[64];
     if (invocation->written < invocation->config.input.size && !invocation->input_error[0])
         snprintf(invocation->input_error, sizeof(invocation->input_error),
@@ -159,7 +165,7 @@ static void finish(struct invocation *invocation)
                                                             : WEXITSTATUS(invocation->status)),
         .ending = ending_text(invocation->status, ending, sizeof(ending)),
         .input_error = invocation->input_error[0] ? invocation->input_error : NULL,
-        .output = straighten(invocation, straight),
+        .output = unwrap_output(invocation, unwrapped),
         .output_size = invocation->output_size,
     };
     invocation->config.ended(invocation->config.context, &result);
@@ -178,8 +184,9 @@ static bool search_group(void *context, const struct process_entry *entry)
     return !search->found;
 }
 
-/* Processes that were told to end, and have let go of the output, but are still there. Nobody tells
- * us when a group is empty, so it is asked for now and then, until KILL is due. */
+/* Returns whether processes that got SIGTERM are still running, although they have closed the
+ * output. The kernel has no notification for an empty process group, so it is polled until SIGKILL
+ * is due. */
 static bool group_remains(const struct invocation *invocation)
 {
     struct group_search search = {.group = invocation->pid};
@@ -201,7 +208,7 @@ static void finish_if_done(struct invocation *invocation)
 
 /* --- input and output --- */
 
-/* What the pipe takes now. */
+/* Writes as much input as the pipe accepts now. */
 static void write_input(void *context)
 {
     struct invocation *invocation = context;
@@ -223,7 +230,7 @@ static void write_input(void *context)
     close_input(invocation);
 }
 
-static void keep(struct invocation *invocation, const uint8_t *data, size_t size)
+static void store_output(struct invocation *invocation, const uint8_t *data, size_t size)
 {
     const size_t ring = sizeof(invocation->ring);
     if (size > ring) {
@@ -245,7 +252,7 @@ static void on_output(void *context)
     for (int i = 0; i < READS_PER_TURN; i++) {
         ssize_t size = read(invocation->output, data, sizeof(data));
         if (size > 0) {
-            keep(invocation, data, (size_t)size);
+            store_output(invocation, data, (size_t)size);
             continue;
         }
         if (size < 0 && (errno == EAGAIN || errno == EINTR))
@@ -266,7 +273,7 @@ static void on_exit_status(void *context, int status)
     finish_if_done(invocation);
 }
 
-/* --- time --- */
+/* --- timeouts --- */
 
 static void on_slow(void *context)
 {
@@ -299,7 +306,7 @@ void invocation_lift_limit(struct invocation *invocation)
         loop_timer_cancel(&invocation->limit_timer);
 }
 
-/* --- whose process is it --- */
+/* --- identifying the script's processes --- */
 
 static bool has_output(const struct invocation *invocation, pid_t process)
 {
@@ -335,9 +342,9 @@ bool invocation_includes(const struct invocation *invocation, pid_t process)
     return false;
 }
 
-/* --- the start --- */
+/* --- starting --- */
 
-/* All that can fail and be undone, before there is a process. */
+/* Allocates everything first, so that nothing has to be undone once the process exists. */
 static struct invocation *prepare(const struct invocation_config *config)
 {
     struct invocation *invocation = calloc(1, sizeof(*invocation));
@@ -363,7 +370,7 @@ static bool launch(struct invocation *invocation, struct child_pipes *pipes)
     return invocation->pid > 0;
 }
 
-/* Watches the pipes; one that can't be watched is closed, and the script sees its end. */
+/* Watches the process and its pipes. A pipe that cannot be watched is closed. */
 static void attach(struct invocation *invocation, const struct child_pipes *pipes)
 {
     const struct invocation_config *config = &invocation->config;
@@ -385,6 +392,7 @@ static void attach(struct invocation *invocation, const struct child_pipes *pipe
 
 struct invocation *invocation_start(const struct invocation_config *config, struct buffer *error)
 {
+    assert(config->loop && config->reaper && config->script);
     struct child_pipes pipes;
     struct invocation *invocation = prepare(config);
     if (!invocation) {

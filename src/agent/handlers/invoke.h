@@ -1,5 +1,5 @@
-/* One run of a handler's script: /bin/sh -c SCRIPT with the event on its standard input (docs/events.md).
- * Everything happens on the loop. */
+/* Runs `/bin/sh -c SCRIPT` without blocking the loop: feeds its standard input, captures its
+ * output, and enforces its time limit (docs/events.md). */
 #ifndef AGENT_INVOKE_H
 #define AGENT_INVOKE_H
 
@@ -8,53 +8,53 @@
 #include "reaper.h"
 
 enum {
-    INVOKE_OUTPUT_SIZE_MAX = 8192, /* the last bytes of the output survive */
+    INVOKE_OUTPUT_SIZE_MAX = 8192, /* only this many trailing bytes of output are kept */
     INVOKE_ERROR_SIZE_MAX = 256,
 };
 
 struct invocation;
 
 struct invocation_result {
-    uint8_t status;          /* the exit status; 128 and the number of the signal that ended it */
-    const char *ending;      /* "exit status 3", "signal: killed"; "" on success */
-    const char *input_error; /* "write |1: broken pipe" when not all input was taken, else NULL */
-    struct span output;      /* its end, when there was more than INVOKE_OUTPUT_SIZE_MAX */
-    uint64_t output_size;    /* of all of it */
+    uint8_t status;          /* the exit status, or 128 plus the fatal signal */
+    const char *ending;      /* "exit status 3" or "signal: killed"; "" on success */
+    const char *input_error; /* "write |1: broken pipe" if input was left unread; or NULL */
+    struct span output;      /* the last INVOKE_OUTPUT_SIZE_MAX bytes at most */
+    uint64_t output_size;    /* the total size, before truncation */
 };
 
 struct invocation_config {
     struct loop *loop;
     struct reaper *reaper;
     const char *script;  /* borrowed for the call */
-    char **environment;  /* likewise */
-    struct span input;   /* borrowed until the end */
-    uint64_t slow_after; /* nanoseconds until the script is called slow */
-    uint64_t time_limit; /* 0: none; then TERM for its process group */
-    uint64_t grace;      /* from TERM to KILL */
+    char **environment;  /* borrowed for the call */
+    struct span input;   /* borrowed until the invocation ends */
+    uint64_t slow_after; /* nanoseconds until `slow` is called */
+    uint64_t time_limit; /* nanoseconds until its process group gets SIGTERM; 0 means never */
+    uint64_t grace;      /* nanoseconds from SIGTERM to SIGKILL */
     void *context;
-    void (*slow)(void *context);    /* `slow_after` has passed, within the time limit; once */
-    void (*overdue)(void *context); /* the time limit has passed; once */
-    /* The process is gone and its output is at its end (a child of its own that keeps the output
-     * open is waited for). The invocation is freed after this. */
+    void (*slow)(void *context);    /* called once, if `slow_after` passes before the time limit */
+    void (*overdue)(void *context); /* called once, when the time limit passes */
+    /* Called when the shell has exited and its output has reached end of file, so a background
+     * child that keeps the output open is waited for. The invocation is freed afterwards. */
     void (*ended)(void *context, const struct invocation_result *result);
 };
 
-/* NULL when it can't be started, with the reason ("fork/exec /bin/sh: no such file or directory")
- * in `error`, and errno. Calls nothing back from inside. */
+/* Starts the script. No callback is called from inside. On failure, returns NULL, sets errno, and
+ * appends an error such as "fork/exec /bin/sh: no such file or directory". */
 struct invocation *invocation_start(const struct invocation_config *config, struct buffer *error);
 
-/* The script and its children are one process group, which `kill -- -GROUP` ends. */
+/* Returns the ID of the process group of the script and its children, as for `kill -- -GROUP`. */
 pid_t invocation_group(const struct invocation *invocation);
 
-/* Whether this process is the script's: a part of it, started by it, or one that still has its
- * output, as a script has that goes on in the background. */
+/* Returns whether a process belongs to the script: it or one of its ancestors is the shell, is in
+ * its process group, or still has its output open, as a daemonized child may. */
 bool invocation_includes(const struct invocation *invocation, pid_t process);
 
-/* From now on it may take as long as it likes. */
+/* Cancels the time limit, unless it has already passed. */
 void invocation_lift_limit(struct invocation *invocation);
 
-/* Leaves the process to itself, and what it still says is thrown away; nothing is called back. NULL
- * is ignored. */
+/* Frees the invocation without killing the script or calling back. Further output is discarded.
+ * NULL is ignored. */
 void invocation_abandon(struct invocation *invocation);
 
 #endif

@@ -6,6 +6,7 @@
 #include "event_feed.h"
 #include "host_check.h"
 #include "http_server.h"
+#include "http_streams.h"
 #include "json_writer.h"
 #include "member_lists.h"
 #include "msgpack.h"

@@ -8,9 +8,10 @@
 #include "metric_sinks.h"
 
 #include "address_text.h"
+#include "datagram_sender.h"
 #include "metric_lines.h"
 #include "sockets.h"
-#include "tcp.h"
+#include "connection.h"
 
 #include <stdlib.h>
 #include <unistd.h>

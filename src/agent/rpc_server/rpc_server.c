@@ -1,6 +1,7 @@
 /* Accepts RPC connections, and fans the agent's events out to the streams of all sessions. */
 #include "rpc_server.h"
 
+#include "listener.h"
 #include "member_record.h"
 #include "plural.h"
 #include "rpc_client.h"

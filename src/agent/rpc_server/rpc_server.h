@@ -9,7 +9,7 @@
 
 #include "log.h"
 #include "metrics.h"
-#include "tcp.h"
+#include "connection.h"
 #include "time_units.h"
 
 enum {

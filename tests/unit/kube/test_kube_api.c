@@ -39,7 +39,7 @@ static int set_up(void **state)
         return -1;
     server.answer = hello;
     config = (struct kube_config){
-        .server = server.url, .directory = server.directory, .timeout = PATIENCE_NS};
+        .server = server.url, .directory = server.directory, .timeout = LOOP_TIMEOUT_NS};
     api = kube_api_new(loop, &config);
     return api ? 0 : -1;
 }
@@ -184,7 +184,7 @@ TEST_F(a_silent_server_costs_its_part_of_the_time_and_the_next_is_asked, set_up,
     clock_stop();
     assert_true(kube_api_request(api, KUBE_GET, "/", NULL, SPAN_EMPTY, on_done, &outcome));
     turn_later(*state, 0);
-    turn_later(*state, PATIENCE_NS / 2);
+    turn_later(*state, LOOP_TIMEOUT_NS / 2);
     clock_go_on();
     assert_true(loop_until(*state, &outcome.count, 1));
     address_count = 0;

@@ -55,7 +55,7 @@ static int set_up(void **state)
         return -1;
     server.answer = one_pod;
     struct kube_config config = {
-        .server = server.url, .directory = server.directory, .timeout = PATIENCE_NS};
+        .server = server.url, .directory = server.directory, .timeout = LOOP_TIMEOUT_NS};
     discovery = kube_discovery_new(loop, &config, on_warning, NULL);
     return discovery ? 0 : -1;
 }

@@ -1,3 +1,4 @@
+/* Parsing event filters, and which events they match. */
 #include "event_filter.h"
 
 #include <setjmp.h>
@@ -16,7 +17,7 @@ static enum event_filters_status read_list(struct event_filters *filters, const 
     return event_filters_read(filters, span_text(list), WORDS_MAX, &unknown);
 }
 
-static size_t wants(const char *list, const struct event_key *event)
+static size_t matches(const char *list, const struct event_key *event)
 {
     struct event_filters filters;
     assert_int_equal(read_list(&filters, list), EVENT_FILTERS_OK);
@@ -25,32 +26,32 @@ static size_t wants(const char *list, const struct event_key *event)
     return count;
 }
 
-static size_t wants_member(const char *list, enum member_event_type type)
+static size_t matches_member(const char *list, enum member_event_type type)
 {
-    return wants(list, &(struct event_key){.subject = EVENT_MEMBER, .type = type});
+    return matches(list, &(struct event_key){.subject = EVENT_MEMBER, .type = type});
 }
 
-static size_t wants_named(const char *list, enum event_subject subject, const char *name)
+static size_t matches_named(const char *list, enum event_subject subject, const char *name)
 {
-    return wants(list, &(struct event_key){.subject = subject, .name = span_text(name)});
+    return matches(list, &(struct event_key){.subject = subject, .name = span_text(name)});
 }
 
-TEST(star_and_nothing_mean_everything)
+TEST(an_asterisk_or_an_empty_list_matches_all_events)
 {
-    assert_int_equal(wants_member("*", MEMBER_EVENT_REAP), 1);
-    assert_int_equal(wants_named("", EVENT_USER, "x"), 1);
-    assert_int_equal(wants_named("user:a,*", EVENT_QUERY, "x"), 1);
+    assert_int_equal(matches_member("*", MEMBER_EVENT_REAP), 1);
+    assert_int_equal(matches_named("", EVENT_USER, "x"), 1);
+    assert_int_equal(matches_named("user:a,*", EVENT_QUERY, "x"), 1);
 }
 
-TEST(words_select_their_events_only)
+TEST(a_filter_matches_only_its_event_type)
 {
-    assert_int_equal(wants_member("member-join,member-failed", MEMBER_EVENT_FAILED), 1);
-    assert_int_equal(wants_member("member-join,member-failed", MEMBER_EVENT_LEAVE), 0);
-    assert_int_equal(wants_named("user", EVENT_QUERY, "x"), 0);
-    assert_int_equal(wants_named("user:", EVENT_USER, "anything"), 1);
+    assert_int_equal(matches_member("member-join,member-failed", MEMBER_EVENT_FAILED), 1);
+    assert_int_equal(matches_member("member-join,member-failed", MEMBER_EVENT_LEAVE), 0);
+    assert_int_equal(matches_named("user", EVENT_QUERY, "x"), 0);
+    assert_int_equal(matches_named("user:", EVENT_USER, "anything"), 1);
 }
 
-TEST(each_member_event_has_a_word_of_its_own)
+TEST(each_member_event_type_has_its_own_filter)
 {
     static const char *const words[] = {"member-join", "member-leave", "member-failed",
                                         "member-update", "member-reap"};
@@ -58,7 +59,7 @@ TEST(each_member_event_has_a_word_of_its_own)
         char named[32];
         struct event_filters filters;
         for (unsigned k = 0; k < 5; k++)
-            assert_int_equal(wants_member(words[i], (enum member_event_type)k), i == k);
+            assert_int_equal(matches_member(words[i], (enum member_event_type)k), i == k);
         snprintf(named, sizeof named, "%s:n1", words[i]);
         assert_int_equal(read_list(&filters, named), EVENT_FILTERS_UNKNOWN);
     }
@@ -66,15 +67,15 @@ TEST(each_member_event_has_a_word_of_its_own)
 
 TEST(names_match_exactly)
 {
-    assert_int_equal(wants_named("user:deploy", EVENT_USER, "deploy"), 1);
-    assert_int_equal(wants_named("user:deploy", EVENT_USER, "deploys"), 0);
-    assert_int_equal(wants_named("user:deploy", EVENT_QUERY, "deploy"), 0);
-    assert_int_equal(wants_named("query:a,user:b", EVENT_USER, "b"), 1);
-    assert_int_equal(wants_named("user:a:b", EVENT_USER, "a:b"), 1);
-    assert_int_equal(wants_named("user,user:a,user:b,*", EVENT_USER, "a"), 3);
+    assert_int_equal(matches_named("user:deploy", EVENT_USER, "deploy"), 1);
+    assert_int_equal(matches_named("user:deploy", EVENT_USER, "deploys"), 0);
+    assert_int_equal(matches_named("user:deploy", EVENT_QUERY, "deploy"), 0);
+    assert_int_equal(matches_named("query:a,user:b", EVENT_USER, "b"), 1);
+    assert_int_equal(matches_named("user:a:b", EVENT_USER, "a:b"), 1);
+    assert_int_equal(matches_named("user,user:a,user:b,*", EVENT_USER, "a"), 3);
 }
 
-TEST(other_words_are_named)
+TEST(an_unknown_event_type_is_reported)
 {
     static const char *const bad[][2] = {{"member-join:x", "member-join:x"},
                                          {" user", " user"},

@@ -22,7 +22,7 @@ static const char *const texts[] = {
 
 struct meaning {
     const char *pattern;
-    const char *matched; /* a letter for each text, "y" or "."; NULL: RE2 refuses the pattern */
+    const char *matched; /* "y" or "." for each text; NULL if RE2 rejects the pattern */
 };
 
 static const struct meaning meanings[] = {
@@ -264,7 +264,7 @@ static const struct meaning meanings[] = {
 
 enum { TEXTS = sizeof texts / sizeof *texts, MEANINGS = sizeof meanings / sizeof *meanings };
 
-/* Puts the pattern between two texts, and compares what the whole matches with the table. */
+/* Wraps the pattern in `before` and `after`, and compares its matches with the table. */
 static void check(const struct meaning *meaning, const char *before, const char *after)
 {
     char pattern[64], matched[TEXTS + 1] = "";
@@ -294,7 +294,7 @@ TEST(a_pattern_means_the_same_in_a_group_and_beside_another)
     for (size_t i = 0; i < MEANINGS; i++) {
         const char *quoted = strstr(meanings[i].pattern, "\\Q");
         if (quoted && !strstr(quoted, "\\E"))
-            continue; /* it would quote what follows */
+            continue; /* an unterminated \Q would quote the wrapping too */
         check(&meanings[i], "(?:", ")");
         check(&meanings[i], "(zz|(", "))");
         check(&meanings[i], "(?P<all>", "){1}");

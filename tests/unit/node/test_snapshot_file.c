@@ -65,7 +65,7 @@ static void say(void *context, enum log_level level, const char *text)
 
 static struct measurements rewrites;
 static const struct snapshot_file_callbacks callbacks = {
-    .write_anew = write_anew, .log = say, .compact_times = &rewrites};
+    .write_compacted = write_anew, .log = say, .compact_times = &rewrites};
 
 static int set_up(void **state)
 {

@@ -1,4 +1,4 @@
-/* Turns of a loop, bounded: a test waits for a condition, and gives up after PATIENCE_NS. */
+/* Runs an event loop until a condition holds, or until LOOP_TIMEOUT_NS has passed. */
 #ifndef TESTS_LOOP_FIXTURE_H
 #define TESTS_LOOP_FIXTURE_H
 
@@ -10,20 +10,21 @@
 #include "unit_test.h"
 
 #include "loop.h"
+#include "time_units.h"
 
-/* As in tests/support/agents.py: it costs nothing where things go as they should. */
-#define PATIENCE_NS UINT64_C(75000000000)
+/* Generous, as in tests/support/agents.py, because a passing test never waits this long. */
+#define LOOP_TIMEOUT_NS (75 * NANOSECONDS_PER_S)
 
 static inline void nothing(void *context)
 {
     (void)context;
 }
 
-/* Wakes the loop so that the turn returns. */
+/* Runs the loop until `*counter` reaches `wanted`. Returns false on timeout. */
 static inline bool loop_until(struct loop *loop, const unsigned *counter, unsigned wanted)
 {
     struct loop_timer guard;
-    uint64_t end = loop_now() + PATIENCE_NS;
+    uint64_t end = loop_now() + LOOP_TIMEOUT_NS;
     assert_true(loop_timer_init(&guard, loop, nothing, NULL));
     loop_timer_set(&guard, end);
     while (*counter < wanted && loop_now() < end)

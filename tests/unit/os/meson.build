@@ -1,9 +1,10 @@
 wrapped = {'http': later_clock, 'service_manager': later_clock, 'tcp': later_clock,
-  'udp': ['-Wl,--wrap=sendmmsg']}
+  'udp': ['-Wl,--wrap=sendmmsg'], 'child_threads': ['-Wl,--wrap=syscall'],
+  'files_durability': ['-Wl,--wrap=fsync', '-Wl,--wrap=rename']}
 
-foreach name : ['background', 'child', 'child_threads', 'files', 'http', 'http_response', 'interfaces',
-    'persistent_file', 'loop', 'multicast', 'process', 'resolver', 'resolver_files', 'service_manager',
-    'sockets', 'tcp', 'udp', 'unix_socket']
+foreach name : ['background', 'child', 'child_threads', 'files', 'files_durability', 'hosts_file',
+    'http', 'http_response', 'interfaces', 'loop', 'multicast', 'persistent_file', 'process',
+    'resolver', 'resolver_settings', 'service_manager', 'sockets', 'tcp', 'udp', 'unix_socket']
   test(name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [os, cmocka],
       link_args: wrapped.get(name, [])),

@@ -1,4 +1,5 @@
-/* An address where a connect hangs, as at a host that says nothing: a listener whose queue is full. */
+/* A loopback address on which connect hangs, as it does for an unresponsive host. It is a listener
+ * whose backlog is full. */
 #ifndef TESTS_SILENT_LISTENER_H
 #define TESTS_SILENT_LISTENER_H
 

@@ -52,7 +52,7 @@ TEST(memory_of_each_thread_leaves_room_for_the_work)
     struct loop *loop = loop_new();
     unsigned worked = 0;
     struct background *background = start(loop, work_with_much_memory, nothing, &worked);
-    assert_true(background_wait(background, loop_now() + PATIENCE_NS));
+    assert_true(background_wait(background, loop_now() + LOOP_TIMEOUT_NS));
     assert_int_equal(worked, 1);
     assert_true(background_free(background, NULL));
     loop_free(loop);
@@ -75,10 +75,10 @@ TEST(work_that_was_waited_for_calls_nobody_back_and_can_be_repeated)
     struct loop *loop = loop_new();
     struct job job = {0};
     struct background *background = start(loop, work, on_done, &job);
-    assert_true(background_wait(background, loop_now() + PATIENCE_NS));
+    assert_true(background_wait(background, loop_now() + LOOP_TIMEOUT_NS));
     assert_int_equal(job.worked, 1);
     background_run(background);
-    assert_true(background_wait(background, loop_now() + PATIENCE_NS));
+    assert_true(background_wait(background, loop_now() + LOOP_TIMEOUT_NS));
     assert_int_equal(job.worked, 2);
     loop_turn(loop, false);
     assert_int_equal(job.done, 0);

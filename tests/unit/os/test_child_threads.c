@@ -4,10 +4,12 @@
 #include "background.h"
 #include "child.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdatomic.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,6 +17,20 @@ enum { LOW_LIMIT = 32, STARTS = 100 };
 
 static atomic_bool stopping;
 static atomic_uint attempts, failures;
+
+static bool has_close_range = true;
+
+long __real_syscall(long number, ...);
+long __wrap_syscall(long number, unsigned first, unsigned last, unsigned flags);
+
+/* Simulates a kernel without close_range(2), which is the only raw system call made here. */
+long __wrap_syscall(long number, unsigned first, unsigned last, unsigned flags)
+{
+    if (number == SYS_close_range && has_close_range)
+        return __real_syscall(number, first, last, flags);
+    errno = ENOSYS;
+    return -1;
+}
 
 /* Starts the process as a service manager would: with a low soft limit that it then raises. */
 static int raise_limit(void **state)
@@ -80,6 +96,9 @@ TEST(an_inherited_descriptor_is_closed_in_the_child_and_unchanged_in_the_parent)
     int opened = open("/dev/null", O_RDONLY | O_CLOEXEC), inherited = dup2(opened, 200);
     close(opened);
     expect_output("test -e /proc/$$/fd/200 || echo closed", "closed\n");
+    has_close_range = false;
+    expect_output("test -e /proc/$$/fd/200 || echo closed", "closed\n");
+    has_close_range = true;
     assert_int_equal(fcntl(inherited, F_GETFD), 0);
     close(inherited);
 }

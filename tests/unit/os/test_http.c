@@ -5,7 +5,8 @@
 #include <unistd.h>
 
 #include "http_server.h"
-#include "tcp.h"
+#include "connection.h"
+#include "http_streams.h"
 #include "later_clock.h"
 
 /* --- the parser --- */

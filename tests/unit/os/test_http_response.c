@@ -1,3 +1,4 @@
+/* The HTTP response parser, fed in pieces of different sizes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +10,7 @@
 
 enum { BODY_MAX = 1000 };
 
-/* Feeds `text` in pieces of `piece` bytes; `ended`: the connection ends behind it. */
+/* Feeds `text` in pieces of `piece` bytes. With `ended`, the connection closes afterwards. */
 static void feed(struct http_response *response, const char *text, size_t piece, bool ended)
 {
     struct span rest = span_text(text);
@@ -39,31 +40,31 @@ static void assert_body(const char *text, bool ended, unsigned status, const cha
     }
 }
 
-static void assert_wrong(const char *text, const char *wrong)
+static void assert_invalid(const char *text, const char *reason)
 {
     const size_t pieces[] = {1, 100000};
     for (size_t i = 0; i < sizeof pieces / sizeof pieces[0]; i++) {
         struct http_response response;
         feed(&response, text, pieces[i], true);
         assert_int_equal(response.state, HTTP_RESPONSE_INVALID);
-        assert_string_equal(response.error, wrong);
+        assert_string_equal(response.error, reason);
         http_response_fini(&response);
     }
 }
 
-TEST(a_body_has_its_length)
+TEST(content_length_delimits_the_body)
 {
     assert_body("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello and more", false, 200, "hello");
     assert_body("HTTP/1.1 404 Not Found\r\ncontent-LENGTH:0\r\n\r\n", false, 404, "");
     assert_body("HTTP/1.1 200\nContent-Length: \t2 \n\nhi", false, 200, "hi");
 }
 
-TEST(a_body_comes_in_chunks)
+TEST(a_chunked_body_is_reassembled)
 {
     assert_body("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
                 "5\r\nhello\r\n1;name=value\r\n \r\n00A\r\n0123456789\r\n0\r\nTrailer: x\r\n\r\n",
                 false, 200, "hello 0123456789");
-    /* Where both are said, chunks are meant (RFC 9112, 6.3). */
+    /* Transfer-Encoding overrides Content-Length (RFC 9112, 6.3). */
     assert_body("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nContent-Length: 999\r\n\r\n"
                 "2\r\nhi\r\n0\r\n\r\n",
                 false, 200, "hi");
@@ -74,65 +75,66 @@ TEST(a_body_without_a_length_ends_with_the_connection)
     assert_body("HTTP/1.0 200 OK\r\n\r\nhello", true, 200, "hello");
 }
 
-TEST(some_answers_have_no_body)
+TEST(some_responses_have_no_body)
 {
     assert_body("HTTP/1.1 204 No Content\r\n\r\n", false, 204, "");
     assert_body("HTTP/1.1 304 Not Modified\r\nContent-Length: 7\r\n\r\n", false, 304, "");
 }
 
-TEST(interim_answers_are_passed_over)
+TEST(informational_responses_are_skipped)
 {
     assert_body("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\n"
                 "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi",
                 false, 200, "hi");
 }
 
-TEST(what_is_no_answer_is_refused)
+TEST(a_malformed_response_is_rejected)
 {
-    assert_wrong("SSH-2.0-OpenSSH\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
-    assert_wrong("HTTP/2.0 200 OK\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
-    assert_wrong("HTTP/1.1 999 Odd\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
-    assert_wrong("HTTP/1.1 2000 OK\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
-    assert_wrong("HTTP/1.1 200 OK\r\n: no name\r\n\r\n", "a header of the answer has no name");
-    assert_wrong("HTTP/1.1 200 OK\r\nno colon\r\n\r\n", "a header of the answer has no name");
+    assert_invalid("SSH-2.0-OpenSSH\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
+    assert_invalid("HTTP/2.0 200 OK\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
+    assert_invalid("HTTP/1.1 999 Odd\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
+    assert_invalid("HTTP/1.1 2000 OK\r\n\r\n", "the answer does not begin as one of HTTP/1.1 does");
+    assert_invalid("HTTP/1.1 200 OK\r\n: no name\r\n\r\n", "a header of the answer has no name");
+    assert_invalid("HTTP/1.1 200 OK\r\nno colon\r\n\r\n", "a header of the answer has no name");
 }
 
-TEST(lengths_are_believed_only_whole)
+TEST(malformed_lengths_are_rejected)
 {
     const char *length = "the answer's Content-Length is not one number";
-    assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 5x\r\n\r\nhello", length);
-    assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: -5\r\n\r\nhello", length);
-    assert_wrong("HTTP/1.1 200 OK\r\nContent-Length:\r\n\r\nhello", length);
-    assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 99999999999999999999\r\n\r\n", length);
-    assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\nhello", length);
-    assert_wrong("HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip\r\n\r\n",
-                 "the answer's Transfer-Encoding is not chunked");
-    assert_wrong("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nfg\r\n",
-                 "a chunk of the answer has no size");
-    assert_wrong("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n\r\n",
-                 "a chunk of the answer has no size");
-    assert_wrong("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhello\r\n",
-                 "a chunk of the answer is longer than its size");
+    assert_invalid("HTTP/1.1 200 OK\r\nContent-Length: 5x\r\n\r\nhello", length);
+    assert_invalid("HTTP/1.1 200 OK\r\nContent-Length: -5\r\n\r\nhello", length);
+    assert_invalid("HTTP/1.1 200 OK\r\nContent-Length:\r\n\r\nhello", length);
+    assert_invalid("HTTP/1.1 200 OK\r\nContent-Length: 99999999999999999999\r\n\r\n", length);
+    assert_invalid("HTTP/1.1 200 OK\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\nhello",
+                   length);
+    assert_invalid("HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip\r\n\r\n",
+                   "the answer's Transfer-Encoding is not chunked");
+    assert_invalid("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nfg\r\n",
+                   "a chunk of the answer has no size");
+    assert_invalid("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n\r\n",
+                   "a chunk of the answer has no size");
+    assert_invalid("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhello\r\n",
+                   "a chunk of the answer is longer than its size");
 }
 
-TEST(limits_hold)
+TEST(size_limits_are_enforced)
 {
     char text[3 * HTTP_RESPONSE_LINE_MAX];
-    assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 1001\r\n\r\n",
-                 "the answer is larger than the limit");
-    assert_wrong("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3e9\r\n",
-                 "the answer is larger than the limit");
+    assert_invalid("HTTP/1.1 200 OK\r\nContent-Length: 1001\r\n\r\n",
+                   "the answer is larger than the limit");
+    assert_invalid("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3e9\r\n",
+                   "the answer is larger than the limit");
     memset(text, 'x', sizeof text);
     memcpy(text, "HTTP/1.1 200 OK\r\n\r\n", 19);
     text[19 + BODY_MAX + 1] = '\0';
-    assert_wrong(text, "the answer is larger than the limit");
+    assert_invalid(text, "the answer is larger than the limit");
     memset(text, 'x', sizeof text);
     memcpy(text, "HTTP/1.1 200 OK\r\na:", 19);
     text[sizeof text - 1] = '\0';
-    assert_wrong(text, "the answer has too many or too long headers");
+    assert_invalid(text, "the answer has too many or too long headers");
 }
 
-TEST(headers_without_end_are_refused)
+TEST(endless_headers_are_rejected)
 {
     struct http_response response;
     size_t lines = 0;
@@ -144,12 +146,12 @@ TEST(headers_without_end_are_refused)
     http_response_fini(&response);
 }
 
-TEST(an_answer_that_is_cut_is_wrong)
+TEST(a_truncated_response_is_invalid)
 {
     const char *cut = "the connection ended before the answer did";
-    assert_wrong("", cut);
-    assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n", cut);
-    assert_wrong("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhell", cut);
-    assert_wrong("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n", cut);
-    assert_wrong("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n", cut);
+    assert_invalid("", cut);
+    assert_invalid("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n", cut);
+    assert_invalid("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhell", cut);
+    assert_invalid("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n", cut);
+    assert_invalid("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n", cut);
 }

@@ -172,7 +172,7 @@ TEST_F(running_ends_with_stop_or_when_nothing_is_left, open_loop, close_loop)
     loop_run(loop);
     assert_true(loop_timer_init(&never, loop, on_letter, letters + ('n' - 'a')));
     assert_true(loop_timer_init(&stop, loop, on_stop, loop));
-    loop_timer_set(&never, loop_now() + PATIENCE_NS);
+    loop_timer_set(&never, loop_now() + LOOP_TIMEOUT_NS);
     loop_timer_set(&stop, 0);
     loop_run(loop);
     assert_string_equal(diary.text, "");

@@ -1,11 +1,11 @@
-/* On which interfaces the groups of multicast DNS are heard. */
+/* The interfaces on which the multicast DNS groups are joined. */
 #include "support.h"
 
 #include "loop_fixture.h"
 #include "multicast.h"
 #include "own_network.h"
 
-/* More than one socket may join a group on (igmp_max_memberships). */
+/* More interfaces than a single socket can join a group on (igmp_max_memberships). */
 enum { MANY = 25 };
 
 static struct loop *loop;
@@ -45,7 +45,7 @@ static int end(void **state)
     return 0;
 }
 
-/* One that is up and has an address; its other end is down. */
+/* Adds a veth interface that is up and has an address. Its peer stays down. */
 static bool add_interface(int number)
 {
     char command[256];
@@ -68,7 +68,7 @@ TEST_F(a_new_interface_is_joined_however_many_have_come_and_gone, begin, end)
     }
 }
 
-TEST_F(every_interface_is_heard_when_there_are_many, begin, end)
+TEST_F(every_interface_is_joined_when_there_are_many, begin, end)
 {
     if (!multicast || !add_interface(0))
         skip();

@@ -1,3 +1,4 @@
+/* Background writes of a persistent file: batching, retries and shutdown. */
 #include "files.h"
 #include "persistent_file.h"
 #include "loop_fixture.h"
@@ -11,25 +12,25 @@
 #include <unistd.h>
 
 static struct loop *loop;
-static char folder[32], path[64];
-static const char *now;        /* what the program holds in memory */
-static bool changes_meanwhile; /* while contents are given for the first time */
-static unsigned begun, written, failed, saved, news;
+static char directory[32], path[64];
+static const char *current;    /* the contents in memory */
+static bool changes_meanwhile; /* save again from inside the first `contents` callback */
+static unsigned begun, written, failed, saved, transitions;
 static struct persistent_file *file;
 
-static bool give_contents(void *context, struct buffer *out)
+static bool append_contents(void *context, struct buffer *out)
 {
     (void)context;
     if (begun++ == 0 && changes_meanwhile)
         persistent_file_save(file);
-    return buffer_append_text(out, now);
+    return buffer_append_text(out, current);
 }
 
-static void on_written(void *context, const char *error, bool is_news)
+static void on_written(void *context, const char *error, bool changed)
 {
     (void)context;
     written++;
-    news += is_news;
+    transitions += changed;
     failed += error != NULL;
     saved += error == NULL;
 }
@@ -37,19 +38,19 @@ static void on_written(void *context, const char *error, bool is_news)
 static int set_up(void **state)
 {
     (void)state;
-    snprintf(folder, sizeof folder, "/tmp/cserf-kept-XXXXXX");
+    snprintf(directory, sizeof directory, "/tmp/cserf-file-XXXXXX");
     loop = loop_new();
-    if (!loop || !mkdtemp(folder))
+    if (!loop || !mkdtemp(directory))
         return -1;
-    snprintf(path, sizeof path, "%s/file", folder);
+    snprintf(path, sizeof path, "%s/file", directory);
     changes_meanwhile = false;
-    begun = written = failed = saved = news = 0;
+    begun = written = failed = saved = transitions = 0;
     file = persistent_file_new(&(struct persistent_file_config){.loop = loop,
                                                                 .path = path,
                                                                 .mode = 0600,
                                                                 .size_max = 100,
-                                                                .retry_delay = 1000000,
-                                                                .contents = give_contents,
+                                                                .retry_delay = NANOSECONDS_PER_MS,
+                                                                .contents = append_contents,
                                                                 .written = on_written});
     return file ? 0 : -1;
 }
@@ -60,7 +61,7 @@ static int tear_down(void **state)
     persistent_file_free(file);
     loop_free(loop);
     unlink(path);
-    return rmdir(folder);
+    return rmdir(directory);
 }
 
 static void assert_contents(const char *expected)
@@ -74,11 +75,11 @@ static void assert_contents(const char *expected)
     buffer_fini(&error);
 }
 
-TEST_F(changes_that_come_together_are_one_write, set_up, tear_down)
+TEST_F(changes_in_one_turn_share_a_write, set_up, tear_down)
 {
-    now = "one";
+    current = "one";
     persistent_file_save(file);
-    now = "two";
+    current = "two";
     persistent_file_save(file);
     assert_true(persistent_file_is_unsaved(file));
     assert_true(loop_until(loop, &written, 1));
@@ -90,7 +91,7 @@ TEST_F(changes_that_come_together_are_one_write, set_up, tear_down)
 TEST_F(saved_contents_are_not_written_again, set_up, tear_down)
 {
     struct stat first, second;
-    now = "one";
+    current = "one";
     persistent_file_save(file);
     assert_true(loop_until(loop, &saved, 1));
     assert_int_equal(stat(path, &first), 0);
@@ -98,7 +99,7 @@ TEST_F(saved_contents_are_not_written_again, set_up, tear_down)
     assert_true(loop_until(loop, &saved, 2));
     assert_int_equal(stat(path, &second), 0);
     assert_int_equal(first.st_ino, second.st_ino);
-    assert_int_equal(chmod(path, 0644), 0); /* that shows it to everybody */
+    assert_int_equal(chmod(path, 0644), 0); /* now world-readable */
     persistent_file_save(file);
     assert_true(loop_until(loop, &saved, 3));
     assert_int_equal(stat(path, &second), 0);
@@ -107,10 +108,10 @@ TEST_F(saved_contents_are_not_written_again, set_up, tear_down)
 
 TEST_F(a_change_during_a_write_is_written_after_it, set_up, tear_down)
 {
-    now = "one";
+    current = "one";
     persistent_file_save(file);
     assert_true(loop_until(loop, &begun, 1));
-    now = "two";
+    current = "two";
     persistent_file_save(file);
     assert_true(loop_until(loop, &written, 2));
     assert_int_equal(begun, 2);
@@ -120,7 +121,7 @@ TEST_F(a_change_during_a_write_is_written_after_it, set_up, tear_down)
 
 TEST_F(a_change_while_a_write_begins_waits_for_its_end, set_up, tear_down)
 {
-    now = "one";
+    current = "one";
     changes_meanwhile = true;
     persistent_file_save(file);
     assert_true(loop_until(loop, &begun, 1));
@@ -131,61 +132,62 @@ TEST_F(a_change_while_a_write_begins_waits_for_its_end, set_up, tear_down)
     assert_false(persistent_file_is_unsaved(file));
 }
 
-TEST_F(what_fails_is_written_when_it_can_be, set_up, tear_down)
+TEST_F(a_failed_write_is_retried_until_it_succeeds, set_up, tear_down)
 {
-    now = "one";
-    assert_int_equal(rmdir(folder), 0);
+    current = "one";
+    assert_int_equal(rmdir(directory), 0);
     persistent_file_save(file);
     assert_true(loop_until(loop, &failed, 3));
     assert_true(persistent_file_is_unsaved(file));
-    assert_int_equal(news, 1);
+    assert_int_equal(transitions, 1);
     assert_non_null(strstr(persistent_file_problem(file), "no such file or directory"));
-    now = "two";
-    assert_int_equal(mkdir(folder, 0700), 0);
+    current = "two";
+    assert_int_equal(mkdir(directory, 0700), 0);
     assert_true(loop_until(loop, &saved, 1));
     assert_false(persistent_file_is_unsaved(file));
-    assert_int_equal(news, 2);
+    assert_int_equal(transitions, 2);
     assert_null(persistent_file_problem(file));
     assert_contents("two");
 }
 
-static bool finish(uint64_t patience, struct buffer *error)
+static bool finish(uint64_t timeout, struct buffer *error)
 {
     buffer_reset(error);
-    return persistent_file_finish(file, loop_now() + patience, error);
+    return persistent_file_finish(file, loop_now() + timeout, error);
 }
 
-TEST_F(the_end_of_the_program_writes_what_waits, set_up, tear_down)
+TEST_F(shutdown_writes_unsaved_changes, set_up, tear_down)
 {
     struct buffer error;
     buffer_init(&error, 512);
-    now = "one";
+    current = "one";
     persistent_file_save(file);
     assert_true(loop_until(loop, &begun, 1));
-    now = "two";
+    current = "two";
     persistent_file_save(file);
-    assert_true(finish(PATIENCE_NS, &error));
+    assert_true(finish(LOOP_TIMEOUT_NS, &error));
     assert_int_equal(begun, 2);
     assert_contents("two");
-    assert_true(finish(PATIENCE_NS, &error)); /* nothing is left to do */
+    assert_true(finish(LOOP_TIMEOUT_NS, &error)); /* there is nothing left to write */
     assert_int_equal(begun, 2);
     buffer_fini(&error);
 }
 
-TEST_F(what_is_lost_at_the_end_has_a_reason, set_up, tear_down)
+TEST_F(a_failed_write_at_shutdown_reports_why, set_up, tear_down)
 {
     struct buffer error;
     buffer_init(&error, 512);
-    now = "one";
-    assert_int_equal(rmdir(folder), 0);
+    current = "one";
+    assert_int_equal(rmdir(directory), 0);
     persistent_file_save(file);
-    assert_false(finish(PATIENCE_NS, &error));
+    assert_false(finish(LOOP_TIMEOUT_NS, &error));
     assert_non_null(strstr(buffer_text(&error), "no such file or directory"));
-    assert_int_equal(mkdir(folder, 0700), 0);
+    assert_int_equal(mkdir(directory, 0700), 0);
     buffer_fini(&error);
 }
 
-/* A pipe that is full takes nothing until somebody reads. */
+/* Puts a full FIFO at the path. Writing to it blocks like a hung disk, until the test reads from
+ * it. */
 static int full_pipe(void)
 {
     static const char bytes[4096];
@@ -197,8 +199,8 @@ static int full_pipe(void)
     return pipe;
 }
 
-/* Reads until nobody has the pipe open. */
-static void let_the_writer_end(int pipe)
+/* Drains the FIFO until the writer has closed it. */
+static void unblock_writer(int pipe)
 {
     char bytes[4096];
     ssize_t size;
@@ -211,15 +213,15 @@ static void let_the_writer_end(int pipe)
     close(reader);
 }
 
-TEST_F(the_end_does_not_wait_for_a_disk_that_never_answers, set_up, tear_down)
+TEST_F(shutdown_does_not_wait_for_a_hung_disk, set_up, tear_down)
 {
     struct buffer error;
     buffer_init(&error, 512);
-    now = "one";
+    current = "one";
     int pipe = full_pipe();
     persistent_file_save(file);
-    assert_false(finish(1000000, &error));
+    assert_false(finish(NANOSECONDS_PER_MS, &error));
     assert_string_equal(buffer_text(&error), "the disk does not answer");
-    let_the_writer_end(pipe);
+    unblock_writer(pipe);
     buffer_fini(&error);
 }

@@ -131,7 +131,7 @@ static void collect_an_orphan(struct loop *loop, struct reaper *reaper)
     reaper_watch(reaper, &ending.child, parent, on_ended, &ending);
     assert_true(loop_until(loop, &ending.count, 1));
     assert_int_equal(read(ends[0], &orphan, sizeof orphan), sizeof orphan);
-    uint64_t end = loop_now() + PATIENCE_NS;
+    uint64_t end = loop_now() + LOOP_TIMEOUT_NS;
     while (kill(orphan, 0) == 0 && loop_now() < end)
         loop_turn(loop, false);
     assert_int_equal(kill(orphan, 0), -1);

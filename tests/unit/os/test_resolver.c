@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "resolver.h"
-#include "tcp.h"
+#include "listener.h"
 #include "udp.h"
 
 /* A name server on the test's own loop, over UDP and TCP. It answers by the first label of the
@@ -320,9 +320,9 @@ static int set_up(void **state)
     snprintf(servers, sizeof servers, "%s", endpoint_text(&at, text));
     struct resolver_config config = {.servers = servers,
                                      .settings_file = settings_file,
-                                     .try_timeout = PATIENCE_NS / 2,
+                                     .try_timeout = LOOP_TIMEOUT_NS / 2,
                                      .tries = 1,
-                                     .timeout = PATIENCE_NS,
+                                     .timeout = LOOP_TIMEOUT_NS,
                                      .warn = on_warning};
     resolver = resolver_new(loop, &config);
     return resolver ? 0 : -1;
@@ -424,14 +424,14 @@ TEST_F(a_lookup_ends_at_its_limit_whatever_the_servers_do, set_up, tear_down)
     const struct resolver_config impatient[] = {
         {.servers = servers,
          .settings_file = settings_file,
-         .try_timeout = PATIENCE_NS,
+         .try_timeout = LOOP_TIMEOUT_NS,
          .tries = 5,
          .timeout = 20000000},
         {.servers = servers,
          .settings_file = settings_file,
          .try_timeout = 20000000,
          .tries = 1,
-         .timeout = PATIENCE_NS},
+         .timeout = LOOP_TIMEOUT_NS},
     };
     for (size_t i = 0; i < 2; i++) {
         resolver_free(resolver);
@@ -491,7 +491,7 @@ TEST_F(a_domain_whose_servers_are_mute_does_not_end_the_search, set_up, tear_dow
                                               .settings_file = settings_file,
                                               .try_timeout = 20000000,
                                               .tries = 1,
-                                              .timeout = PATIENCE_NS};
+                                              .timeout = LOOP_TIMEOUT_NS};
     resolver_free(resolver);
     resolver = resolver_new(*state, &impatient);
     write_settings("search mute.test test\n");
@@ -602,7 +602,7 @@ TEST_F(a_host_that_is_late_does_not_hold_back_the_others, set_up, tear_down)
 {
     const struct resolver_config impatient = {.servers = servers,
                                               .settings_file = settings_file,
-                                              .try_timeout = PATIENCE_NS,
+                                              .try_timeout = LOOP_TIMEOUT_NS,
                                               .tries = 1,
                                               .timeout = 2000000000};
     resolver_free(resolver);

@@ -144,7 +144,7 @@ TEST_F(when_the_queue_was_full_the_latest_state_is_told_later, open_loop, close_
     while (strcmp(receive(listener), "STATUS=again") == 0) {
     }
     struct loop_timer guard;
-    uint64_t end = loop_now() + PATIENCE_NS;
+    uint64_t end = loop_now() + LOOP_TIMEOUT_NS;
     bool told = false;
     assert_true(loop_timer_init(&guard, loop, nothing, NULL));
     loop_timer_set(&guard, end);

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "sockets.h"
-#include "tcp.h"
+#include "listener.h"
 
 struct side {
     struct connection *connection;
@@ -221,7 +221,7 @@ TEST_F(the_end_of_the_peer_is_told_once_and_writing_goes_on, set_up, tear_down)
     meet(loop);
     /* Closing with something written ends our side first and waits for the other. */
     assert_true(connection_write(client.connection, span_text("last words")));
-    connection_close(client.connection, PATIENCE_NS);
+    connection_close(client.connection, LOOP_TIMEOUT_NS);
     client.connection = NULL;
     assert_true(loop_until(loop, &server.ended, 1));
     assert_string_equal((const char *)server.last, "last words");
@@ -242,7 +242,7 @@ TEST_F(closing_delivers_everything_although_the_peer_still_sends, set_up, tear_d
     assert_true(loop_until(loop, &client.drained, 1));
     connection_set_reading(client.connection, true);
     assert_true(connection_write(server.connection, span_make(bytes, size)));
-    connection_close(server.connection, PATIENCE_NS);
+    connection_close(server.connection, LOOP_TIMEOUT_NS);
     server.connection = NULL;
     assert_true(loop_until(loop, &client.ended, 1));
     assert_int_equal(client.received, size);
@@ -336,7 +336,7 @@ TEST_F(a_loop_that_is_freed_takes_lingering_connections_along, set_up, tear_down
 {
     meet(*state);
     assert_true(connection_write(client.connection, span_text("bye")));
-    connection_close(client.connection, PATIENCE_NS);
+    connection_close(client.connection, LOOP_TIMEOUT_NS);
     client.connection = NULL;
     /* tear_down frees the loop; the leak checker is the judge. */
 }
@@ -368,7 +368,7 @@ TEST(accept_errors_are_told_ten_times_in_ten_seconds)
     for (unsigned i = 0; i < 15; i++)
         assert_int_equal(accept_report_allowed(&reports, start + i), i < 10);
     assert_false(accept_report_allowed(&reports, start + 10 * second - 1));
-    assert_int_equal(reports.left_out, 6);
+    assert_int_equal(reports.suppressed, 6);
     assert_true(accept_report_allowed(&reports, start + 10 * second));
 }
 

@@ -49,7 +49,7 @@ TEST(a_client_that_does_not_read_causes_backpressure)
     long before = memory_in_use();
     assert_true(loop_until(loop, &answers, 1));
     size_t received = 0;
-    for (uint64_t end = loop_now() + PATIENCE_NS; loop_now() < end;) {
+    for (uint64_t end = loop_now() + LOOP_TIMEOUT_NS; loop_now() < end;) {
         assert_true(memory_in_use() - before < 1024 * 1024);
         ssize_t size = recv(client, bytes, sizeof bytes, MSG_DONTWAIT);
         received += size > 0 ? (size_t)size : 0;

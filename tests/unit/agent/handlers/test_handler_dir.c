@@ -1,3 +1,4 @@
+/* Reading a directory of handlers, whose scripts are named after their events. */
 #include "handler_spec.h"
 
 #include <setjmp.h>
@@ -12,7 +13,7 @@
 
 static char directory[64];
 
-/* With its old files gone. */
+/* Creates the directory, or removes the files of an earlier test from it. */
 static void empty_directory(void)
 {
     char command[160];
@@ -20,7 +21,7 @@ static void empty_directory(void)
     assert_int_equal(system(command), 0);
 }
 
-static void put(const char *name, mode_t mode)
+static void create_file(const char *name, mode_t mode)
 {
     char path[256];
     snprintf(path, sizeof path, "%s/%s", directory, name);
@@ -36,8 +37,8 @@ static void count_notice(void *context, const char *text)
     ++*(int *)context;
 }
 
-/* The handlers of the directory, a line each, without its path; or the error. */
-static void gives(bool good, const char *wanted, int notices)
+/* Returns the directory's handlers, one per line and without the directory's path, or the error. */
+static void read_handlers(bool good, const char *wanted, int notices)
 {
     struct text_list handlers = {0};
     struct buffer found;
@@ -63,21 +64,21 @@ static void gives(bool good, const char *wanted, int notices)
 TEST(a_script_is_named_after_its_event)
 {
     empty_directory();
-    put("user-deploy", 0755);
-    put("query-up-time", 0755);
-    put("member-failed", 0700);
-    put("all", 0755);
-    put("user", 0755);
-    gives(true,
-          "*=/all\nmember-failed=/member-failed\nquery:up-time=/query-up-time\nuser=/user\n"
-          "user:deploy=/user-deploy\n",
-          0);
+    create_file("user-deploy", 0755);
+    create_file("query-up-time", 0755);
+    create_file("member-failed", 0700);
+    create_file("all", 0755);
+    create_file("user", 0755);
+    read_handlers(true,
+                  "*=/all\nmember-failed=/member-failed\nquery:up-time=/query-up-time\nuser=/user\n"
+                  "user:deploy=/user-deploy\n",
+                  0);
 }
 
-TEST(a_path_is_safe_from_the_shell)
+TEST(a_script_path_is_quoted_for_the_shell)
 {
     empty_directory();
-    put("user-a b;c'd", 0755);
+    create_file("user-a b;c'd", 0755);
     struct text_list handlers = {0};
     struct buffer error;
     buffer_init(&error, 1024);
@@ -93,37 +94,37 @@ TEST(a_path_is_safe_from_the_shell)
 TEST(backup_files_are_ignored_with_a_notice)
 {
     empty_directory();
-    put("member-join", 0755);
-    put("member-join~", 0755);
-    put(".member-join.swp", 0644);
-    put("user-x.dpkg-old", 0755);
-    put(".gitignore", 0644);
-    gives(true, "member-join=/member-join\n", 3);
+    create_file("member-join", 0755);
+    create_file("member-join~", 0755);
+    create_file(".member-join.swp", 0644);
+    create_file("user-x.dpkg-old", 0755);
+    create_file(".gitignore", 0644);
+    read_handlers(true, "member-join=/member-join\n", 3);
 }
 
-TEST(what_can_never_run_is_refused)
+TEST(a_file_that_could_never_run_is_rejected)
 {
     static const char *const names[] = {"member-faild", "README",  "deploy", "user-a,b",
                                         "query-a=b",    "member-", "user:x"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         empty_directory();
-        put(names[i], 0755);
-        gives(false, "its name is no event; call it member-join", 0);
+        create_file(names[i], 0755);
+        read_handlers(false, "its name is no event; call it member-join", 0);
     }
     empty_directory();
-    put("user-x", 0644);
-    gives(false, "/user-x\": it is not executable; run chmod +x", 0);
+    create_file("user-x", 0644);
+    read_handlers(false, "/user-x\": it is not executable; run chmod +x", 0);
     empty_directory();
     char path[128];
     snprintf(path, sizeof path, "%s/user-x", directory);
     assert_int_equal(mkdir(path, 0755), 0);
-    gives(false, "it is no file", 0);
+    read_handlers(false, "it is no file", 0);
     assert_int_equal(rmdir(path), 0);
     assert_int_equal(symlink("nowhere", path), 0);
-    gives(false, "it is a link to nowhere", 0);
+    read_handlers(false, "it is a link to nowhere", 0);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(rmdir(directory), 0);
-    gives(false, "No such file or directory", 0);
+    read_handlers(false, "No such file or directory", 0);
 }
 
 static int choose_directory(void **state)

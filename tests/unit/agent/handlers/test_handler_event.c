@@ -1,4 +1,4 @@
-/* What an event handler reads, and what its environment says: scripts parse both. */
+/* The standard input and the environment of an event handler. Scripts parse both. */
 #include "cluster_events.h"
 #include "support.h"
 
@@ -31,7 +31,7 @@ TEST(a_member_is_a_line_of_name_address_role_and_tags)
          "east",
          "n2\t10.0.0.5\t\tdc=east\n"},
         {"n3", "\xff\x80", "n3\t10.0.0.5\t\t\n"},
-        {"n4", "db", "n4\t10.0.0.5\tdb\trole=db\n"}, /* of protocol 2 */
+        {"n4", "db", "n4\t10.0.0.5\tdb\trole=db\n"}, /* metadata of protocol 2 */
         {"t\ta\nb", "\xff\x81\xa3k\ty\xa3v\nz", "t\\ta\\nb\t10.0.0.5\t\tk\\ty=v\\nz\n"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -57,7 +57,7 @@ TEST(a_payload_ends_with_a_newline)
 
 /* --- the environment --- */
 
-/* The value of the only variable of this name; NULL: there is none. */
+/* Returns the value of the variable, which must not occur twice, or NULL if it is unset. */
 static const char *value_of(char **environment, const char *name)
 {
     const char *value = NULL;
@@ -78,7 +78,7 @@ static void assert_value(char **environment, const char *name, const char *wante
     assert_string_equal(value, wanted);
 }
 
-TEST(the_environment_tells_of_the_event_and_of_this_member)
+TEST(the_environment_describes_the_event_and_the_local_member)
 {
     char role[] = "role", web[] = "web", zone[] = "zone-1", east[] = "east";
     struct text_pair pairs[] = {{role, web}, {zone, east}};
@@ -123,8 +123,9 @@ TEST(the_environment_tells_of_the_event_and_of_this_member)
     }
 }
 
-/* What is no letter or digit of ASCII is one "_", a byte that is no UTF-8 as well. */
-TEST(the_name_of_a_tag_becomes_that_of_a_variable)
+/* Each character that is not an ASCII letter or digit becomes one "_", and so does each byte of
+ * invalid UTF-8. */
+TEST(tag_names_are_converted_to_variable_names)
 {
     static const char *const rows[][2] = {
         {"azAZ09", "AZAZ09"},

@@ -4,7 +4,7 @@
 
 #include "coordinate.h"
 #include "rpc_session.h"
-#include "tcp.h"
+#include "listener.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -4,7 +4,7 @@
 #include "rpc_session.h"
 #include "cluster_events.h"
 #include "server_fixture.h"
-#include "tcp.h"
+#include "listener.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-/* What the resolver makes of /etc/resolv.conf and /etc/hosts. */
+/* Parsing /etc/resolv.conf, and expanding names with its search list. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -48,7 +48,7 @@ static int tear_down(void **state)
     return unlink(path);
 }
 
-static void stands_for(const char *name, const char *expected)
+static void assert_candidates(const char *name, const char *expected)
 {
     struct buffer names;
     buffer_init(&names, 4096);
@@ -60,27 +60,27 @@ static void stands_for(const char *name, const char *expected)
 TEST_F(a_name_with_few_dots_is_searched_first, set_up, tear_down)
 {
     read_settings("search a.example b.example.\noptions ndots:2\n");
-    stands_for("db", "db.a.example. db.b.example. db. ");
-    stands_for("db.x", "db.x.a.example. db.x.b.example. db.x. ");
-    stands_for("db.x.y", "db.x.y. db.x.y.a.example. db.x.y.b.example. ");
-    stands_for("db.", "db. ");
+    assert_candidates("db", "db.a.example. db.b.example. db. ");
+    assert_candidates("db.x", "db.x.a.example. db.x.b.example. db.x. ");
+    assert_candidates("db.x.y", "db.x.y. db.x.y.a.example. db.x.y.b.example. ");
+    assert_candidates("db.", "db. ");
 }
 
-TEST_F(the_root_may_be_searched, set_up, tear_down)
+TEST_F(the_search_list_may_contain_the_root, set_up, tear_down)
 {
     read_settings("search .\n");
-    stands_for("db", "db. ");
-    stands_for("db.x", "db.x. ");
+    assert_candidates("db", "db. ");
+    assert_candidates("db.x", "db.x. ");
     read_settings("search a.example . b.example\n");
-    stands_for("db", "db.a.example. db. db.b.example. ");
+    assert_candidates("db", "db.a.example. db. db.b.example. ");
 }
 
-TEST_F(the_last_search_or_domain_line_counts, set_up, tear_down)
+TEST_F(the_last_search_or_domain_line_wins, set_up, tear_down)
 {
     read_settings("search a b\ndomain c d\n");
-    stands_for("db", "db.c. db. ");
+    assert_candidates("db", "db.c. db. ");
     read_settings("domain c\n#search x\n;search y\n search z\nsearch\t a  b \r\nsearching q\n");
-    stands_for("db", "db.a. db.b. db. ");
+    assert_candidates("db", "db.a. db.b. db. ");
 }
 
 TEST_F(the_environment_replaces_domains_and_adds_options, set_up, tear_down)
@@ -88,12 +88,12 @@ TEST_F(the_environment_replaces_domains_and_adds_options, set_up, tear_down)
     setenv("LOCALDOMAIN", "x.example y.example", 1);
     setenv("RES_OPTIONS", "ndots:3 use-vc", 1);
     read_settings("search a\noptions ndots:1 rotate attempts:4\n");
-    stands_for("db.a", "db.a.x.example. db.a.y.example. db.a. ");
+    assert_candidates("db.a", "db.a.x.example. db.a.y.example. db.a. ");
     assert_int_equal(settings.tries, 4);
     assert_true(settings.rotate && settings.use_tcp);
     setenv("LOCALDOMAIN", "", 1);
     read_settings("search a\n");
-    stands_for("db", "db. ");
+    assert_candidates("db", "db. ");
 }
 
 TEST_F(options_have_the_limits_of_glibc, set_up, tear_down)
@@ -115,7 +115,7 @@ TEST_F(a_name_that_would_be_too_long_is_left_out, set_up, tear_down)
     read_settings("search a.example\n");
     snprintf(name, sizeof name, "%0250d", 0);
     snprintf(expected, sizeof expected, "%s. ", name);
-    stands_for(name, expected);
+    assert_candidates(name, expected);
 }
 
 static void assert_server(size_t index, const char *expected, uint32_t interface)
@@ -126,7 +126,7 @@ static void assert_server(size_t index, const char *expected, uint32_t interface
     assert_int_equal(settings.servers[index].interface, interface);
 }
 
-TEST_F(servers_may_have_an_interface, set_up, tear_down)
+TEST_F(a_name_server_address_may_have_a_zone, set_up, tear_down)
 {
     read_settings("nameserver fe80::1%lo\nnameserver nonsense\nnameserver fe80::2%no-interface\n"
                   "nameserver fe80::3%7 # by number\nnameserver 10.0.0.1;\nnameserver 10.0.0.2\n");
@@ -136,51 +136,10 @@ TEST_F(servers_may_have_an_interface, set_up, tear_down)
     assert_server(2, "10.0.0.1:53", 0);
 }
 
-TEST_F(without_a_file_this_machine_is_asked, set_up, tear_down)
+TEST_F(the_default_name_server_is_localhost, set_up, tear_down)
 {
     resolver_settings_fini(&settings);
     assert_true(resolver_settings_read(&settings, "/nonexistent/resolv.conf"));
     assert_int_equal(settings.server_count, 1);
     assert_server(0, "127.0.0.1:53", 0);
-}
-
-/* --- hosts --- */
-
-static void note(void *context, const struct endpoint *address)
-{
-    char text[ADDRESS_TEXT_SIZE];
-    buffer_printf(context, "%s ", endpoint_address_text(address, text));
-}
-
-static void finds(const char *name, const char *expected)
-{
-    struct buffer found;
-    buffer_init(&found, 4096);
-    resolver_hosts_find(path, span_text(name), note, &found);
-    assert_string_equal(buffer_text(&found), expected);
-    buffer_fini(&found);
-}
-
-TEST_F(the_file_of_hosts_has_names_and_aliases, set_up, tear_down)
-{
-    write_file("# 10.0.0.9 db\n"
-               "10.0.0.1\tdb.example  db # other\n"
-               "fd00::1 DB\r\n"
-               "nonsense db\n"
-               "fe80::1%lo db\n"
-               "10.0.0.2 other");
-    finds("db", "10.0.0.1 fd00::1 ");
-    finds("Db.Example.", "10.0.0.1 ");
-    finds("other", "10.0.0.2 ");
-    finds("example", "");
-    finds("", "");
-}
-
-TEST_F(localhost_is_this_machine_whatever_the_file_has, set_up, tear_down)
-{
-    finds("localhost", "127.0.0.1 ::1 ");
-    finds("a.localhost.", "127.0.0.1 ::1 ");
-    finds("mylocalhost", "");
-    write_file("::1 localhost\n");
-    finds("localhost", "::1 ");
 }

@@ -1,0 +1,92 @@
+/* The HTTP request parser. Of the header fields, it reads only Host. */
+#include "http_request.h"
+
+#include "words.h"
+
+static enum http_parse_result refuse(struct http_request *request, unsigned status)
+{
+    request->status = status;
+    return HTTP_REFUSED;
+}
+
+/* Returns the size of the head, including the empty line that ends it, or 0 if it is incomplete. */
+static size_t head_size(struct span bytes)
+{
+    size_t line = 0; /* where the current line starts */
+    for (size_t i = 0; i < bytes.size; i++) {
+        if (bytes.data[i] != '\n')
+            continue;
+        if (line > 0 && (i == line || (i == line + 1 && bytes.data[line] == '\r')))
+            return i + 1;
+        line = i + 1;
+    }
+    return 0;
+}
+
+/* Removes the text up to the next space from `line`, and returns it. */
+static struct span take_part(struct span *line)
+{
+    const uint8_t *space = line->size > 0 ? memchr(line->data, ' ', line->size) : NULL;
+    size_t size = space ? (size_t)(space - line->data) : line->size;
+    struct span word = span_make(line->data, size);
+    *line = span_from(*line, size + 1);
+    return word;
+}
+
+static enum http_parse_result parse_line(struct span line, struct http_request *request)
+{
+    struct span method = take_part(&line), target = take_part(&line);
+    if (method.size == 0 || target.size == 0 || line.size < 6 || memcmp(line.data, "HTTP/", 5) != 0)
+        return refuse(request, 400);
+    request->http_1_0 = span_equal_text(line, "HTTP/1.0");
+    if (!request->http_1_0 && !span_equal_text(line, "HTTP/1.1"))
+        return refuse(request, 505);
+    request->head = span_equal_text(method, "HEAD");
+    if (!request->head && !span_equal_text(method, "GET"))
+        return refuse(request, 405);
+    if (target.data[0] != '/')
+        return refuse(request, 400);
+    const uint8_t *query = memchr(target.data, '?', target.size);
+    request->path = query ? span_make(target.data, (size_t)(query - target.data)) : target;
+    request->query = span_from(target, request->path.size + 1);
+    return HTTP_READY;
+}
+
+/* Returns the value of the Host header, or an empty span. */
+static struct span find_host(struct span lines)
+{
+    static const char name[] = "host:";
+    const size_t size = sizeof name - 1;
+    for (struct span line; take_line(&lines, &line);)
+        if (line.size >= size && same_letters(line.data, (const uint8_t *)name, size))
+            return span_trim(span_from(line, size), " \t\r");
+    return SPAN_EMPTY;
+}
+
+/* Returns whether the first byte is a letter, as in every method. This rejects other protocols at
+ * once, since they might never send something that ends a head. */
+static bool may_be_http(struct span bytes)
+{
+    uint8_t first = bytes.size > 0 ? bytes.data[0] | 0x20 : 'a';
+    return first >= 'a' && first <= 'z';
+}
+
+enum http_parse_result http_request_parse(struct span bytes, struct http_request *request)
+{
+    *request = (struct http_request){0};
+    if (!may_be_http(bytes))
+        return refuse(request, 400);
+    size_t size = head_size(bytes);
+    if (size > HTTP_HEAD_SIZE_MAX || (size == 0 && bytes.size >= HTTP_HEAD_SIZE_MAX))
+        return refuse(request, 431);
+    if (size == 0)
+        return HTTP_INCOMPLETE;
+    if (memchr(bytes.data, '\0', size))
+        return refuse(request, 400);
+    struct span head = span_make(bytes.data, size), line;
+    take_line(&head, &line);
+    request->host = find_host(head);
+    if (line.size > 0 && line.data[line.size - 1] == '\r')
+        line.size--;
+    return parse_line(line, request);
+}

@@ -1,0 +1,28 @@
+/* Parses the head of an HTTP/1 request (RFC 9112). It covers what a small read-only server needs:
+ * GET and HEAD, without bodies. */
+#ifndef OS_HTTP_REQUEST_H
+#define OS_HTTP_REQUEST_H
+
+#include "span.h"
+
+enum { HTTP_HEAD_SIZE_MAX = 8192 };
+
+enum http_parse_result {
+    HTTP_INCOMPLETE, /* more bytes are needed */
+    HTTP_READY,
+    HTTP_REFUSED, /* the request is invalid; see `status` */
+};
+
+struct http_request {
+    struct span path;  /* the target up to any '?'; all spans point into the input */
+    struct span query; /* the target after the '?', or empty */
+    struct span host;  /* the Host header, which may include a port; or empty */
+    bool head;         /* the method is HEAD */
+    bool http_1_0;     /* the client cannot handle chunked encoding */
+    unsigned status;   /* after HTTP_REFUSED: 400, 405, 431 or 505 */
+};
+
+/* Parses all bytes that have been received so far. Call it again as more arrive. */
+enum http_parse_result http_request_parse(struct span bytes, struct http_request *request);
+
+#endif
