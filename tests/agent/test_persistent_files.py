@@ -87,6 +87,8 @@ def test_unsaved_changes_are_reported_and_saved_when_the_directory_returns(clust
     status, text, _ = web.ask("/health/ready")
     assert status == 200 and text.startswith("ready\nthe keyring file lacks changes: open ")
     assert len(text.splitlines()) == 4
+    findings = [found["what"] for found in web.json("/v1/findings")["findings"] if found["kind"] == "file-unsaved"]
+    assert [what.partition(" lacks ")[0] for what in findings] == ["The keyring file", "The tags file", "The snapshot"]
     agent.wait_log(r"\[ERR\] agent: The keyring file lacks the latest keys: .*Do not restart")
 
     disk.bring_back()

@@ -55,8 +55,13 @@ def test_queries_are_acknowledged_and_answered_by_every_serf_agent(five):
 
 def test_other_internal_queries_do_no_harm(five):
     refs, _ = five
-    refs[0].run("reachability", timeout=20)
-    refs[2].run("rtt", "ours-1", "ref-1", timeout=20)
+    assert "Successfully contacted all live nodes" in refs[0].cli("reachability", timeout=20)
+
+    def estimated():
+        """A Serf agent learns a member's coordinate when it first probes it."""
+        done = refs[0].run("rtt", "ours-1", "ref-1", timeout=20)
+        return done.returncode == 0 and done.stdout, done
+    assert wait_until(estimated, 70, "ref-1 has probed ours-1").startswith("Estimated ours-1 <-> ref-1 rtt: ")
 
 
 def test_an_event_passes_through_ours_between_agents_that_cannot_reach_each_other(mixed_cluster):

@@ -1,4 +1,4 @@
-foreach name : ['failure_groups', 'history']
+foreach name : ['diagnose', 'failure_groups', 'findings', 'history']
   test('agent_' + name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [diagnosis, cmocka]),
     suite: 'agent')

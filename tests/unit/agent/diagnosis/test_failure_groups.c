@@ -118,3 +118,23 @@ TEST_F(there_is_no_group_without_failures, NULL, tear_down)
     add("a", "role", "web", false);
     assert_int_equal(find(), 0);
 }
+
+/* Adds a rack of `total` members, of which `failed` have failed, and 20 live members in another rack.
+ * Returns the description of the first group. */
+static const char *group_for_rack(int failed, int total)
+{
+    tear_down(NULL);
+    for (int i = 0; i < total + 20; i++) {
+        char name[32];
+        snprintf(name, sizeof name, "n%d", i);
+        add(name, "rack", i < total ? "r1" : "r2", i < failed);
+    }
+    assert_int_equal(find(), 1);
+    return groups[0].what;
+}
+
+TEST_F(a_tag_explains_failures_if_80_percent_of_its_members_failed, NULL, tear_down)
+{
+    assert_string_equal(group_for_rack(32, 40), "rack=r1");
+    assert_string_equal(group_for_rack(31, 39), ""); /* 79.5% */
+}

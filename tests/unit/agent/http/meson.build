@@ -1,4 +1,4 @@
-foreach name : ['host_check']
+foreach name : ['event_feed', 'host_check']
   test('agent_' + name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [http, cmocka]),
     suite: 'agent')
