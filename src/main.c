@@ -1,5 +1,5 @@
-/* One program, two names: `serf` takes commands, `boot` is the entry point of the container image.
- */
+/* The entry point of the binary, which has two names. As `serf` it dispatches to a command. As
+ * `boot` it is the entry point of the container image (boot.h). */
 #include "advice.h"
 #include "agent.h"
 #include "boot.h"
@@ -11,7 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* A socket would get the number of a closed standard stream, and with it the output. */
+/* Opens /dev/null for any closed standard stream. Otherwise a socket would get that descriptor, and
+ * log output would be written to it. */
 static void open_closed_streams(void)
 {
     int file = 0;
@@ -20,7 +21,8 @@ static void open_closed_streams(void)
     close(file);
 }
 
-/* The first word that is no option ends them: with it in front, none would count. */
+/* Flags end at the first other word, so in `serf agent start -bind=...` all of them would be
+ * ignored. That deserves a warning. */
 static int run_agent(int argc, char **argv)
 {
     if (argc > 1 && argv[1][0] != '-')
@@ -32,7 +34,7 @@ static int run_agent(int argc, char **argv)
 static const struct command command_agent = {"agent", "Runs a Serf agent", agent_help, run_agent,
                                              0};
 
-/* In the order of their names. */
+/* Sorted by name, which is the order of the help text. */
 static const struct command *const commands[] = {
     &command_agent,   &command_event,        &command_force_leave, &command_health,
     &command_history, &command_info,         &command_join,        &command_keygen,
@@ -49,7 +51,8 @@ int main(int argc, char **argv)
     const char *name = slash ? slash + 1 : argc > 0 ? argv[0] : "";
     if (strcmp(name, "boot") == 0 && boot_is_agent(&argc, &argv))
         return boot_main(argc, argv);
-    /* The agent looks after signals and orphans itself. */
+    /* As PID 1, the agent handles signals and reaps orphans itself. The other commands need an init
+     * process. */
     if (argc < 2 || strcmp(argv[1], command_agent.name) != 0)
         container_init_fork();
     return dispatch(commands, sizeof commands / sizeof commands[0], argc, argv);

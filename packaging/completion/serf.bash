@@ -1,26 +1,26 @@
-# bash completion for serf. Commands and options are asked of the program, whose help lists them:
-# this file knows only what their values look like.
+# bash completion for serf. Commands and options are parsed from the program's help text, so they
+# cannot go out of date. This file only knows how to complete their values.
 
 _serf_commands()
 {
     "$1" -help 2>&1 </dev/null | sed -nE 's/^    ([a-z][a-z-]*) .*/\1/p'
 }
 
-# The options of a command, a line each: "-list", "-format=" where a value follows.
+# Prints the options of a command, one per line: "-list", or "-format=" if it takes a value.
 _serf_options()
 {
     "$1" "$2" -help 2>&1 </dev/null |
         sed -nE -e 's/^  (-[a-z0-9-]+)(=| [^ ]).*/\1=/p' -e t -e 's/^  (-[a-z0-9-]+).*/\1/p'
 }
 
-# FILE, DIR or what else the help shows as the value of an option.
+# Prints the placeholder that the help shows for an option's value, such as FILE or DIR.
 _serf_placeholder()
 {
     "$1" "$2" -help 2>&1 </dev/null | sed -nE "s/^  $3[= ]([^ ]+).*/\1/p"
 }
 
-# Offers the members whose names begin with $2. Names come from other machines: compgen -W would run
-# what is in them, and so would the command line if they were not quoted.
+# Completes the member names that start with $2. Names come from other machines and are untrusted:
+# compgen -W would expand commands in them, and so would the shell if they were not quoted.
 _serf_members()
 {
     local name
@@ -30,7 +30,7 @@ _serf_members()
         awk '$2 ~ /:[0-9]+$/ && $1 !~ /\\/ { print $1 }')
 }
 
-# Program, command, option and the beginning of its value.
+# Completes an option's value. The arguments are the program, command, option and current prefix.
 _serf_value()
 {
     local values
@@ -69,7 +69,7 @@ _serf()
         return
     fi
 
-    # bash takes -format=json apart into three words.
+    # bash splits -format=json into three words.
     if [[ $current == = ]]; then
         option=${COMP_WORDS[COMP_CWORD - 1]} current=
     elif [[ ${COMP_WORDS[COMP_CWORD - 1]} == = ]]; then

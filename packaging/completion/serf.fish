@@ -1,5 +1,5 @@
-# fish completion for serf. Commands and options are asked of the program, whose help lists them:
-# this file knows only what their values look like.
+# fish completion for serf. Commands and options are parsed from the program's help text, so they
+# cannot go out of date. This file only knows how to complete their values.
 
 function __serf_command
     for word in (commandline -opc)[2..-1]
@@ -16,7 +16,7 @@ function __serf_members
     timeout 1 serf members 2>/dev/null </dev/null | string replace -rf '^([^ \\\\]+) +[^ ]+:[0-9]+ .*' '$1'
 end
 
-# The values of option $argv[2] of command $argv[1], whose help shows it as $argv[3].
+# Completes the value of option $argv[2] of command $argv[1]. The help shows it as $argv[3].
 function __serf_values
     switch $argv[2]
         case -format -log-format
@@ -45,7 +45,7 @@ function __serf_values
     end
 end
 
-# Options, values behind their "=", or values of an option that is the word before.
+# Completes an option, the value after its "=", or the value of the preceding option.
 function __serf_arguments
     set -l command (__serf_command)
     set -l current (commandline -ct)

@@ -36,7 +36,7 @@ static bool load(struct keyring *keys, const struct agent_config *settings, stru
     if (source ? keyring_file_renew(path, source, keys, settings->check_only, error)
                : keyring_file_load(path, keys, error))
         return true;
-    return agent_config_append_place(
+    return agent_config_append_origin(
         error, settings, error->code == ERROR_KEYRING_SOURCE ? "keyring_source" : "keyring_file",
         NULL);
 }
@@ -80,7 +80,7 @@ bool agent_keyring_add_encrypt_key(struct agent_keyring *keyring,
         return true;
     buffer_printf(error, "Failed to create memberlist: %s; `serf keygen` prints a good key",
                   keyring_status_text(status));
-    return agent_config_append_place(error, settings, "encrypt_key", NULL);
+    return agent_config_append_origin(error, settings, "encrypt_key", NULL);
 }
 
 void agent_keyring_save(struct agent_keyring *keyring, uint32_t query)

@@ -143,12 +143,12 @@ static bool explain_node_error(const struct agent_config *config, struct buffer 
 {
     switch (error->code) {
     case ERROR_INVALID_NODE_NAME:
-        return agent_config_append_place(error, config, "node_name", NULL);
+        return agent_config_append_origin(error, config, "node_name", NULL);
     case ERROR_SNAPSHOT_UNUSABLE:
-        return agent_config_append_place(error, config, "snapshot_path", NULL);
+        return agent_config_append_origin(error, config, "snapshot_path", NULL);
     case ERROR_NO_PRIVATE_ADDRESS:
         buffer_append_text(error, "; name an address of this machine with -advertise or -bind");
-        return agent_config_append_place(error, config, "bind", NULL);
+        return agent_config_append_origin(error, config, "bind", NULL);
     case ERROR_ADDRESS_IN_USE:
     case ERROR_ADDRESS_NOT_LOCAL:
     case ERROR_LISTEN_FAILED:
@@ -195,7 +195,7 @@ bool agent_create_node(struct agent *agent, struct buffer *error)
         return false;
     if (!agent_tags_encode(&agent->tags, &agent->tags.current, &meta)) {
         buffer_append_text(error, TAGS_TOO_LONG "; shorten or remove some");
-        return agent_config_append_place(error, &agent->config, "tags", NULL);
+        return agent_config_append_origin(error, &agent->config, "tags", NULL);
     }
     if (!open_node(agent, buffer_span(&meta), error))
         return false;

@@ -36,7 +36,7 @@ static bool open_system_log(struct agent *agent, struct buffer *error)
     if (agent->system_log || (config->check_only && system_log_check(system_log_paths, error)))
         return true;
     buffer_introduce(error, start, "Syslog setup failed: ");
-    return agent_config_append_place(error, config, "enable_syslog", NULL);
+    return agent_config_append_origin(error, config, "enable_syslog", NULL);
 }
 
 static bool apply_config(struct agent *agent, struct buffer *error)
@@ -201,7 +201,7 @@ static bool start_mdns(struct agent *agent, struct buffer *error)
 {
     return !agent->config.discover ||
            (agent->config.check_only ? check_mdns(agent, error) : open_mdns(agent, error)) ||
-           agent_config_append_place(error, &agent->config, "discover", NULL);
+           agent_config_append_origin(error, &agent->config, "discover", NULL);
 }
 
 /* --- RPC --- */

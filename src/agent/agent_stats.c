@@ -1,6 +1,8 @@
-/* The sections of `serf info` (agent specification, 5). Every value is a text, because clients
- * print them unchanged. Values that only a garbage-collected program has get the nearest
- * equivalent: this agent has one thread, so one goroutine. */
+/* Collects the agent's state for `serf info` (agent specification, 5), the metrics and the
+ * diagnosis.
+ *
+ * In `serf info` every value is a string, because clients print them unchanged. The values that
+ * describe Go's runtime get their nearest equivalent: there is one event loop, so one goroutine. */
 #include "agent_internal.h"
 
 #include "msgpack.h"
@@ -24,7 +26,7 @@ static void write_number(struct buffer *out, const char *key, uint64_t value)
     msgpack_write_string(out, span_make(start, (size_t)(end - start)));
 }
 
-/* By the names that operators' scripts compare with. */
+/* Returns Go's name for the architecture, which is what scripts compare with. */
 static const char *architecture(const struct utsname *system)
 {
     if (strcmp(system->machine, "x86_64") == 0)
@@ -36,7 +38,7 @@ static const char *architecture(const struct utsname *system)
     return system->machine;
 }
 
-/* The machine is described once, because the number of processors comes from a file. */
+/* The values are cached, because sysconf reads a file to count the processors. */
 static void write_runtime(struct buffer *out)
 {
     static struct utsname system;
@@ -77,8 +79,8 @@ static void write_serf(struct buffer *out, const struct agent *agent)
         {"query_time", stats.query_time},
     };
     const uint32_t count = sizeof(numbers) / sizeof(numbers[0]);
-    /* Only while other gossip is accepted: when these numbers stand still, the setting can be
-     * changed. */
+    /* These counters appear only while unprotected gossip is accepted. Once they stop growing, it
+     * is safe to require encryption or the label. */
     const struct agent_config *config = &agent->config;
     const bool accepts_plaintext = stats.encrypted && !config->encrypt_verify_incoming;
     const bool accepts_unlabeled = config->label && agent_config_label_mode(config) != LABEL_STRICT;
@@ -101,8 +103,8 @@ static void write_tags(struct buffer *out, const struct text_map *tags)
         write_text(out, tags->pairs[i].key, tags->pairs[i].value);
 }
 
-/* Its name, how many runs of event handlers a script that hangs holds up, and the reason for each
- * file that lacks changes: `serf status` shows them. */
+/* Writes the agent's name and any local problems, which `serf status` shows: handler runs blocked
+ * by a stuck script, and state files that could not be saved. */
 static void write_agent(struct buffer *out, const struct agent *agent)
 {
     const struct {

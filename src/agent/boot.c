@@ -1,8 +1,10 @@
-/* `boot` is process 1 of its container, and becomes the agent. A shell in its place would not pass
- * TERM on: every deleted pod would end as a failed member. The agent also collects orphans.
+/* Builds the agent's command line in a container. `boot` is a program rather than a shell script
+ * because it is PID 1: a shell would not forward SIGTERM, and every deleted pod would become a
+ * failed member.
  *
- * In a pod, the cluster's address comes from the environment, where Kubernetes puts that of the
- * Service. Only the variables named here are read, as Kubernetes sets others like SERF_PORT. */
+ * In a pod, the seed address comes from the variables that Kubernetes sets for the Service `serf`.
+ * Only the variables named here are read, because Kubernetes sets similar ones, such as SERF_PORT,
+ * that are not meant for us. */
 #include "boot.h"
 
 #include "address_text.h"
@@ -18,7 +20,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* What follows the name in "-NAME", "--NAME" or "-NAME=VALUE"; NULL: the word is another one. */
+/* If `word` is "-NAME", "--NAME" or "-NAME=VALUE", returns the text after the name. Otherwise
+ * returns NULL. */
 static const char *after_flag(const char *word, const char *name)
 {
     size_t dashes = strspn(word, "-"), size = strlen(name);
@@ -29,13 +32,14 @@ static const char *after_flag(const char *word, const char *name)
 
 /* --- arguments --- */
 
+/* Like getenv, but treats an empty value as unset. */
 static const char *variable(const char *name)
 {
     const char *value = getenv(name);
     return value && *value ? value : NULL;
 }
 
-/* The port when it is a number that differs from the default; 0 otherwise. */
+/* Returns the Service's port, or 0 if it is missing, invalid or the default. */
 static unsigned service_port(void)
 {
     uint16_t port = 0;
@@ -43,7 +47,8 @@ static unsigned service_port(void)
     return good && port != DEFAULT_BIND_PORT ? port : 0;
 }
 
-/* NULL when the environment names no cluster, or memory is out. */
+/* Returns the seed address, which the caller frees. Returns NULL if the environment has none or
+ * memory runs out. */
 static char *environment_address(void)
 {
     const char *address = variable("SERF_DISCOVERY_ADDRESS");
@@ -89,7 +94,8 @@ static void add_word(struct boot_arguments *arguments, const char *word)
     arguments->words[arguments->count++] = (char *)(uintptr_t)word;
 }
 
-/* Puts -retry-join in front of what could end the flags. */
+/* Inserts -retry-join at `position`, before the user's words, since one of those could end the
+ * flags. */
 static void add_address(struct boot_arguments *arguments, int position)
 {
     for (int i = arguments->count; i > position; i--)
@@ -130,7 +136,7 @@ void boot_arguments_fini(struct boot_arguments *arguments)
     *arguments = (struct boot_arguments){0};
 }
 
-/* --- the start --- */
+/* --- startup --- */
 
 bool boot_is_agent(int *argc, char ***argv)
 {

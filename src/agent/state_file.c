@@ -1,3 +1,5 @@
+/* Keeps the list of pending changes of a state file. A write covers all changes that were queued
+ * when it began, so under load many changes share one fsync. */
 #include "state_file.h"
 
 #include "files.h"
@@ -12,13 +14,13 @@ enum { ERROR_SIZE_MAX = 16 * 1024 };
 struct state_file {
     struct state_file_config config;
     struct persistent_file *writer;
-    struct loop_timer timeout;    /* until the first change must be answered */
+    struct loop_timer timeout;    /* fires at the earliest deadline */
     struct state_change *changes; /* owned, oldest first */
-    bool out_of_date;             /* the log says that the file lacks something */
+    bool out_of_date;             /* an error has been logged, and no write has succeeded since */
     bool closing;
 };
 
-/* --- answers --- */
+/* --- completing changes --- */
 
 static void schedule_timeout(struct state_file *file)
 {
@@ -81,7 +83,8 @@ static void log_outcome(struct state_file *file, const char *problem)
     file->out_of_date = problem != NULL;
 }
 
-/* Later changes of tags are based on the one that failed, and are refused with it. */
+/* A failed write of the tags also rejects the changes that were queued after it began, because they
+ * build on the failed one. */
 static void on_written(void *context, const char *problem, bool outcome_changed)
 {
     struct state_file *file = context;
@@ -89,7 +92,7 @@ static void on_written(void *context, const char *problem, bool outcome_changed)
     bool rejected = problem && messages->rejected && file->changes;
     (void)outcome_changed;
     if (file->closing && problem)
-        return; /* the end tries once more, and says what is lost */
+        return; /* state_file_free retries once and logs any loss */
     BUFFER(error, ERROR_SIZE_MAX);
     buffer_printf(&error, "Failed to write %s file: %s%s", messages->name, problem ? problem : "",
                   rejected ? messages->rejected : "");
@@ -199,7 +202,7 @@ bool state_file_read_json(struct json_document *document, const char *path, cons
     SECRET_BUFFER(text, STATE_FILE_SIZE_MAX);
     bool read = file_read(path, &text, error);
     bool ok = read && decode(document, &text, path, expected, secret, error);
-    if (!ok && (read || !secret)) /* Serf's words for a keyring file that can't be read are bare */
+    if (!ok && (read || !secret)) /* as in Serf, a keyring read error has no prefix */
         buffer_introduce(error, start, "Failed to %s %s file: ", read ? "decode" : "read", name);
     return ok;
 }

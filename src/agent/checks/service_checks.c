@@ -1,3 +1,6 @@
+/* Runs the health checks on the event loop. A TCP check passes if it can connect, an HTTP check if
+ * the status is 2xx or 3xx, and a command if it exits with 0. Each check waits one interval after
+ * its previous result, so runs never overlap. */
 #include "service_checks.h"
 
 #include "check_target.h"
@@ -11,19 +14,19 @@
 
 enum { STATUS_PREFIX_SIZE = 12 }; /* "HTTP/1.1 200" */
 
-#define GRACE_NS NANOSECONDS_PER_S /* from TERM to KILL for a command that is late */
+#define GRACE_NS NANOSECONDS_PER_S /* between SIGTERM and SIGKILL after a timeout */
 
 struct check {
     struct checks *checks;
     char *tag, *definition;  /* owned */
-    const char *path;        /* in `command`, of an HTTP request; else NULL */
-    struct endpoint address; /* unset: a shell command */
-    struct loop_timer timer; /* for the next check, or for the end of a connection's */
+    const char *path;        /* for HTTP, points into `definition`; otherwise NULL */
+    struct endpoint address; /* empty for a command */
+    struct loop_timer timer; /* starts the next run, or times out a connection */
     struct invocation *run;
     struct connection *connection;
-    struct buffer response; /* of the response */
+    struct buffer response; /* its first STATUS_PREFIX_SIZE bytes */
     bool has_result, passing;
-    unsigned opposite_results; /* results in a row that say otherwise */
+    unsigned opposite_results; /* consecutive results that differ from `passing` */
 };
 
 struct checks {
@@ -58,7 +61,7 @@ static void on_change(void *context)
     checks->config.changed(checks->config.context);
 }
 
-/* --- by a connection --- */
+/* --- TCP and HTTP checks --- */
 
 static void on_opened(void *context)
 {
@@ -110,7 +113,7 @@ static void connect_service(struct check *check)
     loop_timer_set(&check->timer, deadline);
 }
 
-/* --- by a command --- */
+/* --- command checks --- */
 
 static void on_command_ended(void *context, const struct invocation_result *result)
 {
@@ -119,7 +122,7 @@ static void on_command_ended(void *context, const struct invocation_result *resu
 
 static void ignore_timeout(void *context)
 {
-    (void)context; /* its end counts */
+    (void)context; /* the command is killed, and its exit status fails the check */
 }
 
 static void run_command(struct check *check)
@@ -151,14 +154,14 @@ static void on_timer(void *context)
 {
     struct check *check = context;
     if (check->connection)
-        record_result(check, false); /* no answer in time */
+        record_result(check, false); /* timed out */
     else if (check->address.address_size > 0)
         connect_service(check);
     else
         run_command(check);
 }
 
-/* --- all of them --- */
+/* --- setup --- */
 
 bool checks_validate(const struct text_map *definitions, struct buffer *error)
 {

@@ -1,6 +1,8 @@
-/* The table of keys is the configuration's one description. A reader who looks for a key starts
- * here and finds its flag, its type, its fate on a reload, its default and its range. Flags, files,
- * variables, checks and the report are made from it, so that a new key is one new line. */
+/* The table of settings, the help text, and the order in which sources are loaded.
+ *
+ * The table gives each key's flag, type, reload behavior, default and range. Flags, files,
+ * variables, validation and the report are all derived from it, so a new setting needs only one
+ * row. */
 #include "config.h"
 
 #include "config_internal.h"
@@ -14,7 +16,7 @@
 
 static const char *const label_modes[] = {"strict", "send", "accept", NULL}; /* enum label_mode */
 static const char *const log_formats[] = {"text", "json", NULL};             /* enum log_format */
-static const char *const profiles[] = {"lan", "wan", "local", NULL}; /* as in agent_node.c */
+static const char *const profiles[] = {"lan", "wan", "local", NULL}; /* as in node_settings.c */
 
 /* clang-format off */
 #define SECOND ((int64_t)NANOSECONDS_PER_S)
@@ -45,8 +47,8 @@ const struct config_key config_keys[] = {
         RELOAD_RESTART, .initial = true),
     KEY("label", "label", CONFIG_STRING, label, RELOAD_RESTART),
     KEY("label_mode", "label-mode", CONFIG_STRING, label_mode, RELOAD_RESTART, .word = true,
-        .words = label_modes, .refusal = "Invalid label_mode: ",
-        .remedy = "; it is accept, send or strict, in lower case"),
+        .words = label_modes, .error_prefix = "Invalid label_mode: ",
+        .fix = "; it is accept, send or strict, in lower case"),
     KEY("event_handlers", "event-handler", CONFIG_LIST, event_handlers, RELOAD_APPLIES,
         .commands = true),
     KEY("handler_dir", "handler-dir", CONFIG_STRING, handler_dir, RELOAD_APPLIES),
@@ -67,19 +69,19 @@ const struct config_key config_keys[] = {
     KEY("snapshot_path", "snapshot", CONFIG_STRING, snapshot_path, RELOAD_RESTART,
         .names_file = true),
     KEY("log_level", "log-level", CONFIG_STRING, log_level, RELOAD_APPLIES, .initial_text = "INFO",
-        .word = true, .words = log_level_names, .any_case = true, .refusal = "Invalid log level: ",
-        .remedy = ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]", .refused_upper_case = true),
+        .word = true, .words = log_level_names, .any_case = true, .error_prefix = "Invalid log level: ",
+        .fix = ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]", .refused_upper_case = true),
     KEY("log_format", "log-format", CONFIG_STRING, log_format, RELOAD_RESTART,
         .initial_text = "text", .word = true, .words = log_formats, .any_case = true,
-        .refusal = "Invalid log format: ", .remedy = "; it is text or json"),
+        .error_prefix = "Invalid log format: ", .fix = "; it is text or json"),
     KEY("enable_syslog", "syslog", CONFIG_BOOL, enable_syslog, RELOAD_RESTART),
     KEY("syslog_facility", NULL, CONFIG_STRING, syslog_facility, RELOAD_RESTART,
         .initial_text = "LOCAL0", .word = true, .words = system_log_facilities, .any_case = true,
-        .refusal = "Syslog setup failed: invalid syslog facility: ",
-        .remedy = "; it is one such as LOCAL0 or DAEMON", .refused_upper_case = true),
+        .error_prefix = "Syslog setup failed: invalid syslog facility: ",
+        .fix = "; it is one such as LOCAL0 or DAEMON", .refused_upper_case = true),
     KEY("profile", "profile", CONFIG_STRING, profile, RELOAD_RESTART, .initial_text = "lan",
-        .word = true, .words = profiles, .refusal = "Unknown profile: ",
-        .remedy = "; it is lan, wan or local, in lower case"),
+        .word = true, .words = profiles, .error_prefix = "Unknown profile: ",
+        .fix = "; it is lan, wan or local, in lower case"),
     KEY("suspicion_time", NULL, CONFIG_DURATION, suspicion_time, RELOAD_RESTART, .largest = HOUR),
     KEY("protocol", "protocol", CONFIG_INTEGER, protocol, RELOAD_RESTART, .initial = SERF_VERSION_MAX,
         .smallest = SERF_VERSION_MIN, .largest = SERF_VERSION_MAX),
@@ -225,7 +227,7 @@ const struct config_key *agent_config_key(const char *name)
     return NULL;
 }
 
-/* --- all sources in their order --- */
+/* --- loading --- */
 
 static bool add_role_tag(struct agent_config *config)
 {
@@ -236,7 +238,8 @@ static bool add_role_tag(struct agent_config *config)
     return added;
 }
 
-/* A protocol of 0 or less means "unset", and a role is a tag that mostly beats tags.role. */
+/* Fills in what depends on all sources. A protocol of 0 or less means the default, `role` becomes a
+ * tag, and the node name defaults to the host name. */
 static bool finish(struct agent_config *config, struct buffer *error)
 {
     if (config->protocol <= 0)

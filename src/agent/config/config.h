@@ -1,9 +1,10 @@
-/* The agent's settings: the defaults, then every -config-file and -config-dir in their order, then the
- * environment, then the flags (docs/configuration.md). One table has every key with its flag, its type
- * and its fate on a reload; parsing, merging, comparing and the manual follow it.
+/* The agent's settings (docs/configuration.md). They are merged from the defaults, each
+ * -config-file and -config-dir in order, the environment, and the flags. One table describes every
+ * key, and parsing, merging, comparing and the manual are all driven by it.
  *
- * Merging: a later string, number or duration replaces an earlier one unless it is empty or zero;
- * a boolean is replaced by any explicit true or false; lists append; tags are united per key. */
+ * When sources are merged, a later string, number or duration replaces an earlier one unless it is
+ * empty or zero. Any explicit boolean replaces an earlier one. Lists are concatenated, and maps are
+ * merged key by key. */
 #ifndef CONFIG_CONFIG_H
 #define CONFIG_CONFIG_H
 
@@ -19,11 +20,11 @@ enum {
     QUEUE_DEPTH_MAX = 1024 * 1024,
 };
 
-/* Where a value came from. */
+/* Where a value, or one element of it, was set. */
 struct config_source {
     char *origin;  /* owned: a file's path, "SERF_AGENT_BIND", "flag -bind" */
-    size_t line;   /* in a file; 0 elsewhere */
-    char *element; /* owned: of a list the element, of tags the name, otherwise empty */
+    size_t line;   /* in a file, otherwise 0 */
+    char *element; /* owned: the list element or map key, otherwise empty */
 };
 
 struct config_sources {
@@ -31,7 +32,7 @@ struct config_sources {
     size_t count;
 };
 
-/* Strings are owned; NULL is empty. Durations are nanoseconds. */
+/* Strings are owned, and NULL stands for an empty one. Durations are in nanoseconds. */
 struct agent_config {
     char *node_name; /* never empty after agent_config_load */
     char *bind;
@@ -47,11 +48,11 @@ struct agent_config {
     bool encrypt_verify_incoming;
     bool encrypt_verify_outgoing;
     char *label;
-    char *label_mode; /* NULL: strict */
+    char *label_mode; /* NULL means strict */
     struct text_list event_handlers;
     char *handler_dir;
     int64_t handler_concurrency;
-    int64_t handler_timeout; /* 0: none */
+    int64_t handler_timeout; /* 0 means no timeout */
     bool hide_failed_query_output;
     struct text_list start_join;
     bool replay_on_join;
@@ -66,9 +67,9 @@ struct agent_config {
     bool enable_syslog;
     char *syslog_facility;
     char *profile;
-    int64_t suspicion_time; /* 0: that of the profile */
+    int64_t suspicion_time; /* 0 means the profile's default */
     int64_t protocol;
-    char *role; /* agent_config_load has put it into `tags` already */
+    char *role; /* agent_config_load also copies it to `tags` */
     struct text_map tags;
     char *tags_file;
     char *rpc_addr;
@@ -81,7 +82,7 @@ struct agent_config {
     int64_t reconnect_interval;
     int64_t reconnect_timeout;
     int64_t tombstone_timeout;
-    char *reconnect_timeout_tag; /* the tag with which a member overrides both for itself */
+    char *reconnect_timeout_tag; /* names a tag that overrides both timeouts per member */
     bool disable_name_resolution;
     int64_t query_size_limit;
     int64_t query_response_size_limit;
@@ -102,13 +103,13 @@ struct agent_config {
     bool http_event_payloads;
     bool disable_coordinates;
     bool validate_node_names;
-    bool msgpack_use_new_time_format; /* the reference accepts the key; it means nothing */
+    bool msgpack_use_new_time_format; /* accepted as in Serf, and ignored */
 
-    bool check_only;     /* -check-config: look at it, and start nothing */
-    const char *ignored; /* borrowed: the first argument that is no flag; NULL: none */
-    char *cut_off;       /* owned: "a.json, line 3", where text follows the object; NULL: nowhere */
-    const char *origin;  /* borrowed: where values come from just now; NULL: the defaults */
-    size_t line;         /* in the file `origin`; 0 elsewhere */
+    bool check_only;                /* -check-config: validate, and start nothing */
+    const char *ignored;            /* borrowed: the first argument that is not a flag, or NULL */
+    char *trailing_text;            /* owned: location of text after a file's object, or NULL */
+    const char *origin;             /* borrowed: the source being loaded, or NULL for defaults */
+    size_t line;                    /* the current line if `origin` is a file, otherwise 0 */
     struct config_sources *sources; /* owned, one for each key */
 };
 
@@ -123,37 +124,37 @@ enum config_type {
 };
 
 enum config_reload {
-    RELOAD_RESTART, /* needs a restart; a reload says so */
+    RELOAD_RESTART, /* a reload only logs that a restart is needed */
     RELOAD_APPLIES,
-    RELOAD_SILENT, /* of no consequence while the agent runs */
+    RELOAD_SILENT, /* has no effect on a running agent */
 };
 
 struct config_key {
     const char *name; /* in a file */
-    const char *flag; /* NULL: file only */
+    const char *flag; /* NULL if the key has no flag */
     enum config_type type;
     size_t offset; /* in struct agent_config */
     enum config_reload reload;
     int64_t initial;           /* the default of a boolean, a number or a duration */
-    const char *initial_text;  /* the default of a string; NULL: empty */
-    int64_t smallest, largest; /* of a number or a duration; both 0: anything */
-    int64_t raised_to;         /* a shorter duration becomes this one, with a warning; 0: none */
-    const char *unit;          /* of a number with a range: "bytes" */
-    bool flag_is_opposite;     /* the flag set to true makes the key false */
-    bool word;                 /* white space and quotes around the string are no part of it */
-    bool secret;    /* never printed or told to handlers; may be in a file (SERF_AGENT_..._FILE) */
+    const char *initial_text;  /* the default of a string, or NULL */
+    int64_t smallest, largest; /* the valid range; both 0 if there is none */
+    int64_t raised_to;         /* a shorter duration is raised to this, with a warning */
+    const char *unit;          /* for range errors, such as "bytes" */
+    bool flag_is_opposite;     /* the flag negates the key */
+    bool word;                 /* surrounding whitespace and quotes are stripped */
+    bool secret;               /* never logged or given to handlers; has a _FILE variable */
     bool commands;  /* holds command lines, which may contain credentials, so boot masks it */
-    bool addresses; /* a list of those */
-    /* Of a string that is one of a few words: all of them, NULL last, and an error about another text,
-     * which stands between the two. */
+    bool addresses; /* elements are also split at spaces, commas and semicolons */
+    /* For an enumeration: the valid values, NULL-terminated. The error for any other value is
+     * `error_prefix`, the value, and `fix`. */
     const char *const *words;
-    bool any_case; /* of the words */
-    const char *refusal, *remedy;
-    bool refused_upper_case; /* the error shows the text so, as Serf's does */
-    bool names_file;         /* that the agent reads or writes: no configuration, wherever it is */
+    bool any_case; /* `words` are case-insensitive */
+    const char *error_prefix, *fix;
+    bool refused_upper_case; /* the error shows the value in upper case, like Serf's */
+    bool names_file;         /* a state file, which -config-dir must skip */
 };
 
-/* Something that the user should know of the configuration, and that is no error. */
+/* Receives a warning about the configuration. */
 typedef void config_notice(void *context, const char *text);
 
 /* A config_notice that prints a warning. Its context is a struct agent_log. */
@@ -165,47 +166,48 @@ extern const size_t config_key_count;
 enum config_status {
     CONFIG_OK,
     CONFIG_HELP,   /* -h, -help or --help among the arguments */
-    CONFIG_USAGE,  /* a flag can't be parsed: `error` is the line for standard error */
+    CONFIG_USAGE,  /* a flag cannot be parsed; `error` belongs on stderr */
     CONFIG_FAILED, /* `error` is one line for the user, such as "Error reading '...': ..." */
 };
 
 void agent_config_fini(struct agent_config *config);
 
-/* Initialises `config` and fills it from argv[1..], the files named there and the environment. Only
- * with CONFIG_OK is there something to _fini. */
+/* Loads `config` from argv[1..], the files named there, and the environment. Call agent_config_fini
+ * only after CONFIG_OK. */
 enum config_status agent_config_load(struct agent_config *config, int argc, char **argv,
                                      struct buffer *error);
 
-/* The help text of `serf agent`, without a newline at its end. */
+/* The help text of `serf agent`, without a final newline. */
 extern const char agent_help[];
 
-/* Whether the two differ in this key. */
+/* Returns whether the two configurations have different values for `key`. */
 bool agent_config_differs(const struct config_key *key, const struct agent_config *a,
                           const struct agent_config *b);
 
-/* The value, of the type that the key says. */
+/* Returns a pointer to the key's field, whose C type follows from key->type. */
 void *agent_config_value(const struct config_key *key, const struct agent_config *config);
-/* The key of this name; NULL: there is none. */
+/* Returns the key with this name, or NULL. */
 const struct config_key *agent_config_key(const char *name);
 
-/* Exchanges the values of all keys that a reload applies. */
+/* Swaps the values of all RELOAD_APPLIES keys. The fields stay at their addresses, so pointers to
+ * them see the new values. */
 void agent_config_exchange_applied(struct agent_config *config, struct agent_config *fresh);
 
-/* Ends an error about a value with its place: "; from: bind in /etc/serf/a.json, line 3", "; from:
- * SERF_AGENT_BIND" or "; from: flag -bind". Of a list it is that of `element`, of tags that of the
- * tag of this name; NULL: the last one. A value that the error lacks is
- * appended, too, and nothing for a default. Returns false, for functions that refuse a value. */
-bool agent_config_append_place(struct buffer *out, const struct agent_config *config,
-                               const char *name, const char *element);
+/* Appends the origin of a setting to an error: "; from: bind in /etc/serf/a.json, line 3", "; from:
+ * SERF_AGENT_BIND" or "; from: flag -bind". `element` selects a list element or map key, and NULL
+ * selects the last one set. The value is appended too if the message does not contain it yet.
+ * Appends nothing for a default. Returns false, so that a check can return the result. */
+bool agent_config_append_origin(struct buffer *out, const struct agent_config *config,
+                                const char *name, const char *element);
 
-/* Warns, in one line, of unknown variables that begin with SERF_AGENT_, with the right name for those
- * that have a flag's. Variables that Kubernetes sets for a Service of such a name are left out
- * (SERF_AGENT_SERVICE_HOST, SERF_AGENT_PORT=tcp://...). */
+/* Emits one warning that lists the unknown SERF_AGENT_ variables, and suggests the right name for
+ * those that are named after a flag. It skips the variables that Kubernetes sets for a Service with
+ * a similar name, such as SERF_AGENT_SERVICE_HOST or SERF_AGENT_PORT=tcp://... */
 void agent_config_environment_notices(char *const *environment, config_notice *notice,
                                       void *context);
 
-/* Whether this variable, "NAME=value", holds a secret of the agent, or was meant to, under the name of a
- * flag. Event handlers do not get it. */
+/* Returns whether this variable, "NAME=value", holds a secret of the agent. A misnamed one, which
+ * uses the flag's name instead of the key's, counts too. Event handlers do not inherit these. */
 bool agent_config_variable_is_secret(const char *variable);
 
 /* Returns whether this variable, "NAME=value", is a setting whose value may be logged: a known key
@@ -229,38 +231,40 @@ const char *agent_config_quotable_argument(const char *argument);
 
 enum { CONFIG_REPORT_SIZE_MAX = 16 * 1024 * 1024 };
 
-/* One line for each key: its name, its value as a configuration file would hold it, and where it
- * comes from. Secrets are masked. */
+/* Appends the report of -check-config: a line per key with its name, its value as JSON, and its
+ * origin. Secrets are masked. */
 void agent_config_report(const struct agent_config *config, struct buffer *out);
 
-/* --- checks: what can be said of a configuration before anything is started ---
+/* --- validation ---
  *
- * The steps are those of the agent specification, 3.2. */
+ * The step numbers are those of the agent specification, 3.2. A check that fails returns false with
+ * one line in `error`. */
 
-/* Whether the value is one of the words that its row has. False with one line in `error`. */
+/* Checks that the value of an enumeration is one of the key's `words`. */
 bool agent_config_check_word(const struct agent_config *config, const char *name,
                              struct buffer *error);
-/* Its place among them, such as an enum log_level; an empty value is the first one. -1: none of them. */
+/* Returns the value's index in the key's `words`, such as an enum log_level. An empty value gives
+ * 0, and an invalid one -1. */
 int agent_config_word(const struct agent_config *config, const char *name);
 enum label_mode agent_config_label_mode(const struct agent_config *config);
 
-/* Ends an error about an address, which the system or the name service has refused, with a remedy
- * and the place of its key. Returns false. */
+/* Completes an error from resolving or binding the address in `key`: appends a fix that suits
+ * error->code, and the origin of the setting. Returns false. */
 bool agent_config_explain_address_error(struct buffer *error, const struct agent_config *config,
                                         const char *key);
 
-/* Steps 5 to 7: event handler filters, interfaces; label and verification; the number of join
- * addresses, and those that name a provider or a service; the form of the HTTP address. False with
- * one line in `error`. */
+/* Steps 5 to 7: checks event handlers, interfaces, the label and encryption settings, numeric
+ * ranges, join addresses, and the syntax of the HTTP and DNS settings. */
 bool agent_config_check(const struct agent_config *config, struct buffer *error);
 
-/* Step 8: says what is not fatal, and mends it: intervals below a second become one second. */
+/* Step 8: emits warnings about settings that are valid but suspicious, and raises intervals that
+ * are shorter than a second. */
 void agent_config_notices(struct agent_config *config, config_notice *notice, void *context);
 
-/* Step 15: the encryption key's base64. */
+/* Step 15: checks that the encryption key is valid base64. */
 bool agent_config_check_key(const struct agent_config *config, struct buffer *error);
 
-/* What the cluster layer would refuse; `error` says what follows "Error creating Serf: ". */
+/* Checks the protocol version. `error` gets the text that follows "Error creating Serf: ". */
 bool agent_config_check_limits(const struct agent_config *config, struct buffer *error);
 
 /* For a reload: the checks that startup performs after agent_config_check, except those that bind a

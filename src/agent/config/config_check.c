@@ -1,4 +1,5 @@
-/* In Serf's order, since scripts look for the first message. Messages without a remedy get one. */
+/* Validates a loaded configuration. The checks run in Serf's order and start with Serf's messages,
+ * because scripts match the first error. A suggested fix is appended where Serf has none. */
 #include "config.h"
 
 #include "address_text.h"
@@ -17,7 +18,7 @@
 
 enum { ERROR_SIZE_MAX = 64 * 1024, SERVICE_NAME_SIZE_MAX = 253 };
 
-/* --- values that are one of a few words --- */
+/* --- enumerations --- */
 
 int agent_config_word(const struct agent_config *config, const char *name)
 {
@@ -42,15 +43,15 @@ bool agent_config_check_word(const struct agent_config *config, const char *name
     const struct config_key *key = agent_config_key(name);
     if (agent_config_word(config, name) >= 0)
         return true;
-    buffer_append_text(error, key->refusal);
+    buffer_append_text(error, key->error_prefix);
     for (const char *p = *(char *const *)agent_config_value(key, config); *p; p++)
         buffer_append_u8(error,
                          (uint8_t)(key->refused_upper_case ? toupper((unsigned char)*p) : *p));
-    buffer_append_text(error, key->remedy);
-    return agent_config_append_place(error, config, name, NULL);
+    buffer_append_text(error, key->fix);
+    return agent_config_append_origin(error, config, name, NULL);
 }
 
-/* --- addresses that were refused --- */
+/* --- addresses that cannot be resolved or bound --- */
 
 static const char *address_fix(enum error_code code)
 {
@@ -78,7 +79,7 @@ bool agent_config_explain_address_error(struct buffer *error, const struct agent
                       key);
     else
         buffer_append_text(error, address_fix(error->code));
-    return agent_config_append_place(error, config, key, NULL);
+    return agent_config_append_origin(error, config, key, NULL);
 }
 
 /* --- event handlers --- */
@@ -92,7 +93,7 @@ static bool check_handler(const struct agent_config *config, const char *text, s
         return true;
     }
     buffer_introduce(error, start, "Invalid event script: ");
-    return agent_config_append_place(error, config, "event_handlers", text);
+    return agent_config_append_origin(error, config, "event_handlers", text);
 }
 
 static bool check_shell(const struct agent_config *config, const char *key, const char *handler,
@@ -104,7 +105,7 @@ static bool check_shell(const struct agent_config *config, const char *key, cons
                   "Invalid event script: '%s' needs a shell, and there is no %s here that can "
                   "be run; install one, use an image that has one, or remove the event handlers",
                   handler, HANDLER_SHELL);
-    return agent_config_append_place(error, config, key, handler);
+    return agent_config_append_origin(error, config, key, handler);
 }
 
 static bool check_handler_dir(const struct agent_config *config, struct buffer *error)
@@ -113,7 +114,7 @@ static bool check_handler_dir(const struct agent_config *config, struct buffer *
     if (!config->handler_dir)
         return true;
     if (!handler_dir_read(config->handler_dir, &handlers, NULL, NULL, error))
-        return agent_config_append_place(error, config, "handler_dir", NULL);
+        return agent_config_append_origin(error, config, "handler_dir", NULL);
     bool good =
         handlers.count == 0 || check_shell(config, "handler_dir", config->handler_dir, error);
     text_list_fini(&handlers);
@@ -141,7 +142,7 @@ static bool check_interface(const struct agent_config *config, const char *key, 
                   "Invalid %snetwork interface: route ip+net: no such network interface: "
                   "'%s'; `ip link` lists those of this machine",
                   label, interface);
-    return agent_config_append_place(error, config, key, NULL);
+    return agent_config_append_origin(error, config, key, NULL);
 }
 
 static bool check_mdns(const struct agent_config *config, struct buffer *error)
@@ -151,15 +152,15 @@ static bool check_mdns(const struct agent_config *config, struct buffer *error)
     if (!config->discover) {
         buffer_append_text(error, "mDNS interface specified without enabling mDNS discovery; set "
                                   "discover as well, or remove the interface");
-        return agent_config_append_place(error, config, "mdns.interface", NULL);
+        return agent_config_append_origin(error, config, "mdns.interface", NULL);
     }
     if (!check_interface(config, "mdns.interface", "mDNS ", config->mdns_interface, error))
         return false;
     if (config->mdns_disable_ipv4 && config->mdns_disable_ipv6) {
         buffer_append_text(error, "Invalid mDNS configuration: both IPv4 and IPv6 are disabled; "
                                   "allow one of them");
-        agent_config_append_place(error, config, "mdns.disable_ipv4", NULL);
-        return agent_config_append_place(error, config, "mdns.disable_ipv6", NULL);
+        agent_config_append_origin(error, config, "mdns.disable_ipv4", NULL);
+        return agent_config_append_origin(error, config, "mdns.disable_ipv6", NULL);
     }
     return true;
 }
@@ -185,10 +186,10 @@ static bool refuse_number(const struct agent_config *config, const struct config
         buffer_printf(error, "Invalid %s: %lld; it is a number of %s from %lld to %lld", key->name,
                       (long long)value, key->unit, (long long)key->smallest,
                       (long long)key->largest);
-    return agent_config_append_place(error, config, key->name, NULL);
+    return agent_config_append_origin(error, config, key->name, NULL);
 }
 
-/* The protocol's is checked later (agent_config_check_limits). */
+/* Skips `protocol`, which Serf checks later (see agent_config_check_limits). */
 static bool check_ranges(const struct agent_config *config, struct buffer *error)
 {
     for (size_t i = 0; i < config_key_count; i++) {
@@ -203,7 +204,7 @@ static bool check_ranges(const struct agent_config *config, struct buffer *error
     return true;
 }
 
-/* --- what keeps strangers out --- */
+/* --- labels and encryption --- */
 
 static bool check_label(const struct agent_config *config, struct buffer *error)
 {
@@ -213,7 +214,7 @@ static bool check_label(const struct agent_config *config, struct buffer *error)
         buffer_append_quoted(error, label);
         buffer_printf(error, " as a label: too long; it has %zu bytes, of %d at most", label.size,
                       LABEL_SIZE_MAX);
-        return agent_config_append_place(error, config, "label", NULL);
+        return agent_config_append_origin(error, config, "label", NULL);
     }
     if (!agent_config_check_word(config, "label_mode", error))
         return false;
@@ -221,7 +222,7 @@ static bool check_label(const struct agent_config *config, struct buffer *error)
         buffer_printf(error,
                       "Invalid label_mode: %s without a label; set label, or remove label_mode",
                       config->label_mode);
-        return agent_config_append_place(error, config, "label_mode", NULL);
+        return agent_config_append_origin(error, config, "label_mode", NULL);
     }
     return true;
 }
@@ -235,7 +236,7 @@ static bool check_verification(const struct agent_config *config, struct buffer 
                        "Invalid encrypt_verify_outgoing: false while encrypt_verify_incoming is "
                        "true: members with these settings would reject each other; set both to "
                        "false, or encrypt_verify_outgoing to true");
-    return agent_config_append_place(error, config, "encrypt_verify_outgoing", NULL);
+    return agent_config_append_origin(error, config, "encrypt_verify_outgoing", NULL);
 }
 
 static bool check_keyring_source(const struct agent_config *config, struct buffer *error)
@@ -244,7 +245,7 @@ static bool check_keyring_source(const struct agent_config *config, struct buffe
         return true;
     buffer_append_text(
         error, "Invalid keyring_source: it requires keyring_file; set keyring_file as well");
-    return agent_config_append_place(error, config, "keyring_source", NULL);
+    return agent_config_append_origin(error, config, "keyring_source", NULL);
 }
 
 /* --- join addresses --- */
@@ -266,7 +267,7 @@ static bool check_address(const struct agent_config *config, const char *key, co
     if (error->size == start)
         return true;
     buffer_introduce(error, start, "Invalid %s: %s: ", key, address);
-    return agent_config_append_place(error, config, key, address);
+    return agent_config_append_origin(error, config, key, address);
 }
 
 static bool check_addresses(const struct agent_config *config, const char *key,
@@ -278,7 +279,7 @@ static bool check_addresses(const struct agent_config *config, const char *key,
                       "Invalid %s: it has %zu addresses, of %d at most; a name may stand for "
                       "many",
                       key, addresses->count, JOIN_ADDRESSES_MAX);
-        return agent_config_append_place(error, config, key, NULL);
+        return agent_config_append_origin(error, config, key, NULL);
     }
     for (size_t i = 0; i < addresses->count; i++)
         if (!check_address(config, key, addresses->values[i], error))
@@ -286,7 +287,7 @@ static bool check_addresses(const struct agent_config *config, const char *key,
     return true;
 }
 
-/* Whether the host exists is seen when the server starts. */
+/* Checks only the syntax. The host is resolved when the server starts. */
 static bool check_server(const struct agent_config *config, const char *key, const char *address,
                          struct buffer *error)
 {
@@ -298,7 +299,7 @@ static bool check_server(const struct agent_config *config, const char *key, con
     if (address_split(address, 0, &host, &port, error))
         return true;
     buffer_introduce(error, start, "Invalid %s: ", key);
-    return agent_config_append_place(error, config, key, NULL);
+    return agent_config_append_origin(error, config, key, NULL);
 }
 
 static bool check_allowed_hosts(const struct agent_config *config, struct buffer *error)
@@ -311,7 +312,7 @@ static bool check_allowed_hosts(const struct agent_config *config, struct buffer
                       "Invalid http_allowed_hosts: '%s' is not a host name; write a name such as "
                       "serf.example.com, without a scheme, port or wildcard",
                       name);
-        return agent_config_append_place(error, config, "http_allowed_hosts", name);
+        return agent_config_append_origin(error, config, "http_allowed_hosts", name);
     }
     return true;
 }
@@ -331,7 +332,7 @@ bool agent_config_check(const struct agent_config *config, struct buffer *error)
            check_server(config, "dns_addr", config->dns_addr, error);
 }
 
-/* --- single values --- */
+/* --- checks that run later in startup --- */
 
 bool agent_config_check_key(const struct agent_config *config, struct buffer *error)
 {
@@ -343,7 +344,7 @@ bool agent_config_check_key(const struct agent_config *config, struct buffer *er
         return true;
     buffer_introduce(error, start, "Invalid encryption key: ");
     buffer_append_text(error, "; `serf keygen` prints a good one");
-    return agent_config_append_place(error, config, "encrypt_key", NULL);
+    return agent_config_append_origin(error, config, "encrypt_key", NULL);
 }
 
 bool agent_config_check_limits(const struct agent_config *config, struct buffer *error)
@@ -354,7 +355,7 @@ bool agent_config_check_limits(const struct agent_config *config, struct buffer 
     buffer_printf(error, "Protocol version '%lld' too %s. Must be in range: [%lld, %lld]",
                   (long long)config->protocol, config->protocol < key->smallest ? "low" : "high",
                   (long long)key->smallest, (long long)key->largest);
-    return agent_config_append_place(error, config, "protocol", NULL);
+    return agent_config_append_origin(error, config, "protocol", NULL);
 }
 
 bool agent_config_check_key_source(const struct agent_config *config, struct buffer *error)
@@ -364,8 +365,8 @@ bool agent_config_check_key_source(const struct agent_config *config, struct buf
     buffer_append_text(
         error,
         "Encryption key not allowed while using a keyring; remove -encrypt or -keyring-file");
-    agent_config_append_place(error, config, "encrypt_key", NULL);
-    return agent_config_append_place(error, config, "keyring_file", NULL);
+    agent_config_append_origin(error, config, "encrypt_key", NULL);
+    return agent_config_append_origin(error, config, "keyring_file", NULL);
 }
 
 bool agent_config_dns_domain(const struct agent_config *config, struct dns_name *domain,
@@ -375,7 +376,7 @@ bool agent_config_dns_domain(const struct agent_config *config, struct dns_name 
     if (dns_name_from_text(domain, span_text(text)) && domain->size > 1)
         return true;
     buffer_printf(error, "\"%s\" is no domain; write one such as serf or cluster.example", text);
-    return agent_config_append_place(error, config, "dns_domain", NULL);
+    return agent_config_append_origin(error, config, "dns_domain", NULL);
 }
 
 static bool check_key_size(const struct agent_config *config, struct buffer *error)
@@ -385,7 +386,7 @@ static bool check_key_size(const struct agent_config *config, struct buffer *err
                                  (key.size == 16 || key.size == 24 || key.size == 32)))
         return true;
     buffer_printf(error, "Invalid encryption key: %s", keyring_status_text(KEYRING_BAD_SIZE));
-    return agent_config_append_place(error, config, "encrypt_key", NULL);
+    return agent_config_append_origin(error, config, "encrypt_key", NULL);
 }
 
 bool agent_config_check_remaining(const struct agent_config *config, struct buffer *error)

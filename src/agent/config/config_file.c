@@ -1,5 +1,6 @@
-/* Configuration files. The types are strict, as in Serf: a number in quotes is a mistake to report,
- * and not a value to guess. Each error has its line, what was expected there, and the remedy. */
+/* Decodes a JSON configuration file. As in Serf, types are strict: a quoted number is an error
+ * rather than something to convert. Each error gives the line, what was expected there, and a
+ * fix. */
 
 #include "config_internal.h"
 
@@ -59,7 +60,7 @@ static bool decode_duration(struct agent_config *config, const struct config_key
     return true;
 }
 
-/* An address that is null is none, as it is for Serf. */
+/* As in Serf, a null element is skipped. */
 static bool decode_list(struct agent_config *config, const struct config_key *key,
                         const struct json_value *list, struct buffer *error)
 {
@@ -81,7 +82,7 @@ static bool name_tag(struct buffer *error, struct span name)
     return false;
 }
 
-/* A tag that is null has an empty value, as it has for Serf. */
+/* As in Serf, a null value is the empty string. */
 static bool decode_map(struct agent_config *config, const struct config_key *key,
                        const struct json_value *map, struct buffer *error)
 {
@@ -131,7 +132,7 @@ static bool decode_value(struct agent_config *config, const struct config_key *k
         return decode_list(config, key, value, error);
     case CONFIG_MAP:
         return decode_map(config, key, value, error);
-    case CONFIG_SECTION: /* its keys are decoded by themselves */
+    case CONFIG_SECTION: /* decode_object recurses into it */
         break;
     }
     return true;
@@ -139,7 +140,8 @@ static bool decode_value(struct agent_config *config, const struct config_key *k
 
 /* --- names --- */
 
-/* `section` is NULL or the key of the object that the name is in. */
+/* Looks up a key, ignoring case. `section` is the enclosing object's key, or NULL at the top
+ * level. */
 static const struct config_key *find_key(const struct config_key *section, struct span name)
 {
     size_t prefix = section ? strlen(section->name) + 1 : 0;
@@ -160,7 +162,7 @@ static bool is_secret(struct span name)
     return key && (key->secret || key->commands);
 }
 
-/* Whether the two are the same but for case, and for what is between their words. */
+/* Compares two names, ignoring case and word separators. */
 static bool are_alike(struct span written, const char *name)
 {
     size_t i = 0;
@@ -204,7 +206,7 @@ const struct config_key *config_key_meant(struct span written, bool *opposite)
 }
 
 struct unknown {
-    const struct config_key *section; /* that it is in; NULL: none */
+    const struct config_key *section; /* the enclosing section, or NULL */
     const struct json_value *value;
 };
 
@@ -250,7 +252,8 @@ static bool refuse_unknown(struct unknown *unknown, size_t count, struct buffer 
     return buffer_refuse(error, "; correct or remove them");
 }
 
-/* Counts the unknown keys of an object and its sections, and notes them when `unknown` is there. */
+/* Counts the unknown keys of an object and its sections. Also stores them if `unknown` is not
+ * NULL. */
 static size_t find_unknown(const struct config_key *section, const struct json_value *object,
                            struct unknown *unknown)
 {
@@ -283,7 +286,7 @@ static bool check_names(const struct json_value *root, struct buffer *error)
 
 /* --- objects --- */
 
-/* Of two members of the same name the last one counts. */
+/* If an object has duplicate keys, the last one wins. */
 static bool is_replaced(const struct json_value *member)
 {
     for (const struct json_value *v = member->next; v; v = v->next)
@@ -323,7 +326,8 @@ static bool decode_root(struct agent_config *config, const struct json_value *ro
     return false;
 }
 
-/* YAML, TOML and KEY=VALUE begin with a word. It is not shown, since it may be a secret key. */
+/* Detects YAML, TOML and KEY=VALUE files by their leading word. The error does not quote the word,
+ * since it could be an encryption key. */
 static bool refuse_other_format(struct span text, struct buffer *error)
 {
     size_t start = 0, line = 1;
@@ -352,10 +356,10 @@ bool agent_config_decode(struct agent_config *config, struct span json, struct b
     if (refuse_other_format(json, error) || !json_read(&document, json, is_secret, error))
         return false;
     bool decoded = decode_root(config, document.root, error);
-    if (decoded && document.ignored_line > 0 && !config->cut_off &&
-        asprintf(&config->cut_off, "%s, line %zu", text_or_empty(config->origin),
+    if (decoded && document.ignored_line > 0 && !config->trailing_text &&
+        asprintf(&config->trailing_text, "%s, line %zu", text_or_empty(config->origin),
                  document.ignored_line) < 0)
-        config->cut_off = NULL;
+        config->trailing_text = NULL;
     config->line = 0;
     json_document_fini(&document);
     return decoded;

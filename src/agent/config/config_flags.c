@@ -1,4 +1,5 @@
-/* As in Serf, what is wrong with a tag or a duration is found before any file is read. */
+/* Parses the agent's flags, which are derived from the key table. They are applied last, but as in
+ * Serf, a malformed tag or duration is reported before any file is read. */
 
 #include "config_internal.h"
 
@@ -16,7 +17,7 @@ static struct flag flag_of(const struct config_key *key, struct flag_value *valu
         return (struct flag){key->flag, FLAG_INTEGER, &value->number, &value->given};
     if (key->type == CONFIG_LIST || key->type == CONFIG_MAP)
         return (struct flag){key->flag, FLAG_LIST, &value->list, &value->given};
-    /* A duration is checked after the tags, with an error of its own. */
+    /* A duration is parsed later, by check_flag, which has Serf's error message and order. */
     return (struct flag){key->flag, FLAG_STRING, &value->text, &value->given};
 }
 
@@ -87,7 +88,7 @@ void agent_flags_fini(struct agent_flags *given)
     text_list_fini(&given->files);
 }
 
-/* The text for a flag's value, or NULL when it is good. */
+/* Checks the syntax of one tag or duration flag. */
 static bool check_flag(const struct config_key *key, const struct flag_value *value,
                        struct buffer *error)
 {
@@ -145,7 +146,8 @@ static bool apply_flag(struct agent_config *config, const struct config_key *key
     case CONFIG_MAP:
         for (size_t i = 0; i < value->list.count; i++) {
             struct span text = span_text(value->list.values[i]);
-            /* Quotes that no shell has removed. */
+            /* Strip literal quotes, which remain when no shell was involved, as in a pod's
+             * `args`. */
             if (text.size && (text.data[0] == '"' || text.data[0] == '\''))
                 text = config_bare_text(text);
             size_t size = 0;

@@ -1,6 +1,8 @@
-/* Lists and tags as people write them into one text. No address has a comma or a blank in it,
- * except "provider=... key=value", so a text that does is several addresses. Scripts and the values
- * of tags may have both: those are taken as they are, unless the whole is a JSON list or object. */
+/* Splits one string into list elements or tags, accepting the forms that people commonly write.
+ *
+ * An address never contains a comma or a space, except for "provider=... key=value", so addresses
+ * are split there. Scripts and tag values can contain both, so they are split only at newlines, or
+ * if the whole string is a JSON list or object. */
 
 #include "config_internal.h"
 
@@ -19,7 +21,7 @@ static size_t inner_size(struct span text, const char *characters)
     return size;
 }
 
-/* "[a, b]" without its brackets; an IPv6 address, which has no comma in its own, keeps them. */
+/* Strips the brackets of "[a, b]", but not those of an IPv6 address. */
 static struct span without_brackets(struct span text)
 {
     bool enclosed = text.size > 2 && text.data[0] == '[' && text.data[text.size - 1] == ']' &&
@@ -27,7 +29,7 @@ static struct span without_brackets(struct span text)
     return enclosed ? span_make(text.data + 1, text.size - 2) : text;
 }
 
-/* `text` without the quotes around the whole; those of "a" and "b" are around parts. */
+/* Strips quotes that enclose the whole text. It leaves `"a" "b"` alone. */
 static struct span unquoted(struct span text)
 {
     if (text.size < 2 || !byte_is_one_of(text.data[0], quotes) ||
@@ -50,7 +52,7 @@ static bool append_addresses(struct agent_config *config, const struct config_ke
             return config_append_element(config, key, unquoted(rest));
         size_t size = inner_size(rest, separators);
         struct span address = span_trim(span_make(rest.data, size), quotes);
-        bool marks = span_equal_text(address, "-"); /* an element of a list in YAML */
+        bool marks = span_equal_text(address, "-"); /* the bullet of a YAML list */
         if (address.size > 0 && !marks && !config_append_element(config, key, address))
             return false;
         rest = span_from(rest, size);
@@ -60,7 +62,8 @@ static bool append_addresses(struct agent_config *config, const struct config_ke
 
 /* --- JSON --- */
 
-/* A tag of a variable is text however it is written; a list may be a command of the shell. */
+/* A number or boolean is accepted as a tag value. It is not accepted in a list, where "[ 1 ]" could
+ * be a shell command. */
 static bool is_text(const struct json_value *value, enum json_kind of)
 {
     bool plain = value->kind == JSON_IS_NUMBER || value->kind == JSON_IS_BOOLEAN;
@@ -68,7 +71,8 @@ static bool is_text(const struct json_value *value, enum json_kind of)
            (plain && of == JSON_IS_OBJECT);
 }
 
-/* Whether a value of a variable or flag is a JSON list or object of nothing but texts. */
+/* Parses `text` if it is a JSON list or object of strings. On success, the caller calls
+ * json_document_fini. */
 static bool read_strings(struct json_document *document, struct span text, enum json_kind kind)
 {
     bool good = text.size > 0 && text.data[0] == (kind == JSON_IS_LIST ? '[' : '{') &&
@@ -103,7 +107,7 @@ struct span config_bare_text(struct span text)
     return span_trim(unquoted(span_trim(text, blanks)), blanks);
 }
 
-/* The next line that is not blank, without the "- " of a YAML list. False when there is none. */
+/* Takes the next nonblank line, without the "- " of a YAML list. Returns false at the end. */
 static bool next_line(struct span *text, struct span *line)
 {
     *text = span_trim(*text, blanks);
@@ -115,7 +119,8 @@ static bool next_line(struct span *text, struct span *line)
     return line->size > 0;
 }
 
-/* A script in quotes may be a path with a blank in it, which the shell needs them for. */
+/* Strips the quotes around a line, unless it is a script's path: the shell needs them if that
+ * contains a space. */
 static struct span bare_line(const struct config_key *key, struct span line)
 {
     struct span inner = unquoted(line);
@@ -138,7 +143,7 @@ bool config_append_lines(struct agent_config *config, const struct config_key *k
     return good;
 }
 
-/* "key=value", where both may have blanks and quotes around them. */
+/* Sets one "key=value" pair. Either side may have spaces and quotes around it. */
 static bool set_line(struct agent_config *config, const struct config_key *key, struct span line,
                      bool *formed)
 {
@@ -150,7 +155,7 @@ static bool set_line(struct agent_config *config, const struct config_key *key, 
            config_set_pair(config, key, name, config_bare_text(span_from(line, size + 1)));
 }
 
-/* Those of an object, or of a list of "key=value". */
+/* Sets the pairs of a JSON object, or of a JSON list of "key=value" strings. */
 static bool set_pairs(struct agent_config *config, const struct config_key *key,
                       const struct json_value *pairs, bool *formed)
 {

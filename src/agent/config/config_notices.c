@@ -20,7 +20,8 @@ struct notices {
 static void warn(const struct notices *to, const char *key, const char *element, const char *format,
                  ...) __attribute__((format(printf, 4, 5)));
 
-/* Prints a line that ends with the place of the key, or of this element of it. NULL: no place. */
+/* Emits a warning, followed by the origin of `key` or of its `element`. With a NULL key, there is
+ * no origin. */
 static void warn(const struct notices *to, const char *key, const char *element, const char *format,
                  ...)
 {
@@ -30,11 +31,11 @@ static void warn(const struct notices *to, const char *key, const char *element,
     buffer_vprintf(&line, format, arguments);
     va_end(arguments);
     if (key)
-        agent_config_append_place(&line, to->config, key, element);
+        agent_config_append_origin(&line, to->config, key, element);
     to->notice(to->context, buffer_text(&line));
 }
 
-/* "RetryInterval" for "retry_interval", as Serf's warning has it. */
+/* Converts "retry_interval" to "RetryInterval", as in Serf's warning. */
 static void append_camel_case(struct buffer *out, const char *name)
 {
     for (const char *p = name; *p; p++)
@@ -58,7 +59,8 @@ static void raise_durations(const struct notices *to)
     }
 }
 
-/* Several handlers in one text are one for the shell, which fails when the first event comes. */
+/* Warns about what looks like several handlers in one string. The shell would run them as one
+ * command, and fail only when the first event arrives. */
 static void notice_joined_handler(const struct notices *to, const char *text)
 {
     struct handler_spec spec;
@@ -74,8 +76,9 @@ static void notice_joined_handler(const struct notices *to, const char *text)
     handler_spec_fini(&spec);
 }
 
-/* Where in a tag's value another tag seems to begin ("web,dc=east"), or NULL. A file of variables
- * has no way to write a newline, so there it is often a backslash and an n. */
+/* Returns where a second tag seems to start inside a value, as in "web,dc=east", or NULL. An env
+ * file cannot contain a newline, so people often write a literal backslash and n as the
+ * separator. */
 static const char *next_tag(const char *value)
 {
     for (const char *p = value; (p = strpbrk(p, ",; \t\n\\"));) {
@@ -109,7 +112,7 @@ static void notice_handler_file(void *context, const char *text)
     warn(context, "handler_dir", NULL, "%s", text);
 }
 
-/* The directory was read without a fault by the check. */
+/* Only collects warnings. Validation has already read the directory successfully. */
 static void notice_handler_dir(struct notices *to)
 {
     struct text_list handlers = {0};
@@ -119,7 +122,7 @@ static void notice_handler_dir(struct notices *to)
     text_list_fini(&handlers);
 }
 
-/* Where a template's placeholder begins that nothing has replaced, or NULL. */
+/* Returns the start of an unexpanded template placeholder, or NULL. */
 static const char *placeholder(const char *text)
 {
     static const char *const begins[] = {"{{", "${", "$(", "<%="};
@@ -152,7 +155,7 @@ static void notice_placeholders(const struct notices *to)
                            to->config->tags.pairs[i].value);
 }
 
-/* Letters of other scripts may be in a name: the name servers decide about those. */
+/* Non-ASCII bytes are accepted, and left for the name servers to judge. */
 static bool can_be_host(struct span name, struct buffer *reason)
 {
     for (size_t i = 0; i < name.size; i++) {
@@ -181,12 +184,13 @@ static bool can_be_joined(const char *text, struct buffer *reason)
     return is == PORT_GOOD || address_refuse_port(address.name, is, reason);
 }
 
-/* An address that can't be joined is only a warning. An empty one is often an unset variable. */
+/* A malformed seed address is only a warning, since the others may work. An empty one often comes
+ * from an unset variable. */
 static void notice_addresses(const struct notices *to, const char *key)
 {
     const struct text_list *addresses = agent_config_value(agent_config_key(key), to->config);
     BUFFER(place, LINE_SIZE_MAX);
-    agent_config_append_place(&place, to->config, key, NO_ADDRESS);
+    agent_config_append_origin(&place, to->config, key, NO_ADDRESS);
     if (place.size > 0)
         warn(to, NULL, NULL,
              "Warning: an empty address in %s joins nobody; write an address, or remove it%s", key,
@@ -212,11 +216,11 @@ void agent_config_notices(struct agent_config *config, config_notice *notice, vo
              "Warning: '%s' is no flag, so it is ignored with all that follows it; write "
              "-flag=value, and repeat the flag for each value",
              agent_config_quotable_argument(config->ignored));
-    if (config->cut_off) /* by an extra brace in the middle of a file */
+    if (config->trailing_text) /* caused by an extra closing brace */
         warn(&to, NULL, NULL,
              "Warning: text follows the closing brace of the configuration, and is ignored: write "
              "one object, and remove a brace that is too many; from: %s",
-             config->cut_off);
+             config->trailing_text);
     if (config->role)
         warn(&to, "role", NULL, "Deprecation warning: 'Role' has been replaced with 'Tags'");
     if (strchr(config->node_name, '/'))

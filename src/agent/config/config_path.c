@@ -1,7 +1,6 @@
-/* Files and directories. All are read before any is applied: a directory may also hold the keyring
- * or the tags file, which only a setting tells apart.
- *
- * Leftovers of Emacs (".#a.json") and macOS ("._a.json") have the same ending. */
+/* Reads configuration files and directories. All files are read before any is applied, because a
+ * directory may also contain the keyring or the tags file, and only a setting in another file
+ * reveals that. */
 
 #include "config_internal.h"
 
@@ -36,7 +35,7 @@ static void refuse(struct config_text *text, const char *reason)
 
 /* --- files --- */
 
-/* What pipes held, such as standard input: a reload can't read them a second time. */
+/* Caches the contents of pipes, such as standard input, because a reload cannot read them again. */
 static struct config_texts pipes;
 
 static bool is_pipe(const char *path)
@@ -73,6 +72,7 @@ static bool read_file(struct config_texts *texts, char *path, bool listed)
 
 /* --- directories --- */
 
+/* Skips Emacs lock files (".#a.json") and macOS metadata ("._a.json"). */
 static int is_wanted(const struct dirent *entry)
 {
     struct span name = span_text(entry->d_name);
@@ -96,7 +96,7 @@ static bool read_listed(struct config_texts *texts, const char *directory, const
     if (asprintf(&path, "%s/%s", directory, name) < 0)
         return false;
     if (!is_directory(path))
-        return read_file(texts, path, true); /* which takes it over */
+        return read_file(texts, path, true); /* takes ownership of `path` */
     free(path);
     return true;
 }
@@ -105,7 +105,7 @@ static bool read_directory(struct config_texts *texts, const char *path)
 {
     struct dirent **entries = NULL;
     int count = scandir(path, &entries, is_wanted, alphasort);
-    if (count < 0) /* reading it as a file gives the reason */
+    if (count < 0) /* opening it as a file produces the error message */
         return read_file(texts, strdup(path), false);
     bool good = count <= CONFIG_FILES_MAX || refuse_directory(texts, path);
     for (int i = 0; i < count; i++) {
@@ -133,11 +133,11 @@ void config_texts_fini(struct config_texts *texts)
     *texts = (struct config_texts){NULL, 0};
 }
 
-/* --- what is no configuration --- */
+/* --- state files in a configuration directory --- */
 
 void config_texts_leave_out(struct config_texts *texts, const char *path)
 {
-    struct span bare = config_bare_text(span_text(path)); /* as the value is read later */
+    struct span bare = config_bare_text(span_text(path)); /* as the setting will be parsed */
     char *copy = bare.size > 0 ? strndup((const char *)bare.data, bare.size) : NULL;
     for (size_t i = 0; copy && i < texts->count; i++)
         if (texts->items[i].listed && is_same_file(texts->items[i].path, copy))

@@ -1,7 +1,7 @@
-/* Where values came from, and how they are shown.
+/* Tracks the origin of each value, for error messages and for -check-config.
  *
- * A value is often found wrong long after it was read, so each value and each element of a list
- * remembers its place. When memory is out, an error lacks the place. */
+ * A value often turns out to be wrong long after it was read, so every value and every list element
+ * records where it was set. If memory runs out, errors just omit the origin. */
 #include "config_internal.h"
 
 #include "duration.h"
@@ -11,7 +11,7 @@
 
 enum { VALUE_SIZE_MAX = 4096 };
 
-/* --- values as a file would hold them --- */
+/* --- formatting values as JSON --- */
 
 static const char masked[] = "\"(secret)\"";
 
@@ -70,7 +70,7 @@ static void append_value(struct buffer *out, const struct config_key *key,
     }
 }
 
-/* --- places --- */
+/* --- origins --- */
 
 static void source_fini(struct config_source *source)
 {
@@ -127,7 +127,7 @@ void agent_config_append_source(const struct config_key *key, const struct agent
             buffer_printf(out, "%s%s", i > 0 ? ", " : "", sources->items[i].origin);
 }
 
-/* Where the value, or this element of it, was set last; NULL: it is the default. */
+/* Returns where the value, or this element of it, was last set, or NULL for a default. */
 static const struct config_source *find_source(const struct agent_config *config,
                                                const struct config_key *key, const char *element)
 {
@@ -139,7 +139,7 @@ static const struct config_source *find_source(const struct agent_config *config
     return i > 0 ? &sources->items[i - 1] : NULL;
 }
 
-enum origin { FROM_FILE, FROM_VARIABLE, FROM_FLAG }; /* later ones replace earlier ones */
+enum origin { FROM_FILE, FROM_VARIABLE, FROM_FLAG }; /* in order of precedence */
 
 static enum origin origin_of(const struct config_source *source)
 {
@@ -155,7 +155,8 @@ bool config_role_is_replaced(const struct agent_config *config)
     return tag > role && (tag == FROM_VARIABLE || role == FROM_VARIABLE);
 }
 
-/* The value, unless the error shows it already; of a list and of tags that is the error's task. */
+/* Appends the value unless the message already contains it. For a list or a map, the caller quotes
+ * the element. */
 static void append_missing_value(struct buffer *out, const struct agent_config *config,
                                  const struct config_key *key)
 {
@@ -171,15 +172,15 @@ static void append_missing_value(struct buffer *out, const struct agent_config *
     free(text);
 }
 
-bool agent_config_append_place(struct buffer *out, const struct agent_config *config,
-                               const char *name, const char *element)
+bool agent_config_append_origin(struct buffer *out, const struct agent_config *config,
+                                const char *name, const char *element)
 {
     const struct config_key *key = agent_config_key(name);
     const struct config_source *source = find_source(config, key, element);
     if (!source)
         return false;
     if (strcmp(source->origin, "role") == 0)
-        return agent_config_append_place(out, config, "role", NULL);
+        return agent_config_append_origin(out, config, "role", NULL);
     if (source->line > 0)
         buffer_printf(out, "; from: %s in %s, line %zu", name, source->origin, source->line);
     else

@@ -1,5 +1,5 @@
-/* The values of the configuration, reached by their keys: setting, comparing, and going back to the
- * default that the row of the key has. */
+/* Generic access to settings through their rows in the key table: setting, comparing, resetting and
+ * freeing values of any type. */
 
 #include "config_internal.h"
 
@@ -168,7 +168,7 @@ void agent_config_fini(struct agent_config *config)
         config_forget_sources(config, &config_keys[i]);
     }
     free(config->sources);
-    free(config->cut_off);
+    free(config->trailing_text);
     memset(config, 0, sizeof(*config));
 }
 

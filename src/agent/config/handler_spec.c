@@ -1,6 +1,9 @@
-/* The first "=" ends the list of events, so a script with a "=" of its own needs "*=" before it. If
- * the text before it can't be a list ("/usr/bin/notify --to=ops"), the whole text is a script. A
- * word that may be a mistyped event is refused: the handler would run for everything, or never. */
+/* Parses event handler strings and directories.
+ *
+ * The first "=" ends the list of events, so a script that contains "=" normally needs the prefix
+ * "*=". If the text before the "=" cannot be a list of events, as in "/usr/bin/notify --to=ops",
+ * the whole string is the script. A word that could be a misspelled event is an error, because
+ * otherwise the handler would silently run for every event, or for none. */
 #include "handler_spec.h"
 
 #include <dirent.h>
@@ -19,7 +22,8 @@ static bool is_blank(uint8_t c)
     return c == ' ' || c == '\t';
 }
 
-/* Whether the text before the first "=" belongs to a command, and is no mistyped list of events. */
+/* Returns whether the text before the first "=" is clearly part of a command rather than a
+ * misspelled list of events. */
 static bool is_command(struct span front)
 {
     struct event_key filter;
@@ -86,7 +90,8 @@ bool handler_spec_parse(struct handler_spec *spec, const char *text, struct buff
     return false;
 }
 
-/* "/a.sh,/b.sh" and "/a.sh, /b.sh": no command has a comma in its name. */
+/* Finds the second script in "/a.sh,/b.sh" or "/a.sh, /b.sh". Command names do not contain
+ * commas. */
 static const char *after_comma(const char *script)
 {
     size_t size = strcspn(script, " \t\n;&|()<>\"'`$=");
@@ -118,8 +123,9 @@ void handler_spec_fini(struct handler_spec *spec)
 
 /* --- a directory of handlers --- */
 
-/* A file that is not understood is an error: nobody would notice that its handler never runs. Links
- * are followed and hidden names ignored: Kubernetes mounts a ConfigMap as links to such a name. */
+/* An unrecognized file is an error, since otherwise no one would notice that it never runs.
+ * Symbolic links are followed and hidden names are ignored, because Kubernetes mounts a ConfigMap
+ * as links into a hidden directory. */
 
 static bool is_backup(const char *name)
 {
@@ -132,7 +138,8 @@ static bool is_backup(const char *name)
     return name[0] == '#';
 }
 
-/* Appends "user:deploy" for "user-deploy". Whether there is such an event, handler_spec says. */
+/* Converts a file name to an event filter: "user-deploy" becomes "user:deploy". It does not check
+ * that the event exists. */
 static void append_event(struct buffer *out, const char *name)
 {
     static const char *const kinds[] = {"user-", "query-"};
@@ -147,7 +154,7 @@ static void append_event(struct buffer *out, const char *name)
     buffer_append_text(out, strcmp(name, "all") == 0 ? "*" : name);
 }
 
-/* The shell runs it: in single quotes where the path has anything that means something there. */
+/* Appends the path as a shell word, in single quotes if it contains special characters. */
 static void append_script(struct buffer *out, const char *path)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -178,21 +185,21 @@ static bool names_event(const char *name)
     return good;
 }
 
-/* "#!/bin/sh" with a carriage return after it, as Windows ends lines: the kernel looks for an
- * interpreter of that name, and the shell reports the script itself as not found. */
+/* Detects a shebang line that ends in CRLF. The kernel would look for an interpreter whose name
+ * ends in a carriage return, and the shell would misleadingly report the script as not found. */
 static bool has_windows_interpreter(const char *path)
 {
     char line[INTERPRETER_SIZE_MAX] = "";
     FILE *file = fopen(path, "re");
     if (!file)
-        return false; /* a program that may only be run */
+        return false; /* executable but not readable */
     bool found = fgets(line, sizeof line, file) && strncmp(line, "#!", 2) == 0 &&
                  span_ends_with(span_text(line), "\r\n");
     fclose(file);
     return found;
 }
 
-/* NULL when it is a handler, else what is wrong with it, and the remedy. */
+/* Returns NULL if the file is a usable handler, otherwise the problem and its fix. */
 static const char *find_fault(const char *path, const char *name)
 {
     struct stat status;

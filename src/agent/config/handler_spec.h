@@ -1,4 +1,4 @@
-/* Event handlers as they are configured: one text for each, or a directory of scripts
+/* Parses the two ways to configure event handlers: a string for each, or a directory of scripts
  * (docs/events.md). */
 #ifndef CONFIG_HANDLER_SPEC_H
 #define CONFIG_HANDLER_SPEC_H
@@ -13,28 +13,30 @@ enum {
     HANDLER_DIR_SCRIPTS_MAX = 1024,
 };
 
-/* "member-join,user:deploy=script": the text is split at its first "=". Without a list of events
- * before it, or with an empty one, the script is for every event. */
+/* A parsed handler such as "member-join,user:deploy=script". The string is split at its first "=".
+ * If the list of events is missing or empty, the script runs for every event. */
 struct handler_spec {
     char *text; /* owned; the filters borrow from it */
     const char *script;
     struct event_filters filters; /* the script runs once for each that matches */
 };
 
-/* Only on success is there something to _fini. On failure `error` says what follows "Invalid event
- * script: ", such as "Event 'bogus' invoking 'script'". */
+/* On success, the caller calls handler_spec_fini. On failure, `error` gets the text that follows
+ * "Invalid event script: ", such as "Event 'bogus' invoking 'script'". */
 bool handler_spec_parse(struct handler_spec *spec, const char *text, struct buffer *error);
 void handler_spec_fini(struct handler_spec *spec);
 
-/* Where in the script another handler seems to begin ("/a.sh,member-leave=/b.sh", "/a.sh,/b.sh"), or
- * NULL. It is part of the script all the same. */
+/* Returns where a second handler seems to start inside the script, as in "/a.sh,member-leave=/b.sh"
+ * or "/a.sh,/b.sh", or NULL. This is only for a warning; the text remains part of the script. */
 const char *handler_spec_next(const struct handler_spec *spec);
 
-/* Appends a handler for each script of the directory, in the order of their names. Each is named after
- * its event: member-failed, user-deploy, query-uptime; "user" and "query" for all of them, "all" for
- * everything. Hidden files are ignored, and backup files of editors and packages as well, with a
- * notice. False, with nothing appended, when the directory can't be read or has anything else: then
- * `error` names the file, what is wrong and what to do. `notice` may be NULL. */
+/* Appends a handler for each script in the directory, sorted by name. A script is named after its
+ * event, such as member-failed, user-deploy or query-uptime. The names "user" and "query" match all
+ * events of that type, and "all" matches everything.
+ *
+ * Hidden files are ignored. So are backup files of editors and package managers, with a warning to
+ * `notice`, which may be NULL. If the directory cannot be read or contains anything else, this
+ * appends nothing and returns false, and `error` names the file, the problem and the fix. */
 bool handler_dir_read(const char *path, struct text_list *handlers, config_notice *notice,
                       void *context, struct buffer *error);
 

@@ -36,9 +36,9 @@ enum {
 
 static const struct finding_members no_members;
 
-/* --- sets of member names --- */
+/* --- lists of member names --- */
 
-/* Collects members for a finding. */
+/* The members of a finding. All are counted, but only the first NAMES_MAX are stored. */
 struct name_list {
     struct span names[NAMES_MAX];
     size_t count;
@@ -50,7 +50,7 @@ static struct finding_members members_of(const struct name_list *list)
     return (struct finding_members){list->names, list->count, list->total};
 }
 
-/* False: it is there already. */
+/* Returns false if the member is already in the list. */
 static bool add_name(struct name_list *list, struct span member)
 {
     for (size_t i = 0; i < list->count; i++)
@@ -62,7 +62,7 @@ static bool add_name(struct name_list *list, struct span member)
     return true;
 }
 
-/* "web-1", or "3 members". */
+/* Formats the list as "web-1" or "3 members". */
 static const char *describe_names(const struct name_list *list, char text[64])
 {
     if (list->total == 1)
@@ -74,20 +74,22 @@ static const char *describe_names(const struct name_list *list, char text[64])
 
 /* --- members --- */
 
+/* What one pass over the member list has found. */
 struct survey {
     struct findings *findings;
     const struct diagnose_input *input;
     const struct serf *serf;
-    uint32_t now; /* seconds since 1970 */
+    uint32_t now; /* Unix time */
     struct grouped_members members;
-    uint32_t alive, failed; /* alive with this one */
+    uint32_t alive, failed; /* `alive` includes the local member */
     struct name_list flapping, only_tcp;
-    uint32_t tcp_probes; /* that only TCP answered */
-    uint32_t flapped;    /* when a flapping member failed last */
+    uint32_t tcp_probes; /* recent probes that succeeded only over TCP */
+    uint32_t flapped;    /* Unix time of the latest failure of a flapping member */
     uint8_t version_min, version_max;
 };
 
-/* Converts a time of the core's clock to seconds since 1970, without a jitter of one second. */
+/* Converts a loop_now time to Unix time. It computes in nanoseconds, so that the result does not
+ * vary by a second from one request to the next. */
 static int64_t unix_time_of(uint64_t time)
 {
     struct timespec now;
@@ -118,10 +120,12 @@ static void survey_member(struct survey *survey, const struct member_view *membe
     if (member->status == STATUS_LEFT)
         return;
     bool failed = member->status == STATUS_FAILED;
+    /* The history has the exact time of a failure, but lags behind while the event is being
+     * coalesced. Until then, use the member's age. */
     survey->members.members[survey->members.count++] = (struct grouped_member){
         .name = member->name,
         .meta = member->meta,
-        .since = history && history->since == history->failed /* the event may be late */
+        .since = history && history->since == history->failed
                      ? history->since
                      : survey->now - (uint32_t)(member->age / NANOSECONDS_PER_S),
         .failed = failed};
@@ -132,7 +136,7 @@ static void survey_member(struct survey *survey, const struct member_view *membe
     if (member->only_tcp > 0)
         add_name(&survey->only_tcp, member->name);
     survey->tcp_probes += member->only_tcp;
-    uint8_t version = member->versions[VSN_DELEGATE_CURRENT]; /* that Serf speaks now */
+    uint8_t version = member->versions[VSN_DELEGATE_CURRENT];
     if (survey->version_min == 0 || version < survey->version_min)
         survey->version_min = version;
     if (version > survey->version_max)
@@ -155,7 +159,8 @@ static bool survey_members(struct survey *survey)
     return true;
 }
 
-/* The members of a large cluster count as alive for minutes after an agent has lost them all. */
+/* Detects isolation early. In a large cluster, an isolated agent needs minutes to declare every
+ * member failed on its own. */
 static void find_isolation(const struct survey *survey)
 {
     uint32_t unanswered = serf_swim_metrics(survey->serf)->probes_unanswered;
@@ -164,6 +169,8 @@ static void find_isolation(const struct survey *survey)
                      "None of the last %u members that this agent probed has answered", unanswered);
 }
 
+/* Reports a network partition if at least half of the members have failed. In an even split, both
+ * sides report it. */
 static void find_partition(const struct survey *survey)
 {
     uint32_t others = survey->alive + survey->failed - 1, first = UINT32_MAX, last = 0;
@@ -224,7 +231,7 @@ static void find_member_problems(const struct survey *survey)
         findings_add(survey->findings, FINDING_FLAPPING, false, survey->flapped,
                      members_of(&survey->flapping), "%s failed and returned several times",
                      describe_names(&survey->flapping, text));
-    if (survey->tcp_probes > 1) /* a single one may be an accident */
+    if (survey->tcp_probes > 1) /* a single one may be ordinary packet loss */
         findings_add(survey->findings, FINDING_UDP_BLOCKED, false, 0, members_of(&survey->only_tcp),
                      "UDP to %s is blocked; TCP works", describe_names(&survey->only_tcp, text));
     if (survey->version_min < survey->version_max)
@@ -269,7 +276,8 @@ static void find_shared_addresses(const struct survey *survey)
     free(list);
 }
 
-/* The member at this address, or else the address. `status` may be NULL. */
+/* Returns the name of the member at `at`, or else the address, formatted in `text`. Port 0 matches
+ * any port. If a member is found and `status` is not NULL, stores its status. */
 static struct span name_at(const struct survey *survey, const struct endpoint *at, char *text,
                            enum member_status *status)
 {
@@ -284,12 +292,14 @@ static struct span name_at(const struct survey *survey, const struct endpoint *a
     return span_text(at->port == 0 ? endpoint_address_text(at, text) : endpoint_text(at, text));
 }
 
-/* Whose gossip is refused. */
+/* The senders whose gossip was rejected for one reason. */
 struct rejected {
     struct name_list senders;
     char texts[TROUBLE_PLACES][ENDPOINT_TEXT_SIZE];
     uint64_t first;
-    uint32_t members; /* among them; only these are urgent, since anybody can send such gossip */
+    /* Senders that are known members. Only they make the finding urgent, since any foreign node can
+     * send gossip that we reject. */
+    uint32_t members;
 };
 
 static void collect_rejected(const struct survey *survey, enum trouble_kind trouble,
@@ -303,7 +313,7 @@ static void collect_rejected(const struct survey *survey, enum trouble_kind trou
             continue;
         struct span from = name_at(survey, &sources[i].from, rejected->texts[i], &status);
         if (status == STATUS_ALIVE && !is_recent(sources[i].last, GOSSIP_NS))
-            continue; /* it gossips all the time, so the trouble is over */
+            continue; /* it gossips constantly, so the problem is over */
         rejected->members += add_name(&rejected->senders, from) && status != STATUS_NONE;
         rejected->first = sources[i].first < rejected->first ? sources[i].first : rejected->first;
     }
@@ -338,7 +348,7 @@ static void find_duplicate_names(const struct survey *survey)
 
 struct clock_skew {
     const struct endpoint *peer;
-    int64_t ahead; /* seconds */
+    int64_t ahead; /* how far the peer is ahead of us, in seconds */
 };
 
 static int by_skew(const void *a, const void *b)
@@ -347,7 +357,7 @@ static int by_skew(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* "3 min" */
+/* Formats the magnitude of a skew, such as "3 min". */
 static const char *format_skew(int64_t ahead, char text[32])
 {
     uint64_t size = (uint64_t)llabs(ahead);
@@ -357,7 +367,8 @@ static const char *format_skew(int64_t ahead, char text[32])
     return text;
 }
 
-/* What most members have is right: this machine's clock is wrong if it differs from their median. */
+/* Assumes that the majority has the correct time. If the median peer differs from us, our clock is
+ * wrong. Otherwise each outlier is. */
 static void find_clock_skew(const struct survey *survey)
 {
     const struct peer_clock *known = serf_metrics(survey->serf)->peer_clocks;
@@ -420,7 +431,8 @@ static void find_local_problems(const struct survey *survey)
         findings_add(findings, FINDING_HANDLER_HANGS, true, 0, no_members,
                      "An event handler hangs, and holds up %zu %s", blocked,
                      plural(blocked, "run", "runs"));
-    /* The health score would rise, too, while others can't be reached. */
+    /* This uses the timer delay rather than Lifeguard's health score, which also rises when other
+     * members are unreachable. */
     if (node->delay >= SLOW_NS)
         findings_add(findings, FINDING_SLOW, false, 0, no_members,
                      "This agent gets too little CPU time");
@@ -451,7 +463,8 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     }
     collect_rejected(&survey, TROUBLE_KEY, &keys);
     collect_rejected(&survey, TROUBLE_LABEL, &labels);
-    /* Members with an old key fail: the cause comes first. */
+    /* Members with the wrong key are declared failed. If that explains at least half of the
+     * failures, report the key mismatch first. */
     bool keys_explain_failures =
         2 * keys.members >= (survey.failed < TROUBLE_PLACES ? survey.failed : TROUBLE_PLACES);
     if (!keys_explain_failures)

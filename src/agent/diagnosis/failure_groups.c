@@ -1,5 +1,7 @@
-/* Most members that share a trait must have failed (FAILED_SHARE), or the trait explains nothing. Of
- * several, the one that explains most failures comes first; then the others are looked at again. */
+/* A greedy search. A trait is a tag, a name prefix or a name suffix, and it explains failures only
+ * if at least FAILED_PERCENT_MIN of the members that have it have failed. The trait that covers the
+ * most ungrouped failures forms a group, and the search repeats on the rest. Network coordinates
+ * are tried last. */
 #include "failure_groups.h"
 
 #include "array.h"
@@ -9,21 +11,21 @@
 #include <stdlib.h>
 
 enum {
-    FAILED_PERCENT_MIN = 80, /* percent of the members with a trait */
-    NEAR_FAILURES_MIN = 3,   /* that make a place in the network */
-    NEAR_CENTERS_MAX = 8,    /* members around which it is looked for */
+    FAILED_PERCENT_MIN = 80, /* of the members with a trait, or in a location */
+    NEAR_FAILURES_MIN = 3,   /* failures needed to blame a network location */
+    NEAR_CENTERS_MAX = 8,    /* failed members that are tried as its center */
 };
 
 enum trait_kind { TRAIT_TAG, TRAIT_PREFIX, TRAIT_SUFFIX };
 
 struct trait {
     enum trait_kind kind;
-    struct span key, value; /* of a name only the value */
+    struct span key, value; /* a prefix or suffix has only a value */
     uint32_t members, failed;
-    uint32_t ungrouped; /* failed members that no group has yet */
+    uint32_t ungrouped; /* failed members that are not in a group yet */
 };
 
-/* In the order of by_trait. */
+/* A set of traits, sorted by by_trait. */
 struct traits {
     struct trait *traits;
     uint32_t count;
@@ -35,6 +37,8 @@ static int by_trait(const struct trait *a, const struct trait *b)
     return order != 0 ? order : span_compare(a->value, b->value);
 }
 
+/* Looks up a trait by binary search. With `add`, inserts it if it is missing and there is
+ * capacity. */
 static struct trait *find(struct traits *traits, const struct trait *wanted, bool add)
 {
     uint32_t low = 0, high = traits->count;
@@ -75,7 +79,8 @@ static struct trait_reader read_traits(const struct grouped_member *member)
     return reader;
 }
 
-/* "db-" of db-08.syd: what stands before its first number, or up to its first separator. */
+/* Returns the name up to its first digit, or up to and including its first separator: "db-" for
+ * db-08.syd. */
 static struct span name_prefix(struct span name)
 {
     size_t size = 0;
@@ -85,7 +90,7 @@ static struct span name_prefix(struct span name)
     return size < name.size ? span_make(name.data, size) : SPAN_EMPTY;
 }
 
-/* ".syd" of db-08.syd. */
+/* Returns the name from its first dot on: ".syd" for db-08.syd. */
 static struct span name_suffix(struct span name)
 {
     const uint8_t *dot = name.size > 0 ? memchr(name.data, '.', name.size) : NULL;
@@ -108,6 +113,8 @@ static bool next_trait(struct trait_reader *reader, struct trait *trait)
     return false;
 }
 
+/* Counts the traits of the failed members, or of the live ones. Only failed members add new traits,
+ * so they must be counted first. */
 static void count_traits(struct traits *traits, const struct grouped_members *members, bool failed)
 {
     for (size_t i = 0; i < members->count; i++) {
@@ -143,6 +150,7 @@ static bool is_ungrouped_failure(const struct grouped_member *member)
     return member->failed && !member->grouped;
 }
 
+/* Prefers the trait that covers more ungrouped failures, and then the more specific one. */
 static bool is_better(const struct trait *trait, const struct trait *best)
 {
     if (trait->ungrouped < 2 || trait->failed * 100 < trait->members * FAILED_PERCENT_MIN)
@@ -199,12 +207,12 @@ static void group_by_trait(struct failure_group *group, const struct grouped_mem
     }
 }
 
-/* --- a place in the network --- */
+/* --- grouping by network location --- */
 
 struct located {
     struct grouped_member *member;
     struct coordinate position;
-    int64_t distance; /* from the centre that is looked at */
+    int64_t distance; /* from the current center */
 };
 
 static int by_distance(const void *a, const void *b)
@@ -225,7 +233,8 @@ static size_t locate_members(const struct grouped_members *members, struct locat
     return count;
 }
 
-/* How many of the members nearest to the centre are a place where most have failed. */
+/* Sorts the members by distance from `center`. Returns the largest n for which enough of the
+ * nearest n have failed, or 0. */
 static size_t failed_neighborhood_size(struct located *located, size_t count,
                                        const struct coordinate *center)
 {
@@ -257,7 +266,7 @@ static bool group_by_location(struct failure_group *group, const struct grouped_
             center = centers[i];
         }
     }
-    if (most > 0 && most < count) { /* a place is not everywhere */
+    if (most > 0 && most < count) { /* a location that covers everyone explains nothing */
         failed_neighborhood_size(located, count, &center);
         snprintf(group->what, sizeof group->what, "near %.*s", SPAN_PRINT(located[0].member->name));
         group->members = (uint32_t)most;
@@ -269,7 +278,7 @@ static bool group_by_location(struct failure_group *group, const struct grouped_
     return group->failed > 0;
 }
 
-/* --- all --- */
+/* --- the whole search --- */
 
 static size_t ungrouped_count(const struct grouped_members *members)
 {

@@ -1,5 +1,5 @@
-/* Each of the two rings holds records of a time (4 bytes), a kind, the size of a name, and the name.
- * The oldest ones give way. */
+/* Two ring buffers of variable-length records. A record is a time (4 bytes), a kind (1 byte), the
+ * length of the name (1 byte) and the name. Reading merges the two rings by time. */
 #include "history.h"
 
 #include <stdlib.h>
@@ -12,7 +12,7 @@ struct ring {
 };
 
 struct history {
-    struct ring rings[2]; /* members; events and queries */
+    struct ring rings[2]; /* [0] member events, [1] user events and queries */
 };
 
 struct history *history_new(void)

@@ -1,12 +1,12 @@
-/* The names, below the domain:
+/* Builds DNS responses. These names exist under the domain:
  *
- *     NAME.node              the member of this name
- *     VALUE.TAG.tag          the live members with this tag
- *     VALUE.TAG.near         the same, the nearest first
- *     _PORT._tcp.VALUE.TAG.tag   of these, services (SRV); their port is in the tag PORT
+ * - NAME.node: the member with this name
+ * - VALUE.TAG.tag: the live members with this tag
+ * - VALUE.TAG.near: the same, nearest first
+ * - _PORT._tcp.VALUE.TAG.tag: their SRV records, with the port from the tag named PORT
  *
- * Names and values may have dots, and letters in either case are the same. All records have a time to
- * live of 0, since a member may fail in the next moment. */
+ * Names and values may contain dots, and are matched case-insensitively. Every record has a TTL of
+ * 0, since a member can fail at any moment. */
 #include "dns_answers.h"
 
 #include "address_text.h"
@@ -22,7 +22,7 @@ enum {
     TYPE_SOA = 6,
     TYPE_OPT = 41,
     OPT_SIZE = 11,
-    TEXT_SIZE_MAX = 255, /* a longer tag is left out */
+    TEXT_SIZE_MAX = 255, /* of a TXT string; longer tags are omitted */
     RCODE_FORMERR = 1,
     RCODE_SERVFAIL = 2,
     RCODE_NXDOMAIN = 3,
@@ -30,11 +30,11 @@ enum {
     RCODE_REFUSED = 5,
 };
 
-/* A member that a question is about. */
+/* A member that matches the question. */
 struct match {
     struct span name, meta;
     struct endpoint endpoint;
-    uint16_t port; /* of its service; 0: it has none */
+    uint16_t port; /* of its service, or 0 if it has none */
     int64_t distance;
 };
 
@@ -45,8 +45,10 @@ struct answer {
     size_t limit;
     struct match *matches;
     size_t count;
-    bool is_sorted; /* the nearest one comes first */
-    bool exists;    /* even without records, because names below it may have some (RFC 8020) */
+    bool is_sorted; /* sorted by distance, so not rotated */
+    /* The name exists even if it has no records, because names under it may have some: an empty
+     * non-terminal (RFC 8020). */
+    bool exists;
     bool truncated;
 };
 
@@ -63,13 +65,13 @@ static struct span tag_of(struct span meta, struct span name)
     return SPAN_EMPTY;
 }
 
-/* What a name below the domain asks for, as pieces of one text. */
+/* The parts of a queried name, without the domain. */
 struct selector {
-    struct span service; /* "http" of _http._tcp; empty: none */
+    struct span service; /* "http" for _http._tcp, or empty */
     struct span value, tag, kind;
 };
 
-/* Cuts off what follows the last dot. */
+/* Removes the last label from `text` and returns it. */
 static struct span take_last_label(struct span *text)
 {
     const uint8_t *dot = text->size > 0 ? memrchr(text->data, '.', text->size) : NULL;
@@ -145,7 +147,7 @@ static void sort_by_distance(struct answer *answer)
     qsort(answer->matches, answer->count, sizeof *answer->matches, by_distance);
 }
 
-/* False when memory is out. */
+/* Collects the members that the name selects. Returns false if memory runs out. */
 static bool find_members(struct answer *answer, struct span prefix)
 {
     struct member_view member;
@@ -155,7 +157,7 @@ static bool find_members(struct answer *answer, struct span prefix)
         !same_name(selector.kind, span_text("node")))
         return true;
     answer->exists = selector.value.size == 0;
-    /* The usual way, which needs no look at all members. */
+    /* Fast path: a node name with exact case needs no scan of the member list. */
     if (selector.tag.size == 0 && serf_find_member(answer->zone->serf, selector.value, &member) &&
         is_selected(&selector, &member))
         return add_match(answer, &selector, &member);
@@ -168,7 +170,8 @@ static bool find_members(struct answer *answer, struct span prefix)
     return true;
 }
 
-/* 10.0.0.1 as 1.0.0.10.in-addr.arpa, and fd00::1 by its digits below ip6.arpa. */
+/* Builds the reverse name: 1.0.0.10.in-addr.arpa for 10.0.0.1, or the nibble form under
+ * ip6.arpa. */
 static void reverse_name(const struct endpoint *endpoint, struct dns_name *name)
 {
     char text[80] = "";
@@ -200,7 +203,7 @@ static bool find_by_address(struct answer *answer)
 
 /* --- records --- */
 
-/* A record that does not fit is taken back. */
+/* Appends a record, and removes it again if it exceeds the size limit. */
 static void write_record(struct answer *answer, const struct dns_record *record)
 {
     struct buffer *out = answer->writer.out;
@@ -212,9 +215,10 @@ static void write_record(struct answer *answer, const struct dns_record *record)
         return;
     buffer_truncate(out, before);
     answer->writer.records[record->section]--;
-    answer->truncated = record->section == DNS_ANSWER; /* the others are only a help */
+    answer->truncated = record->section == DNS_ANSWER; /* other sections are optional */
 }
 
+/* Builds NAME.node.DOMAIN. Sets name->size to 0 if that is not a valid DNS name. */
 static void node_name(const struct dns_zone *zone, const struct match *match, struct dns_name *name)
 {
     char text[DNS_NAME_SIZE_MAX];
@@ -239,7 +243,7 @@ static void write_address(struct answer *answer, const struct match *match,
                              .address = match->endpoint});
 }
 
-/* "key=value" for each tag, as RFC 1464 has it. */
+/* Writes a TXT record with a "key=value" string for each tag (RFC 1464). */
 static void write_tags(struct answer *answer, const struct match *match)
 {
     struct tag_reader reader;
@@ -278,7 +282,7 @@ static void write_match(struct answer *answer, const struct match *match)
         write_record(answer, &record);
 }
 
-/* The addresses of the services' members, so that no second question is needed. */
+/* Adds the addresses of the SRV targets, which saves the client a second query. */
 static void write_targets(struct answer *answer)
 {
     struct dns_name name;
@@ -289,7 +293,8 @@ static void write_targets(struct answer *answer)
     }
 }
 
-/* An answer without records has this one, which says that it must not be kept. */
+/* Writes the zone's SOA record. In an empty response, its minimum TTL of 0 disables negative
+ * caching. */
 static void write_soa(struct answer *answer, enum dns_section section)
 {
     static const uint8_t numbers[20] = {[3] = 1}; /* serial 1, all times 0 */
@@ -305,9 +310,10 @@ static void write_soa(struct answer *answer, enum dns_section section)
                                               .data = buffer_span(&data)});
 }
 
-/* --- the whole --- */
+/* --- responses --- */
 
-/* An agent that has lost all others can't know whether a name exists. */
+/* An agent that has lost all other members cannot know that a name does not exist, so it answers
+ * SERVFAIL instead of NXDOMAIN. */
 static bool is_isolated(const struct serf *serf)
 {
     struct serf_stats stats;
@@ -346,7 +352,7 @@ static unsigned answer_question(struct answer *answer)
     return is_missing ? RCODE_NXDOMAIN : 0;
 }
 
-/* The size of datagrams that the client takes (RFC 6891); 0: it does not say. */
+/* Returns the UDP payload size from the request's OPT record (RFC 6891), or 0 if it has none. */
 static size_t edns_payload_size(struct dns_reader reader)
 {
     struct dns_record record;

@@ -1,5 +1,8 @@
-/* The sender of a datagram can be forged, and an answer is longer than its question. So other
- * machines get a limited number of answers per network; who needs more asks over TCP. */
+/* The UDP and TCP transport of the DNS server.
+ *
+ * A UDP source address can be spoofed and a response is larger than its query, so the server could
+ * be used for amplification attacks. UDP responses to other machines are therefore rate limited per
+ * network. A client that needs more can use TCP. */
 #include "dns_server.h"
 
 #include "array.h"
@@ -13,7 +16,8 @@
 
 enum { RATE_LIMIT_BUCKETS = 256, UNSENT_MAX = DNS_MESSAGE_SIZE_MAX };
 
-#define TCP_TIMEOUT_NS (10 * NANOSECONDS_PER_S) /* for a request over TCP, and for its answer */
+/* For a query to arrive, or its response to be read. */
+#define TCP_TIMEOUT_NS (10 * NANOSECONDS_PER_S)
 
 struct dns_client {
     struct dns_client *next, **link;
@@ -28,15 +32,15 @@ struct dns_server {
     struct dns_zone zone;
     struct udp *udp;
     struct listener *listener;
-    struct dns_client *clients; /* the newest first */
+    struct dns_client *clients; /* newest first */
     struct buffer out;
-    uint64_t second;                      /* that the counts below are for */
-    uint16_t answers[RATE_LIMIT_BUCKETS]; /* by a hash of the network */
+    uint64_t second;                      /* the second that `answers` counts */
+    uint16_t answers[RATE_LIMIT_BUCKETS]; /* indexed by a hash of the network */
 };
 
 /* --- UDP --- */
 
-/* The first three bytes of an IPv4 address, the first seven of another. */
+/* Counts a response against the limit of its /24 or /56 network, hashed with FNV-1a. */
 static bool rate_limit_allows(struct dns_server *server, const struct endpoint *to)
 {
     uint64_t now = loop_now() / NANOSECONDS_PER_S;
@@ -60,7 +64,7 @@ static void on_datagram(void *context, const struct endpoint *from, struct span 
         udp_send(server->udp, from, buffer_span(&server->out));
 }
 
-/* --- TCP: each message has its size in front --- */
+/* --- TCP: each message has a two-byte length prefix --- */
 
 static void free_client(void *context)
 {
@@ -104,7 +108,8 @@ static bool answer_next(struct dns_client *client)
     return true;
 }
 
-/* Who asks on without reading waits: its answers would fill the memory. */
+/* Answers the buffered queries. If the client does not read its responses, this stops reading from
+ * it, so that they cannot pile up in memory. */
 static void answer_all(void *context)
 {
     struct dns_client *client = context;
@@ -150,7 +155,7 @@ static void on_accepted(void *context, struct connection *connection)
                                                                 .failed = on_client_failed});
 }
 
-/* --- life --- */
+/* --- setup --- */
 
 struct dns_server *dns_server_new(struct loop *loop, const struct endpoint *address,
                                   const struct dns_name *domain, const struct serf *serf,

@@ -1,8 +1,11 @@
-/* Found addresses are gathered until nothing new has come for a moment, and joined together. Those
- * that were joined, and live members, are not joined again; what failed is tried when it is found
- * the next time. A member that is alone tries all.
+/* The mDNS responder and poller.
  *
- * The agent hears its own answer and joins itself once, as Serf does: the log counts it. */
+ * Discovered addresses are collected until no new one has arrived for MDNS_QUIET_NS, and are then
+ * joined together. Live members and addresses that were joined before are skipped. A failed join is
+ * retried when a later poll finds the address again. A member that is alone tries every address.
+ *
+ * Like Serf, the agent hears its own response and joins itself once, which shows in the count that
+ * it logs. */
 #include "mdns.h"
 
 #include "log_format.h"
@@ -18,17 +21,17 @@ struct mdns {
     struct multicast *multicast;
     struct loop_timer poll, quiet;
     uint64_t collect_until;
-    uint32_t responses;            /* since the last question */
-    bool heard_self, heard_others; /* likewise */
-    bool found_only_self;          /* to answer an earlier one */
+    uint32_t responses;            /* since the last query */
+    bool heard_self, heard_others; /* since the last query */
+    bool found_only_self;          /* only this agent answered some earlier query */
     uint64_t replies_since;
     uint32_t replies;
-    bool no_interface_logged; /* that no interface takes multicast */
+    bool no_interface_logged; /* the lack of a multicast interface has been logged */
 
-    struct endpoint batch[MDNS_BATCH_MAX]; /* found, and not joined yet */
+    struct endpoint batch[MDNS_BATCH_MAX]; /* found, and waiting to be joined */
     size_t batch_count;
     struct endpoint joining[MDNS_BATCH_MAX];
-    size_t joining_count; /* 0: no join is under way */
+    size_t joining_count; /* 0 if no join is in progress */
     struct endpoint joined[MDNS_JOINED_MAX];
     size_t joined_count;
 };
@@ -68,7 +71,7 @@ static void on_quiet(void *context)
     char texts[MDNS_BATCH_MAX][ENDPOINT_TEXT_SIZE];
     struct span addresses[MDNS_BATCH_MAX];
     if (mdns->joining_count > 0 || mdns->batch_count == 0)
-        return; /* the end of that join comes back to the batch */
+        return; /* on_joined picks up the waiting batch */
     for (size_t i = 0; i < mdns->batch_count; i++) {
         mdns->joining[i] = mdns->batch[i];
         addresses[i] = span_text(endpoint_text(&mdns->batch[i], texts[i]));
@@ -80,7 +83,7 @@ static void on_quiet(void *context)
     node_join(mdns->config.node, addresses, mdns->joining_count, replay, on_joined, mdns);
 }
 
-/* --- finding --- */
+/* --- polling --- */
 
 static bool is_live_member(const struct mdns *mdns, const struct mdns_host *host)
 {
@@ -120,7 +123,8 @@ static void on_response(struct mdns *mdns, struct span response)
         on_host_found(mdns, &hosts[i]);
 }
 
-/* A member that is alone forgets the hosts that it had joined, but not itself. */
+/* A member that is alone forgets which addresses it has joined, except its own, so that it tries
+ * them again. */
 static void forget_if_alone(struct mdns *mdns)
 {
     struct endpoint self = node_advertised(mdns->config.node);
@@ -156,7 +160,7 @@ static void on_poll(void *context)
     }
 }
 
-/* --- answering --- */
+/* --- responding --- */
 
 static bool may_reply(struct mdns *mdns)
 {
@@ -192,7 +196,7 @@ static void on_received(void *context, const struct multicast_peer *from, struct
         on_query(context, from, datagram);
 }
 
-/* --- life --- */
+/* --- setup --- */
 
 static bool start(struct mdns *mdns, const struct mdns_config *config, struct buffer *error)
 {

@@ -1,5 +1,5 @@
-/* The answer to who offers the service holds everything about it in one message, as Serf's does:
- * where it is, its address, and a text, without which Serf does not believe in it. */
+/* The DNS-SD records of a member. Like Serf's, the response to a service query has them all in one
+ * message: PTR, SRV, the address, and TXT, without which Serf ignores an instance. */
 #include "mdns_service.h"
 
 #include <stdio.h>
@@ -10,7 +10,8 @@ enum { SRV_PRIORITY = 10, SRV_WEIGHT = 1 };
 
 /* --- names --- */
 
-/* Labels of the text, each cut to what a label may have, while the whole leaves room for `rest`. */
+/* Builds a name from the labels of `text` followed by `rest`. Labels are truncated or dropped as
+ * needed to stay within DNS limits. */
 static void name_of_labels(struct dns_name *name, struct span text, const char *rest)
 {
     BUFFER(cut, DNS_NAME_SIZE_MAX + 1);
@@ -59,7 +60,7 @@ void mdns_host_name(const struct mdns_service *service, const struct mdns_host *
         dns_name_text(span_make(host->instance.bytes, prefix), out);
 }
 
-/* --- asking --- */
+/* --- queries --- */
 
 bool mdns_write_query(const struct mdns_service *service, struct buffer *out)
 {
@@ -70,7 +71,7 @@ bool mdns_write_query(const struct mdns_service *service, struct buffer *out)
     return dns_end(&writer);
 }
 
-/* --- answering --- */
+/* --- responses --- */
 
 static void write_record(struct dns_writer *writer, const struct dns_name *name, uint16_t type,
                          const struct mdns_service *service)
@@ -125,7 +126,7 @@ static void answer_instance(struct dns_writer *writer, const struct mdns_service
         write_record(writer, &service->host, type, service);
 }
 
-/* False when it asks for nothing of ours. */
+/* Writes the records that answer the question. Returns false if there are none. */
 static bool answer_question(struct dns_writer *writer, const struct mdns_service *service,
                             const struct dns_question *question)
 {
@@ -156,8 +157,9 @@ enum mdns_reply mdns_write_reply(const struct mdns_service *service, struct span
     struct dns_writer writer;
     if (!dns_open(&reader, query) || (reader.flags & (DNS_FLAG_RESPONSE | DNS_OPCODE_MASK)))
         return MDNS_NO_REPLY;
-    /* One question is answered, whatever else a message asks: ours ask one. A plain resolver (RFC
-     * 6762, 6.7) wants its question and its id back. */
+    /* Only the first question that we can answer is used, since agents send just one. A legacy
+     * resolver, which does not send from port 5353, needs its question and ID echoed (RFC 6762,
+     * 6.7). */
     bool from_mdns_port = port == 5353, found = false;
     size_t begin = out->size;
     while (!found && dns_next_question(&reader, &question)) {
@@ -176,14 +178,14 @@ enum mdns_reply mdns_write_reply(const struct mdns_service *service, struct span
                                                                    : MDNS_REPLY_TO_ASKER;
 }
 
-/* --- reading answers --- */
+/* --- reading responses --- */
 
 struct found {
     struct dns_name target;
     uint16_t port;
 };
 
-/* The instances, and under which name the address of each is to be found. */
+/* Collects the instances from the SRV records, each with the target name that has its address. */
 static size_t find_services(const struct mdns_service *service, struct span response,
                             struct mdns_host *hosts, struct found *found)
 {
@@ -210,7 +212,8 @@ static bool is_usable(const struct endpoint *address)
     return !multicast && memcmp(bytes, none, address->address_size) != 0;
 }
 
-/* IPv4 before IPv6, as in Serf; which zone a link-local address is in would be lost. */
+/* Keeps the better of two addresses. As in Serf, IPv4 is preferred. A link-local address is
+ * unusable because its zone would be lost. */
 static void prefer_address(struct endpoint *endpoint, const struct endpoint *address, uint16_t port)
 {
     if (!is_usable(address) || address_is_link_local(address) ||

@@ -26,8 +26,8 @@ static int log_output;
 static struct agent_log *agent_log;
 static struct state_file *file;
 static char path[128], log_path[128];
-static uint32_t committed; /* the last change that was saved */
-static char answers[4096]; /* "QUERY: ERROR" a line */
+static uint32_t committed; /* the query of the last saved change */
+static char answers[4096]; /* a "QUERY: ERROR" line per completion */
 static unsigned answer_count;
 
 static bool write_latest(void *context, struct buffer *out)
@@ -92,7 +92,7 @@ static void change(uint32_t query, uint64_t timeout)
                       &(struct state_change){.query = query, .deadline = loop_now() + timeout});
 }
 
-/* The log is written by a thread of its own. */
+/* Polls, because a background thread writes the log. */
 static void assert_contents(const char *where, const char *expected)
 {
     struct buffer text, error;
@@ -133,7 +133,7 @@ TEST_F(changes_complete_in_order_once_they_are_saved, set_up, tear_down)
 {
     open_file(&rejecting_messages);
     change(1, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
-    loop_turn(loop, false); /* the first is on its way */
+    loop_turn(loop, false); /* starts writing the first change */
     change(2, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
     change(3, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
     assert_int_equal(committed, 0);
@@ -191,7 +191,7 @@ TEST_F(a_rejected_change_leaves_the_old_contents, set_up, tear_down)
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &small), 0);
     change(2, PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS);
     run_until_answered(2);
-    run_until_saved(true); /* the file has what counts */
+    run_until_saved(true); /* the old contents are back */
     setrlimit(RLIMIT_FSIZE, &limit);
     signal(SIGXFSZ, SIG_DFL);
     snprintf(expected, sizeof expected,

@@ -1,22 +1,23 @@
 "use strict";
-// Shows what /v1/findings says, and reads the members and the history again when something has changed.
-// Addresses are relative, so that the page works under any path of a proxy. Whatever comes from the
-// cluster becomes text, never markup.
+// The script of the web UI. It polls /v1/findings, and fetches the members and the history again
+// whenever the revision in that response changes. URLs are relative, so the UI works under any path
+// of a reverse proxy. Data from the cluster is untrusted, and is only ever inserted as text, never
+// as markup.
 
-const ROWS = 100, CHANGES = 60, POLL_MS = 2000, SLOW_MS = 20000, PATIENCE_MS = 10000, STRIP_MS = 3600000;
+const ROWS = 100, CHANGES = 60, POLL_MS = 2000, SLOW_MS = 20000, TIMEOUT_MS = 10000, STRIP_MS = 3600000;
 const ORDER = {failed: 0, leaving: 1, alive: 2, left: 3, none: 4};
 const VERBS = {"member-join": "joined", "member-return": "returned", "member-leave": "left", "member-failed": "failed",
                "member-update": "changed tags", "member-reap": "was removed"};
 
-const members = new Map();  // by name, as v1/members lists them
-const places = new Map();   // by name, as v1/coordinates lists them
-let history = [], began;    // as v1/history lists it, the oldest first, and since when
-let self = "", stats = null, findings = [], revision = -1, heard = 0;
+const members = new Map();  // name -> entry of v1/members
+const places = new Map();   // name -> entry of v1/coordinates
+let history = [], began;    // entries of v1/history, oldest first, and its start time
+let self = "", stats = null, findings = [], revision = -1, lastResponse = 0;
 let status = "", words = [], shown = ROWS, sort = "status", backwards = false, chosen = "";
 
 const $ = id => document.getElementById(id);
 
-// Characters that nobody sees are shown by their numbers, so that no two names look alike.
+// Escapes control and invisible characters, so that one name cannot pass for another.
 const clean = text => String(text).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
   char => "\\u" + char.codePointAt(0).toString(16).padStart(4, "0"));
 
@@ -50,7 +51,7 @@ function direct(a, b) {
 
 const span = (x, y) => Math.sqrt(x * x + y * y);
 
-// Seconds, as `serf rtt` computes it.
+// Returns the estimated round-trip time in seconds, computed as `serf rtt` does.
 function distance(a, b) {
   if (!a || !b) return NaN;
   const plain = direct(a.vector, b.vector) + a.height + b.height;
@@ -82,7 +83,7 @@ const matches = member => (!status || member.status === status)
 
 const names = new Intl.Collator("en", {numeric: true});
 
-// Values to compare; members without one come last.
+// The sort key of each column. Members without a value sort last.
 const SORTS = {
   status: member => ORDER[member.status],
   rtt: member => -roundTrip(member),
@@ -104,7 +105,7 @@ function sorted() {
     || names.compare(a.name, b.name) * (sort === "name" && backwards ? -1 : 1));
 }
 
-// --- the list ---
+// --- the member table ---
 
 const COLUMNS = [["status", "Status"], ["name", "Name"], ["", "Address"], ["rtt", "Round trip"],
                  ["since", "Since"], ["failures", "Failures"], ["", "Tags"]];
@@ -186,7 +187,7 @@ function drawList() {
 
 // --- the summary ---
 
-// The first line answers whether somebody has to get up.
+// Returns the headline, which tells an on-call engineer whether to act.
 function summary() {
   const there = countOf("alive") + countOf("leaving"), urgent = findings.find(finding => finding.urgent);
   if (urgent) return urgent.what + when(urgent);
@@ -227,7 +228,7 @@ function filterStatus(wanted) {
   draw();
 }
 
-// --- what to do ---
+// --- findings ---
 
 const coded = text => text.split("`").map((part, i) => i % 2 ? make("code", "", part) : part);
 
@@ -235,7 +236,7 @@ function drawAdvice() {
   const key = JSON.stringify(findings), list = $("advice");
   if (list.key === key) return;
   list.key = key;
-  const first = findings.find(finding => finding.urgent);  // the headline says what it is
+  const first = findings.find(finding => finding.urgent);  // already shown in the headline
   list.replaceChildren(...findings.map(finding => {
     const {urgent, what, members: all, count, remedy} = finding, names = all.slice(0, 8);
     const more = count > names.length && names.length ? ` and ${number(count - names.length)} more` : "";
@@ -260,10 +261,10 @@ function drawFacts() {
     make("div", "", make("dt", "", name), make("dd", "", value))));
 }
 
-// --- what has happened ---
+// --- history ---
 
-// Changes of the same kind within five seconds are one line. Neither events nor members push each other
-// out of the list.
+// Merges changes of the same kind within five seconds into one line. Member events and other events
+// have separate limits, so that neither crowds the other out.
 function recentChanges() {
   const left = {true: CHANGES, false: CHANGES}, failed = new Set(), list = [];
   const told = history.map(({time, event, name}) => {
@@ -300,7 +301,8 @@ function drawChanges() {
   }));
 }
 
-// The last hour: a bar for the members that failed in each minute, and a mark for each event.
+// Draws the timeline of the last hour: a bar for the failures in each minute, and a mark for each
+// event.
 function drawStrip() {
   const canvas = $("strip"), {pen, width, height, colour} = paint(canvas), now = Date.now();
   const x = time => width * (1 - (now - time) / STRIP_MS), base = height - 18, start = Math.max(0, x(began));
@@ -348,7 +350,7 @@ function paint(canvas) {
   return {pen, width, height, colour: name => style.getPropertyValue("--" + name)};
 }
 
-// --- one member ---
+// --- member details ---
 
 function drawDetails() {
   const member = members.get(chosen), box = $("details");
@@ -360,7 +362,7 @@ function drawDetails() {
     Failures: past.length ? past.map(({time}) => moment(time)).join(", ") : "",
     ...member.tags,
   };
-  // A command that people paste names only what no shell can misread.
+  // People paste this command, so offer it only if the name needs no shell quoting.
   const command = member.status === "failed" && /^[\w][\w.-]*$/.test(chosen)
     ? [make("p", "quiet", "To remove it for good:"), make("code", "", `serf force-leave -prune ${chosen}`)] : [];
   $("details-title").textContent = clean(chosen);
@@ -375,7 +377,8 @@ function choose(name) {
 
 // --- tags ---
 
-// Of each tag that has few values, how many members have which: a rollout can be seen in it.
+// For each tag with few distinct values, shows how many members have each value. This makes the
+// progress of a rollout visible.
 function drawTags() {
   const tags = new Map();
   for (const member of members.values())
@@ -402,16 +405,18 @@ function drawTags() {
 
 // --- the map ---
 
-// Regions are a hundred times as far apart as racks. The map shows a root of the delays, so that
-// both can be seen. Each member is moved until its distances to some others, the
-// pivots, fit as well as a plane allows; a later round begins where the one before ended.
-const PIVOTS = 60, DOTS = 2000;  // of more dots, no two are compared
-const spots = new Map();  // by name: [x, y]
+// The map projects the network coordinates onto a plane. Regions are about a hundred times as far
+// apart as racks, so latencies are compressed with a power law to keep both visible. To avoid
+// comparing all pairs, each member is moved to fit its distances to a few pivot members. Each
+// layout starts from the previous one, which keeps the map stable.
+const PIVOTS = 60, DOTS = 2000;  // above DOTS members, the O(n^2) steps are skipped
+const spots = new Map();  // name -> [x, y]
 let islands = [], pixels = [], fitted = "";
 
 const apart = (a, b) => (1000 * direct(a.vector, b.vector)) ** .35;
 
-// Each pivot is the member that is farthest from those before, so that every rack has one.
+// Farthest-point sampling: each pivot is the member farthest from the earlier ones, so every rack
+// gets one.
 function choosePivots(points) {
   const pivots = [0], near = points.map(point => apart(point, points[0]));
   while (pivots.length < Math.min(PIVOTS, points.length)) {
@@ -423,7 +428,7 @@ function choosePivots(points) {
   return pivots;
 }
 
-let arranged = 0;  // how often
+let arranged = 0;  // counts the layouts
 
 function arrange() {
   arranged++;
@@ -437,7 +442,7 @@ function arrange() {
   for (let round = 0; round < rounds; round++) {
     const step = (fresh ? 1 : .3) * (1 - round / rounds);
     for (let p = 0; p < pivots.length; p++) {
-      const pivot = at[pivots[p]], pull = .2 * pivots.length / points.length;  // everybody moves it
+      const pivot = at[pivots[p]], pull = .2 * pivots.length / points.length;  // damped, since every member pulls on it
       for (let i = 0; i < at.length; i++) {
         if (i === pivots[p]) continue;
         const spot = at[i], x = spot[0] - pivot[0], y = spot[1] - pivot[1], length = span(x, y) || 1e-6;
@@ -452,7 +457,7 @@ function arrange() {
   points.forEach((point, i) => spots.set(point.name, at[i]));
 }
 
-// Turns the plane so that its longer side is horizontal.
+// Rotates the layout so that its principal axis is horizontal.
 function layWide(at) {
   const mean = axis => at.reduce((sum, spot) => sum + spot[axis], 0) / at.length, mx = mean(0), my = mean(1);
   let xx = 0, xy = 0, yy = 0;
@@ -463,7 +468,7 @@ function layWide(at) {
   for (const spot of at) [spot[0], spot[1]] = [spot[0] * cos - spot[1] * sin, spot[0] * sin + spot[1] * cos];
 }
 
-// What is close together on the screen is an island.
+// Groups the dots that are close together on the screen into islands, with union-find.
 function findIslands(reach) {
   const root = pixels.map((_, i) => i);
   const find = i => root[i] === i ? i : root[i] = find(root[i]);
@@ -476,11 +481,11 @@ function findIslands(reach) {
   return [...groups.values()];
 }
 
-// The tag that most of an island have, and few others.
+// Names an island after the tag value that most of its members have and few others do.
 function nameIsland(island) {
   const here = new Map(), everywhere = new Map();
   const count = (map, list) => list.forEach(({member}) => Object.values(member.tags)
-    .forEach(value => /^\d*$/.test(value) || map.set(value, (map.get(value) || 0) + 1)));  // no port
+    .forEach(value => /^\d*$/.test(value) || map.set(value, (map.get(value) || 0) + 1)));  // skips ports
   count(here, island);
   count(everywhere, pixels);
   const others = pixels.length - island.length;
@@ -492,14 +497,14 @@ function nameIsland(island) {
   return best;
 }
 
-// Moves dots that would cover each other apart.
-function separate(room) {
+// Pushes overlapping dots apart.
+function separate(spacing) {
   for (let pass = 0; pass < 15; pass++)
     for (let i = 1; i < pixels.length; i++)
       for (let j = 0; j < i; j++) {
         const a = pixels[i], b = pixels[j], x = a.x - b.x, y = a.y - b.y;
-        if (Math.abs(x) >= room || Math.abs(y) >= room) continue;
-        const length = span(x, y), push = (room - length) / 2;
+        if (Math.abs(x) >= spacing || Math.abs(y) >= spacing) continue;
+        const length = span(x, y), push = (spacing - length) / 2;
         if (push <= 0) continue;
         const dx = length ? x / length : Math.cos(i), dy = length ? y / length : Math.sin(i);
         a.x += dx * push; a.y += dy * push;
@@ -507,7 +512,7 @@ function separate(room) {
       }
 }
 
-function fit(width, height, room) {
+function fit(width, height, spacing) {
   const xs = [...spots.values()].map(spot => spot[0]), ys = [...spots.values()].map(spot => spot[1]);
   const left = Math.min(...xs), top = Math.min(...ys), w = Math.max(...xs) - left, h = Math.max(...ys) - top;
   const scale = Math.min((width - 110) / (w || 1), (height - 110) / (h || 1), 240);
@@ -515,7 +520,7 @@ function fit(width, height, room) {
   for (const [name, [x, y]] of spots)
     if (members.has(name))
       pixels.push({name, x: width / 2 + (x - left - w / 2) * scale, y: height / 2 + 8 + (y - top - h / 2) * scale});
-  if (pixels.length <= DOTS) separate(room);
+  if (pixels.length <= DOTS) separate(spacing);
 }
 
 function drawMap() {
@@ -569,8 +574,8 @@ function drawMap() {
       + (missing > 0 ? ` Not measured yet: ${number(missing)}.` : ""));
 }
 
-// Names of members while they are few, else of islands: above them, or below, or nowhere, so that
-// none covers a member or another name.
+// Labels the members, or the islands if there are many members. A label goes above or below its
+// target, and is omitted if it would cover a dot or another label.
 function label(pen, many, halo, colour, width) {
   const taken = [], texts = many
     ? islands.filter(island => island.length > 1).sort((a, b) => b.length - a.length).map(island => {
@@ -640,16 +645,16 @@ function connection(state, text) {
   setText($("connection"), text);
 }
 
-// --- the agent ---
+// --- polling the agent ---
 
-async function ask(path) {
-  const answer = await fetch(path, {signal: AbortSignal.timeout(PATIENCE_MS)});
+async function fetchJson(path) {
+  const answer = await fetch(path, {signal: AbortSignal.timeout(TIMEOUT_MS)});
   if (!answer.ok) throw new Error(path);
   return answer.json();
 }
 
 async function readMembers() {
-  const [list, past] = await Promise.all([ask("v1/members"), ask("v1/history")]);
+  const [list, past] = await Promise.all([fetchJson("v1/members"), fetchJson("v1/history")]);
   members.clear();
   for (const member of list.members) members.set(member.name, member);
   [history, began] = [past.history, Date.parse(past.since)];
@@ -657,32 +662,32 @@ async function readMembers() {
 }
 
 async function readFindings() {
-  const answer = await ask("v1/findings");
+  const answer = await fetchJson("v1/findings");
   if (answer.revision !== revision) await readMembers();
   [findings, revision, self] = [answer.findings, answer.revision, answer.name];
 }
 
-// Counters and places change all the time, and matter less.
+// Counters and coordinates change constantly and matter less, so they are polled less often.
 async function readSlowly() {
-  const [counters, list] = await Promise.all([ask("v1/stats"), ask("v1/coordinates")]);
+  const [counters, list] = await Promise.all([fetchJson("v1/stats"), fetchJson("v1/coordinates")]);
   stats = counters;
   places.clear();
   for (const place of list.coordinates) places.set(place.name, place);
   arrange();
 }
 
-// A page that nobody looks at asks nothing.
-const loops = new Map();  // by task: its timer, or 0 while it asks
+// Polling stops while the tab is hidden.
+const loops = new Map();  // task -> its timer, or 0 while its request is in flight
 
 async function repeat(task, delay) {
   loops.set(task, 0);
   try {
     await task();
-    heard = Date.now();
+    lastResponse = Date.now();
     connection("live", "Live");
     drawSoon();
   } catch {
-    connection("lost", heard ? `No answer since ${clock(heard, true)}` : "No answer");
+    connection("lost", lastResponse ? `No answer since ${clock(lastResponse, true)}` : "No answer");
   }
   if (document.hidden) loops.delete(task);
   else loops.set(task, setTimeout(repeat, delay, task, delay));
@@ -698,7 +703,7 @@ function watch() {
   }
 }
 
-// --- people ---
+// --- user input ---
 
 function search() {
   words = $("filter").value.toLowerCase().split(/\s+/).filter(Boolean);

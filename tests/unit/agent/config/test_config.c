@@ -560,7 +560,7 @@ static const char *source_of(const char *name)
 static const char *place_of(const char *name, const char *element)
 {
     buffer_reset(&error);
-    agent_config_append_place(&error, &config, name, element);
+    agent_config_append_origin(&error, &config, name, element);
     return buffer_text(&error);
 }
 

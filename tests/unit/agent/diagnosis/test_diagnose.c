@@ -74,7 +74,8 @@ static void make_cluster(uint32_t alive, uint32_t failed)
 
 static void reject_gossip(enum trouble_kind kind, struct endpoint from)
 {
-    swim_counters.troubles[kind][0] = (struct trouble){.from = from, .first = loop_now(), .last = loop_now()};
+    swim_counters.troubles[kind][0] =
+        (struct trouble){.from = from, .first = loop_now(), .last = loop_now()};
 }
 
 /* Runs the rules, and returns the first finding of this kind or NULL. */
@@ -83,7 +84,11 @@ static const struct finding *find(enum finding_kind kind)
     static const struct node_metrics node_counters;
     static const struct member_history history;
     findings_fini(&findings);
-    diagnose(&(struct diagnose_input){.node_metrics = &node_counters, .member_history = &history, .now = 1000, .local = local}, &findings);
+    diagnose(&(struct diagnose_input){.node_metrics = &node_counters,
+                                      .member_history = &history,
+                                      .now = 1000,
+                                      .local = local},
+             &findings);
     for (size_t i = 0; i < findings.count; i++)
         if (findings.items[i].kind == kind)
             return &findings.items[i];
@@ -142,7 +147,8 @@ TEST_F(rejected_gossip_from_a_foreign_node_is_not_urgent, NULL, tear_down)
     reject_gossip(TROUBLE_KEY, address(99));
     reject_gossip(TROUBLE_LABEL, address(99));
     assert_finding(FINDING_KEY_DIFFERS, false, "Gossip with 10.0.0.99:7946 can't be decrypted");
-    assert_finding(FINDING_LABEL_DIFFERS, false, "Gossip with 10.0.0.99:7946 has no label or that of another cluster");
+    assert_finding(FINDING_LABEL_DIFFERS, false,
+                   "Gossip with 10.0.0.99:7946 has no label or that of another cluster");
 }
 
 TEST_F(rejected_gossip_from_a_member_is_urgent, NULL, tear_down)

@@ -8,7 +8,7 @@ enum { MEMBERS_MAX = 64 };
 static struct grouped_member members[MEMBERS_MAX];
 static struct buffer metas[MEMBERS_MAX];
 static char names[MEMBERS_MAX][32];
-static double positions[MEMBERS_MAX]; /* seconds from one end of a line */
+static double positions[MEMBERS_MAX]; /* one-dimensional coordinates, in seconds */
 static size_t count;
 static struct failure_group groups[FAILURE_GROUPS_MAX];
 

@@ -9,13 +9,15 @@ TEST(urgent_findings_are_written_first_with_copies_of_their_names)
     char name[] = "web-1";
     const struct span names[] = {span_text(name)};
     findings_add(&findings, FINDING_SLOW, false, 0, (struct finding_members){0}, "slow");
-    findings_add(&findings, FINDING_FAILED, true, 60, (struct finding_members){names, 1, 2}, "%d failed", 2);
+    findings_add(&findings, FINDING_FAILED, true, 60, (struct finding_members){names, 1, 2},
+                 "%d failed", 2);
     name[0] = 'x';
     struct json_writer json = json_writer_make(&out, JSON_STYLE_COMPACT);
     findings_write_json(&findings, &json);
-    assert_starts_with(buffer_text(&out),
-                       "[{\"kind\":\"failed\",\"urgent\":true,\"since\":\"1970-01-01T00:01:00Z\","
-                       "\"what\":\"2 failed\",\"members\":[\"web-1\"],\"count\":2,\"remedy\":\"Start ");
+    assert_starts_with(
+        buffer_text(&out),
+        "[{\"kind\":\"failed\",\"urgent\":true,\"since\":\"1970-01-01T00:01:00Z\","
+        "\"what\":\"2 failed\",\"members\":[\"web-1\"],\"count\":2,\"remedy\":\"Start ");
     assert_contains(buffer_text(&out), "},{\"kind\":\"slow\",\"urgent\":false,\"since\":null,"
                                        "\"what\":\"slow\",\"members\":[],\"count\":0,");
     assert_int_equal(findings.counts[FINDING_SLOW], 1);

@@ -18,7 +18,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* "time name" of each entry since then, with a blank behind it. */
+/* Returns "TIME NAME " for each entry from `since` on. */
 static const char *entries_since(uint32_t since)
 {
     static char text[512];
