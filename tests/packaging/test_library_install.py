@@ -27,7 +27,7 @@ def run(*command, **more):
 
 @pytest.fixture(scope="module")
 def root(tmp_path_factory):
-    """A root folder into which everything was installed."""
+    """A root directory into which everything was installed."""
     if is_sanitized(SHARED):
         pytest.skip("a library under sanitizers is for programs under sanitizers only")
     directory = tmp_path_factory.mktemp("root")

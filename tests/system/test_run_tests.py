@@ -181,6 +181,7 @@ def test_the_default_run_always_builds_and_tests_the_release_but_no_other_artifa
     add_tool(tree, "build-release", f"touch release-was-built; exit {link_status}")
     for name in ("sim-digests", "run-fuzzers"):
         add_tool(tree, name)
+    (tree / "tools/testrunner/threads.py").write_text("from testrunner.tally import Tally as threaded_tests\n")
     with open(tree / "meson.build", "a") as rules:
         rules.write("test('unit', find_program('true'))\n"
                     "configure_file(input: 'tools/sim-digests', output: 'serf-sim', copy: true)\n")

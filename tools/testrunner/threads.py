@@ -12,7 +12,7 @@ from typing import Any
 from testrunner.tally import ROOT, Tally, run
 from testrunner.unit import THREAD_SANITIZED, build, unit_tests
 
-# The sources under tests/unit of the programs in which the product starts a thread, or is used from several.
+# The sources under tests/unit of the programs in which cserf starts a thread, or is used from several.
 THREADED = (
     "agent/log/test_log.c",
     "agent/test_agent.c",
