@@ -1,3 +1,4 @@
+/* A string map as a sorted array, with binary search. */
 #include "text_map.h"
 
 #include "array.h"
@@ -31,14 +32,19 @@ bool text_list_equal(const struct text_list *a, const struct text_list *b)
     return true;
 }
 
+/* Returns true if the key is present. `position` is where it is, or where it would be inserted. */
 static bool map_find(const struct text_map *map, struct span key, size_t *position)
 {
-    for (*position = 0; *position < map->count; ++*position) {
-        int order = span_compare(span_text(map->pairs[*position].key), key);
-        if (order >= 0)
-            return order == 0;
+    size_t low = 0, high = map->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (span_compare(span_text(map->pairs[middle].key), key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
     }
-    return false;
+    *position = low;
+    return low < map->count && span_equal_text(key, map->pairs[low].key);
 }
 
 bool text_map_set(struct text_map *map, struct span key, struct span value)

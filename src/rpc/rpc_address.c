@@ -8,7 +8,7 @@
 
 enum { RPC_PORT_DEFAULT = 7373 };
 
-/* In the words of Serf's clients. */
+/* The error messages are those of Serf's clients. */
 static bool parse_port(struct span text, uint16_t *port, struct buffer *error)
 {
     enum port_text is = port_from_text(text, port);
@@ -19,7 +19,7 @@ static bool parse_port(struct span text, uint16_t *port, struct buffer *error)
     return is == PORT_GOOD;
 }
 
-/* "unix:7373" is a port of a host called "unix". */
+/* "unix:7373" is not a Unix socket: it is port 7373 of a host named "unix". */
 static bool names_unix_socket(const char *text)
 {
     size_t prefix = strlen(RPC_ADDRESS_UNIX);
@@ -51,14 +51,12 @@ static bool parse_host_and_port(struct rpc_address *address, const char *text, s
     if (!address_cut(span_text(text), &parts, error))
         return false;
     bool is_v6 = parts.host.size > 0 && memchr(parts.host.data, ':', parts.host.size);
-    address->lacks_port = !parts.has_port && !is_v6;
-    if (address->lacks_port)
+    if (!parts.has_port && !is_v6) {
         error->code = ERROR_MISSING_PORT;
-    const char *reason = address->lacks_port                ? "missing port in address"
-                         : parts.host.size >= RPC_HOST_SIZE ? "host name longer than 255 bytes"
-                                                            : NULL;
-    if (reason)
-        return buffer_refuse(error, "address %s: %s", text, reason);
+        return buffer_refuse(error, "address %s: missing port in address", text);
+    }
+    if (parts.host.size >= RPC_HOST_SIZE)
+        return buffer_refuse(error, "address %s: host name longer than 255 bytes", text);
     snprintf(address->host, sizeof address->host, "%.*s", SPAN_PRINT(parts.host));
     address->port = RPC_PORT_DEFAULT;
     return !parts.has_port || parse_port(parts.port, &address->port, error);

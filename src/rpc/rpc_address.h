@@ -13,7 +13,7 @@
 
 enum {
     RPC_HOST_SIZE = 256,
-    RPC_PATH_SIZE = 108, /* what the kernel takes (sun_path), with the byte that ends it */
+    RPC_PATH_SIZE = 108, /* the size of sun_path, including the terminator */
 };
 
 #define RPC_ADDRESS_DEFAULT "127.0.0.1:7373"
@@ -24,14 +24,14 @@ enum rpc_address_kind { RPC_OVER_TCP, RPC_OVER_UNIX, RPC_NOWHERE };
 
 struct rpc_address {
     enum rpc_address_kind kind;
-    char host[RPC_HOST_SIZE]; /* a name or a numeric address without brackets; "" when left out */
+    char host[RPC_HOST_SIZE]; /* a name or an IP address without brackets; "" if omitted */
     uint16_t port;
     char path[RPC_PATH_SIZE];
-    bool lacks_port; /* parsing failed because the address has no port */
 };
 
-/* "127.0.0.1:7373", "[::1]:7373", "localhost:7373", ":7373", "unix:/run/serf.sock", "none". False
- * with, for example, "address foo: missing port in address" in `error`; `kind` is set then, too. */
+/* Parses an address such as "127.0.0.1:7373", "[::1]:7373", "localhost:7373", ":7373",
+ * "unix:/run/serf.sock" or "none". On failure, returns false with a message such as "address foo:
+ * missing port in address" in `error`. `kind` is set even then. */
 bool rpc_address_parse(struct rpc_address *address, const char *text, struct buffer *error);
 
 #endif

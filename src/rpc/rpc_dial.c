@@ -161,7 +161,8 @@ int rpc_dial(const char *text, uint64_t deadline, struct rpc_open_failure *failu
     size_t start = error->size;
     *failure = (struct rpc_open_failure){.code = RPC_OPEN_OK};
     if (!rpc_address_parse(&address, text, error)) {
-        failure->code = address.lacks_port ? RPC_OPEN_MISSING_PORT : RPC_OPEN_BAD_ADDRESS;
+        failure->code =
+            error->code == ERROR_MISSING_PORT ? RPC_OPEN_MISSING_PORT : RPC_OPEN_BAD_ADDRESS;
         buffer_introduce(error, start, "dial %s: ", address.kind == RPC_OVER_UNIX ? "unix" : "tcp");
         return -1;
     }

@@ -32,6 +32,7 @@ static int bind_loopback(char text[32])
 TEST(a_malformed_address_is_not_worth_retrying)
 {
     assert_int_equal(dial_fails("localhost").code, RPC_OPEN_MISSING_PORT);
+    assert_int_equal(dial_fails("[::1]7373").code, RPC_OPEN_MISSING_PORT);
     assert_int_equal(dial_fails("none").code, RPC_OPEN_BAD_ADDRESS);
     assert_int_equal(dial_fails("unix:").code, RPC_OPEN_BAD_ADDRESS);
     assert_false(dial_fails("localhost").may_recover);
