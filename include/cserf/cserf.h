@@ -1,11 +1,11 @@
 /* libcserf: cluster membership by gossip, compatible with Serf.
  *
  *     member.h    run a member of a cluster inside your own event loop
- *     rpc.h       call an agent that runs elsewhere
- *     types.h     what both have in common: errors, members, events, queries
- *     version.h   versions, and what may change between them
+ *     rpc.h       call a running agent
+ *     types.h     the types that both use: errors, members, events and queries
+ *     version.h   version numbers and compatibility rules
  *
- * Link with what `pkg-config --libs cserf` says. */
+ * Link with the output of `pkg-config --libs cserf`, or with the CMake target cserf::cserf. */
 #ifndef CSERF_CSERF_H
 #define CSERF_CSERF_H
 

@@ -9,21 +9,21 @@
  *     while (cserf_member_dispatch(member, &error) == CSERF_OK)
  *         poll(&wait, 1, -1);
  *
- * Call cserf_member_dispatch whenever the descriptor is readable. After a delay of a second or
- * two, the other members suspect this one, and declare it failed some seconds later.
+ * Call cserf_member_dispatch whenever the descriptor is readable. If that is delayed by a second or
+ * two, the other members suspect this one, and a few seconds later they declare it failed.
  *
- * Callbacks come only from cserf_member_dispatch, one at a time, in the order of events. They may
- * call every function of this header except cserf_member_dispatch.
+ * Callbacks are made only from cserf_member_dispatch, one at a time, in the order of events. They
+ * may call any function in this header except cserf_member_dispatch.
  *
- * Threads: different members and RPC clients can be on different threads. Threads that share a
- * member hold a mutex during each call, but not while they poll: a call from another thread makes
- * the descriptor readable. The library starts a thread to write a snapshot; no
- * callback comes from it.
+ * Threads: different members and RPC clients can be used on different threads. Threads that share a
+ * member must hold a mutex during each call, but not while they poll; a call from another thread
+ * makes the descriptor readable. The library starts a thread to write the snapshot, but makes no
+ * callbacks from it.
  *
- * Processes: fork before cserf_member_new, or exec soon. A child can't use the member, but keeps
- * its port in use.
+ * Processes: fork before cserf_member_new, or exec soon after forking. A child cannot use the
+ * member, but keeps its port in use.
  *
- * The library installs no signal handler, and changes nothing in the process except its own
+ * The library installs no signal handlers, and changes nothing in the process except its own
  * descriptors. Only cserf_member_free can block, and only with a snapshot. */
 #ifndef CSERF_MEMBER_H
 #define CSERF_MEMBER_H
@@ -40,16 +40,16 @@ extern "C" {
  * first error. NULL or 0 restores the default. */
 struct cserf_config;
 
-CSERF_API struct cserf_config *cserf_config_new(void);         /* NULL when memory is out */
+CSERF_API struct cserf_config *cserf_config_new(void);         /* NULL if memory runs out */
 CSERF_API void cserf_config_free(struct cserf_config *config); /* NULL is ignored */
 
 /* Name of the member, unique in the cluster. Default: the host name. */
 CSERF_API void cserf_config_set_name(struct cserf_config *config, const char *name);
 
-/* Address for gossip, over UDP and TCP: "ADDRESS", "ADDRESS:PORT" or ":PORT". The address is
- * numeric; an IPv6 address with a port needs brackets. With port 0, the system chooses a port. Two
- * members or agents on one machine need different addresses or ports. Default: all IPv4 and IPv6
- * addresses, port 7946. */
+/* Address for gossip, over UDP and TCP: "ADDRESS", "ADDRESS:PORT" or ":PORT". The address must be
+ * numeric, and an IPv6 address with a port needs brackets. With port 0, the system chooses a port.
+ * Two members or agents on one machine need different addresses or ports. Default: all IPv4 and
+ * IPv6 addresses, port 7946. */
 CSERF_API void cserf_config_set_bind(struct cserf_config *config, const char *address);
 
 /* Address that the other members use to reach this one, in the same form. Default: the bound
@@ -59,11 +59,11 @@ CSERF_API void cserf_config_set_advertise(struct cserf_config *config, const cha
 
 enum cserf_profile { CSERF_PROFILE_LAN = 0, CSERF_PROFILE_WAN = 1, CSERF_PROFILE_LOCAL = 2 };
 
-/* Timing of the protocol. All members should have the same profile. Default: LAN. */
+/* Timing profile of the protocol. All members should use the same one. Default: LAN. */
 CSERF_API void cserf_config_set_profile(struct cserf_config *config, enum cserf_profile profile);
 
-/* Adds or changes a tag; a value of NULL is empty. All tags together have at most 512 bytes in
- * their encoded form. */
+/* Adds or changes a tag. A NULL value is the empty string. The encoded tags are limited to 512
+ * bytes in total. */
 CSERF_API void cserf_config_set_tag(struct cserf_config *config, const char *key,
                                     const char *value);
 
@@ -71,78 +71,83 @@ CSERF_API void cserf_config_set_tag(struct cserf_config *config, const char *key
  * keys decrypt. Without keys, gossip is not encrypted. */
 CSERF_API void cserf_config_add_key(struct cserf_config *config, const char *key);
 
-/* Label of the cluster. Only members with the same label can join. Agents of HashiCorp Serf 0.9.4
- * can't join a cluster that has one. */
+/* Label of the cluster. Only members with the same label can join. HashiCorp Serf 0.9.4 agents
+ * cannot join a cluster that has a label. */
 CSERF_API void cserf_config_set_label(struct cserf_config *config, const char *label);
 
-/* File that remembers the members and Lamport clocks. After a restart, the member rejoins through
- * them. With `rejoin_after_leave`, it does so even after it left gracefully. */
+/* File that stores the known members and the Lamport clocks. After a restart, the member rejoins
+ * the cluster through those members. With `rejoin_after_leave`, it does so even after a graceful
+ * leave. */
 CSERF_API void cserf_config_set_snapshot(struct cserf_config *config, const char *path,
                                          bool rejoin_after_leave);
 
 /* Whether cserf_member_retry_join keeps checking its addresses for other members after joining,
- * about once a minute. Clusters that formed apart then become one. Default: only with a label or a
- * key, because an address may belong to another cluster by now. */
+ * about once a minute. This merges clusters that formed separately. Default: only with a label or a
+ * key, because an address may since have been reused by another cluster. */
 CSERF_API void cserf_config_set_retry_watch(struct cserf_config *config, bool watch);
 
-/* Collects changes of members for `period_ms`, or until `quiet_ms` have passed without any, and
- * reports only the last change of each member. Default: every change is reported immediately. */
+/* Batches member events for `period_ms`, or until none has occurred for `quiet_ms`, and reports
+ * only the last change of each member. Default: every change is reported immediately. */
 CSERF_API void cserf_config_set_coalescing(struct cserf_config *config, uint32_t period_ms,
                                            uint32_t quiet_ms);
 
+/* Sets the callback for member events, user events, queries and CSERF_EVENT_STOPPED. */
 CSERF_API void cserf_config_on_event(struct cserf_config *config, cserf_event_callback *callback,
                                      void *context);
 
-/* Receives each log line of `level` or above, as "component: message" without time and newline. */
+/* Receives each log line at `level` or above, as "component: message" without a timestamp or
+ * newline. */
 typedef void cserf_log_callback(void *context, enum cserf_log_level level, const char *line);
 CSERF_API void cserf_config_on_log(struct cserf_config *config, enum cserf_log_level level,
                                    cserf_log_callback *callback, void *context);
 
 /* Receives all keys of this member after `serf keys` or cserf_member_keys has changed them, in
- * base64, the encrypting one first. Store them for the next start, and return whether that
- * succeeded; false is reported to the member that sent the command. Without this callback, new keys
- * are lost when the member ends. */
+ * base64 and with the primary key first. Store them for the next start, and return whether that
+ * succeeded; a failure is reported to the member that sent the command. Without this callback, new
+ * keys are lost when the member is freed. */
 typedef bool cserf_keys_callback(void *context, const char *const *keys, size_t count);
 CSERF_API void cserf_config_on_keys(struct cserf_config *config, cserf_keys_callback *callback,
                                     void *context);
 
-/* --- start and end --- */
+/* --- lifecycle --- */
 
 struct cserf_member;
 
-/* Opens the sockets and starts the member. Returns NULL on failure. The configuration can be freed
- * or used again. */
+/* Opens the sockets and starts the member. Returns NULL on failure. The configuration can then be
+ * freed or reused. */
 CSERF_API struct cserf_member *cserf_member_new(const struct cserf_config *config,
                                                 struct cserf_error *error);
 
-/* Closes the member immediately. Unless it has begun to leave, the others see a failure. Pending
- * callbacks never come. With a snapshot, this waits for the disk. NULL is ignored. */
+/* Closes the member immediately. Unless it has begun to leave, the other members see a failure.
+ * Pending callbacks are never made. With a snapshot, this waits for the disk, and the user events,
+ * leaves and failures that have not been delivered yet arrive after the next start. NULL is
+ * ignored. */
 CSERF_API void cserf_member_free(struct cserf_member *member);
 
-/* A descriptor that is readable when there is something to do. It stays the same until the member
- * is freed. Use it with poll, select, epoll or the loop of another library. An edge-triggered loop
- * calls cserf_member_dispatch once for each edge. */
+/* Returns a descriptor that is readable when there is work to do. It stays the same until the
+ * member is freed. Use it with poll, select, epoll or any event loop library. In an edge-triggered
+ * loop, call cserf_member_dispatch once for each edge. */
 CSERF_API int cserf_member_descriptor(const struct cserf_member *member);
 
-/* Handles packets and timers without waiting, and calls back. Returns CSERF_CLOSED after
- * CSERF_EVENT_STOPPED and if a callback has freed the member, and CSERF_BUSY inside a callback. */
+/* Handles packets and timers without blocking, and makes the callbacks. Returns CSERF_CLOSED after
+ * CSERF_EVENT_STOPPED or if a callback has freed the member, and CSERF_BUSY inside a callback. */
 CSERF_API enum cserf_code cserf_member_dispatch(struct cserf_member *member,
                                                 struct cserf_error *error);
 
-/* The address where the member listens, and the one that the others use, as "ADDRESS:PORT" or
- * "[ADDRESS]:PORT". Valid until the member is freed. */
+/* Return the address that the member listens on and the one that it advertises, as "ADDRESS:PORT"
+ * or "[ADDRESS]:PORT". The strings are valid until the member is freed. */
 CSERF_API const char *cserf_member_bound(const struct cserf_member *member);
 CSERF_API const char *cserf_member_advertised(const struct cserf_member *member);
 
 /* --- commands --- */
 
 /* Reports the outcome of a command that returned CSERF_OK. `error` has the code CSERF_OK, or
- * CSERF_REFUSED with the reason. It comes once, from a later dispatch, but not after
- * CSERF_EVENT_STOPPED. Pass NULL if you don't need it. */
+ * CSERF_REFUSED with the reason. It is called once, from a later dispatch, but not after
+ * CSERF_EVENT_STOPPED. Pass NULL if you do not need it. */
 typedef void cserf_done_callback(void *context, const struct cserf_error *error);
 
-/* `contacted` is the number of addresses that answered. The code is CSERF_OK if there was at least
- * one, even if it was that of this member. */
+/* Reports the outcome of a join. `contacted` is the number of addresses that answered. The code is
+ * CSERF_OK if at least one did, even if that was this member's own address. */
 typedef void cserf_join_callback(void *context, const struct cserf_error *error,
                                  unsigned contacted);
 
@@ -153,52 +158,54 @@ CSERF_API enum cserf_code cserf_member_join(struct cserf_member *member,
                                             cserf_join_callback *done, void *context,
                                             struct cserf_error *error);
 
-/* Joins in the background, which is what a service should do at its start. Retries until another
- * member answers, at intervals of up to `interval_ms`, and again whenever the member is alone. The
- * member has joined when CSERF_EVENT_JOIN comes for another member. With `max_attempts` above 0,
- * CSERF_EVENT_STOPPED comes after this many failed retries, but not before `max_attempts` times
- * `interval_ms` has passed. A further call replaces the addresses; `count` 0 ends the search. */
+/* Joins in the background, which is what a service should do at startup. It retries until another
+ * member answers, at intervals of up to `interval_ms`, and starts again whenever the member is
+ * alone. The member has joined when it gets CSERF_EVENT_JOIN for another member.
+ *
+ * If `max_attempts` is above 0, CSERF_EVENT_STOPPED is delivered after that many failed retries,
+ * but not before `max_attempts` times `interval_ms` has passed. Another call replaces the
+ * addresses, and a `count` of 0 stops the retries. */
 CSERF_API enum cserf_code cserf_member_retry_join(struct cserf_member *member,
                                                   const char *const *addresses, size_t count,
                                                   uint32_t interval_ms, uint32_t max_attempts,
                                                   bool replay, struct cserf_error *error);
 
-/* Leaves the cluster, which usually takes about a second. Free the member after the callback.
- * A second call ends with the first. */
+/* Leaves the cluster gracefully, which usually takes about a second. Free the member after the
+ * callback. A second call completes together with the first. */
 CSERF_API enum cserf_code cserf_member_leave(struct cserf_member *member, cserf_done_callback *done,
                                              void *context, struct cserf_error *error);
 
-/* Marks a failed member as left. With `prune`, it is also removed from all lists. */
+/* Marks a failed member as left. With `prune`, it is also removed from every member list. */
 CSERF_API enum cserf_code cserf_member_force_leave(struct cserf_member *member, const char *name,
                                                    bool prune, cserf_done_callback *done,
                                                    void *context, struct cserf_error *error);
 
-/* Replaces all tags of this member. To change one, pass the others as cserf_member_self has
- * them. */
+/* Replaces all tags of this member. To change just one, also pass the others from
+ * cserf_member_self. */
 CSERF_API enum cserf_code cserf_member_set_tags(struct cserf_member *member,
                                                 const struct cserf_tag *tags, size_t count,
                                                 cserf_done_callback *done, void *context,
                                                 struct cserf_error *error);
 
-/* Sends a user event to all members, this one included. The encoded event has at most 512 bytes,
- * which leaves about 480 for name and payload. CSERF_REFUSED: it is larger, or too many events wait
- * to be sent. With `coalesce`, a member may deliver only the last of several events with this name.
- * Before this member has joined a cluster, the event reaches nobody else. */
+/* Sends a user event to all members, including this one. The encoded event is limited to 512 bytes,
+ * which leaves about 480 for the name and payload. Returns CSERF_REFUSED if it is larger, or if too
+ * many events are queued. With `coalesce`, a member may deliver only the last of several events
+ * with this name. Until this member has joined a cluster, the event reaches no other member. */
 CSERF_API enum cserf_code cserf_member_user_event(struct cserf_member *member, const char *name,
                                                   const void *payload, size_t payload_size,
                                                   bool coalesce, struct cserf_error *error);
 
-/* The same, and calls back when the event has been sent to other members, or there are none. After
- * `timeout_ms` (at least 1) the code is CSERF_REFUSED, and the event is sent later. Use this for
- * the last event before cserf_member_free. */
+/* Like cserf_member_user_event, and calls back once the event has been sent to other members, or if
+ * there are none. After `timeout_ms` (at least 1), the callback gets CSERF_REFUSED and the event
+ * stays queued. Use this for the last event before cserf_member_free. */
 CSERF_API enum cserf_code
 cserf_member_user_event_sent(struct cserf_member *member, const char *name, const void *payload,
                              size_t payload_size, bool coalesce, uint32_t timeout_ms,
                              cserf_done_callback *done, void *context, struct cserf_error *error);
 
-/* Sends a query to all members, this one included, or to those that `options` select. NULL stands
- * for CSERF_QUERY_OPTIONS. The encoded query has at most 1,024 bytes. The callback receives
- * acknowledgements and responses, and then CSERF_ANSWER_DONE. Returns the number of the query, or 0
+/* Sends a query to all members, including this one, or to those that `options` selects. NULL means
+ * CSERF_QUERY_OPTIONS. The encoded query is limited to 1,024 bytes. The callback receives
+ * acknowledgments and responses, and finally CSERF_ANSWER_DONE. Returns the ID of the query, or 0
  * on failure. */
 CSERF_API uint64_t cserf_member_query(struct cserf_member *member, const char *name,
                                       const void *payload, size_t payload_size,
@@ -206,31 +213,30 @@ CSERF_API uint64_t cserf_member_query(struct cserf_member *member, const char *n
                                       cserf_answer_callback *callback, void *context,
                                       struct cserf_error *error);
 
-/* Ends the callbacks of a query. Numbers of queries that have ended are ignored. */
+/* Stops the callbacks of a query. The ID of a query that has already finished is ignored. */
 CSERF_API void cserf_member_query_cancel(struct cserf_member *member, uint64_t query);
 
-/* Installs, uses, removes or lists keys on all members, this one included. `key` is in base64, or
- * NULL for a list. `done` receives CSERF_OK if every member has done it, or else CSERF_REFUSED
- * with a summary, and always the reports of the members; it may be NULL. The member itself must
- * have a key.
+/* Installs, uses, removes or lists keys on all members, including this one, which must already have
+ * a key. `key` is in base64, or NULL for listing. `done` may be NULL. It receives the members'
+ * reports, with CSERF_OK if all of them succeeded and otherwise CSERF_REFUSED with a summary.
  *
- * To replace a key, install the new one, use it, and remove the old one. Take each step only when
- * the one before has succeeded. */
+ * To rotate a key, install the new one, use it, and remove the old one. Take each step only after
+ * the previous one has succeeded. */
 CSERF_API enum cserf_code cserf_member_keys(struct cserf_member *member,
                                             enum cserf_key_operation operation, const char *key,
                                             cserf_key_report_callback *done, void *context,
                                             struct cserf_error *error);
 
-/* Responds to a CSERF_EVENT_QUERY, once, in its callback or later, until the query times out. The
- * encoded response has at most 1,024 bytes. */
+/* Responds to a CSERF_EVENT_QUERY. Call it at most once per query, from the callback or at any time
+ * until the query times out. The encoded response is limited to 1,024 bytes. */
 CSERF_API enum cserf_code cserf_member_respond(struct cserf_member *member, uint64_t query,
                                                const void *payload, size_t payload_size,
                                                struct cserf_error *error);
 
 /* --- members and status --- */
 
-/* Returns the members one by one: start with *position = 0, and end at NULL. A node is valid until
- * the next call on this member, so copy what you keep. */
+/* Iterates over the members: start with *position = 0, and stop at NULL. A node returned by these
+ * three functions is valid until the next call on this member, so copy what you need to keep. */
 CSERF_API const struct cserf_node *cserf_member_next(struct cserf_member *member,
                                                      uint32_t *position);
 CSERF_API const struct cserf_node *cserf_member_find(struct cserf_member *member,
@@ -238,8 +244,8 @@ CSERF_API const struct cserf_node *cserf_member_find(struct cserf_member *member
 CSERF_API const struct cserf_node *cserf_member_self(struct cserf_member *member);
 
 /* Estimates the round-trip time between two members in milliseconds, from their network
- * coordinates. `to` NULL stands for this member. CSERF_REFUSED: a member is unknown, or has not
- * answered a probe of this member yet. */
+ * coordinates. If `to` is NULL, this member is used. Returns CSERF_REFUSED if a member is unknown
+ * or has not answered a probe from this member yet. */
 CSERF_API enum cserf_code cserf_member_rtt(const struct cserf_member *member, const char *from,
                                            const char *to, double *rtt_ms,
                                            struct cserf_error *error);
@@ -248,10 +254,11 @@ CSERF_API enum cserf_code cserf_member_rtt(const struct cserf_member *member, co
  * stopped. */
 CSERF_API enum cserf_status cserf_member_status(const struct cserf_member *member);
 
-/* Set `size` before the call. The library writes the fields that both versions know. */
+/* Set `size` before calling cserf_member_stats. The library fills in the fields that both its
+ * version and yours have. */
 struct cserf_stats {
     size_t size;                    /* sizeof(struct cserf_stats) */
-    uint32_t members, failed, left; /* all, and those of them that failed or left */
+    uint32_t members, failed, left; /* `members` includes those that failed or left */
     uint32_t health_score;          /* 0 is healthy; higher values mean that this member is slow */
     uint32_t intent_queue, event_queue, query_queue;
     uint64_t member_time, event_time, query_time; /* Lamport clocks */

@@ -1,7 +1,7 @@
-/* What members and RPC clients have in common: errors, members, events, queries and keys.
+/* The types that members and RPC clients share: errors, members, events, queries and keys.
  *
- * Texts are UTF-8 and end with a zero byte. Names and tags come from other machines; a zero byte
- * in them is shown as '?'. Payloads have a size.
+ * Strings are NUL-terminated UTF-8. Names and tags come from other machines, and a NUL byte in them
+ * is replaced by '?'. Payloads are binary, and come with a size.
  *
  * The library copies what you pass to it. What it passes to a callback is valid until the callback
  * returns. */
@@ -22,20 +22,20 @@ extern "C" {
 
 enum cserf_code {
     CSERF_OK = 0,
-    CSERF_INVALID = 1,   /* an argument is wrong */
-    CSERF_NO_MEMORY = 2, /* no memory, or no file descriptors */
-    CSERF_REFUSED = 3,   /* the member or the agent refused */
-    CSERF_SYSTEM = 4,    /* no connection, an address in use, or another error of the system */
+    CSERF_INVALID = 1,   /* an argument is invalid */
+    CSERF_NO_MEMORY = 2, /* out of memory or file descriptors */
+    CSERF_REFUSED = 3,   /* the member or the agent rejected the request */
+    CSERF_SYSTEM = 4,    /* connection failure, address in use or another system error */
     CSERF_TIMED_OUT = 5, /* no response within the time limit */
-    CSERF_CLOSED = 6,    /* the member has stopped, or the agent has gone */
+    CSERF_CLOSED = 6,    /* the member has stopped, or the agent closed the connection */
     CSERF_BUSY = 7       /* not allowed inside a callback */
 };
 
 enum { CSERF_ERROR_TEXT_SIZE = 508 };
 
-/* Every call that can fail writes its error here, and returns the same code (or NULL, or 0). The
- * text is for people, and can have several lines: the reason and the remedy, or the message of the
- * agent. Pass NULL if you don't need it. */
+/* Every call that can fail stores its error here, and returns the same code (or NULL, or 0). The
+ * text is meant for people and can have several lines. It gives the reason and the fix, or the
+ * agent's own message. Pass NULL if you do not need it. */
 struct cserf_error {
     enum cserf_code code;
     char text[CSERF_ERROR_TEXT_SIZE];
@@ -43,7 +43,7 @@ struct cserf_error {
 
 /* --- members --- */
 
-/* As `serf members` shows it. */
+/* The status of a member, as `serf members` shows it. */
 enum cserf_status {
     CSERF_NONE = 0,
     CSERF_ALIVE = 1,
@@ -58,7 +58,7 @@ struct cserf_tag {
     const char *key, *value;
 };
 
-/* One line of the list of members. */
+/* An entry in the member list. */
 struct cserf_node {
     const char *name;
     const char *address; /* numeric, without brackets */
@@ -76,31 +76,30 @@ enum cserf_event_type {
     CSERF_EVENT_JOIN = 1,
     CSERF_EVENT_LEAVE = 2,
     CSERF_EVENT_FAILED = 3,
-    CSERF_EVENT_UPDATE = 4, /* the tags or the address changed */
-    CSERF_EVENT_REAP = 5,   /* the member was removed from the list */
-    CSERF_EVENT_USER = 6,   /* a user event */
-    CSERF_EVENT_QUERY = 7,  /* a query; respond with cserf_member_respond or cserf_rpc_respond */
-    CSERF_EVENT_STOPPED =
-        8,                 /* the last event: another member has its name, or it gave up joining */
-    CSERF_EVENT_OTHER = 99 /* an event of an RPC stream that this version does not know */
+    CSERF_EVENT_UPDATE = 4,  /* the tags or the address changed */
+    CSERF_EVENT_REAP = 5,    /* the member was removed from the list */
+    CSERF_EVENT_USER = 6,    /* a user event */
+    CSERF_EVENT_QUERY = 7,   /* a query; respond with cserf_member_respond or cserf_rpc_respond */
+    CSERF_EVENT_STOPPED = 8, /* the final event: it lost a name conflict or gave up joining */
+    CSERF_EVENT_OTHER = 99   /* an event of an RPC stream that this version does not know */
 };
 
-/* "member-join", "member-leave", "member-failed", "member-update", "member-reap", "user", "query",
- * "stopped". */
+/* Returns "member-join", "member-leave", "member-failed", "member-update", "member-reap", "user",
+ * "query", "stopped" or "other". */
 CSERF_API const char *cserf_event_name(enum cserf_event_type type);
 
-/* Fields that an event does not have are 0 or NULL. */
+/* Fields that do not apply to the event's type are 0 or NULL. */
 struct cserf_event {
     enum cserf_event_type type;
-    const struct cserf_node *node; /* the member that joined, left, ... */
-    const char *name;              /* of the user event or the query */
+    const struct cserf_node *node; /* for member events: the member concerned */
+    const char *name;              /* name of the user event or query */
     const void *payload;
     size_t payload_size;
     uint64_t ltime;     /* Lamport time */
-    uint64_t query;     /* number to respond with */
+    uint64_t query;     /* the ID to respond with */
     const char *source; /* member that sent the query; NULL over RPC */
     bool coalesce;      /* handlers may receive only the last event of this name */
-    const char *reason; /* of CSERF_EVENT_STOPPED */
+    const char *reason; /* for CSERF_EVENT_STOPPED: why the member stopped */
 };
 
 typedef void cserf_event_callback(void *context, const struct cserf_event *event);
@@ -111,7 +110,7 @@ enum cserf_log_level {
     CSERF_LOG_INFO = 2,
     CSERF_LOG_WARN = 3,
     CSERF_LOG_ERROR = 4,
-    CSERF_LOG_NONE = 5 /* no lines at all */
+    CSERF_LOG_NONE = 5 /* turns logging off */
 };
 
 /* --- queries --- */
@@ -119,14 +118,15 @@ enum cserf_log_level {
 /* Initialize it with CSERF_QUERY_OPTIONS, then set the fields that you need. */
 struct cserf_query_options {
     size_t size;              /* sizeof(struct cserf_query_options) */
-    const char *const *nodes; /* members to ask; none: all */
+    const char *const *nodes; /* names of the members to ask; all if there are none */
     size_t node_count;
-    const struct cserf_tag *tags; /* asks only members whose tags match; each value is a regular
-                                     expression that can match anywhere in the tag */
+    /* Asks only members whose tags match. Each value is a regular expression that can match
+     * anywhere in the tag. */
+    const struct cserf_tag *tags;
     size_t tag_count;
-    uint32_t timeout_ms;  /* 0: chosen by the size of the cluster */
+    uint32_t timeout_ms;  /* 0 for a default that scales with the cluster size */
     bool acks;            /* whether members acknowledge the query */
-    uint8_t relay_factor; /* sends each response through this number of other members, too */
+    uint8_t relay_factor; /* also relay each response through this many other members */
 };
 
 #define CSERF_QUERY_OPTIONS                                                                        \
@@ -137,7 +137,7 @@ struct cserf_query_options {
 enum cserf_answer_type {
     CSERF_ANSWER_ACK = 1,
     CSERF_ANSWER_RESPONSE = 2,
-    CSERF_ANSWER_DONE = 3 /* the last one; it has no sender */
+    CSERF_ANSWER_DONE = 3 /* the final callback; `from` is NULL */
 };
 
 struct cserf_answer {
@@ -165,10 +165,10 @@ struct cserf_key {
 };
 
 struct cserf_key_message {
-    const char *node, *text; /* reason of a failure, or a remark */
+    const char *node, *text; /* the reason for a failure, or a remark */
 };
 
-/* Reports of the members about an operation on keys. */
+/* The members' responses to a key operation. */
 struct cserf_key_report {
     uint32_t nodes, responses, errors;
     const struct cserf_key *keys; /* for CSERF_KEY_LIST */
@@ -177,8 +177,8 @@ struct cserf_key_report {
     size_t message_count;
 };
 
-/* `error` has the code CSERF_OK if all members have done it. Otherwise it is CSERF_REFUSED with a
- * summary, or CSERF_NO_MEMORY. Neither pointer is NULL. */
+/* `error` has the code CSERF_OK if all members succeeded. Otherwise it is CSERF_REFUSED with a
+ * summary, or CSERF_NO_MEMORY. Neither `error` nor `report` is NULL. */
 typedef void cserf_key_report_callback(void *context, const struct cserf_error *error,
                                        const struct cserf_key_report *report);
 

@@ -1,12 +1,12 @@
-/* Versions of this header, and of the linked library.
+/* The versions of these headers and of the linked library, and the compatibility rules.
  *
- * A program works with every later library of the same name (libcserf.so.0). The name changes when
- * something is removed.
+ * A program works with every later library that has the same soname (libcserf.so.0). The soname
+ * changes if anything is removed.
  *
- * Structures with a member `size` grow at their end: set it to what sizeof gives. cserf_error,
- * cserf_tag, cserf_key and cserf_key_message never change. All others come from the library, and
- * grow at their end: read them through pointers, and don't copy them or make arrays of them. New
- * enumerators may appear: ignore those that you don't know. */
+ * Structs with a `size` field can gain fields at the end; set `size` with sizeof. cserf_error,
+ * cserf_tag, cserf_key and cserf_key_message never change. All other structs are provided by the
+ * library and can also gain fields at the end, so access them through pointers, and do not copy
+ * them or make arrays of them. Enums can gain values; ignore those that you do not know. */
 #ifndef CSERF_VERSION_H
 #define CSERF_VERSION_H
 

@@ -1,5 +1,7 @@
+/* Growable arrays. An array is full when its count is a power of two, and then doubles. */
 #include "array.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +9,8 @@ enum { FIRST_CAPACITY = 4 };
 
 void *array_extend(void *array, size_t count, size_t element_size)
 {
+    assert(element_size > 0);
+    assert(array || count == 0);
     if (count == 0)
         return realloc(array, FIRST_CAPACITY * element_size);
     bool full = count >= FIRST_CAPACITY && (count & (count - 1)) == 0;

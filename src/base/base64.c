@@ -1,6 +1,8 @@
-/* A decoder that says where the mistake is, since keys are pasted by hand: libcrypto's skips what
- * it does not like at the edges and says nothing. Offsets are those of Serf's message:
- * of the character that is wrong, or of the last group of four when that is too short. */
+/* Base64 encoding and decoding.
+ *
+ * Keys are pasted by hand, so the decoder has to say where a mistake is. libcrypto's decoder
+ * cannot: it silently skips bad characters at either end. The offsets match those in Serf's
+ * message: that of the invalid character, or of the last group of four if it is incomplete. */
 #include "base64.h"
 
 static int digit_value(uint8_t c)
@@ -29,7 +31,8 @@ struct group {
     unsigned padding;
 };
 
-/* Reads up to four characters from *at on; false with the offending offset in *at. */
+/* Reads a group of four characters and advances `*at`. On failure, `*at` is the offset to
+ * report. */
 static bool read_group(struct span text, size_t *at, struct group *group)
 {
     size_t start = *at;

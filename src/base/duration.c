@@ -1,6 +1,10 @@
-/* A fraction is scaled in double precision, as Serf does it: what a person writes behind
- * the point has few digits, and those come out exact. Whole numbers never leave integers. */
+/* Parses and formats durations exactly as Go's time package does.
+ *
+ * Whole numbers use integer arithmetic. Fractions are scaled in double precision, as in Go, which
+ * is exact for the few digits that people write after the point. */
 #include "duration.h"
+
+#include "time_units.h"
 
 #include <inttypes.h>
 #include <stddef.h>
@@ -12,16 +16,16 @@ struct unit {
     uint64_t nanoseconds;
 };
 
-/* Longer names first where one begins with another. */
+/* Matched in order, so "ms" has to come before "m". */
 static const struct unit units[] = {
     {"ns", 1},
-    {"us", 1000},
-    {"\xc2\xb5s", 1000}, /* micro sign */
-    {"\xce\xbcs", 1000}, /* Greek mu */
-    {"ms", 1000000},
-    {"s", 1000000000},
-    {"m", UINT64_C(60) * 1000000000},
-    {"h", UINT64_C(3600) * 1000000000},
+    {"us", NANOSECONDS_PER_US},
+    {"\xc2\xb5s", NANOSECONDS_PER_US}, /* micro sign */
+    {"\xce\xbcs", NANOSECONDS_PER_US}, /* Greek mu */
+    {"ms", NANOSECONDS_PER_MS},
+    {"s", NANOSECONDS_PER_S},
+    {"m", NANOSECONDS_PER_MINUTE},
+    {"h", NANOSECONDS_PER_HOUR},
 };
 
 static const uint64_t magnitude_max = UINT64_C(1) << 63;
@@ -43,7 +47,8 @@ static bool read_whole(const char **text, uint64_t *value)
     return true;
 }
 
-/* The digits behind the point; those past what 63 bits hold add nothing a nanosecond could show. */
+/* Reads the digits after the decimal point as `value` / `scale`. Digits that would overflow 63 bits
+ * are far below a nanosecond, and are dropped. */
 static void read_fraction(const char **text, uint64_t *value, double *scale)
 {
     *value = 0;
@@ -68,7 +73,7 @@ static const struct unit *read_unit(const char **text)
     return NULL;
 }
 
-/* One number with its unit. */
+/* Reads one number and its unit. */
 static bool read_part(const char **text, uint64_t *nanoseconds)
 {
     const char *start = *text;
@@ -118,7 +123,7 @@ bool duration_parse(const char *text, int64_t *nanoseconds)
     return true;
 }
 
-/* `value` in units of `unit`, its fraction without trailing zeros. */
+/* Prints `value` / `unit` as a decimal without trailing zeros, and returns its length. */
 static size_t print_decimal(char *text, size_t size, uint64_t value, uint64_t unit)
 {
     int length = snprintf(text, size, "%" PRIu64, value / unit);
@@ -137,23 +142,25 @@ static size_t print_decimal(char *text, size_t size, uint64_t value, uint64_t un
 
 const char *duration_text(int64_t nanoseconds, char *text)
 {
-    const uint64_t second = 1000000000;
     uint64_t left = nanoseconds < 0 ? UINT64_C(0) - (uint64_t)nanoseconds : (uint64_t)nanoseconds;
     size_t used = 0, size = DURATION_TEXT_SIZE;
     if (nanoseconds < 0)
         text[used++] = '-';
-    if (left > 0 && left < second) {
-        const struct unit *unit = left < 1000 ? &units[0] : left < 1000000 ? &units[2] : &units[4];
+    if (left > 0 && left < NANOSECONDS_PER_S) {
+        const struct unit *unit = left < NANOSECONDS_PER_US   ? &units[0]
+                                  : left < NANOSECONDS_PER_MS ? &units[2]
+                                                              : &units[4];
         used += print_decimal(text + used, size - used, left, unit->nanoseconds);
         snprintf(text + used, size - used, "%s", unit->name);
         return text;
     }
-    uint64_t minutes = left / (60 * second);
+    uint64_t minutes = left / NANOSECONDS_PER_MINUTE;
     if (minutes >= 60)
         used += (size_t)snprintf(text + used, size - used, "%" PRIu64 "h", minutes / 60);
     if (minutes > 0)
         used += (size_t)snprintf(text + used, size - used, "%" PRIu64 "m", minutes % 60);
-    used += print_decimal(text + used, size - used, left % (60 * second), second);
+    used +=
+        print_decimal(text + used, size - used, left % NANOSECONDS_PER_MINUTE, NANOSECONDS_PER_S);
     snprintf(text + used, size - used, "s");
     return text;
 }

@@ -1,4 +1,4 @@
-/* Durations as people write them: "30s", "1.5h2m", "100ms" (agent specification, 3.1). */
+/* Durations in Go's notation, such as "30s", "1.5h2m" and "100ms" (agent specification, 3.1). */
 #ifndef BASE_DURATION_H
 #define BASE_DURATION_H
 
@@ -7,14 +7,16 @@
 
 enum { DURATION_TEXT_SIZE = 32 };
 
-/* An optional sign, then one or more decimal numbers with a unit each (ns us µs ms s m h); "0"
- * alone needs none. False when malformed or out of the range of int64_t nanoseconds. */
+/* Parses an optional sign and one or more decimal numbers, each with a unit (ns, us, µs, ms, s, m
+ * or h). A plain "0" needs no unit. Returns false if the text is malformed or the result
+ * overflows. */
 bool duration_parse(const char *text, int64_t *nanoseconds);
 
-/* "1m30s", "1h0m0s", "100ms", "1.5s", "0s"; returns `text`, which has DURATION_TEXT_SIZE bytes. */
+/* Formats a duration as Go does: "1m30s", "1h0m0s", "100ms", "1.5s" or "0s". `text` must have
+ * DURATION_TEXT_SIZE bytes, and is returned. */
 const char *duration_text(int64_t nanoseconds, char *text);
 
-/* The same with memory of its own, which lasts until the end of the block. */
+/* Like duration_text, with a temporary that lives until the end of the enclosing block. */
 #define DURATION_TEXT(nanoseconds) duration_text(nanoseconds, (char[DURATION_TEXT_SIZE]){0})
 
 #endif

@@ -1,4 +1,5 @@
-/* inet_ntop and inet_pton only convert: they open nothing and keep no state. */
+/* IP endpoints. inet_ntop and inet_pton do no I/O and keep no state, so the core can use this
+ * file. */
 #include "endpoint.h"
 
 #include <arpa/inet.h>
@@ -47,7 +48,7 @@ bool endpoint_is_loopback(const struct endpoint *endpoint)
                      memcmp(endpoint->address, loopback, sizeof loopback) == 0;
 }
 
-/* What inet_ntop writes, without the formatted output that it takes for it. */
+/* Gives the same result as inet_ntop, which is slower because it calls sprintf. */
 static void write_ipv4(const uint8_t *address, char *text)
 {
     for (size_t i = 0; i < 4; i++) {

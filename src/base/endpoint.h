@@ -1,16 +1,18 @@
-/* An IP address and port, in the one form that the core compares and hands to its host.
+/* An IP address and port, in the one form that the core compares and passes to its driver.
  *
- * Always the shortest form, since an IPv4 address may travel as 4 bytes or as 16 (IPv4-mapped): so
- * equal addresses are equal bytes. Who must re-send the received form keeps it, too. */
+ * On the wire, an IPv4 address can have 4 bytes or 16 (IPv4-mapped). An endpoint always holds the
+ * short form, so equal addresses have equal bytes. Code that has to forward an address exactly as
+ * it was received keeps the original bytes as well. */
 #ifndef BASE_ENDPOINT_H
 #define BASE_ENDPOINT_H
 
 #include "span.h"
 
 struct endpoint {
-    uint8_t address[16];  /* network order; the first 4 bytes for IPv4, the rest then zero */
-    uint8_t address_size; /* 4, 16, or 0 for "none" */
-    uint16_t port;        /* host order */
+    /* Network byte order; IPv4 uses the first 4 bytes, and the rest are zero. */
+    uint8_t address[16];
+    uint8_t address_size; /* 4, 16, or 0 if there is no address */
+    uint16_t port;        /* host byte order */
 };
 
 enum {
@@ -18,25 +20,29 @@ enum {
     ENDPOINT_TEXT_SIZE = 56, /* "[address]:port" with its NUL */
 };
 
-/* From 4 or 16 raw bytes; false for any other length. */
+/* Sets the endpoint from 4 or 16 raw bytes. Returns false for any other length. */
 bool endpoint_from_bytes(struct endpoint *endpoint, struct span address, uint16_t port);
 
-/* From a numeric address ("10.0.0.1", "fd00::1"; no brackets, no zone); false if it is not one. */
+/* Sets the endpoint from an IP address without brackets or zone, such as "10.0.0.1" or "fd00::1".
+ * Returns false for any other text. */
 bool endpoint_from_text(struct endpoint *endpoint, const char *address, uint16_t port);
 
 bool endpoint_equal(const struct endpoint *a, const struct endpoint *b);
 bool endpoint_address_equal(const struct endpoint *a, const struct endpoint *b);
 
-/* 127.0.0.0/8 or ::1. */
+/* Returns true for 127.0.0.0/8 and ::1. */
 bool endpoint_is_loopback(const struct endpoint *endpoint);
 
-/* "10.0.0.1" or "fd00::1"; returns `text`, which has ADDRESS_TEXT_SIZE bytes. */
+/* Formats the address as "10.0.0.1" or "fd00::1". `text` must have ADDRESS_TEXT_SIZE bytes, and is
+ * returned. */
 const char *endpoint_address_text(const struct endpoint *endpoint, char *text);
 
-/* "10.0.0.1:7946" or "[fd00::1]:7946"; returns `text`, which has ENDPOINT_TEXT_SIZE bytes. */
+/* Formats the endpoint as "10.0.0.1:7946" or "[fd00::1]:7946". `text` must have ENDPOINT_TEXT_SIZE
+ * bytes, and is returned. */
 const char *endpoint_text(const struct endpoint *endpoint, char *text);
 
-/* The same with memory of their own, which lasts until the end of the block. */
+/* Like the two functions above, with a temporary that lives until the end of the enclosing
+ * block. */
 #define ADDRESS_TEXT(endpoint)  endpoint_address_text(endpoint, (char[ADDRESS_TEXT_SIZE]){0})
 #define ENDPOINT_TEXT(endpoint) endpoint_text(endpoint, (char[ENDPOINT_TEXT_SIZE]){0})
 

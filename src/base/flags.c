@@ -1,5 +1,8 @@
-/* Users' scripts have one dash or two, "-name=value" or "-name value", and booleans that never take
- * the next word. getopt_long knows none of this, and has other errors than Serf. */
+/* Parses command-line flags.
+ *
+ * Existing scripts use one dash or two, "-name=value" or "-name value", and booleans that never
+ * consume the next argument. getopt_long does not follow these rules, and its errors differ from
+ * Serf's. */
 #include "flags.h"
 
 #include "duration.h"
@@ -29,12 +32,12 @@ bool flag_read_bool(struct span text, bool *value)
     return false;
 }
 
-/* The remedies follow after the words that those users know. */
+/* Each message starts with Go's wording, followed by how to fix the value. */
 static const char integer_error[] = "parse error; write a whole number, such as 3";
 static const char duration_error[] =
     "parse error; write a number with its unit, such as 500ms, 5s or 1m30s";
 
-/* What is wrong with the number, or NULL. */
+/* Returns NULL on success, or else the reason. */
 static const char *parse_integer(const char *text, int64_t *value)
 {
     const char *digits = text + (*text == '-' || *text == '+');
@@ -100,7 +103,7 @@ static void refuse_name(const struct flag *flags, size_t flag_count, struct span
         buffer_printf(error, "; did you mean -%.*s?", SPAN_PRINT(nearest.found));
 }
 
-/* Handles the flag at argv[*index] and moves on to the next word. */
+/* Parses the flag at argv[*index], and advances `*index` past the flag and its value. */
 static bool parse_one(const struct flag *flags, size_t flag_count, int argc, char **argv,
                       int *index, struct buffer *error)
 {

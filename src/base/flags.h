@@ -1,20 +1,23 @@
-/* Command-line flags as in Serf (agent specification, 1.2): -name, --name, -name=value, -name value
- * (not for booleans). "--" or the first word without "-" ends them. */
+/* Command-line flags with the syntax of Go's flag package, as in Serf (agent specification, 1.2):
+ * -name, --name, -name=value and, except for booleans, -name value. Parsing stops at "--" or at the
+ * first argument that does not begin with "-". */
 #ifndef BASE_FLAGS_H
 #define BASE_FLAGS_H
 
 #include "buffer.h"
 #include "text_map.h"
 
+/* The comments give the type that `value` in struct flag points to. */
 enum flag_type {
     FLAG_BOOL,     /* bool * */
     FLAG_STRING,   /* const char **: borrowed from argv */
-    FLAG_INTEGER,  /* int64_t *: decimal, or 0x.. and 0.. as in C */
+    FLAG_INTEGER,  /* int64_t *: decimal, or hexadecimal and octal as in C */
     FLAG_DURATION, /* int64_t *: nanoseconds */
-    FLAG_LIST,     /* struct text_list *: appends */
+    FLAG_LIST,     /* struct text_list *: each use of the flag appends a value */
 };
 
-/* Reads what Go's ParseBool takes, such as "true" and "0". Else false, with `*value` false. */
+/* Parses a boolean like Go's ParseBool ("true", "0" and so on). For any other text, returns false
+ * and sets `*value` to false. */
 bool flag_read_bool(struct span text, bool *value);
 
 struct flag {
@@ -24,13 +27,14 @@ struct flag {
     bool *given; /* set when the flag appears; may be NULL */
 };
 
-/* Parses argv[1..]; returns the index of the first positional argument, or -1 with one line in
- * `error` that names the flag and the value, such as "flag provided but not defined: -detaled; did
- * you mean -detailed?" or "flag needs an argument: -rpc-addr". */
+/* Parses the flags that follow argv[0], and returns the index of the first positional argument. On
+ * failure, returns -1 with a one-line message in `error`, such as "flag provided but not defined:
+ * -detaled; did you mean -detailed?" or "flag needs an argument: -rpc-addr". */
 int flags_parse(const struct flag *flags, size_t flag_count, int argc, char **argv,
                 struct buffer *error);
 
-/* The first positional argument that looks like a flag, but comes too late; NULL: none. */
+/* Returns the first positional argument that names a known flag, or NULL if there is none. Such a
+ * flag has no effect because it follows another positional argument, so callers warn about it. */
 const char *flags_find_late(const struct flag *flags, size_t flag_count, int count, char **words);
 
 #endif

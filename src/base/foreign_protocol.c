@@ -1,8 +1,9 @@
+/* Protocol detection. These are heuristics, and they only ever choose the wording of an error. */
 #include "foreign_protocol.h"
 
-enum { METHOD_SIZE_MAX = 16 }; /* of HTTP; the longest in use has 10 letters */
+enum { METHOD_SIZE_MAX = 16 }; /* the longest HTTP method in common use has 10 letters */
 
-/* "GET /", "OPTIONS *". */
+/* Matches an upper-case method and a space, as in "GET /" and "OPTIONS *". */
 static bool is_http_request(struct span bytes)
 {
     size_t size = 0;
@@ -12,14 +13,14 @@ static bool is_http_request(struct span bytes)
     return size >= 3 && size <= METHOD_SIZE_MAX && size < bytes.size && bytes.data[size] == ' ';
 }
 
-/* The record types 20 to 23, and a version of 3.x (RFC 8446, section 5.1). */
+/* Matches a record of type 20 to 23 with version 3.x (RFC 8446, section 5.1). */
 static bool is_tls(struct span bytes)
 {
     return bytes.size >= 3 && bytes.data[0] >= 20 && bytes.data[0] <= 23 && bytes.data[1] == 3 &&
            bytes.data[2] <= 4;
 }
 
-/* A map of two pairs that begins with one of the keys of a header (rpc_message.h). */
+/* Matches a msgpack map of two pairs whose first key belongs to an RPC header (rpc_message.h). */
 static bool is_rpc(struct span bytes)
 {
     return span_starts_with(bytes, "\x82\xa7"
@@ -30,8 +31,8 @@ static bool is_rpc(struct span bytes)
                                    "Seq");
 }
 
-/* A state exchange in one of its wrappings: plain, compressed, encrypted, with a label (memberlist
- * specification, message types 6, 9, 10 and 244). */
+/* Matches a push/pull that is plain, compressed, encrypted or labeled (memberlist specification,
+ * message types 6, 9, 10 and 244). */
 static bool is_gossip(struct span bytes)
 {
     return span_starts_with(bytes, "\x06\x83") || span_starts_with(bytes, "\x09\x82") ||

@@ -1,4 +1,5 @@
-/* Recognizes the protocol of a client at the wrong port, or of a server that is no agent. */
+/* Recognizes a protocol by its first bytes. This makes for a helpful error when a client connects
+ * to the wrong port of an agent, or a command connects to a server that is not an agent. */
 #ifndef BASE_FOREIGN_PROTOCOL_H
 #define BASE_FOREIGN_PROTOCOL_H
 
@@ -9,17 +10,18 @@ enum foreign_protocol {
     FOREIGN_HTTP, /* a request or a response */
     FOREIGN_TLS,
     FOREIGN_SSH,
-    FOREIGN_RPC,    /* a command of `serf`, or the answer to one */
-    FOREIGN_GOSSIP, /* what a member sends first when it joins */
+    FOREIGN_RPC,    /* an RPC request or response */
+    FOREIGN_GOSSIP, /* the push/pull that a member sends when it joins */
 };
 
-/* `bytes` are the first ones of a connection, from either end. */
+/* Identifies the protocol from the first bytes that either side of a connection sent. */
 enum foreign_protocol foreign_protocol_of(struct span bytes);
 
-/* "HTTP", "TLS", "SSH", "Serf's RPC", "gossip"; NULL for FOREIGN_UNKNOWN. */
+/* Returns "HTTP", "TLS", "SSH", "Serf's RPC" or "gossip", and NULL for FOREIGN_UNKNOWN. */
 const char *foreign_protocol_name(enum foreign_protocol protocol);
 
-/* The answer of a port that is not for HTTP, with one line for the person who reads it. */
+/* The response to an HTTP request on a port that does not serve HTTP. `line` explains the
+ * mistake. */
 #define FOREIGN_HTTP_ANSWER(line)                                                                  \
     "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n"                      \
     "Connection: close\r\n\r\n" line "\n"

@@ -1,5 +1,5 @@
-/* Linear probing with backward-shift deletion: no tombstones, so a table with churn does not slow
- * down. */
+/* The hash index uses linear probing with backward-shift deletion. There are no tombstones, so
+ * lookups do not slow down as items come and go. */
 #include "hash_index.h"
 
 #include <assert.h>
@@ -8,21 +8,22 @@
 
 enum { FIRST_CAPACITY = 16, CAPACITY_MAX = 1 << 24, ITEM_BITS = 24 };
 
-#define ITEM_MASK ((UINT32_C(1) << ITEM_BITS) - 1)
-#define HASH_MASK (UINT32_C(15) << 28)
-#define FAR       15 /* this distance, or a greater one */
+#define ITEM_MASK    ((UINT32_C(1) << ITEM_BITS) - 1)
+#define HASH_MASK    (UINT32_C(15) << 28)
+#define DISTANCE_MAX 15 /* the probe distance saturates at this value */
 
-/* What a place has besides its item, if it is so far from the place of this hash. The low bits of the
- * hash choose the place; those that are kept are the highest of the lower 32, which no capacity
+/* Returns the top byte of a bucket that is `distance` buckets after the home bucket of `hash`. The
+ * low bits of the hash select the home bucket, so the byte keeps bits 28 to 31, which no capacity
  * uses. */
 static uint32_t mark_of(uint64_t hash, uint32_t distance)
 {
-    return ((uint32_t)hash & HASH_MASK) | (distance < FAR ? distance : FAR) << ITEM_BITS;
+    return ((uint32_t)hash & HASH_MASK) | (distance < DISTANCE_MAX ? distance : DISTANCE_MAX)
+                                              << ITEM_BITS;
 }
 
-static uint32_t item_in(uint32_t place)
+static uint32_t item_in(uint32_t bucket)
 {
-    return (place & ITEM_MASK) - 1;
+    return (bucket & ITEM_MASK) - 1;
 }
 
 void hash_index_init(struct hash_index *index, const void *table,
@@ -34,18 +35,19 @@ void hash_index_init(struct hash_index *index, const void *table,
 
 void hash_index_fini(struct hash_index *index)
 {
-    free(index->places);
-    index->places = NULL;
+    free(index->buckets);
+    index->buckets = NULL;
     index->capacity = index->count = 0;
 }
 
-/* The next item that may have this hash, from so far behind its place on; or HASH_INDEX_NONE. */
+/* Continues the probe sequence at `*distance`. Returns the next item whose stored bits match the
+ * hash, or HASH_INDEX_NONE. */
 static uint32_t next_candidate(const struct hash_index *index, uint64_t hash, uint32_t *distance)
 {
     uint32_t mask = index->capacity - 1;
-    for (uint32_t place; (place = index->places[((uint32_t)hash + *distance) & mask]) != 0;)
-        if ((place & ~ITEM_MASK) == mark_of(hash, (*distance)++))
-            return item_in(place);
+    for (uint32_t bucket; (bucket = index->buckets[((uint32_t)hash + *distance) & mask]) != 0;)
+        if ((bucket & ~ITEM_MASK) == mark_of(hash, (*distance)++))
+            return item_in(bucket);
     return HASH_INDEX_NONE;
 }
 
@@ -65,31 +67,31 @@ uint32_t hash_index_find(const struct hash_index *index, uint64_t hash, const vo
     return item;
 }
 
-static void place(uint32_t *places, uint32_t capacity, uint64_t hash, uint32_t item)
+static void put(uint32_t *buckets, uint32_t capacity, uint64_t hash, uint32_t item)
 {
     uint32_t mask = capacity - 1, distance = 0;
-    while (places[((uint32_t)hash + distance) & mask] != 0)
+    while (buckets[((uint32_t)hash + distance) & mask] != 0)
         distance++;
-    places[((uint32_t)hash + distance) & mask] = mark_of(hash, distance) | (item + 1);
+    buckets[((uint32_t)hash + distance) & mask] = mark_of(hash, distance) | (item + 1);
 }
 
 static bool grow_to(struct hash_index *index, uint32_t capacity)
 {
-    uint32_t *places = calloc(capacity, sizeof *places);
-    if (!places)
+    uint32_t *buckets = calloc(capacity, sizeof *buckets);
+    if (!buckets)
         return false;
     for (uint32_t i = 0; i < index->capacity; i++)
-        if (index->places[i] != 0) {
-            uint32_t item = item_in(index->places[i]);
-            place(places, capacity, index->hash_of(index->table, item), item);
+        if (index->buckets[i] != 0) {
+            uint32_t item = item_in(index->buckets[i]);
+            put(buckets, capacity, index->hash_of(index->table, item), item);
         }
-    free(index->places);
-    index->places = places;
+    free(index->buckets);
+    index->buckets = buckets;
     index->capacity = capacity;
     return true;
 }
 
-/* How many items stand in so many places at most. */
+/* Returns how many items fit at the maximum load factor of 3/4. */
 static uint32_t items_in(uint32_t capacity)
 {
     return capacity - capacity / 4;
@@ -97,6 +99,7 @@ static uint32_t items_in(uint32_t capacity)
 
 bool hash_index_reserve(struct hash_index *index)
 {
+    assert(index->hash_of && index->has_key);
     if (index->count < items_in(index->capacity))
         return true;
     if (index->capacity >= CAPACITY_MAX)
@@ -116,39 +119,40 @@ void hash_index_expect_count(struct hash_index *index, uint32_t count)
 void hash_index_insert(struct hash_index *index, uint64_t hash, uint32_t item)
 {
     assert(index->count < index->capacity && item < HASH_INDEX_ITEMS_MAX);
-    place(index->places, index->capacity, hash, item);
+    put(index->buckets, index->capacity, hash, item);
     index->count++;
 }
 
-/* How far the item at this place is from the place of its hash. */
+/* Returns the probe distance of the item in bucket `i`. */
 static uint32_t distance_at(const struct hash_index *index, uint32_t i)
 {
-    uint32_t distance = index->places[i] >> ITEM_BITS & FAR;
-    if (distance < FAR)
+    uint32_t distance = index->buckets[i] >> ITEM_BITS & DISTANCE_MAX;
+    if (distance < DISTANCE_MAX)
         return distance;
-    return (i - (uint32_t)index->hash_of(index->table, item_in(index->places[i]))) &
+    return (i - (uint32_t)index->hash_of(index->table, item_in(index->buckets[i]))) &
            (index->capacity - 1);
 }
 
 void hash_index_remove(struct hash_index *index, uint64_t hash, uint32_t item)
 {
-    assert(index->capacity != 0);
+    assert(index->count > 0 && item < HASH_INDEX_ITEMS_MAX);
     uint32_t mask = index->capacity - 1;
     uint32_t hole = (uint32_t)hash & mask;
-    while (item_in(index->places[hole]) != item) {
-        assert(index->places[hole] != 0);
+    while (item_in(index->buckets[hole]) != item) {
+        assert(index->buckets[hole] != 0);
         hole = (hole + 1) & mask;
     }
-    /* Pull back every later item of the run that may stand in the hole. */
-    for (uint32_t i = (hole + 1) & mask; index->places[i] != 0; i = (i + 1) & mask) {
+    /* Backward shift: move each later item of the run into the hole, unless that would put it
+     * before its home bucket. */
+    for (uint32_t i = (hole + 1) & mask; index->buckets[i] != 0; i = (i + 1) & mask) {
         uint32_t distance = distance_at(index, i), gap = (i - hole) & mask;
         if (distance < gap)
             continue;
-        index->places[hole] =
-            mark_of(index->places[i], distance - gap) | (index->places[i] & ITEM_MASK);
+        index->buckets[hole] =
+            mark_of(index->buckets[i], distance - gap) | (index->buckets[i] & ITEM_MASK);
         hole = i;
     }
-    index->places[hole] = 0;
+    index->buckets[hole] = 0;
     index->count--;
 }
 

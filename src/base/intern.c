@@ -3,8 +3,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* A hole in `atoms` holds the number of the next hole, tagged in the low bit, which no pointer has.
- */
+/* The intern pool: an array of pointers to atoms, and a hash index over it.
+ *
+ * Free slots (holes) form a linked list inside the array. A hole holds the index of the next hole,
+ * shifted left and tagged with a low bit of 1, which no pointer has. */
 static struct atom *hole_to(uint32_t next)
 {
     return (struct atom *)(((uintptr_t)next << 1) | 1);
@@ -68,6 +70,7 @@ struct atom *intern(struct intern_pool *pool, struct span bytes)
 
 struct atom *intern_hashed(struct intern_pool *pool, struct span bytes, uint32_t hash)
 {
+    assert(bytes.data || bytes.size == 0);
     uint32_t found = hash_index_find(&pool->index, hash, &bytes);
     if (found != HASH_INDEX_NONE)
         return intern_retain(pool->atoms[found]);
@@ -93,7 +96,7 @@ struct atom *intern_hashed(struct intern_pool *pool, struct span bytes, uint32_t
 
 struct atom *intern_retain(struct atom *atom)
 {
-    assert(atom->references < UINT32_MAX);
+    assert(atom->references > 0 && atom->references < UINT32_MAX);
     atom->references++;
     return atom;
 }
@@ -105,6 +108,7 @@ void intern_release(struct intern_pool *pool, struct atom *atom)
     assert(atom->references > 0);
     if (--atom->references > 0)
         return;
+    assert(atom->slot < pool->atom_count && pool->atoms[atom->slot] == atom);
     hash_index_remove(&pool->index, atom->hash, atom->slot);
     pool->atoms[atom->slot] = hole_to(pool->free_slot);
     pool->free_slot = atom->slot;

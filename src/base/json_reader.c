@@ -1,8 +1,11 @@
-/* Strings are decoded in place, in a copy of the text, since that never makes them longer. Values
- * are counted before they are read, so that one block holds them all.
+/* A recursive descent JSON parser.
  *
- * Half of this file is about mistakes: people need to hear what they did (a comma too many, a
- * comment, a word without quotes), and not only what the parser expected. */
+ * Strings are decoded in place in a copy of the text, which works because decoding never makes them
+ * longer. An upper bound on the number of values is counted first, so one allocation holds them
+ * all.
+ *
+ * Half of this file is error reporting. People need to know what they did wrong (a trailing comma,
+ * a comment, a missing quote), not just which token the parser expected. */
 #include "json_reader.h"
 
 #include "readable_text.h"
@@ -14,26 +17,26 @@
 #include <stdlib.h>
 #include <strings.h>
 
-enum { SHOWN_MAX = 40 }; /* bytes of a value in an error */
+enum { SHOWN_MAX = 40 }; /* bytes of a value that an error message quotes */
 
-struct place {
-    char *at; /* the next character; a NUL is behind the last */
+struct position {
+    char *at; /* the next character; the text ends with a NUL */
     size_t line;
     size_t line_start; /* offset in the text */
 };
 
 struct bracket {
-    char opening; /* NUL: none is open */
+    char opening; /* '{' or '[', or NUL at the top level */
     size_t line;
 };
 
 struct reader {
-    struct span source; /* as it was written; `text` has the same size */
+    struct span source; /* the original input; `text` is the copy that is decoded in place */
     char *text;
-    struct place place;
+    struct position position;
     size_t depth;
-    struct bracket open;     /* the innermost */
-    struct span name;        /* of the innermost member */
+    struct bracket open;     /* the innermost open bracket */
+    struct span name;        /* the key of the innermost member */
     struct json_value *free; /* the next unused value */
     json_is_secret *is_secret;
     struct buffer *error;
@@ -44,7 +47,7 @@ struct reader {
 static size_t column_of(const struct reader *reader, const char *at)
 {
     size_t column = 1, end = (size_t)(at - reader->text);
-    for (size_t i = reader->place.line_start; i < end; i++)
+    for (size_t i = reader->position.line_start; i < end; i++)
         column += (reader->source.data[i] & 0xc0) != 0x80;
     return column;
 }
@@ -59,7 +62,7 @@ static bool refuse(const struct reader *reader, const char *at, const char *form
     va_start(arguments, format);
     buffer_vprintf(&text, format, arguments);
     va_end(arguments);
-    buffer_printf(reader->error, "line %zu, column %zu: ", reader->place.line,
+    buffer_printf(reader->error, "line %zu, column %zu: ", reader->position.line,
                   column_of(reader, at));
     buffer_append_readable(reader->error, buffer_span(&text));
     return false;
@@ -67,18 +70,18 @@ static bool refuse(const struct reader *reader, const char *at, const char *form
 
 static bool at_end(const struct reader *reader)
 {
-    return reader->place.at == reader->text + reader->source.size;
+    return reader->position.at == reader->text + reader->source.size;
 }
 
 static bool follows(const struct reader *reader, const char *text)
 {
-    return strncmp(reader->place.at, text, strlen(text)) == 0;
+    return strncmp(reader->position.at, text, strlen(text)) == 0;
 }
 
 static bool refuse_end(const struct reader *reader)
 {
-    buffer_printf(reader->error, "unexpected EOF at line %zu, column %zu", reader->place.line,
-                  column_of(reader, reader->place.at));
+    buffer_printf(reader->error, "unexpected EOF at line %zu, column %zu", reader->position.line,
+                  column_of(reader, reader->position.at));
     if (reader->open.opening)
         buffer_printf(
             reader->error, "; the %c of line %zu is not closed, add the %c that is missing",
@@ -86,12 +89,12 @@ static bool refuse_end(const struct reader *reader)
     return false;
 }
 
-/* Characters that no value and no name begins with; `expected` describes what could stand here. */
+/* Reports a character that cannot start a value or a key. `expected` says what is allowed here. */
 static bool refuse_character(const struct reader *reader, const char *expected)
 {
     static const char *const quotes[] = {"'",      "`",      "\u2018", "\u2019",
                                          "\u201c", "\u201d", "\u201e"};
-    const char *at = reader->place.at;
+    const char *at = reader->position.at;
     if (at_end(reader))
         return refuse_end(reader);
     if (*at == '\0')
@@ -110,26 +113,26 @@ static bool refuse_character(const struct reader *reader, const char *expected)
 
 /* --- white space --- */
 
-static void end_line(struct place *place, const char *text)
+static void end_line(struct position *position, const char *text)
 {
-    place->line++;
-    place->line_start = (size_t)(place->at - text);
+    position->line++;
+    position->line_start = (size_t)(position->at - text);
 }
 
 static void skip_space(struct reader *reader)
 {
-    static const char *const unseen[] = {"\u00a0", "\u200b", "\ufeff"};
-    struct place *place = &reader->place;
+    static const char *const invisible[] = {"\u00a0", "\u200b", "\ufeff"};
+    struct position *position = &reader->position;
     for (;;) {
-        char c = *place->at;
+        char c = *position->at;
         size_t size = c == ' ' || c == '\t' || c == '\n' || c == '\r';
-        for (size_t i = 0; size == 0 && i < sizeof(unseen) / sizeof(unseen[0]); i++)
-            size = follows(reader, unseen[i]) ? strlen(unseen[i]) : 0;
+        for (size_t i = 0; size == 0 && i < sizeof(invisible) / sizeof(invisible[0]); i++)
+            size = follows(reader, invisible[i]) ? strlen(invisible[i]) : 0;
         if (size == 0)
             return;
-        place->at += size;
-        if (c == '\n' || (c == '\r' && *place->at != '\n'))
-            end_line(place, reader->text);
+        position->at += size;
+        if (c == '\n' || (c == '\r' && *position->at != '\n'))
+            end_line(position, reader->text);
     }
 }
 
@@ -147,10 +150,10 @@ static bool read_hexadecimal(const char *at, uint32_t *code)
     return true;
 }
 
-/* "\u00e9", or a pair of them; half a pair becomes U+FFFD. */
+/* Decodes an escape such as "\u00e9", or a surrogate pair. An unpaired surrogate becomes U+FFFD. */
 static bool read_code(struct reader *reader, char **out)
 {
-    char **at = &reader->place.at;
+    char **at = &reader->position.at;
     uint32_t code, low;
     if (!read_hexadecimal(*at + 2, &code))
         return refuse(reader, *at,
@@ -169,20 +172,20 @@ static bool read_code(struct reader *reader, char **out)
 static bool read_escape(struct reader *reader, char **out)
 {
     static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
-    char *at = reader->place.at, c = at[1];
+    char *at = reader->position.at, c = at[1];
     const char *letter = c ? strchr(letters, c) : NULL;
     if (c == 'u')
         return read_code(reader, out);
     if (!letter)
         return refuse(reader, at, "a backslash with nothing to escape; write a backslash as \\\\");
     *(*out)++ = meanings[letter - letters];
-    reader->place.at += 2;
+    reader->position.at += 2;
     return true;
 }
 
 static bool read_character(struct reader *reader, char **out)
 {
-    char *at = reader->place.at;
+    char *at = reader->position.at;
     if (*at == '\\')
         return read_escape(reader, out);
     size_t size = utf8_size((const uint8_t *)at, reader->source.size - (size_t)(at - reader->text));
@@ -193,16 +196,16 @@ static bool read_character(struct reader *reader, char **out)
                       (uint8_t)*at);
     memmove(*out, at, size);
     *out += size;
-    reader->place.at += size;
+    reader->position.at += size;
     return true;
 }
 
 static bool read_string(struct reader *reader, struct span *text)
 {
-    char *opening = reader->place.at++, *out = reader->place.at;
+    char *opening = reader->position.at++, *out = reader->position.at;
     *text = span_make(out, 0);
-    while (*reader->place.at != '"') {
-        if (at_end(reader) || *reader->place.at == '\n' || *reader->place.at == '\r')
+    while (*reader->position.at != '"') {
+        if (at_end(reader) || *reader->position.at == '\n' || *reader->position.at == '\r')
             return refuse(reader, opening,
                           "the string that begins here does not end in this line; close it with "
                           "\", and write a new line in it as \\n");
@@ -210,7 +213,7 @@ static bool read_string(struct reader *reader, struct span *text)
             return false;
     }
     text->size = (size_t)(out - (const char *)text->data);
-    reader->place.at++;
+    reader->position.at++;
     *out = '\0';
     return true;
 }
@@ -250,7 +253,7 @@ static bool is_hidden(const struct reader *reader)
 
 static bool refuse_word(const struct reader *reader, struct span word)
 {
-    const char *at = reader->place.at;
+    const char *at = reader->position.at;
     int size = word.size < SHOWN_MAX ? (int)word.size : SHOWN_MAX;
     if (is_hidden(reader))
         return refuse(reader, at, "a value without quotes; put it in double quotes");
@@ -264,7 +267,7 @@ static bool refuse_word(const struct reader *reader, struct span word)
 
 static bool read_word(struct reader *reader, struct json_value *value)
 {
-    const char *at = reader->place.at;
+    const char *at = reader->position.at;
     size_t size = strcspn(at, " \t\r\n,:{}[]\"");
     value->text = span_make(at, size);
     if (span_equal_text(value->text, "null"))
@@ -275,7 +278,7 @@ static bool read_word(struct reader *reader, struct json_value *value)
         value->kind = JSON_IS_NUMBER;
     else
         return refuse_word(reader, value->text);
-    reader->place.at += size;
+    reader->position.at += size;
     return true;
 }
 
@@ -288,17 +291,18 @@ static char closing(const struct reader *reader)
     return reader->open.opening == '{' ? '}' : ']';
 }
 
-/* What stands where a comma or the closing bracket should: `after` is the end of the last value. */
-static bool refuse_separator(struct reader *reader, const struct place *after)
+/* Reports what was found instead of a comma or a closing bracket. `after` is the end of the
+ * previous value. */
+static bool refuse_separator(struct reader *reader, const struct position *after)
 {
-    char c = *reader->place.at;
-    bool glued = reader->place.at == after->at;
+    char c = *reader->position.at;
+    bool glued = reader->position.at == after->at;
     if (at_end(reader) || c == '/' || c == '#' || c == '\'')
         return refuse_character(reader, "a comma");
     if (c == '}' || c == ']')
-        return refuse(reader, reader->place.at, "the %c of line %zu is closed by %c; write %c",
+        return refuse(reader, reader->position.at, "the %c of line %zu is closed by %c; write %c",
                       reader->open.opening, reader->open.line, c, closing(reader));
-    reader->place = *after;
+    reader->position = *after;
     const char *or_quote = glued ? ", or a \" within the string is not written as \\\"" : "";
     if (reader->open.opening == '{')
         return refuse(reader, after->at, "a comma is missing after the value of '%.*s'%s",
@@ -306,25 +310,26 @@ static bool refuse_separator(struct reader *reader, const struct place *after)
     return refuse(reader, after->at, "a comma is missing between two values%s", or_quote);
 }
 
-/* After a value: true when another one follows. `bad` is set when neither does. */
+/* Reads the separator after a value, and returns true if another value follows. Sets `bad` on a
+ * syntax error. */
 static bool next_follows(struct reader *reader, bool *bad)
 {
-    struct place after = reader->place;
+    struct position after = reader->position;
     skip_space(reader);
-    char c = *reader->place.at;
+    char c = *reader->position.at;
     if (c != ',' && c != closing(reader)) {
         *bad = !refuse_separator(reader, &after);
         return false;
     }
-    size_t line = reader->place.line;
-    reader->place.at++;
+    size_t line = reader->position.line;
+    reader->position.at++;
     if (c != ',')
         return false;
     skip_space(reader);
-    c = *reader->place.at;
+    c = *reader->position.at;
     if (c != '}' && c != ']' && c != ',')
         return true;
-    *bad = !refuse(reader, reader->place.at,
+    *bad = !refuse(reader, reader->position.at,
                    "%c follows the comma of line %zu; remove that comma, JSON has no comma "
                    "%s",
                    c, line, c == ',' ? "without a value" : "before a closing bracket");
@@ -333,9 +338,9 @@ static bool next_follows(struct reader *reader, bool *bad)
 
 static bool read_name(struct reader *reader, struct json_value *member)
 {
-    char *at = reader->place.at;
+    char *at = reader->position.at;
     size_t size = strcspn(at, " \t\r\n,:={}[]\"'");
-    member->line = reader->place.line;
+    member->line = reader->position.line;
     if (*at != '"' && size > 0 && (isalpha((unsigned char)*at) || *at == '_'))
         return refuse(reader, at, "the key %.*s is not in double quotes; write \"%.*s\"", (int)size,
                       at, (int)size, at);
@@ -344,12 +349,12 @@ static bool read_name(struct reader *reader, struct json_value *member)
     if (!read_string(reader, &member->name))
         return false;
     skip_space(reader);
-    if (*reader->place.at != ':')
+    if (*reader->position.at != ':')
         return at_end(reader)
                    ? refuse_end(reader)
-                   : refuse(reader, reader->place.at, "expected a colon after the key '%.*s'",
+                   : refuse(reader, reader->position.at, "expected a colon after the key '%.*s'",
                             SPAN_PRINT(member->name));
-    reader->place.at++;
+    reader->position.at++;
     skip_space(reader);
     reader->name = member->name;
     return true;
@@ -360,13 +365,13 @@ static bool read_values(struct reader *reader, struct json_value *parent)
     struct json_value **link = &parent->first;
     bool bad = false;
     skip_space(reader);
-    if (*reader->place.at == closing(reader)) {
-        reader->place.at++;
+    if (*reader->position.at == closing(reader)) {
+        reader->position.at++;
         return true;
     }
     do {
         struct json_value *value = reader->free++;
-        value->line = reader->place.line;
+        value->line = reader->position.line;
         if (parent->kind == JSON_IS_OBJECT && !read_name(reader, value))
             return false;
         if (!read_value(reader, value))
@@ -386,10 +391,10 @@ static bool skip_values(struct reader *reader)
         skip_space(reader);
         if (at_end(reader))
             return refuse_end(reader);
-        char c = *reader->place.at;
+        char c = *reader->position.at;
         if (c == '"' && !read_string(reader, &ignored))
             return false;
-        reader->place.at += c != '"';
+        reader->position.at += c != '"';
         open += c == '[' || c == '{';
         open -= c == ']' || c == '}';
     }
@@ -401,7 +406,7 @@ static bool read_parent(struct reader *reader, struct json_value *parent)
     struct bracket outer = reader->open;
     struct span name = reader->name;
     reader->depth++;
-    reader->open = (struct bracket){*reader->place.at++, reader->place.line};
+    reader->open = (struct bracket){*reader->position.at++, reader->position.line};
     parent->kind = reader->open.opening == '{' ? JSON_IS_OBJECT : JSON_IS_LIST;
     if (!(reader->depth > JSON_NESTING_MAX ? skip_values(reader) : read_values(reader, parent)))
         return false;
@@ -413,7 +418,7 @@ static bool read_parent(struct reader *reader, struct json_value *parent)
 
 static bool read_value(struct reader *reader, struct json_value *value)
 {
-    char c = *reader->place.at;
+    char c = *reader->position.at;
     if (c == '{' || c == '[')
         return read_parent(reader, value);
     if (c == '"') {
@@ -427,7 +432,8 @@ static bool read_value(struct reader *reader, struct json_value *value)
 
 /* --- documents --- */
 
-/* Every value but the first has one of these characters in front. */
+/* Returns an upper bound: every value but the first is preceded by a comma or an opening
+ * bracket. */
 static size_t count_values(struct span text)
 {
     size_t count = 1;
@@ -450,18 +456,18 @@ bool json_read(struct json_document *document, struct span text, json_is_secret 
         document->text[text.size] = '\0';
         struct reader reader = {.source = text,
                                 .text = document->text,
-                                .place = {document->text, 1, 0},
+                                .position = {document->text, 1, 0},
                                 .free = document->values,
                                 .is_secret = is_secret,
                                 .error = error};
         skip_space(&reader);
         document->root = reader.free++;
-        document->root->line = reader.place.line;
+        document->root->line = reader.position.line;
         good = read_value(&reader, document->root);
         if (good)
             skip_space(&reader);
-        if (good && !strchr("/#", *reader.place.at)) /* which finds the NUL at the end, too */
-            document->ignored_line = reader.place.line;
+        if (good && !strchr("/#", *reader.position.at)) /* strchr also matches the final NUL */
+            document->ignored_line = reader.position.line;
     } else {
         buffer_append_text(error, "out of memory");
     }

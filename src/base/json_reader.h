@@ -1,8 +1,9 @@
-/* JSON as people type it into files. Each value has its line, so that errors about it can name the
- * place. Errors of syntax have a line, a key and a remedy.
+/* A JSON parser for files that people edit: the configuration, tags and keyring files.
  *
- * Also accepted: a literal tab in a string, and no-break spaces and byte order marks between
- * values, which editors and web pages leave there. */
+ * Each value records its line, so an error about the value can point to it. A syntax error names
+ * the line and the key, and says how to fix it. Besides all valid JSON, the parser accepts what
+ * editors and web pages leave behind: a literal tab in a string, and no-break spaces and byte order
+ * marks between values. */
 #ifndef BASE_JSON_READER_H
 #define BASE_JSON_READER_H
 
@@ -10,7 +11,7 @@
 #include "json_writer.h"
 #include "utf8.h"
 
-enum { JSON_NESTING_MAX = 64 }; /* lists and objects within each other */
+enum { JSON_NESTING_MAX = 64 }; /* arrays and objects that are nested deeper are read as empty */
 
 enum json_kind {
     JSON_IS_NULL,
@@ -23,30 +24,34 @@ enum json_kind {
 
 struct json_value {
     enum json_kind kind;
-    size_t line;              /* from 1; of a member of an object, where its name is */
-    struct span name;         /* of a member of an object; a NUL follows */
-    struct span text;         /* a string without quotes and escapes, and a NUL follows; a number or
-                                 word as it is written */
-    struct json_value *first; /* of a list or an object; NULL: it is empty */
-    struct json_value *next;  /* in the same list or object */
+    size_t line;      /* 1-based; for a member of an object, the line of its key */
+    struct span name; /* the key, for a member of an object; NUL-terminated */
+    /* For a string, the decoded contents, NUL-terminated. For a number, true, false or null, the
+     * source text. */
+    struct span text;
+    struct json_value *first; /* first element of an array or object; NULL if it is empty */
+    struct json_value *next;  /* next sibling */
 };
 
-/* Which values stay out of errors, by the name of their member; empty outside of objects. */
+/* Returns true if the value of this key is secret, and must not be quoted in an error. `name` is
+ * empty outside of objects. */
 typedef bool json_is_secret(struct span name);
 
 struct json_document {
-    struct json_value *root; /* what it points to belongs to the document */
-    size_t ignored_line;     /* of what follows it, other than a comment; 0: nothing */
+    struct json_value *root; /* the whole tree is owned by the document */
+    /* Line of any text after the root value, other than a comment; 0 if none. */
+    size_t ignored_line;
     struct json_value *values;
     char *text;
     size_t text_size;
 };
 
-/* Reads the first value in `text`; what follows it is ignored, as Serf does. `is_secret` may be
- * NULL. False, with nothing to _fini, and in `error` "line 2, column 9: ..." and a remedy. */
+/* Parses the first value in `text`. Anything after it is ignored, as in Serf. `is_secret` may be
+ * NULL. On failure, returns false with a message such as "line 2, column 9: ..." in `error`, and
+ * the document needs no cleanup. */
 bool json_read(struct json_document *document, struct span text, json_is_secret *is_secret,
                struct buffer *error);
-/* Wipes the text, which may hold secrets. */
+/* Frees the document, and zeroes its copy of the text, which may contain secrets. */
 void json_document_fini(struct json_document *document);
 
 /* Returns the first value, starting with `value` itself and going on to its descendants, whose name
@@ -54,10 +59,12 @@ void json_document_fini(struct json_document *document);
  * using a value as a C string, which would silently cut it short. */
 const struct json_value *json_find_nul(const struct json_value *value);
 
-/* The number, without its fraction; false when it doesn't fit. */
+/* Converts a number to an integer, dropping any fraction. Returns false if the value is not a
+ * number or is out of range. */
 bool json_whole_number(const struct json_value *value, int64_t *number);
 
-/* Appends "the string \"x\"", "the number 5", "a list"; a long string is cut. */
+/* Describes the value for an error message: `the string "x"`, `the number 5` or `a list`. Long
+ * values are truncated. */
 void json_describe(struct buffer *out, const struct json_value *value);
 
 #endif

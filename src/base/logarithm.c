@@ -1,6 +1,8 @@
-/* ln is computed from its series with +, *, / alone, which IEEE 754 defines to the last bit
- * (the build turns fused multiply-add off): x is brought into [1/sqrt 2, sqrt 2] by halving, and
- * ln x = 2 (z + z^3/3 + z^5/5 + ...) with z = (x - 1)/(x + 1), |z| < 0.172. */
+/* Reproducible logarithms.
+ *
+ * ln is computed from a series using only basic arithmetic, which IEEE 754 defines to the last bit
+ * (the build turns off fused multiply-add). First x is halved into the range [1/sqrt 2, sqrt 2].
+ * Then ln x = 2 (z + z^3/3 + z^5/5 + ...), where z = (x - 1)/(x + 1) and |z| < 0.172. */
 #include "logarithm.h"
 
 static const double ln_2 = 0x1.62e42fefa39efp-1;

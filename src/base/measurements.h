@@ -1,6 +1,7 @@
-/* Values that are measured now and then: their number, their sum, and the latest ones. A value
- * costs a few additions and no memory. A reader, such as a sink of metrics, remembers the count
- * that it has seen. */
+/* A series of samples: their count, their sum and the most recent values.
+ *
+ * Recording a sample takes a few additions and allocates nothing. A reader, such as a metrics sink,
+ * remembers the last count it saw to find out which samples are new. */
 #ifndef BASE_MEASUREMENTS_H
 #define BASE_MEASUREMENTS_H
 
@@ -9,9 +10,9 @@
 enum { MEASUREMENTS_KEPT = 32 }; /* a power of two */
 
 struct measurements {
-    uint64_t count; /* ever */
+    uint64_t count; /* samples since the start */
     uint64_t sum;
-    float recent[MEASUREMENTS_KEPT]; /* value number n is at n % MEASUREMENTS_KEPT */
+    float recent[MEASUREMENTS_KEPT]; /* sample n is at index n % MEASUREMENTS_KEPT */
 };
 
 static inline void measure(struct measurements *measurements, uint64_t value)

@@ -1,6 +1,7 @@
-/* Linear probing and backward-shift deletion, as in hash_index. The keys are numbers that this
- * program gave out, so a fixed multiplicative hash is safe. Eight consecutive keys stay together,
- * which suits the cache. */
+/* The map uses linear probing with backward-shift deletion, like hash_index.c.
+ *
+ * Peers cannot choose the keys, so a fixed multiplicative hash is safe. Runs of eight consecutive
+ * keys hash to adjacent buckets, which is good for the cache. */
 #include "number_map.h"
 
 #include <assert.h>
@@ -21,7 +22,7 @@ void number_map_fini(struct number_map *map)
     *map = (struct number_map){0};
 }
 
-static uint32_t place_of(const struct number_map *map, uint32_t key)
+static uint32_t bucket_of(const struct number_map *map, uint32_t key)
 {
     uint32_t mask = map->capacity - 1;
     uint32_t i = home_of(map, key);
@@ -32,7 +33,7 @@ static uint32_t place_of(const struct number_map *map, uint32_t key)
 
 void *number_map_find(const struct number_map *map, uint32_t key)
 {
-    return map->count ? map->entries[place_of(map, key)].value : NULL;
+    return map->count ? map->entries[bucket_of(map, key)].value : NULL;
 }
 
 static bool grow(struct number_map *map)
@@ -44,7 +45,7 @@ static bool grow(struct number_map *map)
         return false;
     for (uint32_t i = 0; i < map->capacity; i++)
         if (map->entries[i].value)
-            wider.entries[place_of(&wider, map->entries[i].key)] = map->entries[i];
+            wider.entries[bucket_of(&wider, map->entries[i].key)] = map->entries[i];
     free(map->entries);
     *map = wider;
     return true;
@@ -55,7 +56,7 @@ bool number_map_insert(struct number_map *map, uint32_t key, void *value)
     assert(value);
     if (map->count >= map->capacity - map->capacity / 4 && !grow(map))
         return false;
-    uint32_t i = place_of(map, key);
+    uint32_t i = bucket_of(map, key);
     assert(!map->entries[i].value);
     map->entries[i] = (struct number_map_entry){value, key};
     map->count++;
@@ -67,7 +68,7 @@ void *number_map_remove(struct number_map *map, uint32_t key)
     if (map->count == 0)
         return NULL;
     uint32_t mask = map->capacity - 1;
-    uint32_t hole = place_of(map, key);
+    uint32_t hole = bucket_of(map, key);
     void *value = map->entries[hole].value;
     if (!value)
         return NULL;

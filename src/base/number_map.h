@@ -1,4 +1,5 @@
-/* A map from 32-bit numbers (ids, sequence numbers, slots) to pointers. */
+/* A hash map from 32-bit numbers (IDs, sequence numbers, slots) to pointers. A zeroed struct is an
+ * empty map. The hash is not keyed, so use it only for numbers that this program assigns. */
 #ifndef BASE_NUMBER_MAP_H
 #define BASE_NUMBER_MAP_H
 
@@ -6,7 +7,7 @@
 #include <stdint.h>
 
 struct number_map_entry {
-    void *value; /* NULL: empty place */
+    void *value; /* NULL if the bucket is empty */
     uint32_t key;
 };
 
@@ -17,22 +18,25 @@ struct number_map {
 };
 
 void number_map_fini(struct number_map *map);
-void number_map_free_values(struct number_map *map); /* and then the same */
+void number_map_free_values(struct number_map *map); /* frees each value, then the map */
 
-/* NULL when there is none. */
+/* Returns the value for `key`, or NULL if there is none. */
 void *number_map_find(const struct number_map *map, uint32_t key);
 
-/* `key` must not be in the map and `value` not NULL; false when memory is out. */
+/* Adds an entry. `key` must not be in the map, and `value` must not be NULL. Returns false if
+ * memory runs out. */
 bool number_map_insert(struct number_map *map, uint32_t key, void *value);
 
-/* Returns what was removed, or NULL. */
+/* Removes the entry for `key` and returns its value, or NULL if there is none. */
 void *number_map_remove(struct number_map *map, uint32_t key);
 
-/* Visits all entries in no useful order; start with *position = 0. The map must not change
- * meanwhile. NULL at the end. */
+/* Iterates over the values in no particular order. Start with *position = 0; NULL marks the end.
+ * The map must not change during the iteration. */
 void *number_map_next(const struct number_map *map, uint32_t *position);
 
-/* The same as a loop, which declares the value: EACH_NUMBERED (struct relay, relay, &swim->relays) */
+/* A loop over number_map_next that declares its variable:
+ *
+ *     EACH_NUMBERED (struct relay, relay, &swim->relays) */
 #define EACH_NUMBERED(type, value, map)                                                            \
     for (uint32_t value##_at = 0; value##_at != UINT32_MAX; value##_at = UINT32_MAX)               \
         for (type * value; (value = number_map_next(map, &value##_at));)

@@ -1,3 +1,5 @@
+/* The ChaCha20 generator. Bytes are converted to words explicitly, so that the output does not
+ * depend on the machine's byte order. */
 #include "random.h"
 
 #include <assert.h>
@@ -57,6 +59,7 @@ void random_init(struct random *random, const uint8_t seed[RANDOM_SEED_SIZE])
 
 void random_bytes(struct random *random, void *out, size_t size)
 {
+    assert(random->used <= sizeof random->block);
     uint8_t *p = out;
     while (size > 0) {
         if (random->used == sizeof random->block)
@@ -88,8 +91,7 @@ uint64_t random_below(struct random *random, uint64_t bound)
 {
     assert(bound > 0);
     if (bound <= UINT32_MAX) {
-        /* Lemire's multiply-and-reject: one division only when the draw falls in the biased part.
-         */
+        /* Lemire's multiply-and-reject method, which divides only if the draw may be biased. */
         uint32_t b = (uint32_t)bound;
         uint64_t product = (uint64_t)random_u32(random) * b;
         if ((uint32_t)product < b) {

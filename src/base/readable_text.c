@@ -1,7 +1,10 @@
+/* Escapes text for terminals. The set of unsafe characters is shared with the JSON writer
+ * (unicode_is_hidden). */
 #include "readable_text.h"
 
 #include "utf8.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -55,7 +58,7 @@ enum { CONVERSION_SIZE_MAX = 32 };
 
 struct writer {
     char *out;
-    size_t size, used; /* used < size */
+    size_t size, used; /* `used` is always less than `size` */
     va_list arguments;
 };
 
@@ -73,7 +76,8 @@ static void add(struct writer *writer, const char *bytes, size_t size)
     snprintf((writer)->out + (writer)->used, (writer)->size - (writer)->used, conversion,          \
              va_arg((writer)->arguments, type))
 
-/* `conversion` is "%5.1f" and the like, without stars. */
+/* Formats the next argument with snprintf. `conversion` is a specification such as "%5.1f", in
+ * which any "*" has been replaced by its number. */
 static void add_value(struct writer *writer, const char *conversion)
 {
     size_t length = strlen(conversion);
@@ -97,7 +101,8 @@ static void add_value(struct writer *writer, const char *conversion)
     writer->used += size < 0 ? 0 : (size_t)size < room ? (size_t)size : room;
 }
 
-/* `format` is behind the "%"; returns what is behind the conversion. */
+/* Handles the conversion that starts at `format`, just after the "%". Returns the position after
+ * it. */
 static const char *add_conversion(struct writer *writer, const char *format)
 {
     char conversion[CONVERSION_SIZE_MAX] = "%";
@@ -129,6 +134,7 @@ static const char *add_conversion(struct writer *writer, const char *format)
 
 size_t log_text_format(char *out, size_t size, const char *format, va_list arguments)
 {
+    assert(size > 0);
     struct writer writer = {.out = out, .size = size};
     va_copy(writer.arguments, arguments);
     while (*format) {
@@ -181,7 +187,8 @@ static void append_utf16(struct buffer *out, struct span text, bool big_endian)
         buffer_append(out, character, utf8_write(character, unknown));
 }
 
-/* Whether the text is UTF-16, with its mark or with an ASCII character in front, and which. */
+/* Detects UTF-16 by a byte order mark or a leading ASCII character. Sets `marked` to the size of
+ * the mark. */
 static bool find_utf16(struct span text, size_t *marked, bool *big_endian)
 {
     if (text.size < 2)
@@ -205,7 +212,7 @@ bool saved_text_decode(struct buffer *text)
     append_utf16(&decoded, span_from(all, marked), big_endian);
     bool good = !decoded.failed;
     if (good) {
-        explicit_bzero(text->data, text->size); /* it may be a secret */
+        explicit_bzero(text->data, text->size); /* the text may be a secret */
         buffer_reset(text);
         good = buffer_append_span(text, buffer_span(&decoded));
     }
@@ -214,7 +221,8 @@ bool saved_text_decode(struct buffer *text)
 
 /* --- secrets --- */
 
-/* The size of a blank, a no-break space or a byte order mark at the beginning or the end. */
+/* Returns the size of the whitespace character, no-break space or byte order mark at the start of
+ * the text (or at its end, if `end` is set), or 0 if there is none. */
 static size_t space_at(struct span text, bool end)
 {
     static const struct span spaces[] = {

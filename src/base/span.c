@@ -1,3 +1,5 @@
+/* Operations on spans. An empty span may have a NULL pointer, which must not reach memcmp or
+ * memcpy, hence the checks for size 0. */
 #include "span.h"
 
 #include <stdlib.h>

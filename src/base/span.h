@@ -1,4 +1,5 @@
-/* A borrowed run of bytes: a pointer and a length. */
+/* A span is a borrowed view of bytes: a pointer and a length. Names, tags and payloads from the
+ * network can contain any byte, including NUL, so they are passed as spans and not as C strings. */
 #ifndef BASE_SPAN_H
 #define BASE_SPAN_H
 
@@ -19,13 +20,14 @@ static inline struct span span_make(const void *data, size_t size)
     return (struct span){(const uint8_t *)data, size};
 }
 
-/* The bytes of a NUL-terminated string, without the NUL. NULL gives the empty span. */
+/* Returns the bytes of a C string, without the terminator. NULL gives the empty span. */
 static inline struct span span_text(const char *text)
 {
     return text ? span_make(text, strlen(text)) : SPAN_EMPTY;
 }
 
-/* memcmp for what is mostly shorter than two words: names, addresses, keys of messages. */
+/* Like memcmp(a, b, size) == 0, but faster for up to 16 bytes, which covers most names, addresses
+ * and message keys. It compares two words that may overlap. */
 static inline bool bytes_equal(const void *a, const void *b, size_t size)
 {
     const uint8_t *p = (const uint8_t *)a, *q = (const uint8_t *)b;
@@ -67,35 +69,36 @@ static inline bool span_equal_text(struct span a, const char *text)
     return span_equal(a, span_text(text));
 }
 
-/* The rest of `s` from `offset` on; the empty span when offset is past the end. */
+/* Returns the part of `s` that starts at `offset`, or the empty span if that is past the end. */
 static inline struct span span_from(struct span s, size_t offset)
 {
     return offset >= s.size ? SPAN_EMPTY : span_make(s.data + offset, s.size - offset);
 }
 
-/* Below 0, 0 or above it, as memcmp; of two that begin alike the shorter one comes first. */
+/* Compares like memcmp. A span sorts before any longer span that it is a prefix of. */
 int span_compare(struct span a, struct span b);
 
 bool span_starts_with(struct span s, const char *text);
 bool span_ends_with(struct span s, const char *text);
-bool span_contains(struct span s, const char *text); /* an empty span contains nothing */
-/* As span_starts_with; `rest` is then what follows the text. */
+bool span_contains(struct span s, const char *text); /* always false for an empty span */
+/* If `s` starts with `text`, stores what follows in `rest` and returns true. */
 bool span_cut_start(struct span s, const char *text, struct span *rest);
 
+/* Returns true if `c` occurs in `characters`. Unlike strchr, it never matches NUL. */
 static inline bool byte_is_one_of(uint8_t c, const char *characters)
 {
     return c != '\0' && strchr(characters, c);
 }
 
-/* Without these characters at its start, its end, or both. */
+/* Remove any of `characters` from the start, the end or both. */
 struct span span_trim_start(struct span s, const char *characters);
 struct span span_trim_end(struct span s, const char *characters);
 struct span span_trim(struct span s, const char *characters);
 
-/* Its bytes and a NUL, to be freed by the caller. NULL when memory is out. */
+/* Returns a NUL-terminated copy that the caller frees, or NULL if memory runs out. */
 char *span_copy_text(struct span s);
 
-/* For printf("%.*s", SPAN_PRINT(s)): names of at most a few kilobytes. */
+/* The arguments for printf("%.*s", SPAN_PRINT(s)). The size must fit in an int. */
 #define SPAN_PRINT(s) (int)(s).size, (s).data ? (const char *)(s).data : ""
 
 #endif

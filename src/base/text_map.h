@@ -1,4 +1,5 @@
-/* Lists of texts, and maps from text to text, as a configuration has them. */
+/* A map from strings to strings, for settings and tags. It is a sorted array, so iteration and
+ * output have a stable order. A zeroed struct is an empty map. */
 #ifndef BASE_TEXT_MAP_H
 #define BASE_TEXT_MAP_H
 
@@ -9,7 +10,7 @@ struct text_list {
     size_t count;
 };
 
-/* Appends a copy; false when memory is out. */
+/* Appends a copy of `value`. Returns false if memory runs out. */
 bool text_list_append(struct text_list *list, struct span value);
 bool text_list_equal(const struct text_list *a, const struct text_list *b);
 void text_list_fini(struct text_list *list);
@@ -24,9 +25,10 @@ struct text_map {
     size_t count;
 };
 
-/* Copies both; false when memory is out. */
+/* Adds or replaces an entry, copying the key and the value. Returns false if memory runs out. */
 bool text_map_set(struct text_map *map, struct span key, struct span value);
 void text_map_remove(struct text_map *map, struct span key);
+/* Initializes `to` as a copy of `from`. Returns false, leaving it empty, if memory runs out. */
 bool text_map_copy(struct text_map *to, const struct text_map *from);
 bool text_map_equal(const struct text_map *a, const struct text_map *b);
 void text_map_fini(struct text_map *map);

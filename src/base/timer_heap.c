@@ -1,5 +1,7 @@
+/* A binary min-heap. Each timer knows its own position, so changing or canceling it is O(log n). */
 #include "timer_heap.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 void timer_heap_init(struct timer_heap *heap)
@@ -31,6 +33,11 @@ bool timer_heap_reserve(struct timer_heap *heap, uint32_t more)
 static bool earlier(const struct timer *a, const struct timer *b)
 {
     return a->deadline != b->deadline ? a->deadline < b->deadline : a->order < b->order;
+}
+
+static inline bool holds(const struct timer_heap *heap, const struct timer *timer)
+{
+    return timer->position <= heap->count && heap->timers[timer->position - 1] == timer;
 }
 
 static void put(struct timer_heap *heap, uint32_t position, struct timer *timer)
@@ -66,6 +73,7 @@ static void sift_down(struct timer_heap *heap, struct timer *timer, uint32_t pos
 
 bool timer_set(struct timer_heap *heap, struct timer *timer, uint64_t deadline)
 {
+    assert(!timer_armed(timer) || holds(heap, timer));
     if (!timer_armed(timer)) {
         if (!timer_heap_reserve(heap, 1))
             return false;
@@ -83,6 +91,7 @@ bool timer_set(struct timer_heap *heap, struct timer *timer, uint64_t deadline)
 
 void timer_cancel(struct timer_heap *heap, struct timer *timer)
 {
+    assert(!timer_armed(timer) || holds(heap, timer));
     if (!timer_armed(timer))
         return;
     uint32_t position = timer->position;

@@ -1,6 +1,9 @@
-/* Timers of one state machine, ordered by deadline. A timer lives inside the thing it times; the
- * heap holds pointers. Time is nanoseconds on a clock that the host passes in and never goes back.
- * Timers with equal deadlines fire in the order in which they were set. */
+/* The timers of one state machine, in a min-heap ordered by deadline.
+ *
+ * A timer is embedded in the object that it belongs to, and the heap holds only pointers. A zeroed
+ * timer is not armed. Times are nanoseconds on a monotonic clock that the driver supplies. Timers
+ * with equal deadlines fire in the order in which they were set, which keeps simulations
+ * deterministic. */
 #ifndef BASE_TIMER_HEAP_H
 #define BASE_TIMER_HEAP_H
 
@@ -11,9 +14,9 @@
 
 struct timer {
     uint64_t deadline;
-    uint64_t order;    /* set when armed: ties go to the older */
-    uint32_t position; /* in the heap, 1-based; 0 when not armed */
-    uint32_t kind;     /* the owner's: says what to do, and of what struct this timer is a part */
+    uint64_t order;    /* sequence number from timer_set, to break ties */
+    uint32_t position; /* 1-based index in the heap; 0 if not armed */
+    uint32_t kind;     /* set by the owner, to identify the action and the containing struct */
 };
 
 struct timer_heap {
@@ -26,12 +29,15 @@ struct timer_heap {
 void timer_heap_init(struct timer_heap *heap);
 void timer_heap_fini(struct timer_heap *heap);
 
-/* Makes room for `more` timers beyond those armed; false when memory is out. A caller that arms a
- * new timer as part of a change reserves first, so that the change can't fail half-way. */
+/* Reserves capacity for `more` timers in addition to those that are armed. Returns false if memory
+ * runs out. Reserve before a change that arms a new timer, so that the change cannot fail
+ * halfway. */
 bool timer_heap_reserve(struct timer_heap *heap, uint32_t more);
 
-/* Arms the timer, or moves it. Arming may fail when memory is out, but not after a reserve. */
+/* Arms the timer, or changes its deadline. Returns false if memory runs out, which cannot happen
+ * after a reserve or if the timer is already armed. */
 bool timer_set(struct timer_heap *heap, struct timer *timer, uint64_t deadline);
+/* Disarms the timer. Does nothing if it is not armed. */
 void timer_cancel(struct timer_heap *heap, struct timer *timer);
 
 static inline bool timer_armed(const struct timer *timer)
@@ -39,10 +45,10 @@ static inline bool timer_armed(const struct timer *timer)
     return timer->position != 0;
 }
 
-/* The earliest deadline, or TIMER_NEVER. */
+/* Returns the earliest deadline, or TIMER_NEVER if no timer is armed. */
 uint64_t timer_heap_next(const struct timer_heap *heap);
 
-/* Takes out and returns the earliest timer that is due at `now`; NULL when none is. */
+/* Disarms and returns the earliest timer that is due at `now`, or NULL if none is due. */
 struct timer *timer_heap_expire(struct timer_heap *heap, uint64_t now);
 
 #endif

@@ -1,3 +1,4 @@
+/* Line and word splitting on spans, so the input needs no terminator and is never modified. */
 #include "words.h"
 
 #include <ctype.h>
@@ -23,10 +24,10 @@ size_t count_lines(struct span text)
 
 struct span take_word(struct span *text)
 {
-    static const char blanks[] = " \t\r\n";
+    static const char whitespace[] = " \t\r\n";
     size_t size = 0;
-    *text = span_trim_start(*text, blanks);
-    while (size < text->size && !byte_is_one_of(text->data[size], blanks))
+    *text = span_trim_start(*text, whitespace);
+    while (size < text->size && !byte_is_one_of(text->data[size], whitespace))
         size++;
     struct span word = span_make(text->data, size);
     *text = span_from(*text, size);
@@ -102,7 +103,8 @@ static size_t distance(struct span a, struct span b)
     return last[b.size];
 }
 
-/* One error in three letters, and no more than three: beyond that any word is near to any other. */
+/* Allows one edit per three letters, and at most three. Beyond that, unrelated words would
+ * match. */
 static size_t distance_max(struct span wanted)
 {
     size_t most = (wanted.size + 1) / 3;

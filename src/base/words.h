@@ -1,43 +1,46 @@
-/* The lines of small tables such as /etc/services, their words, and mistyped words. */
+/* Splits text into lines and words, for simple formats such as /etc/services, and compares ASCII
+ * text without regard to case. Results point into the input. */
 #ifndef BASE_WORDS_H
 #define BASE_WORDS_H
 
 #include "span.h"
 
-/* Takes the next line off the text, without its newline. False at the end. */
+/* Removes the next line from `text` and stores it in `line`, without its newline. Returns false if
+ * `text` is empty. */
 bool take_line(struct span *text, struct span *line);
 
-/* How many newlines there are. */
+/* Returns the number of newline characters. */
 size_t count_lines(struct span text);
 
-/* Takes the next word off the text: what stands between blanks. Empty at the end. */
+/* Removes and returns the next whitespace-separated word. Returns an empty span at the end. */
 struct span take_word(struct span *text);
 
-/* The line up to the first of these characters. */
+/* Returns the part of the line before the first of the characters in `marks`. */
 struct span cut_comment(struct span line, const char *marks);
 
-/* The value of a hexadecimal digit; 16 for any other character. */
+/* Returns the value of a hexadecimal digit, or 16 for any other character. */
 unsigned digit_value(int c);
 
-/* Without regard to case in ASCII. */
+/* Compares `size` bytes, ignoring ASCII case. */
 bool same_letters(const uint8_t *a, const uint8_t *b, size_t size);
-/* The same, as host names and services are compared. */
+/* Compares two spans, ignoring ASCII case, as is the rule for host and service names. */
 bool same_name(struct span a, struct span b);
 
 /* --- the word that a mistyped one was meant to be, among those that there are --- */
 
-enum { NEAREST_WORD_SIZE_MAX = 64 }; /* longer words are near to nothing */
+enum { NEAREST_WORD_SIZE_MAX = 64 }; /* longer words never match */
 
 struct nearest_word {
-    struct span wanted; /* borrowed */
-    struct span found;  /* borrowed; empty: none is near */
-    size_t distance;    /* of `found`, in typing errors */
+    struct span wanted; /* borrowed; the word as it was typed */
+    struct span found;  /* borrowed; the best candidate so far, or empty if none is close */
+    size_t distance;    /* edit distance of `found` */
 };
 
 void nearest_word_init(struct nearest_word *nearest, struct span wanted);
 
-/* Takes `candidate` if it is nearer than all before it. Upper and lower case are equal, and the
- * beginning of a word, from three letters on, is near to it. */
+/* Makes `candidate` the result if it is close enough, and closer than every earlier one. Case is
+ * ignored. If the typed word is a prefix of the candidate and has at least three letters, that
+ * counts as one edit. */
 void nearest_word_try(struct nearest_word *nearest, struct span candidate);
 
 #endif

@@ -59,7 +59,7 @@ enum query_end query_run(struct rpc_client *client, const struct rpc_query *quer
     } else {
         if (observer->dispatched)
             observer->dispatched(observer->context);
-        uint64_t deadline = loop_now() + rpc_query_patience(query->timeout);
+        uint64_t deadline = loop_now() + rpc_query_time_limit(query->timeout);
         while (end == QUERY_DONE && !run.done) {
             if (observer->satisfied && observer->satisfied(observer->context))
                 end = QUERY_SATISFIED;

@@ -1,5 +1,7 @@
-/* Turns the node's events into calls of the program's callbacks. A callback may call the
- * library, because what the core has reported stays readable until the callback returns. */
+/* Translates the node's events into calls of the program's callbacks.
+ *
+ * A callback may call back into the library, because the data of an effect stays valid until the
+ * callback returns. */
 #include "lib_member.h"
 
 #include "base64.h"
@@ -7,7 +9,8 @@
 
 /* --- the log --- */
 
-static void tell_line(const struct cserf_member *member, enum log_level level, const char *line)
+static void deliver_log_line(const struct cserf_member *member, enum log_level level,
+                             const char *line)
 {
     if (member->on_log)
         member->on_log(member->log_context, (enum cserf_log_level)level, line);
@@ -15,17 +18,18 @@ static void tell_line(const struct cserf_member *member, enum log_level level, c
 
 static void report_loss(const struct cserf_member *member)
 {
-    tell_line(member, LOG_LEVEL_ERR, "cserf: out of memory, events were lost");
+    deliver_log_line(member, LOG_LEVEL_ERR, "cserf: out of memory, events were lost");
 }
 
-/* The core knows the level that is wanted, the node around it does not. The node may log while it is
- * called by the program: such lines wait for the next dispatch. */
+/* The core filters by log level but the node does not, so the level is checked here. The node can
+ * also log during a call from the program. Callbacks are only allowed during a dispatch, so such
+ * lines are queued. */
 static void on_log(void *context, enum log_level level, struct span text)
 {
     struct cserf_member *member = context;
     if (!member->on_log || level < member->log_level)
         return;
-    if (!member->dispatching || member->commanded) {
+    if (!member->dispatching || member->submitting) {
         size_t start = member->lines.size;
         buffer_append_u8(&member->lines, (uint8_t)level);
         if (!append_c_text(&member->lines, text))
@@ -34,16 +38,16 @@ static void on_log(void *context, enum log_level level, struct span text)
     }
     buffer_reset(&member->text);
     if (append_c_text(&member->text, text))
-        tell_line(member, level, (const char *)member->text.data);
+        deliver_log_line(member, level, (const char *)member->text.data);
 }
 
-void member_tell_lines(struct cserf_member *member)
+void member_flush_log(struct cserf_member *member)
 {
     struct buffer lines = member->lines;
     buffer_init(&member->lines, lines.maximum);
     for (size_t at = 0; at < lines.size;) {
         const char *line = (const char *)lines.data + at + 1;
-        tell_line(member, (enum log_level)lines.data[at], line);
+        deliver_log_line(member, (enum log_level)lines.data[at], line);
         at += strlen(line) + 2;
     }
     buffer_fini(&lines);
@@ -51,7 +55,8 @@ void member_tell_lines(struct cserf_member *member)
 
 /* --- events --- */
 
-const struct cserf_node *member_view_show(struct node_view *view, const struct member_view *member)
+const struct cserf_node *node_view_from_member(struct node_view *view,
+                                               const struct member_view *member)
 {
     struct tag_reader reader;
     struct span key, value;
@@ -62,7 +67,7 @@ const struct cserf_node *member_view_show(struct node_view *view, const struct m
     return node_view_end(view, (enum cserf_status)member->status, member->versions);
 }
 
-static void tell_members(struct cserf_member *member, const struct effect *changed)
+static void deliver_member_events(struct cserf_member *member, const struct effect *changed)
 {
     static const enum cserf_event_type types[] = {
         [MEMBER_EVENT_JOIN] = CSERF_EVENT_JOIN,     [MEMBER_EVENT_LEAVE] = CSERF_EVENT_LEAVE,
@@ -79,7 +84,7 @@ static void tell_members(struct cserf_member *member, const struct effect *chang
         if (!member->on_event)
             continue;
         struct cserf_event event = {.type = types[changed->members.type],
-                                    .node = member_view_show(&member->happened, view)};
+                                    .node = node_view_from_member(&member->event_node, view)};
         if (event.node)
             member->on_event(member->event_context, &event);
         else
@@ -87,9 +92,9 @@ static void tell_members(struct cserf_member *member, const struct effect *chang
     }
 }
 
-/* A user event or a query. The name and the source are in one buffer. */
-static void tell_message(struct cserf_member *member, struct cserf_event event, struct span name,
-                         struct span payload, struct span source)
+/* Delivers a user event or a query. The name and the source are stored in the same buffer. */
+static void deliver_message(struct cserf_member *member, struct cserf_event event, struct span name,
+                            struct span payload, struct span source)
 {
     buffer_reset(&member->text);
     if (!member->on_event)
@@ -117,20 +122,20 @@ static void on_stopped(void *context, enum stop_reason reason)
     };
     node_free(member->node);
     member->node = NULL;
-    member_forget_commands(member);
+    member_drop_commands(member);
     member->on_log = NULL;
     if (member->on_event)
         member->on_event(member->event_context, &event);
 }
 
-/* --- answers --- */
+/* --- query responses --- */
 
-static void tell_answer(struct cserf_member *member, const struct effect *event)
+static void deliver_answer(struct cserf_member *member, const struct effect *event)
 {
-    const struct asked_query *asked = member_find_asked(member, event->answer.query);
+    const struct pending_query *pending = member_find_query(member, event->answer.query);
     bool is_ack = event->kind == EFFECT_QUERY_ACK;
     buffer_reset(&member->text);
-    if (!asked || !asked->callback || !append_c_text(&member->text, event->answer.from))
+    if (!pending || !pending->callback || !append_c_text(&member->text, event->answer.from))
         return;
     const struct cserf_answer answer = {
         .type = is_ack ? CSERF_ANSWER_ACK : CSERF_ANSWER_RESPONSE,
@@ -138,16 +143,16 @@ static void tell_answer(struct cserf_member *member, const struct effect *event)
         .payload = is_ack ? NULL : event->answer.payload.data,
         .payload_size = is_ack ? 0 : event->answer.payload.size,
     };
-    asked->callback(asked->context, &answer);
+    pending->callback(pending->context, &answer);
 }
 
 static void end_query(struct cserf_member *member, uint32_t query)
 {
-    struct asked_query *asked = member_find_asked(member, query);
-    if (!asked)
+    struct pending_query *pending = member_find_query(member, query);
+    if (!pending)
         return;
-    const struct asked_query to = *asked;
-    asked_query_free(asked);
+    const struct pending_query to = *pending;
+    pending_query_free(pending);
     if (to.callback)
         to.callback(to.context, &(struct cserf_answer){.type = CSERF_ANSWER_DONE});
 }
@@ -158,34 +163,35 @@ static void on_event(void *context, const struct effect *event)
     struct cserf_event message = {.type = CSERF_EVENT_USER};
     switch (event->kind) {
     case EFFECT_MEMBER_EVENT:
-        tell_members(member, event);
+        deliver_member_events(member, event);
         break;
     case EFFECT_USER_EVENT:
         message.ltime = event->user.ltime;
         message.coalesce = event->user.coalesce;
-        tell_message(member, message, event->user.name, event->user.payload, SPAN_EMPTY);
+        deliver_message(member, message, event->user.name, event->user.payload, SPAN_EMPTY);
         break;
     case EFFECT_QUERY:
         message = (struct cserf_event){
             .type = CSERF_EVENT_QUERY, .ltime = event->query.ltime, .query = event->query.query};
-        tell_message(member, message, event->query.name, event->query.payload, event->query.source);
+        deliver_message(member, message, event->query.name, event->query.payload,
+                        event->query.source);
         break;
     case EFFECT_QUERY_ACK:
     case EFFECT_QUERY_RESPONSE:
-        tell_answer(member, event);
+        deliver_answer(member, event);
         break;
     case EFFECT_QUERY_DONE:
         end_query(member, event->answer.query);
         break;
-    default: /* the status of a handler, which the library does not ask for */
+    default: /* a handler's exit status, which the library never requests */
         break;
     }
 }
 
 /* --- keys --- */
 
-/* Hands all keys to the program. False when it can't keep them, or memory is out. */
-static bool keep_keys(struct cserf_member *member)
+/* Passes all keys to the program to be stored. Returns false if that fails or memory runs out. */
+static bool store_keys(struct cserf_member *member)
 {
     const char *keys[KEYRING_KEYS_MAX];
     size_t count = keyring_count(member->keyring);
@@ -209,7 +215,7 @@ static void on_keyring_changed(void *context, uint32_t query)
     if (member->freed)
         return;
     serf_keyring_saved(node_core(member->node), loop_now(), query,
-                       !member->on_keys || keep_keys(member)
+                       !member->on_keys || store_keys(member)
                            ? NULL
                            : "Failed to write keyring file: the program that the member is part of "
                              "could not keep the keys");

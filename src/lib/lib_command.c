@@ -1,5 +1,8 @@
-/* Commands of the program. They may be called at any time, because the node copies its
- * arguments, and answers from its loop. Each command arms the descriptor for the next dispatch. */
+/* Commands, user events and queries of an embedded member.
+ *
+ * They can be called at any time, even from a callback, because the node copies the arguments and
+ * completes the command from its loop. Each one makes the descriptor readable, so that the program
+ * dispatches. */
 #include "lib_member.h"
 
 #include <stdlib.h>
@@ -8,30 +11,31 @@
 #include "base64.h"
 #include "readable_text.h"
 
-/* --- commands under way --- */
+/* --- pending commands --- */
 
-static void command_wait_free(struct command_wait *wait)
+static void pending_command_free(struct pending_command *wait)
 {
     LIST_REMOVE(wait);
     free(wait);
 }
 
-/* Forgets the command, and returns its callbacks: none after the member's end, and none if the node
- * had no memory to begin the command, which `taken` reports. */
-static struct command_wait end_command(struct command_wait *wait)
+/* Removes a pending command and returns its callbacks. It returns none if the member has been
+ * freed. It also returns none if the node completed the command synchronously, which means that it
+ * ran out of memory; end_submit reports that. */
+static struct pending_command end_command(struct pending_command *wait)
 {
     struct cserf_member *member = wait->member;
-    struct command_wait to = *wait;
-    command_wait_free(wait);
-    if (member->freed || member->commanded)
-        to = (struct command_wait){0};
-    member->commanded = false;
+    struct pending_command to = *wait;
+    pending_command_free(wait);
+    if (member->freed || member->submitting)
+        to = (struct pending_command){0};
+    member->submitting = false;
     return to;
 }
 
 static void command_done(void *context, bool ok, uint32_t count, struct span reason)
 {
-    struct command_wait to = end_command(context);
+    struct pending_command to = end_command(context);
     struct cserf_error error;
     lib_fail_span(&error, ok ? CSERF_OK : CSERF_REFUSED, reason);
     if (to.join_done)
@@ -40,19 +44,20 @@ static void command_done(void *context, bool ok, uint32_t count, struct span rea
         to.done(to.context, &error);
 }
 
-/* Whether the member can take a command. */
-static enum cserf_code running(const struct cserf_member *member, struct cserf_error *error)
+/* Returns CSERF_OK if the member can accept a command, and CSERF_CLOSED if it has stopped. */
+static enum cserf_code check_running(const struct cserf_member *member, struct cserf_error *error)
 {
     if (!member->node || member->freed)
         return lib_fail(error, CSERF_CLOSED, "the member has stopped");
     return CSERF_OK;
 }
 
-/* The same, before a command. `*wait` is for its end. */
-static enum cserf_code prepare(struct cserf_member *member, const struct command_wait *from,
-                               struct command_wait **wait, struct cserf_error *error)
+/* Checks that the member is running, and registers a pending command in `*wait`. Pass the command
+ * to the node next, and then call end_submit. */
+static enum cserf_code begin_submit(struct cserf_member *member, const struct pending_command *from,
+                                    struct pending_command **wait, struct cserf_error *error)
 {
-    enum cserf_code code = running(member, error);
+    enum cserf_code code = check_running(member, error);
     if (code != CSERF_OK)
         return code;
     *wait = malloc(sizeof **wait);
@@ -61,39 +66,40 @@ static enum cserf_code prepare(struct cserf_member *member, const struct command
     **wait = *from;
     (*wait)->member = member;
     LIST_ADD(member->waits, *wait);
-    member->commanded = true;
+    member->submitting = true;
     return code;
 }
 
-/* After the command. */
-static enum cserf_code taken(struct cserf_member *member, struct cserf_error *error)
+/* Wakes the loop after a command has been passed to the node, and reports whether the node accepted
+ * it. */
+static enum cserf_code end_submit(struct cserf_member *member, struct cserf_error *error)
 {
-    bool begun = member->commanded;
-    member->commanded = false;
+    bool begun = member->submitting;
+    member->submitting = false;
     loop_arm(member->loop);
-    return begun ? lib_good(error) : lib_no_memory(error);
+    return begun ? lib_ok(error) : lib_no_memory(error);
 }
 
-struct asked_query *member_find_asked(const struct cserf_member *member, uint32_t query)
+struct pending_query *member_find_query(const struct cserf_member *member, uint32_t query)
 {
-    struct asked_query *asked = member->asked;
-    while (asked && asked->query != query)
-        asked = asked->next;
-    return asked;
+    struct pending_query *pending = member->queries;
+    while (pending && pending->query != query)
+        pending = pending->next;
+    return pending;
 }
 
-void asked_query_free(struct asked_query *asked)
+void pending_query_free(struct pending_query *pending)
 {
-    LIST_REMOVE(asked);
-    free(asked);
+    LIST_REMOVE(pending);
+    free(pending);
 }
 
-void member_forget_commands(struct cserf_member *member)
+void member_drop_commands(struct cserf_member *member)
 {
     while (member->waits)
-        command_wait_free(member->waits);
-    while (member->asked)
-        asked_query_free(member->asked);
+        pending_command_free(member->waits);
+    while (member->queries)
+        pending_query_free(member->queries);
 }
 
 /* --- membership --- */
@@ -102,16 +108,16 @@ enum cserf_code cserf_member_join(struct cserf_member *member, const char *const
                                   size_t count, bool replay, cserf_join_callback *done,
                                   void *context, struct cserf_error *error)
 {
-    const struct command_wait from = {.join_done = done, .context = context};
-    struct command_wait *wait;
+    const struct pending_command from = {.join_done = done, .context = context};
+    struct pending_command *wait;
     struct span spans[JOIN_ADDRESSES_MAX];
     enum cserf_code code = spans_of(addresses, count, spans, error);
     if (code == CSERF_OK)
-        code = prepare(member, &from, &wait, error);
+        code = begin_submit(member, &from, &wait, error);
     if (code != CSERF_OK)
         return code;
     node_join(member->node, spans, count, replay, command_done, wait);
-    return taken(member, error);
+    return end_submit(member, error);
 }
 
 enum cserf_code cserf_member_retry_join(struct cserf_member *member, const char *const *addresses,
@@ -121,21 +127,21 @@ enum cserf_code cserf_member_retry_join(struct cserf_member *member, const char 
     struct span spans[JOIN_ADDRESSES_MAX];
     enum cserf_code code = count > 0 ? spans_of(addresses, count, spans, error) : CSERF_OK;
     if (code == CSERF_OK)
-        code = running(member, error);
+        code = check_running(member, error);
     if (code != CSERF_OK)
         return code;
-    member->commanded = true;
+    member->submitting = true;
     struct retry_join options = {.interval = interval_ms * NANOSECONDS_PER_MS,
                                  .max_attempts = max_attempts,
                                  .replay = replay,
                                  .watch = member->retry_watch};
     serf_retry_join(node_core(member->node), loop_now(), spans, count, &options);
-    return taken(member, error);
+    return end_submit(member, error);
 }
 
-static struct command_wait *find_joined_leave(const struct cserf_member *member)
+static struct pending_command *find_joined_leave(const struct cserf_member *member)
 {
-    struct command_wait *wait = member->leave ? member->waits : NULL;
+    struct pending_command *wait = member->leave ? member->waits : NULL;
     while (wait && !wait->joins_leave)
         wait = wait->next;
     return wait;
@@ -143,7 +149,7 @@ static struct command_wait *find_joined_leave(const struct cserf_member *member)
 
 static void leave_done(void *context, bool ok, uint32_t count, struct span reason)
 {
-    struct command_wait *wait, *first = context;
+    struct pending_command *wait, *first = context;
     struct cserf_member *member = first->member;
     while ((wait = find_joined_leave(member)))
         command_done(wait, ok, count, reason);
@@ -151,37 +157,38 @@ static void leave_done(void *context, bool ok, uint32_t count, struct span reaso
     command_done(first, ok, count, reason);
 }
 
-/* A second call while the member leaves, as from a second SIGTERM, ends with the first one. */
+/* A second call during a leave, as after a second SIGTERM, completes together with the first. */
 enum cserf_code cserf_member_leave(struct cserf_member *member, cserf_done_callback *done,
                                    void *context, struct cserf_error *error)
 {
-    const struct command_wait from = {
+    const struct pending_command from = {
         .done = done, .context = context, .joins_leave = member->leave};
-    struct command_wait *wait;
-    enum cserf_code code = prepare(member, &from, &wait, error);
+    struct pending_command *wait;
+    enum cserf_code code = begin_submit(member, &from, &wait, error);
     if (code != CSERF_OK)
         return code;
     if (!member->leave) {
         member->leave = wait;
         node_leave(member->node, leave_done, wait);
     }
-    return taken(member, error);
+    return end_submit(member, error);
 }
 
 enum cserf_code cserf_member_force_leave(struct cserf_member *member, const char *name, bool prune,
                                          cserf_done_callback *done, void *context,
                                          struct cserf_error *error)
 {
-    const struct command_wait from = {.done = done, .context = context};
-    struct command_wait *wait;
-    enum cserf_code code = prepare(member, &from, &wait, error);
+    const struct pending_command from = {.done = done, .context = context};
+    struct pending_command *wait;
+    enum cserf_code code = begin_submit(member, &from, &wait, error);
     if (code != CSERF_OK)
         return code;
     node_force_leave(member->node, span_text(name), prune, command_done, wait);
-    return taken(member, error);
+    return end_submit(member, error);
 }
 
-/* As with cserf_config_set_tag, the last value of a key counts. Returns how many tags are left. */
+/* Removes duplicate keys, keeping the last value as cserf_config_set_tag does. Returns the new
+ * count. */
 static size_t keep_last_values(struct tag *tags, size_t count)
 {
     size_t kept = 0;
@@ -199,17 +206,17 @@ enum cserf_code cserf_member_set_tags(struct cserf_member *member, const struct 
                                       size_t count, cserf_done_callback *done, void *context,
                                       struct cserf_error *error)
 {
-    const struct command_wait from = {.done = done, .context = context};
-    struct command_wait *wait;
+    const struct pending_command from = {.done = done, .context = context};
+    struct pending_command *wait;
     struct tag copies[QUERY_TAGS_MAX];
     enum cserf_code code = tags_of(tags, count, copies, error);
     count = code == CSERF_OK ? keep_last_values(copies, count) : 0;
     if (code == CSERF_OK)
-        code = prepare(member, &from, &wait, error);
+        code = begin_submit(member, &from, &wait, error);
     if (code != CSERF_OK)
         return code;
     node_set_tags(member->node, copies, count, command_done, wait);
-    return taken(member, error);
+    return end_submit(member, error);
 }
 
 /* --- keys --- */
@@ -217,7 +224,7 @@ enum cserf_code cserf_member_set_tags(struct cserf_member *member, const struct 
 static void keys_done(void *context, const struct key_report *report, struct span reason)
 {
     static const struct cserf_key_report none;
-    struct command_wait to = end_command(context);
+    struct pending_command to = end_command(context);
     struct key_answer *answer = to.keys_done ? key_answer_of(report) : NULL;
     struct cserf_error error;
     if (!to.keys_done)
@@ -251,27 +258,27 @@ enum cserf_code cserf_member_keys(struct cserf_member *member, enum cserf_key_op
                                                     [CSERF_KEY_USE] = KEY_USE,
                                                     [CSERF_KEY_REMOVE] = KEY_REMOVE,
                                                     [CSERF_KEY_LIST] = KEY_LIST};
-    const struct command_wait from = {.keys_done = done, .context = context};
-    struct command_wait *wait;
+    const struct pending_command from = {.keys_done = done, .context = context};
+    struct pending_command *wait;
     SECRET_BUFFER(key, KEY_REQUEST_SIZE_MAX);
     enum cserf_code code = read_key(operation, text, &key, error);
     if (code == CSERF_OK)
-        code = prepare(member, &from, &wait, error);
+        code = begin_submit(member, &from, &wait, error);
     if (code == CSERF_OK) {
         node_keys(member->node, operations[operation], buffer_span(&key), 0, keys_done, wait);
-        code = taken(member, error);
+        code = end_submit(member, error);
     }
     return code;
 }
 
 /* --- events and queries --- */
 
-/* `good`, or what the core says. */
-static enum cserf_code answered(struct cserf_member *member, bool good, struct buffer *reason,
-                                struct cserf_error *error)
+/* Wakes the loop, and converts the result of a call into the core to the public error type. */
+static enum cserf_code report_result(struct cserf_member *member, bool good, struct buffer *reason,
+                                     struct cserf_error *error)
 {
     loop_arm(member->loop);
-    return good ? lib_good(error) : lib_fail_span(error, CSERF_REFUSED, buffer_span(reason));
+    return good ? lib_ok(error) : lib_fail_span(error, CSERF_REFUSED, buffer_span(reason));
 }
 
 enum cserf_code cserf_member_user_event(struct cserf_member *member, const char *name,
@@ -279,12 +286,12 @@ enum cserf_code cserf_member_user_event(struct cserf_member *member, const char 
                                         struct cserf_error *error)
 {
     BUFFER(reason, LIB_ERROR_SIZE_MAX);
-    enum cserf_code code = running(member, error);
+    enum cserf_code code = check_running(member, error);
     if (code != CSERF_OK)
         return code;
     bool good = serf_user_event(node_core(member->node), loop_now(), span_text(name),
                                 span_make(payload, payload_size), coalesce, &reason);
-    return answered(member, good, &reason, error);
+    return report_result(member, good, &reason, error);
 }
 
 enum cserf_code cserf_member_user_event_sent(struct cserf_member *member, const char *name,
@@ -293,14 +300,14 @@ enum cserf_code cserf_member_user_event_sent(struct cserf_member *member, const 
                                              cserf_done_callback *done, void *context,
                                              struct cserf_error *error)
 {
-    const struct command_wait from = {.done = done, .context = context};
-    struct command_wait *wait;
-    enum cserf_code code = prepare(member, &from, &wait, error);
+    const struct pending_command from = {.done = done, .context = context};
+    struct pending_command *wait;
+    enum cserf_code code = begin_submit(member, &from, &wait, error);
     if (code != CSERF_OK)
         return code;
     node_user_event_awaited(member->node, span_text(name), span_make(payload, payload_size),
                             coalesce, timeout_ms * NANOSECONDS_PER_MS, command_done, wait);
-    return taken(member, error);
+    return end_submit(member, error);
 }
 
 enum cserf_code cserf_member_respond(struct cserf_member *member, uint64_t query,
@@ -308,12 +315,12 @@ enum cserf_code cserf_member_respond(struct cserf_member *member, uint64_t query
                                      struct cserf_error *error)
 {
     BUFFER(reason, LIB_ERROR_SIZE_MAX);
-    enum cserf_code code = running(member, error);
+    enum cserf_code code = check_running(member, error);
     if (code != CSERF_OK)
         return code;
     bool good = serf_respond(node_core(member->node), loop_now(), (uint32_t)query,
                              span_make(payload, payload_size), &reason);
-    return answered(member, good, &reason, error);
+    return report_result(member, good, &reason, error);
 }
 
 uint64_t cserf_member_query(struct cserf_member *member, const char *name, const void *payload,
@@ -323,10 +330,11 @@ uint64_t cserf_member_query(struct cserf_member *member, const char *name, const
 {
     struct query_spans spans;
     struct cserf_query_options full = query_options_of(options);
-    if (running(member, error) != CSERF_OK || query_spans_of(&full, &spans, error) != CSERF_OK)
+    if (check_running(member, error) != CSERF_OK ||
+        query_spans_of(&full, &spans, error) != CSERF_OK)
         return 0;
-    struct asked_query *asked = calloc(1, sizeof *asked);
-    if (!asked) {
+    struct pending_query *pending = calloc(1, sizeof *pending);
+    if (!pending) {
         lib_no_memory(error);
         return 0;
     }
@@ -343,21 +351,21 @@ uint64_t cserf_member_query(struct cserf_member *member, const char *name, const
     };
     BUFFER(reason, LIB_ERROR_SIZE_MAX);
     uint32_t query = serf_query(node_core(member->node), loop_now(), &parameters, &reason);
-    *asked = (struct asked_query){.query = query, .callback = callback, .context = context};
-    LIST_ADD(member->asked, asked);
+    *pending = (struct pending_query){.query = query, .callback = callback, .context = context};
+    LIST_ADD(member->queries, pending);
     if (query == 0)
-        asked_query_free(asked);
-    answered(member, query != 0, &reason, error);
+        pending_query_free(pending);
+    report_result(member, query != 0, &reason, error);
     return query;
 }
 
 void cserf_member_query_cancel(struct cserf_member *member, uint64_t query)
 {
-    struct asked_query *asked =
-        query > 0 && query <= UINT32_MAX ? member_find_asked(member, (uint32_t)query) : NULL;
-    if (!asked)
+    struct pending_query *pending =
+        query > 0 && query <= UINT32_MAX ? member_find_query(member, (uint32_t)query) : NULL;
+    if (!pending)
         return;
     if (member->node)
         serf_query_cancel(node_core(member->node), (uint32_t)query);
-    asked_query_free(asked);
+    pending_query_free(pending);
 }

@@ -1,4 +1,5 @@
-/* Setters return nothing, to be easy to list; cserf_member_new reports the first failure. */
+/* The configuration of an embedded member. Setters return nothing, so that a program can call them
+ * in a row without checks. cserf_member_new reports the first failure. */
 
 #include <openssl/crypto.h>
 #include <stdlib.h>
@@ -104,7 +105,8 @@ void cserf_config_on_keys(struct cserf_config *config, cserf_keys_callback *call
 
 /* --- addresses --- */
 
-/* A bare IPv6 address is taken whole, even if it ends like a port. */
+/* An IPv6 address without brackets is taken as a whole, even if its last group looks like a
+ * port. */
 static bool read_endpoint(const char *text, uint16_t port, struct endpoint *endpoint,
                           struct buffer *error)
 {
@@ -120,7 +122,8 @@ static bool read_endpoint(const char *text, uint16_t port, struct endpoint *endp
     return good;
 }
 
-/* False when it is wrong, which is then noted. */
+/* Sets an address, or its default if `text` is NULL. If it is invalid, records the error and
+ * returns false. */
 static bool set_endpoint(struct cserf_config *config, struct endpoint *place, const char *what,
                          const char *text, uint16_t port)
 {
@@ -162,7 +165,8 @@ void cserf_config_set_tag(struct cserf_config *config, const char *key, const ch
 
 static enum keyring_status add_key(struct keyring *keyring, struct span key)
 {
-    /* With its own settings, as the program that we are in would have it. */
+    /* The agent skips OpenSSL's configuration file, but the program that embeds us may rely on it.
+     * So load it before keyring_add would turn it off for the whole process. */
     OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CONFIG, NULL);
     return keyring_add(keyring, key);
 }

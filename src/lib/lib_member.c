@@ -1,4 +1,7 @@
-/* The program polls the node's own loop. A dispatch is one turn of it, and calls the program. */
+/* The lifecycle of an embedded member, and the functions that read its state.
+ *
+ * Each member has a private event loop, whose epoll descriptor the program polls. A dispatch runs
+ * one non-blocking iteration of that loop, and all callbacks are made from it. */
 #include "lib_member.h"
 
 #include <stdlib.h>
@@ -9,9 +12,9 @@
 
 enum { HOST_NAME_SIZE = 256 };
 
-/* --- birth --- */
+/* --- creation --- */
 
-/* As expression_matches, but that keeps what it compiled, for one thread. */
+/* Like expression_matches, but without its cache of compiled patterns, which is not thread-safe. */
 static bool matches(struct span pattern, struct span text, struct buffer *error)
 {
     struct expression *expression = expression_new(pattern, EXPRESSION_ANYWHERE, error);
@@ -59,10 +62,12 @@ static void fill(struct node_config *node, struct cserf_member *member,
     node->callbacks = member_callbacks(member);
 }
 
-static bool is_wrong(const struct serf_config *config)
+/* Returns true if the settings are invalid, to tell that apart from a failure of the system. */
+static bool is_invalid(const struct serf_config *config)
 {
     struct serf_config advertised = *config;
-    endpoint_from_text(&advertised.swim.advertise, "127.0.0.1", 1); /* or else the node finds it */
+    /* A placeholder; the node finds the real one. */
+    endpoint_from_text(&advertised.swim.advertise, "127.0.0.1", 1);
     return !serf_config_is_valid(&advertised, IGNORED_ERROR);
 }
 
@@ -83,7 +88,7 @@ static enum cserf_code start_node(struct cserf_member *member, const struct cser
     if (encode_tags(config, &meta)) {
         node.serf.swim.meta = buffer_span(&meta);
         member->node = node_new(member->loop, &node, reason);
-        if (!is_wrong(&node.serf))
+        if (!is_invalid(&node.serf))
             code = CSERF_SYSTEM;
     } else {
         buffer_append_text(reason, "Encoded length of tags exceeds limit of 512 bytes");
@@ -107,8 +112,8 @@ static struct cserf_member *member_alloc(const struct cserf_config *config)
     struct cserf_member *member = calloc(1, sizeof *member);
     if (!member)
         return NULL;
-    node_view_init(&member->listed);
-    node_view_init(&member->happened);
+    node_view_init(&member->lookup_node);
+    node_view_init(&member->event_node);
     buffer_init(&member->text, LIB_ERROR_SIZE_MAX);
     buffer_init(&member->lines, LIB_ERROR_SIZE_MAX);
     take_callbacks(member, config);
@@ -142,26 +147,27 @@ struct cserf_member *cserf_member_new(const struct cserf_config *config, struct 
         cserf_member_free(member);
         member = NULL;
     } else {
-        struct endpoint bound = node_bound(member->node), told = node_advertised(member->node);
+        struct endpoint bound = node_bound(member->node),
+                        advertised = node_advertised(member->node);
         endpoint_text(&bound, member->bound);
-        endpoint_text(&told, member->advertised);
+        endpoint_text(&advertised, member->advertised);
         loop_arm(member->loop);
     }
     return member;
 }
 
-/* --- life --- */
+/* --- dispatch and destruction --- */
 
 static void destroy(struct cserf_member *member)
 {
     node_free(member->node);
-    member_forget_commands(member);
+    member_drop_commands(member);
     if (member->loop)
         loop_free(member->loop);
     keyring_free(member->keyring);
     free(member->label);
-    node_view_fini(&member->listed);
-    node_view_fini(&member->happened);
+    node_view_fini(&member->lookup_node);
+    node_view_fini(&member->event_node);
     buffer_fini(&member->text);
     buffer_fini(&member->lines);
     free(member);
@@ -174,8 +180,8 @@ void cserf_member_free(struct cserf_member *member)
     member->freed = true;
     member->on_event = NULL;
     member->on_log = NULL;
-    while (member->asked)
-        asked_query_free(member->asked);
+    while (member->queries)
+        pending_query_free(member->queries);
     if (member->dispatching)
         node_halt(member->node);
     else
@@ -192,7 +198,7 @@ enum cserf_code cserf_member_dispatch(struct cserf_member *member, struct cserf_
     if (member->dispatching)
         return lib_fail(error, CSERF_BUSY, "a member can't be dispatched inside its own callback");
     member->dispatching = true;
-    member_tell_lines(member);
+    member_flush_log(member);
     loop_turn(member->loop, false);
     member->dispatching = false;
     if (member->freed) {
@@ -200,7 +206,7 @@ enum cserf_code cserf_member_dispatch(struct cserf_member *member, struct cserf_
         return lib_fail(error, CSERF_CLOSED, "the member was freed by a callback");
     }
     loop_arm(member->loop);
-    return member->node ? lib_good(error) : lib_fail(error, CSERF_CLOSED, "the member has stopped");
+    return member->node ? lib_ok(error) : lib_fail(error, CSERF_CLOSED, "the member has stopped");
 }
 
 const char *cserf_member_bound(const struct cserf_member *member)
@@ -213,14 +219,14 @@ const char *cserf_member_advertised(const struct cserf_member *member)
     return member->advertised;
 }
 
-/* --- questions --- */
+/* --- reading the state --- */
 
 const struct cserf_node *cserf_member_next(struct cserf_member *member, uint32_t *position)
 {
     struct member_view view;
     if (!member->node || !serf_next_member(node_serf(member->node), position, &view))
         return NULL;
-    return member_view_show(&member->listed, &view);
+    return node_view_from_member(&member->lookup_node, &view);
 }
 
 const struct cserf_node *cserf_member_find(struct cserf_member *member, const char *name)
@@ -228,7 +234,7 @@ const struct cserf_node *cserf_member_find(struct cserf_member *member, const ch
     struct member_view view;
     if (!member->node || !serf_find_member(node_serf(member->node), span_text(name), &view))
         return NULL;
-    return member_view_show(&member->listed, &view);
+    return node_view_from_member(&member->lookup_node, &view);
 }
 
 const struct cserf_node *cserf_member_self(struct cserf_member *member)
@@ -237,7 +243,7 @@ const struct cserf_node *cserf_member_self(struct cserf_member *member)
     if (!member->node)
         return NULL;
     serf_local_member(node_serf(member->node), &view);
-    return member_view_show(&member->listed, &view);
+    return node_view_from_member(&member->lookup_node, &view);
 }
 
 static bool find_coordinate(const struct cserf_member *member, const char *name,
@@ -259,7 +265,7 @@ enum cserf_code cserf_member_rtt(const struct cserf_member *member, const char *
         return lib_fail(error, CSERF_REFUSED,
                         "one of the two is no member, or has not answered a probe yet");
     *rtt_ms = (double)coordinate_distance(&a, &b) / NANOSECONDS_PER_MS;
-    return lib_good(error);
+    return lib_ok(error);
 }
 
 enum cserf_status cserf_member_status(const struct cserf_member *member)

@@ -1,6 +1,8 @@
-/* Records of streams may come before an answer, and behind it in the same packet. The first are
- * handed over while the call waits, the others when it ends, since a record that stayed in our
- * buffer would not make the descriptor readable. */
+/* The library's RPC client: the connection, streams and dispatch.
+ *
+ * Stream records can arrive before a response, or after it in the same read. The former are
+ * delivered while the call waits. The latter are delivered when it ends, because a record left in
+ * our buffer would not make the descriptor readable. */
 #include "lib_rpc.h"
 
 #include "array.h"
@@ -8,10 +10,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define TIME_LIMIT_NS UINT64_C(30000000000)
-#define READING_NS    UINT64_C(4000000)
+#define TIME_LIMIT_NS (30 * NANOSECONDS_PER_S)
+#define READING_NS    (4 * NANOSECONDS_PER_MS)
 
-/* --- life --- */
+/* --- opening and closing --- */
 
 static void on_record(void *context, uint64_t seq, struct span body)
 {
@@ -20,7 +22,7 @@ static void on_record(void *context, uint64_t seq, struct span body)
     while (to && to->seq != seq)
         to = to->next;
     if (to && !to->stopped)
-        rpc_take_record(rpc, to, body);
+        rpc_deliver_record(rpc, to, body);
 }
 
 struct cserf_rpc *cserf_rpc_new(const char *address, const char *auth_key,
@@ -42,7 +44,7 @@ struct cserf_rpc *cserf_rpc_new(const char *address, const char *auth_key,
         buffer_printf(&reason, ": %s", buffer_text(&advice));
     if (rpc->client) {
         rpc_client_on_record(rpc->client, on_record, rpc);
-        lib_good(error);
+        lib_ok(error);
     } else {
         lib_fail_span(error, CSERF_SYSTEM, buffer_span(&reason));
         cserf_rpc_free(rpc);
@@ -75,7 +77,7 @@ int cserf_rpc_descriptor(const struct cserf_rpc *rpc)
     return rpc_client_descriptor(rpc->client);
 }
 
-/* --- entries --- */
+/* --- entering and leaving public functions --- */
 
 enum cserf_code rpc_enter(struct cserf_rpc *rpc, struct cserf_error *error)
 {
@@ -85,7 +87,7 @@ enum cserf_code rpc_enter(struct cserf_rpc *rpc, struct cserf_error *error)
     if (rpc->lost)
         return lib_fail(error, CSERF_CLOSED, "the connection to the agent is lost; open a new one");
     rpc->entered = true;
-    return lib_good(error);
+    return lib_ok(error);
 }
 
 static void free_stopped(struct cserf_rpc *rpc)
@@ -98,8 +100,9 @@ static void free_stopped(struct cserf_rpc *rpc)
     }
 }
 
-/* Hands over records until none is left: without `read`, only those in the buffer. Time is limited,
- * as an agent may always have more: the rest stays in the socket. */
+/* Delivers records until none is left; if `read` is false, only those that are buffered. Reading
+ * stops after READING_NS, because a busy agent could keep sending forever. The rest stays in the
+ * socket. */
 static enum cserf_code take_records(struct cserf_rpc *rpc, bool read, struct cserf_error *error)
 {
     BUFFER(reason, LIB_ERROR_SIZE_MAX);
@@ -111,7 +114,7 @@ static enum cserf_code take_records(struct cserf_rpc *rpc, bool read, struct cse
     return CSERF_OK;
 }
 
-enum cserf_code rpc_leave(struct cserf_rpc *rpc, enum cserf_code code)
+enum cserf_code rpc_exit(struct cserf_rpc *rpc, enum cserf_code code)
 {
     if (!rpc->lost)
         take_records(rpc, false, NULL);
@@ -125,7 +128,7 @@ enum cserf_code cserf_rpc_dispatch(struct cserf_rpc *rpc, struct cserf_error *er
     enum cserf_code code = rpc_enter(rpc, error);
     if (code != CSERF_OK)
         return code;
-    return rpc_leave(rpc, take_records(rpc, true, error));
+    return rpc_exit(rpc, take_records(rpc, true, error));
 }
 
 /* --- calls --- */
@@ -143,20 +146,20 @@ enum cserf_code rpc_failed(struct cserf_rpc *rpc, struct buffer *reason, struct 
     return code;
 }
 
-enum cserf_code rpc_ask(struct cserf_rpc *rpc, enum rpc_command command, const void *body,
-                        struct span *answer, struct cserf_error *error)
+enum cserf_code rpc_call(struct cserf_rpc *rpc, enum rpc_command command, const void *body,
+                         struct span *answer, struct cserf_error *error)
 {
     BUFFER(reason, LIB_ERROR_SIZE_MAX);
     if (!rpc_client_call(rpc->client, command, body, rpc->time_limit, answer, &reason))
         return rpc_failed(rpc, &reason, error);
-    return lib_good(error);
+    return lib_ok(error);
 }
 
-enum cserf_code rpc_order(struct cserf_rpc *rpc, enum rpc_command command, const void *body,
-                          struct cserf_error *error)
+enum cserf_code rpc_simple_call(struct cserf_rpc *rpc, enum rpc_command command, const void *body,
+                                struct cserf_error *error)
 {
     enum cserf_code code = rpc_enter(rpc, error);
-    return code == CSERF_OK ? rpc_leave(rpc, rpc_ask(rpc, command, body, NULL, error)) : code;
+    return code == CSERF_OK ? rpc_exit(rpc, rpc_call(rpc, command, body, NULL, error)) : code;
 }
 
 enum cserf_code rpc_malformed(struct cserf_error *error)
@@ -192,11 +195,11 @@ static uint64_t subscribe(struct cserf_rpc *rpc, enum rpc_command command, const
     uint64_t seq = 0;
     if (!to)
         lib_no_memory(error);
-    else if (rpc_ask(rpc, command, body, NULL, error) == CSERF_OK)
+    else if (rpc_call(rpc, command, body, NULL, error) == CSERF_OK)
         seq = to->seq;
     else
         subscription_free(to);
-    rpc_leave(rpc, CSERF_OK);
+    rpc_exit(rpc, CSERF_OK);
     return seq;
 }
 
@@ -226,6 +229,6 @@ enum cserf_code cserf_rpc_stop(struct cserf_rpc *rpc, uint64_t number, struct cs
         return lib_fail(error, CSERF_INVALID, "no stream or monitor has this number");
     subscription->stopped = true;
     if (rpc->entered)
-        return lib_good(error);
-    return rpc_order(rpc, RPC_STOP, &body, error);
+        return lib_ok(error);
+    return rpc_simple_call(rpc, RPC_STOP, &body, error);
 }

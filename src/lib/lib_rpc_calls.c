@@ -1,4 +1,4 @@
-/* One function a command: its body, the question, what comes of the answer. */
+/* The public RPC calls. Each builds a request body, sends it, and converts the response. */
 #include "lib_rpc.h"
 
 #include "member_list.h"
@@ -29,14 +29,14 @@ static enum cserf_code list_members(struct cserf_rpc *rpc, enum rpc_command comm
 {
     struct span answer;
     struct member_list list;
-    enum cserf_code code = rpc_ask(rpc, command, body, &answer, error);
+    enum cserf_code code = rpc_call(rpc, command, body, &answer, error);
     if (code != CSERF_OK)
         return code;
     BUFFER(reason, 1024);
     if (!member_list_read(&list, answer, &reason))
         code = rpc_malformed(error);
     for (size_t i = 0; i < list.count && code == CSERF_OK; i++) {
-        const struct cserf_node *node = rpc_show_member(&rpc->view, &list.members[i]);
+        const struct cserf_node *node = node_view_from_rpc_member(&rpc->view, &list.members[i]);
         if (node)
             callback(context, node);
         else
@@ -52,7 +52,7 @@ enum cserf_code cserf_rpc_members(struct cserf_rpc *rpc, cserf_node_callback *ca
     enum cserf_code code = rpc_enter(rpc, error);
     if (code != CSERF_OK)
         return code;
-    return rpc_leave(rpc, list_members(rpc, RPC_MEMBERS, NULL, callback, context, error));
+    return rpc_exit(rpc, list_members(rpc, RPC_MEMBERS, NULL, callback, context, error));
 }
 
 enum cserf_code cserf_rpc_members_filtered(struct cserf_rpc *rpc, const char *name,
@@ -70,7 +70,7 @@ enum cserf_code cserf_rpc_members_filtered(struct cserf_rpc *rpc, const char *na
     code = tag_map.failed
                ? too_large(error)
                : list_members(rpc, RPC_MEMBERS_FILTERED, &body, callback, context, error);
-    return rpc_leave(rpc, code);
+    return rpc_exit(rpc, code);
 }
 
 enum cserf_code cserf_rpc_join(struct cserf_rpc *rpc, const char *const *addresses, size_t count,
@@ -84,24 +84,24 @@ enum cserf_code cserf_rpc_join(struct cserf_rpc *rpc, const char *const *address
     BUFFER(list, CALL_LIST_MAX);
     rpc_write_texts(&list, addresses, count);
     const struct rpc_join body = {buffer_span(&list), replay};
-    code = list.failed ? too_large(error) : rpc_ask(rpc, RPC_JOIN, &body, &answer, error);
+    code = list.failed ? too_large(error) : rpc_call(rpc, RPC_JOIN, &body, &answer, error);
     if (code == CSERF_OK && !rpc_read(answer, &rpc_join_response_structure, &response))
         code = rpc_malformed(error);
     if (contacted)
         *contacted = response.num > 0 ? (unsigned)response.num : 0;
-    return rpc_leave(rpc, code);
+    return rpc_exit(rpc, code);
 }
 
 enum cserf_code cserf_rpc_leave(struct cserf_rpc *rpc, struct cserf_error *error)
 {
-    return rpc_order(rpc, RPC_LEAVE, NULL, error);
+    return rpc_simple_call(rpc, RPC_LEAVE, NULL, error);
 }
 
 enum cserf_code cserf_rpc_force_leave(struct cserf_rpc *rpc, const char *name, bool prune,
                                       struct cserf_error *error)
 {
     const struct rpc_force_leave body = {span_text(name), prune};
-    return rpc_order(rpc, RPC_FORCE_LEAVE, &body, error);
+    return rpc_simple_call(rpc, RPC_FORCE_LEAVE, &body, error);
 }
 
 enum cserf_code cserf_rpc_set_tags(struct cserf_rpc *rpc, const struct cserf_tag *set,
@@ -114,7 +114,7 @@ enum cserf_code cserf_rpc_set_tags(struct cserf_rpc *rpc, const struct cserf_tag
     rpc_write_texts(&deleted_list, deleted, deleted_count);
     const struct rpc_tags body = {buffer_span(&deleted_list), buffer_span(&set_map)};
     return set_map.failed || deleted_list.failed ? too_large(error)
-                                                 : rpc_order(rpc, RPC_TAGS, &body, error);
+                                                 : rpc_simple_call(rpc, RPC_TAGS, &body, error);
 }
 
 /* --- events and queries --- */
@@ -133,36 +133,36 @@ enum cserf_code cserf_rpc_user_event_sent(struct cserf_rpc *rpc, const char *nam
                                    .name = span_text(name),
                                    .payload = span_make(payload, payload_size),
                                    .wait = (int64_t)(timeout_ms * NANOSECONDS_PER_MS)};
-    return rpc_order(rpc, RPC_EVENT, &body, error);
+    return rpc_simple_call(rpc, RPC_EVENT, &body, error);
 }
 
 enum cserf_code cserf_rpc_respond(struct cserf_rpc *rpc, uint64_t query, const void *payload,
                                   size_t payload_size, struct cserf_error *error)
 {
     const struct rpc_respond body = {query, span_make(payload, payload_size)};
-    return rpc_order(rpc, RPC_RESPOND, &body, error);
+    return rpc_simple_call(rpc, RPC_RESPOND, &body, error);
 }
 
 static enum cserf_code wait_for_answers(struct cserf_rpc *rpc, const struct subscription *to,
-                                        uint64_t patience, struct cserf_error *error)
+                                        uint64_t timeout, struct cserf_error *error)
 {
-    uint64_t deadline = loop_now() + patience;
+    uint64_t deadline = loop_now() + timeout;
     BUFFER(reason, LIB_ERROR_SIZE_MAX);
     while (!to->done)
         if (!rpc_client_next(rpc->client, deadline, &reason))
             return rpc_failed(rpc, &reason, error);
-    return lib_good(error);
+    return lib_ok(error);
 }
 
-static enum cserf_code ask_query(struct cserf_rpc *rpc, const struct rpc_query *body,
+static enum cserf_code run_query(struct cserf_rpc *rpc, const struct rpc_query *body,
                                  const struct subscription *wanted, struct cserf_error *error)
 {
     struct subscription *to = subscription_new(rpc, wanted);
     if (!to)
         return lib_no_memory(error);
-    enum cserf_code code = rpc_ask(rpc, RPC_QUERY, body, NULL, error);
+    enum cserf_code code = rpc_call(rpc, RPC_QUERY, body, NULL, error);
     if (code == CSERF_OK)
-        code = wait_for_answers(rpc, to, rpc_query_patience(body->timeout), error);
+        code = wait_for_answers(rpc, to, rpc_query_time_limit(body->timeout), error);
     subscription_free(to);
     return code;
 }
@@ -190,17 +190,19 @@ enum cserf_code cserf_rpc_query(struct cserf_rpc *rpc, const char *name, const v
         .timeout = (int64_t)(full.timeout_ms * NANOSECONDS_PER_MS),
     };
     const struct subscription wanted = {.on_answer = callback, .context = context};
-    code = nodes.failed || tags.failed ? too_large(error) : ask_query(rpc, &body, &wanted, error);
-    return rpc_leave(rpc, code);
+    code = nodes.failed || tags.failed ? too_large(error) : run_query(rpc, &body, &wanted, error);
+    return rpc_exit(rpc, code);
 }
 
 /* --- keys --- */
 
-/* The answer has the report even if it is an error, so both are passed on. */
-static enum cserf_code tell_keys(const struct rpc_key_response *response,
-                                 const struct pair_list *keys, const struct pair_list *messages,
-                                 cserf_key_report_callback *callback, void *context,
-                                 struct cserf_error *error)
+/* Passes the report to the callback together with the error, because a failed key operation has a
+ * report too. */
+static enum cserf_code deliver_key_report(const struct rpc_key_response *response,
+                                          const struct pair_list *keys,
+                                          const struct pair_list *messages,
+                                          cserf_key_report_callback *callback, void *context,
+                                          struct cserf_error *error)
 {
     struct key_answer *answer = key_answer_new(keys->count, messages->count);
     if (!answer)
@@ -222,8 +224,8 @@ static enum cserf_code tell_keys(const struct rpc_key_response *response,
     return code;
 }
 
-static enum cserf_code show_keys(struct span answer, cserf_key_report_callback *callback,
-                                 void *context, struct cserf_error *error)
+static enum cserf_code decode_key_report(struct span answer, cserf_key_report_callback *callback,
+                                         void *context, struct cserf_error *error)
 {
     struct rpc_key_response response;
     struct pair_list keys = {0}, messages = {0};
@@ -232,10 +234,10 @@ static enum cserf_code show_keys(struct span answer, cserf_key_report_callback *
     BUFFER(reason, 1024);
     bool good = pair_list_read(&keys, response.keys, true, &reason) &&
                 pair_list_read(&messages, response.messages, false, &reason);
-    enum cserf_code code = !good ? rpc_malformed(error)
-                           : callback
-                               ? tell_keys(&response, &keys, &messages, callback, context, error)
-                               : error->code;
+    enum cserf_code code =
+        !good      ? rpc_malformed(error)
+        : callback ? deliver_key_report(&response, &keys, &messages, callback, context, error)
+                   : error->code;
     pair_list_fini(&keys);
     pair_list_fini(&messages);
     return code;
@@ -259,17 +261,17 @@ enum cserf_code cserf_rpc_keys(struct cserf_rpc *rpc, enum cserf_key_operation o
     enum cserf_code code = rpc_enter(rpc, error);
     if (code != CSERF_OK)
         return code;
-    code = rpc_ask(rpc, commands[operation], &body, &answer, error);
+    code = rpc_call(rpc, commands[operation], &body, &answer, error);
     if (answer.size > 0)
-        code = show_keys(answer, callback, context, error);
-    return rpc_leave(rpc, code);
+        code = decode_key_report(answer, callback, context, error);
+    return rpc_exit(rpc, code);
 }
 
 /* --- stats --- */
 
-/* Section, key and value in one buffer. */
-static bool show_stat(struct cserf_rpc *rpc, struct span section, const struct pair *pair,
-                      cserf_stat_callback *callback, void *context)
+/* Calls back with one statistic. The section, key and value are stored in the same buffer. */
+static bool deliver_stat(struct cserf_rpc *rpc, struct span section, const struct pair *pair,
+                         cserf_stat_callback *callback, void *context)
 {
     buffer_reset(&rpc->text);
     if (!append_c_text(&rpc->text, section) || !append_c_text(&rpc->text, pair->key) ||
@@ -280,28 +282,28 @@ static bool show_stat(struct cserf_rpc *rpc, struct span section, const struct p
     return true;
 }
 
-static bool show_section(struct cserf_rpc *rpc, const struct pair *section,
-                         cserf_stat_callback *callback, void *context, struct buffer *reason)
+static bool deliver_section(struct cserf_rpc *rpc, const struct pair *section,
+                            cserf_stat_callback *callback, void *context, struct buffer *reason)
 {
     struct pair_list list;
     if (!pair_list_read(&list, section->value, false, reason))
         return false;
     bool good = true;
     for (size_t i = 0; good && i < list.count; i++)
-        good = show_stat(rpc, section->key, &list.pairs[i], callback, context);
+        good = deliver_stat(rpc, section->key, &list.pairs[i], callback, context);
     pair_list_fini(&list);
     return good;
 }
 
-static enum cserf_code show_stats(struct cserf_rpc *rpc, struct span answer,
-                                  cserf_stat_callback *callback, void *context,
-                                  struct cserf_error *error)
+static enum cserf_code deliver_stats(struct cserf_rpc *rpc, struct span answer,
+                                     cserf_stat_callback *callback, void *context,
+                                     struct cserf_error *error)
 {
     struct pair_list sections;
     BUFFER(reason, 1024);
     bool good = pair_list_read(&sections, answer, true, &reason);
     for (size_t i = 0; good && i < sections.count; i++)
-        good = show_section(rpc, &sections.pairs[i], callback, context, &reason);
+        good = deliver_section(rpc, &sections.pairs[i], callback, context, &reason);
     pair_list_fini(&sections);
     return good ? CSERF_OK : rpc_malformed(error);
 }
@@ -313,15 +315,15 @@ enum cserf_code cserf_rpc_stats(struct cserf_rpc *rpc, cserf_stat_callback *call
     enum cserf_code code = rpc_enter(rpc, error);
     if (code != CSERF_OK)
         return code;
-    code = rpc_ask(rpc, RPC_STATS, NULL, &answer, error);
+    code = rpc_call(rpc, RPC_STATS, NULL, &answer, error);
     if (code == CSERF_OK)
-        code = show_stats(rpc, answer, callback, context, error);
-    return rpc_leave(rpc, code);
+        code = deliver_stats(rpc, answer, callback, context, error);
+    return rpc_exit(rpc, code);
 }
 
 /* --- coordinates --- */
 
-/* Into `name`; empty where the agent does not say. */
+/* A stats callback that appends the agent's node name to the buffer in `context`. */
 static void take_own_name(void *context, const char *section, const char *key, const char *value)
 {
     struct buffer *name = context;
@@ -337,7 +339,7 @@ static enum cserf_code find_coordinate(struct cserf_rpc *rpc, const char *name,
     struct rpc_coordinate_response response;
     struct span answer;
     char text[CSERF_ERROR_TEXT_SIZE];
-    enum cserf_code code = rpc_ask(rpc, RPC_GET_COORDINATE, &body, &answer, error);
+    enum cserf_code code = rpc_call(rpc, RPC_GET_COORDINATE, &body, &answer, error);
     if (code != CSERF_OK)
         return code;
     if (!rpc_read(answer, &rpc_coordinate_response_structure, &response) ||
@@ -370,12 +372,12 @@ enum cserf_code cserf_rpc_rtt(struct cserf_rpc *rpc, const char *from, const cha
         return code;
     BUFFER(name, LIB_ERROR_SIZE_MAX);
     if (!to) {
-        code = rpc_ask(rpc, RPC_STATS, NULL, &answer, error);
+        code = rpc_call(rpc, RPC_STATS, NULL, &answer, error);
         if (code == CSERF_OK)
-            code = show_stats(rpc, answer, take_own_name, &name, error);
+            code = deliver_stats(rpc, answer, take_own_name, &name, error);
         to = buffer_text(&name);
     }
     if (code == CSERF_OK)
         code = estimate(rpc, from, to, rtt_ms, error);
-    return rpc_leave(rpc, code);
+    return rpc_exit(rpc, code);
 }

@@ -1,5 +1,5 @@
-/* What an agent sends is read as it comes and shown once; what can't be read is passed over, since
- * an agent of the future may say more. */
+/* Decodes stream records and delivers them to the program's callbacks. A record that cannot be
+ * decoded is skipped, because a newer agent may send kinds that this version does not know. */
 #include "lib_rpc.h"
 
 /* --- members --- */
@@ -12,10 +12,12 @@ static enum cserf_status status_of(struct span text)
     return CSERF_NONE;
 }
 
-const struct cserf_node *rpc_show_member(struct node_view *view, const struct rpc_member *member)
+const struct cserf_node *node_view_from_rpc_member(struct node_view *view,
+                                                   const struct rpc_member *member)
 {
-    const uint8_t versions[6] = {member->protocol_min, member->protocol_max, member->protocol_cur,
-                                 member->delegate_min, member->delegate_max, member->delegate_cur};
+    const uint8_t versions[VERSIONS_SIZE] = {member->protocol_min, member->protocol_max,
+                                             member->protocol_cur, member->delegate_min,
+                                             member->delegate_max, member->delegate_cur};
     struct endpoint endpoint = {0};
     struct rpc_walker walker;
     struct span key, value;
@@ -47,7 +49,7 @@ static void take_members(struct cserf_rpc *rpc, const struct subscription *to,
         return;
     while (!to->stopped && rpc_member_next(&walker, &member)) {
         struct cserf_event event = {.type = type};
-        event.node = rpc_show_member(&rpc->view, &member);
+        event.node = node_view_from_rpc_member(&rpc->view, &member);
         if (event.node)
             to->on_event(to->context, &event);
     }
@@ -89,7 +91,7 @@ static void take_query(struct cserf_rpc *rpc, const struct subscription *to, str
 
 static void take_event(struct cserf_rpc *rpc, const struct subscription *to, struct span body)
 {
-    struct rpc_member_event_record record; /* its first field is what all have in common */
+    struct rpc_member_event_record record; /* every event record has the Event field */
     if (!rpc_read(body, &rpc_member_event_record_structure, &record))
         return;
     enum cserf_event_type type = type_of(record.event);
@@ -103,7 +105,7 @@ static void take_event(struct cserf_rpc *rpc, const struct subscription *to, str
         take_members(rpc, to, type, record.members);
 }
 
-/* --- lines and answers --- */
+/* --- log lines and query responses --- */
 
 static void take_line(struct cserf_rpc *rpc, const struct subscription *to, struct span body)
 {
@@ -113,7 +115,7 @@ static void take_line(struct cserf_rpc *rpc, const struct subscription *to, stru
         to->on_line(to->context, (const char *)rpc->text.data);
 }
 
-/* Some agents send records without a sender at the deadline: those say nothing. */
+/* Some agents send records without a sender when the query times out. Those are ignored. */
 static void take_answer(struct cserf_rpc *rpc, struct subscription *to, struct span body)
 {
     struct rpc_query_record record;
@@ -136,7 +138,7 @@ static void take_answer(struct cserf_rpc *rpc, struct subscription *to, struct s
         to->on_answer(to->context, &answer);
 }
 
-void rpc_take_record(struct cserf_rpc *rpc, struct subscription *to, struct span body)
+void rpc_deliver_record(struct cserf_rpc *rpc, struct subscription *to, struct span body)
 {
     if (to->on_event)
         take_event(rpc, to, body);

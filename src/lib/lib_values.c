@@ -36,7 +36,7 @@ const char *cserf_event_name(enum cserf_event_type type)
 
 /* --- errors --- */
 
-/* Writes the text and a NUL; zero bytes in it become '?'. */
+/* Copies the text as a C string, replacing any NUL in it with '?'. */
 static void put_c_text(char *place, struct span text)
 {
     for (size_t i = 0; i < text.size; i++)
@@ -60,7 +60,7 @@ enum cserf_code lib_fail(struct cserf_error *error, enum cserf_code code, const 
     return lib_fail_span(error, code, span_text(text));
 }
 
-enum cserf_code lib_good(struct cserf_error *error)
+enum cserf_code lib_ok(struct cserf_error *error)
 {
     return lib_fail_span(error, CSERF_OK, SPAN_EMPTY);
 }
@@ -136,8 +136,9 @@ bool append_c_text(struct buffer *buffer, struct span text)
     return place != NULL;
 }
 
-/* Strings are appended one after the other, each with its NUL: name, address, then key and value of
- * each tag. They are found again at the end, when the buffer moves no more. */
+/* The strings are appended one after another, each with its terminator: the name, the address, then
+ * the key and value of each tag. The buffer may move as it grows, so node_view_end sets the
+ * pointers. */
 void node_view_begin(struct node_view *view, struct span name, const struct endpoint *endpoint)
 {
     char address[ADDRESS_TEXT_SIZE] = "";
@@ -155,7 +156,7 @@ void node_view_tag(struct node_view *view, struct span key, struct span value)
         view->node.tag_count++;
 }
 
-static bool make_room(struct node_view *view)
+static bool reserve_tags(struct node_view *view)
 {
     size_t wanted = view->node.tag_count;
     if (wanted <= view->tag_capacity)
@@ -176,10 +177,10 @@ static const char *take(const char **place)
 }
 
 const struct cserf_node *node_view_end(struct node_view *view, enum cserf_status status,
-                                       const uint8_t versions[6])
+                                       const uint8_t versions[VERSIONS_SIZE])
 {
     struct cserf_node *node = &view->node;
-    if (view->text.failed || !make_room(view))
+    if (view->text.failed || !reserve_tags(view))
         return NULL;
     const char *place = (const char *)view->text.data;
     node->name = take(&place);
@@ -190,12 +191,12 @@ const struct cserf_node *node_view_end(struct node_view *view, enum cserf_status
     }
     node->tags = node->tag_count > 0 ? view->tags : NULL;
     node->status = status;
-    node->protocol_min = versions[0];
-    node->protocol_max = versions[1];
-    node->protocol_current = versions[2];
-    node->delegate_min = versions[3];
-    node->delegate_max = versions[4];
-    node->delegate_current = versions[5];
+    node->protocol_min = versions[VSN_PROTOCOL_MIN];
+    node->protocol_max = versions[VSN_PROTOCOL_MAX];
+    node->protocol_current = versions[VSN_PROTOCOL_CURRENT];
+    node->delegate_min = versions[VSN_DELEGATE_MIN];
+    node->delegate_max = versions[VSN_DELEGATE_MAX];
+    node->delegate_current = versions[VSN_DELEGATE_CURRENT];
     return node;
 }
 

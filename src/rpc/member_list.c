@@ -1,6 +1,9 @@
+/* Decodes and sorts a list of members. The response is copied, because the client reuses its buffer
+ * for the next call. */
 #include "member_list.h"
 
 #include "array.h"
+#include "time_units.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -69,7 +72,7 @@ void member_list_order_alive_first(struct member_list *list)
         qsort(list->members, list->count, sizeof *list->members, compare_alive_first);
 }
 
-/* The value of the walker's next pair, whatever it is. */
+/* Reads the next pair, leaving its value encoded. */
 static bool next_nested(struct rpc_walker *walker, struct pair *pair)
 {
     if (walker->left == 0 || walker->failed)
@@ -127,7 +130,7 @@ bool network_coordinate_read(struct span value, struct network_coordinate *coord
     return true;
 }
 
-/* Whole nanoseconds, as Serf counts them. */
+/* The result is truncated to whole nanoseconds, so that it equals Serf's. */
 double network_coordinate_distance(const struct network_coordinate *a,
                                    const struct network_coordinate *b)
 {
@@ -138,5 +141,5 @@ double network_coordinate_distance(const struct network_coordinate *a,
     }
     double distance = sqrt(squares) + a->height + b->height;
     double adjusted = distance + a->adjustment + b->adjustment;
-    return trunc((adjusted > 0 ? adjusted : distance) * 1e9) / 1e9;
+    return trunc((adjusted > 0 ? adjusted : distance) * NANOSECONDS_PER_S) / NANOSECONDS_PER_S;
 }

@@ -1,4 +1,7 @@
-/* One socket, one command at a time. Answers may be long, so each byte is looked at once. */
+/* The RPC client: one socket, and one request at a time.
+ *
+ * A response can be very large, so its end is found with a resumable scanner that looks at each
+ * byte only once. */
 #include "rpc_client.h"
 
 #include "foreign_protocol.h"
@@ -14,9 +17,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* --- calls of a wrong port --- */
+/* --- explaining a connection to the wrong port --- */
 
-/* An agent's gossip port closes the connection after a command. Other services answer something. */
+/* An agent's gossip port closes the connection after an RPC request, whereas other services usually
+ * reply. So the reply, if any, shows what is listening there. */
 
 enum { SHOWN_SIZE_MAX = 60 };
 
@@ -56,27 +60,27 @@ static void wrong_port_explain(const char *address, struct span answer, struct b
     buffer_append_text(out, "; commands need the RPC port of an agent (rpc_addr, 7373 by default)");
 }
 
-#define BUFFER_ONLY 1 /* a deadline: nothing is read, nothing waited for */
+#define BUFFER_ONLY 1 /* a special deadline: use buffered input only, without reading or waiting */
 
 enum {
     READ_SIZE = 64 * 1024,
-    STRANGER_BYTES = 64, /* that are enough to recognize another service */
+    FOREIGN_PREFIX_SIZE = 64, /* enough to recognize another protocol */
 };
 
-#define STRANGER_PATIENCE_NS UINT64_C(200000000)
+#define FOREIGN_REPLY_TIMEOUT_NS (200 * NANOSECONDS_PER_MS)
 
 struct rpc_client {
     int descriptor;
-    const char *address; /* borrowed: for messages */
+    const char *address; /* borrowed; used in error messages */
     uint64_t seq;
-    struct buffer input; /* from the object being read on */
-    size_t consumed;     /* bytes at the front of `input` that were handed out */
-    bool scanning;       /* a part of an object has come, `scanner` knows how much */
+    struct buffer input; /* received bytes that are still needed */
+    size_t consumed;     /* bytes at the front of `input` that have been returned to the caller */
+    bool scanning;       /* an object has partly arrived, and `scanner` holds the progress */
     struct rpc_scanner scanner;
-    bool record_due; /* a record's header has come, and its body not yet */
+    bool record_due; /* a record's header has been read, but its body has not */
     uint64_t record_seq;
     enum rpc_client_failure failure;
-    uint64_t patience; /* of the call under way, for messages */
+    uint64_t timeout; /* timeout of the current call, for error messages */
     rpc_client_record *record;
     void *record_context;
 };
@@ -105,7 +109,8 @@ static bool send_all(struct rpc_client *client, struct span bytes, struct buffer
     return true;
 }
 
-/* Reads more into `input`. 0, an errno, ETIME, or EPIPE when the agent sends no more. */
+/* Reads more bytes into `input`. Returns 0 or an errno value: ETIME at the deadline, and EPIPE at
+ * the end of the stream. */
 static int receive(struct rpc_client *client, uint64_t deadline)
 {
     size_t size = client->input.size;
@@ -128,7 +133,8 @@ static int receive(struct rpc_client *client, uint64_t deadline)
 
 /* --- objects --- */
 
-/* Waits for one object; it stays in `input`, also in part. 0, receive()'s error, or EPROTO. */
+/* Waits for one complete object, which stays in `input`, as does a partial one. Returns 0, an error
+ * from receive, or EPROTO if the input is malformed. */
 static int scan_object(struct rpc_client *client, uint64_t deadline, struct span *object)
 {
     struct rpc_scanner *scanner = &client->scanner;
@@ -162,7 +168,7 @@ static bool read_object(struct rpc_client *client, uint64_t deadline, const char
     error->code = failure == ETIME ? ERROR_AGENT_TIMED_OUT : ERROR_UNSPECIFIED;
     if (failure == ETIME)
         buffer_printf(error, "no answer from %s within %g s", client->address,
-                      round((double)client->patience / 1e7) / 100);
+                      round((double)client->timeout / (10 * NANOSECONDS_PER_MS)) / 100);
     else if (failure == ENOMEM)
         buffer_append_text(error, "out of memory, or an answer of more than 256 MiB");
     else
@@ -184,7 +190,8 @@ static bool read_header(struct rpc_client *client, uint64_t deadline,
     return buffer_refuse(error, "client closed");
 }
 
-/* A record belongs to a stream: its header is followed by a body in any case. */
+/* Reads a stream record, which always has a body after its header, and passes it to the
+ * callback. */
 static bool read_record(struct rpc_client *client, uint64_t deadline, struct buffer *error)
 {
     struct rpc_response_header header;
@@ -227,7 +234,9 @@ static bool send_request(struct rpc_client *client, enum rpc_command command, co
     return send_all(client, buffer_span(&out), error);
 }
 
-/* The body, which comes with an error too, unless the agent wants a token, or closes. */
+/* Reads the response body. An error response has one too, unless the agent requires authentication
+ * or closes the connection. The protocol has no error codes, so the first case is recognized by its
+ * fixed message. */
 static bool read_answer(struct rpc_client *client, enum rpc_command command,
                         const struct rpc_response_header *header, uint64_t deadline,
                         struct span *answer, struct buffer *error)
@@ -264,7 +273,7 @@ bool rpc_client_call(struct rpc_client *client, enum rpc_command command, const 
         timeout += (uint64_t)((const struct rpc_event *)body)->wait;
     uint64_t deadline = timeout == RPC_WAIT ? RPC_WAIT : loop_now() + timeout;
     struct rpc_response_header header;
-    client->patience = timeout;
+    client->timeout = timeout;
     for (;;) {
         if (client->record_due && !read_record(client, deadline, error))
             return false;
@@ -280,7 +289,7 @@ bool rpc_client_call(struct rpc_client *client, enum rpc_command command, const 
 bool rpc_client_next(struct rpc_client *client, uint64_t deadline, struct buffer *error)
 {
     uint64_t now = loop_now();
-    client->patience = deadline > now ? deadline - now : 0;
+    client->timeout = deadline > now ? deadline - now : 0;
     return read_record(client, deadline, error);
 }
 
@@ -294,9 +303,9 @@ enum rpc_client_failure rpc_client_failure(const struct rpc_client *client)
     return client->failure;
 }
 
-uint64_t rpc_query_patience(int64_t timeout)
+uint64_t rpc_query_time_limit(int64_t timeout)
 {
-    const uint64_t more = UINT64_C(30000000000);
+    const uint64_t more = 30 * NANOSECONDS_PER_S;
     return timeout == 0 ? 10 * more : more + (timeout > 0 ? (uint64_t)timeout : 0);
 }
 
@@ -322,30 +331,30 @@ uint64_t rpc_client_seq(const struct rpc_client *client)
     return client->seq;
 }
 
-/* --- life --- */
+/* --- opening and closing --- */
 
-/* A call that a new connection begins with. */
-static bool begin(struct rpc_client *client, enum rpc_command command, const void *body,
-                  uint64_t deadline, struct buffer *error)
+/* Makes one of the calls that set up a connection. */
+static bool setup_call(struct rpc_client *client, enum rpc_command command, const void *body,
+                       uint64_t deadline, struct buffer *error)
 {
     uint64_t now = loop_now(), end = rpc_step_deadline(RPC_ANSWER_TIMEOUT_NS, deadline);
     return rpc_client_call(client, command, body, end > now ? end - now : 0, NULL, error);
 }
 
-static bool introduce(struct rpc_client *client, const char *auth_key, uint64_t deadline,
-                      struct buffer *error)
+static bool send_handshake(struct rpc_client *client, const char *auth_key, uint64_t deadline,
+                           struct buffer *error)
 {
     const struct rpc_handshake handshake = {RPC_VERSION};
     const struct rpc_auth auth = {secret_text(span_text(auth_key))};
-    return begin(client, RPC_HANDSHAKE, &handshake, deadline, error) &&
-           (auth.auth_key.size == 0 || begin(client, RPC_AUTH, &auth, deadline, error));
+    return setup_call(client, RPC_HANDSHAKE, &handshake, deadline, error) &&
+           (auth.auth_key.size == 0 || setup_call(client, RPC_AUTH, &auth, deadline, error));
 }
 
-/* The peer may still be sending. The first bytes show which protocol it speaks. */
-static void explain_stranger(struct rpc_client *client, struct buffer *advice)
+/* Waits briefly for more bytes from a peer that is not an agent, then describes its protocol. */
+static void explain_foreign_peer(struct rpc_client *client, struct buffer *advice)
 {
-    uint64_t deadline = loop_now() + STRANGER_PATIENCE_NS;
-    while (client->input.size < STRANGER_BYTES && receive(client, deadline) == 0)
+    uint64_t deadline = loop_now() + FOREIGN_REPLY_TIMEOUT_NS;
+    while (client->input.size < FOREIGN_PREFIX_SIZE && receive(client, deadline) == 0)
         ;
     wrong_port_explain(client->address, buffer_span(&client->input), advice);
 }
@@ -389,10 +398,10 @@ struct rpc_client *rpc_client_open_until(const char *address, const char *auth_k
     client->descriptor = descriptor;
     client->address = address;
     buffer_init(&client->input, (size_t)RPC_ANSWER_SIZE_MAX + READ_SIZE);
-    if (introduce(client, auth_key, deadline, error))
+    if (send_handshake(client, auth_key, deadline, error))
         return client;
     if (client->failure == RPC_CLIENT_LOST && client->seq == 1)
-        explain_stranger(client, advice);
+        explain_foreign_peer(client, advice);
     classify_handshake_failure(client, failure);
     rpc_client_free(client);
     return NULL;

@@ -1,11 +1,12 @@
-/* One table for each message, in wire order: ascending names. */
+/* The encoding tables of the RPC messages, and iterators over encoded values. Fields are listed in
+ * wire order, which is sorted by name. */
 #include "rpc_message.h"
 
 #define FIELD(structure, place, name, type, member)                                                \
     {                                                                                              \
         MSGPACK_NAME(name), FIELD_##type, offsetof(struct structure, member), place, false         \
     }
-/* Left out when it is zero: what agents of HashiCorp Serf do not send. */
+/* A cserf extension. It is omitted when zero, so the message then looks like Serf's. */
 #define OPTIONAL_FIELD(structure, place, name, type, member)                                       \
     {                                                                                              \
         MSGPACK_NAME(name), FIELD_##type, offsetof(struct structure, member), place, true          \
@@ -145,7 +146,7 @@ STRUCTURE(rpc_query_record,
     FIELD(rpc_query_record, 2, "Type", STRING, type));
 /* clang-format on */
 
-/* The body of `stats` is a map of maps, which no table describes. */
+/* The response to `stats` is a map of maps, so it has no table. */
 const struct rpc_command_info rpc_commands[RPC_COMMAND_COUNT] = {
     [RPC_HANDSHAKE] = {"handshake", &rpc_handshake_structure, NULL},
     [RPC_AUTH] = {"auth", &rpc_auth_structure, NULL},
@@ -199,7 +200,7 @@ static bool is_empty_container(struct span value)
     struct msgpack_token token;
     if (value.size == 0)
         return true;
-    /* Only these two have a count. */
+    /* Only arrays and maps have a count. */
     return msgpack_read(&reader, &token) == MSGPACK_OK &&
            (token.type == MSGPACK_ARRAY || token.type == MSGPACK_MAP) && token.count == 0;
 }
@@ -218,7 +219,7 @@ bool rpc_map_open(struct rpc_walker *walker, struct span value)
            msgpack_read_map(&walker->reader, &walker->left) == MSGPACK_OK;
 }
 
-/* Counts one element down; false at the end. */
+/* Counts off one element. Returns false at the end. */
 static bool advance(struct rpc_walker *walker)
 {
     if (walker->left == 0 || walker->failed)

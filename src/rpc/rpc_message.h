@@ -1,19 +1,21 @@
-/* The messages of the RPC protocol (agent specification, section 4), as structures and tables for
- * msgpack_read_structure and msgpack_write_structure (dialect MSGPACK_RPC). A request is a header
- * and, for most commands, a body; so is a response. They follow each other without frames.
+/* The messages of the RPC protocol (agent specification, section 4), as structs with tables for
+ * msgpack_read_structure and msgpack_write_structure (dialect MSGPACK_RPC).
  *
- * Fields of type FIELD_VALUE hold one encoded msgpack value: the readers at the end walk them. */
+ * A request or a response is a header, usually followed by a body. There is no other framing. A
+ * field marked "encoded" has the type FIELD_VALUE and holds one msgpack value, which the functions
+ * at the end of this file iterate over. */
 #ifndef RPC_RPC_MESSAGE_H
 #define RPC_RPC_MESSAGE_H
 
 #include "msgpack.h"
 
-enum { RPC_VERSION = 1 }; /* the only one there is */
+enum { RPC_VERSION = 1 }; /* the only version that exists */
 
 enum {
-    /* Of one string: the longest that means anything is a user event's payload (9216 bytes). */
+    /* The limit for one string. The longest useful one is a user event's payload (9,216 bytes). */
     RPC_STRING_SIZE_MAX = 64 * 1024,
-    /* A whole request, header and body: room for a join of a thousand long names. */
+    /* The limit for a request, header and body together. It allows a join with a thousand long
+     * names. */
     RPC_REQUEST_SIZE_MAX = 1024 * 1024,
 };
 
@@ -38,20 +40,20 @@ enum rpc_command {
     RPC_LIST_KEYS,
     RPC_STATS,
     RPC_GET_COORDINATE,
-    RPC_REPORT,        /* of cserf only, as JSON */
-    RPC_COMMAND_COUNT, /* also: a command that is not known */
+    RPC_REPORT,        /* cserf only: the findings or the history, as JSON */
+    RPC_COMMAND_COUNT, /* also stands for an unknown command */
 };
 
 struct rpc_command_info {
     const char *name;                         /* on the wire */
-    const struct msgpack_structure *request;  /* the request's body; NULL: it has none */
-    const struct msgpack_structure *response; /* the response's body; NULL: it has none */
+    const struct msgpack_structure *request;  /* the request body, or NULL if there is none */
+    const struct msgpack_structure *response; /* the response body, or NULL if there is none */
 };
 
 /* Indexed by enum rpc_command. */
 extern const struct rpc_command_info rpc_commands[RPC_COMMAND_COUNT];
 
-/* RPC_COMMAND_COUNT when no command has this name. */
+/* Returns the command with this name, or RPC_COMMAND_COUNT if there is none. */
 enum rpc_command rpc_command_find(struct span name);
 
 /* --- headers --- */
@@ -62,7 +64,7 @@ struct rpc_request_header {
 };
 
 struct rpc_response_header {
-    struct span error; /* empty: it went well */
+    struct span error; /* empty on success */
     uint64_t seq;
 };
 
@@ -80,8 +82,9 @@ struct rpc_event {
     bool coalesce;
     struct span name;
     struct span payload;
-    int64_t wait; /* nanoseconds that it may take to leave the agent, which answers then; 0: the
-                     agent answers immediately, as agents of HashiCorp Serf always do */
+    /* Cserf only: the agent delays its response for up to this many nanoseconds, until it has sent
+     * the event to other members. With 0 it responds immediately, as Serf agents always do. */
+    int64_t wait;
 };
 
 struct rpc_force_leave {
@@ -90,23 +93,23 @@ struct rpc_force_leave {
 };
 
 struct rpc_join {
-    struct span existing; /* value: list of strings */
+    struct span existing; /* encoded list of addresses */
     bool replay;
 };
 
 struct rpc_members_filtered {
-    struct span name;   /* regular expression; empty: any */
-    struct span status; /* regular expression; empty: any */
-    struct span tags;   /* value: map key -> regular expression */
+    struct span name;   /* regular expression; empty matches all */
+    struct span status; /* regular expression; empty matches all */
+    struct span tags;   /* encoded map from tag key to regular expression */
 };
 
 struct rpc_tags {
-    struct span delete_tags; /* value: list of strings */
-    struct span tags;        /* value: map of strings */
+    struct span delete_tags; /* encoded list of strings */
+    struct span tags;        /* encoded map of strings */
 };
 
 struct rpc_stream {
-    struct span type; /* comma list of event filters; empty: all */
+    struct span type; /* comma-separated event filters; empty for all events */
 };
 
 struct rpc_monitor {
@@ -114,18 +117,18 @@ struct rpc_monitor {
 };
 
 struct rpc_stop {
-    uint64_t stop; /* Seq of the stream or monitor */
+    uint64_t stop; /* the Seq of the request that started the stream or monitor */
 };
 
 struct rpc_query {
-    struct span filter_nodes; /* value: list of strings */
-    struct span filter_tags;  /* value: map of strings */
+    struct span filter_nodes; /* encoded list of strings */
+    struct span filter_tags;  /* encoded map of strings */
     struct span name;
     struct span payload;
     uint8_t relay_factor;
     bool request_ack;
-    int64_t timeout; /* nanoseconds; 0: the agent's default */
-    bool statuses;   /* cserf: members report how a command went that gave no response */
+    int64_t timeout; /* nanoseconds; 0 for the agent's default */
+    bool statuses;   /* cserf only: report the exit status of handlers that send no response */
 };
 
 struct rpc_respond {
@@ -143,7 +146,7 @@ struct rpc_get_coordinate {
 
 struct rpc_report {
     struct span name; /* "findings" or "history" */
-    uint64_t seconds; /* of a history: how far it goes back */
+    uint64_t seconds; /* for the history: how far back to go */
 };
 
 /* --- response bodies --- */
@@ -153,46 +156,46 @@ struct rpc_report_response {
 };
 
 struct rpc_join_response {
-    int64_t num; /* hosts contacted */
+    int64_t num; /* number of nodes contacted */
 };
 
 struct rpc_members_response {
-    struct span members; /* value: list of struct rpc_member */
+    struct span members; /* encoded list of struct rpc_member */
 };
 
 struct rpc_member {
     struct span addr; /* 4 or 16 bytes */
     uint8_t delegate_cur, delegate_max, delegate_min;
-    uint64_t failures; /* as the agent saw it; only in lists of cserf agents, when not zero */
+    uint64_t failures; /* cserf only: how often the agent saw it fail; omitted if 0 */
     struct span name;
     uint16_t port;
     uint8_t protocol_cur, protocol_max, protocol_min;
-    uint64_t since; /* seconds since 1970 of its last change of status, likewise; 0: not known */
+    uint64_t since; /* cserf only: Unix time of the last status change; 0 if unknown */
     struct span status;
-    struct span tags; /* value: map of strings */
+    struct span tags; /* encoded map of strings */
 };
 
 struct rpc_key_response {
-    struct span keys;     /* value: map key -> number of nodes */
-    struct span messages; /* value: map node -> text */
+    struct span keys;     /* encoded map from key to the number of nodes that have it */
+    struct span messages; /* encoded map from node name to message */
     int64_t num_err, num_nodes, num_resp;
 };
 
 struct rpc_coordinate_response {
-    struct span coord; /* value: struct rpc_coordinate, or nil */
+    struct span coord; /* encoded struct rpc_coordinate, or nil */
     bool ok;
 };
 
 struct rpc_coordinate {
-    double adjustment, error, height; /* seconds, but for the error */
-    struct span vec;                  /* value: list of numbers, seconds */
+    double adjustment, error, height; /* adjustment and height are in seconds */
+    struct span vec;                  /* encoded list of numbers, in seconds */
 };
 
-/* --- records of streams and monitors, each after a header with the stream's Seq --- */
+/* --- stream and monitor records; each follows a header with the Seq of its stream --- */
 
 struct rpc_member_event_record {
     struct span event;   /* "member-join" and so on */
-    struct span members; /* value: list of struct rpc_member */
+    struct span members; /* encoded list of struct rpc_member */
 };
 
 struct rpc_user_event_record {
@@ -219,7 +222,7 @@ struct rpc_query_record {
     struct span from;
     struct span payload;
     struct span type; /* "ack", "response", "status" or "done" */
-    uint8_t status;   /* the exit status; the payload is the output */
+    uint8_t status;   /* for "status": the handler's exit status; the payload is its output */
 };
 
 extern const struct msgpack_structure rpc_request_header_structure, rpc_response_header_structure,
@@ -232,26 +235,28 @@ extern const struct msgpack_structure rpc_request_header_structure, rpc_response
     rpc_coordinate_structure, rpc_member_event_record_structure, rpc_user_event_record_structure,
     rpc_query_event_record_structure, rpc_log_record_structure, rpc_query_record_structure;
 
-/* Reads a message that is the first value of `bytes`. False when it is malformed. */
+/* Decodes the first value in `bytes` into `message`. Returns false if it is malformed. */
 bool rpc_read(struct span bytes, const struct msgpack_structure *structure, void *message);
 
 /* Appends a list of strings. */
 void rpc_write_texts(struct buffer *out, const char *const *texts, size_t count);
 
-/* --- walking encoded values --- */
+/* --- iterating over encoded lists and maps --- */
 
-/* A list or map inside a FIELD_VALUE. An absent or nil value has no elements. */
+/* An iterator over an encoded list or map. An absent or nil value has no elements. */
 struct rpc_walker {
     struct msgpack_reader reader;
-    uint32_t left; /* elements, or pairs, still to come */
+    uint32_t left; /* elements or pairs remaining */
     bool failed;   /* an element was of the wrong type */
 };
 
-/* False when the value is no list, or no map. Some languages write an empty one either way. */
+/* Start iterating. They return false if the value has the wrong type. An empty list is accepted as
+ * a map and vice versa, because some languages cannot tell the two apart. */
 bool rpc_list_open(struct rpc_walker *walker, struct span value);
 bool rpc_map_open(struct rpc_walker *walker, struct span value);
 
-/* False at the end and at the first element of a wrong type, which also sets `failed`. */
+/* Read the next element. They return false at the end, or at an element of the wrong type, which
+ * also sets `failed`. */
 bool rpc_list_next(struct rpc_walker *walker, struct span *string);
 bool rpc_map_next(struct rpc_walker *walker, struct span *key, struct span *string);
 bool rpc_member_next(struct rpc_walker *walker, struct rpc_member *member);

@@ -1,37 +1,40 @@
-/* Reads requests off a connection as the bytes come in, one after the other. A body belongs to its
- * command and is always taken with it, whether or not the command will be carried out. */
+/* An incremental parser for the requests on an RPC connection.
+ *
+ * A request's body is always consumed together with its header, even if the command is then
+ * rejected. Otherwise the body would be mistaken for the next header. */
 #ifndef RPC_RPC_REQUEST_H
 #define RPC_RPC_REQUEST_H
 
 #include "rpc_message.h"
 
-/* --- the end of an object ---
+/* --- finding the end of an object ---
  *
- * Finds the end of one msgpack object in bytes that arrive piece by piece. Each byte is looked at
- * once, however small the pieces, and a length is refused as soon as it is announced: nothing waits
- * for a string of 4 GiB, and no peer makes us parse its half of a message a thousand times. */
+ * The scanner finds the end of a msgpack object that arrives in pieces. It looks at each byte once,
+ * however small the pieces are, so a slow client cannot make the agent parse a partial message over
+ * and over. It rejects an excessive length as soon as it is announced, instead of waiting for 4
+ * GiB. */
 
 struct rpc_scanner {
     size_t offset;    /* bytes of the object that have been scanned */
-    size_t size_max;  /* of the object */
-    size_t bytes_max; /* of one string, byte string or extension in it */
+    size_t size_max;  /* limit for the whole object */
+    size_t bytes_max; /* limit for each string, byte string or extension */
     uint32_t depth;
-    uint64_t left[MSGPACK_DEPTH_MAX]; /* values still to come, of each open list or map */
+    uint64_t left[MSGPACK_DEPTH_MAX]; /* values remaining in each open list or map */
 };
 
 void rpc_scanner_init(struct rpc_scanner *scanner, size_t size_max, size_t bytes_max);
 
-/* `input` starts with the object's first byte and only grows from call to call. MSGPACK_OK: the
- * object is the first `offset` bytes. MSGPACK_SHORT: call again with more. MSGPACK_INVALID: it is
- * no msgpack, or larger or deeper than allowed. */
+/* Continues scanning. `input` starts at the object's first byte, and only grows between calls. On
+ * MSGPACK_OK, the object is the first `offset` bytes. On MSGPACK_SHORT, call again with more input.
+ * MSGPACK_INVALID means that it is malformed, too large or too deeply nested. */
 enum msgpack_status rpc_scan(struct rpc_scanner *scanner, struct span input);
 
 /* --- requests --- */
 
-/* Spans borrow from the bytes that were parsed. */
+/* A decoded request. Its spans point into the parser's input or scratch buffer. */
 struct rpc_request {
     struct rpc_request_header header;
-    enum rpc_command command; /* RPC_COMMAND_COUNT: not known */
+    enum rpc_command command; /* RPC_COMMAND_COUNT if unknown */
     union {
         struct rpc_handshake handshake;
         struct rpc_auth auth;
@@ -52,9 +55,9 @@ struct rpc_request {
 };
 
 struct rpc_request_parser {
-    struct rpc_scanner scanner; /* of the header, then of the body */
+    struct rpc_scanner scanner; /* scans the header, then the body */
     size_t size_max;
-    size_t header_size; /* 0 until the header is complete; then its contents: */
+    size_t header_size; /* 0 until the header is complete, which also sets the next two fields */
     enum rpc_command command;
     uint64_t seq;
 };
@@ -62,20 +65,23 @@ struct rpc_request_parser {
 enum rpc_request_status {
     RPC_REQUEST_READY,
     RPC_REQUEST_SHORT, /* more bytes are needed */
-    /* An object that names no command, to be passed over. Clients of several languages send an
+    /* An object that names no command, and should be skipped. Clients in several languages send an
      * empty map or list after every header, even if the command has no body. */
     RPC_REQUEST_NONE,
     RPC_REQUEST_BAD_HEADER,
-    RPC_REQUEST_BAD_BODY, /* the header was read and is in `request` */
+    RPC_REQUEST_BAD_BODY, /* the header is valid, and is in `request` */
 };
 
-/* No request may be larger than `size_max`, which is at most RPC_REQUEST_SIZE_MAX. */
+/* Initializes a parser that rejects requests above `size_max`, which is at most
+ * RPC_REQUEST_SIZE_MAX. */
 void rpc_request_parser_init(struct rpc_request_parser *parser, size_t size_max);
 
-/* `input` starts with the request's first byte. When ready, the request took `*size` bytes, and the
- * parser stands before the next one; likewise when there was none. A request with an unknown
- * command is ready with its header: what follows cannot be told from a body. After a bad one the
- * connection is of no more use. The request may borrow from `scratch`, too. */
+/* Parses the request that starts at the first byte of `input`. On RPC_REQUEST_READY and
+ * RPC_REQUEST_NONE, `*size` is the number of bytes consumed, and the parser is ready for the next
+ * request.
+ *
+ * A request with an unknown command consists of its header only, since there is no way to know
+ * whether it has a body. After a bad header or body, the connection must be closed. */
 enum rpc_request_status rpc_request_parse(struct rpc_request_parser *parser, struct span input,
                                           struct buffer *scratch, struct rpc_request *request,
                                           size_t *size);

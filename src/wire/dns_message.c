@@ -1,8 +1,12 @@
-/* Names are the one difficult part: they may go on elsewhere in the message. Each pointer must lead
- * to before the place where the present piece of the name began, which no loop can do. */
+/* The DNS codec.
+ *
+ * The only difficult part is name compression, where a name continues elsewhere in the message. A
+ * pointer must lead to before the start of the piece that contains it, which rules out loops. */
 #include "dns_message.h"
 
 #include "words.h"
+
+#include <assert.h>
 
 enum {
     HEADER_SIZE = 12,
@@ -36,7 +40,7 @@ bool dns_name_from_text(struct dns_name *name, struct span text)
     return true;
 }
 
-/* Size bytes are below the letters, so that they compare as they are. */
+/* Length bytes are at most 63, so they are never letters and case folding leaves them alone. */
 bool dns_name_equal(const struct dns_name *a, const struct dns_name *b)
 {
     return a->size == b->size && same_letters(a->bytes, b->bytes, a->size);
@@ -77,7 +81,7 @@ static bool fail(struct dns_reader *reader)
     return false;
 }
 
-/* Reads the name at `*offset`, which is moved behind it. */
+/* Reads the name at `*offset`, following pointers, and advances `*offset` past it. */
 static bool read_name(struct span message, size_t *offset, struct dns_name *name)
 {
     size_t at = *offset, piece = *offset;
@@ -146,7 +150,7 @@ static bool read_target(const struct dns_reader *reader, size_t skipped, struct 
            offset == end;
 }
 
-/* Decodes the data, which is at the reader's offset. */
+/* Decodes the record's data, which starts at the reader's offset. */
 static bool read_data(const struct dns_reader *reader, struct dns_record *record)
 {
     struct span data = record->data;
@@ -215,6 +219,7 @@ static void write_name(struct buffer *out, const struct dns_name *name)
 
 static void write_u16_at(struct buffer *out, size_t offset, size_t value)
 {
+    assert(out->failed || offset + 2 <= out->size);
     if (out->failed)
         return;
     out->data[offset] = (uint8_t)(value >> 8);
@@ -231,6 +236,7 @@ void dns_begin(struct dns_writer *writer, struct buffer *out, uint16_t id, uint1
 
 void dns_write_question(struct dns_writer *writer, const struct dns_question *question)
 {
+    assert(writer->records[DNS_ANSWER] == 0); /* questions come first */
     if (writer->questions++ == 0)
         writer->asked = &question->name;
     write_name(writer->out, &question->name);
@@ -242,6 +248,7 @@ static const uint8_t mapped_prefix[12] = {[10] = 0xff, [11] = 0xff}; /* RFC 4291
 
 void dns_write_record(struct dns_writer *writer, const struct dns_record *record)
 {
+    assert(record->section <= DNS_ADDITIONAL);
     struct buffer *out = writer->out;
     writer->records[record->section]++;
     if (writer->asked && dns_name_equal(&record->name, writer->asked))
@@ -255,7 +262,7 @@ void dns_write_record(struct dns_writer *writer, const struct dns_record *record
     buffer_append_u16(out, 0);
     switch (record->type) {
     case DNS_TYPE_AAAA:
-        if (record->address.address_size == 4) /* an IPv4 address in IPv6, as it was read */
+        if (record->address.address_size == 4) /* restore the IPv4-mapped form */
             buffer_append(out, mapped_prefix, sizeof mapped_prefix);
         buffer_append(out, record->address.address, record->address.address_size);
         break;

@@ -1,14 +1,14 @@
-/* DNS messages (RFC 1035, and RFC 2782 for services): read and written for discovery by multicast
- * (RFC 6762), and for whoever asks a name server for services.
+/* Encodes and decodes DNS messages (RFC 1035, and RFC 2782 for SRV records), for multicast DNS
+ * discovery (RFC 6762) and unicast DNS. Field sizes are in bits:
  *
- *   header: id, flags, number of questions, answers, authorities, additional records (6 x 16 bits)
- *   question: name, type (16), class (16)
- *   record: name, type (16), class (16), time to live in seconds (32), size of the data (16), data
- *   name: labels (size byte 1 to 63, bytes), ended by a 0 byte or by a pointer (2 bytes, the
- *         highest two bits set) to where it goes on in the message
+ *     header    ID, flags, and counts of questions, answers, authority and additional records (6 x 16)
+ *     question  name, type (16), class (16)
+ *     record    name, type (16), class (16), TTL in seconds (32), data size (16), data
+ *     name      labels (a length byte from 1 to 63, then the bytes), ended by a zero byte or by a
+ *               compression pointer (2 bytes with the top two bits set) to the rest of the name
  *
- * Reading allocates nothing and takes time linear in the message: a pointer must lead backwards
- * each time, and a name has 255 bytes at most. */
+ * Decoding allocates nothing and takes linear time, because every pointer must lead backwards and a
+ * name has at most 255 bytes. */
 #ifndef WIRE_DNS_MESSAGE_H
 #define WIRE_DNS_MESSAGE_H
 
@@ -34,8 +34,8 @@ enum dns_type {
 enum {
     DNS_CLASS_IN = 1,
     DNS_CLASS_ANY = 255,
-    /* RFC 6762, 5.4 and 10.2: of a question, a unicast answer is wanted; of a record, it replaces
-     * what was known. */
+    /* In a question, this requests a unicast response (RFC 6762, 5.4). In a record, it is the
+     * cache-flush bit (10.2). */
     DNS_CLASS_TOP_BIT = 0x8000,
     DNS_FLAG_RESPONSE = 0x8000,
     DNS_FLAG_AUTHORITATIVE = 0x0400,
@@ -44,21 +44,21 @@ enum {
     DNS_RESULT_MASK = 0x000f,
 };
 
-/* Labels with their size bytes and the 0 at the end; no pointers. */
+/* A name in uncompressed wire format: length-prefixed labels and a final zero byte. */
 struct dns_name {
-    uint8_t size; /* 0: none; 1: the root */
+    uint8_t size; /* 0 if there is no name, 1 for the root */
     uint8_t bytes[DNS_NAME_SIZE_MAX];
 };
 
-/* From text with dots between the labels, one at the end or not. False when a label is empty or
- * longer than 63 bytes, or the whole too long. */
+/* Parses a dotted name, with or without a trailing dot. Returns false if a label is empty or longer
+ * than 63 bytes, or if the name is too long. */
 bool dns_name_from_text(struct dns_name *name, struct span text);
-/* Letters in either case are the same (ASCII). */
+/* Compares two names, ignoring ASCII case. */
 bool dns_name_equal(const struct dns_name *a, const struct dns_name *b);
-/* Whether `name` ends with the labels of `parent` and has more in front; `*front` (may be NULL) is
- * the size of what is in front. */
+/* Returns true if `name` is a subdomain of `parent`, and not `parent` itself. Unless `front` is
+ * NULL, it receives the size in bytes of the labels before the parent's. */
 bool dns_name_is_below(const struct dns_name *name, const struct dns_name *parent, size_t *front);
-/* Appends the first `size` bytes' labels with dots between them, as they are. */
+/* Appends wire-format labels as dotted text, without escaping. */
 void dns_name_text(struct span labels, struct buffer *out);
 
 struct dns_question {
@@ -73,8 +73,8 @@ struct dns_record {
     struct dns_name name;
     uint16_t type, class;
     uint32_t ttl;     /* seconds */
-    struct span data; /* borrowed, as it is in the message */
-    /* Decoded where the type is: */
+    struct span data; /* the raw data, borrowed from the message */
+    /* Decoded from `data`, for the types given: */
     struct dns_name target;          /* PTR, CNAME, SRV */
     uint16_t priority, weight, port; /* SRV */
     struct endpoint address;         /* A, AAAA; port 0 */
@@ -84,34 +84,34 @@ struct dns_reader {
     struct span message;
     size_t offset;
     uint16_t id, flags;
-    uint16_t questions, records[3]; /* still to come, by section */
-    bool failed;                    /* what follows is malformed, or missing */
+    uint16_t questions, records[3]; /* entries remaining in each section */
+    bool failed;                    /* the rest of the message is malformed or missing */
 };
 
-/* Borrows `message`. False when it is too short for a header. */
+/* Reads the header. The reader borrows `message`. Returns false if the message is too short or too
+ * long. */
 bool dns_open(struct dns_reader *reader, struct span message);
-/* The questions first, then the records: false at their end, or when reading failed. Reading a
- * record skips the questions that are left. */
+/* Read the next question or record. They return false at the end, or on malformed input, which sets
+ * `failed`. dns_next_record skips any questions that have not been read. */
 bool dns_next_question(struct dns_reader *reader, struct dns_question *question);
 bool dns_next_record(struct dns_reader *reader, struct dns_record *record);
 
 /* --- writing ---
  *
- * Appends to a buffer, whose `failed` is to be looked at in the end. */
+ * The writer appends to a buffer. Failures are reported once, by dns_end. */
 struct dns_writer {
     struct buffer *out;
     size_t begin;
-    const struct dns_name
-        *asked; /* the name of the first question, borrowed: records refer to it */
+    const struct dns_name *asked; /* borrowed; the first question's name, which records point to */
     uint16_t questions, records[3];
 };
 
 void dns_begin(struct dns_writer *writer, struct buffer *out, uint16_t id, uint16_t flags);
 void dns_write_question(struct dns_writer *writer, const struct dns_question *question);
-/* Writes name, type, class, ttl, and what the type has in `record`; for TXT and types that are not
- * known here `data`. Sections must be written in their order. */
+/* Writes a record. For A, AAAA, PTR, CNAME and SRV, the data comes from the decoded fields, and for
+ * other types from `data`. Sections must be written in order. */
 void dns_write_record(struct dns_writer *writer, const struct dns_record *record);
-/* Fills in the counts. False when the buffer was too small. */
+/* Fills in the counts in the header. Returns false if the buffer was too small. */
 bool dns_end(struct dns_writer *writer);
 
 #endif

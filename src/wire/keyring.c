@@ -1,9 +1,11 @@
-/* OpenSSL is not touched before the first key is added: an agent without encryption does not pay
- * for it. Each key keeps two contexts with its key schedule done, one for either direction, so that
- * a packet costs only its nonce and its bytes. */
+/* The keyring, on top of OpenSSL's AES-GCM.
+ *
+ * OpenSSL's ciphers are not initialized until the first key is added, so an agent without
+ * encryption does not pay for them. Each key keeps one context for encryption and one for
+ * decryption, so the key schedule is not recomputed for every packet. */
 #include "keyring.h"
 
-#include "base64.h"
+#include "json_writer.h"
 #include "error_text.h"
 
 #include <assert.h>
@@ -35,7 +37,8 @@ struct keyring {
 
 struct keyring *keyring_new(void)
 {
-    /* Makes this thread's record of errors. When memory is out, libcrypto 3.6 tries it without end. */
+    /* Allocates this thread's OpenSSL error queue now. If that first happens when memory has run
+     * out, libcrypto 3.6 retries forever. */
     ERR_clear_error();
     return calloc(1, sizeof(struct keyring));
 }
@@ -160,14 +163,11 @@ struct span keyring_key(const struct keyring *keyring, size_t index)
 
 void keyring_append_text(const struct keyring *keyring, struct buffer *out)
 {
-    size_t count = keyring_count(keyring);
-    buffer_append_text(out, "[");
-    for (size_t i = 0; i < count; i++) {
-        buffer_append_text(out, i == 0 ? "\n  \"" : ",\n  \"");
-        base64_encode(keyring_key(keyring, i), out);
-        buffer_append_text(out, "\"");
-    }
-    buffer_append_text(out, count > 0 ? "\n]" : "]");
+    struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
+    json_begin_array(&json);
+    for (size_t i = 0; i < keyring_count(keyring); i++)
+        json_write_base64(&json, keyring_key(keyring, i));
+    json_end_array(&json);
 }
 
 const char *key_fingerprint(struct span key, char text[KEY_FINGERPRINT_SIZE])
@@ -183,6 +183,7 @@ const char *key_fingerprint(struct span key, char text[KEY_FINGERPRINT_SIZE])
 
 size_t keyring_sealed_size(uint8_t version, size_t plain_size)
 {
+    assert(version <= 1);
     size_t padding = version == 0 ? PADDING_BLOCK - plain_size % PADDING_BLOCK : 0;
     return SEAL_OVERHEAD_V1 + plain_size + padding;
 }
@@ -210,6 +211,8 @@ static bool encrypt(EVP_CIPHER_CTX *context, const uint8_t *nonce, struct span a
 bool keyring_seal(const struct keyring *keyring, uint8_t version, struct random *random,
                   struct span associated, struct span plain, struct buffer *out)
 {
+    assert(random);
+    assert(!points_into(plain, out));
     assert(version <= 1);
     if (keyring_count(keyring) == 0 || plain.size > INT_MAX || associated.size > INT_MAX)
         return false;
@@ -248,7 +251,8 @@ static bool decrypt(EVP_CIPHER_CTX *context, const uint8_t *nonce, struct span a
            EVP_DecryptFinal_ex(context, out + cipher.size, &size) == 1;
 }
 
-/* Whether `plain` ends in 1 to 16 bytes that all say how many they are. */
+/* Checks the PKCS#7 padding (1 to 16 bytes, each holding their count) and subtracts it from
+ * `*size`. */
 static bool strip_padding(const uint8_t *plain, size_t *size)
 {
     if (*size == 0)
@@ -266,6 +270,7 @@ static bool strip_padding(const uint8_t *plain, size_t *size)
 enum open_status keyring_open(const struct keyring *keyring, struct span associated,
                               struct span sealed, struct buffer *out)
 {
+    assert(!points_into(sealed, out));
     if (sealed.size == 0)
         return OPEN_EMPTY;
     uint8_t version = sealed.data[0];
@@ -296,6 +301,7 @@ enum open_status keyring_open(const struct keyring *keyring, struct span associa
 
 uint64_t open_status_number(enum open_status status, struct span sealed)
 {
+    assert(status != OPEN_UNSUPPORTED_VERSION || sealed.size > 0);
     if (status == OPEN_UNSUPPORTED_VERSION)
         return sealed.data[0];
     return status == OPEN_TOO_SMALL ? sealed.size : 0;

@@ -1,10 +1,15 @@
-/* The encoder's dictionary is a hash table from (match, next byte) to code, as large as the input
- * can make it: what a packet needs stays in the processor's nearest cache, and is quickly wiped.
+/* LZW compression and decompression.
  *
- * The decoder keeps no strings: the string of a code is the string of the code before plus one
- * byte, and both stand side by side in the output already. A code is where and how long. */
+ * The encoder's dictionary is a hash table from (current match, next byte) to a code. Only as much
+ * of it is used as the input can fill, so for a packet it stays in the L1 cache and is quick to
+ * clear.
+ *
+ * The decoder stores no strings. The string of a new code is the previous code's string plus one
+ * byte, and those bytes are already adjacent in the output. So a code is just an offset and a
+ * length. */
 #include "lzw.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum {
@@ -13,23 +18,24 @@ enum {
     FIRST_WIDTH = 9,
     WIDTH_MAX = 12,
     CODE_MAX = 4095,
-    HASH_PLACES_MIN = 256,
-    HASH_PLACES_MAX = 8192, /* twice as many as there are codes */
+    BUCKETS_MIN = 256,
+    BUCKETS_MAX = 8192, /* twice the number of codes */
 };
 
-/* An entry is match code (12 bits), next byte (8), code of both (12); 0 where there is none. */
+/* An entry packs the code of the match (12 bits), the next byte (8) and the code for both together
+ * (12). An empty bucket is 0. */
 struct lzw_table {
-    uint32_t entries[HASH_PLACES_MAX];
+    uint32_t entries[BUCKETS_MAX];
 };
 
 struct encoder {
     uint32_t *entries;
-    uint32_t places; /* in use: a power of two, at least twice the bytes or codes there can be */
+    uint32_t buckets; /* buckets in use: a power of two, at least twice the possible entries */
     struct buffer *out;
-    uint64_t bits; /* not yet written, low end first */
+    uint64_t bits; /* pending output, least significant bit first */
     uint32_t bit_count;
     uint32_t width;
-    uint32_t high; /* the newest code */
+    uint32_t high; /* the most recently assigned code */
     uint32_t overflow;
 };
 
@@ -66,16 +72,16 @@ static void put_last_bits(struct encoder *encoder)
     buffer_append(encoder->out, bytes, size);
 }
 
-static void forget_dictionary(struct encoder *encoder)
+static void clear_dictionary(struct encoder *encoder)
 {
-    memset(encoder->entries, 0, encoder->places * sizeof *encoder->entries);
+    memset(encoder->entries, 0, encoder->buckets * sizeof *encoder->entries);
     encoder->width = FIRST_WIDTH;
     encoder->high = END_CODE;
     encoder->overflow = 1 << FIRST_WIDTH;
 }
 
-/* After a match was emitted: a new code comes into being, unless there is none left, in which case
- * everything starts anew and false is returned. */
+/* Assigns the next code after a match has been written. If the codes are used up, it clears the
+ * dictionary instead and returns false. */
 static bool next_code(struct encoder *encoder)
 {
     encoder->high++;
@@ -86,28 +92,29 @@ static bool next_code(struct encoder *encoder)
     if (encoder->high < CODE_MAX)
         return true;
     put_code(encoder, CLEAR_CODE);
-    forget_dictionary(encoder);
+    clear_dictionary(encoder);
     return false;
 }
 
-/* Where the search for a match and the byte after it begins. The byte is spread over the table; the
- * match comes last and is only added, since all that follows waits for it. */
-static uint32_t first_place(uint32_t match, uint32_t next)
+/* Returns the home bucket for a match and its next byte. The match depends on the previous lookup,
+ * so it is on the critical path and enters with a single XOR. The multiplication only needs the
+ * byte. */
+static uint32_t home_bucket(uint32_t match, uint32_t next)
 {
     return match ^ (next * UINT32_C(0x9e3779b1) >> 19);
 }
 
 static void compress_bytes(struct encoder *encoder, struct span input)
 {
-    const uint32_t mask = encoder->places - 1;
+    const uint32_t mask = encoder->buckets - 1;
     uint32_t match = input.data[0];
     for (size_t i = 1; i < input.size && !encoder->out->failed; i++) {
         uint32_t next = input.data[i];
         uint32_t key = match << 8 | next;
-        uint32_t place = first_place(match, next) & mask;
+        uint32_t bucket = home_bucket(match, next) & mask;
         uint32_t entry;
-        while ((entry = encoder->entries[place]) != 0 && entry >> 12 != key)
-            place = (place + 1) & mask;
+        while ((entry = encoder->entries[bucket]) != 0 && entry >> 12 != key)
+            bucket = (bucket + 1) & mask;
         if (entry != 0) {
             match = entry & CODE_MAX;
             continue;
@@ -115,7 +122,7 @@ static void compress_bytes(struct encoder *encoder, struct span input)
         put_code(encoder, match);
         match = next;
         if (next_code(encoder))
-            encoder->entries[place] = key << 12 | encoder->high;
+            encoder->entries[bucket] = key << 12 | encoder->high;
     }
     put_code(encoder, match);
     next_code(encoder);
@@ -123,11 +130,13 @@ static void compress_bytes(struct encoder *encoder, struct span input)
 
 bool lzw_compress(struct lzw_table *table, struct span input, struct buffer *out)
 {
+    assert(table);
+    assert(!points_into(input, out));
     size_t start = out->size;
-    struct encoder encoder = {.entries = table->entries, .places = HASH_PLACES_MIN, .out = out};
-    while (encoder.places < HASH_PLACES_MAX && encoder.places < 2 * input.size)
-        encoder.places *= 2;
-    forget_dictionary(&encoder);
+    struct encoder encoder = {.entries = table->entries, .buckets = BUCKETS_MIN, .out = out};
+    while (encoder.buckets < BUCKETS_MAX && encoder.buckets < 2 * input.size)
+        encoder.buckets *= 2;
+    clear_dictionary(&encoder);
     put_code(&encoder, CLEAR_CODE);
     if (input.size > 0)
         compress_bytes(&encoder, input);
@@ -147,7 +156,7 @@ struct decoder {
     uint32_t high;
     uint32_t overflow;
     bool has_previous;
-    uint32_t previous_start; /* where the previous code's string stands in the output */
+    uint32_t previous_start; /* offset of the previous code's string in the output */
     uint32_t previous_size;
     uint32_t starts[CODE_MAX + 1];
     uint32_t sizes[CODE_MAX + 1];
@@ -185,8 +194,9 @@ static inline uint8_t *extend(struct buffer *out, size_t size)
     return start;
 }
 
-/* Appends the string of a code that is no literal. Source and target overlap by one byte when the
- * code is the one that is just coming into being, so short strings are copied upwards. */
+/* Appends the string of a non-literal code by copying it from earlier output. If the code is the
+ * one being defined, source and target overlap by one byte, and the copy must go forward byte by
+ * byte. */
 static bool copy_string(struct buffer *out, size_t source, size_t size)
 {
     uint8_t *target = extend(out, size);
@@ -259,6 +269,7 @@ static enum lzw_status decode(struct decoder *decoder, struct buffer *out)
 
 enum lzw_status lzw_decompress(struct span input, struct buffer *out)
 {
+    assert(!points_into(input, out));
     struct decoder decoder;
     decoder.input = input;
     decoder.offset = 0;

@@ -1,5 +1,7 @@
-/* The fields of each message, in the order in which they go over the wire; the number is the place
- * in Serf's declaration, which matters only to peers that send arrays. */
+/* The encoding tables of the SWIM messages.
+ *
+ * Fields are listed in wire order. The number in each row is the field's position in memberlist's
+ * Go struct, which matters only for peers that encode structs as arrays. */
 #include "message.h"
 
 #define STRUCTURE(fields)                                                                          \
@@ -110,7 +112,7 @@ bool message_read(struct span body, const struct msgpack_structure *structure, v
     return msgpack_read_structure(&reader, structure, out) == MSGPACK_OK;
 }
 
-/* --- the members of a state --- */
+/* --- reading a push/pull --- */
 
 bool push_pull_open(struct push_pull_reader *reader, struct span message)
 {

@@ -1,5 +1,8 @@
-/* The messages of the membership layer (memberlist specification, sections 1 and 2): one type byte,
- * then a msgpack map whose keys are the field names in ascending byte order. */
+/* The messages of the SWIM layer (memberlist specification, sections 1 and 2).
+ *
+ * A message is a type byte followed by a msgpack map whose keys are the field names in sorted
+ * order. Each struct here has a table that describes its encoding. After decoding, its spans point
+ * into the input. */
 #ifndef WIRE_MESSAGE_H
 #define WIRE_MESSAGE_H
 
@@ -26,11 +29,11 @@ enum message_type {
 
 enum {
     META_SIZE_MAX = 512,
-    MEMBER_NAME_SIZE_MAX = 255, /* a DNS name's limit; the protocol itself has none */
+    MEMBER_NAME_SIZE_MAX = 255, /* the limit for a DNS name; the protocol itself has none */
     PUSH_PULL_NODES_MAX = 1048576,
     PUSH_PULL_STATE_MAX = 20971520,
     USER_MESSAGE_MAX = 20971520,
-    DECOMPRESSED_MAX = 41943040, /* bytes of a decompressed stream message */
+    DECOMPRESSED_MAX = 41943040, /* maximum size of a decompressed stream message */
 };
 
 enum node_state {
@@ -42,7 +45,7 @@ enum node_state {
 
 struct ping_message {
     uint32_t sequence;
-    struct span node;           /* the name that is asked for; empty: whoever is there */
+    struct span node;           /* the expected name of the recipient; empty to accept any */
     struct span source_address; /* 4 or 16 bytes, or empty */
     uint16_t source_port;
     struct span source_node;
@@ -53,7 +56,7 @@ struct indirect_ping_message {
     struct span target; /* address, 4 or 16 bytes */
     uint16_t port;
     struct span node;
-    bool nack; /* the sender understands a nack */
+    bool nack; /* the sender wants a nack if the target does not answer */
     struct span source_address;
     uint16_t source_port;
     struct span source_node;
@@ -61,7 +64,7 @@ struct indirect_ping_message {
 
 struct ack_message {
     uint32_t sequence;
-    struct span payload; /* NULL data: nil */
+    struct span payload; /* encoded as nil if `data` is NULL */
 };
 
 struct nack_message {
@@ -72,7 +75,7 @@ struct error_message {
     struct span error;
 };
 
-struct suspect_message { /* also a dead message: the two have the same fields */
+struct suspect_message { /* also used for dead messages, which have the same fields */
     uint32_t incarnation;
     struct span node;
     struct span from;
@@ -99,7 +102,7 @@ struct push_node_state {
     uint16_t port;
     struct span meta;
     uint32_t incarnation;
-    int64_t state; /* enum node_state, or a value of the future */
+    int64_t state; /* enum node_state, or an unknown value from a newer peer */
     struct span versions;
 };
 
@@ -128,13 +131,14 @@ extern const struct msgpack_structure compress_structure;
 void message_write(struct buffer *out, enum message_type type,
                    const struct msgpack_structure *structure, const void *value);
 
-/* Reads the body that follows a type byte; bytes after it are ignored. False when malformed. */
+/* Decodes the body that follows the type byte, ignoring trailing bytes. Returns false if it is
+ * malformed. */
 bool message_read(struct span body, const struct msgpack_structure *structure, void *out);
 
-/* --- the members of a state ---
+/* --- reading a push/pull ---
  *
- * Walks a complete push/pull message: its header, its members, and the state of the layer above
- * (memberlist specification, 3.4). */
+ * The reader iterates over a complete push/pull message, which has a header, the node states and
+ * finally the user state, which belongs to the Serf layer (memberlist specification, 3.4). */
 
 struct push_pull_reader {
     struct push_pull_header header;
@@ -142,10 +146,12 @@ struct push_pull_reader {
     int64_t nodes_left;
 };
 
-/* `message` with its type byte, as stream_reader_message gave it. */
+/* Reads the header. `message` includes the type byte, as stream_reader_message returns it. Returns
+ * false if it is not a push/pull or is malformed. */
 bool push_pull_open(struct push_pull_reader *reader, struct span message);
+/* Reads the next node state. Returns false at the end, or if the state is malformed. */
 bool push_pull_next(struct push_pull_reader *reader, struct push_node_state *node);
-/* After the last node. */
+/* Returns the user state. Call this after the last node state has been read. */
 struct span push_pull_user_state(const struct push_pull_reader *reader);
 
 #endif

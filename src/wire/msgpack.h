@@ -1,20 +1,24 @@
-/* The two msgpack dialects of the protocol.
+/* A MessagePack encoder and decoder for the protocol's two dialects.
  *
- * Gossip speaks the old specification: strings and byte strings are one "raw" family. RPC speaks
- * the new one, with str8 and bin. Readers accept both everywhere, every integer width, nil for
- * anything, unknown keys, and a structure written as an array of its fields in declaration order.
- * Nothing here recurses on input, and no length is used before it is checked. */
+ * Gossip uses the old specification, in which strings and byte strings are a single "raw" type. RPC
+ * uses the new one, which adds str8 and bin. Decoding is as tolerant as Go's codec: it accepts both
+ * dialects everywhere, integers of any width, nil for any value, unknown keys, and a structure
+ * encoded as an array of its fields in declaration order.
+ *
+ * The input is untrusted, so nothing here recurses on it, and every length is checked before
+ * use. */
 #ifndef WIRE_MSGPACK_H
 #define WIRE_MSGPACK_H
 
 #include "buffer.h"
 
-/* --- writing; errors stay in buffer->failed --- */
+/* --- writing; a failure sets out->failed --- */
 
 void msgpack_write_nil(struct buffer *out);
 void msgpack_write_bool(struct buffer *out, bool value);
 void msgpack_write_unsigned(struct buffer *out, uint64_t value); /* shortest form */
-/* Shortest form; a value that is not negative is written as unsigned, which every peer accepts. */
+/* Writes the shortest form. A non-negative value is written as unsigned, which every peer
+ * accepts. */
 void msgpack_write_signed(struct buffer *out, int64_t value);
 void msgpack_write_double(struct buffer *out, double value); /* always 9 bytes */
 void msgpack_write_float(struct buffer *out, float value);   /* always 5 bytes */
@@ -30,8 +34,8 @@ void msgpack_write_binary(struct buffer *out, struct span bytes); /* RPC: c4, c5
 
 enum msgpack_status {
     MSGPACK_OK,
-    MSGPACK_SHORT,   /* the bytes end before the value does: more may come */
-    MSGPACK_INVALID, /* no more bytes can mend it */
+    MSGPACK_SHORT,   /* the input ends inside the value; more bytes may complete it */
+    MSGPACK_INVALID, /* malformed, whatever follows */
 };
 
 enum msgpack_type {
@@ -59,8 +63,8 @@ struct msgpack_token {
     };
 };
 
-/* A position in borrowed bytes. A read that does not return MSGPACK_OK leaves the position where
- * it was. */
+/* A cursor over borrowed bytes. A read that does not return MSGPACK_OK leaves the offset
+ * unchanged. */
 struct msgpack_reader {
     struct span input;
     size_t offset;
@@ -76,35 +80,39 @@ static inline struct span msgpack_rest(const struct msgpack_reader *reader)
     return span_from(reader->input, reader->offset);
 }
 
-enum { MSGPACK_DEPTH_MAX = 32 }; /* nesting of a skipped value; nothing in the protocol needs 5 */
+/* Maximum nesting of a skipped value; the protocol needs less than 5. */
+enum { MSGPACK_DEPTH_MAX = 32 };
 
+/* Reads one token. For an array or a map, that is just the header; the elements follow. */
 enum msgpack_status msgpack_read(struct msgpack_reader *reader, struct msgpack_token *token);
 
-/* Skips one value, however nested; deeper than MSGPACK_DEPTH_MAX is invalid. */
+/* Skips one value, including its elements. Nesting beyond MSGPACK_DEPTH_MAX is invalid. */
 enum msgpack_status msgpack_skip(struct msgpack_reader *reader);
 
-/* A skip that can be interrupted: where in a half-arrived value the position is. Starts with depth
- * 0, and is back there when a value is complete. */
+/* The state of a resumable skip over a value that has only partly arrived. Start with depth 0. The
+ * depth is 0 again when the value is complete. */
 struct msgpack_scanner {
-    uint64_t left[MSGPACK_DEPTH_MAX]; /* values still to come in each container, outermost first */
+    uint64_t left[MSGPACK_DEPTH_MAX]; /* values remaining in each open container, outermost first */
     uint32_t depth;
 };
 
-/* As msgpack_skip, but on MSGPACK_SHORT the position stays behind the last complete token; call
- * again with the same scanner when the input has grown. */
+/* Like msgpack_skip, but on MSGPACK_SHORT the offset stays after the last complete token. Call it
+ * again with the same scanner once more input has arrived. */
 enum msgpack_status msgpack_scan(struct msgpack_scanner *scanner, struct msgpack_reader *reader);
 
+/* Each of these reads one value of the given type, and returns MSGPACK_INVALID if it has another
+ * type or is out of range. */
 enum msgpack_status msgpack_read_bool(struct msgpack_reader *reader, bool *value);
 enum msgpack_status msgpack_read_unsigned(struct msgpack_reader *reader, uint64_t maximum,
                                           uint64_t *value);
 enum msgpack_status msgpack_read_signed(struct msgpack_reader *reader, int64_t *value);
 enum msgpack_status msgpack_read_double(struct msgpack_reader *reader, double *value);
 enum msgpack_status msgpack_read_bytes(struct msgpack_reader *reader, struct span *value);
-/* nil counts as 0 elements in both. */
+/* Read the header of an array or a map. Both treat nil as empty. */
 enum msgpack_status msgpack_read_array(struct msgpack_reader *reader, uint32_t *count);
 enum msgpack_status msgpack_read_map(struct msgpack_reader *reader, uint32_t *pairs);
 
-/* --- structures, by table --- */
+/* --- table-driven structures --- */
 
 enum msgpack_field_type {
     FIELD_BOOL,   /* bool */
@@ -115,34 +123,35 @@ enum msgpack_field_type {
     FIELD_I64,    /* int64_t */
     FIELD_DOUBLE, /* double */
     FIELD_STRING, /* struct span: a string; written as raw, or as str in the RPC dialect */
-    /* struct span: a byte string; NULL data is written as nil; bin in RPC. An array of integers up
-     * to 127 is read too, since its bytes can be borrowed; one with larger elements, which nothing
-     * sends, is refused. */
+    /* struct span: a byte string, written as bin in the RPC dialect and as nil if `data` is NULL.
+     * An array of integers up to 127 is accepted too, because its encoding can be borrowed as the
+     * bytes. An array with larger elements, which no known peer sends, is rejected. */
     FIELD_BYTES,
-    /* struct span: one encoded value of any kind (nil too), kept as its bytes; empty if absent, and
-     * an empty one is written as nil. */
+    /* struct span: one value of any type, including nil, kept in encoded form. It is empty if the
+     * field is absent, and an empty span is written as nil. */
     FIELD_VALUE,
 };
 
 struct msgpack_field {
-    const char *name;  /* both by MSGPACK_NAME("Name") */
+    const char *name;  /* set this and name_size with MSGPACK_NAME("Name") */
     uint8_t name_size; /* at most 31 */
     enum msgpack_field_type type;
-    uint16_t offset;     /* of the member in the structure */
-    uint8_t declaration; /* place in the array form, from 0 */
-    bool optional;       /* left out when zero or empty */
+    uint16_t offset;     /* offset of the member in the C struct */
+    uint8_t declaration; /* 0-based position in the array encoding */
+    bool optional;       /* omitted from the output if zero or empty */
 };
 
 #define MSGPACK_NAME(text) text, sizeof(text) - 1
 
-/* Fields are listed in wire order: ascending bytes of the name. */
+/* Describes how a C struct is encoded. The fields are in wire order, which is sorted by name. */
 struct msgpack_structure {
     const struct msgpack_field *fields;
     uint8_t field_count; /* at most 32 */
 };
 
-/* Fills `out` (every field that is missing or nil becomes zero); spans borrow from the input.
- * MSGPACK_INVALID for a wrong type, a value that does not fit, or a key that is no string. */
+/* Decodes a structure into `out`. Fields that are missing or nil become zero, and spans point into
+ * the input. Returns MSGPACK_INVALID for a wrong type, a value out of range or a key that is not a
+ * string. */
 enum msgpack_status msgpack_read_structure(struct msgpack_reader *reader,
                                            const struct msgpack_structure *structure, void *out);
 
@@ -151,18 +160,21 @@ enum msgpack_dialect {
     MSGPACK_RPC,
 };
 
+/* Encodes the struct at `value` as a map. */
 void msgpack_write_structure(struct buffer *out, const struct msgpack_structure *structure,
                              enum msgpack_dialect dialect, const void *value);
 
-/* --- what both files of the format need --- */
+/* --- shared by msgpack.c and msgpack_structure.c --- */
 
+/* Moves the reader back to `offset` and reports invalid input. */
 static inline enum msgpack_status msgpack_refuse(struct msgpack_reader *reader, size_t offset)
 {
     reader->offset = offset;
     return MSGPACK_INVALID;
 }
 
-/* Most of all that is written: names of fields, names of nodes, addresses. */
+/* Writes a fixstr, so `size` must be below 32. It is inline because most of the output consists of
+ * these: field names, node names and addresses. */
 static inline void msgpack_put_short_bytes(struct buffer *out, const void *data, size_t size)
 {
     uint8_t *start = buffer_extend(out, 1 + size);

@@ -1,10 +1,12 @@
-/* Structures are read against their table. Peers write keys in the table's order, so the search for
- * a key starts at the field after the last one found and nearly always ends there. */
+/* Encodes and decodes C structs as described by a table of fields.
+ *
+ * Peers write keys in the order of the table. The decoder therefore has a fast path that expects
+ * exactly that, and falls back to a general one for the rest of the map. */
 #include "msgpack.h"
 
 #include <assert.h>
 
-/* Of the member that a field fills. */
+/* The size of the struct member for each field type. */
 static const uint8_t sizes[] = {
     [FIELD_BOOL] = sizeof(bool),         [FIELD_U8] = sizeof(uint8_t),
     [FIELD_U16] = sizeof(uint16_t),      [FIELD_U32] = sizeof(uint32_t),
@@ -13,7 +15,7 @@ static const uint8_t sizes[] = {
     [FIELD_BYTES] = sizeof(struct span), [FIELD_VALUE] = sizeof(struct span),
 };
 
-/* The largest number that a field of FIELD_U8 to _I64 can hold. */
+/* Returns the largest value of an integer field type. */
 static inline uint64_t field_maximum(enum msgpack_field_type type)
 {
     return type == FIELD_I64 ? INT64_MAX : UINT64_MAX >> (64 - 8 * sizes[type]);
@@ -39,8 +41,8 @@ static uint64_t get_number(enum msgpack_field_type type, const void *member)
                                : *(const uint64_t *)member;
 }
 
-/* An array of integers up to 127 is already a run of bytes, one an element, and is borrowed like
- * any other. */
+/* Reads an array of integers up to 127 as a byte string. Each element is encoded as one byte with
+ * its own value, so the input can be borrowed as it is. */
 static enum msgpack_status read_byte_array(struct msgpack_reader *reader, struct span *value)
 {
     size_t offset = reader->offset;
@@ -113,7 +115,8 @@ static void clear_field(const struct msgpack_field *field, void *out)
     memset((char *)out + field->offset, 0, sizes[field->type]);
 }
 
-/* The field with this name; the search starts at `expected`. NULL when there is none. */
+/* Returns the field with this name, or NULL. The search starts at index `expected`, where it nearly
+ * always ends. */
 static const struct msgpack_field *find_field(const struct msgpack_structure *structure,
                                               uint32_t expected, struct span name)
 {
@@ -161,12 +164,11 @@ static const uint8_t *take_short_string(const uint8_t *at, const uint8_t *end, s
     return at + size;
 }
 
-/* The shortest way through what nearly every message consists of: reads the key and the value of
- * `field` when this key is what comes next, and its value a string below 64 KiB, a number or a
- * truth. Returns the position behind it, or NULL, and nothing is changed, when it is anything else.
- */
-static const uint8_t *take_usual_field(const uint8_t *at, const uint8_t *end,
-                                       const struct msgpack_field *field, void *out)
+/* The fast path for one field. It applies if the next key is that of `field`, and the value is a
+ * string below 64 KiB, a small number or a boolean. Returns the position after the value. Otherwise
+ * it returns NULL and changes nothing. */
+static const uint8_t *take_field_fast(const uint8_t *at, const uint8_t *end,
+                                      const struct msgpack_field *field, void *out)
 {
     size_t size = field->name_size;
     if ((size_t)(end - at) < size + 2 || *at != (0xa0 | size) ||
@@ -196,23 +198,24 @@ static const uint8_t *take_usual_field(const uint8_t *at, const uint8_t *end,
     }
 }
 
-/* Reads the fields of the table from its first on as long as they come as usual, at most `pairs`.
- * Returns how many. */
-static uint32_t read_usual_fields(struct msgpack_reader *reader, uint32_t pairs,
-                                  const struct msgpack_structure *structure, void *out)
+/* Reads up to `pairs` fields in table order for as long as the fast path applies. Returns how many
+ * it read. */
+static uint32_t read_fields_fast(struct msgpack_reader *reader, uint32_t pairs,
+                                 const struct msgpack_structure *structure, void *out)
 {
     const uint8_t *at = reader->input.data + reader->offset;
     const uint8_t *end = reader->input.data + reader->input.size;
-    uint32_t usual = pairs < structure->field_count ? pairs : structure->field_count;
+    uint32_t limit = pairs < structure->field_count ? pairs : structure->field_count;
     uint32_t taken = 0;
-    for (const uint8_t *next; taken < usual; taken++, at = next)
-        if (!(next = take_usual_field(at, end, &structure->fields[taken], out)))
+    for (const uint8_t *next; taken < limit; taken++, at = next)
+        if (!(next = take_field_fast(at, end, &structure->fields[taken], out)))
             break;
     reader->offset = (size_t)(at - reader->input.data);
     return taken;
 }
 
-/* The pairs that are left, where the field `expected` stands next in the usual order. */
+/* The general path: reads the remaining pairs in any order. `expected` is the index of the field
+ * that is most likely next. */
 static enum msgpack_status read_pairs(struct msgpack_reader *reader, uint32_t pairs,
                                       const struct msgpack_structure *structure, uint32_t expected,
                                       void *out)
@@ -255,6 +258,7 @@ static enum msgpack_status read_as_array(struct msgpack_reader *reader, uint32_t
 enum msgpack_status msgpack_read_structure(struct msgpack_reader *reader,
                                            const struct msgpack_structure *structure, void *out)
 {
+    assert(reader->offset <= reader->input.size);
     struct msgpack_reader ahead = *reader;
     struct msgpack_token token;
     enum msgpack_status status = msgpack_read(&ahead, &token);
@@ -262,7 +266,7 @@ enum msgpack_status msgpack_read_structure(struct msgpack_reader *reader,
         return status;
     uint32_t taken = 0;
     if (token.type == MSGPACK_MAP)
-        taken = read_usual_fields(&ahead, token.count, structure, out);
+        taken = read_fields_fast(&ahead, token.count, structure, out);
     for (uint32_t i = taken; i < structure->field_count; i++)
         clear_field(&structure->fields[i], out);
     if (token.type == MSGPACK_MAP)
@@ -334,7 +338,7 @@ static void write_field(struct buffer *out, const struct msgpack_field *field,
 void msgpack_write_structure(struct buffer *out, const struct msgpack_structure *structure,
                              enum msgpack_dialect dialect, const void *value)
 {
-    uint32_t absent = 0; /* bit i: field i is left out */
+    uint32_t absent = 0; /* bit i is set if field i is omitted */
     uint32_t count = structure->field_count;
     assert(structure->field_count <= 32);
     for (uint32_t i = 0; i < structure->field_count; i++) {
@@ -349,6 +353,7 @@ void msgpack_write_structure(struct buffer *out, const struct msgpack_structure 
         if (absent >> i & 1)
             continue;
         const struct msgpack_field *field = &structure->fields[i];
+        assert(field->name_size < 32);
         msgpack_put_short_bytes(out, field->name, field->name_size);
         write_field(out, field, dialect, value);
     }

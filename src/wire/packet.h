@@ -1,9 +1,10 @@
-/* The layers of a datagram (memberlist specification, section 1.2), outermost last:
+/* Encodes and decodes UDP packets (memberlist specification, section 1.2). The layers are applied
+ * in this order:
  *
  *     message(s) -> [compound] -> [compress] -> [checksum] -> [encrypt] -> [label] -> datagram
  *
- * Reading peels them off in reverse. One reader works in the scratch memory of its codec, so only
- * one datagram is open at a time and nothing is allocated once the scratch has grown. */
+ * Decoding removes them in reverse. A reader works in the scratch buffers of its codec, so only one
+ * datagram can be open at a time, and nothing is allocated once those buffers have grown. */
 #ifndef WIRE_PACKET_H
 #define WIRE_PACKET_H
 
@@ -12,9 +13,9 @@
 #include "message.h"
 
 enum {
-    PACKET_SIZE_MAX = 65536,      /* largest datagram that is read */
-    PACKET_EXPANDED_MAX = 262144, /* bytes that one datagram may decompress to, in all */
-    PACKET_DEPTH_MAX = 4,         /* legitimate: compress, compound, message */
+    PACKET_SIZE_MAX = 65536,      /* largest datagram that is accepted */
+    PACKET_EXPANDED_MAX = 262144, /* total bytes that one datagram may decompress to */
+    PACKET_DEPTH_MAX = 4,         /* valid packets need 3: compress, compound, message */
     COMPOUND_PARTS_MAX = 255,
     COMPOUND_HEADER_SIZE = 2, /* type and count */
     COMPOUND_PART_OVERHEAD = 2,
@@ -22,35 +23,37 @@ enum {
     LABEL_SIZE_MAX = 255,
 };
 
-/* How far a cluster has come with its label. Members of neighbouring modes understand each other
- * (and those without a label, members that accept it), so that a running cluster can be taken from
- * one to the next member by member. */
+/* The stages of adding a label to a running cluster: no label, LABEL_ACCEPT, LABEL_SEND,
+ * LABEL_STRICT. Members in adjacent stages understand each other, so the cluster can move to the
+ * next stage one member at a time. */
 enum label_mode {
-    LABEL_STRICT, /* sent, and nothing is read without it */
-    LABEL_SEND,   /* sent; what comes may have it or none */
-    LABEL_ACCEPT, /* not sent; what comes may have it or none */
+    LABEL_STRICT, /* send the label, and require it */
+    LABEL_SEND,   /* send the label, and accept traffic with or without it */
+    LABEL_ACCEPT, /* send no label, and accept traffic with or without it */
 };
 
-/* What packets and streams of one cluster have in common. */
+/* The encoding settings and scratch memory that packets and streams share. */
 struct wire_codec {
-    struct keyring *keyring; /* borrowed; NULL or empty: encryption is off */
-    struct span label;       /* borrowed; empty: none */
+    struct keyring *keyring; /* borrowed; NULL or empty if encryption is off */
+    struct span label;       /* borrowed; empty if there is no label */
     enum label_mode label_mode;
-    bool skip_inbound_label_check; /* somebody else has checked labels and taken them off */
+    bool skip_inbound_label_check; /* an outer layer has already checked and removed the label */
     bool verify_incoming;
     bool verify_outgoing;
     bool compress;
     uint8_t encryption_version;
-    struct random *random; /* borrowed; nonces */
+    struct random *random; /* borrowed; the source of nonces */
 
-    struct buffer plain;     /* scratch of the reader: the datagram decrypted */
-    struct buffer expanded;  /* scratch of the reader: what was decompressed; never moves */
-    struct buffer assembled; /* scratch of packet_seal, which may run while a reader is open */
-    struct buffer packed;    /* scratch of packet_seal */
-    struct lzw_table *table; /* made on first use */
+    struct buffer plain;    /* reader's scratch: the decrypted datagram */
+    struct buffer expanded; /* reader's scratch: decompressed data; never reallocated */
+    /* packet_seal's scratch; separate, as it may run while a reader is open. */
+    struct buffer assembled;
+    struct buffer packed;    /* packet_seal's scratch for compression */
+    struct lzw_table *table; /* allocated on first use */
 };
 
-/* Fills the defaults: no key, no label, verify both ways, compression on, encryption version 1. */
+/* Sets the defaults: no key, no label, verify_incoming and verify_outgoing on, compression on, and
+ * encryption version 1. */
 void wire_codec_init(struct wire_codec *codec, struct random *random);
 void wire_codec_fini(struct wire_codec *codec);
 
@@ -59,42 +62,44 @@ static inline bool wire_codec_encrypts(const struct wire_codec *codec)
     return keyring_count(codec->keyring) > 0;
 }
 
-/* The label that what we send ourselves carries; empty: none. */
+/* Returns the label for outgoing traffic, which is empty if none is sent. */
 static inline struct span wire_codec_sent_label(const struct wire_codec *codec)
 {
     return codec->label_mode == LABEL_ACCEPT ? SPAN_EMPTY : codec->label;
 }
 
-/* Whether what comes may carry this label (empty: none). */
+/* Returns true if incoming traffic with this label is accepted. An empty span means no label. */
 bool wire_codec_accepts_label(const struct wire_codec *codec, struct span label);
 
-/* Bytes that label and encryption add to a datagram of ours: what a size budget sets aside.
- * `sealed`: whether to count the encryption. */
+/* Returns how many bytes the label adds to an outgoing datagram, plus those of encryption if
+ * `sealed` is set. Subtract this from the packet size budget. */
 size_t wire_codec_overhead(const struct wire_codec *codec, bool sealed);
 
-/* What may be wrong with a compress message besides its LZW data. */
+/* Errors in a compress message other than in its LZW data. The values do not overlap with enum
+ * lzw_status. */
 enum decompress_error {
-    DECOMPRESS_MALFORMED = 16, /* its body does not decode */
+    DECOMPRESS_MALFORMED = 16, /* the message body cannot be decoded */
     DECOMPRESS_UNKNOWN_ALGORITHM,
 };
 
-/* Why bytes were refused. packet_problem_text gives Serf's words. */
+/* Why a packet was rejected. The comments say which fields of struct packet_problem are set, or
+ * quote Serf's message. */
 enum packet_error {
     PACKET_OK,
-    PACKET_EMPTY,               /* a datagram of no bytes */
+    PACKET_EMPTY,               /* the datagram has no bytes */
     PACKET_LABEL_TRUNCATED,     /* "cannot decode label; packet has been truncated" */
     PACKET_LABEL_EMPTY,         /* "label header cannot be empty when present" */
-    PACKET_LABEL_DOUBLE,        /* a label although the check is skipped */
-    PACKET_LABEL_UNACCEPTABLE,  /* another cluster's; text is its label */
+    PACKET_LABEL_DOUBLE,        /* it has a label despite skip_inbound_label_check */
+    PACKET_LABEL_UNACCEPTABLE,  /* text: the label, which is that of another cluster */
     PACKET_DECRYPT_FAILED,      /* detail: enum open_status; number: version or size */
     PACKET_BAD_CHECKSUM,        /* number: computed << 32 | expected */
     PACKET_NO_TYPE,             /* "missing message type byte" */
     PACKET_COMPOUND_NO_COUNT,   /* "missing compound length byte" */
     PACKET_COMPOUND_TRUNCATED,  /* "truncated len slice" */
-    PACKET_COMPOUND_PARTS_LOST, /* number: how many parts were cut off; the others were read */
+    PACKET_COMPOUND_PARTS_LOST, /* number: how many parts were truncated; the others were read */
     PACKET_DECOMPRESS_FAILED,   /* detail: enum lzw_status or decompress_error; number: algorithm */
     PACKET_TOO_DEEP,            /* nested deeper than PACKET_DEPTH_MAX */
-    PACKET_TOO_LARGE,           /* would decompress to more than PACKET_EXPANDED_MAX: ends it */
+    PACKET_TOO_LARGE,           /* exceeds PACKET_EXPANDED_MAX; the rest is not read */
     PACKET_OUT_OF_MEMORY,
 };
 
@@ -108,37 +113,38 @@ struct packet_problem {
 struct packet_reader {
     struct wire_codec *codec;
     struct {
-        struct span lengths; /* of the parts still to come, two bytes each */
-        struct span parts;   /* their bytes, and whatever trails */
+        struct span lengths; /* lengths of the remaining parts, two bytes each */
+        struct span parts;   /* the remaining parts, and any trailing bytes */
     } level[PACKET_DEPTH_MAX];
     int depth;
-    struct span pending; /* a message not yet looked at */
+    struct span pending; /* the next message to process, if has_pending is set */
     bool has_pending;
-    bool was_plain;      /* it came unencrypted although there is a key */
-    bool was_unlabelled; /* it came without a label although there is one */
+    bool was_plain;      /* it arrived unencrypted although we have a key */
+    bool was_unlabelled; /* it arrived without a label although we have one */
 };
 
-/* Peels off label, encryption and checksum. On an error nothing of the datagram may be used. */
+/* Starts reading a datagram: removes the label, decrypts it and verifies the checksum. If this
+ * reports an error, no part of the datagram may be used. */
 struct packet_problem packet_open(struct packet_reader *reader, struct wire_codec *codec,
                                   struct span datagram);
 
-/* The next message with its type byte (at least one byte), compounds and compression undone;
- * borrowed until the next packet_open. Returns false at the end. A part that can't be read gives
- * true with problem->error set, and the rest of the datagram is still read (except after
- * PACKET_TOO_LARGE and PACKET_OUT_OF_MEMORY). The types that are handed out are never compound or
- * compress; they may be anything else, also unknown ones and a checksum that stands in the wrong
- * place. */
+/* Returns the next message in `message`, unpacking compound and compress messages on the way. The
+ * message starts with its type byte, and is valid until the next packet_open. Returns false at the
+ * end of the datagram.
+ *
+ * For a part that cannot be read, it returns true with problem->error set. Reading can continue
+ * after that, except after PACKET_TOO_LARGE and PACKET_OUT_OF_MEMORY. The type is never compound or
+ * compress, but it can be anything else, including an unknown type or a misplaced checksum. */
 bool packet_next(struct packet_reader *reader, struct span *message,
                  struct packet_problem *problem);
 
-/* Serf's words for a problem, appended to `out`: what stands in its log line between
- * "memberlist: " and the sender (memberlist specification, 10.1). A label is shown quoted and
- * escaped. */
+/* Appends Serf's message for a problem: the part of its log line between "memberlist: " and the
+ * sender (memberlist specification, 10.1). A label is quoted and escaped. */
 void packet_problem_text(const struct packet_problem *problem, struct buffer *out);
 
-/* Collects messages for one datagram. Add at most COMPOUND_PARTS_MAX. */
+/* Collects up to COMPOUND_PARTS_MAX messages for one datagram. */
 struct compound {
-    struct buffer parts; /* the messages, one after the other */
+    struct buffer parts; /* the messages, concatenated */
     uint16_t sizes[COMPOUND_PARTS_MAX];
     uint16_t count;
 };
@@ -146,34 +152,36 @@ struct compound {
 void compound_init(struct compound *compound);
 void compound_fini(struct compound *compound);
 void compound_reset(struct compound *compound);
-/* False when it is full, the message is larger than 65 535 bytes, or memory is out. */
+/* Adds a copy of the message. Returns false if the compound is full, the message exceeds 65,535
+ * bytes or memory runs out. */
 bool compound_add(struct compound *compound, struct span message);
-/* Starts a message in place: write to &compound->parts, then call compound_end, which counts it. */
+/* Add a message without copying: call compound_begin, write to &compound->parts, then pass the
+ * offset to compound_end. If that returns false, the message has been discarded. */
 size_t compound_begin(struct compound *compound);
-bool compound_end(struct compound *compound, size_t begin); /* false: it was taken back */
+bool compound_end(struct compound *compound, size_t begin);
 
-/* Appends the finished datagram (at least one message) to `out`: a lone message goes bare, more as
- * a compound; compressed if that is shorter; checksum if asked for; encrypted and labelled as the
- * codec says. False when memory is out or out->maximum would be passed (out is then as it was). */
+/* Appends the finished datagram to `out`. The compound must have at least one message. A single
+ * message is sent as it is, and several as a compound message. The result is compressed if that
+ * makes it smaller, gets a checksum if requested, and is encrypted and labeled according to the
+ * codec. Returns false, leaving `out` unchanged, if memory runs out or out->maximum would be
+ * exceeded. */
 bool packet_seal(struct wire_codec *codec, const struct compound *compound, bool checksum,
                  struct buffer *out);
 
-/* Pieces that packets and streams share. */
+/* --- compression, shared by packets and streams --- */
 
-/* Serf's words for an LZW status or a decompress_error. `limit`: of the output, in bytes.
- */
+/* Appends Serf's message for an lzw_status or a decompress_error. `limit` is the maximum output
+ * size in bytes. */
 void decompress_error_text(int error, uint64_t algorithm, uint64_t limit, struct buffer *out);
-/* Appends a compress message that holds `message`, using `packed` for the data. False when memory
- * is out or a maximum would be passed; then nothing is appended. */
+/* Appends a compress message that contains `message`, using `packed` as scratch space. Returns
+ * false, and appends nothing, if memory runs out or a buffer is too small. */
 bool compress_message_write(struct wire_codec *codec, struct span message, struct buffer *packed,
                             struct buffer *out);
-/* Appends what the body of a compress message holds. Returns 0, or an enum lzw_status or
- * decompress_error; on failure part of the output may have been appended. */
+/* Decompresses the body of a compress message into `out`. Returns 0, an lzw_status or a
+ * decompress_error. On failure, part of the output may have been appended. */
 int compress_message_read(struct span body, struct buffer *out, uint64_t *algorithm);
 
-/* --- checksums ---
- *
- * CRC-32 as in IEEE 802.3 (and zlib): what a packet's checksum layer carries. */
+/* Returns the CRC-32 of IEEE 802.3 and zlib, which the checksum layer uses. */
 
 uint32_t crc32_ieee(struct span bytes);
 

@@ -1,5 +1,7 @@
-/* The fields of each message, in the order in which they go over the wire; the number is the place
- * in Serf's declaration, which matters only to peers that send arrays. */
+/* The encoding tables of the Serf messages, and the tag reader.
+ *
+ * Fields are listed in wire order. The number in each row is the field's position in Serf's Go
+ * struct, which matters only for peers that encode structs as arrays. */
 #include "serf_message.h"
 
 #define STRUCTURE(fields)                                                                          \

@@ -1,5 +1,7 @@
-/* The messages of the Serf layer (Serf specification, section 1), carried inside the membership
- * layer's user messages and push/pull states: one type byte, then a msgpack map. */
+/* The messages of the Serf layer (Serf specification, section 1), and the encoding of tags.
+ *
+ * They travel inside the SWIM layer's user messages and push/pull state. Each is a type byte
+ * followed by a msgpack map. After decoding, spans point into the input. */
 #ifndef WIRE_SERF_MESSAGE_H
 #define WIRE_SERF_MESSAGE_H
 
@@ -32,8 +34,8 @@ struct join_intent {
 struct user_event_message {
     uint64_t ltime;
     struct span name;
-    struct span payload; /* NULL data: nil */
-    bool coalesce;       /* "CC" */
+    struct span payload; /* encoded as nil if `data` is NULL */
+    bool coalesce;       /* "CC" on the wire */
 };
 
 struct query_message {
@@ -53,14 +55,17 @@ struct query_message {
 enum {
     QUERY_FLAG_ACK = 1,
     QUERY_FLAG_NO_BROADCAST = 2,
-    QUERY_FLAG_REMINDER = 4, /* ours: whoever knows the query sends its ack and answer again */
-    /* Ours. In a query: members report how a command went that gave no answer. In a response: it is
-     * such a report, and the exit status is in the bits from QUERY_STATUS_SHIFT on. */
+    /* A cserf extension that marks a query retry. A member that has already seen the query sends
+     * its ack and response again. */
+    QUERY_FLAG_REMINDER = 4,
+    /* A cserf extension. In a query, it asks members to report the exit status of a handler that
+     * sent no response. In a response, it marks such a report, and the status is in the bits from
+     * QUERY_STATUS_SHIFT up. */
     QUERY_FLAG_STATUS = 8,
     QUERY_STATUS_SHIFT = 8,
 };
 
-/* A filter by tag, behind its kind byte 1. */
+/* A tag filter of a query. On the wire, it follows the filter type byte 1. */
 struct tag_filter_message {
     struct span expression; /* a regular expression, not anchored */
     struct span tag;
@@ -70,22 +75,25 @@ struct query_response_message {
     uint64_t ltime;
     uint32_t id;
     struct span from;
-    uint32_t flags; /* 1: this is an ack */
+    uint32_t flags; /* QUERY_FLAG_ACK if this is an ack */
     struct span payload;
 };
 
-/* The nested parts are kept as encoded values and walked with a msgpack_reader:
- * status_ltimes a map name -> u64, left_members a list of names, events a list of nil or
- * {Events: list of {Name, Payload}, LTime}. */
+/* Serf's user state in a push/pull. The nested parts stay encoded, to be read with a
+ * msgpack_reader:
+ *
+ *     status_ltimes  a map from name to Lamport time
+ *     left_members   a list of names
+ *     events         a list whose elements are nil or an event_slot_message */
 struct serf_push_pull {
     uint64_t ltime;
     struct span status_ltimes;
     struct span left_members;
     uint64_t event_ltime;
     struct span events;
-    struct span failed; /* of cserf, in a join: see exchange.c */
+    struct span failed; /* cserf only: the failed members, sent during a join */
     uint64_t query_ltime;
-    uint64_t time; /* of cserf: its time of day, in seconds since 1970 */
+    uint64_t time; /* cserf only: the sender's wall clock, as Unix time in seconds */
 };
 
 struct event_slot_message {
@@ -98,7 +106,7 @@ struct event_slot_entry {
     struct span payload;
 };
 
-/* The answer about a name: nil instead of this when the name is unknown. */
+/* The response to a name conflict query. If the name is unknown, nil is sent instead. */
 struct conflict_response {
     struct span name;
     struct span address;
@@ -120,7 +128,7 @@ struct key_response {
     struct span primary_key;
 };
 
-/* Followed by one complete message of this layer. */
+/* The header of a relay message. The complete Serf message to forward follows it. */
 struct relay_header {
     struct span destination; /* one encoded relay_address */
     struct span destination_name;
@@ -132,7 +140,8 @@ struct relay_address {
     struct span zone; /* always empty */
 };
 
-/* A network coordinate, the payload of an ack behind the byte 01 (Serf specification, 7.3). */
+/* A network coordinate. It is the payload of an ack, after the version byte 01 (Serf specification,
+ * 7.3). */
 struct coordinate_message {
     struct span vector; /* encoded list of doubles, in seconds */
     double error;
@@ -160,23 +169,25 @@ extern const struct msgpack_structure coordinate_structure;
 void serf_message_write(struct buffer *out, enum serf_message_type type,
                         const struct msgpack_structure *structure, const void *value);
 
-/* Tags as node metadata: ff and a map, or for protocol 2 the bare value of the tag `role`. */
+/* Tags are stored in a node's metadata as this byte followed by a map. In protocol version 2, the
+ * metadata is just the value of the `role` tag. */
 enum { TAGS_MAGIC = 0xff };
 
-/* Walks metadata that holds tags. */
+/* An iterator over the tags in a node's metadata. */
 struct tag_reader {
     struct msgpack_reader reader;
-    uint32_t left;    /* pairs still to come */
-    struct span role; /* metadata without the magic byte: the one tag there is */
+    uint32_t left;    /* pairs remaining */
+    struct span role; /* the metadata, which is the role if `bare` is set */
     bool bare;
 };
 
-/* False when the metadata does not decode. Metadata without the magic byte (empty too) has the one
- * tag `role`, its value the whole metadata. */
+/* Starts iterating. Returns false if the metadata is malformed. Metadata without the magic byte,
+ * even if it is empty, yields the single tag `role`, whose value is the whole metadata. */
 bool tag_reader_open(struct tag_reader *reader, struct span meta);
-/* False at the end, or at the first pair that does not decode. */
+/* Reads the next tag. Returns false at the end, or at the first malformed pair. */
 bool tag_reader_next(struct tag_reader *reader, struct span *key, struct span *value);
-/* The tag's value, the last one where it is there twice; empty when there is none. */
+/* Returns the value of a tag, or an empty span if there is none. If the key occurs twice, the last
+ * value wins. */
 struct span tag_find(struct span meta, struct span key);
 
 #endif

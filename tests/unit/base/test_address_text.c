@@ -4,7 +4,7 @@
 
 enum { PORT = 7946 };
 
-static void splits(const char *text, const char *host, int port)
+static void assert_splits(const char *text, const char *host, int port)
 {
     struct buffer found, error;
     uint16_t found_port;
@@ -18,7 +18,7 @@ static void splits(const char *text, const char *host, int port)
     buffer_fini(&error);
 }
 
-static void refuses(const char *text, const char *reason)
+static void assert_rejected(const char *text, const char *reason)
 {
     struct buffer found, error;
     uint16_t port;
@@ -30,69 +30,76 @@ static void refuses(const char *text, const char *reason)
     buffer_fini(&error);
 }
 
-TEST(host_and_port_may_each_be_left_out)
+TEST(host_and_port_are_each_optional)
 {
-    splits("10.0.0.1", "10.0.0.1", PORT);
-    splits("10.0.0.1:1", "10.0.0.1", 1);
-    splits("10.0.0.1:", "10.0.0.1", 0);
-    splits("host.example:80", "host.example", 80);
-    splits(":80", "", 80);
-    splits("", "", PORT);
+    assert_splits("10.0.0.1", "10.0.0.1", PORT);
+    assert_splits("10.0.0.1:1", "10.0.0.1", 1);
+    assert_splits("10.0.0.1:", "10.0.0.1", 0);
+    assert_splits("host.example:80", "host.example", 80);
+    assert_splits(":80", "", 80);
+    assert_splits("", "", PORT);
 }
 
 TEST(an_ipv6_address_needs_brackets_only_before_a_port)
 {
-    splits("::1", "::1", PORT);
-    splits("fd00::1", "fd00::1", PORT);
-    splits("[::1]", "::1", PORT);
-    splits("[::1]:80", "::1", 80);
-    splits("[10.0.0.1]:80", "10.0.0.1", 80);
-    splits("[]:80", "", 80);
-    splits("fe80::1%eth0", "fe80::1%eth0", PORT);
-    splits("[fe80::1%eth0]:80", "fe80::1%eth0", 80);
+    assert_splits("::1", "::1", PORT);
+    assert_splits("fd00::1", "fd00::1", PORT);
+    assert_splits("[::1]", "::1", PORT);
+    assert_splits("[::1]:80", "::1", 80);
+    assert_splits("[10.0.0.1]:80", "10.0.0.1", 80);
+    assert_splits("[]:80", "", 80);
+    assert_splits("fe80::1%eth0", "fe80::1%eth0", PORT);
+    assert_splits("[fe80::1%eth0]:80", "fe80::1%eth0", 80);
 }
 
-TEST(blanks_around_an_address_do_not_count)
+TEST(surrounding_whitespace_is_ignored)
 {
-    splits(" 10.0.0.1:80\r\n", "10.0.0.1", 80);
-    splits("\t::1 ", "::1", PORT);
-    splits(" ", "", PORT);
+    assert_splits(" 10.0.0.1:80\r\n", "10.0.0.1", 80);
+    assert_splits("\t::1 ", "::1", PORT);
+    assert_splits(" ", "", PORT);
 }
 
 TEST(a_port_is_a_number_or_the_name_of_a_service)
 {
-    splits("h:0", "h", 0);
-    splits("h:65535", "h", 65535);
-    splits("h:+007", "h", 7);
-    splits("h:http", "h", 80);
-    splits("h:HTTPS", "h", 443);
-    refuses("h:65536", "address h:65536: invalid port; a port is a number from 0 to 65535");
-    refuses("h:-1", "address h:-1: invalid port; a port is a number from 0 to 65535");
-    refuses("h:99999999999999999999",
-            "address h:99999999999999999999: invalid port; a port is a number from 0 to 65535");
-    refuses("h:no-service", "address h:no-service: unknown port; a port is a number from 0 to "
-                            "65535");
-    refuses("h:80/", "address h:80/: unknown port; a port is a number from 0 to 65535");
+    assert_splits("h:0", "h", 0);
+    assert_splits("h:65535", "h", 65535);
+    assert_splits("h:+007", "h", 7);
+    assert_splits("h:http", "h", 80);
+    assert_splits("h:HTTPS", "h", 443);
+    assert_rejected("h:65536", "address h:65536: invalid port; a port is a number from 0 to 65535");
+    assert_rejected("h:-1", "address h:-1: invalid port; a port is a number from 0 to 65535");
+    assert_rejected(
+        "h:99999999999999999999",
+        "address h:99999999999999999999: invalid port; a port is a number from 0 to 65535");
+    assert_rejected("h:no-service",
+                    "address h:no-service: unknown port; a port is a number from 0 to "
+                    "65535");
+    assert_rejected("h:80/", "address h:80/: unknown port; a port is a number from 0 to 65535");
 }
 
-TEST(a_refusal_says_how_to_write_what_was_meant)
+TEST(an_error_suggests_the_correct_form)
 {
-    refuses("::1:7946", "address ::1:7946: too many colons in address; write an IPv6 address and "
-                        "its port as [::1]:7946");
-    refuses("fe80::1%eth0:80", "address fe80::1%eth0:80: too many colons in address; write an IPv6 "
-                               "address and its port as [fe80::1%eth0]:80");
-    refuses("1.2.3.4:5:6", "address 1.2.3.4:5:6: too many colons in address; write host:port, and "
-                           "an IPv6 address in brackets");
-    refuses("http://10.0.0.1:7946/", "address http://10.0.0.1:7946/: too many colons in address; "
-                                     "leave out http:// and write 10.0.0.1:7946");
-    refuses("tcp://h", "address tcp://h: too many colons in address; leave out tcp:// and write h");
-    refuses("[::1", "address [::1: missing ']' in address");
-    refuses("[::1]80", "address [::1]80: missing port in address");
-    refuses("a]:1", "address a]:1: unexpected bracket in address");
+    assert_rejected("::1:7946",
+                    "address ::1:7946: too many colons in address; write an IPv6 address and "
+                    "its port as [::1]:7946");
+    assert_rejected("fe80::1%eth0:80",
+                    "address fe80::1%eth0:80: too many colons in address; write an IPv6 "
+                    "address and its port as [fe80::1%eth0]:80");
+    assert_rejected("1.2.3.4:5:6",
+                    "address 1.2.3.4:5:6: too many colons in address; write host:port, and "
+                    "an IPv6 address in brackets");
+    assert_rejected("http://10.0.0.1:7946/",
+                    "address http://10.0.0.1:7946/: too many colons in address; "
+                    "leave out http:// and write 10.0.0.1:7946");
+    assert_rejected("tcp://h",
+                    "address tcp://h: too many colons in address; leave out tcp:// and write h");
+    assert_rejected("[::1", "address [::1: missing ']' in address");
+    assert_rejected("[::1]80", "address [::1]80: missing port in address");
+    assert_rejected("a]:1", "address a]:1: unexpected bracket in address");
 }
 
-/* Guessed wrongly, it would be an address that nobody has. */
-TEST(a_bare_address_that_may_end_in_a_port_is_none)
+/* A wrong guess would give an address that no machine has. */
+TEST(an_unbracketed_ipv6_address_that_may_end_in_a_port_is_rejected)
 {
     const struct {
         const char *text;
@@ -129,13 +136,13 @@ static void numeric(const char *text, const char *expected)
     assert_string_equal(endpoint_text(&endpoint, found), expected);
 }
 
-TEST(a_numeric_address_needs_no_name_service)
+TEST(a_numeric_address_is_parsed_without_dns)
 {
     struct endpoint endpoint;
     numeric("10.0.0.1", "10.0.0.1:7946");
     numeric("10.0.0.1:", "10.0.0.1:0");
     numeric("10.0.0.1:1", "10.0.0.1:1");
-    numeric("fd00::1:7000", "[fd00::1:7000]:7946"); /* taken whole */
+    numeric("fd00::1:7000", "[fd00::1:7000]:7946"); /* the last group is not taken as a port */
     numeric("[fd00::1]:7000", "[fd00::1]:7000");
     numeric(":7000", ":7000");
     assert_false(address_numeric(span_text("localhost:1"), PORT, &endpoint));

@@ -34,7 +34,7 @@ static void assert_counts_up(const uint32_t *array, size_t count)
         assert_int_equal(array[i], i);
 }
 
-TEST(an_extended_array_has_room_and_keeps_its_elements)
+TEST(extending_adds_capacity_and_keeps_the_elements)
 {
     uint32_t *array = NULL;
     for (size_t count = 0; count < 1000; count++)
@@ -43,7 +43,7 @@ TEST(an_extended_array_has_room_and_keeps_its_elements)
     free(array);
 }
 
-TEST(an_array_that_has_become_shorter_can_be_extended_again)
+TEST(a_shortened_array_can_be_extended_again)
 {
     static const size_t lengths[] = {0, 3, 4, 5, 8, 9, 16, 17, 31};
     for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {

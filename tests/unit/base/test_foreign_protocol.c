@@ -1,4 +1,4 @@
-/* What the first bytes of a connection say about who speaks. */
+/* Protocol detection from the first bytes of a connection. */
 #include "foreign_protocol.h"
 
 #include "unit_test.h"
@@ -6,7 +6,7 @@
 #define NAME_OF(literal)                                                                           \
     foreign_protocol_name(foreign_protocol_of(span_make(literal, sizeof(literal) - 1)))
 
-TEST(first_bytes_name_the_protocol)
+TEST(the_first_bytes_identify_the_protocol)
 {
     assert_string_equal(NAME_OF("GET / HTTP/1.1\r\n"), "HTTP");
     assert_string_equal(NAME_OF("PROPFIND /"), "HTTP");
@@ -21,7 +21,7 @@ TEST(first_bytes_name_the_protocol)
     assert_string_equal(NAME_OF("\xf4\x03lab\x06\x83"), "gossip");
 }
 
-TEST(other_bytes_name_nothing)
+TEST(other_bytes_are_an_unknown_protocol)
 {
     assert_null(NAME_OF(""));
     assert_null(NAME_OF("G"));

@@ -69,7 +69,7 @@ TEST(numbers_lose_their_fraction)
     assert_number("\"5\"", false, 0);
 }
 
-TEST(what_editors_leave_unseen_is_white_space)
+TEST(invisible_characters_between_values_are_whitespace)
 {
     struct json_value *root = read_text("\xef\xbb\xbf{\xc2\xa0\"a\":\xe2\x80\x8b 1}");
     assert_true(span_equal_text(root->first->text, "1"));
@@ -82,7 +82,7 @@ TEST(what_follows_the_first_value_is_ignored)
     json_document_fini(&document);
 }
 
-static void assert_mistake_in(struct span text, const char *expected)
+static void assert_syntax_error_in(struct span text, const char *expected)
 {
     buffer_fini(&error);
     buffer_init(&error, 1024);
@@ -91,42 +91,46 @@ static void assert_mistake_in(struct span text, const char *expected)
         fail_msg("%.*s\n  says: %s\n  not:  %s", SPAN_PRINT(text), buffer_text(&error), expected);
 }
 
-static void assert_mistake(const char *text, const char *expected)
+static void assert_syntax_error(const char *text, const char *expected)
 {
-    assert_mistake_in(span_text(text), expected);
+    assert_syntax_error_in(span_text(text), expected);
 }
 
-TEST(a_mistake_is_told_by_its_place_and_its_remedy)
+TEST(a_syntax_error_gives_the_position_and_the_fix)
 {
-    assert_mistake("{\"a\": 1\n \"b\": 2}",
-                   "line 1, column 8: a comma is missing after the value of 'a'");
-    assert_mistake("[1\n2]", "line 1, column 3: a comma is missing between two values");
-    assert_mistake("{\"a\": \"say \"hi\"\"}", "a \" within the string is not written as \\\"");
-    assert_mistake("{\"a\": 1,\n}", "line 2, column 1: } follows the comma of line 1; remove that");
-    assert_mistake("[1,,2]", "line 1, column 4: , follows the comma of line 1");
-    assert_mistake("{\n// x\n}", "line 2, column 1: a comment; JSON has no comments, remove it");
-    assert_mistake("{\"a\": 1 # x\n}", "line 1, column 9: a comment");
-    assert_mistake("{\"a\": 1, /* x */ \"b\": 2}", "line 1, column 10: a comment");
-    assert_mistake("{a: 1}", "line 1, column 2: the key a is not in double quotes; write \"a\"");
-    assert_mistake("{'a': 1}", "' is no quotation mark of JSON");
-    assert_mistake("{\xe2\x80\x9c"
-                   "a\": 1}",
-                   "\xe2\x80\x9c is no quotation mark of JSON");
-    assert_mistake("{\"a\" = 1}", "expected a colon after the key 'a'");
-    assert_mistake("{\"a\": 30s}", "expected a value, got 30s; put text in double quotes");
-    assert_mistake("{\"a\": 10.0.0.1}", "expected a value, got 10.0.0.1");
-    assert_mistake("{\"a\": /etc/x}", "expected a value, got /etc/x");
-    assert_mistake("{\"a\": 05}", "without leading zeros");
-    assert_mistake("{\"a\": True}", "expected true or false in lower case, got True");
-    assert_mistake("{\"a\": \"x\n\"}", "the string that begins here does not end in this line");
-    assert_mistake("{\"a\": \"C:\\serf\"}", "write a backslash as \\\\");
-    assert_mistake("{\"a\": \"\xe9\"}", "line 1, column 8: a character that is not UTF-8");
-    assert_mistake("{\"a\": [1}", "the [ of line 1 is closed by }; write ]");
-    assert_mistake("{\n\"a\": 1",
-                   "unexpected EOF at line 2, column 7; the { of line 1 is not closed");
-    assert_mistake("{\"\\u00e9\\u00e9\": x}", "line 1, column 18: ");
-    assert_mistake_in(span_make("\0\0", 2),
-                      "column 1: a zero byte, as after a loss of power; restore the file");
+    assert_syntax_error("{\"a\": 1\n \"b\": 2}",
+                        "line 1, column 8: a comma is missing after the value of 'a'");
+    assert_syntax_error("[1\n2]", "line 1, column 3: a comma is missing between two values");
+    assert_syntax_error("{\"a\": \"say \"hi\"\"}", "a \" within the string is not written as \\\"");
+    assert_syntax_error("{\"a\": 1,\n}",
+                        "line 2, column 1: } follows the comma of line 1; remove that");
+    assert_syntax_error("[1,,2]", "line 1, column 4: , follows the comma of line 1");
+    assert_syntax_error("{\n// x\n}",
+                        "line 2, column 1: a comment; JSON has no comments, remove it");
+    assert_syntax_error("{\"a\": 1 # x\n}", "line 1, column 9: a comment");
+    assert_syntax_error("{\"a\": 1, /* x */ \"b\": 2}", "line 1, column 10: a comment");
+    assert_syntax_error("{a: 1}",
+                        "line 1, column 2: the key a is not in double quotes; write \"a\"");
+    assert_syntax_error("{'a': 1}", "' is no quotation mark of JSON");
+    assert_syntax_error("{\xe2\x80\x9c"
+                        "a\": 1}",
+                        "\xe2\x80\x9c is no quotation mark of JSON");
+    assert_syntax_error("{\"a\" = 1}", "expected a colon after the key 'a'");
+    assert_syntax_error("{\"a\": 30s}", "expected a value, got 30s; put text in double quotes");
+    assert_syntax_error("{\"a\": 10.0.0.1}", "expected a value, got 10.0.0.1");
+    assert_syntax_error("{\"a\": /etc/x}", "expected a value, got /etc/x");
+    assert_syntax_error("{\"a\": 05}", "without leading zeros");
+    assert_syntax_error("{\"a\": True}", "expected true or false in lower case, got True");
+    assert_syntax_error("{\"a\": \"x\n\"}",
+                        "the string that begins here does not end in this line");
+    assert_syntax_error("{\"a\": \"C:\\serf\"}", "write a backslash as \\\\");
+    assert_syntax_error("{\"a\": \"\xe9\"}", "line 1, column 8: a character that is not UTF-8");
+    assert_syntax_error("{\"a\": [1}", "the [ of line 1 is closed by }; write ]");
+    assert_syntax_error("{\n\"a\": 1",
+                        "unexpected EOF at line 2, column 7; the { of line 1 is not closed");
+    assert_syntax_error("{\"\\u00e9\\u00e9\": x}", "line 1, column 18: ");
+    assert_syntax_error_in(span_make("\0\0", 2),
+                           "column 1: a zero byte, as after a loss of power; restore the file");
 }
 
 static bool is_key(struct span name)
@@ -160,7 +164,7 @@ TEST(values_beyond_the_nesting_limit_are_skipped)
     for (int i = 0; i < 100000; i++)
         buffer_append_text(&text, "[");
     buffer_append_text(&text, "\"]\"\n");
-    assert_mistake(buffer_text(&text), "unexpected EOF at line 2");
+    assert_syntax_error(buffer_text(&text), "unexpected EOF at line 2");
     for (int i = 1; i < 100000; i++)
         buffer_append_text(&text, "]");
     buffer_append_text(&text, ", 7]");

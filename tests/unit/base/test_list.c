@@ -14,7 +14,7 @@ static void assert_names(const struct item *first, const char *expected)
     assert_int_equal(*expected, '\0');
 }
 
-TEST(items_come_in_front_and_leave_from_any_place)
+TEST(items_are_added_at_the_front_and_removed_from_anywhere)
 {
     struct item a = {.name = 'a'}, b = {.name = 'b'}, c = {.name = 'c'}, d = {.name = 'd'};
     struct item *first = NULL;

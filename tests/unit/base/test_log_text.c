@@ -25,7 +25,7 @@ __attribute__((format(printf, 2, 3))) static size_t format_into(size_t size, con
     return written;
 }
 
-TEST(a_name_keeps_its_nul)
+TEST(a_string_with_a_precision_may_contain_nul)
 {
     const struct span name = span_make("a\0b", 3);
     size_t size =
@@ -41,7 +41,7 @@ TEST(a_name_keeps_its_nul)
         assert_string_equal(text, wanted);                                                         \
     } while (0)
 
-TEST(all_else_is_as_in_printf)
+TEST(other_conversions_match_printf)
 {
     EXPECT_LIKE_PRINTF("%s", "");
     EXPECT_LIKE_PRINTF("100%% of %s, %.2s, %5s, %-5s|, %-*s|", "all", "abc", "r", "l", 7, "star");
@@ -53,7 +53,7 @@ TEST(all_else_is_as_in_printf)
     EXPECT_LIKE_PRINTF("%.1f %g %.17g %6.2f %.*f", 0.25, 1e9, 0.1, 3.14159, 3, 2.0);
 }
 
-TEST(what_does_not_fit_is_cut)
+TEST(output_is_truncated_to_the_buffer)
 {
     const struct span name = span_text("name");
     for (size_t size = 1; size < 16; size++) {

@@ -1,4 +1,4 @@
-/* What a mistyped word was meant to be. */
+/* Suggestions for mistyped words. */
 #include "words.h"
 
 #include "unit_test.h"
@@ -16,7 +16,7 @@ static void expect(const char *typed, const char *meant)
     assert_true(span_equal_text(nearest.found, meant));
 }
 
-TEST(a_typing_error_leads_to_the_word_that_was_meant)
+TEST(a_typo_suggests_the_intended_word)
 {
     expect("memebrs", "members");
     expect("member", "members");
@@ -28,7 +28,7 @@ TEST(a_typing_error_leads_to_the_word_that_was_meant)
     expect("reach", "reachability");
 }
 
-TEST(another_word_is_near_to_nothing)
+TEST(an_unrelated_word_has_no_suggestion)
 {
     expect("", "");
     expect("x", "");

@@ -19,7 +19,7 @@ static void same(const char *text)
     shows(span_text(text), text, text);
 }
 
-TEST(what_people_write_stays_as_it_is)
+TEST(printable_text_is_unchanged)
 {
     same("");
     same("web-1.example.org a=b,c|d \\n \"x\"");
@@ -27,20 +27,21 @@ TEST(what_people_write_stays_as_it_is)
     shows(span_text("a\nb\tc\r\nd"), "a\\nb\\tc\\r\\nd", "a\nb\tc\r\nd");
 }
 
-TEST(nothing_steers_a_terminal_or_forges_a_line)
+TEST(control_characters_and_invalid_utf8_are_escaped)
 {
     shows(span_text("\x1b[31mred\x7f\b"), "\\x1b[31mred\\x7f\\x08", "\\x1b[31mred\\x7f\\x08");
     shows(span_make("a\0b", 3), "a\\x00b", "a\\x00b");
     shows(span_text("over\rwritten"), "over\\rwritten", "over\\rwritten");
     shows(span_text("\xc2\x9b"
                     "31m"),
-          "\\u009b31m", "\\u009b31m"); /* CSI in one character */
+          "\\u009b31m", "\\u009b31m"); /* CSI as a UTF-8 character */
     shows(span_text("\x9b"
                     "31m"),
-          "\\x9b31m", "\\x9b31m"); /* and in one byte */
+          "\\x9b31m", "\\x9b31m"); /* CSI as a single byte */
     shows(span_text("a\xe2\x80\xae"
                     "b\xe2\x80\xa8"),
           "a\\u202eb\\u2028", "a\\u202eb\\u2028");
     shows(span_text("\xff\xc3"), "\\xff\\xc3", "\\xff\\xc3");
-    shows(span_text("\xc0\x8a"), "\\xc0\\x8a", "\\xc0\\x8a"); /* a newline in an overlong form */
+    /* An overlong encoding of a newline. */
+    shows(span_text("\xc0\x8a"), "\\xc0\\x8a", "\\xc0\\x8a");
 }

@@ -12,7 +12,7 @@ static void assert_decoded(const char *bytes, size_t size, const char *expected)
     buffer_fini(&text);
 }
 
-TEST(a_byte_order_mark_and_utf16_are_only_a_way_of_saving)
+TEST(byte_order_marks_and_utf16_are_converted_to_plain_utf8)
 {
     assert_decoded("plain", 5, "plain");
     assert_decoded("", 0, "");
@@ -25,14 +25,14 @@ TEST(a_byte_order_mark_and_utf16_are_only_a_way_of_saving)
                    "\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80");
 }
 
-TEST(half_a_character_becomes_a_replacement)
+TEST(an_incomplete_character_becomes_the_replacement_character)
 {
     assert_decoded("\xff\xfe\x3d\xd8", 4, "\xef\xbf\xbd");
     assert_decoded("\xff\xfe\x3d\xd8{\0", 6, "\xef\xbf\xbd{");
     assert_decoded("\xff\xfe{\0}", 5, "{\xef\xbf\xbd");
 }
 
-TEST(text_that_has_no_room_stays_as_it_was)
+TEST(text_is_unchanged_if_the_result_does_not_fit)
 {
     struct buffer text;
     buffer_init(&text, 4);
@@ -52,7 +52,7 @@ static void assert_secret(const char *saved, const char *expected)
     assert_true(span_equal_text(secret_text(span_text(saved)), expected));
 }
 
-TEST(a_secret_has_no_mark_white_space_or_quotes_around_it)
+TEST(a_secret_is_stripped_of_byte_order_marks_whitespace_and_quotes)
 {
     assert_secret("token1", "token1");
     assert_secret("token1\n", "token1");
