@@ -3,7 +3,7 @@
 
 #include "base64.h"
 #include "files.h"
-#include "readable_text.h"
+#include "saved_text.h"
 #include "sockets.h"
 #include "state_file.h"
 

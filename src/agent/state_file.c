@@ -4,7 +4,7 @@
 
 #include "files.h"
 #include "persistent_file.h"
-#include "readable_text.h"
+#include "saved_text.h"
 #include "time_units.h"
 
 #include <stdlib.h>

@@ -6,6 +6,7 @@
 #include "flags.h"
 
 #include "duration.h"
+#include "nearest_word.h"
 #include "readable_text.h"
 #include "words.h"
 

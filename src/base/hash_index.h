@@ -57,15 +57,4 @@ void hash_index_insert(struct hash_index *index, uint64_t hash, uint32_t item);
 /* Removes an item, which must be in the index. `hash_of` must still work for it. */
 void hash_index_remove(struct hash_index *index, uint64_t hash, uint32_t item);
 
-/* --- hashes ---
- *
- * SipHash-1-3 (Aumasson and Bernstein, 2012, with the reduced rounds that hash tables use): a hash
- * with a secret key, so that a peer who chooses names can't choose collisions. */
-
-struct siphash_key {
-    uint64_t k0, k1;
-};
-
-uint64_t siphash(const struct siphash_key *key, struct span bytes);
-
 #endif

@@ -7,6 +7,7 @@
 #define BASE_INTERN_H
 
 #include "hash_index.h"
+#include "siphash.h"
 
 struct atom {
     uint32_t references;

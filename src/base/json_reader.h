@@ -8,8 +8,6 @@
 #define BASE_JSON_READER_H
 
 #include "buffer.h"
-#include "json_writer.h"
-#include "utf8.h"
 
 enum { JSON_NESTING_MAX = 64 }; /* arrays and objects that are nested deeper are read as empty */
 

@@ -26,21 +26,4 @@ bool same_letters(const uint8_t *a, const uint8_t *b, size_t size);
 /* Compares two spans, ignoring ASCII case, as is the rule for host and service names. */
 bool same_name(struct span a, struct span b);
 
-/* --- the word that a mistyped one was meant to be, among those that there are --- */
-
-enum { NEAREST_WORD_SIZE_MAX = 64 }; /* longer words never match */
-
-struct nearest_word {
-    struct span wanted; /* borrowed; the word as it was typed */
-    struct span found;  /* borrowed; the best candidate so far, or empty if none is close */
-    size_t distance;    /* edit distance of `found` */
-};
-
-void nearest_word_init(struct nearest_word *nearest, struct span wanted);
-
-/* Makes `candidate` the result if it is close enough, and closer than every earlier one. Case is
- * ignored. If the typed word is a prefix of the candidate and has at least three letters, that
- * counts as one edit. */
-void nearest_word_try(struct nearest_word *nearest, struct span candidate);
-
 #endif

@@ -1,6 +1,8 @@
 /* Thin wrappers around rpc_client_call that decode the common responses. */
 #include "client_requests.h"
 
+#include "pair_list.h"
+
 bool client_call(struct rpc_client *client, enum rpc_command command, const void *body,
                  uint64_t timeout, const struct msgpack_structure *structure, void *response,
                  struct buffer *error)

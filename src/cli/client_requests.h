@@ -3,6 +3,7 @@
 #define CLI_CLIENT_REQUESTS_H
 
 #include "member_list.h"
+#include "pair_list.h"
 #include "rpc_client.h"
 
 /* Sends a request and decodes the response into `response`, as described by `structure`. The spans

@@ -5,8 +5,8 @@
 #include "command.h"
 
 #include "advice.h"
+#include "nearest_word.h"
 #include "text_output.h"
-#include "words.h"
 
 #include <stdbool.h>
 #include <stdio.h>

@@ -8,8 +8,6 @@
  * does, because the callback may free the whole client. */
 #include "kube_api.h"
 
-#include "array.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -17,6 +15,7 @@
 #include "endpoint.h"
 #include "files.h"
 #include "http_response.h"
+#include "list.h"
 #include "resolver.h"
 #include "connection.h"
 #include "time_units.h"

@@ -5,13 +5,12 @@
  * callback is free to start lookups or to free everything. */
 #include "kube_discovery.h"
 
-#include "array.h"
-
 #include <malloc.h>
 #include <stdlib.h>
 
 #include "kube_lists.h"
 #include "kube_provider.h"
+#include "list.h"
 
 enum { ERROR_SIZE_MAX = 2 * KUBE_SETTINGS_SIZE_MAX, PATH_SIZE_MAX = 48 * 1024 };
 

@@ -5,6 +5,8 @@
 #include "lib_member.h"
 
 #include "base64.h"
+#include "lib_error.h"
+#include "lib_text.h"
 #include "serf_message.h"
 
 /* --- the log --- */

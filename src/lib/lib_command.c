@@ -7,9 +7,12 @@
 
 #include <stdlib.h>
 
-#include "array.h"
 #include "base64.h"
-#include "readable_text.h"
+#include "lib_arguments.h"
+#include "lib_error.h"
+#include "lib_key_answer.h"
+#include "list.h"
+#include "saved_text.h"
 
 /* --- pending commands --- */
 

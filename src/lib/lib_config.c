@@ -6,8 +6,9 @@
 
 #include "address_text.h"
 #include "base64.h"
-#include "readable_text.h"
-#include "lib_member.h"
+#include "lib_error.h"
+#include "lib_config.h"
+#include "saved_text.h"
 
 struct cserf_config *cserf_config_new(void)
 {

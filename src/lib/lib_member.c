@@ -9,6 +9,8 @@
 
 #include "coordinate.h"
 #include "expression.h"
+#include "lib_config.h"
+#include "lib_error.h"
 
 enum { HOST_NAME_SIZE = 256 };
 

@@ -5,7 +5,8 @@
  * our buffer would not make the descriptor readable. */
 #include "lib_rpc.h"
 
-#include "array.h"
+#include "lib_error.h"
+#include "list.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,7 +1,13 @@
 /* The public RPC calls. Each builds a request body, sends it, and converts the response. */
 #include "lib_rpc.h"
 
+#include "lib_arguments.h"
+#include "lib_error.h"
+#include "lib_key_answer.h"
+#include "lib_text.h"
 #include "member_list.h"
+#include "network_coordinate.h"
+#include "pair_list.h"
 
 #include <stdio.h>
 

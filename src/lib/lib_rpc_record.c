@@ -1,6 +1,7 @@
 /* Decodes stream records and delivers them to the program's callbacks. A record that cannot be
  * decoded is skipped, because a newer agent may send kinds that this version does not know. */
 #include "lib_rpc.h"
+#include "lib_text.h"
 
 /* --- members --- */
 

@@ -5,7 +5,7 @@
  * is told that it failed. */
 #include "node_internal.h"
 
-#include "array.h"
+#include "list.h"
 
 #include <stdlib.h>
 

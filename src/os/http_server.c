@@ -3,8 +3,8 @@
  * memory. */
 #include "http_server.h"
 
-#include "array.h"
 #include "http_response.h"
+#include "list.h"
 #include "listener.h"
 
 #include <assert.h>

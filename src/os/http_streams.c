@@ -2,8 +2,8 @@
  * oldest connection when it is full and would otherwise always pick a stream. */
 #include "http_streams.h"
 
-#include "array.h"
 #include "connection.h"
+#include "list.h"
 
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
  * a second epoll set of the same descriptors, which only the outer loop waits on. */
 #include "loop.h"
 
-#include "array.h"
+#include "list.h"
 #include "time_units.h"
 
 #include <assert.h>

@@ -8,7 +8,7 @@
  * still needs it, it hides all others, and orphans are found through /proc instead. */
 #include "reaper.h"
 
-#include "array.h"
+#include "list.h"
 #include "process_table.h"
 
 #include <assert.h>

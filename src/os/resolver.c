@@ -19,6 +19,7 @@
 #include "array.h"
 #include "error_text.h"
 #include "hosts_file.h"
+#include "list.h"
 #include "resolver_channel.h"
 #include "sockets.h"
 #include "words.h"

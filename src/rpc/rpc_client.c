@@ -8,7 +8,7 @@
 #include "loop.h"
 #include "rpc_error.h"
 #include "rpc_request.h"
-#include "readable_text.h"
+#include "saved_text.h"
 
 #include <errno.h>
 #include <math.h>

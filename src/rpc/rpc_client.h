@@ -3,8 +3,8 @@
  *
  * Every wait has a timeout, unless the caller passes RPC_WAIT for a command that takes as long as
  * the cluster needs. Timeouts are in nanoseconds, and deadlines are on the clock of loop_now. */
-#ifndef CLIENT_RPC_CLIENT_H
-#define CLIENT_RPC_CLIENT_H
+#ifndef RPC_RPC_CLIENT_H
+#define RPC_RPC_CLIENT_H
 
 #include "rpc_address.h"
 #include "rpc_dial.h"

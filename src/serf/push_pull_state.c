@@ -3,6 +3,7 @@
 
 #include "array.h"
 #include "serf_internal.h"
+#include "siphash.h"
 
 #include <assert.h>
 #include <stdlib.h>

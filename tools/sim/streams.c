@@ -5,7 +5,7 @@
  * exponential backoff. The kernel accepts connections and data even while its process is paused. */
 #include "simulation_internal.h"
 
-#include "array.h"
+#include "list.h"
 
 #include <stdlib.h>
 

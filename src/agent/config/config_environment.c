@@ -7,7 +7,7 @@
 #include "duration.h"
 #include "endpoint.h"
 #include "files.h"
-#include "readable_text.h"
+#include "saved_text.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -5,7 +5,7 @@
 #include "config_internal.h"
 
 #include "files.h"
-#include "readable_text.h"
+#include "saved_text.h"
 
 #include <dirent.h>
 #include <stdio.h>

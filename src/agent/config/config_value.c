@@ -3,7 +3,7 @@
 
 #include "config_internal.h"
 
-#include "readable_text.h"
+#include "saved_text.h"
 
 #include <stdlib.h>
 

@@ -5,9 +5,9 @@
  * network. A client that needs more can use TCP. */
 #include "dns_server.h"
 
-#include "array.h"
 #include "connection.h"
 #include "dns_answers.h"
+#include "list.h"
 #include "listener.h"
 #include "time_units.h"
 #include "udp.h"

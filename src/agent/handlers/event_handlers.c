@@ -6,9 +6,9 @@
  * blocking the others. Only handler_timeout kills such a script. */
 #include "event_handlers.h"
 
-#include "array.h"
 #include "duration.h"
 #include "handler_process.h"
+#include "list.h"
 #include "plural.h"
 #include "process_table.h"
 #include "system_error.h"

@@ -1,6 +1,7 @@
 /* Formats events for /v1/events. Each is formatted once, however many clients there are. */
 #include "event_feed.h"
 
+#include "json_writer.h"
 #include "member_lists.h"
 
 /* Enough for the name and payload of a whole datagram, with every byte escaped. */

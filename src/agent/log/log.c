@@ -4,13 +4,13 @@
  * is therefore formatted only if the output or a subscriber wants its level. */
 #include "log.h"
 
-#include "array.h"
+#include "list.h"
 #include "log_format.h"
 #include "log_output.h"
 #include "log_ring.h"
 #include "log_redact.h"
+#include "log_text.h"
 #include "plural.h"
-#include "readable_text.h"
 #include "sockets.h"
 #include "words.h"
 

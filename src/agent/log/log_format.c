@@ -3,8 +3,9 @@
  * fields of its member events are parsed back out of the message. */
 #include "log_format.h"
 
-#include "json_reader.h"
+#include "json_writer.h"
 #include "readable_text.h"
+#include "utf8.h"
 
 #include <time.h>
 

@@ -3,6 +3,7 @@
 #include "member_history.h"
 
 #include "array.h"
+#include "siphash.h"
 
 #include <stdlib.h>
 #include <sys/random.h>

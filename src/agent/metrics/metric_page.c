@@ -4,7 +4,7 @@
 
 #include "coordinate.h"
 #include "files.h"
-#include "json_reader.h"
+#include "utf8.h"
 
 #include <dirent.h>
 #include <inttypes.h>

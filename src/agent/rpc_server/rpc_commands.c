@@ -2,12 +2,12 @@
  * rejected request still has its body consumed and gets a response, so the connection stays
  * usable. */
 #include "error_text.h"
+#include "list.h"
 #include "rpc_session.h"
 
 #include "base64.h"
-#include "array.h"
 #include "log_format.h"
-#include "readable_text.h"
+#include "saved_text.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
  * end of a flood. */
 #include "rpc_log_limiter.h"
 
+#include "log_text.h"
 #include "plural.h"
-#include "readable_text.h"
 
 #include <inttypes.h>
 

@@ -5,8 +5,8 @@
  * connection. Both kinds of state are limited per connection, and freed with it. */
 #include "rpc_session.h"
 
-#include "array.h"
 #include "expression.h"
+#include "list.h"
 
 #include <stdlib.h>
 

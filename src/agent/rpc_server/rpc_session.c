@@ -8,7 +8,7 @@
 
 #include "error_text.h"
 #include "foreign_protocol.h"
-#include "array.h"
+#include "list.h"
 
 #include <stdlib.h>
 

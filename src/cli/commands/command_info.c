@@ -1,6 +1,8 @@
 /* `serf info`: prints the agent's statistics, which are sections of key-value pairs. */
 #include "client_options.h"
 #include "json_output.h"
+#include "json_writer.h"
+#include "pair_list.h"
 #include "readable_text.h"
 #include "table.h"
 

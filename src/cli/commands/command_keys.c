@@ -1,5 +1,6 @@
 /* `serf keys`: installs, selects, removes or lists the encryption keys of all members. */
 #include "cluster_keys.h"
+#include "pair_list.h"
 #include "readable_text.h"
 #include "rpc_error.h"
 #include "table.h"

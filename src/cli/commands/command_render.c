@@ -9,7 +9,7 @@
 #include "loop.h"
 #include "member_template.h"
 #include "rendered_file.h"
-#include "readable_text.h"
+#include "saved_text.h"
 #include "time_units.h"
 
 #include <inttypes.h>

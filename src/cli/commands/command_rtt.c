@@ -1,6 +1,8 @@
 /* `serf rtt`: estimates the round-trip time between two members from their network coordinates. */
 #include "client_options.h"
 #include "member_list.h"
+#include "network_coordinate.h"
+#include "pair_list.h"
 
 static const char help[] =
     "Usage: serf rtt [options] node1 [node2]\n\n"

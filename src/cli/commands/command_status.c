@@ -2,6 +2,7 @@
 #include "agent_outage.h"
 #include "client_options.h"
 #include "json_output.h"
+#include "json_writer.h"
 #include "status_all.h"
 #include "status_findings.h"
 #include "status_json.h"

@@ -1,5 +1,6 @@
 /* `serf tags`: sets and deletes tags of the agent. */
 #include "client_options.h"
+#include "pair_list.h"
 
 static const char help[] =
     "Usage: serf tags [options] ...\n\n"

@@ -7,6 +7,7 @@
 #include "client_options.h"
 #include "event_json.h"
 #include "members_output.h"
+#include "pair_list.h"
 #include "readable_text.h"
 
 #include <errno.h>

@@ -5,6 +5,7 @@
 #include "cluster_keys.h"
 
 #include "base64.h"
+#include "pair_list.h"
 #include "time_units.h"
 
 enum {

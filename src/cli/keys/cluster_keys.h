@@ -7,6 +7,7 @@
 
 #include "client_options.h"
 #include "keyring.h"
+#include "pair_list.h"
 
 /* Runs a key operation on all members and waits for their responses. `key` is base64, or "" for
  * RPC_LIST_KEYS. `response` is valid until the client's next call. Returns false with the reason in

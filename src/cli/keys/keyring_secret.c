@@ -7,7 +7,7 @@
 #include "base64.h"
 #include "json_tree.h"
 #include "json_writer.h"
-#include "readable_text.h"
+#include "saved_text.h"
 
 #include <jansson.h>
 #include <stdio.h>

@@ -1,6 +1,7 @@
 /* Formats the records of event and log streams as JSON lines. */
 #include "event_json.h"
 
+#include "json_writer.h"
 #include "members_output.h"
 
 #include <time.h>

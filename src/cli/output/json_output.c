@@ -1,6 +1,7 @@
 /* Passes tag maps and relayed documents to the JSON writer. */
 #include "json_output.h"
 
+#include "pair_list.h"
 #include "utf8.h"
 
 #include <stdlib.h>

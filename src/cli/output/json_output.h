@@ -7,6 +7,7 @@
 
 #include "json_writer.h"
 #include "member_list.h"
+#include "pair_list.h"
 
 #include <jansson.h>
 

@@ -2,6 +2,8 @@
 #include "members_output.h"
 
 #include "endpoint.h"
+#include "json_writer.h"
+#include "pair_list.h"
 #include "readable_text.h"
 
 void member_append_ip(struct buffer *out, const struct rpc_member *member)

@@ -4,6 +4,7 @@
 #define CLI_MEMBERS_OUTPUT_H
 
 #include "json_output.h"
+#include "json_writer.h"
 #include "table.h"
 
 enum { MEMBER_ADDRESS_SIZE_MAX = 1024 }; /* for a buffer that holds member_append_address */

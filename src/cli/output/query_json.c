@@ -2,6 +2,8 @@
 #include "query_json.h"
 
 #include "json_output.h"
+#include "json_writer.h"
+#include "pair_list.h"
 
 enum { RESULTS_SIZE_MAX = 256 * 1024 * 1024 }; /* of each kind */
 

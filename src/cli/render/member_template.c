@@ -9,6 +9,7 @@
 #include "client_requests.h"
 #include "json_output.h"
 #include "member_index.h"
+#include "nearest_word.h"
 #include "readable_text.h"
 #include "words.h"
 

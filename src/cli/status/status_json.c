@@ -2,7 +2,9 @@
 #include "status_json.h"
 
 #include "cluster_keys.h"
+#include "json_writer.h"
 #include "members_output.h"
+#include "pair_list.h"
 #include "status_findings.h"
 
 static void write_agent(struct json_writer *json, const struct status_report *report,

@@ -4,6 +4,7 @@
 
 #include "cluster_keys.h"
 #include "json_tree.h"
+#include "pair_list.h"
 
 const struct status_file status_files[STATUS_FILES] = {
     {"unsaved_keyring", "keyring", "keyring file"},

@@ -6,6 +6,7 @@
 #define CLI_STATUS_REPORT_H
 
 #include "client_requests.h"
+#include "pair_list.h"
 #include "styled_text.h"
 
 #include <jansson.h>

@@ -2,6 +2,7 @@
 #include "status_table.h"
 
 #include "members_output.h"
+#include "pair_list.h"
 #include "plural.h"
 #include "status_text.h"
 #include "text_width.h"

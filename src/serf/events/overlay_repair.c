@@ -6,6 +6,7 @@
 
 #include "overlay_packet.h"
 #include "serf_internal.h"
+#include "siphash.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -3,6 +3,7 @@
 #include "overlay_topology.h"
 
 #include "serf_internal.h"
+#include "siphash.h"
 
 #include <assert.h>
 

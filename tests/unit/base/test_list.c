@@ -1,4 +1,4 @@
-#include "array.h"
+#include "list.h"
 
 #include "unit_test.h"
 

@@ -1,4 +1,4 @@
-#include "readable_text.h"
+#include "log_text.h"
 
 #include "span.h"
 

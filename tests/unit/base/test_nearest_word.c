@@ -1,5 +1,5 @@
 /* Suggestions for mistyped words. */
-#include "words.h"
+#include "nearest_word.h"
 
 #include "unit_test.h"
 

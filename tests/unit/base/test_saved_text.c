@@ -1,4 +1,4 @@
-#include "readable_text.h"
+#include "saved_text.h"
 
 #include "unit_test.h"
 

@@ -1,4 +1,4 @@
-#include "hash_index.h"
+#include "siphash.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -14,6 +14,7 @@
 #include "unit_test.h"
 
 #include "node.h"
+#include "pair_list.h"
 
 enum { PATIENCE_SECONDS = 70 };
 

@@ -1,5 +1,6 @@
 #include "member_list.h"
 
+#include "network_coordinate.h"
 #include "unit_test.h"
 
 static void write_coordinate(struct buffer *out, double x, double y, double height,

@@ -1,6 +1,7 @@
 /* JSON that a command relays from an agent or another member. */
 #include "json_output.h"
 
+#include "json_writer.h"
 #include "unit_test.h"
 
 /* Takes ownership of `tree`. */

@@ -4,6 +4,7 @@
 
 #include "serf_node.h"
 #include "hash_index.h"
+#include "siphash.h"
 #include "swim_metrics.h"
 
 #include <stdio.h>
