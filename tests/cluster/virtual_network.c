@@ -415,6 +415,8 @@ static void perform(struct network *network, struct host *host, const struct eff
         break;
     case EFFECT_LOG:
         host->lines_told += effect->log.level >= LOG_LEVEL_INFO;
+        if (effect->log.source == LOG_SOURCE_RETRY_JOIN)
+            buffer_append_text(&host->log, "agent: "); /* as the node does */
         buffer_append_span(&host->log, effect->log.text);
         buffer_append_text(&host->log, "\n");
         break;

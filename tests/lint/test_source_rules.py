@@ -261,6 +261,8 @@ def is_shell(path):
 
 def test_log_lines_keep_the_words_that_alerts_look_for():
     joined = "\n".join(re.sub(r'"\s*(?:PRI\w+\s*)?"', "", read(path)) for path in source_files("src/**/*.c"))
+    # The node puts "agent: " before the lines that retry_join.c logs with log_progress.
+    joined = re.sub(r'(log_progress\([^";]*")', r"\1agent: ", joined)
     lines = read(os.path.join(ROOT, "tests/lint/log_lines.txt")).splitlines()[1:]
     assert len(lines) > 100
     assert not [line for line in lines if f'"{line}' not in joined]

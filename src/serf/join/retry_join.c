@@ -3,10 +3,14 @@
 
 #include "duration.h"
 #include "join_errors.h"
+#include "readable_text.h"
 #include "serf_internal.h"
 
 #include <assert.h>
+#include <stdarg.h>
 #include <stdlib.h>
+
+enum { PROGRESS_LINE_MAX = 1024 }; /* bytes; longer log lines are truncated */
 
 static const uint64_t initial_delay = 400 * NANOSECONDS_PER_MS;
 
@@ -36,6 +40,22 @@ static const uint64_t joined_interval = 30 * NANOSECONDS_PER_S;
 
 static void join_done(struct serf *serf, const struct join *join);
 
+/* Logs a line to which the driver adds the component (LOG_SOURCE_RETRY_JOIN). */
+__attribute__((format(printf, 3, 4))) static void
+log_progress(struct serf *serf, enum log_level level, const char *format, ...)
+{
+    if (level < serf->core.log_level)
+        return;
+    char line[PROGRESS_LINE_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    size_t size = log_text_format(line, sizeof line, format, arguments);
+    va_end(arguments);
+    outbox_add(&serf->core.outbox,
+               (struct effect){.kind = EFFECT_LOG,
+                               .log = {level, span_make(line, size), LOG_SOURCE_RETRY_JOIN}});
+}
+
 static void free_addresses(struct address_list *list)
 {
     for (uint32_t i = 0; i < list->count; i++)
@@ -58,9 +78,8 @@ static void copy_addresses(struct serf *serf, struct address_list *list,
         list->texts[list->count++] = copy;
     }
     if (list->count < count)
-        serf_log(serf, LOG_LEVEL_ERR,
-                 "agent: out of memory: only %u of %zu join addresses are asked", list->count,
-                 count);
+        log_progress(serf, LOG_LEVEL_ERR, "out of memory: only %u of %zu join addresses are asked",
+                     list->count, count);
 }
 
 static void stop(struct serf *serf)
@@ -117,8 +136,8 @@ static void log_addresses(struct serf *serf)
     BUFFER(list, 4096);
     for (uint32_t i = 0; i < state->seeds.count; i++)
         buffer_printf(&list, "%s%s", i ? " " : "", state->seeds.texts[i]);
-    serf_log(serf, attempt_log_level(serf), "agent: joining: [%s] replay: %s", buffer_text(&list),
-             state->replay ? "true" : "false");
+    log_progress(serf, attempt_log_level(serf), "joining: [%s] replay: %s", buffer_text(&list),
+                 state->replay ? "true" : "false");
 }
 
 /* Limits concurrent joins and lookups, so that a slow DNS server is not flooded. */
@@ -231,8 +250,7 @@ static void watch(struct serf *serf)
 {
     struct retry_join_state *state = &serf->retry_join;
     if (is_alone(serf) && state->seeds.count > 0) {
-        serf_log(serf, LOG_LEVEL_INFO,
-                 "agent: alone in the cluster: asking the join addresses again");
+        log_progress(serf, LOG_LEVEL_INFO, "alone in the cluster: asking the join addresses again");
         begin_joining(serf);
         return;
     }
@@ -270,8 +288,8 @@ void retry_join_timer(struct serf *serf)
         /* The next attempt does not wait for this one to end. */
         schedule(serf, next_backoff(serf));
         if (may_start_join(serf)) {
-            serf_log(serf, attempt_log_level(serf), "agent: Joining cluster...(replay: %s)",
-                     state->replay ? "true" : "false");
+            log_progress(serf, attempt_log_level(serf), "Joining cluster...(replay: %s)",
+                         state->replay ? "true" : "false");
             log_addresses(serf);
             start_join(serf, JOIN_ATTEMPT);
         }
@@ -320,9 +338,9 @@ static void log_failure(struct serf *serf, const struct join *join)
     char delay[DURATION_TEXT_SIZE];
     BUFFER(text, JOIN_ERROR_TEXT_MAX);
     join_error_text(join, true, &text);
-    serf_log(serf, LOG_LEVEL_WARN, "agent: error joining: %s", buffer_text(&text));
-    serf_log(serf, LOG_LEVEL_WARN, "agent: Join failed: %s, retrying in %s", buffer_text(&text),
-             delay_text(serf, delay));
+    log_progress(serf, LOG_LEVEL_WARN, "error joining: %s", buffer_text(&text));
+    log_progress(serf, LOG_LEVEL_WARN, "Join failed: %s, retrying in %s", buffer_text(&text),
+                 delay_text(serf, delay));
 }
 
 static void attempt_ended(struct serf *serf, const struct join *join)
@@ -336,22 +354,22 @@ static void attempt_ended(struct serf *serf, const struct join *join)
         state->quiet_until = 0;
     if (join->reached > 0) {
         state->reached_any = true;
-        serf_log(serf, attempt_log_level(serf), "agent: joined: %u nodes", join->reached);
+        log_progress(serf, attempt_log_level(serf), "joined: %u nodes", join->reached);
     }
     if (join->peers > 0) {
-        serf_log(serf, LOG_LEVEL_INFO, "agent: Join completed. Synced with %u initial agents",
-                 join->peers);
+        log_progress(serf, LOG_LEVEL_INFO, "Join completed. Synced with %u initial agents",
+                     join->peers);
         begin_checking(serf);
     } else if (join->reached > 0) {
-        serf_log(serf, attempt_log_level(serf),
-                 "agent: all join addresses lead to this node; retrying in %s",
-                 delay_text(serf, delay));
+        log_progress(serf, attempt_log_level(serf),
+                     "all join addresses lead to this node; retrying in %s",
+                     delay_text(serf, delay));
         if (serf->core.now >= state->quiet_until)
             state->quiet_until = serf->core.now + alone_log_interval;
     } else {
         state->failures++;
         if (attempts_exhausted(serf)) {
-            serf_log(serf, LOG_LEVEL_ERR, "agent: maximum retry join attempts made, exiting");
+            log_progress(serf, LOG_LEVEL_ERR, "maximum retry join attempts made, exiting");
             retry_join_fini(serf);
             outbox_add(
                 &serf->core.outbox,
@@ -369,9 +387,9 @@ static void log_vacancy(struct serf *serf, const struct join *join)
     serf->retry_join.vacancy_logged = true;
     BUFFER(text, JOIN_ERROR_TEXT_MAX);
     join_error_text(join, true, &text);
-    serf_log(serf, LOG_LEVEL_INFO,
-             "agent: a join address has no member: %s. Checking it until one answers",
-             buffer_text(&text));
+    log_progress(serf, LOG_LEVEL_INFO,
+                 "a join address has no member: %s. Checking it until one answers",
+                 buffer_text(&text));
 }
 
 /* Decides whether a seed address may still have no member. A check ends at the first peer that
@@ -398,9 +416,8 @@ static void check_ended(struct serf *serf, const struct join *join)
     if (join->peers > 0 || join->skipped > 0)
         state->quiet_checks = join->new_members == 0 ? state->quiet_checks + 1 : 0;
     if (join->new_members > 0)
-        serf_log(serf, LOG_LEVEL_INFO,
-                 "agent: asked the join addresses again and found %u more members",
-                 join->new_members);
+        log_progress(serf, LOG_LEVEL_INFO,
+                     "asked the join addresses again and found %u more members", join->new_members);
     bool converged = state->checks >= CHECKS_MIN && state->quiet_checks >= QUIET_CHECKS;
     if (converged || state->checks >= CHECKS_MAX)
         begin_watching(serf);
@@ -412,9 +429,9 @@ static void watch_check_ended(struct serf *serf, const struct join *join)
     update_vacancy(serf, join);
     log_vacancy(serf, join);
     if (join->new_members > 0) {
-        serf_log(serf, LOG_LEVEL_INFO,
-                 "agent: looked at the join addresses again and found %u more members",
-                 join->new_members);
+        log_progress(serf, LOG_LEVEL_INFO,
+                     "looked at the join addresses again and found %u more members",
+                     join->new_members);
         begin_checking(serf);
     } else if (serf->retry_join.vacant != was_vacant || join->refused) {
         plan_watch_check(serf);

@@ -44,6 +44,14 @@ enum log_level {
     LOG_LEVEL_NONE, /* as a threshold: nothing is formatted */
 };
 
+/* Which component a log line belongs to. */
+enum log_source {
+    LOG_SOURCE_CORE, /* the text starts with its component, "memberlist: " or "serf: " */
+    /* The progress of serf_retry_join. HashiCorp Serf does that work in its agent, so the text has
+     * no component, and the driver adds its own. */
+    LOG_SOURCE_RETRY_JOIN,
+};
+
 enum effect_kind {
     /* For the operating system. */
     EFFECT_PACKET,       /* send a datagram */
@@ -135,6 +143,7 @@ struct effect {
         struct {
             enum log_level level;
             struct span text; /* "component: message", no newline at the end */
+            enum log_source source;
         } log;
         struct {
             enum member_event_type type;
