@@ -191,3 +191,13 @@ def test_a_configuration_that_no_agent_starts_with_fails_the_reload(tmp_path):
             process.stdin.close()
         assert done.stdout == "==> result\n"
         assert (done.returncode == 0) == (status == 0)
+
+
+def test_the_init_script_puts_check_config_before_the_configured_arguments(tmp_path):
+    """A stray word in DAEMON_ARGS ends the flags, so a later -check-config could start a second agent."""
+    recorder = tmp_path / "start-stop-daemon"
+    recorder.write_text(f'#!/bin/sh\necho "$@" >"{tmp_path}/arguments"\n', "utf-8")
+    recorder.chmod(0o755)
+    script = '. "$1"; DAEMON_ARGS="-rejoin true"; PATH="$2:$PATH"; check_config'
+    subprocess.run(["sh", "-c", script, "sh", ROOT / "debian/cserf.serf.init", tmp_path], check=True)
+    assert (tmp_path / "arguments").read_text("utf-8").endswith(" -- agent -check-config -rejoin true\n")

@@ -304,7 +304,7 @@ function drawChanges() {
 // Draws the timeline of the last hour: a bar for the failures in each minute, and a mark for each
 // event.
 function drawStrip() {
-  const canvas = $("strip"), {pen, width, height, colour} = paint(canvas), now = Date.now();
+  const canvas = $("strip"), {pen, width, height, color} = paint(canvas), now = Date.now();
   const x = time => width * (1 - (now - time) / STRIP_MS), base = height - 18, start = Math.max(0, x(began));
   const failures = new Array(60).fill(0), events = [];
   for (const {time, event, name} of history) {
@@ -313,15 +313,15 @@ function drawStrip() {
     if (event === "member-failed") failures[Math.floor(age / 60000)]++;
     if (event === "user") events.push([x(now - age), name]);
   }
-  pen.fillStyle = colour("line");
+  pen.fillStyle = color("line");
   pen.fillRect(start, base, width - start, 1);
-  pen.fillStyle = colour("failed");
+  pen.fillStyle = color("failed");
   failures.forEach((count, minute) => {
     const size = Math.min(base - 14, 6 + 7 * Math.log2(count || 1));
     if (count) pen.fillRect(x(now - (minute + 1) * 60000) + 1, base - size, width / 60 - 2, size);
   });
   pen.font = "12px system-ui, sans-serif";
-  pen.fillStyle = colour("quiet");
+  pen.fillStyle = color("quiet");
   if (start > 160) pen.fillText("This agent started", start - 8 - pen.measureText("This agent started").width, base - 4);
   for (let time = now - now % 600000; time > now - STRIP_MS; time -= 600000) {
     const text = clock(time), at = x(time), half = pen.measureText(text).width / 2;
@@ -330,7 +330,7 @@ function drawStrip() {
   }
   let free = 0;
   for (const [at, name] of events) {
-    pen.fillStyle = colour("accent");
+    pen.fillStyle = color("accent");
     pen.fillRect(at - 1, 12, 2, base - 12);
     const text = clean(name.slice(0, 24)), size = pen.measureText(text).width, left = Math.min(at - 1, width - size);
     if (left < free) continue;
@@ -347,7 +347,7 @@ function paint(canvas) {
   canvas.width = width * density;
   canvas.height = height * density;
   pen.scale(density, density);
-  return {pen, width, height, colour: name => style.getPropertyValue("--" + name)};
+  return {pen, width, height, color: name => style.getPropertyValue("--" + name)};
 }
 
 // --- member details ---
@@ -524,7 +524,7 @@ function fit(width, height, spacing) {
 }
 
 function drawMap() {
-  const canvas = $("canvas"), {pen, width, height, colour} = paint(canvas);
+  const canvas = $("canvas"), {pen, width, height, color} = paint(canvas);
   const many = spots.size > 30, radius = many ? spots.size > 300 ? 2 : 4 : 5, halo = many ? 15 : 20;
   const key = [width, height, arranged, members.size].join();
   if (fitted !== key) {
@@ -533,8 +533,8 @@ function drawMap() {
   }
   fitted = key;
   for (const pixel of pixels) pixel.member = members.get(pixel.name) || pixel.member;
-  pen.fillStyle = colour("ground");
-  pen.strokeStyle = colour("line");
+  pen.fillStyle = color("ground");
+  pen.strokeStyle = color("line");
   const circles = size => {
     pen.beginPath();
     for (const {x, y} of pixels) {
@@ -550,7 +550,7 @@ function drawMap() {
     for (const {member, x, y} of pixels)
       if (member.status === state) {
         pen.globalAlpha = matches(member) ? 1 : .15;
-        pen.fillStyle = colour(state);
+        pen.fillStyle = color(state);
         pen.beginPath();
         pen.arc(x, y, state === "failed" ? radius + 1 : radius, 0, 7);
         pen.fill();
@@ -559,13 +559,13 @@ function drawMap() {
   for (const {name, x, y} of pixels)
     if (name === self || name === chosen)
       for (const [ink, breadth] of [["ground", 5], [name === chosen ? "accent" : "text", 2]]) {
-        pen.strokeStyle = colour(ink);
+        pen.strokeStyle = color(ink);
         pen.lineWidth = breadth;
         pen.beginPath();
         pen.arc(x, y, radius + 4, 0, 7);
         pen.stroke();
       }
-  label(pen, many, halo, colour, width);
+  label(pen, many, halo, color, width);
   if (!$("tip").hidden) point(pointed);
   const placed = pixels.length, missing = countOf("alive") - pixels.filter(({member}) => member.status === "alive").length;
   canvas.setAttribute("aria-label", `${plural(placed, "member")} in ${plural(islands.length, "group")}`);
@@ -576,7 +576,7 @@ function drawMap() {
 
 // Labels the members, or the islands if there are many members. A label goes above or below its
 // target, and is omitted if it would cover a dot or another label.
-function label(pen, many, halo, colour, width) {
+function label(pen, many, halo, color, width) {
   const taken = [], texts = many
     ? islands.filter(island => island.length > 1).sort((a, b) => b.length - a.length).map(island => {
       const xs = island.map(pixel => pixel.x), ys = island.map(pixel => pixel.y);
@@ -585,7 +585,7 @@ function label(pen, many, halo, colour, width) {
     : pixels.map(({name, x, y}) => [name, x, y, y]);
   pen.font = "12px system-ui, sans-serif";
   pen.textAlign = "center";
-  pen.fillStyle = colour("text");
+  pen.fillStyle = color("text");
   for (const [text, x, top, bottom] of texts) {
     const short = clean(text.length > 24 ? text.slice(0, 23) + "\u2026" : text), half = pen.measureText(short).width / 2 + 3;
     const middle = Math.max(half, Math.min(width - half, x));

@@ -78,6 +78,7 @@ TEST_F(nul_is_an_error_only_in_a_value_that_is_used, set_up, tear_down)
     assert_non_null(strstr(refusal("{\"node_name\\u0000\": \"a\"}"), "has invalid keys"));
     load_text("{\"node_name\": \"\\u0000\", \"node_name\": \"last\"}");
     assert_string_equal(config.node_name, "last");
+    agent_config_fini(&config);
 }
 
 TEST_F(every_type_of_key_is_read_from_a_file, set_up, tear_down)
