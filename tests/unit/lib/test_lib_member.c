@@ -14,7 +14,6 @@
 #include "unit_test.h"
 
 #include "node.h"
-#include "pair_list.h"
 
 enum { PATIENCE_SECONDS = 70 };
 
