@@ -3,7 +3,7 @@
 
 #include "duration.h"
 #include "join_errors.h"
-#include "readable_text.h"
+#include "log_text.h"
 #include "serf_internal.h"
 
 #include <assert.h>
