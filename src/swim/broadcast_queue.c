@@ -1,6 +1,8 @@
-/* A cancelled item stays where it is in its list, marked stale, and is dropped when a draw comes
- * by; lists are singly linked and need no walk to take one out. When more than half of all items
- * are stale they are swept out, so the memory stays in proportion to what is alive. */
+/* A queue of gossip broadcasts.
+ *
+ * The lists are singly linked, so a canceled item is only marked as stale, and is unlinked when a
+ * later fill reaches it. Once more than half of the items are stale they are swept out, which keeps
+ * memory proportional to the live items. */
 #include "broadcast_queue.h"
 
 #include "array.h"
@@ -13,7 +15,7 @@ enum {
     KIND_FREE = 0,
     KIND_STALE = 15,
     STALE_ALWAYS_ALLOWED = 64,
-    LOOK_INTO_CLASS = 16, /* items looked at in the one class that may hold some that fit */
+    SEARCH_DEPTH_MAX = 16, /* items examined in a size class of which only some fit */
 };
 
 _Static_assert(sizeof(struct broadcast) == 16, "a queued broadcast is 16 bytes");
@@ -60,6 +62,7 @@ static struct broadcast_tier *tier_at(struct broadcast_queue *queue, uint32_t tr
 static void link_item(struct broadcast_queue *queue, struct broadcast_tier *tier, uint32_t number)
 {
     struct broadcast *item = &queue->items[number];
+    assert(item->transmits <= BROADCAST_TRANSMITS_MAX && tier == queue->tiers[item->transmits]);
     uint32_t class = (uint32_t)item->size / BROADCAST_SIZE_CLASS;
     item->next = tier->heads[class];
     tier->heads[class] = number;
@@ -77,6 +80,7 @@ static void free_item(struct broadcast_queue *queue, uint32_t number)
 
 static void finish(struct broadcast_queue *queue, uint32_t number)
 {
+    assert(queue->count > 0);
     queue->count--;
     queue->finished(queue->context, &queue->items[number]);
 }
@@ -157,11 +161,12 @@ static void sweep_if_worthwhile(struct broadcast_queue *queue)
 
 void broadcast_queue_cancel(struct broadcast_queue *queue, uint32_t number)
 {
+    assert(number < queue->item_count);
     mark_stale(queue, number);
     sweep_if_worthwhile(queue);
 }
 
-/* Drops the oldest items of a list, which stand last, until `maximum` are left in the queue. */
+/* Drops the oldest items of a list, which are at its end, until the queue has `maximum` left. */
 static void prune_list(struct broadcast_queue *queue, uint32_t *head, uint32_t maximum)
 {
     uint32_t live = 0;
@@ -195,7 +200,7 @@ void broadcast_queue_prune(struct broadcast_queue *queue, uint32_t maximum)
     }
 }
 
-/* The highest class at or below `class` that may have items, or -1. */
+/* Returns the highest size class up to `class` that may have items, or -1. */
 static int class_below(const struct broadcast_tier *tier, int class)
 {
     for (int word = class / 64; word >= 0; word--) {
@@ -208,24 +213,24 @@ static int class_below(const struct broadcast_tier *tier, int class)
     return -1;
 }
 
-/* Takes the first live item of at most `room` bytes out of a class's list; BROADCAST_NONE when
- * there is none among the first few. */
+/* Unlinks and returns the first live item of at most `space` bytes in a size class. Returns
+ * BROADCAST_NONE if there is none near the head of the list. */
 static uint32_t take_from_class(struct broadcast_queue *queue, struct broadcast_tier *tier,
-                                int class, size_t room)
+                                int class, size_t space)
 {
     uint32_t *link = &tier->heads[class];
-    for (int looked = 0; *link != BROADCAST_NONE && looked < LOOK_INTO_CLASS;) {
+    for (int examined = 0; *link != BROADCAST_NONE && examined < SEARCH_DEPTH_MAX;) {
         uint32_t number = *link;
         struct broadcast *item = &queue->items[number];
         if (item->kind == KIND_STALE) {
             *link = item->next;
             free_item(queue, number);
-        } else if (item->size <= room) {
+        } else if (item->size <= space) {
             *link = item->next;
             return number;
         } else {
             link = &item->next;
-            looked++;
+            examined++;
         }
     }
     if (tier->heads[class] == BROADCAST_NONE)
@@ -233,26 +238,26 @@ static uint32_t take_from_class(struct broadcast_queue *queue, struct broadcast_
     return BROADCAST_NONE;
 }
 
-struct draw {
+struct fill {
     size_t overhead, limit, used;
-    uint32_t sent; /* chain of the items taken, newest first */
+    uint32_t sent; /* a list of the items written, the last one first */
     bool full;
     bool (*write)(void *context, const struct broadcast *item);
     void *write_context;
 };
 
-static void draw_tier(struct broadcast_queue *queue, uint32_t t, struct draw *draw)
+static void fill_from_tier(struct broadcast_queue *queue, uint32_t t, struct fill *fill)
 {
     struct broadcast_tier *tier = queue->tiers[t];
     int class = BROADCAST_CLASSES - 1;
-    while (!draw->full && draw->used + draw->overhead < draw->limit) {
-        size_t room = draw->limit - draw->used - draw->overhead;
-        if (class > (int)(room / BROADCAST_SIZE_CLASS))
-            class = (int)(room / BROADCAST_SIZE_CLASS);
+    while (!fill->full && fill->used + fill->overhead < fill->limit) {
+        size_t space = fill->limit - fill->used - fill->overhead;
+        if (class > (int)(space / BROADCAST_SIZE_CLASS))
+            class = (int)(space / BROADCAST_SIZE_CLASS);
         class = class_below(tier, class);
         if (class < 0)
             break;
-        uint32_t number = take_from_class(queue, tier, class, room);
+        uint32_t number = take_from_class(queue, tier, class, space);
         if (number == BROADCAST_NONE) {
             class --;
             if (class < 0)
@@ -260,14 +265,14 @@ static void draw_tier(struct broadcast_queue *queue, uint32_t t, struct draw *dr
             continue;
         }
         struct broadcast *item = &queue->items[number];
-        if (!draw->write(draw->write_context, item)) {
+        if (!fill->write(fill->write_context, item)) {
             link_item(queue, tier, number);
-            draw->full = true;
+            fill->full = true;
             break;
         }
-        draw->used += draw->overhead + item->size;
-        item->next = draw->sent;
-        draw->sent = number;
+        fill->used += fill->overhead + item->size;
+        item->next = fill->sent;
+        fill->sent = number;
     }
     bool empty = true;
     for (int word = 0; word < BROADCAST_CLASSES / 64; word++)
@@ -276,8 +281,8 @@ static void draw_tier(struct broadcast_queue *queue, uint32_t t, struct draw *dr
         queue->tiers_in_use &= ~(UINT64_C(1) << t);
 }
 
-/* Puts what was sent back, one tier further, or finishes it. */
-static void settle(struct broadcast_queue *queue, uint32_t sent, uint32_t transmit_limit)
+/* Moves each item that was sent to the next tier, or finishes it. */
+static void requeue_sent(struct broadcast_queue *queue, uint32_t sent, uint32_t transmit_limit)
 {
     uint32_t reversed = BROADCAST_NONE;
     while (sent != BROADCAST_NONE) {
@@ -310,13 +315,14 @@ size_t broadcast_queue_fill(struct broadcast_queue *queue, size_t overhead, size
 {
     if (queue->count == 0)
         return 0;
-    struct draw draw = {.overhead = overhead,
+    struct fill fill = {.overhead = overhead,
                         .limit = limit,
                         .sent = BROADCAST_NONE,
                         .write = write,
                         .write_context = write_context};
-    for (uint64_t tiers = queue->tiers_in_use; tiers && !draw.full; tiers &= tiers - 1)
-        draw_tier(queue, (uint32_t)__builtin_ctzll(tiers), &draw);
-    settle(queue, draw.sent, transmit_limit);
-    return draw.used;
+    for (uint64_t tiers = queue->tiers_in_use; tiers && !fill.full; tiers &= tiers - 1)
+        fill_from_tier(queue, (uint32_t)__builtin_ctzll(tiers), &fill);
+    requeue_sent(queue, fill.sent, transmit_limit);
+    assert(fill.used <= limit);
+    return fill.used;
 }

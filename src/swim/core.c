@@ -50,6 +50,25 @@ uint32_t core_other_live_count(const struct core *core)
     return member_is_live(member_at(&core->table, core->self)) ? live - 1 : live;
 }
 
+struct alive_filter {
+    const struct core *core;
+    uint32_t except;
+};
+
+static bool is_other_alive(const void *context, uint32_t member)
+{
+    const struct alive_filter *filter = context;
+    const struct member_record *record = member_at(&filter->core->table, member);
+    return record->in_swim && record->state == NODE_ALIVE && member != filter->core->self &&
+           member != filter->except;
+}
+
+uint32_t core_pick_alive(struct core *core, uint32_t wanted, uint32_t *picked, uint32_t except)
+{
+    struct alive_filter filter = {core, except};
+    return member_table_pick(&core->table, &core->random, wanted, picked, is_other_alive, &filter);
+}
+
 static uint32_t coarse_now(const struct core *core)
 {
     return (uint32_t)((core->now - core->epoch) >> COARSE_TICK_SHIFT);

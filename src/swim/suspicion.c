@@ -1,12 +1,20 @@
-/* Suspicions that are running: from the first accusation until the suspect has refuted, or has failed. */
+/* Suspicion timers, from the first suspect message until the member refutes or is declared dead. */
+#include "suspicion.h"
+
+#include "ping.h"
+#include "state.h"
 #include "swim_internal.h"
 
 #include "logarithm.h"
 
+#include <assert.h>
 #include <stdlib.h>
+
+static const uint64_t out_of_memory_retry = NANOSECONDS_PER_S;
 
 uint32_t suspicion_wanted(uint32_t confirmations, uint32_t members)
 {
+    /* Neither the suspect nor the first reporter can confirm. */
     if (members < confirmations + 2)
         return 0;
     return confirmations < SUSPICION_CONFIRMATIONS_MAX ? confirmations
@@ -18,148 +26,171 @@ uint64_t suspicion_timeout(uint32_t confirmations, uint32_t wanted, uint64_t min
 {
     if (wanted == 0)
         return minimum;
-    double share = natural_logarithm(confirmations + 1.0) / natural_logarithm(wanted + 1.0);
-    double timeout = (double)maximum - (double)(maximum - minimum) * share;
+    double fraction = natural_logarithm(confirmations + 1.0) / natural_logarithm(wanted + 1.0);
+    double timeout = (double)maximum - (double)(maximum - minimum) * fraction;
     uint64_t whole = timeout <= 0 ? 0 : (uint64_t)timeout;
     whole -= whole % NANOSECONDS_PER_MS;
     return whole > minimum ? whole : minimum;
 }
 
-bool suspicion_confirm(struct suspicion *suspicion, struct atom *from)
+bool suspicion_confirm(struct suspicion *suspicion, struct atom *reporter)
 {
+    assert(reporter && suspicion->wanted <= SUSPICION_CONFIRMATIONS_MAX);
     if (suspicion->confirmations >= suspicion->wanted)
         return false;
     for (uint32_t i = 0; i <= suspicion->confirmations; i++)
-        if (suspicion->accusers[i] == from)
+        if (suspicion->reporters[i] == reporter)
             return false;
     suspicion->confirmations++;
-    suspicion->accusers[suspicion->confirmations] = intern_retain(from);
+    suspicion->reporters[suspicion->confirmations] = intern_retain(reporter);
     return true;
 }
 
 void suspicion_free(struct suspicion *suspicion, struct intern_pool *pool)
 {
     for (uint32_t i = 0; i <= suspicion->confirmations; i++)
-        intern_release(pool, suspicion->accusers[i]);
+        intern_release(pool, suspicion->reporters[i]);
     free(suspicion);
 }
 
-/* --- suspicions of members --- */
+/* --- the suspicions of the layer --- */
 
-void swim_cancel_suspicion(struct swim *swim, uint32_t member)
+/* Sets the deadline and arms the timer. Until the final ping has been sent, the timer fires one
+ * probe timeout early to send it. After that, neither a late confirmation nor a local stall may cut
+ * short the time for the ack. The timer is never set in the past, which the driver would mistake
+ * for a stall. */
+static void set_deadline(struct swim *swim, struct suspicion *suspicion, uint64_t deadline)
 {
-    struct suspicion *suspicion = number_map_remove(&swim->suspicions, member);
-    if (!suspicion)
-        return;
-    timer_cancel(&swim->core->timers, &suspicion->timer);
-    suspicion_free(suspicion, swim->core->pool);
+    uint64_t now = swim->core->now;
+    uint64_t lead = suspicion->pinged ? 0 : swim->config.probe_timeout;
+    if (deadline < suspicion->ack_deadline)
+        deadline = suspicion->ack_deadline;
+    suspicion->deadline = deadline;
+    timer_set(&swim->core->timers, &suspicion->timer,
+              deadline > now + lead ? deadline - lead : now);
 }
 
-void swim_free_suspicions(struct swim *swim)
+bool suspicion_start(struct swim *swim, uint32_t member, struct span reporter)
 {
-    EACH_NUMBERED (struct suspicion, suspicion, &swim->suspicions)
-        suspicion_free(suspicion, swim->core->pool);
-    number_map_fini(&swim->suspicions);
-}
-
-/* A moment before the end, we ping the suspect ourselves: it may have refuted long ago, and gossip have
- * missed us. A late accuser, or a process that stood still, takes no time to answer from it. No timer is set
- * to a time before now, which the host would take for a standstill of the process. */
-static void set_end(struct swim *swim, struct suspicion *suspicion, uint64_t ends)
-{
-    uint64_t ahead = suspicion->asked ? 0 : swim->config.probe_timeout;
-    if (ends < suspicion->may_answer)
-        ends = suspicion->may_answer;
-    suspicion->ends = ends;
-    ends = ends > swim->core->now + ahead ? ends - ahead : swim->core->now;
-    timer_set(&swim->core->timers, &suspicion->timer, ends);
-}
-
-bool swim_start_suspicion(struct swim *swim, uint32_t member, struct span from)
-{
+    struct core *core = swim->core;
+    assert(member != core->self && member_at(&core->table, member)->state == NODE_ALIVE);
     struct suspicion *suspicion = calloc(1, sizeof *suspicion);
-    struct atom *accuser = intern(swim->core->pool, from);
-    if (!suspicion || !accuser || !timer_heap_reserve(&swim->core->timers, 1) ||
-        !number_map_insert(&swim->suspicions, member, suspicion)) {
-        intern_release(swim->core->pool, accuser);
+    struct atom *name = intern(core->pool, reporter);
+    if (!suspicion || !name || !timer_heap_reserve(&core->timers, 1) ||
+        !number_map_insert(&swim->suspicion.by_member, member, suspicion)) {
+        intern_release(core->pool, name);
         free(suspicion);
         return false;
     }
     const struct swim_config *config = &swim->config;
     suspicion->timer.kind = TIMER_SUSPICION;
     suspicion->member = member;
-    suspicion->accusers[0] = accuser;
-    suspicion->started = swim->core->now;
-    if (swim_follows(swim, SWIM_RULE_CONFIRMATIONS))
+    suspicion->reporters[0] = name;
+    suspicion->started = core->now;
+    if (swim_rule_enabled(swim, SWIM_RULE_CONFIRMATIONS))
         suspicion->wanted =
-            suspicion_wanted(config->suspicion_confirmations, swim->core->table.swim_count);
-    suspicion->asked = !swim_follows(swim, SWIM_RULE_LAST_PING);
+            suspicion_wanted(config->suspicion_confirmations, core->table.swim_count);
+    suspicion->pinged = !swim_rule_enabled(swim, SWIM_RULE_LAST_PING);
     suspicion->minimum = config->suspicion_time;
     suspicion->maximum = suspicion->minimum * config->suspicion_max_timeout_mult;
-    set_end(swim, suspicion,
-            swim->core->now + (suspicion->wanted ? suspicion->maximum : suspicion->minimum));
+    set_deadline(swim, suspicion,
+                 core->now + (suspicion->wanted ? suspicion->maximum : suspicion->minimum));
     return true;
 }
 
-void swim_confirm_suspicion(struct swim *swim, uint32_t member,
-                            const struct suspect_message *suspect)
+void suspicion_on_report(struct swim *swim, uint32_t member, const struct suspect_message *suspect)
 {
-    struct suspicion *suspicion = number_map_find(&swim->suspicions, member);
-    struct atom *from = intern(swim->core->pool, suspect->from);
-    if (!from)
+    struct suspicion *suspicion = number_map_find(&swim->suspicion.by_member, member);
+    assert(suspicion);
+    struct atom *reporter = intern(swim->core->pool, suspect->from);
+    if (!reporter)
         return;
-    if (suspicion_confirm(suspicion, from)) {
+    if (suspicion_confirm(suspicion, reporter)) {
         uint64_t timeout = suspicion_timeout(suspicion->confirmations, suspicion->wanted,
                                              suspicion->minimum, suspicion->maximum);
-        set_end(swim, suspicion, suspicion->started + timeout);
-        /* It is passed on as it came; who knows a later life would ignore an earlier one. */
-        member_at(&swim->core->table, suspicion->member)->incarnation = suspect->incarnation;
-        swim_queue_broadcast(swim, suspicion->member, BROADCAST_SUSPECT, suspect->from, false);
+        set_deadline(swim, suspicion, suspicion->started + timeout);
+        /* Rebroadcast it with the incarnation that it came with. Members that know that incarnation
+         * would ignore a lower one. */
+        member_at(&swim->core->table, member)->incarnation = suspect->incarnation;
+        gossip_queue(swim, member, BROADCAST_SUSPECT, suspect->from, false);
     }
-    intern_release(swim->core->pool, from);
+    intern_release(swim->core->pool, reporter);
 }
 
-static void ask_suspect(struct swim *swim, struct suspicion *suspicion)
+void suspicion_cancel(struct swim *swim, uint32_t member)
 {
-    suspicion->asked = true;
-    suspicion->sequence = ++swim->sequence;
-    suspicion->may_answer = swim->core->now + swim->config.probe_timeout;
-    swim_ping_suspect(swim, suspicion->member, suspicion->sequence);
-    set_end(swim, suspicion, suspicion->ends);
+    struct suspicion *suspicion = number_map_remove(&swim->suspicion.by_member, member);
+    if (!suspicion)
+        return;
+    timer_cancel(&swim->core->timers, &suspicion->timer);
+    suspicion_free(suspicion, swim->core->pool);
 }
 
-/* It lives, and has heard that it is a suspect. So it has as much time again until its refutation comes. */
-static void begin_anew(struct swim *swim, struct suspicion *suspicion)
+/* The suspect may have refuted long ago, with gossip missing us. */
+static void send_final_ping(struct swim *swim, struct suspicion *suspicion)
 {
-    suspicion->asked = false;
-    suspicion->may_answer = 0;
-    suspicion->started = swim->core->now;
-    set_end(swim, suspicion, swim->core->now + suspicion->minimum);
+    suspicion->pinged = true;
+    suspicion->sequence = local_next_sequence(swim);
+    suspicion->ack_deadline = swim->core->now + swim->config.probe_timeout;
+    ping_send_to_suspect(swim, suspicion->member, suspicion->sequence);
+    set_deadline(swim, suspicion, suspicion->deadline);
 }
 
-void swim_suspect_answered(struct swim *swim, uint32_t sequence)
+/* An ack shows that the suspect is running and now knows about the suspicion. Only a refutation
+ * clears it, so restart the timeout to give that time to arrive. */
+void suspicion_on_ack(struct swim *swim, uint32_t sequence)
 {
-    EACH_NUMBERED (struct suspicion, suspicion, &swim->suspicions)
-        if (suspicion->asked && suspicion->sequence == sequence)
-            begin_anew(swim, suspicion);
+    EACH_NUMBERED (struct suspicion, suspicion, &swim->suspicion.by_member) {
+        if (!suspicion->pinged || suspicion->sequence != sequence)
+            continue;
+        suspicion->pinged = false;
+        suspicion->ack_deadline = 0;
+        suspicion->started = swim->core->now;
+        set_deadline(swim, suspicion, swim->core->now + suspicion->minimum);
+    }
 }
 
-void swim_suspicion_expired(struct swim *swim, struct suspicion *suspicion)
+void suspicion_on_timer(struct swim *swim, struct timer *timer)
 {
-    uint32_t member = suspicion->member;
-    struct span name = member_name(&swim->core->table, member);
-    if (!swim_may_report(swim)) {
-        timer_set(&swim->core->timers, &suspicion->timer, swim->core->now + NANOSECONDS_PER_S);
+    assert(timer->kind == TIMER_SUSPICION);
+    struct suspicion *suspicion = (struct suspicion *)(void *)timer;
+    if (!swim_reserve_reports(swim)) {
+        timer_set(&swim->core->timers, timer, swim->core->now + out_of_memory_retry);
         return;
     }
-    if (!suspicion->asked) {
-        ask_suspect(swim, suspicion);
+    if (!suspicion->pinged) {
+        send_final_ping(swim, suspicion);
         return;
     }
+    struct suspect_message dead = local_suspect_message(swim, suspicion->member);
     swim->metrics.degraded_timeouts += suspicion->confirmations < suspicion->wanted;
     core_log(swim->core, LOG_LEVEL_INFO,
              "memberlist: Marking %.*s as failed, suspect timeout reached (%u peer confirmations)",
-             SPAN_PRINT(name), suspicion->confirmations);
-    struct suspect_message dead = swim_own_accusation(swim, member);
-    swim_apply_dead(swim, &dead);
+             SPAN_PRINT(dead.node), suspicion->confirmations);
+    state_apply_dead(swim, &dead);
+}
+
+uint32_t suspicion_count(const struct swim *swim)
+{
+    return swim->suspicion.by_member.count;
+}
+
+void suspicion_fini(struct swim *swim)
+{
+    EACH_NUMBERED (struct suspicion, suspicion, &swim->suspicion.by_member)
+        suspicion_free(suspicion, swim->core->pool);
+    number_map_fini(&swim->suspicion.by_member);
+}
+
+void suspicion_check_invariants(const struct swim *swim)
+{
+    const struct member_table *table = &swim->core->table;
+    assert(suspicion_count(swim) == table->state_count[NODE_SUSPECT]);
+    EACH_NUMBERED (const struct suspicion, suspicion, &swim->suspicion.by_member) {
+        const struct member_record *record = member_at(table, suspicion->member);
+        assert(record->in_swim && record->state == NODE_SUSPECT);
+        assert(timer_armed(&suspicion->timer));
+        assert(suspicion->confirmations <= suspicion->wanted);
+        assert(suspicion->deadline >= suspicion->ack_deadline);
+    }
 }

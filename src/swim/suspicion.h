@@ -1,42 +1,72 @@
-/* How long a suspect has to defend itself (Lifeguard: "dynamic suspicion"; memberlist specification, 7.6):
- * long when one member accuses, shorter with each further accuser.
+/* Suspicion timers: how long a suspect has to refute before it is declared dead (Lifeguard's dynamic
+ * suspicion timeout; memberlist specification, 7.6). The timeout starts long, and shrinks with each
+ * independent confirmation.
  *
- * In memberlist, this time also grows with the number of members, since a suspect hears of the suspicion
- * by gossip, and its answer spreads by gossip. Here each member asks the suspect itself before it gives it
- * up. So the time is the same in a cluster of any size. */
+ * In memberlist the timeout also grows with the cluster, because both the suspicion and the
+ * refutation travel by gossip. Here every member pings the suspect directly just before the timeout
+ * ends, so the timeout can be the same at any cluster size. */
 #ifndef SWIM_SUSPICION_H
 #define SWIM_SUSPICION_H
 
-#include "intern.h"
-#include "timer_heap.h"
+#include "number_map.h"
+#include "swim.h"
 
 enum { SUSPICION_CONFIRMATIONS_MAX = 8 };
 
 struct suspicion {
-    struct timer timer;
+    struct timer timer; /* must be first: the timer handler casts it to the suspicion */
     uint32_t member;
-    uint32_t wanted;        /* k: confirmations that bring the timeout down to the minimum */
-    uint32_t confirmations; /* n: accusers beyond the first */
+    uint32_t wanted;           /* Lifeguard's K: confirmations needed to reach the minimum */
+    uint32_t confirmations;    /* Lifeguard's C: distinct reporters other than the first */
+    uint64_t minimum, maximum; /* bounds of the timeout */
     uint64_t started;
-    uint64_t ends;             /* when the suspect is declared dead */
-    bool asked;                /* we have pinged the suspect ourselves, a moment before that */
-    uint32_t sequence;         /* of this ping */
-    uint64_t may_answer;       /* until then; 0 before it is asked */
-    uint64_t minimum, maximum; /* nanoseconds */
-    struct atom *accusers[1 + SUSPICION_CONFIRMATIONS_MAX]; /* names; references held */
+    uint64_t deadline;     /* when the suspect is declared dead */
+    bool pinged;           /* the final ping has been sent */
+    uint32_t sequence;     /* of the final ping */
+    uint64_t ack_deadline; /* of the final ping, or 0; `deadline` is never earlier */
+    struct atom *reporters[1 + SUSPICION_CONFIRMATIONS_MAX]; /* names; references held */
 };
 
-/* k: `confirmations`, or 0 when there are not that many others to ask. */
+struct suspicions {
+    struct number_map by_member; /* owned; one for each member in NODE_SUSPECT */
+};
+
+/* --- one suspicion --- */
+
+/* Returns K for the configured number of confirmations, or 0 if the cluster is too small to supply
+ * that many. */
 uint32_t suspicion_wanted(uint32_t confirmations, uint32_t members);
 
-/* max - (max - min) * ln(n + 1) / ln(k + 1), in whole milliseconds, at least min; min if k is 0. */
+/* Returns max - (max - min) * ln(C + 1) / ln(K + 1), rounded down to whole milliseconds and at
+ * least `minimum`. With K = 0 it returns `minimum`. */
 uint64_t suspicion_timeout(uint32_t confirmations, uint32_t wanted, uint64_t minimum,
                            uint64_t maximum);
 
-/* Counts `from` as a confirmation. False if it has accused before or no more are wanted; then
- * nothing changes. Takes a reference to the name when it counts. */
-bool suspicion_confirm(struct suspicion *suspicion, struct atom *from);
+/* Counts `reporter` as a confirmation and retains the name. Returns false, with nothing changed, if
+ * it has been counted before or no more confirmations are wanted. */
+bool suspicion_confirm(struct suspicion *suspicion, struct atom *reporter);
 
 void suspicion_free(struct suspicion *suspicion, struct intern_pool *pool);
+
+/* --- the suspicions of the layer --- */
+
+/* Starts the timer for a member that is about to become suspect. Returns false if memory runs
+ * out. */
+bool suspicion_start(struct swim *swim, uint32_t member, struct span reporter);
+
+/* Handles another suspect message about a suspect. A new confirmation shortens the timeout and is
+ * rebroadcast. */
+void suspicion_on_report(struct swim *swim, uint32_t member, const struct suspect_message *suspect);
+
+/* Stops the member's timer, if it has one. */
+void suspicion_cancel(struct swim *swim, uint32_t member);
+
+/* Handles an ack that may answer a final ping. Any other ack is ignored. */
+void suspicion_on_ack(struct swim *swim, uint32_t sequence);
+
+void suspicion_on_timer(struct swim *swim, struct timer *timer);
+uint32_t suspicion_count(const struct swim *swim);
+void suspicion_fini(struct swim *swim);
+void suspicion_check_invariants(const struct swim *swim);
 
 #endif

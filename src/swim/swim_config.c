@@ -1,11 +1,13 @@
-/* Defaults of memberlist specification, section 8, but for the time of suspicions (suspicion.h). */
+/* memberlist's default settings (memberlist specification, section 8). Only the suspicion timeouts
+ * differ; suspicion.h explains why. */
 #include "swim_config.h"
 
 void swim_config_lan(struct swim_config *config)
 {
     *config = (struct swim_config){
         .bind_port = 7946,
-        .versions = {1, 5, 2, 2, 5, 5},
+        .versions = {MEMBERLIST_VERSION_MIN, MEMBERLIST_VERSION_MAX, MEMBERLIST_VERSION_CURRENT,
+                     SERF_VERSION_MIN, SERF_VERSION_MAX, SERF_VERSION_MAX},
         .tcp_timeout = 10 * NANOSECONDS_PER_S,
         .indirect_checks = 3,
         .retransmit_mult = 4,

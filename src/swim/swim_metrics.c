@@ -1,6 +1,7 @@
+/* The round-trip histogram and the list of recently rejected peers. */
 #include "swim_metrics.h"
 
-#define MICROSECONDS(n) (UINT64_C(1000) * (n))
+#define MICROSECONDS(n) ((n)*NANOSECONDS_PER_US)
 
 const uint64_t round_trip_bounds[ROUND_TRIP_BOUNDS] = {
     MICROSECONDS(250),    MICROSECONDS(500),    MICROSECONDS(1000),   MICROSECONDS(2500),
@@ -10,28 +11,26 @@ const uint64_t round_trip_bounds[ROUND_TRIP_BOUNDS] = {
 
 void swim_count_round_trip(struct swim_metrics *metrics, uint64_t round_trip)
 {
-    size_t class = 0;
-    while (class < ROUND_TRIP_BOUNDS && round_trip > round_trip_bounds[class])
-        class ++;
-    metrics->round_trips[class]++;
+    size_t bucket = 0;
+    while (bucket < ROUND_TRIP_BOUNDS && round_trip > round_trip_bounds[bucket])
+        bucket++;
+    metrics->round_trips[bucket]++;
     metrics->round_trip_sum += round_trip;
 }
 
-/* --- whose messages are refused --- */
-
-void trouble_note(struct trouble *places, const struct endpoint *from,
-                  const struct endpoint *member, uint64_t now)
+void rejection_note(struct rejection *entries, const struct endpoint *from,
+                    const struct endpoint *member, uint64_t now)
 {
-    struct trouble *place = places;
-    for (int i = 0; i < TROUBLE_PLACES; i++) {
-        if (places[i].last > 0 && endpoint_equal(&places[i].from, from)) {
-            places[i].last = now;
+    struct rejection *oldest = entries;
+    for (int i = 0; i < REJECTIONS_MAX; i++) {
+        if (entries[i].last > 0 && endpoint_equal(&entries[i].from, from)) {
+            entries[i].last = now;
             return;
         }
-        if (places[i].last < place->last)
-            place = &places[i];
+        if (entries[i].last < oldest->last)
+            oldest = &entries[i];
     }
-    *place = (struct trouble){.from = *from, .first = now, .last = now};
+    *oldest = (struct rejection){.from = *from, .first = now, .last = now};
     if (member)
-        place->member = *member;
+        oldest->member = *member;
 }

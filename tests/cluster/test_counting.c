@@ -188,7 +188,7 @@ TEST(refutations_slow_probes_and_deaths_that_nobody_confirmed_are_counted)
         swim_node_next_sent(node, MESSAGE_PING);
     assert_int_equal(metrics->degraded_probes, 1);
     node->auto_ack = false;
-    timer_cancel(&node->core.timers, &node->swim->probe_tick);
+    timer_cancel(&node->core.timers, &node->swim->probe.tick);
     swim_node_receive_suspect(node, 2, 1, 3);
     swim_node_run(node, SECONDS(25));
     assert_int_equal(metrics->degraded_timeouts, 1);

@@ -167,19 +167,20 @@ static void check(struct world *world)
     for (uint32_t m = 0; m < table->slot_count; m++) {
         in_swim += table->records[m].identity && table->records[m].in_swim;
         in_serf += table->records[m].identity && table->records[m].in_serf;
-        assert(table->records[m].state != NODE_SUSPECT || number_map_find(&swim->suspicions, m));
+        assert(table->records[m].state != NODE_SUSPECT ||
+               number_map_find(&swim->suspicion.by_member, m));
     }
     assert(in_swim == table->swim_count && in_serf == table->serf_count);
-    assert(table->record_count <= MEMBERS_MAX && swim->streams.count <= STREAMS_MAX);
+    assert(table->record_count <= MEMBERS_MAX && swim->stream_table.by_id.count <= STREAMS_MAX);
     assert(world->serf->queues.intents.count <= QUEUE_MAX + 256);
     assert(world->serf->queues.events.count <= QUEUE_MAX + 256);
     assert(world->serf->overlay.count <= QUEUE_MAX);
     assert(world->serf->overlay.queries <= world->serf->overlay.count);
     assert(world->serf->responder.open.count <= OPEN_QUERIES_MAX);
     assert(world->serf->collectors.by_id.count <= COLLECTORS_MAX);
-    assert(swim_incarnation(swim) >= world->incarnation && swim->core->outbox.lost == 0);
+    assert(local_incarnation(swim) >= world->incarnation && swim->core->outbox.lost == 0);
     assert(swim->core->now >= world->core_now);
-    world->incarnation = swim_incarnation(swim);
+    world->incarnation = local_incarnation(swim);
     world->core_now = swim->core->now;
     const uint64_t clocks[3] = {world->serf->clocks.member, world->serf->clocks.event,
                                 world->serf->clocks.query};

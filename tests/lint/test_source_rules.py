@@ -127,6 +127,15 @@ def test_only_swim_includes_its_private_headers():
             if "swim_private" in read(path)] == ["src/swim/meson.build"]
 
 
+def test_each_part_of_swim_touches_only_its_own_state():
+    """The last group of fields in struct swim is named after the source files that own them."""
+    fields = read(os.path.join(ROOT, "src/swim/swim_internal.h")).partition("file of the same name. */")[2]
+    owners = re.findall(r"(\w+);", fields.partition("};")[0])
+    assert len(owners) > 5
+    assert not [f"{os.path.basename(path)} uses swim->{owner}" for path in source_files("src/swim/*.[ch]")
+                for owner in owners if Path(path).stem != owner and re.search(rf"swim->{owner}\b", read(path))]
+
+
 def test_the_build_gives_each_module_only_lower_modules():
     wrong = []
     for directory, module in modules().items():

@@ -17,7 +17,7 @@ static const struct mechanism {
     {"gap-detection", .serf = SERF_MECHANISM_GAP_DETECTION},
     {"query-retry", .serf = SERF_MECHANISM_QUERY_RETRY},
     {"prompt-gossip", .swim = SWIM_RULE_PROMPT},
-    {"anti-entropy", .swim = SWIM_RULE_CATCH_UP},
+    {"anti-entropy", .swim = SWIM_RULE_ANTI_ENTROPY},
     {"final-ping", .swim = SWIM_RULE_LAST_PING},
     {"probe-restart", .swim = SWIM_RULE_SECOND_PROBE},
     {"leave-challenge", .serf = SERF_MECHANISM_LEAVE_CHALLENGE},

@@ -26,7 +26,7 @@ static struct checker_limits limits_for(const struct serf_config *config, uint32
     return (struct checker_limits){
         .serf_queue = config->max_queue_depth + QUEUE_SLACK,
         .membership = members,
-        .relays = RELAYS_MAX,
+        .relays = INDIRECT_PROBES_MAX,
         .streams = config->swim.streams_max,
     };
 }

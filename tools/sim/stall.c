@@ -38,7 +38,7 @@ void stall_hold(struct machine *machine, uint32_t address, struct span bytes)
 static bool thread_runs(struct machine *machine, const struct timer *timer)
 {
     if (timer->kind == TIMER_SUSPICION) /* The final ping would block. */
-        return ((const struct suspicion *)(const void *)timer)->asked;
+        return ((const struct suspicion *)(const void *)timer)->pinged;
     if (timer->kind != TIMER_PROBE_TICK && timer->kind != TIMER_GOSSIP)
         return false;
     unsigned loop = 1U << timer->kind;

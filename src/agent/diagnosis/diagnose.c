@@ -295,19 +295,19 @@ static struct span name_at(const struct survey *survey, const struct endpoint *a
 /* The senders whose gossip was rejected for one reason. */
 struct rejected {
     struct name_list senders;
-    char texts[TROUBLE_PLACES][ENDPOINT_TEXT_SIZE];
+    char texts[REJECTIONS_MAX][ENDPOINT_TEXT_SIZE];
     uint64_t first;
     /* Senders that are known members. Only they make the finding urgent, since any foreign node can
      * send gossip that we reject. */
     uint32_t members;
 };
 
-static void collect_rejected(const struct survey *survey, enum trouble_kind trouble,
+static void collect_rejected(const struct survey *survey, enum rejection_reason trouble,
                              struct rejected *rejected)
 {
-    const struct trouble *sources = serf_swim_metrics(survey->serf)->troubles[trouble];
+    const struct rejection *sources = serf_swim_metrics(survey->serf)->rejections[trouble];
     *rejected = (struct rejected){.first = UINT64_MAX};
-    for (int i = 0; i < TROUBLE_PLACES; i++) {
+    for (int i = 0; i < REJECTIONS_MAX; i++) {
         enum member_status status = STATUS_NONE;
         if (!is_recent(sources[i].last, RECENT_NS))
             continue;
@@ -331,9 +331,9 @@ static void find_rejected_gossip(const struct survey *survey, const struct rejec
 
 static void find_duplicate_names(const struct survey *survey)
 {
-    const struct trouble *sources = serf_swim_metrics(survey->serf)->troubles[TROUBLE_NAME];
+    const struct rejection *sources = serf_swim_metrics(survey->serf)->rejections[REJECTED_NAME];
     char member[ENDPOINT_TEXT_SIZE], unused[ENDPOINT_TEXT_SIZE];
-    for (int i = 0; i < TROUBLE_PLACES; i++)
+    for (int i = 0; i < REJECTIONS_MAX; i++)
         if (is_recent(sources[i].last, RECENT_NS)) {
             struct span shared = name_at(survey, &sources[i].member, unused, NULL);
             findings_add(survey->findings, FINDING_NAME_TAKEN, true, unix_time_of(sources[i].first),
@@ -461,12 +461,12 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
         findings->incomplete = true;
         return;
     }
-    collect_rejected(&survey, TROUBLE_KEY, &keys);
-    collect_rejected(&survey, TROUBLE_LABEL, &labels);
+    collect_rejected(&survey, REJECTED_KEY, &keys);
+    collect_rejected(&survey, REJECTED_LABEL, &labels);
     /* Members with the wrong key are declared failed. If that explains at least half of the
      * failures, report the key mismatch first. */
     bool keys_explain_failures =
-        2 * keys.members >= (survey.failed < TROUBLE_PLACES ? survey.failed : TROUBLE_PLACES);
+        2 * keys.members >= (survey.failed < REJECTIONS_MAX ? survey.failed : REJECTIONS_MAX);
     if (!keys_explain_failures)
         find_failures(&survey);
     find_rejected_gossip(&survey, &keys, FINDING_KEY_DIFFERS, "can't be decrypted");

@@ -1,10 +1,11 @@
-/* The queue of messages that spread by gossip (memberlist specification, 7.10).
+/* A queue of gossip broadcasts, like memberlist's TransmitLimitedQueue (memberlist specification,
+ * 7.10). Both layers use it.
  *
- * Messages go out in the order: sent least often first, then longest first, then newest first. Each
- * is sent a limited number of times and then finished. Items are kept in lists by number of
- * transmissions and by size class of 16 bytes, so adding, taking and replacing take constant time
- * however long the queue is; "longest" is exact to the class. An item is 16 bytes: what is sent is
- * made from the item when it is sent. */
+ * Items are sent in this order: fewest transmissions first, then largest, then newest. An item is
+ * finished after a limited number of transmissions. The queue keeps one list for each transmission
+ * count and 16-byte size class, so adding, taking and canceling take constant time, and "largest" is
+ * exact only to the size class. An item is 16 bytes. Its owner encodes the message when it is
+ * sent. */
 #ifndef SWIM_BROADCAST_QUEUE_H
 #define SWIM_BROADCAST_QUEUE_H
 
@@ -23,31 +24,32 @@ enum {
 
 struct broadcast {
     union {
-        struct {
-            uint32_t member; /* whom the message is about */
-            uint32_t from;   /* slot of the accuser's name in the intern pool */
+        struct {             /* in the SWIM layer's queues */
+            uint32_t member; /* the subject of the message */
+            uint32_t from;   /* the slot of the reporter's name in the intern pool */
         };
-        struct atom *message; /* the encoded message */
+        struct atom *message; /* in the Serf layer's queues: the encoded message */
     };
-    uint32_t next;
-    uint16_t size : 11;  /* encoded bytes */
-    uint16_t kind : 4;   /* the owner's; 0 is a place to be reused */
-    uint16_t notify : 1; /* its owner waits for the end of it */
+    uint32_t next;       /* private: the next item in the same list */
+    uint16_t size : 11;  /* of the encoded message, in bytes */
+    uint16_t kind : 4;   /* 1 to 14, defined by the owner */
+    uint16_t notify : 1; /* the owner is waiting for this item to finish */
     uint8_t transmits;
 };
 
+/* The lists of all items with one transmission count. */
 struct broadcast_tier;
 
 struct broadcast_queue {
-    struct broadcast *items; /* owned */
+    struct broadcast *items; /* owned; an item's number is its index */
     uint32_t item_count, item_capacity;
-    uint32_t free_item;
-    uint32_t count; /* live items */
-    uint32_t stale; /* cancelled ones that still stand in a list */
-    struct broadcast_tier *tiers[BROADCAST_TRANSMITS_MAX + 1]; /* owned, made on first use */
-    uint64_t tiers_in_use;                                     /* bit t: tier t may have items */
-    /* Called when an item is through: sent often enough, replaced, or dropped. It may not change
-     * the queue. */
+    uint32_t free_item; /* the head of the free list */
+    uint32_t count;     /* live items */
+    uint32_t stale;     /* canceled items that are still linked into a list */
+    struct broadcast_tier *tiers[BROADCAST_TRANSMITS_MAX + 1]; /* owned; allocated on first use */
+    uint64_t tiers_in_use; /* bit t is set if tier t may have items */
+    /* Called when an item has been sent often enough, canceled or pruned. It must not change the
+     * queue. */
     void (*finished)(void *context, const struct broadcast *item);
     void *context;
 };
@@ -55,29 +57,30 @@ struct broadcast_queue {
 void broadcast_queue_init(struct broadcast_queue *queue,
                           void (*finished)(void *context, const struct broadcast *item),
                           void *context);
-/* Finishes nothing: items are gone with the queue. `drop` is called for each of them; may be NULL.
- */
+
+/* Frees the queue. For each remaining item it calls `drop`, which may be NULL, instead of
+ * `finished`. */
 void broadcast_queue_fini(struct broadcast_queue *queue,
                           void (*drop)(void *context, const struct broadcast *item));
 
-/* Makes room for `count` items at once, if there is memory. */
+/* Preallocates space for a total of `count` items. Failure is harmless. */
 void broadcast_queue_reserve(struct broadcast_queue *queue, uint32_t count);
 
-/* Adds a copy of `item` (transmits 0, kind not 0, size at most BROADCAST_SIZE_MAX). Returns its
- * number, or BROADCAST_NONE when memory is out. */
+/* Adds a copy of `item`, whose `transmits` must be 0. Returns its number, or BROADCAST_NONE if memory
+ * runs out. */
 uint32_t broadcast_queue_add(struct broadcast_queue *queue, const struct broadcast *item);
 
-/* Takes an item out; it counts as finished. */
+/* Finishes a live item early. */
 void broadcast_queue_cancel(struct broadcast_queue *queue, uint32_t item);
 
-/* Drops items from the far end (sent most often, shortest, oldest) until at most `maximum` are
- * left. */
+/* Finishes the items with the lowest priority (most transmitted, smallest, oldest) until at most
+ * `maximum` are left. */
 void broadcast_queue_prune(struct broadcast_queue *queue, uint32_t maximum);
 
-/* Sends what fits: calls `write` for each item taken, in order, with the bytes still free. `write`
- * returns false when it has no room or no place for more, which ends the draw; that item stays.
- * Each item costs `overhead` + its size out of `limit`. An item whose transmissions reach
- * `transmit_limit` (at least 1) is finished. Returns the bytes used. */
+/* Fills a datagram: calls `write`, in priority order, for the items that fit. Each costs its size
+ * plus `overhead` out of `limit` bytes. If `write` returns false, filling stops and that item is not
+ * counted as sent. An item that reaches `transmit_limit` transmissions is finished. Returns the bytes
+ * used. */
 size_t broadcast_queue_fill(struct broadcast_queue *queue, size_t overhead, size_t limit,
                             uint32_t transmit_limit,
                             bool (*write)(void *context, const struct broadcast *item),

@@ -59,6 +59,10 @@ void core_fini(struct core *core);
 /* Returns the number of members that are alive or suspect, not counting the local one. */
 uint32_t core_other_live_count(const struct core *core);
 
+/* Stores up to `wanted` random alive members in `picked`, and returns how many. It never picks the
+ * local member, a suspect, or `except`, which may be MEMBER_NONE. */
+uint32_t core_pick_alive(struct core *core, uint32_t wanted, uint32_t *picked, uint32_t except);
+
 /* Returns the nanoseconds since the member last changed state, with a resolution of about 67 ms. */
 uint64_t core_member_age(const struct core *core, uint32_t member);
 

@@ -1,16 +1,14 @@
-/* What the protocol wants done. The core changes nothing outside itself: it queues effects, and its
- * host drains the queue after every call. */
+/* Effects: the output of the core.
+ *
+ * The core performs no I/O. It queues effects, and its driver (the agent, the library, a test or the
+ * simulator) drains the queue after every call and carries them out. */
 #ifndef SWIM_EFFECT_H
 #define SWIM_EFFECT_H
 
 #include "endpoint.h"
 #include "message.h"
 
-/* --- members ---
- *
- * What is known of one member, as everybody outside the tables sees it. */
-
-/* The Serf layer's view of a member (Serf specification, 3.1). */
+/* A member's status in the Serf layer (Serf specification, 3.1). */
 enum member_status {
     STATUS_NONE = 0,
     STATUS_ALIVE = 1,
@@ -19,19 +17,18 @@ enum member_status {
     STATUS_FAILED = 4,
 };
 
-/* "none", "alive", "leaving", "left", "failed". */
+/* Returns "none", "alive", "leaving", "left" or "failed". */
 const char *member_status_name(enum member_status status);
 
-/* Spans are borrowed from the core, until the next call into it. */
+/* A member as seen from outside the core. The spans are valid until the next call into the core. */
 struct member_view {
     struct span name;
     struct endpoint endpoint;
-    struct span address;             /* the 4 or 16 bytes as they travel */
-    struct span meta;                /* encoded tags: see tag_reader */
-    uint8_t versions[VERSIONS_SIZE]; /* protocol min, max, current; delegate min, max, current;
-                                        without VSN_FLAG_OVERLAY */
+    struct span address;             /* 4 or 16 bytes, as on the wire */
+    struct span meta;                /* the encoded tags; see tag_reader */
+    uint8_t versions[VERSIONS_SIZE]; /* see protocol_version.h; VSN_FLAG_OVERLAY is masked out */
     enum member_status status;
-    uint8_t only_tcp; /* its last probe, or last two, that it answered over TCP only */
+    uint8_t only_tcp; /* its latest probes that only TCP answered; saturates at 2 */
     uint64_t age;     /* nanoseconds since it joined, left or failed, to about 67 ms */
 };
 
@@ -41,7 +38,7 @@ enum log_level {
     LOG_LEVEL_INFO,
     LOG_LEVEL_WARN,
     LOG_LEVEL_ERR,
-    LOG_LEVEL_NONE, /* as a threshold: nothing is formatted */
+    LOG_LEVEL_NONE, /* only as a threshold: disables logging */
 };
 
 /* Which component a log line belongs to. */
@@ -53,39 +50,39 @@ enum log_source {
 };
 
 enum effect_kind {
-    /* For the operating system. */
+    /* I/O. */
     EFFECT_PACKET,       /* send a datagram */
-    EFFECT_STREAM_OPEN,  /* connect; answer with _stream_opened or _stream_failed */
-    EFFECT_STREAM_WRITE, /* append to what the stream sends */
-    EFFECT_STREAM_CLOSE, /* send what was written, then close; the id is dead from here on */
-    EFFECT_RESOLVE,      /* look up where members may be; answer with serf_resolved */
-    /* For people. */
+    EFFECT_STREAM_OPEN,  /* connect, then call serf_stream_opened or serf_stream_failed */
+    EFFECT_STREAM_WRITE, /* write bytes to the stream */
+    EFFECT_STREAM_CLOSE, /* flush and close the stream; its id is no longer valid */
+    EFFECT_RESOLVE,      /* resolve a seed address, then call serf_resolved */
+    /* Logging. */
     EFFECT_LOG,
     /* For the application. */
     EFFECT_MEMBER_EVENT,
     EFFECT_USER_EVENT,
-    EFFECT_QUERY,           /* somebody's: answer with serf_respond */
-    EFFECT_QUERY_ACK,       /* to a query of our own: it has arrived */
-    EFFECT_QUERY_RESPONSE,  /* an answer to it */
-    EFFECT_QUERY_STATUS,    /* a member's command for it has ended without an answer */
-    EFFECT_QUERY_DONE,      /* its time is up */
-    EFFECT_KEYRING_CHANGED, /* write the keyring's file; answer with serf_keyring_saved */
-    EFFECT_KEYS_DONE,       /* a command about keys is finished */
-    EFFECT_COMMAND_DONE,    /* a join, leave, force-leave or tag change is finished */
+    EFFECT_QUERY,           /* a query has arrived; answer it with serf_respond */
+    EFFECT_QUERY_ACK,       /* a member has acknowledged one of our queries */
+    EFFECT_QUERY_RESPONSE,  /* a member has responded to it */
+    EFFECT_QUERY_STATUS,    /* a member's handler for it has exited without a response */
+    EFFECT_QUERY_DONE,      /* the query has ended */
+    EFFECT_KEYRING_CHANGED, /* save the keyring, then call serf_keyring_saved */
+    EFFECT_KEYS_DONE,       /* a key command has finished */
+    EFFECT_COMMAND_DONE,    /* a join, leave, force-leave or tag change has finished */
     EFFECT_RECORD,          /* append lines to the snapshot */
-    EFFECT_STOP,            /* the member must stop: leave nothing, close everything */
-    /* From the membership core to the Serf layer; no host sees them. */
-    EFFECT_SWIM_JOIN,
-    EFFECT_SWIM_LEAVE,
-    EFFECT_SWIM_UPDATE,
-    EFFECT_SWIM_CONFLICT,
-    EFFECT_SWIM_USER_MESSAGE,
-    EFFECT_SWIM_REMOTE_STATE,
-    EFFECT_SWIM_JOIN_DONE,
-    EFFECT_SWIM_LEFT,
-    EFFECT_SWIM_UPDATED,
-    EFFECT_SWIM_IDENTITY_PROBED, /* an identity probe of the Serf layer has ended */
-    EFFECT_SWIM_DUPLICATE_NAME,  /* somebody answers to our name at another address */
+    EFFECT_STOP,            /* shut the member down without leaving */
+    /* Reports from the SWIM layer to the Serf layer. A driver never sees them. */
+    EFFECT_SWIM_JOIN,         /* a member is new, or alive again after it died or left */
+    EFFECT_SWIM_LEAVE,        /* a member has died or left */
+    EFFECT_SWIM_UPDATE,       /* a member's metadata, or the local member's address, has changed */
+    EFFECT_SWIM_CONFLICT,     /* a live member's name has appeared at another address */
+    EFFECT_SWIM_USER_MESSAGE, /* a message from a peer's Serf layer */
+    EFFECT_SWIM_REMOTE_STATE, /* the Serf layer's part of a push/pull */
+    EFFECT_SWIM_JOIN_DONE,    /* ends swim_join */
+    EFFECT_SWIM_LEFT,         /* ends swim_leave */
+    EFFECT_SWIM_UPDATED,      /* ends swim_update_meta */
+    EFFECT_SWIM_IDENTITY_PROBED, /* ends swim_identity_probe_start */
+    EFFECT_SWIM_DUPLICATE_NAME,  /* another member answers to our name at another address */
 };
 
 enum member_event_type {
@@ -96,7 +93,7 @@ enum member_event_type {
     MEMBER_EVENT_REAP,
 };
 
-/* "member-join" and so on. */
+/* Returns "member-join", "member-leave" and so on. */
 const char *member_event_name(enum member_event_type type);
 
 enum stop_reason {
@@ -107,14 +104,14 @@ enum stop_reason {
 enum resolve_kind {
     RESOLVE_HOST,     /* a host name, without brackets */
     RESOLVE_ADDRESS,  /* "host:service", where the port is the name of a service (address_text.h) */
-    RESOLVE_SERVICE,  /* the owner of SRV records (RFC 2782), which name hosts and ports */
-    RESOLVE_PROVIDER, /* "provider=k8s namespace=...": settings as they were written */
+    RESOLVE_SERVICE,  /* a name with SRV records (RFC 2782), which give hosts and ports */
+    RESOLVE_PROVIDER, /* "provider=k8s namespace=...", exactly as configured */
 };
 
 struct key_report; /* see serf.h */
 
-/* Spans and pointers in an effect belong to the effect. Once taken it can be read until the next one
- * is, whatever is called meanwhile. outbox.c has a table of the spans. */
+/* The spans and pointers in an effect are valid until the next effect is taken, even across calls into
+ * the core. A new span field needs an entry in span_offsets in outbox.c. */
 struct effect {
     enum effect_kind kind;
     union {
@@ -125,7 +122,7 @@ struct effect {
         struct {
             uint32_t stream;
             struct endpoint to;
-            uint64_t deadline; /* of the connect; the core itself enforces it too */
+            uint64_t deadline; /* for the connect; the core also enforces it */
         } open;
         struct {
             uint32_t stream;
@@ -137,8 +134,8 @@ struct effect {
         struct {
             uint32_t request;
             enum resolve_kind kind;
-            struct span name; /* what the kind says */
-            uint16_t port;    /* of endpoints that the answer names without one */
+            struct span name; /* interpreted according to `kind` */
+            uint16_t port;    /* the default for results without a port */
         } resolve;
         struct {
             enum log_level level;
@@ -159,34 +156,34 @@ struct effect {
         struct {
             uint32_t query; /* for serf_respond */
             uint64_t ltime;
-            uint64_t deadline; /* later answers are refused */
+            uint64_t deadline; /* responses after this time are rejected */
             struct span name;
             struct span payload;
-            struct span source; /* who asked */
+            struct span source; /* the name of the member that sent the query */
         } query;
         struct {            /* EFFECT_QUERY_ACK, _RESPONSE, _STATUS, _DONE */
-            uint32_t query; /* what serf_query returned */
+            uint32_t query; /* as returned by serf_query */
             struct span from;
             struct span payload;
-            uint8_t status; /* of _STATUS: the exit status; the payload is the output */
+            uint8_t status; /* for _STATUS: the exit status; `payload` is the output */
         } answer;
         struct {
             uint32_t query; /* for serf_keyring_saved */
         } keyring;
         struct {
-            uint32_t command; /* what serf_keys returned */
+            uint32_t command; /* as returned by serf_keys */
             const struct key_report *report;
-            struct span error; /* Serf's words; empty when all went well */
+            struct span error; /* Serf's error text, or empty on success */
         } keys;
         struct {
-            uint32_t command; /* what the command's call returned */
+            uint32_t command; /* as returned by the function that started it */
             bool ok;
-            uint32_t count;    /* of a join: hosts contacted, oneself included */
-            struct span error; /* Serf's words; empty when ok */
+            uint32_t count;    /* for a join: the nodes contacted, including the local one */
+            struct span error; /* Serf's error text, or empty on success */
         } done;
         struct {
-            struct span lines; /* each with its newline: see snapshot.h */
-            bool urgent;       /* to be written before anything else is done */
+            struct span lines; /* newline-terminated; see snapshot.h */
+            bool urgent;       /* write them before carrying out any later effect */
         } record;
         struct {
             enum stop_reason reason;
@@ -200,22 +197,22 @@ struct effect {
         } conflict;
         struct { /* EFFECT_SWIM_USER_MESSAGE, _REMOTE_STATE */
             struct span bytes;
-            uint32_t stream; /* of _REMOTE_STATE: the exchange that brought it */
+            uint32_t stream; /* for _REMOTE_STATE: the stream of the push/pull */
             struct endpoint from;
         } payload;
-        struct { /* EFFECT_SWIM_JOIN_DONE: a push/pull that serf asked for ended */
+        struct { /* EFFECT_SWIM_JOIN_DONE */
             uint32_t stream;
             bool ok;
-            bool self;            /* it led back to this very member */
-            bool refused;         /* somebody took the connection, and then it failed */
-            uint32_t new_members; /* alive members first heard of through it */
+            bool self;            /* the address led back to the local member */
+            bool refused;         /* it failed after the connection was established */
+            uint32_t new_members; /* members that joined, returned or moved through it */
             struct span error;
         } join;
         struct { /* EFFECT_SWIM_IDENTITY_PROBED */
             uint32_t id;
             bool answered;
         } identity_probe;
-        struct { /* EFFECT_SWIM_LEFT, _UPDATED: the broadcast is out, or its time was up */
+        struct { /* EFFECT_SWIM_LEFT, _UPDATED */
             bool timed_out;
         } broadcast;
     };

@@ -1,15 +1,17 @@
-/* The queue of effects between the core and its host. It has two halves: the host takes effects from
- * one, while calls into the core fill the other. So what an effect points to stays where it is until
- * the host takes the next one, whatever it calls meanwhile. The bytes of a half live in one arena:
- * queueing an effect allocates nothing once the arena has grown. */
+/* The queue of effects from the core to its driver.
+ *
+ * The queue is double buffered: the driver reads from one half while calls into the core fill the
+ * other. So the bytes of an effect stay valid until the driver takes the next one, even if it calls
+ * into the core meanwhile. Each half keeps its bytes in one arena, so queueing an effect does not
+ * allocate once the arena has grown. */
 #ifndef SWIM_OUTBOX_H
 #define SWIM_OUTBOX_H
 
 #include "member_table.h"
 
 enum {
-    OUTBOX_BYTES_MAX = 256 * 1024 * 1024, /* of one drain; a push/pull of 10^6 members fits */
-    OUTBOX_RESERVE = 32, /* places kept for what must not be lost when memory is out */
+    OUTBOX_BYTES_MAX = 256 * 1024 * 1024, /* per half; a push/pull of a million members fits */
+    OUTBOX_RESERVE = 32, /* entries reserved for effects that must survive running out of memory */
 };
 
 struct outbox_member {     /* one member of a member event */
@@ -18,7 +20,7 @@ struct outbox_member {     /* one member of a member event */
 };
 
 struct outbox_attachment {
-    void *object; /* owned; NULL: none */
+    void *object; /* owned; may be NULL */
     void (*release)(void *object);
 };
 
@@ -38,57 +40,63 @@ struct outbox_half {
 
 struct outbox {
     struct outbox_half queued; /* filled by the core */
-    struct outbox_half given;  /* the host takes from it */
-    uint32_t taken;            /* of `given` */
-    uint32_t processed;        /* of `queued`, by the Serf layer */
+    struct outbox_half given;  /* read by the driver */
+    uint32_t taken;            /* entries of `given` that the driver has read */
+    uint32_t processed;        /* entries of `queued` that the Serf layer has seen */
     struct intern_pool *pool;  /* borrowed */
-    struct member_view *views; /* scratch for the member event handed out last */
+    struct member_view *views; /* the members of the member event that was returned last */
     uint32_t view_capacity;
-    uint64_t lost;         /* effects given up because memory was out */
-    size_t begin;          /* in the arena: of the bytes that are being written */
-    struct buffer nowhere; /* takes nothing: for an effect that could not be queued */
+    uint64_t lost;         /* effects that were dropped because memory ran out */
+    size_t begin;          /* the arena offset at the last outbox_begin */
+    struct buffer discard; /* returned by outbox_begin on failure; rejects all writes */
 };
 
-/* False when memory is out. */
+/* Returns false if memory runs out. outbox_fini must be called either way. */
 bool outbox_init(struct outbox *outbox, struct intern_pool *pool);
 void outbox_fini(struct outbox *outbox);
 
-/* Makes sure that `count` (at most OUTBOX_RESERVE) reports, that is EFFECT_SWIM_* and whatever else
- * must not be lost, can be added; false when memory is out. What changes a member asks first. */
+/* Makes sure that `count` vital effects, such as EFFECT_SWIM_*, can be added. `count` is at most
+ * OUTBOX_RESERVE. Returns false if memory runs out. Call it before changing a member. */
 bool outbox_reserve(struct outbox *outbox, uint32_t count);
 
-/* Queues an effect with copies of the bytes that its spans point to. False when memory is out: then it
- * is not queued, or if others wait for it, queued without these bytes. */
+/* Queues an effect, copying the bytes of its spans. Returns false if memory runs out. A vital effect
+ * is then still queued if possible, with empty spans. */
 bool outbox_add(struct outbox *outbox, struct effect effect);
 
-/* For an effect whose bytes are written straight into the arena: returns that, and outbox_end gives the
- * effect what has been written since. */
+/* Starts an effect whose first span is written directly into the arena, to save a copy. Returns the
+ * buffer to append to. Nothing else may be queued before outbox_end. */
 struct buffer *outbox_begin(struct outbox *outbox, struct effect effect);
 
-/* `bytes`: empty, or those of an earlier effect, in place of what was written. Returns the bytes of the
- * effect, to be used here only. They are empty, and the effect is taken back, if writing failed. */
+/* Completes the effect with the bytes appended since outbox_begin. To reuse the bytes of an earlier
+ * effect instead, pass what its outbox_end returned as `bytes`; otherwise pass an empty span.
+ *
+ * Returns a handle for the bytes, which has their size but must not be dereferenced. If writing
+ * failed, the effect is dropped and the handle is empty. */
 struct span outbox_end(struct outbox *outbox, struct span bytes);
 
-/* Gives the outbox an object that the newest effect, an EFFECT_KEYS_DONE, points into. It is released when
- * the host can no longer read the effect, and not when its maker goes on. */
+/* Transfers ownership of an object that the newest effect, an EFFECT_KEYS_DONE, points into. The
+ * object is released when the driver can no longer read the effect. */
 void outbox_attach(struct outbox *outbox, void *object, void (*release)(void *object));
 
+/* Queues a printf-style log line, regardless of the log level. Prefer core_log. */
 void outbox_log(struct outbox *outbox, enum log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* The line "WORDS NAME", for what is logged so often that a format would cost too much: `words`
- * (short) end with the space. */
-void outbox_log_about(struct outbox *outbox, enum log_level level, const char *words,
+/* Queues a log line that consists of a short `prefix` and `name`. It is for hot paths, where
+ * formatting would cost too much. */
+void outbox_log_about(struct outbox *outbox, enum log_level level, const char *prefix,
                       struct span name);
 
-/* A member event; takes over one reference to each identity. */
+/* Queues a member event, and takes over one reference to each identity. */
 void outbox_member_event(struct outbox *outbox, enum member_event_type type,
                          const struct outbox_member *members, size_t count);
 
-/* Turns the offsets of an entry's spans into pointers, valid until the arena of its half changes. */
+/* Turns the span offsets in a copy of one of the half's effects into pointers. They are valid until
+ * that half's arena changes. */
 void outbox_resolve(const struct outbox_half *half, struct effect *effect);
 
-/* The next effect for the host, or false; skips what the Serf layer has consumed. */
+/* Gets the next effect for the driver, skipping the reports for the Serf layer. Returns false if
+ * there is none. */
 bool outbox_next(struct outbox *outbox, struct effect *effect);
 
 #endif

@@ -1,4 +1,5 @@
-/* Settings of the membership core. Durations are nanoseconds. */
+/* The settings of the SWIM layer. Most correspond to fields of memberlist's Config. Durations are
+ * nanoseconds. */
 #ifndef SWIM_CONFIG_H
 #define SWIM_CONFIG_H
 
@@ -6,63 +7,64 @@
 #include "packet.h"
 #include "time_units.h"
 
-/* Rules that an evaluation leaves out, one at a time, to measure what each is worth. */
+/* Mechanisms that the simulator can disable, to measure what each of them contributes. */
 enum swim_rule {
-    SWIM_RULE_BUDDY = 1,         /* a suspect that is probed hears that it is suspected */
-    SWIM_RULE_NACKS = 2,         /* helpers say that they got no answer either */
-    SWIM_RULE_CONFIRMATIONS = 4, /* more accusers shorten a suspicion, and are passed on */
-    SWIM_RULE_LAST_PING = 8,     /* a suspect is pinged before it is declared failed */
-    SWIM_RULE_SECOND_PROBE = 32, /* a process that stood still probes again before it accuses */
-    SWIM_RULE_PROMPT = 64,       /* news after a silence does not wait for the next gossip tick */
-    SWIM_RULE_CATCH_UP = 128,    /* after many arrivals, members exchange their lists soon */
+    SWIM_RULE_BUDDY = 1,         /* Lifeguard: a ping to a suspect tells it of the suspicion */
+    SWIM_RULE_NACKS = 2,         /* Lifeguard: helpers report that they got no ack either */
+    SWIM_RULE_CONFIRMATIONS = 4, /* Lifeguard: confirmations shorten a suspicion and are gossiped */
+    SWIM_RULE_LAST_PING = 8,     /* a suspect is pinged once more before it is declared dead */
+    SWIM_RULE_SECOND_PROBE = 32, /* a probe during which the process stalled is repeated */
+    SWIM_RULE_PROMPT = 64,       /* an update after a quiet period is gossiped immediately */
+    SWIM_RULE_ANTI_ENTROPY = 128, /* members do early push/pulls after many have joined */
 };
 
 struct swim_config {
-    struct span name;          /* borrowed during swim_init only; 1 to MEMBER_NAME_SIZE_MAX bytes */
-    struct span meta;          /* likewise; at most META_SIZE_MAX bytes */
-    struct endpoint advertise; /* where others reach this member */
-    bool advertise_mapped;     /* send an IPv4 address in its 16-byte form, as Serf does when
-                              it is bound to 0.0.0.0 */
-    uint16_t bind_port;        /* what a port of 0 from a peer stands for */
-    uint8_t versions[VERSIONS_SIZE]; /* as in an alive message: of memberlist, then of Serf */
+    struct span name;          /* 1 to MEMBER_NAME_SIZE_MAX bytes; borrowed during swim_new only */
+    struct span meta;          /* at most META_SIZE_MAX bytes; borrowed during swim_new only */
+    struct endpoint advertise; /* the address at which peers reach this member */
+    /* Advertise an IPv4 address in its 16-byte form, as Serf does when bound to 0.0.0.0. */
+    bool advertise_mapped;
+    uint16_t bind_port;              /* assumed when a peer sends port 0 */
+    uint8_t versions[VERSIONS_SIZE]; /* the advertised version vector; see protocol_version.h */
 
-    uint64_t tcp_timeout;                /* for each step on a stream, the connect included */
-    uint32_t indirect_checks;            /* helpers that ping a target that did not answer */
-    uint32_t retransmit_mult;            /* news is sent this often for each digit of the members */
-    uint64_t suspicion_time;             /* for a suspect to refute, if others accuse it, too */
-    uint32_t suspicion_confirmations;    /* others that have to */
-    uint32_t suspicion_max_timeout_mult; /* that time by this, while no others accuse */
-    uint64_t push_pull_interval;         /* between state exchanges; 0: none */
-    uint64_t probe_timeout;              /* for an ack, before others are asked to try */
-    uint64_t probe_interval;             /* from one probe to the next; 0: none */
-    uint32_t awareness_max_multiplier; /* a member in bad health probes this much slower at most */
-    uint32_t gossip_nodes;             /* members that each round of gossip goes to */
-    uint64_t gossip_interval;          /* between rounds while there is news; 0: no gossip */
-    uint64_t gossip_to_the_dead_time;  /* failed members hear gossip for so long, to refute */
-    bool tcp_pings;                    /* with the helpers, the member itself tries TCP */
-    uint32_t udp_buffer_size; /* bytes of a gossip datagram before encryption is set aside */
+    uint64_t tcp_timeout;     /* for each step on a stream, including the connect */
+    uint32_t indirect_checks; /* helpers that are asked to ping a target that did not answer */
+    uint32_t
+        retransmit_mult; /* transmissions of a broadcast per decimal digit of the cluster size */
+    uint64_t suspicion_time;             /* the suspicion timeout once it is fully confirmed */
+    uint32_t suspicion_confirmations;    /* confirmations needed to reach suspicion_time */
+    uint32_t suspicion_max_timeout_mult; /* multiplies suspicion_time while it is unconfirmed */
+    uint64_t push_pull_interval;         /* 0 disables all push/pulls other than joins */
+    uint64_t probe_timeout;              /* the wait for a direct ack before helpers are asked */
+    uint64_t probe_interval;             /* 0 disables probing */
+    uint32_t awareness_max_multiplier;   /* the most that bad local health stretches a probe by */
+    uint32_t gossip_nodes;               /* recipients of each gossip round */
+    uint64_t gossip_interval;            /* the minimum time between rounds; 0 disables them */
+    uint64_t gossip_to_the_dead_time;    /* how long dead members get gossip, so they can refute */
+    bool tcp_pings;                      /* ping over TCP in parallel with the helpers */
+    uint32_t udp_buffer_size; /* the maximum size of a gossip datagram, including encryption */
 
-    struct keyring *keyring; /* borrowed for the life of the core; NULL: no encryption */
-    struct span label;       /* borrowed for the life of the core; at most LABEL_SIZE_MAX bytes */
-    enum label_mode label_mode;    /* whether labels are sent and wanted */
-    bool skip_inbound_label_check; /* something else has checked labels and taken them off */
-    bool verify_incoming;          /* with a keyring, plaintext is refused */
-    bool verify_outgoing;          /* with a keyring, what is sent is encrypted */
-    bool compress;                 /* datagrams and streams that become smaller by it */
+    struct keyring *keyring; /* NULL disables encryption; borrowed for the life of the layer */
+    struct span label;       /* at most LABEL_SIZE_MAX bytes; borrowed for the life of the layer */
+    enum label_mode label_mode;    /* whether the label is sent, and whether it is required */
+    bool skip_inbound_label_check; /* something else has already checked and removed the label */
+    bool verify_incoming;          /* with a keyring, reject plaintext */
+    bool verify_outgoing;          /* with a keyring, encrypt what is sent */
+    bool compress;                 /* compress datagrams and streams if that makes them smaller */
 
-    unsigned left_out; /* a sum of enum swim_rule; 0 in every agent */
-
-    uint32_t members_expected; /* room is made for so many at the start, if there is memory; 0 */
+    unsigned left_out;         /* a bit set of enum swim_rule; always 0 in an agent */
+    uint32_t members_expected; /* preallocate for this many members; may be 0 */
 
     /* Limits on what peers can make grow. */
-    uint32_t members_max;     /* records in the table */
-    uint32_t streams_max;     /* streams at once */
-    size_t stream_bytes_max;  /* bytes held for all incoming streams together */
-    enum log_level log_level; /* below it nothing is formatted */
+    uint32_t members_max;    /* records in the member table */
+    uint32_t streams_max;    /* concurrent streams */
+    size_t stream_bytes_max; /* bytes buffered by all streams together */
+
+    enum log_level log_level; /* lines below this level are not even formatted */
 };
 
-/* The three profiles (memberlist specification, section 8), with everything but the name, the
- * metadata and the addresses filled in. */
+/* Initialize `config` with one of memberlist's three profiles (memberlist specification, section 8).
+ * The caller still has to set the name, the metadata and the addresses. */
 void swim_config_lan(struct swim_config *config);
 void swim_config_wan(struct swim_config *config);
 void swim_config_local(struct swim_config *config);

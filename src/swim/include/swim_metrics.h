@@ -1,72 +1,78 @@
-/* What the membership core counts. statsd receives it under names that begin with "memberlist.". The
- * core reads none of this itself: a host may look at any time, and takes differences. Everything
- * counts up from the core's start. */
+/* The counters of the SWIM layer, which statsd receives under names that start with "memberlist.".
+ *
+ * Counters start at zero and are never reset, so any number of readers can sample them at any time
+ * and compute differences. */
 #ifndef SWIM_METRICS_H
 #define SWIM_METRICS_H
 
 #include "endpoint.h"
 #include "measurements.h"
+#include "time_units.h"
 
-/* --- whose messages are refused at present, and why ---
- *
- * Only the latest addresses are kept, so that nobody can fill the memory. */
+/* --- peers whose traffic was recently rejected, for the agent's diagnosis --- */
 
-enum trouble_kind {
-    TROUBLE_KEY,   /* encrypted with a key that this or the other member lacks, or not encrypted */
-    TROUBLE_LABEL, /* with the label of another cluster, or without one */
-    TROUBLE_NAME,  /* claims the name of a member that is alive */
-    TROUBLE_KINDS
+enum rejection_reason {
+    REJECTED_KEY,   /* one side lacks the other's encryption key, or does not encrypt */
+    REJECTED_LABEL, /* the label is missing or belongs to another cluster */
+    REJECTED_NAME,  /* the peer uses the name of a live member */
+    REJECTION_REASONS
 };
 
-enum { TROUBLE_PLACES = 16 }; /* addresses of one kind */
+/* Only this many recent addresses are kept for each reason, so that peers cannot fill the memory. */
+enum { REJECTIONS_MAX = 16 };
 
-struct trouble {
+struct rejection {
     struct endpoint from;
-    struct endpoint member; /* of TROUBLE_NAME: the member that has the name */
-    uint64_t first, last;   /* on the core's clock; last is 0 in an unused place */
+    struct endpoint member; /* for REJECTED_NAME: the address of the member that holds the name */
+    uint64_t first, last;   /* on the core's clock; `last` is 0 in an unused entry */
 };
 
-/* Keeps that `from` was refused at `now`; the address that was refused longest ago gives way. */
-void trouble_note(struct trouble *places, const struct endpoint *from,
-                  const struct endpoint *member, uint64_t now);
+/* Records a rejection in an array of REJECTIONS_MAX entries, replacing the least recent one if the
+ * array is full. `member` may be NULL. */
+void rejection_note(struct rejection *entries, const struct endpoint *from,
+                    const struct endpoint *member, uint64_t now);
+
+/* --- counters --- */
 
 enum { ROUND_TRIP_BOUNDS = 11 };
 
-#define FLAP_TIMEOUT_NS UINT64_C(60000000000) /* as in Serf */
-
-/* Upper bounds of the classes of round_trips, in nanoseconds. */
+/* The upper bounds of the round-trip histogram's buckets, in nanoseconds. */
 extern const uint64_t round_trip_bounds[ROUND_TRIP_BOUNDS];
+
+/* A member that is alive again within this time of its death has flapped, as in Serf. */
+#define FLAP_TIMEOUT_NS (60 * NANOSECONDS_PER_S)
 
 struct swim_metrics {
     uint64_t alive, suspect, dead; /* messages that changed a member */
-    uint64_t refutations;          /* of what others said about us */
-    uint64_t flapped;              /* members back alive within FLAP_TIMEOUT_NS of their death */
+    uint64_t refutations;          /* of messages about the local member */
+    uint64_t flapped;              /* members that came back within FLAP_TIMEOUT_NS */
     uint64_t packets_sent, packet_bytes_sent;
     uint64_t packets_received, packet_bytes_received;
     uint64_t streams_accepted;
-    uint64_t push_pulls_begun; /* by us */
+    uint64_t push_pulls_begun; /* by the local member */
     uint64_t stream_bytes_sent, stream_bytes_received;
-    uint64_t local_state_bytes; /* of the member list that was sent last, before compression */
-    uint64_t degraded_probes;   /* begun while the own health was bad: they may take longer */
-    uint64_t degraded_timeouts; /* suspicions that ran out without the confirmations wanted */
-    uint32_t probes_unanswered; /* since the last one that was answered, by whichever way */
+    uint64_t local_state_bytes; /* a gauge: the size of the last state sent, uncompressed */
+    uint64_t degraded_probes;   /* probes started with a nonzero health score */
+    uint64_t degraded_timeouts; /* suspicions that expired without all wanted confirmations */
+    uint32_t probes_unanswered; /* a gauge: consecutive probes that failed */
     uint64_t gossip_ticks;
-    uint64_t plaintext_accepted;       /* packets and streams, although there is a key */
-    uint64_t unlabelled_accepted;      /* likewise, although there is a label */
-    uint64_t labels_refused;           /* packets and streams, for their label or for having none */
-    uint64_t answers_withheld;         /* to third parties, above ANSWERS_ELSEWHERE_MAX */
-    struct measurements probes;        /* nanoseconds from the ping to the verdict */
-    struct measurements push_pulls;    /* nanoseconds from the connect to the end, of our own */
-    struct measurements remote_states; /* bytes of each member list received, uncompressed */
-    struct measurements broadcasts;    /* waiting, at each check of the queues */
+    uint64_t plaintext_accepted;  /* unencrypted packets and streams, although there is a key */
+    uint64_t unlabelled_accepted; /* packets and streams without a label, although one is set */
+    uint64_t labels_refused;      /* packets and streams with a wrong or missing label */
+    uint64_t answers_withheld;    /* acks and nacks to third parties that the rate limit dropped */
+    struct measurements probes;   /* nanoseconds from the first ping to the result */
+    struct measurements push_pulls;    /* nanoseconds that our push/pulls took, with the connect */
+    struct measurements remote_states; /* bytes of each state received, uncompressed */
+    struct measurements broadcasts;    /* the queue depth at each swim_sample_queue_depth */
 
-    /* Of pings that were answered in time, by class; the last is above all bounds. */
+    /* A histogram of the round-trip times of direct pings. The last bucket is +Inf. */
     uint64_t round_trips[ROUND_TRIP_BOUNDS + 1];
     uint64_t round_trip_sum; /* nanoseconds */
 
-    struct trouble troubles[TROUBLE_KINDS][TROUBLE_PLACES];
+    struct rejection rejections[REJECTION_REASONS][REJECTIONS_MAX];
 };
 
+/* Adds a round-trip time, in nanoseconds, to the histogram. */
 void swim_count_round_trip(struct swim_metrics *metrics, uint64_t round_trip);
 
 #endif

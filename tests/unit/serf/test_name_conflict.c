@@ -36,7 +36,7 @@ static void receive_self_at_another_address(struct serf_node *node)
 static void detect_duplicate_name(struct serf_node *node)
 {
     receive_self_at_another_address(node);
-    struct ack_message ack = {.sequence = node->serf->swim->move.inquiry.sequence};
+    struct ack_message ack = {.sequence = node->serf->swim->address_conflict.local.probe.sequence};
     deliver(node, MESSAGE_ACK, &ack_structure, &ack);
     serf_node_run(node, SECONDS(1) / 10);
 }
@@ -45,7 +45,7 @@ static void detect_duplicate_name(struct serf_node *node)
 static void duplicate_acks_again(struct serf_node *node)
 {
     serf_node_run(node, SECONDS(4));
-    struct ack_message ack = {.sequence = node->serf->swim->move.inquiry.sequence};
+    struct ack_message ack = {.sequence = node->serf->swim->address_conflict.local.probe.sequence};
     deliver(node, MESSAGE_ACK, &ack_structure, &ack);
     serf_node_run(node, SECONDS(1) / 10);
 }
@@ -153,7 +153,7 @@ TEST(winner_stops_probing_the_duplicate)
     receive_vote(node, 2, 1);
     serf_node_run(node, SECONDS(4));
     assert_true(host_logged(node->host, "majority in name conflict resolution [1 / 1]"));
-    assert_false(timer_armed(&node->serf->swim->move.inquiry.timer));
+    assert_false(timer_armed(&node->serf->swim->address_conflict.local.probe.timer));
     serf_node_free(node);
 }
 

@@ -393,7 +393,7 @@ void swim_node_add_peers(struct swim_node *node, uint32_t last)
     node->auto_ack = true;
     swim_node_run(node, 20 * NANOSECONDS_PER_S);
     node->auto_ack = answers;
-    assert_int_equal(swim_queue_depth(node->swim), 0);
+    assert_int_equal(gossip_queue_depth(node->swim), 0);
     swim_node_clear(node);
 }
 

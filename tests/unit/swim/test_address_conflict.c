@@ -167,7 +167,11 @@ TEST(owner_reachable_only_over_tcp_keeps_its_name)
     swim_node_run(node, MS(400));
     assert_int_equal(node->opened_count, 1);
     uint32_t stream = node->opened[0].stream;
-    swim_name_inquiry_stream_done(node->swim, stream, true);
+    struct ack_message ack = {.sequence = node->swim->identity_probe.first->sequence};
+    BUFFER(reply, 64);
+    message_write(&reply, MESSAGE_ACK, &ack_structure, &ack);
+    swim_stream_opened(node->swim, stream);
+    swim_stream_data(node->swim, stream, buffer_span(&reply));
     swim_node_run(node, MS(1100));
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_free(node);
@@ -246,8 +250,8 @@ TEST(replies_to_newcomers_are_rate_limited)
     ack_ping_to(node, CURRENT);
     swim_node_run(node, MS(1900));
     swim_node_clear(node);
-    for (uint32_t source = 0; source < SOURCES; source++)
-        while (swim_may_answer_elsewhere(node->swim, source))
+    for (uint32_t source = 0; source < SOURCE_BUCKETS; source++)
+        while (rate_limit_third_party_reply(node->swim, source))
             ;
     swim_node_run(node, MS(200));
     for (uint32_t i = 0; i < node->sent_count; i++)

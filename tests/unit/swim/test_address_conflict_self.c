@@ -39,7 +39,7 @@ static struct swim_node *node_with_four_peers(void)
 
 static bool is_probing_old_address(const struct swim_node *node)
 {
-    return timer_armed(&node->swim->move.inquiry.timer);
+    return timer_armed(&node->swim->address_conflict.local.probe.timer);
 }
 
 static uint32_t count_alive_sent_with_address(const struct swim_node *node, uint8_t host_byte,
@@ -87,7 +87,7 @@ TEST(leave_of_the_previous_instance_is_sent_only_to_legacy_peers)
                          in_overlay ? 0 : 8 * 4);
         if (!in_overlay)
             assert_int_equal(swim_node_last_sent(node, MESSAGE_DEAD, 1)->incarnation, 8);
-        assert_true(swim_incarnation(node->swim) > 8);
+        assert_true(local_incarnation(node->swim) > 8);
         assert_false(is_probing_old_address(node));
         swim_node_free(node);
     }
@@ -132,11 +132,10 @@ TEST(identity_probe_that_loops_back_is_not_a_duplicate_name)
     receive_self_at(node, 101, 5);
     swim_node_run(node, MS(10));
     receive_own_ping(node, 101); /* another node with this name and the same sequence number */
-    assert_false(node->swim->move.old_is_ours);
+    assert_false(node->swim->address_conflict.local.other_is_ours);
     receive_own_ping(node, 1);
     /* Relayed by a helper. */
-    swim_node_receive_ack(node, 2,
-                          swim_node_last_sent(node, MESSAGE_PING, 1)->sequence);
+    swim_node_receive_ack(node, 2, swim_node_last_sent(node, MESSAGE_PING, 1)->sequence);
     swim_node_run(node, MS(1500));
     assert_int_equal(node->reports[EFFECT_SWIM_DUPLICATE_NAME].count, 0);
     assert_true(swim_node_count_sent(node, MESSAGE_DEAD, 1) >= 4);

@@ -55,7 +55,7 @@ TEST(members_that_come_to_a_larger_cluster_are_left_to_gossip)
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 100);
     node->auto_ack = true;
-    timer_cancel(&node->core.timers, &node->swim->push_pull_tick);
+    timer_cancel(&node->core.timers, &node->swim->anti_entropy.periodic_timer);
     swim_node_run(node, 20 * NANOSECONDS_PER_S);
     swim_node_clear(node);
     for (uint32_t member = 101; member <= 140; member++) {
@@ -76,7 +76,7 @@ TEST(after_a_start_single_members_are_left_to_gossip)
         struct swim_node *node = member_without_others();
         uint32_t member = size;
         time_to_catch_up(node, 2, size);
-        timer_cancel(&node->core.timers, &node->swim->push_pull_tick);
+        timer_cancel(&node->core.timers, &node->swim->anti_entropy.periodic_timer);
         for (uint32_t second = 0; second < 100; second++) {
             if (second < 90)
                 swim_node_clear(node);

@@ -3,6 +3,7 @@
 #include "unit_test.h"
 
 #include "swim_node.h"
+#include "datagram.h"
 #include "swim_internal.h"
 
 enum { LARGE_STATE_SIZE = 2 * 1024 * 1024 };
@@ -52,8 +53,8 @@ static uint8_t type_of_datagram(struct swim_node *node, const char *address)
     struct suspect_message suspect = {
         .incarnation = 1, .node = span_make(text, sizeof text), .from = span_text("m2")};
     struct effect effect = {.kind = EFFECT_LOG};
-    assert_true(swim_begin_datagram(node->swim, MESSAGE_SUSPECT, &suspect_structure, &suspect));
-    swim_send(node->swim, &to, false);
+    assert_true(datagram_begin(node->swim, MESSAGE_SUSPECT, &suspect_structure, &suspect));
+    datagram_send(node->swim, &to);
     while (effect.kind != EFFECT_PACKET)
         assert_true(outbox_next(&node->core.outbox, &effect));
     return effect.packet.datagram.data[0];

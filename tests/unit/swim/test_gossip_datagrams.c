@@ -2,6 +2,7 @@
 #include "unit_test.h"
 
 #include "swim_node.h"
+#include "datagram.h"
 #include "swim_internal.h"
 
 #include <string.h>
@@ -67,7 +68,7 @@ TEST(same_datagram_is_sent_to_each_target)
     swim_node_add_peers(node, 4);
     for (uint32_t i = 0; i < 3; i++)
         members[i] = (uint32_t)(swim_node_record(node, 2 + i) - node->core.table.records);
-    assert_true(swim_begin_datagram(node->swim, MESSAGE_PING, &ping_structure, &ping));
+    assert_true(datagram_begin(node->swim, MESSAGE_PING, &ping_structure, &ping));
     size_t bytes = swim_send_compound(node->swim, &node->swim->compound, members, 3);
     swim_node_drain(node);
     assert_int_equal(node->sent_count, 3);

@@ -115,7 +115,7 @@ TEST(at_most_1024_indirect_pings_are_in_flight)
         receive_request(node, "m4", true);
     assert_int_equal(swim_node_count_sent(node, MESSAGE_PING, 4), 1024);
     swim_node_run(node, MS(1000));
-    assert_int_equal(node->swim->relays.count, 0);
+    assert_int_equal(node->swim->indirect_probe.by_sequence.count, 0);
     receive_request(node, "m4", true);
     assert_int_equal(swim_node_count_sent(node, MESSAGE_PING, 4), 1025);
     swim_node_free(node);
@@ -179,8 +179,7 @@ TEST(nack_delay_follows_the_profile)
         const struct sent_message *nack = swim_node_next_sent(node, MESSAGE_NACK);
         assert_int_equal(nack->at - asked, MS(rows[i].ms));
         /* Piggybacked. */
-        assert_int_equal(swim_node_last_sent(node, MESSAGE_DEAD, 2)->datagram,
-                         nack->datagram);
+        assert_int_equal(swim_node_last_sent(node, MESSAGE_DEAD, 2)->datagram, nack->datagram);
         assert_false(nack->checked);
         swim_node_free(node);
     }
@@ -195,7 +194,7 @@ TEST(ack_is_relayed_only_within_the_probe_timeout)
             swim_node_run(node, late ? MS(501) : MS(499));
             swim_node_receive_ack(node, TARGET, sequence);
             assert_int_equal(swim_node_count_sent(node, MESSAGE_ACK, 0), !late);
-            assert_int_equal(node->swim->relays.count, 0);
+            assert_int_equal(node->swim->indirect_probe.by_sequence.count, 0);
             swim_node_free(node);
         }
     }
@@ -224,7 +223,6 @@ TEST(indirect_ping_without_a_port_uses_the_default_port)
     swim_node_receive(node, REQUESTER, MESSAGE_INDIRECT_PING, &indirect_ping_structure, &request);
     assert_int_equal(swim_node_last_sent(node, MESSAGE_PING, 4)->to, TARGET);
     /* So the target is recognized as m4. */
-    assert_int_equal(swim_node_last_sent(node, MESSAGE_DEAD, 2)->to,
-                     TARGET);
+    assert_int_equal(swim_node_last_sent(node, MESSAGE_DEAD, 2)->to, TARGET);
     swim_node_free(node);
 }

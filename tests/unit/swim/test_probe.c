@@ -38,9 +38,9 @@ TEST(failed_probe_without_helpers_raises_the_health_score_by_one)
     struct swim_node *node = node_with_peers(2);
     swim_node_next_sent(node, MESSAGE_PING);
     swim_node_run(node, MS(990));
-    assert_int_equal(node->swim->health, 0);
+    assert_int_equal(node->swim->local_member.health, 0);
     swim_node_run(node, MS(20));
-    assert_int_equal(node->swim->health, 1);
+    assert_int_equal(node->swim->local_member.health, 1);
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
     swim_node_free(node);
 }
@@ -55,7 +55,7 @@ TEST(each_missing_nack_raises_the_health_score_by_one)
             swim_node_receive_nack(node, 3, sequence);
         swim_node_receive_nack(node, 3, sequence + 1); /* belongs to another probe */
         swim_node_run(node, MS(560));
-        assert_int_equal(node->swim->health, 3 - nacks);
+        assert_int_equal(node->swim->local_member.health, 3 - nacks);
         swim_node_free(node);
     }
 }
@@ -63,7 +63,7 @@ TEST(each_missing_nack_raises_the_health_score_by_one)
 TEST(surplus_nacks_do_not_lower_the_health_score)
 {
     struct swim_node *node = node_with_peers(6);
-    node->swim->health = 2;
+    node->swim->local_member.health = 2;
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_next_sent(node, MESSAGE_INDIRECT_PING);
     /* There are only three helpers, so two are duplicated or forged. */
@@ -71,7 +71,7 @@ TEST(surplus_nacks_do_not_lower_the_health_score)
         swim_node_receive_nack(node, 3, sequence);
     swim_node_run(node, S(3));
     assert_int_equal(swim_node_count_sent(node, MESSAGE_SUSPECT, 0) > 0, true);
-    assert_int_equal(node->swim->health, 2);
+    assert_int_equal(node->swim->local_member.health, 2);
     swim_node_free(node);
 }
 
@@ -83,20 +83,20 @@ TEST(nack_from_the_only_helper_leaves_the_health_score_unchanged)
     swim_node_receive_nack(node, 3, sequence);
     swim_node_run(node, MS(510));
     assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, 0), 1);
-    assert_int_equal(node->swim->health, 0);
+    assert_int_equal(node->swim->local_member.health, 0);
     swim_node_free(node);
 }
 
 TEST(ack_lowers_the_health_score_by_one)
 {
     struct swim_node *node = node_with_peers(3);
-    node->swim->health = 2;
+    node->swim->local_member.health = 2;
     node->auto_ack = true;
     swim_node_next_sent(node, MESSAGE_PING);
-    assert_int_equal(node->swim->health, 1);
+    assert_int_equal(node->swim->local_member.health, 1);
     swim_node_next_sent(node, MESSAGE_PING);
     swim_node_next_sent(node, MESSAGE_PING);
-    assert_int_equal(node->swim->health, 0);
+    assert_int_equal(node->swim->local_member.health, 0);
     swim_node_free(node);
 }
 
@@ -104,8 +104,8 @@ TEST(health_score_stays_below_the_maximum_multiplier)
 {
     struct swim_node *node = node_with_peers(9);
     for (uint32_t i = 1; i <= 20; i++) {
-        swim_node_receive_suspect(node, 1, swim_incarnation(node->swim), 3);
-        assert_int_equal(node->swim->health, i < 7 ? i : 7);
+        swim_node_receive_suspect(node, 1, local_incarnation(node->swim), 3);
+        assert_int_equal(node->swim->local_member.health, i < 7 ? i : 7);
     }
     swim_node_free(node);
 }
@@ -114,7 +114,7 @@ TEST(health_score_scales_the_probe_interval)
 {
     for (uint32_t health = 0; health < 8; health++) {
         struct swim_node *node = node_with_peers(3);
-        node->swim->health = health;
+        node->swim->local_member.health = health;
         uint64_t began = swim_node_next_sent(node, MESSAGE_PING)->at;
         uint32_t failed = node->swim->probe.member;
         const struct member_record *record = member_at(&node->core.table, failed);
@@ -133,11 +133,11 @@ TEST(each_member_is_probed_once_per_round_at_the_probe_interval)
 {
     struct swim_node *node = node_with_peers(21);
     node->auto_ack = true;
-    uint32_t key = node->swim->order.keys[0];
+    uint32_t key = node->swim->probe.order.keys[0];
     const struct sent_message *ping;
     do
         ping = swim_node_next_sent(node, MESSAGE_PING);
-    while (node->swim->order.keys[0] == key); /* until a new round begins */
+    while (node->swim->probe.order.keys[0] == key); /* until a new round begins */
     for (int round = 0; round < 3; round++) {
         uint32_t times[22] = {0};
         for (int i = 0; i < 20; i++) {
@@ -172,7 +172,7 @@ TEST(first_probe_and_first_push_pull_are_staggered)
         uint64_t started = node->core.now;
         node->auto_ack = true;
         swim_node_receive_alive(node, 2, 1);
-        timer_cancel(&node->core.timers, &node->swim->catch_up.timer);
+        timer_cancel(&node->core.timers, &node->swim->anti_entropy.early_timer);
         widen(&probes, swim_node_next_sent(node, MESSAGE_PING)->at - started);
         swim_node_run(node, S(61));
         widen(&push_pulls, node->opened[0].at - started);
@@ -222,7 +222,7 @@ TEST(ping_to_a_suspect_carries_the_suspect_message)
 TEST(tick_during_a_probe_starts_the_next_probe_when_it_ends)
 {
     struct swim_node *node = node_with_peers(5);
-    node->swim->health = 3;
+    node->swim->local_member.health = 3;
     swim_node_next_sent(node, MESSAGE_PING);
     uint32_t sequence = node->swim->probe.sequence;
     swim_node_run(node, MS(2500));
@@ -344,7 +344,7 @@ TEST(member_that_refutes_during_a_failed_probe_is_not_suspected)
     swim_node_run(node, MS(800));
     swim_node_receive_alive(node, 2, 2);
     swim_node_run(node, MS(300));
-    assert_true(node->swim->health > 0); /* The probe has failed. */
+    assert_true(node->swim->local_member.health > 0); /* The probe has failed. */
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     swim_node_free(node);
 }
@@ -371,7 +371,8 @@ TEST(nacks_and_tcp_pings_depend_on_the_protocol_version)
         assert_int_equal(swim_node_next_sent(node, MESSAGE_INDIRECT_PING)->nack, version >= 4);
         assert_int_equal(node->opened_count, version >= 3);
         swim_node_run(node, MS(600));
-        assert_int_equal(node->swim->health, 1); /* whether or not a nack was expected */
+        assert_int_equal(node->swim->local_member.health,
+                         1); /* whether or not a nack was expected */
         swim_node_free(node);
     }
 }

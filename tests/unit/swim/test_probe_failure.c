@@ -56,7 +56,7 @@ struct watch {
     uint8_t to; /* last byte of the destination address to observe */
     uint32_t pings, acks, nacks;
     uint64_t nack_at;
-    uint32_t asked; /* sequence number of the last indirect ping, or 0 */
+    uint32_t asked;        /* sequence number of the last indirect ping, or 0 */
     bool stops_after_ping; /* Pause the host as soon as it sends a ping. */
 };
 
@@ -227,8 +227,8 @@ TEST(probe_closes_only_its_own_stream)
         uint32_t own = node->swim->probe.stream;
         assert_int_equal(own > 0, called);
         swim_node_receive_ack(node, 2, sequence);
-        assert_non_null(number_map_find(&node->swim->streams, foreign));
-        assert_null(number_map_find(&node->swim->streams, own));
+        assert_non_null(number_map_find(&node->swim->stream_table.by_id, foreign));
+        assert_null(number_map_find(&node->swim->stream_table.by_id, own));
         swim_node_free(node);
     }
 }
@@ -244,7 +244,7 @@ TEST(stall_threshold_is_half_the_probe_timeout)
         swim_node_stall(node, (500 + late_ms[i]) * NANOSECONDS_PER_MS);
         assert_int_equal(swim_node_count_sent(node, MESSAGE_PING, 0), i);
         assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, 0), i ? 0 : 3);
-        assert_int_equal(node->swim->health, i);
+        assert_int_equal(node->swim->local_member.health, i);
         swim_node_free(node);
     }
 }
@@ -286,7 +286,7 @@ TEST(target_that_leaves_during_a_probe_is_not_suspected)
     swim_node_receive_dead(node, 2, 1, 2);
     swim_node_run(node, 2 * NANOSECONDS_PER_S);
     assert_int_equal(node->opened_count, 0);
-    assert_int_equal(node->swim->health, 0);
+    assert_int_equal(node->swim->local_member.health, 0);
     assert_null(strstr(buffer_text(&node->log), "Suspect"));
     assert_null(strstr(buffer_text(&node->log), "Failed UDP ping"));
     swim_node_free(node);

@@ -196,8 +196,8 @@ TEST(dead_entry_for_self_at_another_address_is_refuted_and_probed)
     struct swim_node *node = swim_node_new(1, NULL);
     swim_node_add_peers(node, 3);
     receive_member(node, 1, 101, NODE_DEAD);
-    assert_int_equal(swim_incarnation(node->swim), 2);
-    assert_true(timer_armed(&node->swim->move.inquiry.timer));
+    assert_int_equal(local_incarnation(node->swim), 2);
+    assert_true(timer_armed(&node->swim->address_conflict.local.probe.timer));
     swim_node_free(node);
 }
 

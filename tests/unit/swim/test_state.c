@@ -3,6 +3,7 @@
 #include "unit_test.h"
 
 #include "swim_node.h"
+#include "validate.h"
 #include "swim_internal.h"
 
 #include <string.h>
@@ -79,14 +80,14 @@ TEST(incarnation_too_high_to_refute_is_rejected)
 {
     static const enum node_state states[] = {NODE_SUSPECT, NODE_DEAD, NODE_LEFT};
     struct swim_node *node = node_with_peers(10);
-    swim_node_receive_suspect(node, 2, INCARNATION_ACCUSED_MAX + 1, 3);
-    swim_node_receive_dead(node, 2, INCARNATION_ACCUSED_MAX + 1, 3);
+    swim_node_receive_suspect(node, 2, INCARNATION_SUSPECT_MAX + 1, 3);
+    swim_node_receive_dead(node, 2, INCARNATION_SUSPECT_MAX + 1, 3);
     for (int i = 0; i < 3; i++)
-        swim_node_receive_state(node, 2, INCARNATION_ACCUSED_MAX + 1, states[i]);
+        swim_node_receive_state(node, 2, INCARNATION_SUSPECT_MAX + 1, states[i]);
     swim_node_receive_alive(node, 2, INCARNATION_ALIVE_MAX + 1);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
     assert_int_equal(swim_node_record(node, 2)->incarnation, 1);
-    swim_node_receive_suspect(node, 2, INCARNATION_ACCUSED_MAX, 3);
+    swim_node_receive_suspect(node, 2, INCARNATION_SUSPECT_MAX, 3);
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
     swim_node_receive_alive(node, 2, INCARNATION_ALIVE_MAX);
     assert_int_equal(swim_node_state_of(node, 2), NODE_ALIVE);
@@ -98,9 +99,9 @@ TEST(incarnation_too_high_to_refute_is_rejected)
                      INCARNATION_ALIVE_MAX + INCARNATION_JUMP_MAX);
     /* The node refutes any incarnation of its own that leaves enough headroom. */
     swim_node_receive_suspect(node, 1, UINT32_MAX - INCARNATION_JUMP_MAX + 1, 3);
-    assert_int_equal(swim_incarnation(node->swim), 1);
+    assert_int_equal(local_incarnation(node->swim), 1);
     swim_node_receive_suspect(node, 1, UINT32_MAX - INCARNATION_JUMP_MAX, 3);
-    assert_int_equal(swim_incarnation(node->swim), UINT32_MAX - INCARNATION_JUMP_MAX + 1);
+    assert_int_equal(local_incarnation(node->swim), UINT32_MAX - INCARNATION_JUMP_MAX + 1);
     swim_node_free(node);
 }
 
@@ -158,14 +159,14 @@ TEST(left_member_can_rejoin_immediately_at_another_address)
 static struct swim_node *node_listed_at_another_address(void)
 {
     struct swim_node *node = node_with_peers(5);
-    timer_cancel(&node->core.timers, &node->swim->probe_tick);
+    timer_cancel(&node->core.timers, &node->swim->probe.tick);
     receive_alive_at(node, "m1", 101);
     return node;
 }
 
 static bool is_probing_old_address(const struct swim_node *node)
 {
-    return timer_armed(&node->swim->move.inquiry.timer);
+    return timer_armed(&node->swim->address_conflict.local.probe.timer);
 }
 
 TEST(own_name_at_another_address_triggers_an_identity_probe)
@@ -201,7 +202,7 @@ TEST(ipv4_address_is_advertised_in_mapped_form_on_request)
         swim_config_lan(&config);
         config.advertise_mapped = mapped;
         struct swim_node *node = swim_node_new(1, &config);
-        struct span address = swim_own_alive(node->swim).address;
+        struct span address = local_alive_message(node->swim).address;
         assert_int_equal(address.size, mapped ? 16 : 4);
         assert_memory_equal(address.data, long_form + 16 - address.size, address.size);
         swim_node_free(node);
@@ -217,14 +218,14 @@ TEST(suspect_or_dead_message_about_self_is_refuted_with_a_higher_incarnation)
     for (int i = 0; i < 2; i++) {
         struct swim_node *node = node_with_peers(10);
         receive[i](node, 1, 7, 3);
-        assert_int_equal(node->swim->health, 1);
+        assert_int_equal(node->swim->local_member.health, 1);
         swim_node_run(node, MS(400));
         assert_int_equal(swim_node_last_sent(node, MESSAGE_ALIVE, 1)->incarnation, 8);
         assert_int_equal(swim_node_state_of(node, 1), NODE_ALIVE);
         swim_node_clear(node);
         receive[i](node, 1, 7, 5); /* already refuted */
-        assert_int_equal(swim_incarnation(node->swim), 8);
-        assert_int_equal(node->swim->health, 1);
+        assert_int_equal(local_incarnation(node->swim), 8);
+        assert_int_equal(node->swim->local_member.health, 1);
         swim_node_free(node);
     }
 }
@@ -234,16 +235,16 @@ TEST(wrong_alive_message_about_self_is_refuted_unless_stale)
 {
     struct swim_node *node = node_with_peers(10);
     swim_node_receive_suspect(node, 1, 4, 3);
-    assert_int_equal(swim_incarnation(node->swim), 5);
+    assert_int_equal(local_incarnation(node->swim), 5);
     swim_node_receive_alive_with(node, 1, 4, 5, "other");
     swim_node_receive_alive_with(node, 1, 5, 5, "");
-    assert_int_equal(swim_incarnation(node->swim), 5);
+    assert_int_equal(local_incarnation(node->swim), 5);
     swim_node_receive_alive_with(node, 1, 5, 5, "other");
-    assert_int_equal(swim_incarnation(node->swim), 6);
+    assert_int_equal(local_incarnation(node->swim), 6);
     swim_node_receive_alive_with(node, 1, 6, 4, "");
-    assert_int_equal(swim_incarnation(node->swim), 7);
+    assert_int_equal(local_incarnation(node->swim), 7);
     swim_node_receive_alive_with(node, 1, 8, 5, "");
-    assert_int_equal(swim_incarnation(node->swim), 9);
+    assert_int_equal(local_incarnation(node->swim), 9);
     swim_node_free(node);
 }
 
@@ -251,8 +252,8 @@ TEST(own_incarnation_never_wraps)
 {
     struct swim_node *node = node_with_peers(3);
     for (int i = 0; i < 2; i++)
-        swim_next_incarnation(node->swim, UINT32_MAX - 1);
-    assert_int_equal(swim_incarnation(node->swim), UINT32_MAX);
+        local_raise_incarnation(node->swim, UINT32_MAX - 1);
+    assert_int_equal(local_incarnation(node->swim), UINT32_MAX);
     swim_node_free(node);
 }
 
@@ -262,14 +263,14 @@ TEST(leaving_member_does_not_refute)
     node->auto_ack = true;
     swim_leave(node->swim, S(5));
     swim_node_drain(node);
-    uint32_t incarnation = swim_incarnation(node->swim);
+    uint32_t incarnation = local_incarnation(node->swim);
     assert_int_equal(swim_node_last_sent(node, MESSAGE_DEAD, 1)->incarnation, incarnation);
     assert_string_equal(swim_node_last_sent(node, MESSAGE_DEAD, 1)->from, "m1");
     swim_node_receive_suspect(node, 1, incarnation, 3);
     swim_node_receive_dead(node, 1, incarnation, 3);
     swim_node_receive_alive(node, 1, incarnation + 1);
     swim_node_run(node, S(5));
-    assert_int_equal(swim_incarnation(node->swim), incarnation);
+    assert_int_equal(local_incarnation(node->swim), incarnation);
     assert_int_equal(swim_node_state_of(node, 1), NODE_LEFT);
     assert_int_equal(swim_node_count_sent(node, MESSAGE_ALIVE, 1), 0);
     swim_node_free(node);
@@ -297,7 +298,7 @@ TEST(dead_state_from_push_pull_only_makes_a_member_suspect)
         swim_node_receive_state(node, 2, 1, gossiped[i]);
         assert_int_equal(swim_node_state_of(node, 2), seen[i]);
         swim_node_receive_state(node, 1, 3, gossiped[i]); /* the same state about the node itself */
-        assert_int_equal(swim_incarnation(node->swim), 4);
+        assert_int_equal(local_incarnation(node->swim), 4);
         assert_int_equal(swim_node_state_of(node, 1), NODE_ALIVE);
         swim_node_free(node);
     }
@@ -353,6 +354,6 @@ TEST(last_live_member_still_reaps_dead_members)
     swim_node_receive_dead(node, 3, 1, 2);
     swim_node_run(node, S(40));
     assert_false(is_known(node, "m2") || is_known(node, "m3"));
-    assert_int_equal(swim_queue_depth(node->swim), 1); /* its own alive message */
+    assert_int_equal(gossip_queue_depth(node->swim), 1); /* its own alive message */
     swim_node_free(node);
 }

@@ -21,7 +21,8 @@ static struct swim_node *with_limit(void)
     swim_config_lan(&config);
     config.stream_bytes_max = LIMIT;
     struct swim_node *node = swim_node_new(1, &config);
-    assert_int_not_equal(source_of(&node->pool.key, &hog), source_of(&node->pool.key, &other));
+    assert_int_not_equal(source_bucket(&node->pool.key, &hog),
+                         source_bucket(&node->pool.key, &other));
     return node;
 }
 
@@ -53,7 +54,7 @@ static uint32_t stream_of(struct swim_node *node, uint8_t source, size_t size)
 
 static bool is_open(const struct swim_node *node, uint32_t stream)
 {
-    return number_map_find(&node->swim->streams, stream) != NULL;
+    return number_map_find(&node->swim->stream_table.by_id, stream) != NULL;
 }
 
 TEST(streams_may_buffer_up_to_the_limit)
@@ -76,7 +77,7 @@ TEST(closed_streams_release_their_bytes)
         swim_stream_failed(node->swim, stream, "connection reset by peer");
         swim_node_drain(node);
     }
-    assert_int_equal(node->swim->stream_bytes, 0);
+    assert_int_equal(node->swim->stream_table.buffered, 0);
     swim_node_free(node);
 }
 
@@ -101,7 +102,7 @@ TEST(streams_are_evicted_until_the_total_fits)
     assert_true(is_open(node, other));
     assert_int_equal(
         is_open(node, streams[0]) + is_open(node, streams[1]) + is_open(node, streams[2]), 1);
-    assert_int_equal(node->swim->stream_bytes, 8000);
+    assert_int_equal(node->swim->stream_table.buffered, 8000);
     swim_node_free(node);
 }
 
@@ -111,6 +112,6 @@ TEST(receiving_stream_is_evicted_if_it_is_the_largest)
     uint32_t small = stream_of(node, OTHER, 4000), large = stream_of(node, HOG, 6001);
     assert_true(is_open(node, small));
     assert_false(is_open(node, large));
-    assert_int_equal(node->swim->stream_bytes, 4000);
+    assert_int_equal(node->swim->stream_table.buffered, 4000);
     swim_node_free(node);
 }

@@ -76,7 +76,7 @@ TEST(tcp_ping_is_acked_only_for_the_own_name_or_no_name)
             assert_int_equal(ack.sequence, 77);
         }
         assert_int_equal(node->closed, stream);
-        assert_int_equal(node->swim->streams.count, 0);
+        assert_int_equal(node->swim->stream_table.by_id.count, 0);
     }
     swim_node_free(node);
 }
@@ -129,7 +129,7 @@ TEST(tcp_health_check_is_not_logged)
     swim_stream_ended(node->swim, accept_stream(node));
     swim_stream_failed(node->swim, accept_stream(node), "connection reset by peer");
     swim_node_drain(node);
-    assert_int_equal(node->swim->streams.count, 0);
+    assert_int_equal(node->swim->stream_table.by_id.count, 0);
     assert_int_equal(node->log.size, 0);
     swim_node_free(node);
 }
@@ -188,7 +188,7 @@ TEST(join_can_be_canceled_until_it_connects)
     assert_false(swim_cancel_join(node->swim, second));
     swim_node_drain(node);
     assert_int_equal(node->closed, first);
-    assert_int_equal(node->swim->streams.count, 1);
+    assert_int_equal(node->swim->stream_table.by_id.count, 1);
     assert_int_equal(node->reports[EFFECT_SWIM_JOIN_DONE].count, 0);
     swim_node_free(node);
 }
@@ -198,7 +198,7 @@ TEST(quarter_of_the_streams_is_reserved_for_outgoing_connections)
     struct swim_node *node = quiet_node(8);
     for (int i = 0; i < 20; i++)
         accept_stream(node);
-    assert_int_equal(node->swim->streams.count, 6);
+    assert_int_equal(node->swim->stream_table.by_id.count, 6);
     assert_true(open_join(node) != 0 && open_join(node) != 0);
     assert_int_equal(open_join(node), 0);
     swim_node_free(node);

@@ -58,8 +58,7 @@ TEST(suspect_is_pinged_directly_just_before_the_timeout)
     const struct sent_message *warning = swim_node_last_sent(node, MESSAGE_SUSPECT, 2);
     assert_ptr_equal(warning, &node->sent[0]);
     /* The ack would carry the refutation. */
-    assert_ptr_equal(swim_node_last_sent(node, MESSAGE_PING, 2),
-                     &node->sent[1]);
+    assert_ptr_equal(swim_node_last_sent(node, MESSAGE_PING, 2), &node->sent[1]);
     assert_int_equal(node->sent[1].datagram, warning->datagram);
     assert_int_equal(node->sent_count, 2);
     assert_int_equal(warning->to, 2);
@@ -135,9 +134,9 @@ TEST(direct_refutations_are_rate_limited)
     struct swim_node *node = without_gossip();
     for (int second = 0; second < 2; second++) {
         swim_node_clear(node);
-        for (int i = 0; i < 2 * ANSWERS_ELSEWHERE_MAX; i++)
+        for (int i = 0; i < 2 * THIRD_PARTY_REPLIES_MAX; i++)
             receive_suspect(node, "m1", "m3", 3);
-        assert_int_equal(node->sent_count, ANSWERS_ELSEWHERE_MAX);
+        assert_int_equal(node->sent_count, THIRD_PARTY_REPLIES_MAX);
         swim_node_run(node, MS(1000));
     }
     swim_node_free(node);

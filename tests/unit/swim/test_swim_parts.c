@@ -4,6 +4,7 @@
 #include "broadcast_queue.h"
 #include "member_table.h"
 #include "suspicion.h"
+#include "probe_order.h"
 #include "swim_internal.h"
 
 #include <stdio.h>
@@ -214,7 +215,7 @@ TEST(an_accuser_counts_once)
     struct atom *a = intern(&pool, span_text("a")), *b = intern(&pool, span_text("b"));
     struct suspicion *suspicion = calloc(1, sizeof *suspicion);
     suspicion->wanted = 2;
-    suspicion->accusers[0] = intern_retain(a);
+    suspicion->reporters[0] = intern_retain(a);
     assert_false(suspicion_confirm(suspicion, a));
     assert_true(suspicion_confirm(suspicion, b));
     assert_false(suspicion_confirm(suspicion, b));

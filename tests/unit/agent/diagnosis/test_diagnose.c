@@ -72,10 +72,10 @@ static void make_cluster(uint32_t alive, uint32_t failed)
     local = (struct local_health){0};
 }
 
-static void reject_gossip(enum trouble_kind kind, struct endpoint from)
+static void reject_gossip(enum rejection_reason kind, struct endpoint from)
 {
     swim_counters.troubles[kind][0] =
-        (struct trouble){.from = from, .first = loop_now(), .last = loop_now()};
+        (struct rejection){.from = from, .first = loop_now(), .last = loop_now()};
 }
 
 /* Runs the rules, and returns the first finding of this kind or NULL. */
@@ -144,8 +144,8 @@ TEST_F(four_failed_probes_in_a_row_suggest_isolation, NULL, tear_down)
 TEST_F(rejected_gossip_from_a_foreign_node_is_not_urgent, NULL, tear_down)
 {
     make_cluster(3, 0);
-    reject_gossip(TROUBLE_KEY, address(99));
-    reject_gossip(TROUBLE_LABEL, address(99));
+    reject_gossip(REJECTED_KEY, address(99));
+    reject_gossip(REJECTED_LABEL, address(99));
     assert_finding(FINDING_KEY_DIFFERS, false, "Gossip with 10.0.0.99:7946 can't be decrypted");
     assert_finding(FINDING_LABEL_DIFFERS, false,
                    "Gossip with 10.0.0.99:7946 has no label or that of another cluster");
@@ -154,14 +154,14 @@ TEST_F(rejected_gossip_from_a_foreign_node_is_not_urgent, NULL, tear_down)
 TEST_F(rejected_gossip_from_a_member_is_urgent, NULL, tear_down)
 {
     make_cluster(3, 0);
-    reject_gossip(TROUBLE_KEY, address(1));
+    reject_gossip(REJECTED_KEY, address(1));
     assert_finding(FINDING_KEY_DIFFERS, true, "Gossip with b can't be decrypted");
 }
 
 TEST_F(a_key_mismatch_comes_before_the_failure_that_it_causes, NULL, tear_down)
 {
     make_cluster(3, 1);
-    reject_gossip(TROUBLE_KEY, address(3));
+    reject_gossip(REJECTED_KEY, address(3));
     assert_non_null(find(FINDING_FAILED));
     assert_int_equal(findings.items[0].kind, FINDING_KEY_DIFFERS);
 }

@@ -1,0 +1,104 @@
+/* The local member's name, incarnation and health score. */
+#include "local_member.h"
+
+#include "swim_internal.h"
+
+#include <assert.h>
+
+const struct identity *local_identity(const struct swim *swim)
+{
+    return member_identity(&swim->core->table, swim->core->self);
+}
+
+struct span local_name(const struct swim *swim)
+{
+    return identity_name(local_identity(swim));
+}
+
+bool local_name_is(const struct swim *swim, struct span name)
+{
+    return span_equal(name, local_name(swim));
+}
+
+struct atom *local_identity_intern(struct swim *swim, struct span name, struct span meta)
+{
+    const struct swim_config *config = &swim->config;
+    uint8_t address[16] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff}; /* ::ffff:0.0.0.0 */
+    size_t size = config->advertise.address_size;
+    assert(size == 4 || size == 16);
+    bool mapped = config->advertise_mapped && size == 4;
+    memcpy(mapped ? address + 12 : address, config->advertise.address, size);
+    return identity_intern(swim->core->pool, name, span_make(address, mapped ? 16 : size),
+                           config->advertise.port, meta, config->versions);
+}
+
+uint32_t local_incarnation(const struct swim *swim)
+{
+    return member_at(&swim->core->table, swim->core->self)->incarnation;
+}
+
+void local_raise_incarnation(struct swim *swim, uint32_t above)
+{
+    struct member_record *record = member_at(&swim->core->table, swim->core->self);
+    uint32_t highest = above > record->incarnation ? above : record->incarnation;
+    record->incarnation = highest < UINT32_MAX ? highest + 1 : highest;
+}
+
+uint32_t local_next_sequence(struct swim *swim)
+{
+    struct local_member *local = &swim->local_member;
+    local->sequence = local->sequence == UINT32_MAX ? 1 : local->sequence + 1;
+    return local->sequence;
+}
+
+uint32_t local_health(const struct swim *swim)
+{
+    return swim->local_member.health;
+}
+
+void local_adjust_health(struct swim *swim, int delta)
+{
+    int64_t health = (int64_t)swim->local_member.health + delta;
+    int64_t worst = (int64_t)swim->config.awareness_max_multiplier - 1;
+    if (health > worst)
+        health = worst;
+    swim->local_member.health = health < 0 ? 0 : (uint32_t)health;
+}
+
+enum local_leave_stage local_leave_stage(const struct swim *swim)
+{
+    return swim->local_member.leave_stage;
+}
+
+void local_advance_leave(struct swim *swim, enum local_leave_stage stage)
+{
+    if (stage > swim->local_member.leave_stage)
+        swim->local_member.leave_stage = stage;
+}
+
+struct alive_message local_alive_message(const struct swim *swim)
+{
+    return identity_alive(local_identity(swim), local_incarnation(swim));
+}
+
+struct suspect_message local_suspect_message(const struct swim *swim, uint32_t member)
+{
+    const struct member_table *table = &swim->core->table;
+    assert(member < table->slot_count && member_at(table, member)->in_swim);
+    return (struct suspect_message){
+        .incarnation = member_at(table, member)->incarnation,
+        .node = member_name(table, member),
+        .from = local_name(swim),
+    };
+}
+
+void local_member_check_invariants(const struct swim *swim)
+{
+    const struct core *core = swim->core;
+    assert(core->self < core->table.slot_count);
+    const struct member_record *record = member_at(&core->table, core->self);
+    assert(record->in_swim && record->incarnation > 0);
+    assert(record->state == NODE_ALIVE || local_leave_stage(swim) == LEAVE_ANNOUNCED);
+    assert(record->state != NODE_SUSPECT);
+    assert(local_health(swim) == 0 || local_health(swim) < swim->config.awareness_max_multiplier);
+}

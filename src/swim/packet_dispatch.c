@@ -1,0 +1,200 @@
+/* Receives UDP datagrams: unwraps them, and hands each message to the module that it is for
+ * (memberlist specification, 1.4). */
+#include "ping.h"
+#include "refutation.h"
+#include "state.h"
+#include "swim_internal.h"
+#include "swim_log.h"
+#include "validate.h"
+
+#include <assert.h>
+
+enum {
+    DECODE_BATCH = 8, /* messages that are decoded before the first of them is handled */
+    NAME_EXCERPT_SIZE = 128,
+};
+
+/* A message that is about to be handled. In a large cluster most are alive messages. They are
+ * decoded in batches, so that the cache misses of their table lookups overlap. */
+struct received {
+    struct span message; /* type byte first */
+    bool is_valid_alive; /* if so, the fields below are set */
+    struct alive_message alive;
+    uint32_t name_hash;
+};
+
+static void handle_ping(struct swim *swim, const struct endpoint *from, struct span body)
+{
+    struct ping_message ping;
+    if (!message_read(body, &ping_structure, &ping)) {
+        swim_log_malformed(swim, from, "ping request");
+    } else if (ping.node.size > 0 && !local_name_is(swim, ping.node)) {
+        char text[FROM_TEXT_SIZE];
+        struct span name = swim_excerpt(ping.node, NAME_EXCERPT_SIZE);
+        core_log_limited(swim->core, LIMITED_MESSAGE, LOG_LEVEL_WARN,
+                         "memberlist: Got ping for unexpected node '%.*s' %s", SPAN_PRINT(name),
+                         swim_from_text(from, text));
+    } else if (!address_conflict_is_own_ping(swim, &ping)) {
+        ping_answer(swim, from, &ping);
+    }
+}
+
+/* All pings take their sequence numbers from one counter, so at most one module claims an ack. */
+static void handle_ack(struct swim *swim, const struct endpoint *from, struct span body)
+{
+    struct ack_message ack;
+    if (!message_read(body, &ack_structure, &ack))
+        swim_log_malformed(swim, from, "ack response");
+    else if (!probe_on_ack(swim, &ack) && !identity_probe_on_ack(swim, ack.sequence) &&
+             !indirect_probe_on_ack(swim, ack.sequence))
+        suspicion_on_ack(swim, ack.sequence);
+}
+
+static void handle_nack(struct swim *swim, const struct endpoint *from, struct span body)
+{
+    struct nack_message nack;
+    if (!message_read(body, &nack_structure, &nack))
+        swim_log_malformed(swim, from, "nack response");
+    else
+        probe_on_nack(swim, nack.sequence);
+}
+
+static void handle_suspect_or_dead(struct swim *swim, const struct endpoint *from, struct span body,
+                                   bool is_dead)
+{
+    struct suspect_message report;
+    if (!message_read(body, &suspect_structure, &report)) {
+        swim_log_malformed(swim, from, is_dead ? "dead message" : "suspect message");
+        return;
+    }
+    if (!validate_suspect_incarnation(swim, report.node, report.incarnation))
+        return;
+    if (is_dead)
+        state_apply_dead(swim, &report);
+    else
+        state_apply_suspect(swim, &report);
+    refutation_send_to_reporter(swim, from, &report);
+}
+
+static void handle_alive(struct swim *swim, const struct endpoint *from, struct received *received)
+{
+    if (!received->is_valid_alive) {
+        swim_log_malformed(swim, from, "alive message");
+        return;
+    }
+    received->alive.port = swim_port_or_default(swim, received->alive.port);
+    if (state_apply_alive(swim, from, &received->alive, received->name_hash, true))
+        anti_entropy_note_arrivals(swim, 1, true);
+}
+
+static void handle_message(struct swim *swim, const struct endpoint *from,
+                           struct received *received)
+{
+    char text[FROM_TEXT_SIZE];
+    uint8_t type = received->message.data[0];
+    struct span body = span_from(received->message, 1);
+    switch (type) {
+    case MESSAGE_PING:
+        handle_ping(swim, from, body);
+        break;
+    case MESSAGE_INDIRECT_PING:
+        indirect_probe_on_request(swim, from, body);
+        break;
+    case MESSAGE_ACK:
+        handle_ack(swim, from, body);
+        break;
+    case MESSAGE_NACK:
+        handle_nack(swim, from, body);
+        break;
+    case MESSAGE_SUSPECT:
+    case MESSAGE_DEAD:
+        handle_suspect_or_dead(swim, from, body, type == MESSAGE_DEAD);
+        break;
+    case MESSAGE_ALIVE:
+        handle_alive(swim, from, received);
+        break;
+    case MESSAGE_USER:
+        swim_report_user_message(swim, from, body);
+        break;
+    default:
+        core_log_limited(swim->core, LIMITED_MESSAGE, LOG_LEVEL_ERR,
+                         "memberlist: msg type (%u) not supported %s", type,
+                         swim_from_text(from, text));
+    }
+}
+
+static void decode_ahead(struct swim *swim, struct received *received, struct span message)
+{
+    assert(message.size > 0);
+    received->message = message;
+    received->is_valid_alive =
+        message.data[0] == MESSAGE_ALIVE &&
+        message_read(span_from(message, 1), &alive_structure, &received->alive);
+    if (received->is_valid_alive)
+        received->name_hash = member_table_hash(&swim->core->table, received->alive.node);
+}
+
+static void handle_batch(struct swim *swim, const struct endpoint *from, struct received *batch,
+                         size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (batch[i].is_valid_alive)
+            member_table_prefetch_record(&swim->core->table, batch[i].name_hash);
+    for (size_t i = 0; i < count; i++)
+        handle_message(swim, from, &batch[i]);
+}
+
+static void log_problem(struct swim *swim, const struct endpoint *from,
+                        const struct packet_problem *problem)
+{
+    bool is_corruption =
+        problem->error == PACKET_BAD_CHECKSUM || problem->error == PACKET_COMPOUND_PARTS_LOST;
+    enum log_level level = is_corruption ? LOG_LEVEL_WARN : LOG_LEVEL_ERR;
+    if (level < swim->core->log_level || !core_log_allowed(swim->core, LIMITED_PACKET, level))
+        return;
+    char text[FROM_TEXT_SIZE];
+    buffer_reset(&swim->scratch);
+    packet_problem_text(problem, &swim->scratch);
+    core_log(swim->core, level, "memberlist: %s %s", buffer_text(&swim->scratch),
+             swim_from_text(from, text));
+}
+
+static void reject_packet(struct swim *swim, const struct endpoint *from,
+                          const struct packet_problem *problem)
+{
+    if (problem->error == PACKET_DECRYPT_FAILED) {
+        rejection_note(swim->metrics.rejections[REJECTED_KEY], from, NULL, swim->core->now);
+    } else if (problem->error == PACKET_LABEL_UNACCEPTABLE) {
+        swim->metrics.labels_refused++;
+        rejection_note(swim->metrics.rejections[REJECTED_LABEL], from, NULL, swim->core->now);
+    }
+    log_problem(swim, from, problem);
+}
+
+void swim_packet(struct swim *swim, const struct endpoint *from, struct span datagram)
+{
+    swim->metrics.packets_received++;
+    swim->metrics.packet_bytes_received += datagram.size;
+    struct packet_reader reader;
+    struct packet_problem problem = packet_open(&reader, &swim->codec, datagram);
+    if (problem.error != PACKET_OK) {
+        reject_packet(swim, from, &problem);
+        return;
+    }
+    swim->metrics.plaintext_accepted += reader.was_plain;
+    swim->metrics.unlabelled_accepted += reader.was_unlabelled;
+    struct received batch[DECODE_BATCH];
+    size_t count = 0;
+    struct span message;
+    while (packet_next(&reader, &message, &problem)) {
+        if (problem.error == PACKET_OK)
+            decode_ahead(swim, &batch[count++], message);
+        if (problem.error == PACKET_OK && count < DECODE_BATCH)
+            continue;
+        handle_batch(swim, from, batch, count);
+        count = 0;
+        if (problem.error != PACKET_OK)
+            log_problem(swim, from, &problem);
+    }
+    handle_batch(swim, from, batch, count);
+}

@@ -1,0 +1,32 @@
+/* The rules for a process that runs late. */
+#include "process_stall.h"
+
+#include "swim_internal.h"
+
+#include <assert.h>
+
+bool process_stall_delayed(const struct swim *swim, const struct timer *timer)
+{
+    assert(!timer_armed(timer));
+    uint64_t stall_threshold = swim->config.probe_timeout / 2;
+    return swim->core->now > timer->deadline + stall_threshold;
+}
+
+/* If we spread our stale list, we would resurrect members that the cluster has reaped. So every
+ * live member becomes unconfirmed, which is represented by incarnation 0. We pass on nothing about
+ * such a member until a peer's alive message confirms it, and we ask for the peers' lists soon. */
+void swim_report_pause(struct swim *swim, uint64_t duration)
+{
+    uint64_t pause_threshold = swim->config.gossip_to_the_dead_time;
+    if (duration <= pause_threshold || swim->config.push_pull_interval == 0)
+        return;
+    const struct member_table *table = &swim->core->table;
+    for (uint32_t member = 0; member < table->slot_count; member++) {
+        struct member_record *record = member_at(table, member);
+        if (member == swim->core->self || !member_is_live(record))
+            continue;
+        gossip_cancel(swim, member);
+        record->incarnation = 0;
+    }
+    anti_entropy_note_pause(swim);
+}

@@ -1,0 +1,16 @@
+/* Notices that the local process did not run for a while, because of CPU starvation, SIGSTOP, a
+ * blocked system call or a suspended machine. Two durations matter, for different reasons:
+ *
+ * - A stall of more than half of probe_timeout can make a healthy member look silent. The failure
+ *   detector checks for it with process_stall_delayed before it blames the target.
+ * - A pause of more than gossip_to_the_dead_time makes the member list stale, because the other
+ *   members may already have reaped members that died meanwhile. swim_report_pause handles it. */
+#ifndef SWIM_PROCESS_STALL_H
+#define SWIM_PROCESS_STALL_H
+
+#include "swim.h"
+
+/* Returns whether a timer that has just expired was delayed by a stall. */
+bool process_stall_delayed(const struct swim *swim, const struct timer *timer);
+
+#endif

@@ -1,0 +1,331 @@
+/* Merges a peer's state into the member table. */
+#include "push_pull_merge.h"
+
+#include "state.h"
+#include "stream_failure.h"
+#include "swim_internal.h"
+#include "swim_log.h"
+#include "validate.h"
+
+#include <assert.h>
+
+enum {
+    MERGE_BATCH = 8,         /* members whose table lookups overlap */
+    ENCODED_MEMBER_MIN = 64, /* bytes: 42 of map keys, plus an address and the versions */
+};
+
+static bool is_live(int64_t state)
+{
+    return state == NODE_ALIVE || state == NODE_SUSPECT;
+}
+
+/* --- checking protocol versions --- */
+
+/* The remote entry for the local member is ignored, since we know our own versions. */
+static bool versions_count(const struct swim *swim, const struct push_node_state *node)
+{
+    return is_live(node->state) && !local_name_is(swim, node->name);
+}
+
+static void survey_node(const struct swim *swim, struct merge *merge,
+                        const struct push_node_state *node)
+{
+    if (!versions_count(swim, node))
+        return;
+    if (!version_check_fits_local(swim, node->versions)) {
+        merge->has_incompatible = true;
+        return;
+    }
+    merge->has_compatible = true;
+    version_survey_add(&merge->compatible, node->state, node->versions);
+}
+
+/* Returns false, with the reason in swim->scratch, if a live member of our table speaks a version
+ * outside the range. */
+static bool table_fits(struct swim *swim, const struct version_range *range)
+{
+    const struct member_table *table = &swim->core->table;
+    for (uint32_t member = 0; member < table->slot_count; member++) {
+        if (!member_is_live(member_at(table, member)))
+            continue;
+        const struct identity *identity = member_identity(table, member);
+        if (!version_range_admits(range, identity_name(identity), identity_versions(identity),
+                                  &swim->scratch))
+            return false;
+    }
+    return true;
+}
+
+/* Returns false, with the reason in swim->scratch, if this member is a reason to refuse the merge.
+ *
+ * A member that is incompatible with us may mean that its whole cluster runs other versions, and
+ * then we cannot join. But if it does not fit the compatible members of its own cluster either, the
+ * entry is bogus and must not block the merge. Validation rejects it later. */
+static bool verify_node(struct swim *swim, const struct merge *merge,
+                        const struct push_node_state *node)
+{
+    if (!versions_count(swim, node))
+        return true;
+    struct version_survey combined = merge->combined;
+    buffer_reset(&swim->scratch);
+    if (!version_check_fits_local(swim, node->versions)) {
+        if (merge->has_compatible && !version_survey_holds_with(merge->compatible, node->versions))
+            return true;
+        version_survey_add(&combined, node->state, node->versions);
+        if (!table_fits(swim, &combined.understood))
+            return false;
+    }
+    return version_range_admits(&combined.understood, node->name, node->versions, &swim->scratch);
+}
+
+/* Chooses the next pass. Returns false, with the reason in swim->scratch, to refuse the merge. */
+static bool finish_survey(struct swim *swim, struct merge *merge)
+{
+    merge->combined = merge->compatible;
+    version_survey_add_table(&merge->combined, &swim->core->table);
+    bool holds = version_survey_holds(&merge->combined);
+    merge->pass = holds && !merge->has_incompatible ? MERGE_APPLY : MERGE_VERIFY;
+    buffer_reset(&swim->scratch);
+    return holds || table_fits(swim, &merge->combined.understood);
+}
+
+/* --- applying members --- */
+
+/* Returns whether the entry places a live member at another address than ours does. It then
+ * describes a previous instance or a duplicate name, and its death says nothing about the member.
+ * The local member is an exception: it must refute the death of its previous instance, because the
+ * gossiped dead message carries no address and would hit the current one. */
+static bool is_other_instance(const struct swim *swim, const struct push_node_state *node)
+{
+    const struct member_table *table = &swim->core->table;
+    uint32_t member = swim_find_member(swim, node->name);
+    struct endpoint address;
+    return member != MEMBER_NONE && member != swim->core->self &&
+           member_is_live(member_at(table, member)) &&
+           endpoint_from_bytes(&address, node->address, swim_port_or_default(swim, node->port)) &&
+           !member_is_at(table, member, &address);
+}
+
+/* A member that knew no peers rebroadcasts nothing of what it learns. Its only possible recipients
+ * are the members in this very state, which know each other already or will through anti-entropy.
+ * Otherwise every new member would gossip the whole cluster back to the cluster. */
+static void apply_alive(struct swim *swim, struct swim_stream *stream,
+                        const struct push_node_state *node, uint32_t name_hash)
+{
+    struct alive_message alive = {
+        .incarnation = node->incarnation,
+        .node = node->name,
+        .address = node->address,
+        .port = swim_port_or_default(swim, node->port),
+        .meta = node->meta,
+        .versions = node->versions,
+    };
+    stream->push_pull.new_members +=
+        state_apply_alive(swim, &stream->remote, &alive, name_hash, !stream->push_pull.was_alone);
+}
+
+/* A member that the peer lists as dead only becomes suspect here, so that it can still refute. */
+static void apply_suspect_or_dead(struct swim *swim, const struct push_node_state *node)
+{
+    if (is_other_instance(swim, node) ||
+        !validate_suspect_incarnation(swim, node->name, node->incarnation))
+        return;
+    if (local_name_is(swim, node->name))
+        address_conflict_on_own_name(swim, node->address, swim_port_or_default(swim, node->port),
+                                     node->incarnation);
+    struct suspect_message suspect = {
+        .incarnation = node->incarnation, .node = node->name, .from = local_name(swim)};
+    state_apply_suspect(swim, &suspect);
+}
+
+static void apply_left(struct swim *swim, const struct push_node_state *node)
+{
+    struct suspect_message left = {
+        .incarnation = node->incarnation, .node = node->name, .from = node->name};
+    if (!is_other_instance(swim, node) &&
+        validate_suspect_incarnation(swim, node->name, node->incarnation))
+        state_apply_dead(swim, &left);
+}
+
+static void apply_node(struct swim *swim, struct swim_stream *stream,
+                       const struct push_node_state *node, uint32_t name_hash)
+{
+    switch (node->state) {
+    case NODE_ALIVE:
+        apply_alive(swim, stream, node, name_hash);
+        break;
+    case NODE_SUSPECT:
+        /* Suspect messages about unknown members are ignored, so a new member adds it first. */
+        if (stream->push_pull.was_alone && swim_find_member(swim, node->name) == MEMBER_NONE)
+            apply_alive(swim, stream, node, name_hash);
+        apply_suspect_or_dead(swim, node);
+        break;
+    case NODE_DEAD:
+        apply_suspect_or_dead(swim, node);
+        break;
+    case NODE_LEFT:
+        apply_left(swim, node);
+        break;
+    default:
+        break;
+    }
+}
+
+static void apply_batch(struct swim *swim, struct swim_stream *stream,
+                        const struct push_node_state *nodes, uint32_t count)
+{
+    assert(count <= MERGE_BATCH);
+    const struct member_table *table = &swim->core->table;
+    uint32_t hashes[MERGE_BATCH];
+    for (uint32_t i = 0; i < count; i++)
+        hashes[i] = member_table_hash(table, nodes[i].name);
+    for (uint32_t i = 0; i < count; i++) {
+        member_table_prefetch_record(table, hashes[i]);
+        identity_prefetch(table->pool, hashes[i]);
+    }
+    for (uint32_t i = 0; i < count; i++)
+        apply_node(swim, stream, &nodes[i], hashes[i]);
+}
+
+/* --- running the passes --- */
+
+static void refuse_merge(struct swim *swim, struct swim_stream *stream, const char *error)
+{
+    if (stream->kind != STREAM_KIND_INCOMING) {
+        stream_fail(swim, stream, error, false);
+        return;
+    }
+    char text[FROM_TEXT_SIZE];
+    core_log_limited(swim->core, LIMITED_STREAM, LOG_LEVEL_ERR,
+                     "memberlist: Failed push/pull merge: %s %s", error,
+                     swim_from_text(&stream->remote, text));
+    stream_table_remove(swim, stream);
+}
+
+static void finish_merge(struct swim *swim, struct swim_stream *stream)
+{
+    struct span state = push_pull_user_state(&stream->push_pull.merge.nodes);
+    if (state.size > 0)
+        outbox_add(&swim->core->outbox,
+                   (struct effect){.kind = EFFECT_SWIM_REMOTE_STATE,
+                                   .payload = {state, stream->id, stream->remote}});
+    if (stream->kind == STREAM_KIND_JOIN)
+        stream_report_join(swim, stream, NULL);
+    stream_table_remove(swim, stream);
+}
+
+/* Starts the next pass, or ends the merge. Returns false if the stream has been freed. */
+static bool finish_pass(struct swim *swim, struct swim_stream *stream)
+{
+    struct merge *merge = &stream->push_pull.merge;
+    switch (merge->pass) {
+    case MERGE_SURVEY:
+        if (!finish_survey(swim, merge)) {
+            refuse_merge(swim, stream, buffer_text(&swim->scratch));
+            return false;
+        }
+        break;
+    case MERGE_VERIFY:
+        merge->pass = MERGE_APPLY;
+        break;
+    case MERGE_APPLY:
+        finish_merge(swim, stream);
+        return false;
+    }
+    push_pull_open(&merge->nodes, stream_reader_message(&stream->reader));
+    return true;
+}
+
+/* Runs the current pass over a batch. Returns false if the stream has been freed. */
+static bool run_pass(struct swim *swim, struct swim_stream *stream,
+                     const struct push_node_state *nodes, uint32_t count)
+{
+    struct merge *merge = &stream->push_pull.merge;
+    switch (merge->pass) {
+    case MERGE_SURVEY:
+        for (uint32_t i = 0; i < count; i++)
+            survey_node(swim, merge, &nodes[i]);
+        break;
+    case MERGE_VERIFY:
+        for (uint32_t i = 0; i < count; i++)
+            if (!verify_node(swim, merge, &nodes[i])) {
+                refuse_merge(swim, stream, buffer_text(&swim->scratch));
+                return false;
+            }
+        break;
+    case MERGE_APPLY:
+        apply_batch(swim, stream, nodes, count);
+        break;
+    }
+    return true;
+}
+
+/* Passes the arrivals since `*noted` on to anti-entropy. */
+static void note_arrivals(struct swim *swim, const struct swim_stream *stream, uint32_t *noted)
+{
+    uint32_t total = stream->push_pull.new_members;
+    if (total > *noted)
+        anti_entropy_note_arrivals(swim, total - *noted, stream->kind == STREAM_KIND_INCOMING);
+    *noted = total;
+}
+
+void push_pull_merge_resume(struct swim *swim, struct swim_stream *stream)
+{
+    assert(stream->stage == STREAM_STAGE_MERGING && !timer_armed(&stream->timer));
+    uint32_t noted = stream->push_pull.new_members;
+    for (uint32_t done = 0; done < MERGE_SLICE; done += MERGE_BATCH) {
+        struct push_node_state nodes[MERGE_BATCH];
+        uint32_t count = 0;
+        while (count < MERGE_BATCH && push_pull_next(&stream->push_pull.merge.nodes, &nodes[count]))
+            count++;
+        if (!run_pass(swim, stream, nodes, count))
+            return;
+        if (count == MERGE_BATCH)
+            continue;
+        note_arrivals(swim, stream, &noted);
+        if (!finish_pass(swim, stream))
+            return;
+    }
+    note_arrivals(swim, stream, &noted);
+    stream_set_deadline(swim, stream, swim->core->now);
+}
+
+/* Grows the table and the arrival queue once instead of step by step. The count in the header is
+ * capped by the size of the message, so that a peer cannot make us allocate more than it sent. */
+static void reserve_members(struct swim *swim, const struct swim_stream *stream)
+{
+    struct member_table *table = &swim->core->table;
+    int64_t announced = stream->push_pull.merge.nodes.header.nodes;
+    uint64_t count = stream_reader_message(&stream->reader).size / ENCODED_MEMBER_MIN;
+    if (announced < 0)
+        return;
+    if ((uint64_t)announced < count)
+        count = (uint64_t)announced;
+    if (count > table->maximum)
+        count = table->maximum;
+    member_table_reserve(table, (uint32_t)count);
+    if (count > table->record_count && !stream->push_pull.was_alone)
+        gossip_reserve_arrivals(swim, (uint32_t)count - table->record_count);
+}
+
+void push_pull_merge_begin(struct swim *swim, struct swim_stream *stream)
+{
+    assert(stream->stage == STREAM_STAGE_READING);
+    struct merge *merge = &stream->push_pull.merge;
+    struct span message = stream_reader_message(&stream->reader);
+    timer_cancel(&swim->core->timers, &stream->timer);
+    stream->stage = STREAM_STAGE_MERGING;
+    *merge = (struct merge){.compatible = version_survey_empty()};
+    if (!push_pull_open(&merge->nodes, message)) {
+        refuse_merge(swim, stream, "malformed state");
+        return;
+    }
+    measure(&swim->metrics.remote_states, message.size);
+    reserve_members(swim, stream);
+    push_pull_merge_resume(swim, stream);
+}
+
+bool swim_has_remote_state(const struct swim *swim)
+{
+    return swim->metrics.remote_states.count > 0;
+}
