@@ -1,8 +1,8 @@
 /* The local member's encryption keys: either the single encrypt_key, or those of a keyring file.
  *
- * Key queries from the cluster change the keyring, and the file is updated to match. Unlike a change
- * of tags, a change of keys takes effect before it is saved, because gossip may already be arriving
- * under the new key. */
+ * Key queries from the cluster change the keyring, and the file is updated to match. Unlike a
+ * change of tags, a change of keys takes effect before it is saved, because gossip may already be
+ * arriving under the new key. */
 #ifndef AGENT_AGENT_KEYRING_H
 #define AGENT_AGENT_KEYRING_H
 

@@ -1,9 +1,9 @@
 /* The local member's tags. They come from the configuration or from a tags file, and are changed by
  * RPC clients, reloads and health checks.
  *
- * With a tags file, a change takes effect only after it has been saved, so the tags that the cluster
- * has seen survive a crash. If the write fails, the change is rejected and the old tags are written
- * again. */
+ * With a tags file, a change takes effect only after it has been saved, so the tags that the
+ * cluster has seen survive a crash. If the write fails, the change is rejected and the old tags are
+ * written again. */
 #ifndef AGENT_AGENT_TAGS_H
 #define AGENT_AGENT_TAGS_H
 

@@ -1,5 +1,5 @@
-/* Prints the banner. Scripts parse it, so the layout is Serf's: labels are right-aligned to a width of
- * 27, except for "Advertise addr", which Serf does not align. */
+/* Prints the banner. Scripts parse it, so the layout is Serf's: labels are right-aligned to a width
+ * of 27, except for "Advertise addr", which Serf does not align. */
 #include "banner.h"
 
 static const char running[] = "Serf agent running!";

@@ -6,8 +6,8 @@
 #include "log.h"
 
 /* Prints the banner, as a single record if the log format is JSON. `addresses` must have the port
- * that was actually bound. An empty bind address is shown as ":port", and an empty advertise address
- * is omitted. */
+ * that was actually bound. An empty bind address is shown as ":port", and an empty advertise
+ * address is omitted. */
 void banner_print(struct agent_log *log, const struct agent_config *config,
                   const struct agent_addresses *addresses, bool encrypted);
 

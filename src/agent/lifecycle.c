@@ -62,9 +62,9 @@ static void on_timeout(void *context)
     stop(lifecycle, 1);
 }
 
-/* Tells the event handlers that `process` has requested the shutdown, and returns whether it belongs
- * to one of them. Such a script is waiting for the agent to exit, so the agent must not wait for it.
- * PID 1 waits anyway, because its exit kills every script. */
+/* Tells the event handlers that `process` has requested the shutdown, and returns whether it
+ * belongs to one of them. Such a script is waiting for the agent to exit, so the agent must not
+ * wait for it. PID 1 waits anyway, because its exit kills every script. */
 static bool note_requester(struct lifecycle *lifecycle, pid_t process)
 {
     return getpid() != 1 && event_handlers_shutdown_requested(lifecycle->config.handlers, process);

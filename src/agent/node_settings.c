@@ -1,4 +1,5 @@
-/* Copies settings to the core. The casts are safe because config_check.c has validated the ranges. */
+/* Copies settings to the core. The casts are safe because config_check.c has validated the
+ * ranges. */
 #include "node_settings.h"
 
 #include "expression.h"

@@ -16,9 +16,9 @@ struct reload_targets {
 };
 
 /* Reads the flags, files and environment again. If the result is invalid, logs why and changes
- * nothing. Otherwise applies the reloadable settings, and logs the changed ones that need a restart:
- * an operator who sees "Reloading" would assume that they are in effect. Tags are left alone if they
- * come from a tags file. */
+ * nothing. Otherwise applies the reloadable settings, and logs the changed ones that need a
+ * restart: an operator who sees "Reloading" would assume that they are in effect. Tags are left
+ * alone if they come from a tags file. */
 void reload_configuration(const struct reload_targets *targets, int argc, char **argv);
 
 /* Replaces the event handlers and their limits with those of `config`. Startup uses this too. On

@@ -34,8 +34,8 @@ struct state_file_messages {
     const char *restart_risk; /* what a restart would cause while the file is out of date */
     const char *lost; /* logged if changes are lost at shutdown; a format for the reason and path */
     /* Set this if changes take effect only once they are saved. A failed write then rejects all
-     * pending changes, with this text appended to the error, and the old contents are written again.
-     * If it is NULL, changes are already in effect and the write is retried. */
+     * pending changes, with this text appended to the error, and the old contents are written
+     * again. If it is NULL, changes are already in effect and the write is retried. */
     const char *rejected;
 };
 
@@ -73,8 +73,8 @@ struct state_change *state_file_changes(const struct state_file *file);
 const char *state_file_problem(struct state_file *file);
 
 /* Reads a state file as JSON. `name` is "keyring" or "tags". A syntax error includes its location
- * and `expected`, which describes the format. If `secret` is set, errors quote no values. On success,
- * the caller calls json_document_fini. */
+ * and `expected`, which describes the format. If `secret` is set, errors quote no values. On
+ * success, the caller calls json_document_fini. */
 bool state_file_read_json(struct json_document *document, const char *path, const char *name,
                           const char *expected, bool secret, struct buffer *error);
 

@@ -1,5 +1,5 @@
-/* Parses the definition of a health check: "tcp://HOST:PORT", "http://HOST[:PORT][/PATH]" or a shell
- * command. */
+/* Parses the definition of a health check: "tcp://HOST:PORT", "http://HOST[:PORT][/PATH]" or a
+ * shell command. */
 #ifndef CHECKS_CHECK_TARGET_H
 #define CHECKS_CHECK_TARGET_H
 

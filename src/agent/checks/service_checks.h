@@ -29,8 +29,8 @@ struct checks_config {
 
 struct checks;
 
-/* Resolves the checks' addresses, which may block, and schedules their first runs. Returns NULL with
- * the reason in `error`. */
+/* Resolves the checks' addresses, which may block, and schedules their first runs. Returns NULL
+ * with the reason in `error`. */
 struct checks *checks_new(const struct checks_config *config, struct buffer *error);
 /* Running commands are not killed. Accepts NULL. */
 void checks_free(struct checks *checks);

@@ -15,8 +15,8 @@ enum { VALUE_SIZE_MAX = 4096 };
 
 static const char masked[] = "\"(secret)\"";
 
-/* The report puts a space after each comma and colon, which is not one of the JSON writer's styles, so
- * it uses the writer only for the strings. */
+/* The report puts a space after each comma and colon, which is not one of the JSON writer's styles,
+ * so it uses the writer only for the strings. */
 static void append_list(struct buffer *out, const struct text_list *list)
 {
     buffer_append_u8(out, '[');

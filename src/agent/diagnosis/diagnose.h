@@ -1,7 +1,7 @@
 /* The rules that turn the agent's state into findings.
  *
- * They keep no state and run on each request, so a finding disappears as soon as its cause does, and
- * an agent that nobody asks spends nothing on them. */
+ * They keep no state and run on each request, so a finding disappears as soon as its cause does,
+ * and they cost nothing between requests. */
 #ifndef DIAGNOSIS_DIAGNOSE_H
 #define DIAGNOSIS_DIAGNOSE_H
 

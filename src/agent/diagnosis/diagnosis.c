@@ -21,8 +21,8 @@ void diagnosis_fini(struct diagnosis *diagnosis)
 
 /* --- the history ---
  *
- * Entries have monotonic times and are converted when they are reported, so they stay correct if the
- * wall clock is set after the agent has started. */
+ * Entries have monotonic times and are converted when they are reported, so they stay correct if
+ * the wall clock is set after the agent has started. */
 
 static uint32_t monotonic_seconds(struct diagnosis *diagnosis)
 {

@@ -1,6 +1,6 @@
 /* A finding is one current problem, such as "rack=b: all 12 members failed", with a suggested fix
- * (docs/monitoring.md). A healthy cluster has none. This module holds a list of them and writes it as
- * JSON; the rules that produce them are in diagnose.h. */
+ * (docs/monitoring.md). A healthy cluster has none. This module holds a list of them and writes it
+ * as JSON; the rules that produce them are in diagnose.h. */
 #ifndef DIAGNOSIS_FINDINGS_H
 #define DIAGNOSIS_FINDINGS_H
 

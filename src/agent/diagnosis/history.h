@@ -1,7 +1,8 @@
 /* A bounded log of recent events, which lets an operator see what happened overnight.
  *
- * Member events are kept apart from user events and queries, so that a flood of one kind cannot evict
- * the other. The buffers have a fixed size, and their pages are touched only as they fill up. */
+ * Member events are kept apart from user events and queries, so that a flood of one kind cannot
+ * evict the other. The buffers have a fixed size, and their pages are touched only as they fill
+ * up. */
 #ifndef DIAGNOSIS_HISTORY_H
 #define DIAGNOSIS_HISTORY_H
 

@@ -17,9 +17,9 @@ enum {
     DNS_DATAGRAM_SIZE_MAX = 1232, /* the limit with EDNS, which avoids IP fragmentation */
 };
 
-/* Appends the response to `request`, of at most `limit` bytes. For UDP pass 0, and the limit is taken
- * from the request. If answer records have to be omitted, the TC bit is set. Returns false if there
- * is no response to send. */
+/* Appends the response to `request`, of at most `limit` bytes. For UDP pass 0, and the limit is
+ * taken from the request. If answer records have to be omitted, the TC bit is set. Returns false if
+ * there is no response to send. */
 bool dns_answer(struct dns_zone *zone, struct span request, size_t limit, struct buffer *out);
 
 #endif

@@ -1,5 +1,6 @@
-/* Discovery by multicast DNS, for -discover (agent specification, 3.3). The agent answers queries for
- * its cluster on the local link, sends such a query periodically, and joins the members it finds. */
+/* Discovery by multicast DNS, for -discover (agent specification, 3.3). The agent answers queries
+ * for its cluster on the local link, sends such a query periodically, and joins the members it
+ * finds. */
 #ifndef DNS_MDNS_H
 #define DNS_MDNS_H
 
@@ -35,7 +36,8 @@ struct mdns;
 
 /* Returns NULL with the reason in `error`. */
 struct mdns *mdns_new(const struct mdns_config *config, struct buffer *error);
-/* A pending join still points to `mdns`, so free the node before the loop runs again. Accepts NULL. */
+/* A pending join still points to `mdns`, so free the node before the loop runs again. Accepts
+ * NULL. */
 void mdns_free(struct mdns *mdns);
 
 /* Returns whether some query was answered by this agent alone, which shows that it is the first

@@ -1,5 +1,6 @@
-/* Encodes and decodes the mDNS messages of -discover (agent specification, 3.3), without any I/O. The
- * cluster is the DNS-SD service `_serf_CLUSTER._tcp.local.`, and each member is an instance of it. */
+/* Encodes and decodes the mDNS messages of -discover (agent specification, 3.3), without any I/O.
+ * The cluster is the DNS-SD service `_serf_CLUSTER._tcp.local.`, and each member is an instance of
+ * it. */
 #ifndef DNS_MDNS_SERVICE_H
 #define DNS_MDNS_SERVICE_H
 
@@ -25,8 +26,8 @@ struct mdns_host {
     struct endpoint endpoint;
 };
 
-/* Returns false with the reason in `error` if `cluster` cannot be part of a DNS name. A node name or
- * host name that is too long is truncated. */
+/* Returns false with the reason in `error` if `cluster` cannot be part of a DNS name. A node name
+ * or host name that is too long is truncated. */
 bool mdns_service_init(struct mdns_service *service, struct span cluster, struct span node,
                        struct span host, const struct endpoint *address, struct buffer *error);
 

@@ -1,7 +1,7 @@
 /* The JSON bodies of /v1/members and /v1/coordinates.
  *
- * A list is written in chunks as the client reads it, so that a large cluster needs no large buffer.
- * The member table may change between chunks, so a list is not an atomic snapshot. */
+ * A list is written in chunks as the client reads it, so that a large cluster needs no large
+ * buffer. The member table may change between chunks, so a list is not an atomic snapshot. */
 #ifndef HTTP_MEMBER_LISTS_H
 #define HTTP_MEMBER_LISTS_H
 
@@ -22,8 +22,8 @@ struct member_list;
 struct member_list *member_list_new(enum member_list_kind kind, const struct serf *serf,
                                     const struct member_history *history);
 
-/* An http_body_producer whose state is the list. Appends the next chunk, and returns false if it was
- * the last. */
+/* An http_body_producer whose state is the list. Appends the next chunk, and returns false if it
+ * was the last. */
 bool member_list_write_chunk(void *state, struct buffer *out);
 
 /* Writes the fields "name", "addr", "port", "tags" and "status" into an open object. */

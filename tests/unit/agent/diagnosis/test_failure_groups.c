@@ -119,8 +119,8 @@ TEST_F(there_is_no_group_without_failures, NULL, tear_down)
     assert_int_equal(find(), 0);
 }
 
-/* Adds a rack of `total` members, of which `failed` have failed, and 20 live members in another rack.
- * Returns the description of the first group. */
+/* Adds a rack of `total` members, of which `failed` have failed, and 20 live members in another
+ * rack. Returns the description of the first group. */
 static const char *group_for_rack(int failed, int total)
 {
     tear_down(NULL);
