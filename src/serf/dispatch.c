@@ -23,6 +23,7 @@ static void log_malformed(struct serf *serf, const char *what)
 
 static void receive_leave(struct serf *serf, struct span message)
 {
+    assert(message.size > 0 && message.data[0] == SERF_LEAVE);
     struct leave_intent intent;
     if (!message_read(span_from(message, 1), &leave_intent_structure, &intent)) {
         log_malformed(serf, "leave message");
@@ -35,6 +36,7 @@ static void receive_leave(struct serf *serf, struct span message)
 
 static void receive_join(struct serf *serf, struct span message)
 {
+    assert(message.size > 0 && message.data[0] == SERF_JOIN);
     struct join_intent intent;
     if (!message_read(span_from(message, 1), &join_intent_structure, &intent)) {
         log_malformed(serf, "join message");
@@ -49,6 +51,7 @@ static void receive_join(struct serf *serf, struct span message)
  * unless the debug log has to show their names. */
 static void receive_user_event(struct serf *serf, const struct endpoint *from, struct span message)
 {
+    assert(message.size > 0 && message.data[0] == SERF_USER_EVENT);
     struct user_event_message event;
     bool is_logged = serf->core.log_level <= LOG_LEVEL_DEBUG;
     if (overlay_note_copy(serf, from, message) && !is_logged)
@@ -66,6 +69,7 @@ static void receive_user_event(struct serf *serf, const struct endpoint *from, s
 
 static void receive_query(struct serf *serf, const struct endpoint *from, struct span message)
 {
+    assert(message.size > 0 && message.data[0] == SERF_QUERY);
     struct query_message query;
     overlay_note_copy(serf, from, message);
     if (!message_read(span_from(message, 1), &query_structure, &query)) {
@@ -228,6 +232,7 @@ static void handle_report(struct serf *serf, struct effect *effect)
 
 void dispatch_reports(struct serf *serf)
 {
+    assert(serf->core.outbox.processed <= serf->core.outbox.queued.count);
     struct outbox *outbox = &serf->core.outbox;
     while (outbox->processed < outbox->queued.count) {
         struct effect effect = outbox->queued.entries[outbox->processed++].effect;

@@ -61,6 +61,7 @@ static uint32_t allocate_slot(struct serf *serf)
 
 static bool insert(struct serf *serf, struct atom *name, uint64_t ltime, bool leave)
 {
+    assert(name->size >= 1 && name->size <= MEMBER_NAME_SIZE_MAX);
     if (serf->intent_buffer.count >= BUFFERED_INTENTS_MAX) {
         serf_log_limited(serf, LIMITED_LIMIT, LOG_LEVEL_WARN,
                          "serf: Dropping an intent about the unknown member '%.*s': %u such names "

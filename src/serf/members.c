@@ -119,6 +119,7 @@ static void erase(struct serf *serf, uint32_t member)
 
 static void prune_now(struct serf *serf, uint32_t member)
 {
+    assert(member_at(&serf->core.table, member)->status != STATUS_LEAVING);
     char address[ADDRESS_TEXT_SIZE];
     serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberReap (forced): %.*s %s",
              SPAN_PRINT(member_name(&serf->core.table, member)), address_of(serf, member, address));

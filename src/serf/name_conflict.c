@@ -141,6 +141,7 @@ void name_conflict_detected(struct serf *serf)
 static void write_member(const struct serf *serf, uint32_t member, const struct endpoint *elsewhere,
                          struct buffer *out)
 {
+    assert(member_at(&serf->core.table, member)->in_serf);
     const struct member_record *record = member_at(&serf->core.table, member);
     const struct identity *identity = identity_of(record->identity);
     struct tag_reader reader;
@@ -209,6 +210,7 @@ static void free_pending_vote(struct serf *serf, struct pending_vote *vote)
 static bool probe_before_voting(struct serf *serf, const struct open_query *query,
                                 const struct endpoint *listed)
 {
+    assert(query->origin_name->size >= 1 && query->origin_name->size <= MEMBER_NAME_SIZE_MAX);
     struct number_map *probes = &serf->name_conflict.probes;
     struct pending_vote *vote = probes->count < CONFLICT_PROBES_MAX ? malloc(sizeof *vote) : NULL;
     if (!vote)

@@ -5,6 +5,7 @@
  * at most a hundred short comparisons, so the hash needs no secret key. */
 #include "name_counts.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,6 +27,7 @@ static uint32_t hash_of(struct span name)
 
 static bool reserve_entry(struct name_counts *counts)
 {
+    assert(counts->count <= counts->capacity && counts->capacity <= NAME_COUNTS_MAX);
     if (counts->count < counts->capacity)
         return true;
     if (counts->count >= NAME_COUNTS_MAX)

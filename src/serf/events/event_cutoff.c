@@ -3,6 +3,8 @@
 
 #include "serf_internal.h"
 
+#include <assert.h>
+
 /* Whether the other members in a state include some that this member has met, and some that it has
  * not. */
 struct listed_members {
@@ -51,6 +53,7 @@ static bool wants_all_events(const struct serf *serf, uint32_t stream)
 void event_cutoff_before_merge(struct serf *serf, uint32_t stream,
                                const struct serf_push_pull *state)
 {
+    assert(state->event_ltime <= serf->clocks.event || state->event_ltime > LTIME_MAX);
     if (wants_all_events(serf, stream))
         return;
     struct listed_members listed = classify_members(serf, state->status_ltimes);

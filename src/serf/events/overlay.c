@@ -31,6 +31,7 @@ static struct atom *next_message(const struct overlay *overlay)
 /* Removes the first message, and passes its reference to the caller. */
 static struct atom *dequeue(struct serf *serf)
 {
+    assert(serf->overlay.count > 0);
     struct overlay *overlay = &serf->overlay;
     struct atom *message = next_message(overlay);
     overlay->queries -= message->bytes[0] == SERF_QUERY;
@@ -42,6 +43,7 @@ static struct atom *dequeue(struct serf *serf)
 
 static bool grow(struct overlay *overlay)
 {
+    assert(overlay->count == overlay->capacity);
     uint32_t capacity = overlay->capacity ? 2 * overlay->capacity : INITIAL_CAPACITY;
     struct atom **queue = calloc(capacity, sizeof *queue);
     if (!queue)
@@ -82,6 +84,7 @@ static void insert(struct overlay *overlay, struct atom *message)
 /* Returns the queue's depth limit divided by `divisor`, rounded up. */
 static uint32_t count_limit(const struct serf *serf, uint32_t divisor)
 {
+    assert(divisor > 0);
     return (queue_depth_limit(serf) + divisor - 1) / divisor;
 }
 

@@ -41,12 +41,11 @@ static const uint64_t join_propagation_time = 1 * NANOSECONDS_PER_S;
  * Returns NULL if there is none or memory ran out. */
 static uint64_t *find_receipt(struct serf *serf, struct span message, bool create)
 {
-    struct overlay *overlay = &serf->overlay;
-    if (!overlay->repair.receipts &&
-        !(overlay->repair.receipts = calloc(RECEIPTS, sizeof *overlay->repair.receipts)))
+    struct overlay_repair *repair = &serf->overlay.repair;
+    if (!repair->receipts && !(repair->receipts = calloc(RECEIPTS, sizeof *repair->receipts)))
         return NULL;
     uint64_t hash = siphash(&serf->core.pool->key, message) & ~(uint64_t)COPIES_MASK;
-    uint64_t *bucket = &overlay->repair.receipts[hash / (COPIES_MASK + 1) * BUCKET % RECEIPTS];
+    uint64_t *bucket = &repair->receipts[hash / (COPIES_MASK + 1) * BUCKET % RECEIPTS];
     for (int i = 0; i < BUCKET; i++)
         if ((bucket[i] & ~(uint64_t)COPIES_MASK) == hash)
             return &bucket[i];
@@ -75,8 +74,8 @@ static uint64_t bit_of_sender(const struct serf *serf, const struct endpoint *fr
 
 bool overlay_note_copy(struct serf *serf, const struct endpoint *from, struct span message)
 {
-    uint64_t *receipt = find_receipt(serf, message, true),
-             copies = receipt ? *receipt & COPIES_MASK : 0;
+    uint64_t *receipt = find_receipt(serf, message, true);
+    uint64_t copies = receipt ? *receipt & COPIES_MASK : 0;
     if (serf->config.overlay)
         overlay_refresh(serf);
     if (receipt)
@@ -99,22 +98,23 @@ static uint64_t copies_of(struct serf *serf, struct span message)
 
 /* --- forwarded messages --- */
 
-static struct forwarded_message *forwarded_at(const struct overlay *overlay, uint32_t position)
+static struct forwarded_message *forwarded_at(const struct overlay_repair *repair,
+                                              uint32_t position)
 {
-    assert(position < overlay->repair.count);
-    return &overlay->repair.forwarded[(overlay->repair.first + position) % FORWARDED_MAX];
+    assert(position < repair->count);
+    return &repair->forwarded[(repair->first + position) % FORWARDED_MAX];
 }
 
 static void drop_oldest(struct serf *serf)
 {
-    struct overlay *overlay = &serf->overlay;
-    struct atom *message = forwarded_at(overlay, 0)->message;
+    struct overlay_repair *repair = &serf->overlay.repair;
+    struct atom *message = forwarded_at(repair, 0)->message;
     assert(message);
-    overlay->repair.bytes -= message->size;
+    repair->bytes -= message->size;
     intern_release(serf->core.pool, message);
-    overlay->repair.first = (overlay->repair.first + 1) % FORWARDED_MAX;
-    overlay->repair.count--;
-    overlay->repair.checked -= overlay->repair.checked > 0;
+    repair->first = (repair->first + 1) % FORWARDED_MAX;
+    repair->count--;
+    repair->checked -= repair->checked > 0;
 }
 
 /* Returns how long to wait for the copies of a message. A backlog here suggests that the
@@ -129,25 +129,24 @@ static uint64_t copy_timeout(const struct serf *serf)
 void overlay_repair_track(struct serf *serf, struct atom *message)
 {
     assert(message && message->size > 0);
-    struct overlay *overlay = &serf->overlay;
-    if (!overlay->repair.forwarded)
-        overlay->repair.forwarded = calloc(FORWARDED_MAX, sizeof *overlay->repair.forwarded);
-    if (!overlay->repair.forwarded) {
+    struct overlay_repair *repair = &serf->overlay.repair;
+    if (!repair->forwarded)
+        repair->forwarded = calloc(FORWARDED_MAX, sizeof *repair->forwarded);
+    if (!repair->forwarded) {
         intern_release(serf->core.pool, message);
         return;
     }
-    while (
-        overlay->repair.count == FORWARDED_MAX ||
-        (overlay->repair.count > 0 && overlay->repair.bytes + message->size > FORWARDED_BYTES_MAX))
+    while (repair->count == FORWARDED_MAX ||
+           (repair->count > 0 && repair->bytes + message->size > FORWARDED_BYTES_MAX))
         drop_oldest(serf);
-    if (overlay->repair.count == 0)
-        overlay->repair.up_to_date = overlay->topology.successors;
+    if (repair->count == 0)
+        repair->up_to_date = serf->overlay.topology.successors;
     uint64_t due = serf->core.now + copy_timeout(serf);
-    *forwarded_at(overlay, overlay->repair.count++) =
+    *forwarded_at(repair, repair->count++) =
         (struct forwarded_message){message, serf->core.now, due};
-    overlay->repair.bytes += message->size;
-    if (!timer_armed(&overlay->repair.timer) || overlay->repair.timer.deadline > due)
-        timer_set(&serf->core.timers, &overlay->repair.timer, due);
+    repair->bytes += message->size;
+    if (!timer_armed(&repair->timer) || repair->timer.deadline > due)
+        timer_set(&serf->core.timers, &repair->timer, due);
 }
 
 /* --- repairs --- */
@@ -178,15 +177,15 @@ static uint64_t retransmit_to_predecessors(struct serf *serf, uint32_t begin, ui
                                                           const struct forwarded_message *))
 {
     assert(begin <= end && end <= serf->overlay.repair.count);
-    const struct overlay *overlay = &serf->overlay;
+    const struct overlay_repair *repair = &serf->overlay.repair;
     uint64_t bytes = 0;
-    for (uint32_t i = 0; i < overlay->topology.predecessors.count; i++) {
-        uint32_t member = overlay->topology.predecessors.members[i];
+    for (uint32_t i = 0; i < serf->overlay.topology.predecessors.count; i++) {
+        uint32_t member = serf->overlay.topology.predecessors.members[i];
         if (!overlay_is_live_peer(serf, member))
             continue;
         compound_reset(&serf->overlay.packet);
         for (uint32_t position = begin; position < end; position++) {
-            const struct forwarded_message *forwarded = forwarded_at(overlay, position);
+            const struct forwarded_message *forwarded = forwarded_at(repair, position);
             if (!(copies_of(serf, atom_span(forwarded->message)) >> i & 1) &&
                 (!is_due || is_due(serf, forwarded)))
                 bytes += retransmit(serf, atom_span(forwarded->message), member);
@@ -198,19 +197,20 @@ static uint64_t retransmit_to_predecessors(struct serf *serf, uint32_t begin, ui
 
 static uint64_t repair_lost_copies(struct serf *serf)
 {
-    struct overlay *overlay = &serf->overlay;
-    uint32_t begin = overlay->repair.checked;
-    while (overlay->repair.checked < overlay->repair.count &&
-           forwarded_at(overlay, overlay->repair.checked)->due <= serf->core.now)
-        overlay->repair.checked++;
+    struct overlay_repair *repair = &serf->overlay.repair;
+    uint32_t begin = repair->checked;
+    while (repair->checked < repair->count &&
+           forwarded_at(repair, repair->checked)->due <= serf->core.now)
+        repair->checked++;
     if (!serf_uses(serf, SERF_MECHANISM_LOST_COPIES))
         return 0;
-    return retransmit_to_predecessors(serf, begin, overlay->repair.checked, NULL);
+    return retransmit_to_predecessors(serf, begin, repair->checked, NULL);
 }
 
 /* Queries are not repeated, because they expire soon. */
 static bool is_unconfirmed(struct serf *serf, const struct forwarded_message *forwarded)
 {
+    assert(forwarded->due <= serf->core.now);
     uint64_t since = serf->core.now - forwarded->due;
     int copies = __builtin_popcountll(copies_of(serf, atom_span(forwarded->message)));
     return forwarded->message->bytes[0] == SERF_USER_EVENT && since >= pass_interval &&
@@ -228,11 +228,11 @@ static uint64_t repair_unconfirmed_events(struct serf *serf)
 /* Sends a new successor the events that were forwarded since it joined. */
 static uint64_t send_recent_events(struct serf *serf, uint32_t member)
 {
-    struct overlay *overlay = &serf->overlay;
+    struct overlay_repair *repair = &serf->overlay.repair;
     uint64_t bytes = 0, age = core_member_age(&serf->core, member);
     compound_reset(&serf->overlay.packet);
-    for (uint32_t i = 0; i < overlay->repair.count; i++) {
-        const struct forwarded_message *forwarded = forwarded_at(overlay, i);
+    for (uint32_t i = 0; i < repair->count; i++) {
+        const struct forwarded_message *forwarded = forwarded_at(repair, i);
         if (serf->core.now - forwarded->sent < age + join_propagation_time &&
             forwarded->message->bytes[0] == SERF_USER_EVENT)
             bytes += retransmit(serf, atom_span(forwarded->message), member);
@@ -242,43 +242,42 @@ static uint64_t send_recent_events(struct serf *serf, uint32_t member)
 
 static uint64_t repair_new_successors(struct serf *serf)
 {
-    struct overlay *overlay = &serf->overlay;
+    struct overlay_repair *repair = &serf->overlay.repair;
     struct neighbors up_to_date = {.count = 0};
     uint64_t bytes = 0;
     overlay_refresh(serf);
-    for (uint32_t i = 0; i < overlay->topology.successors.count; i++) {
-        uint32_t member = overlay->topology.successors.members[i];
-        bool is_unsent = !neighbors_include(&overlay->repair.up_to_date, member);
+    for (uint32_t i = 0; i < serf->overlay.topology.successors.count; i++) {
+        uint32_t member = serf->overlay.topology.successors.members[i];
+        bool is_unsent = !neighbors_include(&repair->up_to_date, member);
         if (is_unsent && core_member_age(&serf->core, member) < pass_interval)
             continue;
         if (is_unsent && serf_uses(serf, SERF_MECHANISM_NEW_SUCCESSORS))
             bytes += send_recent_events(serf, member);
         up_to_date.members[up_to_date.count++] = member;
     }
-    overlay->repair.up_to_date = up_to_date;
+    repair->up_to_date = up_to_date;
     return bytes;
 }
 
 void overlay_repair_timer(struct serf *serf)
 {
-    struct overlay *overlay = &serf->overlay;
+    struct overlay_repair *repair = &serf->overlay.repair;
     uint64_t retention = PROBES_UNTIL_SUSPECT * serf->config.swim.probe_interval;
     uint64_t next = serf->core.now + pass_interval;
     uint64_t bytes = repair_lost_copies(serf);
-    if (serf->core.now >= overlay->repair.next_pass) {
-        overlay->repair.next_pass = next;
+    if (serf->core.now >= repair->next_pass) {
+        repair->next_pass = next;
         bytes += repair_unconfirmed_events(serf) + repair_new_successors(serf);
     }
     overlay_charge(serf, bytes);
-    while (overlay->repair.checked > 0 &&
-           serf->core.now - forwarded_at(overlay, 0)->sent >= retention)
+    while (repair->checked > 0 && serf->core.now - forwarded_at(repair, 0)->sent >= retention)
         drop_oldest(serf);
-    if (overlay->repair.count == 0)
+    if (repair->count == 0)
         return;
-    if (overlay->repair.checked < overlay->repair.count)
-        next = forwarded_at(overlay, overlay->repair.checked)->due;
-    timer_set(&serf->core.timers, &overlay->repair.timer,
-              next < overlay->repair.next_pass ? next : overlay->repair.next_pass);
+    if (repair->checked < repair->count)
+        next = forwarded_at(repair, repair->checked)->due;
+    timer_set(&serf->core.timers, &repair->timer,
+              next < repair->next_pass ? next : repair->next_pass);
 }
 
 void overlay_repair_fini(struct serf *serf)

@@ -107,6 +107,7 @@ static void scan_rings(struct serf *serf, struct ring_view *view)
 
 static void add_legacy_peer(struct serf *serf, const struct ring_view *view, uint32_t member)
 {
+    assert(!is_overlay_member(serf, member));
     uint64_t ahead = ring_position(serf, 0, member) - view->own[0];
     int nearer = 0; /* overlay members between this member and the legacy peer */
     while (nearer < LEGACY_COPIES && view->next[0][nearer].distance < ahead)
@@ -118,6 +119,7 @@ static void add_legacy_peer(struct serf *serf, const struct ring_view *view, uin
 /* Adds an unreliable member to the successors if it lies before one of the reliable ones. */
 static void add_unreliable(struct serf *serf, const struct ring_view *view, uint32_t member)
 {
+    assert(is_overlay_member(serf, member) && is_unreliable(serf, member));
     for (uint64_t n = 0; n < OVERLAY_RINGS; n++) {
         uint64_t ring = view->is_small ? 0 : n;
         if (ring_position(serf, ring, member) - view->own[ring] <
@@ -143,30 +145,28 @@ void overlay_refresh(struct serf *serf)
 {
     assert(serf->config.overlay);
     const struct member_table *table = &serf->core.table;
-    struct overlay *overlay = &serf->overlay;
-    if (overlay->topology.revision == table->revision ||
-        serf->core.now < overlay->topology.next_refresh)
+    struct overlay_topology *topology = &serf->overlay.topology;
+    if (topology->revision == table->revision || serf->core.now < topology->next_refresh)
         return;
     struct ring_view view = {.legacy_peers = 0};
     scan_rings(serf, &view);
-    overlay->topology.successors.count = overlay->topology.predecessors.count = 0;
+    topology->successors.count = topology->predecessors.count = 0;
     for (int i = 0; i < LEGACY_COPIES; i++)
-        overlay->topology.legacy_peers[i].count = 0;
+        topology->legacy_peers[i].count = 0;
     for (int n = 0; n < OVERLAY_RINGS; n++) {
         int ring = view.is_small ? 0 : n;
         if (view.next[ring][n - ring].distance == UINT64_MAX)
             continue;
-        neighbors_add(&overlay->topology.successors, view.next[ring][n - ring].member);
-        neighbors_add(&overlay->topology.predecessors, view.previous[ring][n - ring].member);
+        neighbors_add(&topology->successors, view.next[ring][n - ring].member);
+        neighbors_add(&topology->predecessors, view.previous[ring][n - ring].member);
     }
-    bool served = overlay->topology.member_count > 0 &&
-                  view.legacy_peers <= LEGACY_RATIO_MAX * (overlay->topology.member_count + 1);
-    overlay->topology.legacy_count = served ? view.legacy_peers : 0;
+    bool served = topology->member_count > 0 &&
+                  view.legacy_peers <= LEGACY_RATIO_MAX * (topology->member_count + 1);
+    topology->legacy_count = served ? view.legacy_peers : 0;
     add_skipped_members(serf, &view);
-    overlay->topology.revision = table->revision;
-    overlay->topology.next_refresh =
-        serf->core.now +
-        (overlay->topology.member_count + view.legacy_peers) * refresh_delay_per_member;
+    topology->revision = table->revision;
+    topology->next_refresh =
+        serf->core.now + (topology->member_count + view.legacy_peers) * refresh_delay_per_member;
 }
 
 uint32_t neighbors_collect_live(const struct serf *serf, const struct neighbors *neighbors,

@@ -51,6 +51,7 @@ static bool add_contact(struct join *join, uint32_t entry, const struct endpoint
 
 static void fail_contact(struct serf *serf, struct contact *contact, struct span error)
 {
+    assert(contact->state == CONTACT_WAITING || contact->state == CONTACT_RUNNING);
     char text[ENDPOINT_TEXT_SIZE];
     contact->state = CONTACT_FAILED;
     contact->error = span_copy_text(error);
@@ -136,6 +137,7 @@ static void skip_address(struct contact *waiting, uint32_t count, struct endpoin
  * machine. */
 static void skip_known_addresses(struct serf *serf, struct join *join)
 {
+    assert(join->running_count == 0 && join->contacts_started <= join->contact_count);
     const struct member_table *table = &serf->core.table;
     struct endpoint conflicting;
     struct contact *waiting = join->contacts + join->contacts_started;
@@ -174,6 +176,7 @@ static void pick_random_contact(struct serf *serf, struct join *join)
  * resolve to it. */
 static bool is_duplicate(const struct join *join)
 {
+    assert(join->contacts_started < join->contact_count);
     const struct endpoint *next = &join->contacts[join->contacts_started].endpoint;
     for (uint32_t i = 0; i < join->contacts_started; i++)
         if (endpoint_equal(&join->contacts[i].endpoint, next))
@@ -242,6 +245,7 @@ static void fail_entry(struct serf *serf, struct join_address_entry *entry, cons
 static void request_resolution(struct serf *serf, struct join *join, uint32_t entry,
                                const struct join_address *address)
 {
+    assert(join->entries[entry].request == 0);
     do
         serf->joins.last_resolution++;
     while (serf->joins.last_resolution == 0 ||

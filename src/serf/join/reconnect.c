@@ -120,6 +120,7 @@ static void end_rejoin(struct serf *serf)
 /* Every known peer has either failed to answer, or appeared before it was contacted. */
 static void sweep_exhausted(struct serf *serf)
 {
+    assert(serf->reconnect.rejoin_probes == 0);
     if (core_other_live_count(&serf->core) > 0 || serf->known_peers.count == 0) {
         end_rejoin(serf);
         /* Gossip has brought the members, but only a push/pull brings the missed events. */
@@ -155,6 +156,7 @@ void reconnect_rejoin_timer(struct serf *serf)
 
 static void rejoin_done(struct serf *serf, const struct join *join)
 {
+    assert(join->purpose == JOIN_REJOIN && join->entry_count == 1);
     struct atom *name = serf->reconnect.candidate;
     serf->reconnect.candidate = NULL;
     if (!name)

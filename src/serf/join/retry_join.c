@@ -151,6 +151,7 @@ static bool may_start_join(const struct serf *serf)
 
 static void start_join(struct serf *serf, enum join_purpose purpose)
 {
+    assert(serf->retry_join.in_flight < ATTEMPTS_AT_ONCE_MAX);
     assert(purpose == JOIN_ATTEMPT || purpose == JOIN_CHECK);
     struct retry_join_state *state = &serf->retry_join;
     uint32_t seeds = state->seeds.count;
@@ -345,6 +346,7 @@ static void log_failure(struct serf *serf, const struct join *join)
 
 static void attempt_ended(struct serf *serf, const struct join *join)
 {
+    assert(join->purpose == JOIN_ATTEMPT && join->peers <= join->reached);
     char delay[DURATION_TEXT_SIZE];
     struct retry_join_state *state = &serf->retry_join;
     bool only_self = join->peers == 0 && join->reached > 0 &&
@@ -396,6 +398,7 @@ static void log_vacancy(struct serf *serf, const struct join *join)
  * answers, so it takes several successful checks to have probably covered every address. */
 static void update_vacancy(struct serf *serf, const struct join *join)
 {
+    assert(join->purpose == JOIN_CHECK);
     struct retry_join_state *state = &serf->retry_join;
     bool failed = join_has_failures(join);
     state->answered_checks = failed ? 0 : state->answered_checks + 1;

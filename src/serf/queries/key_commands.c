@@ -54,6 +54,7 @@ static void add_message(struct key_report *report, struct span node, struct span
 
 static void count_key(struct key_count **counts, uint32_t *size, struct span key)
 {
+    assert(*size <= REPORTED_KEYS_MAX);
     if (key.size == 0 || key.size > KEY_TEXT_SIZE_MAX)
         return;
     for (uint32_t i = 0; i < *size; i++)
@@ -123,6 +124,7 @@ static bool emit_result(struct serf *serf, uint32_t command, const struct key_re
  * command and frees it later. */
 static void end_command(struct serf *serf, struct key_command *command, const char *error)
 {
+    assert(serf->key_commands.first);
     struct key_command **link = &serf->key_commands.first;
     while (*link != command)
         link = &(*link)->next;

@@ -146,6 +146,7 @@ static void write_filters(const struct serf_query_parameters *parameters, struct
 static void prepare_retries(struct serf *serf, struct collector *collector,
                             struct query_message query, bool filtered)
 {
+    assert(!collector->retry_message && query.timeout_ns >= 0);
     uint64_t default_timeout = serf_query_timeout(serf), timeout = (uint64_t)query.timeout_ns;
     collector->deadline = serf->core.now + timeout;
     collector->retry_interval =

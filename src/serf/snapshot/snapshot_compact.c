@@ -5,9 +5,12 @@
  * the next instance may be told to ignore that line. */
 #include "serf_internal.h"
 
+#include <assert.h>
+
 /* Returns when a member failed, in Unix seconds. */
 static uint64_t failure_time(const struct serf *serf, uint32_t member)
 {
+    assert(member_at(&serf->core.table, member)->status == STATUS_FAILED);
     uint64_t now = wall_clock_seconds(serf);
     uint64_t age = core_member_age(&serf->core, member) / NANOSECONDS_PER_S;
     return now > age ? now - age : 1;

@@ -68,8 +68,7 @@ TEST(three_retries_are_spaced_by_a_quarter_of_the_timeout)
 {
     static const uint64_t timeouts[] = {0, SECONDS(60), SECONDS(2)};
     /* A quarter of the timeout, capped by the default timeout. */
-    static const uint64_t waits[] = {800, 800,
-                                     500};
+    static const uint64_t waits[] = {800, 800, 500};
     for (int i = 0; i < 3; i++) {
         struct serf_node *node = serf_node_new(NULL);
         uint64_t at[8];
