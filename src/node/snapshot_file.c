@@ -38,6 +38,7 @@ struct disk {
     struct snapshot_file *file; /* for the loop's thread only */
     char *path;
     int descriptor;             /* -1 if appending is impossible until the next rewrite */
+    mode_t mode;                /* to recreate the file with, if it is removed */
     bool at_path;               /* `path` named this file when it was opened */
     struct buffer stale_reason; /* why lines are missing until the next rewrite; or empty */
     struct buffer lines;        /* to append; if empty, the file is only touched */
@@ -117,8 +118,9 @@ static void append_lines(struct disk *disk)
  * but not open for writing is kept current by periodic rewrites. */
 static bool rewrite(struct disk *disk)
 {
+    mode_t mode = access(disk->path, F_OK) == 0 ? FILE_MODE : disk->mode;
     if (disk->error.size > 0 ||
-        !file_write(disk->path, buffer_span(&disk->compacted), FILE_MODE, &disk->error))
+        !file_write(disk->path, buffer_span(&disk->compacted), mode, &disk->error))
         return false;
     close_descriptor(disk);
     buffer_reset(&disk->stale_reason);
@@ -300,6 +302,10 @@ const char *snapshot_file_problem(struct snapshot_file *file)
 static bool open_file(struct disk *disk, struct buffer *contents, struct buffer *error)
 {
     disk->descriptor = open(disk->path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, FILE_MODE);
+    /* Unlike open, file_write ignores the umask, so remember the mode that the file has now. */
+    struct stat status;
+    bool known = disk->descriptor >= 0 && fstat(disk->descriptor, &status) == 0;
+    disk->mode = known ? status.st_mode & FILE_MODE : FILE_MODE;
     if (disk->descriptor >= 0)
         return file_read(disk->path, contents, error);
     return buffer_refuse(error, "failed to open snapshot: open %s: %s", disk->path,

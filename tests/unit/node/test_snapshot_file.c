@@ -439,6 +439,23 @@ TEST_F(a_directory_that_was_removed_and_is_back_gets_the_whole_file, set_up, tea
     snapshot_file_close(file);
 }
 
+TEST_F(recreated_file_keeps_the_mode_that_the_umask_gave_it, set_up, tear_down)
+{
+    struct stat status;
+    mode_t before = umask(077);
+    struct snapshot_file *file = open_it();
+    umask(before);
+    buffer_append_text(&anew, "clock: 1\nclock: 2\n");
+    snapshot_file_append(file, span_text("clock: 1\n"), true);
+    wait_for_size(9, NULL);
+    unlink(path);
+    snapshot_file_append(file, span_text("clock: 2\n"), true);
+    turn_until_said("serf: Snapshot is being kept again\n");
+    snapshot_file_close(file);
+    assert_int_equal(stat(path, &status), 0);
+    assert_int_equal(status.st_mode & 0777, 0600);
+}
+
 /* Root could write it all the same. */
 static void the_file_belongs_to_somebody_who_may_not_write_it(void)
 {
