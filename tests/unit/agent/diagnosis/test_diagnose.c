@@ -74,7 +74,7 @@ static void make_cluster(uint32_t alive, uint32_t failed)
 
 static void reject_gossip(enum rejection_reason kind, struct endpoint from)
 {
-    swim_counters.troubles[kind][0] =
+    swim_counters.rejections[kind][0] =
         (struct rejection){.from = from, .first = loop_now(), .last = loop_now()};
 }
 
