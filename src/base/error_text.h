@@ -1,8 +1,9 @@
 /* The error messages that RPC clients recognize.
  *
  * The RPC protocol reports a failure as a string and has no error codes, so these texts are part of
- * the protocol: they are HashiCorp Serf's, and must not be reworded. The code that detects a failure
- * builds its message from the constant, and rpc_error.h maps the message back to an error code. */
+ * the protocol: they are HashiCorp Serf's, and must not be reworded. The code that detects a
+ * failure builds its message from the constant, and rpc_error.h maps the message back to an error
+ * code. */
 #ifndef BASE_ERROR_TEXT_H
 #define BASE_ERROR_TEXT_H
 

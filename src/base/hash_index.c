@@ -106,7 +106,7 @@ bool hash_index_reserve(struct hash_index *index)
     return grow_to(index, index->capacity ? index->capacity * 2 : FIRST_CAPACITY);
 }
 
-void hash_index_expect_count(struct hash_index *index, uint32_t count)
+void hash_index_presize(struct hash_index *index, uint32_t count)
 {
     uint32_t capacity = index->capacity ? index->capacity : FIRST_CAPACITY;
     while (items_in(capacity) < count && capacity < CAPACITY_MAX)

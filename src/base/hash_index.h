@@ -33,7 +33,7 @@ void hash_index_fini(struct hash_index *index);
 uint32_t hash_index_find(const struct hash_index *index, uint64_t hash, const void *key);
 
 /* Prefetches the bucket of this hash into the CPU cache. */
-static inline void hash_index_expect(const struct hash_index *index, uint64_t hash)
+static inline void hash_index_prefetch(const struct hash_index *index, uint64_t hash)
 {
     if (index->capacity > 0)
         __builtin_prefetch(&index->buckets[(uint32_t)hash & (index->capacity - 1)]);
@@ -49,7 +49,7 @@ bool hash_index_reserve(struct hash_index *index);
 
 /* Grows the index to hold `count` items in total. This is only an optimization, so failure is
  * ignored. */
-void hash_index_expect_count(struct hash_index *index, uint32_t count);
+void hash_index_presize(struct hash_index *index, uint32_t count);
 
 /* Adds an item whose key is not in the index yet. Call hash_index_reserve first. */
 void hash_index_insert(struct hash_index *index, uint64_t hash, uint32_t item);

@@ -58,9 +58,9 @@ static bool reserve_slot(struct intern_pool *pool)
     return true;
 }
 
-void intern_expect(struct intern_pool *pool, uint32_t count)
+void intern_presize(struct intern_pool *pool, uint32_t count)
 {
-    hash_index_expect_count(&pool->index, pool->index.count + count);
+    hash_index_presize(&pool->index, pool->index.count + count);
 }
 
 struct atom *intern(struct intern_pool *pool, struct span bytes)

@@ -39,7 +39,7 @@ void intern_fini(struct intern_pool *pool);
 struct atom *intern(struct intern_pool *pool, struct span bytes);
 
 /* Grows the index for `count` more atoms. This is only an optimization, so failure is ignored. */
-void intern_expect(struct intern_pool *pool, uint32_t count);
+void intern_presize(struct intern_pool *pool, uint32_t count);
 
 /* Like intern, with a hash that the caller has computed using the pool's key. It may cover just a
  * part of the bytes that few atoms share, but equal bytes must always come with the same hash. */

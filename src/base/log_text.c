@@ -19,9 +19,9 @@ struct writer {
 
 static void add(struct writer *writer, const char *bytes, size_t size)
 {
-    size_t room = writer->size - 1 - writer->used;
-    if (size > room)
-        size = room;
+    size_t available = writer->size - 1 - writer->used;
+    if (size > available)
+        size = available;
     if (size > 0)
         memcpy(writer->out + writer->used, bytes, size);
     writer->used += size;
@@ -52,8 +52,8 @@ static void add_value(struct writer *writer, const char *conversion)
         size = ADD_VALUE(writer, conversion, size_t);
     else
         size = ADD_VALUE(writer, conversion, int);
-    size_t room = writer->size - 1 - writer->used;
-    writer->used += size < 0 ? 0 : (size_t)size < room ? (size_t)size : room;
+    size_t available = writer->size - 1 - writer->used;
+    writer->used += size < 0 ? 0 : (size_t)size < available ? (size_t)size : available;
 }
 
 /* Handles the conversion that starts at `format`, just after the "%". Returns the position after

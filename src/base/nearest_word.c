@@ -1,5 +1,5 @@
-/* Closeness is the optimal string alignment distance: the number of letters that were omitted, added
- * or replaced, plus the number of adjacent pairs that were swapped. */
+/* Closeness is the optimal string alignment distance: the number of letters that were omitted,
+ * added or replaced, plus the number of adjacent pairs that were swapped. */
 #include "nearest_word.h"
 
 #include "words.h"

@@ -1,5 +1,5 @@
-/* Finds the known word that is closest to a mistyped one, for "did you mean" suggestions. Candidates
- * are offered one at a time, so they can come from any kind of table. */
+/* Finds the known word that is closest to a mistyped one, for "did you mean" suggestions.
+ * Candidates are offered one at a time, so they can come from any kind of table. */
 #ifndef BASE_NEAREST_WORD_H
 #define BASE_NEAREST_WORD_H
 

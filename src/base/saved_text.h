@@ -1,5 +1,5 @@
-/* Cleans up text as editors, shells and templates leave it in files and environment variables: with a
- * byte order mark, in UTF-16, in quotes or with a trailing newline. */
+/* Cleans up text as editors, shells and templates leave it in files and environment variables: with
+ * a byte order mark, in UTF-16, in quotes or with a trailing newline. */
 #ifndef BASE_SAVED_TEXT_H
 #define BASE_SAVED_TEXT_H
 

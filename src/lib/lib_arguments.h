@@ -1,5 +1,5 @@
-/* Validates the arguments of public functions and converts them to the types of the core. The results
- * point to the caller's strings, and fit in arrays of fixed size on the stack. */
+/* Validates the arguments of public functions and converts them to the types of the core. The
+ * results point to the caller's strings, and fit in arrays of fixed size on the stack. */
 #ifndef LIB_LIB_ARGUMENTS_H
 #define LIB_LIB_ARGUMENTS_H
 

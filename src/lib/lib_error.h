@@ -1,5 +1,5 @@
-/* Reports errors to the program through struct cserf_error. Each function returns the code, so that a
- * public function can end with `return lib_fail(error, ...)`. */
+/* Reports errors to the program through struct cserf_error. Each function returns the code, so that
+ * a public function can end with `return lib_fail(error, ...)`. */
 #ifndef LIB_LIB_ERROR_H
 #define LIB_LIB_ERROR_H
 

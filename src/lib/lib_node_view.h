@@ -1,5 +1,5 @@
-/* Builds the struct cserf_node that the program sees, for both embedded members and RPC clients. The
- * memory is reused, so listing a large cluster does not allocate for each member. */
+/* Builds the struct cserf_node that the program sees, for both embedded members and RPC clients.
+ * The memory is reused, so listing a large cluster does not allocate for each member. */
 #ifndef LIB_LIB_NODE_VIEW_H
 #define LIB_LIB_NODE_VIEW_H
 

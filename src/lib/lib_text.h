@@ -1,5 +1,5 @@
-/* Turns spans into the C strings of the public API. Text from peers can contain NUL bytes, which would
- * silently cut a C string short, so they are replaced. */
+/* Turns spans into the C strings of the public API. Text from peers can contain NUL bytes, which
+ * would silently cut a C string short, so they are replaced. */
 #ifndef LIB_LIB_TEXT_H
 #define LIB_LIB_TEXT_H
 

@@ -18,17 +18,17 @@ bool member_list_read(struct member_list *list, struct span body, struct buffer 
     struct rpc_walker walker;
     struct rpc_member member;
     *list = (struct member_list){.answer = {.maximum = body.size}};
-    bool room = buffer_append_span(&list->answer, body);
+    bool allocated = buffer_append_span(&list->answer, body);
     bool good = rpc_read(buffer_span(&list->answer), &rpc_members_response_structure, &response) &&
                 rpc_list_open(&walker, response.members);
-    while (good && room && rpc_member_next(&walker, &member))
-        room = array_append(&list->members, &list->count, &member, sizeof member);
-    good = good && room && !walker.failed;
+    while (good && allocated && rpc_member_next(&walker, &member))
+        allocated = array_append(&list->members, &list->count, &member, sizeof member);
+    good = good && allocated && !walker.failed;
     if (list->count > 0)
         qsort(list->members, list->count, sizeof member, compare_members);
     if (good)
         return true;
-    buffer_append_text(error, room ? "malformed answer" : "out of memory");
+    buffer_append_text(error, allocated ? "malformed answer" : "out of memory");
     member_list_fini(list);
     return false;
 }

@@ -1,5 +1,5 @@
-/* Decodes Vivaldi coordinates and computes their distance. This is separate from the core's version,
- * because a client has to accept whatever number of dimensions the agent uses. */
+/* Decodes Vivaldi coordinates and computes their distance. This is separate from the core's
+ * version, because a client has to accept whatever number of dimensions the agent uses. */
 #include "network_coordinate.h"
 
 #include "rpc_message.h"

@@ -29,16 +29,16 @@ bool pair_list_read(struct pair_list *list, struct span value, bool nested, stru
     struct rpc_walker walker;
     struct pair pair;
     *list = (struct pair_list){0};
-    bool good = rpc_map_open(&walker, value), room = true;
-    while (good && room &&
+    bool good = rpc_map_open(&walker, value), allocated = true;
+    while (good && allocated &&
            (nested ? next_nested(&walker, &pair) : rpc_map_next(&walker, &pair.key, &pair.value)))
-        room = array_append(&list->pairs, &list->count, &pair, sizeof pair);
-    good = good && room && !walker.failed;
+        allocated = array_append(&list->pairs, &list->count, &pair, sizeof pair);
+    good = good && allocated && !walker.failed;
     if (list->count > 0)
         qsort(list->pairs, list->count, sizeof pair, compare_pairs);
     if (good)
         return true;
-    buffer_append_text(error, room ? "malformed answer" : "out of memory");
+    buffer_append_text(error, allocated ? "malformed answer" : "out of memory");
     pair_list_fini(list);
     return false;
 }

@@ -1,5 +1,5 @@
-/* A map in an RPC response, such as tags or statistics, as an array sorted by key. Sorting makes the
- * output independent of the order in which the agent sent the pairs. */
+/* A map in an RPC response, such as tags or statistics, as an array sorted by key. Sorting makes
+ * the output independent of the order in which the agent sent the pairs. */
 #ifndef RPC_PAIR_LIST_H
 #define RPC_PAIR_LIST_H
 

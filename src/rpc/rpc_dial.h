@@ -37,9 +37,9 @@ struct rpc_open_failure {
     bool may_recover;
 };
 
-/* Connects to the address `text` (see rpc_address.h) within RPC_CONNECT_TIMEOUT_NS, and by `deadline` at the
- * latest. Returns a non-blocking socket that the caller owns. On failure, returns -1 and appends
- * the reason to `error`. `failure` is filled in either way. */
+/* Connects to the address `text` (see rpc_address.h) within RPC_CONNECT_TIMEOUT_NS, and by
+ * `deadline` at the latest. Returns a non-blocking socket that the caller owns. On failure, returns
+ * -1 and appends the reason to `error`. `failure` is filled in either way. */
 int rpc_dial(const char *text, uint64_t deadline, struct rpc_open_failure *failure,
              struct buffer *error);
 

@@ -22,7 +22,7 @@ static uint32_t atom_hash(uint32_t name_hash)
 
 void identity_prefetch(const struct intern_pool *pool, uint32_t name_hash)
 {
-    hash_index_expect(&pool->index, atom_hash(name_hash));
+    hash_index_prefetch(&pool->index, atom_hash(name_hash));
 }
 
 /* The keys Meta, Node, Port and Vsn, each with its largest value. */

@@ -1,7 +1,7 @@
 /* Encodes and decodes DNS messages (RFC 1035, and RFC 2782 for SRV records), for multicast DNS
  * discovery (RFC 6762) and unicast DNS. Field sizes are in bits:
  *
- *     header    ID, flags, and counts of questions, answers, authority and additional records (6 x 16)
+ *     header    ID, flags, and the number of entries in each of the four sections (6 x 16)
  *     question  name, type (16), class (16)
  *     record    name, type (16), class (16), TTL in seconds (32), data size (16), data
  *     name      labels (a length byte from 1 to 63, then the bytes), ended by a zero byte or by a

@@ -47,9 +47,9 @@ enum {
     SERF_SINCE_QUERIES = 4,
 };
 
-/* A flag in VSN_PROTOCOL_MAX: the member takes part in the ring overlay that carries user events and
- * queries. It does not disturb Serf agents, because they only compare that byte with small version
- * numbers and take the minimum over all members. Mask it out before showing the version. */
+/* A flag in VSN_PROTOCOL_MAX: the member takes part in the ring overlay that carries user events
+ * and queries. It does not disturb Serf agents, because they only compare that byte with small
+ * version numbers and take the minimum over all members. Mask it out before showing the version. */
 enum { VSN_FLAG_OVERLAY = 0x40 };
 
 #endif

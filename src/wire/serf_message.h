@@ -57,7 +57,7 @@ enum {
     QUERY_FLAG_NO_BROADCAST = 2,
     /* A cserf extension that marks a query retry. A member that has already seen the query sends
      * its ack and response again. */
-    QUERY_FLAG_REMINDER = 4,
+    QUERY_FLAG_RETRY = 4,
     /* A cserf extension. In a query, it asks members to report the exit status of a handler that
      * sent no response. In a response, it marks such a report, and the status is in the bits from
      * QUERY_STATUS_SHIFT up. */

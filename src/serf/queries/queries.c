@@ -480,7 +480,7 @@ bool handle_query(struct serf *serf, const struct query_message *query)
         return false;
     }
     if (!remember_query(serf, query)) {
-        if (query->flags & QUERY_FLAG_REMINDER)
+        if (query->flags & QUERY_FLAG_RETRY)
             answer_again(serf, query);
         return false;
     }

@@ -153,7 +153,7 @@ static void prepare_retries(struct serf *serf, struct collector *collector,
         (timeout < default_timeout ? timeout : default_timeout) / (QUERY_RETRIES_MAX + 1);
     if (collector->owner->purpose != QUERY_KEYS && (filtered || !collector->acks_wanted))
         return;
-    query.flags |= QUERY_FLAG_NO_BROADCAST | QUERY_FLAG_REMINDER;
+    query.flags |= QUERY_FLAG_NO_BROADCAST | QUERY_FLAG_RETRY;
     BUFFER(message, USER_MESSAGE_MAX);
     serf_message_write(&message, SERF_QUERY, &query_structure, &query);
     if (!message.failed)

@@ -1,6 +1,7 @@
 #include "support.h"
 
 #include "findings.h"
+#include "json_writer.h"
 
 TEST(urgent_findings_are_written_first_with_copies_of_their_names)
 {

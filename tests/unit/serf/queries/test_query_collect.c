@@ -58,7 +58,7 @@ static uint32_t retry_times(const struct serf_node *node, uint64_t *at, uint32_t
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < node->sent_count; i++)
-        if (node->sent[i].type == SERF_QUERY && (node->sent[i].flags & QUERY_FLAG_REMINDER) &&
+        if (node->sent[i].type == SERF_QUERY && (node->sent[i].flags & QUERY_FLAG_RETRY) &&
             node->sent[i].to == 2 && count < maximum)
             at[count++] = node->sent[i].at;
     return count;

@@ -80,7 +80,7 @@ TEST(unrequested_ack_is_not_delivered)
 
 static bool is_retry(const struct sent_serf_message *sent)
 {
-    return sent->type == SERF_QUERY && (sent->flags & QUERY_FLAG_REMINDER);
+    return sent->type == SERF_QUERY && (sent->flags & QUERY_FLAG_RETRY);
 }
 
 TEST(member_that_has_not_acked_gets_three_retries)
@@ -101,8 +101,7 @@ TEST(member_that_has_not_acked_gets_three_retries)
         const struct sent_serf_message *sent = &node->sent[i];
         if (!is_retry(sent))
             continue;
-        assert_int_equal(sent->flags,
-                         QUERY_FLAG_REMINDER | QUERY_FLAG_ACK | QUERY_FLAG_NO_BROADCAST);
+        assert_int_equal(sent->flags, QUERY_FLAG_RETRY | QUERY_FLAG_ACK | QUERY_FLAG_NO_BROADCAST);
         times[sent->to]++;
         assert_true(sent->at == began + MS(800) * times[sent->to]);
     }

@@ -100,14 +100,14 @@ TEST(retry_is_answered_again_but_a_duplicate_is_not)
     receive_query(node, &query);
     receive_query(node, &query);
     assert_int_equal(node->sent_count, 2); /* one ack and one response */
-    query.flags |= QUERY_FLAG_REMINDER;
+    query.flags |= QUERY_FLAG_RETRY;
     receive_query(node, &query);
     assert_int_equal(node->sent_count, 4);
     assert_int_equal(node->sent[2].flags, QUERY_FLAG_ACK);
     assert_int_equal(node->sent[3].flags, 0);
     assert_int_equal(node->sent[3].to, ORIGINATOR);
     assert_int_equal(serf_node_count_events(node, "query q  from asker"), 1);
-    query.flags = QUERY_FLAG_REMINDER | QUERY_FLAG_NO_BROADCAST;
+    query.flags = QUERY_FLAG_RETRY | QUERY_FLAG_NO_BROADCAST;
     receive_query(node, &query);
     assert_int_equal(node->sent_count, 5); /* This retry requests no ack. */
     serf_node_run(node, SECONDS(2));
@@ -205,7 +205,7 @@ TEST(status_is_sent_only_on_request_and_only_without_a_response)
     assert_int_equal(node->sent_count, 1);
     assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->to, ORIGINATOR);
     assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->flags, 0x308);
-    query.flags |= QUERY_FLAG_REMINDER;
+    query.flags |= QUERY_FLAG_RETRY;
     receive_query(node, &query);
     assert_int_equal(node->sent_count, 2);
     assert_int_equal(serf_node_last_sent(node, SERF_QUERY_RESPONSE)->flags, 0x308);

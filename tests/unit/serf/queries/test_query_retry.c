@@ -37,7 +37,7 @@ static uint32_t count_retries(const struct serf_node *node, uint32_t times[256])
     uint32_t count = 0;
     memset(times, 0, 256 * sizeof *times);
     for (uint32_t i = 0; i < node->sent_count; i++)
-        if (node->sent[i].type == SERF_QUERY && (node->sent[i].flags & QUERY_FLAG_REMINDER)) {
+        if (node->sent[i].type == SERF_QUERY && (node->sent[i].flags & QUERY_FLAG_RETRY)) {
             times[node->sent[i].to]++;
             count++;
         }
