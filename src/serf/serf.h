@@ -104,6 +104,8 @@ struct serf_config {
      * for clock skew checks. If 0, the time is unknown and those failures never expire. */
     uint64_t time_of_day;
     bool record; /* emit EFFECT_RECORD for what must survive a restart */
+    /* The driver calls serf_event_finished. Otherwise an event is finished once it is delivered. */
+    bool driver_finishes_events;
     /* The snapshot of the previous instance, or NULL. It is borrowed during serf_new. The member
      * rejoins the peers that it lists. */
     const struct snapshot *restored;
@@ -228,6 +230,22 @@ bool serf_user_event(struct serf *serf, uint64_t now, struct span name, struct s
  * is sent later. */
 uint32_t serf_user_event_awaited(struct serf *serf, uint64_t now, struct span name,
                                  struct span payload, bool coalesce, uint64_t timeout);
+
+/* With config.record, an EFFECT_USER_EVENT that is not finished is delivered again after a restart.
+ * The three functions below do not take the time, and may also be called after a leave. The first
+ * two may queue an EFFECT_RECORD, and ignore ids that are unknown or already finished.
+ *
+ * `handler` is a number of the driver's choice that identifies a handler across restarts. */
+
+/* Reports that nothing more will be done for an event: its handlers have exited, it has none, or it
+ * was dropped. */
+void serf_event_finished(struct serf *serf, struct event_id event);
+
+/* Reports that one handler has exited, while others have yet to run or exit. */
+void serf_event_handler_finished(struct serf *serf, struct event_id event, uint32_t handler);
+
+/* Returns whether this or a previous instance has reported that handler for an unfinished event. */
+bool serf_event_handler_has_run(const struct serf *serf, struct event_id event, uint32_t handler);
 
 struct serf_query_parameters {
     struct span name, payload;

@@ -19,6 +19,7 @@ struct serf_metrics {
     struct measurements messages_received, messages_sent;       /* size of each message in bytes */
     struct measurements intent_queue, event_queue, query_queue; /* depth at each queue check */
     uint64_t events, queries; /* accepted as new, before any filter applies */
+    uint64_t events_missed;   /* the sum of the counts in EFFECT_EVENTS_MISSED */
     struct name_counts events_by_name, queries_by_name;
     uint64_t query_acks, query_responses; /* the first from each sender */
     uint64_t query_duplicate_acks, query_duplicate_responses;

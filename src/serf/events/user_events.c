@@ -208,9 +208,10 @@ static bool event_is_held(const struct serf *serf, const struct user_event_messa
 
 static void tell(struct serf *serf, const struct user_event_message *event)
 {
-    outbox_add(&serf->core.outbox, (struct effect){.kind = EFFECT_USER_EVENT,
-                                                   .user = {event->ltime, event->name,
-                                                            event->payload, event->coalesce}});
+    outbox_add(&serf->core.outbox,
+               (struct effect){.kind = EFFECT_USER_EVENT,
+                               .user = {event->ltime, event->name, event->payload, event->coalesce,
+                                        event_mark(event->name, event->payload)}});
 }
 
 uint32_t event_mark(struct span name, struct span payload)
@@ -359,6 +360,28 @@ void events_held_fini(struct serf *serf)
         release(serf, &serf->held.events[i]);
     free(serf->held.events);
     free(serf->held.undelivered);
+}
+
+/* Progress is not recorded yet: an event counts as finished once it is delivered. */
+void serf_event_finished(struct serf *serf, struct event_id event)
+{
+    (void)serf;
+    (void)event;
+}
+
+void serf_event_handler_finished(struct serf *serf, struct event_id event, uint32_t handler)
+{
+    (void)serf;
+    (void)event;
+    (void)handler;
+}
+
+bool serf_event_handler_has_run(const struct serf *serf, struct event_id event, uint32_t handler)
+{
+    (void)serf;
+    (void)event;
+    (void)handler;
+    return false;
 }
 
 /* --- receiving --- */

@@ -61,6 +61,7 @@ enum effect_kind {
     /* For the application. */
     EFFECT_MEMBER_EVENT,
     EFFECT_USER_EVENT,
+    EFFECT_EVENTS_MISSED,   /* user events that this member should have run are lost for good */
     EFFECT_QUERY,           /* a query has arrived; answer it with serf_respond */
     EFFECT_QUERY_ACK,       /* a member has acknowledged one of our queries */
     EFFECT_QUERY_RESPONSE,  /* a member has responded to it */
@@ -110,6 +111,12 @@ enum resolve_kind {
 
 struct key_report; /* see serf.h */
 
+/* Identifies a user event. Concurrent events can share a Lamport time. */
+struct event_id {
+    uint64_t ltime;
+    uint32_t mark; /* a checksum of the name and payload */
+};
+
 /* The spans and pointers in an effect are valid until the next effect is taken, even across calls into
  * the core. A new span field needs an entry in span_offsets in outbox.c. */
 struct effect {
@@ -152,7 +159,12 @@ struct effect {
             struct span name;
             struct span payload;
             bool coalesce;
+            uint32_t mark; /* with `ltime`, the event's id (struct event_id) */
         } user;
+        struct {
+            uint64_t count; /* at least this many; concurrent events count as one */
+            uint64_t first_ltime, last_ltime;
+        } missed;
         struct {
             uint32_t query; /* for serf_respond */
             uint64_t ltime;
