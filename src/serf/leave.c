@@ -34,7 +34,8 @@ static bool broadcast_intent(struct serf *serf, struct command *command,
     serf_message_write(&serf->scratch, SERF_LEAVE, &leave_intent_structure, intent);
     struct atom *message =
         queue_message(serf, &serf->queues.intents, buffer_span(&serf->scratch), true);
-    swim_send_user_message_to_all(serf->swim, buffer_span(&serf->scratch));
+    if (serf_uses(serf, SERF_MECHANISM_DIRECT_LEAVE))
+        swim_send_user_message_to_all(serf->swim, buffer_span(&serf->scratch));
     if (!message)
         return false;
     command->message = intern_retain(message);

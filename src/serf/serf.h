@@ -50,6 +50,7 @@ enum serf_mechanism {
     SERF_MECHANISM_SNAPSHOT_RECONNECT = 1 << 7, /* contact failed peers after a restart */
     SERF_MECHANISM_JOIN_CHECKS = 1 << 8,        /* contact the seeds again just after a join */
     SERF_MECHANISM_SEED_WATCH = 1 << 9,         /* and occasionally from then on */
+    SERF_MECHANISM_DIRECT_LEAVE = 1 << 10,      /* send a leave intent to each member */
 };
 
 /* Most fields have the meaning of the field with the same name in HashiCorp Serf's Config. */

@@ -136,6 +136,8 @@ static void on_peer_name(struct swim *swim, uint32_t holder, const struct alive_
 {
     const struct member_record *record = member_at(&swim->core->table, holder);
     assert(holder != swim->core->self && member_is_live(record));
+    if (!swim_rule_enabled(swim, SWIM_RULE_ADDRESS_CONFLICT))
+        return;
     struct peer_conflict *conflict = find_or_start_conflict(swim, record->identity);
     if (!conflict || conflict->accepted)
         return;

@@ -65,7 +65,8 @@ void swim_leave(struct swim *swim, uint64_t timeout)
     gossip_wait_begin(swim, GOSSIP_WAIT_LEAVE, timeout);
     struct suspect_message left = local_suspect_message(swim, swim->core->self);
     state_apply_dead(swim, &left);
-    datagram_send_to_live(swim, RECIPIENTS_ALL, MESSAGE_DEAD, &suspect_structure, &left);
+    if (swim_rule_enabled(swim, SWIM_RULE_DIRECT_LEAVE))
+        datagram_send_to_live(swim, RECIPIENTS_ALL, MESSAGE_DEAD, &suspect_structure, &left);
     if (core_other_live_count(swim->core) == 0 && gossip_wait_is_pending(swim, GOSSIP_WAIT_LEAVE))
         gossip_wait_end(swim, GOSSIP_WAIT_LEAVE, false);
 }

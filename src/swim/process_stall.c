@@ -18,7 +18,8 @@ bool process_stall_delayed(const struct swim *swim, const struct timer *timer)
 void swim_report_pause(struct swim *swim, uint64_t duration)
 {
     uint64_t pause_threshold = swim->config.gossip_to_the_dead_time;
-    if (duration <= pause_threshold || swim->config.push_pull_interval == 0)
+    if (duration <= pause_threshold || swim->config.push_pull_interval == 0 ||
+        !swim_rule_enabled(swim, SWIM_RULE_PAUSE_RECOVERY))
         return;
     const struct member_table *table = &swim->core->table;
     for (uint32_t member = 0; member < table->slot_count; member++) {

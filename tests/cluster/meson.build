@@ -4,7 +4,7 @@ foreach name : [
     'test_coalescing_across_restarts',
     'test_counting',
     'test_event_delivery',
-    'test_events_at_join',
+    'test_event_cutoff',
     'test_failed_members',
     'test_gossip_pace',
     'test_join_policy',
