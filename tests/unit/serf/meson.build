@@ -1,4 +1,5 @@
 foreach name : [
+    'test_coalesce',
     'test_coordinate',
     'test_intents',
     'test_lamport',

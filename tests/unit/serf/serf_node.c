@@ -12,7 +12,7 @@ static void copy_name(struct sent_serf_message *sent, struct span name)
     snprintf(sent->name, sizeof sent->name, "%.*s", SPAN_PRINT(name));
 }
 
-static void read_sent(struct sent_serf_message *sent, struct span body)
+static void decode_sent(struct sent_serf_message *sent, struct span body)
 {
     struct leave_intent leave;
     struct join_intent join;
@@ -68,7 +68,7 @@ static void look(void *context, const struct host *from, const struct effect *ef
                                            .at = node->network->now,
                                            .datagram = node->datagrams,
                                            .to = effect->packet.to.address[3]};
-        read_sent(sent, span_from(message, 2));
+        decode_sent(sent, span_from(message, 2));
     }
 }
 
@@ -152,27 +152,27 @@ void serf_node_receive_alive_with(struct serf_node *node, uint32_t member, uint3
     deliver(node, MESSAGE_ALIVE, &alive_structure, &alive);
 }
 
-static void accuse(struct serf_node *node, enum message_type type, uint32_t member,
-                   uint32_t incarnation, uint32_t from)
+static void receive_report(struct serf_node *node, enum message_type type, uint32_t member,
+                           uint32_t incarnation, uint32_t from)
 {
-    char name[16], accuser[16];
+    char name[16], reporter[16];
     snprintf(name, sizeof name, "m%u", member);
-    snprintf(accuser, sizeof accuser, "m%u", from);
+    snprintf(reporter, sizeof reporter, "m%u", from);
     struct suspect_message message = {
-        .incarnation = incarnation, .node = span_text(name), .from = span_text(accuser)};
+        .incarnation = incarnation, .node = span_text(name), .from = span_text(reporter)};
     deliver(node, type, &suspect_structure, &message);
 }
 
 void serf_node_receive_dead(struct serf_node *node, uint32_t member, uint32_t incarnation,
                             uint32_t from)
 {
-    accuse(node, MESSAGE_DEAD, member, incarnation, from);
+    receive_report(node, MESSAGE_DEAD, member, incarnation, from);
 }
 
 void serf_node_receive_suspect(struct serf_node *node, uint32_t member, uint32_t incarnation,
                                uint32_t from)
 {
-    accuse(node, MESSAGE_SUSPECT, member, incarnation, from);
+    receive_report(node, MESSAGE_SUSPECT, member, incarnation, from);
 }
 
 void serf_node_receive(struct serf_node *node, enum serf_message_type type,

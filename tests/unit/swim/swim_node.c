@@ -126,7 +126,7 @@ static void decode_sent(struct sent_message *sent, struct span body)
     }
 }
 
-static void take_datagram(struct swim_node *node, const struct effect *effect)
+static void record_datagram(struct swim_node *node, const struct effect *effect)
 {
     struct packet_reader reader;
     struct packet_problem problem = packet_open(&reader, &node->codec, effect->packet.datagram);
@@ -149,14 +149,14 @@ static void take_datagram(struct swim_node *node, const struct effect *effect)
     }
 }
 
-static void keep_error(struct swim_node *node, struct effect done)
+static void record_join_error(struct swim_node *node, struct effect done)
 {
     outbox_resolve(&node->core.outbox.queued, &done);
     buffer_reset(&node->join_error);
     buffer_append_span(&node->join_error, done.join.error);
 }
 
-static void take_reports(struct swim_node *node)
+static void record_reports(struct swim_node *node)
 {
     const struct outbox_half *queued = &node->core.outbox.queued;
     for (uint32_t i = 0; i < queued->count; i++) {
@@ -166,11 +166,11 @@ static void take_reports(struct swim_node *node)
         node->reports[effect->kind].count++;
         node->reports[effect->kind].last = *effect;
         if (effect->kind == EFFECT_SWIM_JOIN_DONE)
-            keep_error(node, *effect);
+            record_join_error(node, *effect);
     }
 }
 
-static void keep_written(struct swim_node *node, struct span bytes)
+static void record_write(struct swim_node *node, struct span bytes)
 {
     buffer_reset(&node->written);
     buffer_append_span(&node->written, bytes);
@@ -179,24 +179,24 @@ static void keep_written(struct swim_node *node, struct span bytes)
 void swim_node_drain(struct swim_node *node)
 {
     struct effect effect;
-    uint32_t heard = node->sent_count;
-    take_reports(node);
+    uint32_t unacked = node->sent_count;
+    record_reports(node);
     while (outbox_next(&node->core.outbox, &effect)) {
         if (effect.kind == EFFECT_PACKET)
-            take_datagram(node, &effect);
+            record_datagram(node, &effect);
         else if (effect.kind == EFFECT_LOG)
             buffer_printf(&node->log, "%.*s\n", SPAN_PRINT(effect.log.text));
         else if (effect.kind == EFFECT_STREAM_CLOSE)
             node->closed = effect.close.stream;
         else if (effect.kind == EFFECT_STREAM_WRITE)
-            keep_written(node, effect.write.bytes);
+            record_write(node, effect.write.bytes);
         else if (effect.kind == EFFECT_STREAM_OPEN && node->opened_count < SWIM_NODE_SENT_MAX)
             node->opened[node->opened_count++] =
                 (struct opened){effect.open.stream, node->core.now, effect.open.to.address[3]};
     }
-    for (; node->auto_ack && heard < node->sent_count; heard++)
-        if (node->sent[heard].type == MESSAGE_PING)
-            swim_node_receive_ack(node, node->sent[heard].to, node->sent[heard].sequence);
+    for (; node->auto_ack && unacked < node->sent_count; unacked++)
+        if (node->sent[unacked].type == MESSAGE_PING)
+            swim_node_receive_ack(node, node->sent[unacked].to, node->sent[unacked].sequence);
 }
 
 uint32_t swim_node_count_sent(const struct swim_node *node, enum message_type type, uint32_t member)
@@ -320,27 +320,27 @@ void swim_node_receive_alive_with(struct swim_node *node, uint32_t member, uint3
     swim_node_receive(node, member, MESSAGE_ALIVE, &alive_structure, &alive);
 }
 
-static void accuse(struct swim_node *node, enum message_type type, uint32_t member,
-                   uint32_t incarnation, uint32_t from)
+static void receive_report(struct swim_node *node, enum message_type type, uint32_t member,
+                           uint32_t incarnation, uint32_t from)
 {
-    char name[16], accuser[16];
+    char name[16], reporter[16];
     snprintf(name, sizeof name, "m%u", member);
-    snprintf(accuser, sizeof accuser, "m%u", from);
+    snprintf(reporter, sizeof reporter, "m%u", from);
     struct suspect_message message = {
-        .incarnation = incarnation, .node = span_text(name), .from = span_text(accuser)};
+        .incarnation = incarnation, .node = span_text(name), .from = span_text(reporter)};
     swim_node_receive(node, from, type, &suspect_structure, &message);
 }
 
 void swim_node_receive_suspect(struct swim_node *node, uint32_t member, uint32_t incarnation,
                                uint32_t from)
 {
-    accuse(node, MESSAGE_SUSPECT, member, incarnation, from);
+    receive_report(node, MESSAGE_SUSPECT, member, incarnation, from);
 }
 
 void swim_node_receive_dead(struct swim_node *node, uint32_t member, uint32_t incarnation,
                             uint32_t from)
 {
-    accuse(node, MESSAGE_DEAD, member, incarnation, from);
+    receive_report(node, MESSAGE_DEAD, member, incarnation, from);
 }
 
 void swim_node_receive_ack(struct swim_node *node, uint32_t by, uint32_t sequence)

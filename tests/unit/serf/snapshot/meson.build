@@ -1,6 +1,6 @@
 foreach name : [
+    'test_recorder',
     'test_snapshot',
-    'test_snapshot_record',
   ]
   test(name, executable(name, name + '.c', dependencies: core_fixtures),
     suite: 'serf', timeout: 300)
