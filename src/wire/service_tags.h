@@ -1,0 +1,84 @@
+/* How services, their health and maintenance are carried in a member's tags, and the one definition
+ * of "healthy" that DNS, the commands and the HTTP API share.
+ *
+ *     svc:web=8080:passing      the service "web" on port 8080; also "failing" or "maint"
+ *     svc:api=9000:failing:5    the same with a weight
+ *     serf:maint=disk swap      the whole machine is in maintenance; the value is the reason
+ *     health=failing            the whole machine fails its health check
+ *
+ * These are ordinary tags, so HashiCorp Serf agents can show, filter and even set them. A tag whose
+ * value does not have this form is not a service. Readers ignore further fields and treat an
+ * unknown state as failing, which leaves room for later versions. Nothing here allocates. */
+#ifndef WIRE_SERVICE_TAGS_H
+#define WIRE_SERVICE_TAGS_H
+
+#include "serf_message.h"
+
+#define SERVICE_TAG_PREFIX "svc:"
+#define MAINTENANCE_TAG    "serf:maint"
+#define HEALTH_TAG         "health"
+
+enum {
+    SERVICE_NAME_SIZE_MAX = 62, /* a DNS label, less the underscore of "_web._tcp" */
+    SERVICE_WEIGHT_DEFAULT = 1,
+    SERVICE_TAG_VALUE_SIZE = sizeof "65535:passing:65535",
+};
+
+/* Ordered from best to worst. */
+enum health_state { HEALTH_PASSING, HEALTH_FAILING, HEALTH_MAINTENANCE };
+
+/* Returns "passing", "failing" or "maint". No name is longer than "passing", so a change of state
+ * never needs more space in the tags. */
+const char *health_state_name(enum health_state state);
+
+struct service {
+    struct span name; /* points into the tags */
+    uint16_t port;    /* 0 if the service has none */
+    uint16_t weight;
+    enum health_state state; /* the worse of the service's own state and the machine's */
+    bool healthy;            /* the member is alive and `state` is HEALTH_PASSING */
+};
+
+/* A member as far as health is concerned, and an iterator over its services. */
+struct member_health {
+    /* Alive, no `health=failing`, and not in maintenance. Selections by tag use this. */
+    bool healthy;
+    bool alive;
+    enum health_state state;        /* of the machine, whether or not it is alive */
+    struct span maintenance_reason; /* may be empty or shortened; untrusted text */
+    struct tag_reader tags;         /* the position of member_health_next_service */
+};
+
+/* Reads a member's gossiped metadata (member_view.meta), which must outlive the result. Malformed
+ * tags end the list. */
+struct member_health member_health_of_meta(bool alive, struct span meta);
+/* The same for a msgpack map of tags, as RPC responses have it (rpc_member.tags). */
+struct member_health member_health_of_map(bool alive, struct span map);
+
+/* Reads the next service, healthy or not. Returns false after the last one. */
+bool member_health_next_service(struct member_health *member, struct service *service);
+
+/* Looks up a service, healthy or not, among those that have not been iterated over. Names match as
+ * a whole and regardless of ASCII case. */
+bool member_health_find_service(const struct member_health *member, struct span name,
+                                struct service *service);
+
+/* Returns true if the member has a healthy service of this name. This is what `-service=NAME` and
+ * NAME.service.serf select. */
+bool member_health_serves(const struct member_health *member, struct span name);
+
+/* A name has 1 to SERVICE_NAME_SIZE_MAX letters, digits, hyphens and underscores, and starts and
+ * ends with a letter or a digit. */
+bool service_name_is_valid(struct span name);
+bool service_name_equal(struct span a, struct span b);
+#define SERVICE_NAME_RULE                                                                          \
+    "use up to 62 letters, digits, hyphens and underscores, with a letter or digit at each end"
+
+/* Parses a single tag. Returns false if it does not declare a service. The result ignores the state
+ * of the machine. */
+bool service_tag_parse(struct span key, struct span value, struct service *service);
+
+/* Writes the value of a service's tag from its port, state and weight. Returns `text`. */
+const char *service_tag_value(const struct service *service, char text[SERVICE_TAG_VALUE_SIZE]);
+
+#endif
