@@ -269,7 +269,6 @@ static enum lzw_status decode(struct decoder *decoder, struct buffer *out)
 
 enum lzw_status lzw_decompress(struct span input, struct buffer *out)
 {
-    assert(!points_into(input, out));
     struct decoder decoder;
     decoder.input = input;
     decoder.offset = 0;

@@ -24,9 +24,11 @@ void lzw_table_free(struct lzw_table *table);
  * exceeded or memory runs out, it appends nothing, sets out->failed and returns false. */
 bool lzw_compress(struct lzw_table *table, struct span input, struct buffer *out);
 
-/* Appends the decompressed form of `input`, which must not point into `out`. Bytes after the end
- * code are ignored. On failure, the bytes decoded so far stay in `out`, so a caller that limits the
- * work per packet can count them. */
+/* Appends the decompressed form of `input`. Bytes after the end code are ignored. On failure, the
+ * bytes decoded so far stay in `out`, so a caller that limits the work per packet can count them.
+ *
+ * `input` may point into `out` only if `out` already has its maximum capacity and so cannot move.
+ * The packet reader relies on that for nested compress messages. */
 enum lzw_status lzw_decompress(struct span input, struct buffer *out);
 
 #endif
