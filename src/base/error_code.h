@@ -26,6 +26,10 @@ enum error_code {
     ERROR_INVALID_NODE_NAME,
     ERROR_KEYRING_SOURCE, /* the file that keyring_source names cannot be loaded */
 
+    /* Joining a cluster. */
+    ERROR_PEER_KEY_UNKNOWN,  /* no installed key decrypts the peer's response */
+    ERROR_PEER_IS_ENCRYPTED, /* the response is encrypted, and this member has no keyring */
+
     /* Calling an agent. Except for the timeout, these come from rpc_error.h. */
     ERROR_AGENT_TIMED_OUT,
     ERROR_AUTH_REQUIRED,

@@ -145,6 +145,15 @@ bool stream_table_is_over_budget(const struct swim *swim)
     return swim->stream_table.buffered > swim->config.stream_bytes_max;
 }
 
+static enum error_code problem_code(const struct stream_problem *problem)
+{
+    if (problem->error == STREAM_DECRYPT_FAILED && problem->detail == OPEN_NO_KEY)
+        return ERROR_PEER_KEY_UNKNOWN;
+    if (problem->error == STREAM_NOT_CONFIGURED_ENCRYPTED)
+        return ERROR_PEER_IS_ENCRYPTED;
+    return ERROR_UNSPECIFIED;
+}
+
 void stream_report_join(struct swim *swim, const struct swim_stream *stream, const char *error)
 {
     assert(stream->kind == STREAM_KIND_JOIN);
@@ -155,7 +164,8 @@ void stream_report_join(struct swim *swim, const struct swim_stream *stream, con
                  .self = stream->push_pull.reached_self,
                  .refused = error && stream->stage != STREAM_STAGE_CONNECTING,
                  .new_members = stream->push_pull.new_members,
-                 .error = span_text(error)},
+                 .error = span_text(error),
+                 .code = problem_code(&stream->reader.problem)},
     };
     outbox_add(&swim->core->outbox, report);
 }

@@ -366,6 +366,7 @@ void join_push_pull_done(struct serf *serf, const struct effect *effect)
         join->new_members += effect->join.new_members;
     } else {
         fail_contact(serf, contact, effect->join.error);
+        contact->code = effect->join.code;
         join->refused |= effect->join.refused;
     }
     start_contacts(serf, join);

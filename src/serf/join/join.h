@@ -48,6 +48,7 @@ struct contact {
     uint32_t entry; /* its index in the address list */
     enum contact_state state;
     char *error; /* owned; why it failed */
+    enum error_code code;
 };
 
 /* Called when a join has ended, just before it is freed. It may start other joins. */

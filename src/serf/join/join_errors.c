@@ -2,7 +2,6 @@
 #include "join_errors.h"
 
 #include <stdio.h>
-#include <string.h>
 
 bool join_has_unresolved(const struct join *join)
 {
@@ -35,19 +34,23 @@ static void append_error(struct buffer *out, bool one_line, const char *text)
         buffer_printf(out, "\t* %s\n", text);
 }
 
-/* The fix is appended separately, so that the error itself keeps HashiCorp Serf's wording. */
-static void append_fix(struct buffer *out, bool one_line, const char *error)
+/* Returns what the operator can do about an error, or NULL. */
+static const char *fix_for(enum error_code code)
 {
-    static const char *const remedies[][2] = {
-        {"no installed keys could decrypt the message",
-         "this member lacks the key of that cluster; copy the keyring file of a member there, and "
-         "restart"},
-        {"remote state is encrypted and encryption is not configured",
-         "set encrypt_key or keyring_file to the key of that cluster"},
-    };
-    for (size_t i = 0; error && i < sizeof remedies / sizeof *remedies; i++)
-        if (strcmp(error, remedies[i][0]) == 0)
-            buffer_printf(out, one_line ? " (%s)" : "\t  %s\n", remedies[i][1]);
+    if (code == ERROR_PEER_KEY_UNKNOWN)
+        return "this member lacks the key of that cluster; copy the keyring file of a member "
+               "there, and restart";
+    if (code == ERROR_PEER_IS_ENCRYPTED)
+        return "set encrypt_key or keyring_file to the key of that cluster";
+    return NULL;
+}
+
+/* The fix is appended separately, so that the error itself keeps HashiCorp Serf's wording. */
+static void append_fix(struct buffer *out, bool one_line, enum error_code code)
+{
+    const char *fix = fix_for(code);
+    if (fix)
+        buffer_printf(out, one_line ? " (%s)" : "\t  %s\n", fix);
 }
 
 void join_error_text(const struct join *join, bool one_line, struct buffer *out)
@@ -67,7 +70,7 @@ void join_error_text(const struct join *join, bool one_line, struct buffer *out)
                      endpoint_text(&contact->endpoint, where),
                      contact->error ? contact->error : "out of memory");
             append_error(out, one_line, text);
-            append_fix(out, one_line, contact->error);
+            append_fix(out, one_line, contact->code);
         }
     }
     if (!one_line)

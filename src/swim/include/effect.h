@@ -6,6 +6,7 @@
 #define SWIM_EFFECT_H
 
 #include "endpoint.h"
+#include "error_code.h"
 #include "message.h"
 
 /* A member's status in the Serf layer (Serf specification, 3.1). */
@@ -219,6 +220,7 @@ struct effect {
             bool refused;         /* it failed after the connection was established */
             uint32_t new_members; /* members that joined, returned or moved through it */
             struct span error;
+            enum error_code code; /* the cause of the error, if it has a code */
         } join;
         struct { /* EFFECT_SWIM_IDENTITY_PROBED */
             uint32_t id;

@@ -151,3 +151,32 @@ TEST(resolve_effect_carries_the_port)
     assert_true(seen);
     network_free(network);
 }
+
+TEST(join_that_fails_on_encryption_suggests_the_fix)
+{
+    static const struct {
+        const char *seed_key, *own_key, *fix;
+    } cases[] = {
+        {"0123456789abcdef", "fedcba9876543210", "\t  this member lacks the key of that cluster;"},
+        {"0123456789abcdef", NULL, "\t  set encrypt_key or keyring_file"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct network *network = network_new(1);
+        struct serf_config seed = network_config(), own = network_config();
+        seed.swim.keyring = keyring_new();
+        keyring_add(seed.swim.keyring, span_text(cases[i].seed_key));
+        if (cases[i].own_key) {
+            own.swim.keyring = keyring_new();
+            keyring_add(own.swim.keyring, span_text(cases[i].own_key));
+        }
+        network_start(network, 0, "seed", &seed);
+        struct host *host = network_start(network, 1, "new", &own);
+        host_join(network, host, "10.0.0.1");
+        network_run(network, SECONDS(1));
+        assert_false(host->done_ok);
+        assert_non_null(strstr(buffer_text(&host->done_error), cases[i].fix));
+        network_free(network);
+        keyring_free(seed.swim.keyring);
+        keyring_free(own.swim.keyring);
+    }
+}
