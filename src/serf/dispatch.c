@@ -269,8 +269,7 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         members_reap(serf);
         known_peers_expire(serf);
         intent_buffer_expire(serf);
-        if (serf_uses(serf, SERF_MECHANISM_LEAVE_CHALLENGE))
-            intents_challenge_leaving(serf);
+        intents_challenge_leaving(serf);
         break;
     case TIMER_RECONNECT:
         timer_set(timers, timer, now + serf->config.reconnect_interval);
