@@ -47,7 +47,7 @@ class Tally:
             groups.setdefault(" ".join(reason.split()), []).append(name)
         lines = []
         for reason, names in sorted(groups.items()):
-            files = ", ".join(sorted({os.path.basename(name.rsplit(": ", 1)[0].split(".py: ")[0]).removesuffix(".py")
+            files = ", ".join(sorted({os.path.basename(name.rsplit(": ", 1)[0].split(".py: ")[0]).removesuffix(".py").strip()
                                       for name in names}))
             lines.append(f"{names[0]}: {reason}" if len(names) == 1 else f"{len(names)} tests in {files}: {reason}")
         return lines

@@ -133,7 +133,8 @@ TEST_F(a_system_log_that_is_restarted_is_found_again, set_up, tear_down)
     start();
     for (int lost = 2; lost > 0; lost--) {
         char expected[64];
-        snprintf(expected, sizeof(expected), "agent: %d lines were dropped here: ", lost);
+        snprintf(expected, sizeof(expected), "agent: %d %s dropped here: ", lost,
+                 lost == 1 ? "line was" : "lines were");
         close(listener);
         for (int i = 0; i < lost; i++)
             agent_log_printf(log_, LOG_LEVEL_INFO, "agent: lost %d", i);
