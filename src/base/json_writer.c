@@ -261,9 +261,3 @@ void json_field_payload(struct json_writer *json, struct span payload)
     json_key(json, "payload_base64");
     json_write_base64(json, payload);
 }
-
-void json_append_payload(struct buffer *out, struct span payload)
-{
-    struct json_writer json = {.out = out, .depth = 1, .has_value = true};
-    json_field_payload(&json, payload);
-}

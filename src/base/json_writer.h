@@ -100,7 +100,4 @@ void json_field_payload(struct json_writer *json, struct span payload);
 /* Appends `text` as one quoted and escaped JSON string. */
 void json_append_string(struct buffer *out, struct span text);
 
-/* Appends a comma and the members of json_field_payload to a compact object. */
-void json_append_payload(struct buffer *out, struct span payload);
-
 #endif
