@@ -211,7 +211,8 @@ def test_a_limit_of_the_source_is_the_one_that_its_page_gives():
     assert shown == {name: value_of(name, text) if name.isupper() else int(settings[name]) for name in shown}
 
 
-FIGURES = {"binary size, stripped": "binary, stripped", "memory after startup": "PSS of a fresh agent, alone, its file just written",
+FIGURES = {"binary size, stripped": "binary, stripped",
+           "memory after startup": "PSS of a fresh agent, alone, its file just written",
            "CPU per minute, idle, 50 members": "CPU per minute of an agent in an idle 50-node cluster",
            "cold start until 100 agents converge": "100 agents until all know all",
            "time to detect a crash (50 members)": "killed agent until 50 nodes know, median of 7",
