@@ -1,4 +1,4 @@
-/* Schedules the periodic push/pull, and early ones after many arrivals. */
+/* Schedules and starts push/pulls with random members. */
 #include "anti_entropy.h"
 
 #include "swim_internal.h"
@@ -8,40 +8,48 @@
 #include <assert.h>
 
 enum {
-    EARLY_PARTICIPANTS_MAX = 1024, /* in a larger cluster, only about this many members take part */
-    LARGE_CLUSTER = 256,           /* members; above it, a second push/pull follows */
-    DOUBLINGS_MAX = 6,
-    SPACING_ROUNDS = 3, /* gossip rounds between early push/pulls */
-    DECAY_ROUNDS = 4,   /* gossip rounds without arrivals in which the count decays by an eighth */
-    PUSH_PULLS_AFTER_PAUSE = 3,
+    CHURN_THRESHOLD_DIVISOR = 4,
+    CHURN_HALF_LIFE_ROUNDS = 20, /* in gossip rounds: 4 s on a LAN */
+    SPACING_ROUNDS = 3,          /* between two push/pulls for churn */
+    /* The spacing grows by SPACING_ROUNDS for every so many members. That bounds the bandwidth that
+     * a member spends on the rule at any cluster size. */
+    MEMBERS_PER_SPACING = 256,
+    /* After a pause, this many times the whole list counts as churn. That yields three push/pulls,
+     * in case the first peers have died during the pause. */
+    PAUSE_CHURN_FACTOR = 2,
 };
 
-static void push_pull_with_random_member(struct swim *swim)
+void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason)
 {
+    static const char *const reasons[] = {
+        [PUSH_PULL_PERIODIC] = "periodic",
+        [PUSH_PULL_CHURN] = "much of the member list is new or unconfirmed",
+        [PUSH_PULL_MISSING_EVENTS] = "user events are missing",
+        [PUSH_PULL_AFTER_REJOIN] = "no state was received since the restart",
+    };
+    assert(reason < sizeof reasons / sizeof *reasons);
     struct core *core = swim->core;
     uint32_t member;
-    if (local_leave_stage(swim) == LEAVE_ANNOUNCED ||
+    if (swim->config.push_pull_interval == 0 || local_leave_stage(swim) == LEAVE_ANNOUNCED ||
         core_pick_alive(core, 1, &member, MEMBER_NONE) == 0)
         return;
+    struct span name = member_name(&core->table, member);
+    core_log(core, LOG_LEVEL_TRACE, "memberlist: Requesting a push/pull with %.*s: %s",
+             SPAN_PRINT(name), reasons[reason]);
     struct endpoint to = member_endpoint(&core->table, member);
     stream_table_dial(swim, STREAM_KIND_ANTI_ENTROPY, &to,
                       member_at(&core->table, member)->identity,
                       core->now + swim->config.tcp_timeout);
 }
 
-void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason)
-{
-    (void)reason;
-    if (timer_armed(&swim->anti_entropy.periodic_timer))
-        timer_set(&swim->core->timers, &swim->anti_entropy.periodic_timer, swim->core->now);
-}
+/* --- the periodic push/pull --- */
 
 void anti_entropy_start(struct swim *swim)
 {
     struct core *core = swim->core;
     uint64_t interval = swim->config.push_pull_interval;
     swim->anti_entropy.periodic_timer.kind = TIMER_PUSH_PULL;
-    swim->anti_entropy.early_timer.kind = TIMER_ANTI_ENTROPY;
+    swim->anti_entropy.churn_timer.kind = TIMER_ANTI_ENTROPY;
     if (interval > 0)
         timer_set(&core->timers, &swim->anti_entropy.periodic_timer,
                   core->now + interval + random_below(&core->random, interval));
@@ -61,76 +69,63 @@ void anti_entropy_on_periodic_timer(struct swim *swim)
 {
     timer_set(&swim->core->timers, &swim->anti_entropy.periodic_timer,
               swim->core->now + periodic_interval(swim));
-    push_pull_with_random_member(swim);
+    swim_request_push_pull(swim, PUSH_PULL_PERIODIC);
 }
 
-/* --- early push/pulls --- */
+/* --- push/pulls for churn --- */
 
 static uint64_t round_time(const struct swim *swim)
 {
     return swim->config.gossip_interval ? swim->config.gossip_interval : NANOSECONDS_PER_S / 2;
 }
 
-static bool many_are_new(const struct swim *swim)
+static void add_churn(struct swim *swim, uint64_t count)
 {
-    uint32_t members = swim->core->table.swim_count;
-    return members > swim->config.gossip_nodes + 1 &&
-           4 * (uint64_t)swim->anti_entropy.recent > members;
+    struct anti_entropy *state = &swim->anti_entropy;
+    uint64_t half_life = CHURN_HALF_LIFE_ROUNDS * round_time(swim);
+    uint64_t half_lives = (swim->core->now - state->decayed_at) / half_life;
+    state->churn = half_lives < 64 ? state->churn >> half_lives : 0;
+    if (half_lives > 0)
+        state->decayed_at = swim->core->now;
+    state->churn += count;
 }
 
-void anti_entropy_note_arrivals(struct swim *swim, uint32_t count, bool unsolicited)
+static bool churn_is_high(const struct swim *swim)
+{
+    return swim->anti_entropy.churn * CHURN_THRESHOLD_DIVISOR > swim->core->table.swim_count;
+}
+
+void anti_entropy_note_arrivals(struct swim *swim, uint32_t count, bool own_join)
 {
     assert(count > 0);
     struct core *core = swim->core;
-    struct anti_entropy *state = &swim->anti_entropy;
-    if (swim->config.push_pull_interval == 0 || !swim_rule_enabled(swim, SWIM_RULE_ANTI_ENTROPY))
+    /* In a tiny cluster, every gossip round reaches all members. */
+    if (swim->config.push_pull_interval == 0 || !swim_rule_enabled(swim, SWIM_RULE_ANTI_ENTROPY) ||
+        core->table.swim_count <= swim->config.gossip_nodes + 1)
         return;
-    uint64_t periods = (core->now - state->last_arrival) / (DECAY_ROUNDS * round_time(swim));
-    state->unsolicited &= periods == 0;
-    for (; periods > 0 && state->recent > 0; periods--)
-        state->recent = state->recent * 7 / 8;
-    if (state->recent == 0)
-        state->consecutive = 0;
-    state->recent += count;
-    state->unsolicited |= unsolicited;
-    state->last_arrival = core->now;
-    if (!timer_armed(&state->early_timer))
-        timer_set(&core->timers, &state->early_timer,
-                  core->now + round_time(swim) + random_below(&core->random, round_time(swim) / 2));
+    add_churn(swim, count);
+    if (own_join || timer_armed(&swim->anti_entropy.churn_timer) || !churn_is_high(swim))
+        return;
+    /* Give gossip one round first. The jitter spreads the members' requests. */
+    uint64_t delay = round_time(swim) + random_below(&core->random, round_time(swim) / 2);
+    timer_set(&core->timers, &swim->anti_entropy.churn_timer, core->now + delay);
 }
 
 void anti_entropy_note_pause(struct swim *swim)
 {
-    swim->anti_entropy.due = PUSH_PULLS_AFTER_PAUSE;
-    timer_set(&swim->core->timers, &swim->anti_entropy.early_timer, swim->core->now);
+    add_churn(swim, (uint64_t)PAUSE_CHURN_FACTOR * swim->core->table.swim_count);
+    timer_set(&swim->core->timers, &swim->anti_entropy.churn_timer, swim->core->now);
 }
 
-/* While a large cluster keeps growing, early push/pulls back off exponentially. */
-static bool is_backing_off(const struct swim *swim, uint64_t spacing)
-{
-    const struct anti_entropy *state = &swim->anti_entropy;
-    uint32_t limit = swim->core->table.swim_count / LARGE_CLUSTER;
-    uint32_t doublings = state->consecutive < limit ? state->consecutive : limit;
-    return state->consecutive > 0 && swim->core->now < state->last_arrival + spacing &&
-           swim->core->now < state->last_early + (spacing << doublings);
-}
-
-void anti_entropy_on_early_timer(struct swim *swim)
+void anti_entropy_on_churn_timer(struct swim *swim)
 {
     struct core *core = swim->core;
-    struct anti_entropy *state = &swim->anti_entropy;
-    uint64_t spacing = SPACING_ROUNDS * round_time(swim);
-    if (!is_backing_off(swim, spacing)) {
-        if (state->last_arrival > state->last_early && state->unsolicited && many_are_new(swim))
-            state->due = core->table.swim_count > LARGE_CLUSTER ? 2 : 1;
-        if (state->due == 0)
-            return;
-        state->due--;
-        state->recent -= state->recent / 8;
-        state->last_early = core->now;
-        state->consecutive += state->consecutive < DOUBLINGS_MAX;
-        if (random_below(&core->random, core->table.swim_count) < EARLY_PARTICIPANTS_MAX)
-            push_pull_with_random_member(swim);
-    }
-    timer_set(&core->timers, &state->early_timer, core->now + spacing);
+    if (!churn_is_high(swim))
+        return;
+    swim->anti_entropy.churn /= 2;
+    swim->anti_entropy.decayed_at = core->now;
+    swim_request_push_pull(swim, PUSH_PULL_CHURN);
+    uint64_t rounds = SPACING_ROUNDS * (1 + (uint64_t)core->table.swim_count / MEMBERS_PER_SPACING);
+    timer_set(&core->timers, &swim->anti_entropy.churn_timer,
+              core->now + rounds * round_time(swim));
 }

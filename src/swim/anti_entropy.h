@@ -1,8 +1,16 @@
-/* Anti-entropy: decides when to do a push/pull with a random member (memberlist specification, 7.2).
+/* Anti-entropy: decides when to do a push/pull with a random member (memberlist specification,
+ * 7.2). All of them go through swim_request_push_pull.
  *
  * Gossip reaches every member only with high probability, and the periodic push/pull repairs the
  * rest. That is enough for ordinary churn. When a large part of the cluster joins at once, there is
- * more to gossip than fits in the datagrams, so members do extra push/pulls early. */
+ * more to gossip than fits in the datagrams, and lists would stay incomplete for a whole
+ * push_pull_interval. A push/pull also carries each member once, where gossip carries it about ten
+ * times. Hence one additional rule:
+ *
+ *   While the churn exceeds a quarter of the member list, do a push/pull every few gossip rounds.
+ *
+ * The churn counts recent arrivals. It is halved by each of these push/pulls, and decays with
+ * time. */
 #ifndef SWIM_ANTI_ENTROPY_H
 #define SWIM_ANTI_ENTROPY_H
 
@@ -10,26 +18,23 @@
 
 struct anti_entropy {
     struct timer periodic_timer;
-    struct timer early_timer;
-    uint64_t last_arrival;
-    uint64_t last_early;  /* when the last early push/pull was due, or 0 */
-    uint32_t due;         /* early push/pulls that remain to be done */
-    uint32_t consecutive; /* early push/pulls in a row, for the backoff */
-    uint32_t recent;      /* a decaying count of arrivals */
-    bool unsolicited;     /* some of them did not come in a reply to our own push/pull */
+    struct timer churn_timer; /* applies the rule */
+    uint64_t churn;
+    uint64_t decayed_at; /* `churn` includes the decay up to this time */
 };
 
 /* Starts the periodic push/pull. */
 void anti_entropy_start(struct swim *swim);
 
-/* Notes that `count` (at least 1) members have joined, returned or moved. `unsolicited` is false if
- * we learned of them from the reply to our own push/pull. */
-void anti_entropy_note_arrivals(struct swim *swim, uint32_t count, bool unsolicited);
+/* Notes that `count` (at least 1) members have joined, returned or moved. `own_join` says that they
+ * came in the reply to our own join. That alone starts no push/pull, because a member that joins a
+ * quiet cluster has just received the complete list. */
+void anti_entropy_note_arrivals(struct swim *swim, uint32_t count, bool own_join);
 
 /* Notes that all members have become unconfirmed after a pause of the local process. */
 void anti_entropy_note_pause(struct swim *swim);
 
 void anti_entropy_on_periodic_timer(struct swim *swim);
-void anti_entropy_on_early_timer(struct swim *swim);
+void anti_entropy_on_churn_timer(struct swim *swim);
 
 #endif

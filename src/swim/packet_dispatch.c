@@ -84,7 +84,7 @@ static void handle_alive(struct swim *swim, const struct endpoint *from, struct 
     }
     received->alive.port = swim_port_or_default(swim, received->alive.port);
     if (state_apply_alive(swim, from, &received->alive, received->name_hash, true))
-        anti_entropy_note_arrivals(swim, 1, true);
+        anti_entropy_note_arrivals(swim, 1, false);
 }
 
 static void handle_message(struct swim *swim, const struct endpoint *from,

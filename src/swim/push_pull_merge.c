@@ -265,7 +265,7 @@ static void note_arrivals(struct swim *swim, const struct swim_stream *stream, u
 {
     uint32_t total = stream->push_pull.new_members;
     if (total > *noted)
-        anti_entropy_note_arrivals(swim, total - *noted, stream->kind == STREAM_KIND_INCOMING);
+        anti_entropy_note_arrivals(swim, total - *noted, stream->kind == STREAM_KIND_JOIN);
     *noted = total;
 }
 

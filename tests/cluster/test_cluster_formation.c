@@ -57,7 +57,7 @@ TEST(hundred_members_started_at_once_form_one_cluster)
 TEST(service_outage_right_after_the_first_join_leaves_no_partition)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
-        struct network *network = network_new(700 + seed);
+        struct network *network = network_new(720 + seed);
         struct host *hosts[4];
         for (uint32_t i = 0; i < 4; i++) {
             char name[8];

@@ -91,13 +91,12 @@ bool swim_cancel_join(struct swim *swim, uint32_t stream);
 /* Every reason for a push/pull with a random member. */
 enum push_pull_reason {
     PUSH_PULL_PERIODIC,       /* push_pull_interval has passed */
-    PUSH_PULL_CLUSTER_GREW,   /* many members joined at once, and gossip may have missed some */
-    PUSH_PULL_AFTER_PAUSE,    /* the process was paused, so its member list may be stale */
+    PUSH_PULL_CHURN,          /* much of the member list is new, or unconfirmed after a pause */
     PUSH_PULL_MISSING_EVENTS, /* there is a gap in the Lamport times of the user events */
     PUSH_PULL_AFTER_REJOIN,   /* a restarted member has met its peers by gossip only */
 };
 
-/* Schedules a push/pull with a random live member. Does nothing if push_pull_interval is 0. The
+/* Starts a push/pull with a random alive member. Does nothing if push_pull_interval is 0. The
  * caller rate limits its own requests. */
 void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason);
 

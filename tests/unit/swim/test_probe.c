@@ -172,7 +172,7 @@ TEST(first_probe_and_first_push_pull_are_staggered)
         uint64_t started = node->core.now;
         node->auto_ack = true;
         swim_node_receive_alive(node, 2, 1);
-        timer_cancel(&node->core.timers, &node->swim->anti_entropy.early_timer);
+        timer_cancel(&node->core.timers, &node->swim->anti_entropy.churn_timer);
         widen(&probes, swim_node_next_sent(node, MESSAGE_PING)->at - started);
         swim_node_run(node, S(61));
         widen(&push_pulls, node->opened[0].at - started);

@@ -273,7 +273,7 @@ TEST(zero_push_pull_interval_disables_anti_entropy)
         config.push_pull_interval = interval;
         struct swim_node *node = swim_node_new(1, &config);
         node->auto_ack = true;
-        for (uint32_t member = 2; member <= 5; member++)
+        for (uint32_t member = 2; member <= 7; member++)
             swim_node_receive_alive(node, member, 1);
         swim_node_run(node, S(10));
         assert_int_equal(node->opened_count, interval ? 1 : 0);
