@@ -50,12 +50,6 @@ static uint32_t next_candidate(const struct hash_index *index, uint64_t hash, ui
     return HASH_INDEX_NONE;
 }
 
-uint32_t hash_index_candidate(const struct hash_index *index, uint64_t hash)
-{
-    uint32_t distance = 0;
-    return index->capacity > 0 ? next_candidate(index, hash, &distance) : HASH_INDEX_NONE;
-}
-
 uint32_t hash_index_find(const struct hash_index *index, uint64_t hash, const void *key)
 {
     uint32_t distance = 0, item = HASH_INDEX_NONE;

@@ -32,17 +32,6 @@ void hash_index_fini(struct hash_index *index);
 /* Returns the item with this key, or HASH_INDEX_NONE. */
 uint32_t hash_index_find(const struct hash_index *index, uint64_t hash, const void *key);
 
-/* Prefetches the bucket of this hash into the CPU cache. */
-static inline void hash_index_prefetch(const struct hash_index *index, uint64_t hash)
-{
-    if (index->capacity > 0)
-        __builtin_prefetch(&index->buckets[(uint32_t)hash & (index->capacity - 1)]);
-}
-
-/* Returns the item that hash_index_find would compare first, or HASH_INDEX_NONE. It does not touch
- * the item, so the caller can prefetch it. */
-uint32_t hash_index_candidate(const struct hash_index *index, uint64_t hash);
-
 /* Grows the index if necessary, so that the next insert cannot fail. Returns false if memory runs
  * out or the index is at its maximum size. */
 bool hash_index_reserve(struct hash_index *index);

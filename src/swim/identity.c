@@ -13,16 +13,11 @@ uint32_t identity_hash_name(const struct intern_pool *pool, struct span name)
     return (uint32_t)siphash(&pool->key, name);
 }
 
-/* The hash of an identity's atom depends only on the name, so it is known before the identity is
- * assembled. The multiplication keeps it from colliding with the atom of the bare name. */
+/* An identity's atom reuses the hash of the name, which saves hashing the metadata. The
+ * multiplication keeps it from colliding with the atom of the bare name. */
 static uint32_t atom_hash(uint32_t name_hash)
 {
     return name_hash * UINT32_C(0x9e3779b1);
-}
-
-void identity_prefetch(const struct intern_pool *pool, uint32_t name_hash)
-{
-    hash_index_prefetch(&pool->index, atom_hash(name_hash));
 }
 
 /* The keys Meta, Node, Port and Vsn, each with its largest value. */

@@ -9,19 +9,7 @@
 
 #include <assert.h>
 
-enum {
-    DECODE_BATCH = 8, /* messages that are decoded before the first of them is handled */
-    NAME_EXCERPT_SIZE = 128,
-};
-
-/* A message that is about to be handled. In a large cluster most are alive messages. They are
- * decoded in batches, so that the cache misses of their table lookups overlap. */
-struct received {
-    struct span message; /* type byte first */
-    bool is_valid_alive; /* if so, the fields below are set */
-    struct alive_message alive;
-    uint32_t name_hash;
-};
+enum { NAME_EXCERPT_SIZE = 128 };
 
 static void handle_ping(struct swim *swim, const struct endpoint *from, struct span body)
 {
@@ -76,23 +64,24 @@ static void handle_suspect_or_dead(struct swim *swim, const struct endpoint *fro
     refutation_send_to_reporter(swim, from, &report);
 }
 
-static void handle_alive(struct swim *swim, const struct endpoint *from, struct received *received)
+static void handle_alive(struct swim *swim, const struct endpoint *from, struct span body)
 {
-    if (!received->is_valid_alive) {
+    struct alive_message alive;
+    if (!message_read(body, &alive_structure, &alive)) {
         swim_log_malformed(swim, from, "alive message");
         return;
     }
-    received->alive.port = swim_port_or_default(swim, received->alive.port);
-    if (state_apply_alive(swim, from, &received->alive, received->name_hash, true))
+    alive.port = swim_port_or_default(swim, alive.port);
+    if (state_apply_alive(swim, from, &alive, true))
         anti_entropy_note_arrivals(swim, 1, false);
 }
 
-static void handle_message(struct swim *swim, const struct endpoint *from,
-                           struct received *received)
+static void handle_message(struct swim *swim, const struct endpoint *from, struct span message)
 {
+    assert(message.size > 0);
     char text[FROM_TEXT_SIZE];
-    uint8_t type = received->message.data[0];
-    struct span body = span_from(received->message, 1);
+    uint8_t type = message.data[0];
+    struct span body = span_from(message, 1);
     switch (type) {
     case MESSAGE_PING:
         handle_ping(swim, from, body);
@@ -111,7 +100,7 @@ static void handle_message(struct swim *swim, const struct endpoint *from,
         handle_suspect_or_dead(swim, from, body, type == MESSAGE_DEAD);
         break;
     case MESSAGE_ALIVE:
-        handle_alive(swim, from, received);
+        handle_alive(swim, from, body);
         break;
     case MESSAGE_USER:
         swim_report_user_message(swim, from, body);
@@ -121,27 +110,6 @@ static void handle_message(struct swim *swim, const struct endpoint *from,
                          "memberlist: msg type (%u) not supported %s", type,
                          swim_from_text(from, text));
     }
-}
-
-static void decode_ahead(struct swim *swim, struct received *received, struct span message)
-{
-    assert(message.size > 0);
-    received->message = message;
-    received->is_valid_alive =
-        message.data[0] == MESSAGE_ALIVE &&
-        message_read(span_from(message, 1), &alive_structure, &received->alive);
-    if (received->is_valid_alive)
-        received->name_hash = member_table_hash(&swim->core->table, received->alive.node);
-}
-
-static void handle_batch(struct swim *swim, const struct endpoint *from, struct received *batch,
-                         size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (batch[i].is_valid_alive)
-            member_table_prefetch_record(&swim->core->table, batch[i].name_hash);
-    for (size_t i = 0; i < count; i++)
-        handle_message(swim, from, &batch[i]);
 }
 
 static void log_problem(struct swim *swim, const struct endpoint *from,
@@ -183,18 +151,11 @@ void swim_packet(struct swim *swim, const struct endpoint *from, struct span dat
     }
     swim->metrics.plaintext_accepted += reader.was_plain;
     swim->metrics.unlabelled_accepted += reader.was_unlabelled;
-    struct received batch[DECODE_BATCH];
-    size_t count = 0;
     struct span message;
     while (packet_next(&reader, &message, &problem)) {
         if (problem.error == PACKET_OK)
-            decode_ahead(swim, &batch[count++], message);
-        if (problem.error == PACKET_OK && count < DECODE_BATCH)
-            continue;
-        handle_batch(swim, from, batch, count);
-        count = 0;
-        if (problem.error != PACKET_OK)
+            handle_message(swim, from, message);
+        else
             log_problem(swim, from, &problem);
     }
-    handle_batch(swim, from, batch, count);
 }

@@ -9,10 +9,7 @@
 
 #include <assert.h>
 
-enum {
-    MERGE_BATCH = 8,         /* members whose table lookups overlap */
-    ENCODED_MEMBER_MIN = 64, /* bytes: 42 of map keys, plus an address and the versions */
-};
+enum { ENCODED_MEMBER_MIN = 64 }; /* bytes: 42 of map keys, plus an address and the versions */
 
 static bool is_live(int64_t state)
 {
@@ -110,7 +107,7 @@ static bool is_other_instance(const struct swim *swim, const struct push_node_st
  * are the members in this very state, which know each other already or will through anti-entropy.
  * Otherwise every new member would gossip the whole cluster back to the cluster. */
 static void apply_alive(struct swim *swim, struct swim_stream *stream,
-                        const struct push_node_state *node, uint32_t name_hash)
+                        const struct push_node_state *node)
 {
     struct alive_message alive = {
         .incarnation = node->incarnation,
@@ -121,7 +118,7 @@ static void apply_alive(struct swim *swim, struct swim_stream *stream,
         .versions = node->versions,
     };
     stream->push_pull.new_members +=
-        state_apply_alive(swim, &stream->remote, &alive, name_hash, !stream->push_pull.was_alone);
+        state_apply_alive(swim, &stream->remote, &alive, !stream->push_pull.was_alone);
 }
 
 /* A member that the peer lists as dead only becomes suspect here, so that it can still refute. */
@@ -148,16 +145,16 @@ static void apply_left(struct swim *swim, const struct push_node_state *node)
 }
 
 static void apply_node(struct swim *swim, struct swim_stream *stream,
-                       const struct push_node_state *node, uint32_t name_hash)
+                       const struct push_node_state *node)
 {
     switch (node->state) {
     case NODE_ALIVE:
-        apply_alive(swim, stream, node, name_hash);
+        apply_alive(swim, stream, node);
         break;
     case NODE_SUSPECT:
         /* Suspect messages about unknown members are ignored, so a new member adds it first. */
         if (stream->push_pull.was_alone && swim_find_member(swim, node->name) == MEMBER_NONE)
-            apply_alive(swim, stream, node, name_hash);
+            apply_alive(swim, stream, node);
         apply_suspect_or_dead(swim, node);
         break;
     case NODE_DEAD:
@@ -169,22 +166,6 @@ static void apply_node(struct swim *swim, struct swim_stream *stream,
     default:
         break;
     }
-}
-
-static void apply_batch(struct swim *swim, struct swim_stream *stream,
-                        const struct push_node_state *nodes, uint32_t count)
-{
-    assert(count <= MERGE_BATCH);
-    const struct member_table *table = &swim->core->table;
-    uint32_t hashes[MERGE_BATCH];
-    for (uint32_t i = 0; i < count; i++)
-        hashes[i] = member_table_hash(table, nodes[i].name);
-    for (uint32_t i = 0; i < count; i++) {
-        member_table_prefetch_record(table, hashes[i]);
-        identity_prefetch(table->pool, hashes[i]);
-    }
-    for (uint32_t i = 0; i < count; i++)
-        apply_node(swim, stream, &nodes[i], hashes[i]);
 }
 
 /* --- running the passes --- */
@@ -236,57 +217,53 @@ static bool finish_pass(struct swim *swim, struct swim_stream *stream)
     return true;
 }
 
-/* Runs the current pass over a batch. Returns false if the stream has been freed. */
-static bool run_pass(struct swim *swim, struct swim_stream *stream,
-                     const struct push_node_state *nodes, uint32_t count)
+/* Runs the current pass on one member. Returns false if the stream has been freed. */
+static bool visit_node(struct swim *swim, struct swim_stream *stream,
+                       const struct push_node_state *node)
 {
     struct merge *merge = &stream->push_pull.merge;
     switch (merge->pass) {
     case MERGE_SURVEY:
-        for (uint32_t i = 0; i < count; i++)
-            survey_node(swim, merge, &nodes[i]);
+        survey_node(swim, merge, node);
         break;
     case MERGE_VERIFY:
-        for (uint32_t i = 0; i < count; i++)
-            if (!verify_node(swim, merge, &nodes[i])) {
-                refuse_merge(swim, stream, buffer_text(&swim->scratch));
-                return false;
-            }
+        if (!verify_node(swim, merge, node)) {
+            refuse_merge(swim, stream, buffer_text(&swim->scratch));
+            return false;
+        }
         break;
     case MERGE_APPLY:
-        apply_batch(swim, stream, nodes, count);
+        apply_node(swim, stream, node);
         break;
     }
     return true;
 }
 
-/* Passes the arrivals since `*noted` on to anti-entropy. */
-static void note_arrivals(struct swim *swim, const struct swim_stream *stream, uint32_t *noted)
+/* Tells anti-entropy of the arrivals that the merge has found since it had found `before`. */
+static void note_arrivals(struct swim *swim, const struct swim_stream *stream, uint32_t before)
 {
-    uint32_t total = stream->push_pull.new_members;
-    if (total > *noted)
-        anti_entropy_note_arrivals(swim, total - *noted, stream->kind == STREAM_KIND_JOIN);
-    *noted = total;
+    uint32_t count = stream->push_pull.new_members - before;
+    if (count > 0)
+        anti_entropy_note_arrivals(swim, count, stream->kind == STREAM_KIND_JOIN);
 }
 
 void push_pull_merge_resume(struct swim *swim, struct swim_stream *stream)
 {
     assert(stream->stage == STREAM_STAGE_MERGING && !timer_armed(&stream->timer));
-    uint32_t noted = stream->push_pull.new_members;
-    for (uint32_t done = 0; done < MERGE_SLICE; done += MERGE_BATCH) {
-        struct push_node_state nodes[MERGE_BATCH];
-        uint32_t count = 0;
-        while (count < MERGE_BATCH && push_pull_next(&stream->push_pull.merge.nodes, &nodes[count]))
-            count++;
-        if (!run_pass(swim, stream, nodes, count))
-            return;
-        if (count == MERGE_BATCH)
+    uint32_t before = stream->push_pull.new_members;
+    for (uint32_t step = 0; step < MERGE_SLICE; step++) {
+        struct push_node_state node;
+        if (push_pull_next(&stream->push_pull.merge.nodes, &node)) {
+            if (!visit_node(swim, stream, &node))
+                return;
             continue;
-        note_arrivals(swim, stream, &noted);
+        }
+        /* Only the last pass finds arrivals, and finishing it frees the stream. */
+        note_arrivals(swim, stream, before);
         if (!finish_pass(swim, stream))
             return;
     }
-    note_arrivals(swim, stream, &noted);
+    note_arrivals(swim, stream, before);
     stream_set_deadline(swim, stream, swim->core->now);
 }
 

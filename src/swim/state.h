@@ -12,10 +12,10 @@
 /* Adds the local member to the table and sets core->self. Returns false if memory runs out. */
 bool state_add_local_member(struct swim *swim, struct span name, struct span meta);
 
-/* Validates and applies an alive message received from `from`. `name_hash` is member_table_hash of
- * its name. Returns whether it was an arrival: the member is new, has returned, or has moved. */
+/* Validates and applies an alive message received from `from`. Returns whether it was an arrival:
+ * the member is new, has returned, or has moved. */
 bool state_apply_alive(struct swim *swim, const struct endpoint *from,
-                       const struct alive_message *alive, uint32_t name_hash, bool rebroadcast);
+                       const struct alive_message *alive, bool rebroadcast);
 
 /* Apply a suspect or dead message. If it came from a peer, the caller has validated its
  * incarnation. A dead message whose reporter is the member itself means that the member left. */

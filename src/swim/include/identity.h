@@ -37,9 +37,6 @@ struct atom *identity_intern(struct intern_pool *pool, struct span name, struct 
                              uint16_t port, struct span meta,
                              const uint8_t versions[VERSIONS_SIZE]);
 
-/* Prefetches the part of the pool that identity_intern will read for this name. */
-void identity_prefetch(const struct intern_pool *pool, uint32_t name_hash);
-
 /* Returns whether the identity has these parts. The name is not compared. */
 bool identity_is(const struct identity *identity, struct span address, uint16_t port,
                  struct span meta, const uint8_t versions[VERSIONS_SIZE]);

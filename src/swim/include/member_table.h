@@ -61,14 +61,6 @@ void member_table_check_invariants(const struct member_table *table);
 /* Returns the slot of the named member, whichever layer knows it, or MEMBER_NONE. */
 uint32_t member_table_find(const struct member_table *table, struct span name);
 
-/* A lookup reads an index entry and then a record, and in a large cluster both are cache misses. A
- * caller with several names can overlap the misses: call member_table_hash for all of them, which
- * prefetches the index entries, then member_table_prefetch_record, then member_table_find_hashed. */
-uint32_t member_table_hash(const struct member_table *table, struct span name);
-void member_table_prefetch_record(const struct member_table *table, uint32_t hash);
-uint32_t member_table_find_hashed(const struct member_table *table, struct span name,
-                                  uint32_t hash);
-
 static inline struct member_record *member_at(const struct member_table *table, uint32_t member)
 {
     return &table->records[member];
