@@ -18,15 +18,48 @@ void readiness_on_members(struct readiness *readiness, const char *node_name,
             readiness->joined = true;
 }
 
+static bool has_joined(struct readiness *readiness, const struct lifecycle *lifecycle,
+                       const struct mdns *mdns)
+{
+    /* The member list is ahead of the events, which are coalesced. */
+    if (node_has_others(lifecycle->config.node))
+        readiness->joined = true;
+    else if (!readiness->joined && lifecycle->phase == AGENT_RUNNING)
+        readiness->joined = is_first_member(&lifecycle->config, mdns);
+    return readiness->joined;
+}
+
 const char *readiness_check(struct readiness *readiness, const struct lifecycle *lifecycle,
                             const struct mdns *mdns)
 {
     const struct node *node = lifecycle->config.node;
     if (lifecycle->phase >= AGENT_LEAVING || serf_state(node_serf(node)) != SERF_ALIVE)
         return "leaving";
-    if (node_has_others(node)) /* the member list is ahead of the events, which are coalesced */
-        readiness->joined = true;
-    else if (!readiness->joined && lifecycle->phase == AGENT_RUNNING)
-        readiness->joined = is_first_member(&lifecycle->config, mdns);
-    return readiness->joined ? NULL : "not joined yet";
+    return has_joined(readiness, lifecycle, mdns) ? NULL : "not joined yet";
+}
+
+enum member_list_state readiness_member_list(struct readiness *readiness,
+                                             const struct lifecycle *lifecycle,
+                                             const struct mdns *mdns)
+{
+    const struct serf *serf = node_serf(lifecycle->config.node);
+    struct serf_stats stats;
+    struct member_view self;
+    serf_stats(serf, &stats);
+    serf_local_member(serf, &self);
+    if (stats.members - stats.failed - stats.left > (self.status == STATUS_LEFT ? 0 : 1))
+        return MEMBER_LIST_USABLE;
+    if (stats.failed > 0)
+        return MEMBER_LIST_ISOLATED;
+    return has_joined(readiness, lifecycle, mdns) && !serf_is_rejoining(serf)
+               ? MEMBER_LIST_USABLE
+               : MEMBER_LIST_NOT_JOINED;
+}
+
+const char *member_list_state_name(enum member_list_state state)
+{
+    static const char *const names[] = {[MEMBER_LIST_USABLE] = "usable",
+                                        [MEMBER_LIST_NOT_JOINED] = "not-joined",
+                                        [MEMBER_LIST_ISOLATED] = "isolated"};
+    return names[state];
 }

@@ -32,6 +32,26 @@ bool serf_next_member(const struct serf *serf, uint32_t *position, struct member
     return false;
 }
 
+bool serf_next_change(const struct serf *serf, struct change_cursor *cursor, uint32_t *slot,
+                      struct member_view *member)
+{
+    const struct member_table *table = &serf->core.table;
+    assert(cursor->seen <= table->journaled);
+    if (table->journaled - cursor->seen > MEMBER_JOURNAL_SIZE)
+        *cursor = (struct change_cursor){.seen = table->journaled, .unvisited = table->slot_count};
+    if (cursor->unvisited > 0)
+        *slot = --cursor->unvisited;
+    else if (cursor->seen < table->journaled)
+        *slot = table->journal[cursor->seen++ % MEMBER_JOURNAL_SIZE];
+    else
+        return false;
+    if (member_at(table, *slot)->in_serf)
+        view_member(serf, *slot, member);
+    else
+        *member = (struct member_view){.status = STATUS_NONE};
+    return true;
+}
+
 bool serf_find_member(const struct serf *serf, struct span name, struct member_view *member)
 {
     assert(member);
@@ -97,6 +117,11 @@ bool serf_was_in_cluster(const struct serf *serf)
 bool serf_found_only_self(const struct serf *serf)
 {
     return serf->retry_join.self_only_attempts >= SELF_ONLY_ATTEMPTS;
+}
+
+bool serf_is_rejoining(const struct serf *serf)
+{
+    return serf->reconnect.rejoining && serf->known_peers.count > 0;
 }
 
 enum serf_state serf_state(const struct serf *serf)

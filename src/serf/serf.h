@@ -352,6 +352,9 @@ void serf_retry_join(struct serf *serf, uint64_t now, const struct span *address
  * member. It is then probably the first member of its cluster. */
 bool serf_found_only_self(const struct serf *serf);
 
+/* Returns whether the snapshot lists peers, none of which has been found since the restart. */
+bool serf_is_rejoining(const struct serf *serf);
+
 /* Returns whether the member was part of a cluster before it restarted or found itself alone. It
  * has then missed events, and a join should replay them. */
 bool serf_was_in_cluster(const struct serf *serf);
@@ -395,6 +398,21 @@ enum serf_state serf_state(const struct serf *serf);
 bool serf_next_member(const struct serf *serf, uint32_t *position, struct member_view *member);
 bool serf_find_member(const struct serf *serf, struct span name, struct member_view *member);
 void serf_local_member(const struct serf *serf, struct member_view *member);
+
+/* A reader's position in the changes of the member list. Zero means that it has seen nothing. */
+struct change_cursor {
+    uint64_t seen;
+    uint32_t unvisited; /* slots that a reader which fell behind has yet to visit */
+};
+
+/* Iterates over the members whose status, address or tags may have changed since the cursor last
+ * got here, without the delay of member events. This lets a driver keep an index up to date.
+ *
+ * `slot` is a small number that belongs to a member until it is reaped, and is then reused. The
+ * status of a vacant slot is STATUS_NONE. A slot may be reported more than once, and a reader that
+ * is hundreds of changes behind gets every slot. */
+bool serf_next_change(const struct serf *serf, struct change_cursor *cursor, uint32_t *slot,
+                      struct member_view *member);
 
 struct serf_stats {
     uint32_t members, failed, left;

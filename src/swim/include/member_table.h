@@ -15,6 +15,8 @@
 
 #define MEMBER_NONE UINT32_MAX
 
+enum { MEMBER_JOURNAL_SIZE = 256 };
+
 struct member_record {
     struct atom *identity;   /* reference held; NULL in a free slot */
     uint64_t status_ltime;   /* Serf: the Lamport time of the last intent */
@@ -47,6 +49,9 @@ struct member_table {
     uint64_t revision;
     struct hash_index index;
     struct intern_pool *pool; /* borrowed */
+    /* A ring of the slots whose identity or Serf status changed last (serf_next_change). */
+    uint64_t journaled; /* entries ever written */
+    uint32_t journal[MEMBER_JOURNAL_SIZE];
 };
 
 /* The table must not move after it has been initialized. */
