@@ -1,9 +1,9 @@
 /* Address conflicts: one name appears at two addresses. Either the member has changed its address
  * before the cluster noticed that its previous instance ended, or two members have the same name.
  *
- * memberlist only logs the conflict and keeps the old address until it reaps the member, which locks
- * out a restarted pod. Here an identity probe of the old address decides. If it is answered, the
- * name is a duplicate and its holder keeps it. If not, the holder is suspected at once, and the
+ * memberlist only logs the conflict and keeps the old address until it reaps the member, which
+ * locks out a restarted pod. Here an identity probe of the old address decides. If it is answered,
+ * the name is a duplicate and its holder keeps it. If not, the holder is suspected at once, and the
  * claimant takes over the name when the holder has been declared dead. */
 #ifndef SWIM_ADDRESS_CONFLICT_H
 #define SWIM_ADDRESS_CONFLICT_H

@@ -113,6 +113,7 @@ void anti_entropy_note_arrivals(struct swim *swim, uint32_t count, bool own_join
 
 void anti_entropy_note_pause(struct swim *swim)
 {
+    assert(swim->config.push_pull_interval > 0);
     add_churn(swim, (uint64_t)PAUSE_CHURN_FACTOR * swim->core->table.swim_count);
     timer_set(&swim->core->timers, &swim->anti_entropy.churn_timer, swim->core->now);
 }

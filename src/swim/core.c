@@ -65,6 +65,7 @@ static bool is_other_alive(const void *context, uint32_t member)
 
 uint32_t core_pick_alive(struct core *core, uint32_t wanted, uint32_t *picked, uint32_t except)
 {
+    assert(core->self != MEMBER_NONE);
     struct alive_filter filter = {core, except};
     return member_table_pick(&core->table, &core->random, wanted, picked, is_other_alive, &filter);
 }

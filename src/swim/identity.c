@@ -120,8 +120,8 @@ void identity_write_alive(const struct identity *identity, uint32_t incarnation,
     memcpy(start + head_size, identity->encoded, identity->encoded_size);
 }
 
-/* A push/pull entry differs from an alive message in two ways: the key of the name is "Name" instead
- * of "Node", and the field "State" comes before the versions. */
+/* A push/pull entry differs from an alive message in two ways: the key of the name is "Name"
+ * instead of "Node", and the field "State" comes before the versions. */
 void identity_write_state(const struct identity *identity, uint32_t incarnation,
                           enum node_state state, struct buffer *out)
 {

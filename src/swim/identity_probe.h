@@ -1,9 +1,9 @@
 /* Identity probes: does a member with this name answer at this address?
  *
- * Every member, including a Serf agent, answers only pings that carry its own name. So an ack proves
- * that the member is there, and silence means that it is not, or is unreachable. To survive packet
- * loss and broken paths, a probe sends several pings, and from the second one on also tries TCP and
- * optionally helpers.
+ * Every member, including a Serf agent, answers only pings that carry its own name. So an ack
+ * proves that the member is there, and silence means that it is not, or is unreachable. To survive
+ * packet loss and broken paths, a probe sends several pings, and from the second one on also tries
+ * TCP and optionally helpers.
  *
  * address_conflict.c uses these probes to find out who holds a name. The Serf layer uses them,
  * through swim_identity_probe_start, to verify that a remembered address still belongs to the same

@@ -1,6 +1,6 @@
-/* Suspicion timers: how long a suspect has to refute before it is declared dead (Lifeguard's dynamic
- * suspicion timeout; memberlist specification, 7.6). The timeout starts long, and shrinks with each
- * independent confirmation.
+/* Suspicion timers: how long a suspect has to refute before it is declared dead (Lifeguard's
+ * dynamic suspicion timeout; memberlist specification, 7.6). The timeout starts long, and shrinks
+ * with each independent confirmation.
  *
  * In memberlist the timeout also grows with the cluster, because both the suspicion and the
  * refutation travel by gossip. Here every member pings the suspect directly just before the timeout

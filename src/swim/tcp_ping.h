@@ -6,8 +6,8 @@
 
 #include "stream_table.h"
 
-/* Connects to the address in `identity` and pings its name. `ping` is copied. Returns the stream id,
- * which stream_table_close cancels, or 0 if no stream is available. */
+/* Connects to the address in `identity` and pings its name. `ping` is copied. Returns the stream
+ * id, which stream_table_close cancels, or 0 if no stream is available. */
 uint32_t tcp_ping_open(struct swim *swim, struct atom *identity, const struct tcp_ping *ping);
 
 /* Sends the ping once the connection is established. Returns false if memory runs out. */

@@ -3,8 +3,8 @@
  *
  * Items are sent in this order: fewest transmissions first, then largest, then newest. An item is
  * finished after a limited number of transmissions. The queue keeps one list for each transmission
- * count and 16-byte size class, so adding, taking and canceling take constant time, and "largest" is
- * exact only to the size class. An item is 16 bytes. Its owner encodes the message when it is
+ * count and 16-byte size class, so adding, taking and canceling take constant time, and "largest"
+ * is exact only to the size class. An item is 16 bytes. Its owner encodes the message when it is
  * sent. */
 #ifndef SWIM_BROADCAST_QUEUE_H
 #define SWIM_BROADCAST_QUEUE_H
@@ -66,8 +66,8 @@ void broadcast_queue_fini(struct broadcast_queue *queue,
 /* Preallocates space for a total of `count` items. Failure is harmless. */
 void broadcast_queue_reserve(struct broadcast_queue *queue, uint32_t count);
 
-/* Adds a copy of `item`, whose `transmits` must be 0. Returns its number, or BROADCAST_NONE if memory
- * runs out. */
+/* Adds a copy of `item`, whose `transmits` must be 0. Returns its number, or BROADCAST_NONE if
+ * memory runs out. */
 uint32_t broadcast_queue_add(struct broadcast_queue *queue, const struct broadcast *item);
 
 /* Finishes a live item early. */
@@ -78,9 +78,9 @@ void broadcast_queue_cancel(struct broadcast_queue *queue, uint32_t item);
 void broadcast_queue_prune(struct broadcast_queue *queue, uint32_t maximum);
 
 /* Fills a datagram: calls `write`, in priority order, for the items that fit. Each costs its size
- * plus `overhead` out of `limit` bytes. If `write` returns false, filling stops and that item is not
- * counted as sent. An item that reaches `transmit_limit` transmissions is finished. Returns the bytes
- * used. */
+ * plus `overhead` out of `limit` bytes. If `write` returns false, filling stops and that item is
+ * not counted as sent. An item that reaches `transmit_limit` transmissions is finished. Returns the
+ * bytes used. */
 size_t broadcast_queue_fill(struct broadcast_queue *queue, size_t overhead, size_t limit,
                             uint32_t transmit_limit,
                             bool (*write)(void *context, const struct broadcast *item),

@@ -1,7 +1,7 @@
 /* Effects: the output of the core.
  *
- * The core performs no I/O. It queues effects, and its driver (the agent, the library, a test or the
- * simulator) drains the queue after every call and carries them out. */
+ * The core performs no I/O. It queues effects, and its driver (the agent, the library, a test or
+ * the simulator) drains the queue after every call and carries them out. */
 #ifndef SWIM_EFFECT_H
 #define SWIM_EFFECT_H
 
@@ -118,8 +118,8 @@ struct event_id {
     uint32_t mark; /* a checksum of the name and payload */
 };
 
-/* The spans and pointers in an effect are valid until the next effect is taken, even across calls into
- * the core. A new span field needs an entry in span_offsets in outbox.c. */
+/* The spans and pointers in an effect are valid until the next effect is taken, even across calls
+ * into the core. A new span field needs an entry in span_offsets in outbox.c. */
 struct effect {
     enum effect_kind kind;
     union {

@@ -1,8 +1,8 @@
 /* A member's identity: its name, address, protocol versions and metadata.
  *
  * Identities are immutable and interned, so equal identities are the same atom and can be compared
- * by pointer. A simulator with thousands of members, each of which lists all the others, stores each
- * identity once.
+ * by pointer. A simulator with thousands of members, each of which lists all the others, stores
+ * each identity once.
  *
  * Most membership traffic is alive messages, so an identity stores the tail of that message already
  * encoded, from the key "Meta" on. Sending it is then a memcpy. The name and the metadata are read
@@ -31,8 +31,9 @@ struct identity {
 /* Returns the keyed hash of a name, as stored in identity.name_hash. */
 uint32_t identity_hash_name(const struct intern_pool *pool, struct span name);
 
-/* Returns a new reference to the identity with these parts, or NULL if memory runs out. The name has
- * 1 to MEMBER_NAME_SIZE_MAX bytes, the address 4 or 16, and the metadata at most META_SIZE_MAX. */
+/* Returns a new reference to the identity with these parts, or NULL if memory runs out. The name
+ * has 1 to MEMBER_NAME_SIZE_MAX bytes, the address 4 or 16, and the metadata at most
+ * META_SIZE_MAX. */
 struct atom *identity_intern(struct intern_pool *pool, struct span name, struct span address,
                              uint16_t port, struct span meta,
                              const uint8_t versions[VERSIONS_SIZE]);
@@ -76,8 +77,8 @@ struct alive_message identity_alive(const struct identity *identity, uint32_t in
 /* Fills in the parts of `view` that an identity has, and zeroes the rest. */
 void identity_view(const struct atom *atom, struct member_view *view);
 
-/* Append the encoded alive message, type byte first, or the member's entry in a push/pull. A failure
- * is recorded in out->failed. */
+/* Append the encoded alive message, type byte first, or the member's entry in a push/pull. A
+ * failure is recorded in out->failed. */
 void identity_write_alive(const struct identity *identity, uint32_t incarnation,
                           struct buffer *out);
 void identity_write_state(const struct identity *identity, uint32_t incarnation,

@@ -1,12 +1,12 @@
 /* The table of members, shared by the SWIM layer and the Serf layer.
  *
- * A record notes separately whether each layer knows the member, because the SWIM layer reaps a dead
- * member after half a minute while the Serf layer keeps it for a day. The name, address and metadata
- * are interned (identity.h). A record is therefore 32 bytes, plus 6 on average in the index, which
- * lets one process simulate 10,000 members that each list 10,000.
+ * A record notes separately whether each layer knows the member, because the SWIM layer reaps a
+ * dead member after half a minute while the Serf layer keeps it for a day. The name, address and
+ * metadata are interned (identity.h). A record is therefore 32 bytes, plus 6 on average in the
+ * index, which lets one process simulate 10,000 members that each list 10,000.
  *
- * A member is referred to by its slot number, which is stable until its record is freed. Pointers to
- * records are invalidated when the table grows. */
+ * A member is referred to by its slot number, which is stable until its record is freed. Pointers
+ * to records are invalidated when the table grows. */
 #ifndef SWIM_MEMBER_TABLE_H
 #define SWIM_MEMBER_TABLE_H
 

@@ -59,8 +59,8 @@ void outbox_fini(struct outbox *outbox);
  * OUTBOX_RESERVE. Returns false if memory runs out. Call it before changing a member. */
 bool outbox_reserve(struct outbox *outbox, uint32_t count);
 
-/* Queues an effect, copying the bytes of its spans. Returns false if memory runs out. A vital effect
- * is then still queued if possible, with empty spans. */
+/* Queues an effect, copying the bytes of its spans. Returns false if memory runs out. A vital
+ * effect is then still queued if possible, with empty spans. */
 bool outbox_add(struct outbox *outbox, struct effect effect);
 
 /* Starts an effect whose first span is written directly into the arena, to save a copy. Returns the

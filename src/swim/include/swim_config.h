@@ -67,8 +67,8 @@ struct swim_config {
     enum log_level log_level; /* lines below this level are not even formatted */
 };
 
-/* Initialize `config` with one of memberlist's three profiles (memberlist specification, section 8).
- * The caller still has to set the name, the metadata and the addresses. */
+/* Initialize `config` with one of memberlist's three profiles (memberlist specification, section
+ * 8). The caller still has to set the name, the metadata and the addresses. */
 void swim_config_lan(struct swim_config *config);
 void swim_config_wan(struct swim_config *config);
 void swim_config_local(struct swim_config *config);

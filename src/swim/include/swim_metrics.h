@@ -18,7 +18,8 @@ enum rejection_reason {
     REJECTION_REASONS
 };
 
-/* Only this many recent addresses are kept for each reason, so that peers cannot fill the memory. */
+/* Only this many recent addresses are kept for each reason, so that peers cannot fill the
+ * memory. */
 enum { REJECTIONS_MAX = 16 };
 
 struct rejection {

@@ -8,6 +8,7 @@ foreach name : [
     'test_datagram',
     'test_datagram_compression',
     'test_gossip',
+    'test_identity_probe',
     'test_indirect_probe',
     'test_probe',
     'test_probe_failure',
