@@ -220,6 +220,13 @@ static void on_tags_request(void *context, const struct tag *set, size_t set_cou
     agent_tags_update(&agent->tags, set, set_count, deleted, deleted_count, done, done_context);
 }
 
+static bool on_hold_request(void *context, struct span key, const struct span *value,
+                            struct buffer *error)
+{
+    struct agent *agent = context;
+    return agent_tags_hold(&agent->tags, key, value, error);
+}
+
 static void on_leave_request(void *context, const struct connection *client, node_done *done,
                              void *done_context)
 {
@@ -247,6 +254,7 @@ static bool start_rpc(struct agent *agent, struct buffer *error)
         .stats = agent_stats,
         .report = write_report,
         .set_tags = on_tags_request,
+        .hold_tag = on_hold_request,
         .leave = on_leave_request,
         .left = on_leave_acknowledged,
         .metrics = &agent->metrics,

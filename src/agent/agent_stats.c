@@ -104,8 +104,8 @@ static void write_tags(struct buffer *out, const struct text_map *tags)
 }
 
 /* Writes the agent's name and any local problems, which `serf status` shows: handler runs blocked
- * by a stuck script, and state files that could not be saved. */
-static void write_agent(struct buffer *out, const struct agent *agent)
+ * by a stuck script, state files that could not be saved, and an unusable member list. */
+static void write_agent(struct buffer *out, struct agent *agent)
 {
     const struct {
         const char *key, *problem;
@@ -115,13 +115,18 @@ static void write_agent(struct buffer *out, const struct agent *agent)
         {"unsaved_tags", state_file_problem(agent->tags.file)},
     };
     size_t blocked = event_handlers_blocked(agent->handlers);
+    enum member_list_state list =
+        readiness_member_list(&agent->readiness, &agent->lifecycle, agent->mdns);
     uint32_t problems = blocked > 0;
+    problems += list != MEMBER_LIST_USABLE;
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
         problems += files[i].problem != NULL;
     msgpack_write_string_text(out, "agent");
     msgpack_write_map(out, 1 + problems);
     if (blocked > 0)
         write_number(out, "handler_runs_held_up", blocked);
+    if (list != MEMBER_LIST_USABLE)
+        write_text(out, MEMBER_LIST_STATE_KEY, member_list_state_name(list));
     write_text(out, "name", agent->config.node_name);
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
         if (files[i].problem)
@@ -130,7 +135,7 @@ static void write_agent(struct buffer *out, const struct agent *agent)
 
 void agent_stats(void *context, struct buffer *out)
 {
-    const struct agent *agent = context;
+    struct agent *agent = context;
     msgpack_write_map(out, 5);
     write_agent(out, agent);
     msgpack_write_string_text(out, "event_handlers");

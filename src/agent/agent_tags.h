@@ -15,6 +15,7 @@
 
 struct agent_tags {
     struct text_map current; /* the tags that are in effect */
+    struct text_map held;    /* gossiped in addition, while RPC clients hold them */
     struct state_file *file; /* NULL without tags_file */
     struct agent_log *log;
     const struct agent_config *settings;
@@ -46,6 +47,12 @@ void agent_tags_replace(struct agent_tags *tags, struct text_map *map, node_done
 void agent_tags_update(struct agent_tags *tags, const struct tag *set, size_t set_count,
                        const struct span *deleted, size_t deleted_count, node_done *done,
                        void *context);
+
+/* Sets a held tag, or removes it if `value` is NULL, and broadcasts the change. A held tag is never
+ * saved, survives reloads, and hides an ordinary tag with the same key. Returns false with the
+ * reason in `error` if it does not fit. */
+bool agent_tags_hold(struct agent_tags *tags, struct span key, const struct span *value,
+                     struct buffer *error);
 
 /* Broadcasts the current results of the health checks. They are not saved and do not wait for the
  * tags file, since a full disk may be the very reason that a check fails. */

@@ -8,6 +8,7 @@
 
 #include "lifecycle.h"
 #include "mdns.h"
+#include "member_list_state.h"
 
 /* Zero-initialize before use. */
 struct readiness {
@@ -24,21 +25,11 @@ void readiness_on_members(struct readiness *readiness, const char *node_name,
 const char *readiness_check(struct readiness *readiness, const struct lifecycle *lifecycle,
                             const struct mdns *mdns);
 
-/* Whether the absence of a member from this agent's list means anything. */
-enum member_list_state {
-    MEMBER_LIST_USABLE,
-    MEMBER_LIST_NOT_JOINED, /* it is still looking for its seed nodes or its former peers */
-    MEMBER_LIST_ISOLATED,   /* no other member is alive, and at least one has failed */
-};
-
 /* Returns the current state, in constant time. Unlike readiness, it does not latch. The list of an
  * agent that is rightly alone is usable: it has no seed nodes, they lead only to itself, or all
  * other members have left. */
 enum member_list_state readiness_member_list(struct readiness *readiness,
                                              const struct lifecycle *lifecycle,
                                              const struct mdns *mdns);
-
-/* Returns "usable", "not-joined" or "isolated". */
-const char *member_list_state_name(enum member_list_state state);
 
 #endif

@@ -118,7 +118,8 @@ enum cserf_code cserf_rpc_set_tags(struct cserf_rpc *rpc, const struct cserf_tag
     BUFFER(deleted_list, CALL_LIST_MAX);
     write_tags(&set_map, set, set_count);
     rpc_write_texts(&deleted_list, deleted, deleted_count);
-    const struct rpc_tags body = {buffer_span(&deleted_list), buffer_span(&set_map)};
+    const struct rpc_tags body = {.delete_tags = buffer_span(&deleted_list),
+                                  .tags = buffer_span(&set_map)};
     return set_map.failed || deleted_list.failed ? too_large(error)
                                                  : rpc_simple_call(rpc, RPC_TAGS, &body, error);
 }

@@ -51,7 +51,8 @@ STRUCTURE(rpc_members_filtered,
 
 STRUCTURE(rpc_tags,
     FIELD(rpc_tags, 0, "DeleteTags", VALUE, delete_tags),
-    FIELD(rpc_tags, 1, "Tags", VALUE, tags));
+    FIELD(rpc_tags, 1, "Tags", VALUE, tags),
+    OPTIONAL_FIELD(rpc_tags, 2, "Hold", BOOL, hold));
 
 STRUCTURE(rpc_stream, FIELD(rpc_stream, 0, "Type", STRING, type));
 

@@ -106,6 +106,9 @@ struct rpc_members_filtered {
 struct rpc_tags {
     struct span delete_tags; /* encoded list of strings */
     struct span tags;        /* encoded map of strings */
+    /* Cserf only: the one tag in `tags` lasts until the connection closes, and an empty `tags`
+     * releases it. Other agents ignore this field and change their tags as usual. */
+    bool hold;
 };
 
 struct rpc_stream {

@@ -16,12 +16,11 @@
 
 enum {
     FLAPS_MIN = 3, /* failures, each within FLAP_PERIOD_S of the last, that make a member flap */
-    LONG_QUEUE = 1024,  /* queued broadcasts */
-    TOGETHER_S = 60,    /* a failure group gets a start time only if it failed within this span */
-    PARTITION_S = 600,  /* the same for a partition, which takes longer to detect */
-    UNANSWERED_MIN = 4, /* consecutive failed probes, about ten seconds, that suggest isolation */
-    CLOCK_OFF_S = 10,   /* the smallest clock skew that is reported */
-    NAMES_MAX = 64,     /* members that one finding lists by name */
+    LONG_QUEUE = 1024, /* queued broadcasts */
+    TOGETHER_S = 60,   /* a failure group gets a start time only if it failed within this span */
+    PARTITION_S = 600, /* the same for a partition, which takes longer to detect */
+    CLOCK_OFF_S = 10,  /* the smallest clock skew that is reported */
+    NAMES_MAX = 64,    /* members that one finding lists by name */
 };
 
 /* A peer's clock sample expires after this long. Samples come with each push/pull, which happens at
@@ -164,7 +163,7 @@ static bool survey_members(struct survey *survey)
 static void find_isolation(const struct survey *survey)
 {
     uint32_t unanswered = serf_swim_metrics(survey->serf)->probes_unanswered;
-    if (unanswered >= UNANSWERED_MIN && survey->alive > 1)
+    if (unanswered >= PROBES_UNANSWERED_ISOLATED && survey->alive > 1)
         findings_add(survey->findings, FINDING_CUT_OFF, true, 0, no_members,
                      "None of the last %u members that this agent probed has answered", unanswered);
 }

@@ -2,6 +2,7 @@ rpc_server_sources = files(
   'member_record.c',
   'members_filter.c',
   'rpc_commands.c',
+  'rpc_held_tag.c',
   'rpc_log_limiter.c',
   'rpc_members.c',
   'rpc_queries.c',

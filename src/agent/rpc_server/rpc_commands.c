@@ -328,6 +328,10 @@ static void run_tags(struct rpc_session *session, const struct rpc_request *requ
         rpc_respond_error(session, request, "more than 512 tags in one request");
         return;
     }
+    if (request->tags.hold) {
+        rpc_run_hold_tag(session, request, set, set_count);
+        return;
+    }
     struct rpc_server *server = session->server;
     struct rpc_pending *pending = begin_waiting(session, request);
     if (pending)

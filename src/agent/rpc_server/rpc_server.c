@@ -150,6 +150,7 @@ void rpc_server_free(struct rpc_server *server)
         return;
     listener_free(server->listener);
     server->leaving_session = NULL;
+    server->config.hold_tag = NULL; /* the agent is shutting down, and gossips no more tags */
     while (server->sessions)
         rpc_session_end(server->sessions);
     while (server->pendings)

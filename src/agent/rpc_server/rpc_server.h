@@ -46,6 +46,10 @@ struct rpc_server_config {
     void (*set_tags)(void *context, const struct tag *set, size_t set_count,
                      const struct span *deleted, size_t deleted_count, node_done *done,
                      void *done_context);
+    /* Sets a tag that is never saved, or removes it if `value` is NULL. Returns false with the
+     * reason in `error`. */
+    bool (*hold_tag)(void *context, struct span key, const struct span *value,
+                     struct buffer *error);
     /* Starts a graceful leave. `client` is borrowed for the call. */
     void (*leave)(void *context, const struct connection *client, node_done *done,
                   void *done_context);

@@ -414,6 +414,7 @@ void rpc_session_end(struct rpc_session *session)
     while (session->stream_count > 0)
         stop_stream(session, &session->streams[session->stream_count - 1]);
     rpc_session_end_queries(session);
+    rpc_session_release_tag(session);
     loop_task_cancel(&session->resume);
     if (session->pending)
         session->pending->session = NULL;
@@ -439,8 +440,8 @@ void rpc_session_end(struct rpc_session *session)
 static bool is_idle(const struct rpc_session *session)
 {
     return session->stream_count == 0 && !session->monitoring && !session->pending &&
-           !session->own_queries && !session->closing && !session->processing &&
-           connection_unsent(session->connection) == 0;
+           !session->own_queries && !session->held_tag && !session->closing &&
+           !session->processing && connection_unsent(session->connection) == 0;
 }
 
 /* An idle client has no unanswered request, so its connection can be closed immediately. */

@@ -68,6 +68,7 @@ struct rpc_session {
     struct log_subscriber monitor; /* subscribed while `monitoring` */
     bool monitoring;
     uint64_t monitor_seq;
+    char *held_tag; /* owned; the key of the tag that this connection holds, or NULL */
 
     struct loop_timer write_timer; /* write timeout; also used for a deferred close */
     uint64_t written, sent_before; /* total bytes queued; bytes sent when the timer was armed */
@@ -145,6 +146,12 @@ void rpc_run_get_coordinate(struct rpc_session *session, const struct rpc_reques
 void rpc_run_stream(struct rpc_session *session, const struct rpc_request *request);
 void rpc_run_monitor(struct rpc_session *session, const struct rpc_request *request);
 void rpc_run_stop(struct rpc_session *session, const struct rpc_request *request);
+
+/* rpc_held_tag.c */
+void rpc_run_hold_tag(struct rpc_session *session, const struct rpc_request *request,
+                      const struct tag *tags, size_t count);
+/* Removes the session's held tag, if it has one. */
+void rpc_session_release_tag(struct rpc_session *session);
 
 /* rpc_queries.c */
 void rpc_run_query(struct rpc_session *session, const struct rpc_request *request);

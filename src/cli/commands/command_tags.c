@@ -32,7 +32,8 @@ static int change_tags(const struct client_options *options, struct rpc_client *
         return 1;
     rpc_write_texts(&deleted_value, (const char *const *)deleted->values, deleted->count);
     advise_about_absent(client, deleted);
-    const struct rpc_tags body = {buffer_span(&deleted_value), buffer_span(&set_value)};
+    const struct rpc_tags body = {.delete_tags = buffer_span(&deleted_value),
+                                  .tags = buffer_span(&set_value)};
     if (!rpc_client_call(client, RPC_TAGS, &body, RPC_WAIT, NULL, &error))
         return client_error(options, "Error setting tags", &error);
     printf("Successfully updated agent tags\n");

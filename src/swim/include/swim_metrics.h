@@ -76,4 +76,7 @@ struct swim_metrics {
 /* Adds a round-trip time, in nanoseconds, to the histogram. */
 void swim_count_round_trip(struct swim_metrics *metrics, uint64_t round_trip);
 
+/* The value of probes_unanswered, reached in about ten seconds, that suggests isolation. */
+enum { PROBES_UNANSWERED_ISOLATED = 4 };
+
 #endif

@@ -233,7 +233,8 @@ TEST(tags_are_handed_over)
     struct peer peer;
     world_open(&world, "");
     peer_introduce(&peer, &world);
-    const struct rpc_tags tags = {span_make("\x91\xa1z", 3), span_make("\x81\xa1x\xa1y", 5)};
+    const struct rpc_tags tags = {.delete_tags = span_make("\x91\xa1z", 3),
+                                  .tags = span_make("\x81\xa1x\xa1y", 5)};
     peer_request(&peer, RPC_TAGS, &tags);
     while (!fake.done)
         turn(&world);

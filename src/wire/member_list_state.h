@@ -1,0 +1,26 @@
+/* Whether the absence of a member from an agent's list means anything.
+ *
+ * The agent decides this (readiness.h) and reports it to RPC clients, so that DNS, `serf render` and
+ * `serf watch -first` distrust the same lists. */
+#ifndef WIRE_MEMBER_LIST_STATE_H
+#define WIRE_MEMBER_LIST_STATE_H
+
+enum member_list_state {
+    MEMBER_LIST_USABLE,
+    MEMBER_LIST_NOT_JOINED, /* it is still looking for its seed nodes or its former peers */
+    MEMBER_LIST_ISOLATED,   /* it has lost contact with all other members */
+};
+
+/* The key in the "agent" section of the RPC statistics. It is absent while the list is usable. */
+#define MEMBER_LIST_STATE_KEY "member_list"
+
+/* Returns "usable", "not-joined" or "isolated". */
+static inline const char *member_list_state_name(enum member_list_state state)
+{
+    static const char *const names[] = {[MEMBER_LIST_USABLE] = "usable",
+                                        [MEMBER_LIST_NOT_JOINED] = "not-joined",
+                                        [MEMBER_LIST_ISOLATED] = "isolated"};
+    return names[state];
+}
+
+#endif
