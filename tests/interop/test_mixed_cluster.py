@@ -40,16 +40,15 @@ def test_a_join_in_either_direction_shows_both_to_both(mixed_cluster, program):
 
 
 @KINDS
-def test_a_newcomer_to_a_large_cluster_asks_the_joined_member_for_its_list_again(mixed_cluster, program):
-    """The request lists only the newcomer, and has no part of the Serf layer."""
+def test_a_newcomer_to_a_large_cluster_gets_the_whole_list_from_its_join(mixed_cluster, program):
     contact = mixed_cluster.agent(program, "contact")
     with StreamPeer(contact) as stream:
         stream.send(push_pull([node_state(f"m{number}", contact.host, port=20000 + number) for number in range(300)]))
         contact.wait_log("EventMemberJoin: m299 ")
     joiner = mixed_cluster.agent(OURS, "joiner", join=[contact])
-    joiner.wait_log("Initiating push/pull sync with: contact ")
-    joiner.wait_log("Suspect m[0-9]+ has failed", since=joiner.log_mark())  # the answer has had its time
-    assert not joiner.log_lines("Push/Pull with contact failed") + contact.log_lines("Failed push/pull merge")
+    wait_until(lambda: (len(joiner.log_lines("EventMemberJoin: m[0-9]+ ")) == 300, joiner.log()), 10,
+               "300 members in the newcomer's log")
+    assert not contact.log_lines("Failed push/pull merge")
 
 
 @KINDS
