@@ -95,6 +95,11 @@ CSERF_API void cserf_config_set_coalescing(struct cserf_config *config, uint32_t
 CSERF_API void cserf_config_on_event(struct cserf_config *config, cserf_event_callback *callback,
                                      void *context);
 
+/* Sets the callback for user events that this member has missed and cannot recover, because it was
+ * away for too long. With or without it, such a gap is logged as a warning. */
+CSERF_API void cserf_config_on_gap(struct cserf_config *config, cserf_gap_callback *callback,
+                                   void *context);
+
 /* Receives each log line at `level` or above, as "component: message" without a timestamp or
  * newline. */
 typedef void cserf_log_callback(void *context, enum cserf_log_level level, const char *line);

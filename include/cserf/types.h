@@ -104,6 +104,20 @@ struct cserf_event {
 
 typedef void cserf_event_callback(void *context, const struct cserf_event *event);
 
+enum cserf_gap_reason {
+    CSERF_GAP_MISSED = 1,     /* the member or agent has missed user events for good */
+    CSERF_GAP_SLOW_CLIENT = 2 /* the agent dropped records because the RPC client fell behind */
+};
+
+/* A place where events or log lines are missing. State derived from them should be reread. */
+struct cserf_gap {
+    enum cserf_gap_reason reason;
+    uint64_t count;  /* the records dropped, or a lower bound on the events missed */
+    uint64_t stream; /* the ID of the RPC stream or monitor; 0 for a member */
+};
+
+typedef void cserf_gap_callback(void *context, const struct cserf_gap *gap);
+
 enum cserf_log_level {
     CSERF_LOG_TRACE = 0,
     CSERF_LOG_DEBUG = 1,

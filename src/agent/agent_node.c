@@ -4,6 +4,7 @@
 #include "http_api.h"
 #include "kube_discovery.h"
 #include "node_settings.h"
+#include "plural.h"
 #include "rpc_server.h"
 #include "time_units.h"
 
@@ -72,6 +73,19 @@ static void on_member_event(struct agent *agent, enum member_event_type type,
     systemd_on_members_changed(&agent->systemd);
 }
 
+static void on_events_missed(struct agent *agent, const struct effect *event)
+{
+    uint64_t count = event->missed.count;
+    agent_log_printf(agent->log, LOG_LEVEL_WARN,
+                     "agent: Missed at least %" PRIu64 " user %s (Lamport times %" PRIu64
+                     " to %" PRIu64 ") that no member can supply any more; send those that matter "
+                     "again",
+                     count, plural(count, "event", "events"), event->missed.first_ltime,
+                     event->missed.last_ltime);
+    event_loss_add(&agent->diagnosis.missed, count, loop_now());
+    rpc_server_send(agent->rpc, event);
+}
+
 static void on_event(void *context, const struct effect *event)
 {
     struct agent *agent = context;
@@ -82,6 +96,9 @@ static void on_event(void *context, const struct effect *event)
     case EFFECT_USER_EVENT:
         log_event(agent, "user-event", event->user.name, &event->user.ltime);
         break;
+    case EFFECT_EVENTS_MISSED:
+        on_events_missed(agent, event);
+        return;
     case EFFECT_QUERY:
         if (span_equal_text(event->query.name, SERF_STATUS_QUERY)) {
             diagnosis_answer_status(&agent->diagnosis, event->query.query);

@@ -145,6 +145,13 @@ static void report_query_status(void *context, uint32_t query, uint8_t status, s
     serf_report_status(node_core(agent->node), loop_now(), query, status, output);
 }
 
+static void count_dropped_events(void *context, uint64_t count)
+{
+    struct agent *agent = context;
+    agent->metrics.dropped_events += count;
+    event_loss_add(&agent->diagnosis.dropped, count, loop_now());
+}
+
 static bool start_handlers(struct agent *agent, struct buffer *error)
 {
     struct event_handlers_config config = {
@@ -156,6 +163,7 @@ static bool start_handlers(struct agent *agent, struct buffer *error)
         .context = agent,
         .respond = respond_to_query,
         .report_status = report_query_status,
+        .dropped = count_dropped_events,
         .metrics = &agent->metrics,
     };
     agent->handlers = event_handlers_new(&config);

@@ -67,7 +67,8 @@ bool responders_fetch(struct responders *responders, struct rpc_client *client,
                       const struct rpc_query *query, uint64_t timeout, struct buffer *error)
 {
     static const uint8_t empty_map[] = {0x80};
-    const struct rpc_stream departures = {span_text("member-failed,member-leave,member-reap")};
+    const struct rpc_stream departures = {.type =
+                                              span_text("member-failed,member-leave,member-reap")};
     const struct rpc_members_filtered alive = {SPAN_EMPTY, span_text("alive"),
                                                span_make(empty_map, sizeof empty_map)};
     struct span answer;

@@ -7,7 +7,11 @@
 #include "base64.h"
 #include "lib_error.h"
 #include "lib_text.h"
+#include "plural.h"
 #include "serf_message.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 /* --- the log --- */
 
@@ -113,6 +117,18 @@ static void deliver_message(struct cserf_member *member, struct cserf_event even
     member->on_event(member->event_context, &event);
 }
 
+static void deliver_gap(struct cserf_member *member, uint64_t count)
+{
+    char line[128];
+    snprintf(line, sizeof line,
+             "cserf: Missed at least %" PRIu64 " user %s that no member can supply any more", count,
+             plural(count, "event", "events"));
+    on_log(member, LOG_LEVEL_WARN, span_text(line));
+    if (member->on_gap)
+        member->on_gap(member->gap_context,
+                       &(struct cserf_gap){.reason = CSERF_GAP_MISSED, .count = count});
+}
+
 static void on_stopped(void *context, enum stop_reason reason)
 {
     struct cserf_member *member = context;
@@ -171,6 +187,9 @@ static void on_event(void *context, const struct effect *event)
         message.ltime = event->user.ltime;
         message.coalesce = event->user.coalesce;
         deliver_message(member, message, event->user.name, event->user.payload, SPAN_EMPTY);
+        break;
+    case EFFECT_EVENTS_MISSED:
+        deliver_gap(member, event->missed.count);
         break;
     case EFFECT_QUERY:
         message = (struct cserf_event){

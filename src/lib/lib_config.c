@@ -98,6 +98,12 @@ void cserf_config_on_log(struct cserf_config *config, enum cserf_log_level level
     config->log_context = context;
 }
 
+void cserf_config_on_gap(struct cserf_config *config, cserf_gap_callback *callback, void *context)
+{
+    config->on_gap = callback;
+    config->gap_context = context;
+}
+
 void cserf_config_on_keys(struct cserf_config *config, cserf_keys_callback *callback, void *context)
 {
     config->on_keys = callback;

@@ -26,6 +26,8 @@ struct cserf_config {
     enum cserf_log_level log_level;
     cserf_log_callback *on_log;
     void *log_context;
+    cserf_gap_callback *on_gap;
+    void *gap_context;
     cserf_keys_callback *on_keys;
     void *keys_context;
     struct cserf_error error; /* the first error from a setter */

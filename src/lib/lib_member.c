@@ -102,6 +102,8 @@ static void take_callbacks(struct cserf_member *member, const struct cserf_confi
 {
     member->on_event = config->on_event;
     member->event_context = config->event_context;
+    member->on_gap = config->on_gap;
+    member->gap_context = config->gap_context;
     member->on_log = config->log_level < CSERF_LOG_NONE ? config->on_log : NULL;
     member->log_context = config->log_context;
     member->log_level = (enum log_level)config->log_level;
@@ -181,6 +183,7 @@ void cserf_member_free(struct cserf_member *member)
         return;
     member->freed = true;
     member->on_event = NULL;
+    member->on_gap = NULL;
     member->on_log = NULL;
     while (member->queries)
         pending_query_free(member->queries);

@@ -47,6 +47,8 @@ struct cserf_member {
 
     cserf_event_callback *on_event;
     void *event_context;
+    cserf_gap_callback *on_gap;
+    void *gap_context;
     cserf_log_callback *on_log;
     enum log_level log_level;
     void *log_context;

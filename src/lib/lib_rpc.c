@@ -204,10 +204,17 @@ static uint64_t subscribe(struct cserf_rpc *rpc, enum rpc_command command, const
     return seq;
 }
 
+void cserf_rpc_on_gap(struct cserf_rpc *rpc, cserf_gap_callback *callback, void *context)
+{
+    rpc->on_gap = callback;
+    rpc->gap_context = context;
+}
+
 uint64_t cserf_rpc_stream(struct cserf_rpc *rpc, const char *types, cserf_event_callback *callback,
                           void *context, struct cserf_error *error)
 {
-    const struct rpc_stream body = {span_text(types ? types : "*")};
+    const struct rpc_stream body = {.type = span_text(types ? types : "*"),
+                                    .gaps = rpc->on_gap != NULL};
     const struct subscription wanted = {.on_event = callback, .context = context};
     return subscribe(rpc, RPC_STREAM, &body, &wanted, error);
 }
@@ -215,7 +222,8 @@ uint64_t cserf_rpc_stream(struct cserf_rpc *rpc, const char *types, cserf_event_
 uint64_t cserf_rpc_monitor(struct cserf_rpc *rpc, const char *level, cserf_line_callback *callback,
                            void *context, struct cserf_error *error)
 {
-    const struct rpc_monitor body = {span_text(level ? level : "info")};
+    const struct rpc_monitor body = {.log_level = span_text(level ? level : "info"),
+                                     .gaps = rpc->on_gap != NULL};
     const struct subscription wanted = {.on_line = callback, .context = context};
     return subscribe(rpc, RPC_MONITOR, &body, &wanted, error);
 }

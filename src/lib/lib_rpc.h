@@ -28,6 +28,8 @@ struct cserf_rpc {
     char *address;             /* owned, and borrowed by `client` */
     uint64_t time_limit;       /* nanoseconds */
     struct subscription *subscriptions;
+    cserf_gap_callback *on_gap; /* NULL if the program has not asked for gaps */
+    void *gap_context;
     bool entered; /* a call or a dispatch is in progress, so callbacks may be running */
     bool lost;    /* the connection was closed or timed out, and cannot be used again */
     struct node_view view;

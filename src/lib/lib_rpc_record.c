@@ -139,9 +139,22 @@ static void take_answer(struct cserf_rpc *rpc, struct subscription *to, struct s
         to->on_answer(to->context, &answer);
 }
 
+static void take_gap(struct cserf_rpc *rpc, const struct subscription *to,
+                     const struct rpc_gap_record *record)
+{
+    bool missed = span_equal_text(record->reason, RPC_GAP_MISSED);
+    const struct cserf_gap gap = {missed ? CSERF_GAP_MISSED : CSERF_GAP_SLOW_CLIENT, record->count,
+                                  to->seq};
+    if (rpc->on_gap)
+        rpc->on_gap(rpc->gap_context, &gap);
+}
+
 void rpc_deliver_record(struct cserf_rpc *rpc, struct subscription *to, struct span body)
 {
-    if (to->on_event)
+    struct rpc_gap_record gap;
+    if (rpc_gap_read(body, &gap))
+        take_gap(rpc, to, &gap);
+    else if (to->on_event)
         take_event(rpc, to, body);
     else if (to->on_line)
         take_line(rpc, to, body);

@@ -54,9 +54,13 @@ STRUCTURE(rpc_tags,
     FIELD(rpc_tags, 1, "Tags", VALUE, tags),
     OPTIONAL_FIELD(rpc_tags, 2, "Hold", BOOL, hold));
 
-STRUCTURE(rpc_stream, FIELD(rpc_stream, 0, "Type", STRING, type));
+STRUCTURE(rpc_stream,
+    OPTIONAL_FIELD(rpc_stream, 1, "Gaps", BOOL, gaps),
+    FIELD(rpc_stream, 0, "Type", STRING, type));
 
-STRUCTURE(rpc_monitor, FIELD(rpc_monitor, 0, "LogLevel", STRING, log_level));
+STRUCTURE(rpc_monitor,
+    OPTIONAL_FIELD(rpc_monitor, 1, "Gaps", BOOL, gaps),
+    FIELD(rpc_monitor, 0, "LogLevel", STRING, log_level));
 
 STRUCTURE(rpc_stop, FIELD(rpc_stop, 0, "Stop", U64, stop));
 
@@ -140,6 +144,11 @@ STRUCTURE(rpc_query_event_record,
 
 STRUCTURE(rpc_log_record, FIELD(rpc_log_record, 0, "Log", STRING, log));
 
+STRUCTURE(rpc_gap_record,
+    FIELD(rpc_gap_record, 0, "Count", U64, count),
+    FIELD(rpc_gap_record, 1, "Event", STRING, event),
+    FIELD(rpc_gap_record, 2, "Reason", STRING, reason));
+
 STRUCTURE(rpc_query_record,
     FIELD(rpc_query_record, 0, "From", STRING, from),
     FIELD(rpc_query_record, 1, "Payload", BYTES, payload),
@@ -186,6 +195,11 @@ bool rpc_read(struct span bytes, const struct msgpack_structure *structure, void
 {
     struct msgpack_reader reader = msgpack_reader_of(bytes);
     return msgpack_read_structure(&reader, structure, message) == MSGPACK_OK;
+}
+
+bool rpc_gap_read(struct span record, struct rpc_gap_record *gap)
+{
+    return rpc_read(record, &rpc_gap_record_structure, gap) && span_equal_text(gap->event, "gap");
 }
 
 void rpc_write_texts(struct buffer *out, const char *const *texts, size_t count)

@@ -113,10 +113,12 @@ struct rpc_tags {
 
 struct rpc_stream {
     struct span type; /* comma-separated event filters; empty for all events */
+    bool gaps;        /* cserf only: send a struct rpc_gap_record where events are missing */
 };
 
 struct rpc_monitor {
     struct span log_level;
+    bool gaps; /* cserf only: send a struct rpc_gap_record where lines were dropped */
 };
 
 struct rpc_stop {
@@ -221,6 +223,17 @@ struct rpc_log_record {
     struct span log; /* one line, no newline */
 };
 
+/* The values of `reason` in a gap record. */
+#define RPC_GAP_MISSED      "missed"      /* the agent has missed user events for good */
+#define RPC_GAP_SLOW_CLIENT "slow-client" /* records were dropped because the client fell behind */
+
+/* Cserf only, and only for a stream or monitor that asked for gaps. */
+struct rpc_gap_record {
+    uint64_t count;    /* records dropped, or a lower bound on the events missed */
+    struct span event; /* "gap" */
+    struct span reason;
+};
+
 struct rpc_query_record {
     struct span from;
     struct span payload;
@@ -236,10 +249,14 @@ extern const struct msgpack_structure rpc_request_header_structure, rpc_response
     rpc_report_response_structure, rpc_join_response_structure, rpc_members_response_structure,
     rpc_member_structure, rpc_key_response_structure, rpc_coordinate_response_structure,
     rpc_coordinate_structure, rpc_member_event_record_structure, rpc_user_event_record_structure,
-    rpc_query_event_record_structure, rpc_log_record_structure, rpc_query_record_structure;
+    rpc_query_event_record_structure, rpc_log_record_structure, rpc_gap_record_structure,
+    rpc_query_record_structure;
 
 /* Decodes the first value in `bytes` into `message`. Returns false if it is malformed. */
 bool rpc_read(struct span bytes, const struct msgpack_structure *structure, void *message);
+
+/* Decodes a record of a stream or monitor if it is a gap record, and returns false otherwise. */
+bool rpc_gap_read(struct span record, struct rpc_gap_record *gap);
 
 /* Appends a list of strings. */
 void rpc_write_texts(struct buffer *out, const char *const *texts, size_t count);

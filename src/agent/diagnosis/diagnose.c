@@ -414,6 +414,27 @@ static void find_unsaved(const struct survey *survey, const char *file, const ch
                      "The %s lacks changes: %s", file, problem);
 }
 
+void event_loss_add(struct event_loss *loss, uint64_t count, uint64_t now)
+{
+    if (loss->last == 0 || now - loss->last > EVENT_LOSS_REPORTED_NS)
+        *loss = (struct event_loss){.first = now};
+    loss->count += count;
+    loss->last = now;
+}
+
+static void find_lost_events(const struct survey *survey)
+{
+    const struct event_loss *missed = &survey->input->missed, *dropped = &survey->input->dropped;
+    if (is_recent(missed->last, EVENT_LOSS_REPORTED_NS))
+        findings_add(survey->findings, FINDING_EVENTS_MISSED, true, unix_time_of(missed->first),
+                     no_members, "This agent missed at least %" PRIu64 " user %s", missed->count,
+                     plural(missed->count, "event", "events"));
+    if (is_recent(dropped->last, EVENT_LOSS_REPORTED_NS))
+        findings_add(survey->findings, FINDING_EVENTS_DROPPED, true, unix_time_of(dropped->first),
+                     no_members, "Event handlers fell behind and missed %" PRIu64 " user %s",
+                     dropped->count, plural(dropped->count, "event", "events"));
+}
+
 static void find_local_problems(const struct survey *survey)
 {
     struct findings *findings = survey->findings;
@@ -477,6 +498,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_shared_addresses(&survey);
     find_clock_skew(&survey);
     find_member_problems(&survey);
+    find_lost_events(&survey);
     find_local_problems(&survey);
     free(survey.members.members);
 }

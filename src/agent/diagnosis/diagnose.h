@@ -8,6 +8,7 @@
 #include "findings.h"
 #include "member_history.h"
 #include "node.h"
+#include "time_units.h"
 
 /* The problems of the agent itself that the protocol core cannot know about. */
 struct local_health {
@@ -17,13 +18,27 @@ struct local_health {
     bool accepts_plaintext;      /* encryption is on, but encrypt_verify_incoming is off */
 };
 
+/* How long lost user events are reported after the last of them. */
+#define EVENT_LOSS_REPORTED_NS (10 * NANOSECONDS_PER_MINUTE)
+
+/* The latest run of lost user events, in which no pause exceeded EVENT_LOSS_REPORTED_NS. */
+struct event_loss {
+    uint64_t count;
+    uint64_t first, last; /* on the loop_now clock; 0 if there has been no loss */
+};
+
 struct diagnose_input {
     const struct serf *serf;
     const struct node_metrics *node_metrics;
     const struct member_history *member_history;
     uint32_t now; /* Unix time */
     struct local_health local;
+    struct event_loss missed;  /* events that never reached this agent */
+    struct event_loss dropped; /* handler runs that were dropped from a full queue */
 };
+
+/* Adds `count` events that were lost at `now`. */
+void event_loss_add(struct event_loss *loss, uint64_t count, uint64_t now);
 
 /* Applies every rule and appends the results to `findings`, likely causes before their effects. */
 void diagnose(const struct diagnose_input *input, struct findings *findings);

@@ -98,6 +98,8 @@ void diagnosis_find(struct diagnosis *diagnosis, struct findings *findings)
         .node_metrics = node_metrics(config->node),
         .member_history = &config->metrics->members,
         .now = agent_metrics_time(config->metrics),
+        .missed = diagnosis->missed,
+        .dropped = diagnosis->dropped,
     };
     config->local_health(config->context, &input.local);
     *findings = (struct findings){0};

@@ -22,9 +22,10 @@ struct diagnosis_config {
 
 struct diagnosis {
     struct diagnosis_config config;
-    struct history *history; /* allocated for the first event */
-    uint32_t history_start;  /* the time of that event, in monotonic seconds */
-    uint64_t recorded;       /* the number of history entries ever added */
+    struct history *history;           /* allocated for the first event */
+    uint32_t history_start;            /* the time of that event, in monotonic seconds */
+    uint64_t recorded;                 /* the number of history entries ever added */
+    struct event_loss missed, dropped; /* see struct diagnose_input */
 };
 
 void diagnosis_init(struct diagnosis *diagnosis, const struct diagnosis_config *config);

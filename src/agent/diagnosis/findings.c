@@ -21,6 +21,8 @@ const char *const finding_names[FINDING_KINDS] = {
     [FINDING_ADDRESS_TAKEN] = "address-taken",
     [FINDING_FILE_UNSAVED] = "file-unsaved",
     [FINDING_HANDLER_HANGS] = "handler-hangs",
+    [FINDING_EVENTS_MISSED] = "events-missed",
+    [FINDING_EVENTS_DROPPED] = "events-dropped",
     [FINDING_SLOW] = "slow",
     [FINDING_PAUSED] = "paused",
     [FINDING_QUEUE_LONG] = "queue-long",
@@ -53,6 +55,11 @@ static const char *const fixes[FINDING_KINDS] = {
         "agent before.",
     [FINDING_HANDLER_HANGS] =
         "The log has the command that ends it. `handler_timeout` ends such scripts.",
+    [FINDING_EVENTS_MISSED] = "They cannot be recovered. Send the events that matter again, or "
+                              "bring this machine up to date by hand.",
+    [FINDING_EVENTS_DROPPED] =
+        "Send the events that matter again. Make the handlers faster, or set "
+        "`handler_timeout` or `handler_concurrency`.",
     [FINDING_SLOW] = "Remove its CPU limit, and check the load of its machine.",
     [FINDING_PAUSED] = "Remove its CPU limit, and check the load of its machine.",
     [FINDING_QUEUE_LONG] = "Send fewer user events and queries, or raise `event_bandwidth`.",

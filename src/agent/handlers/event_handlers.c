@@ -37,7 +37,8 @@ struct event_handlers {
     struct loop_timer hang_timer; /* armed while a script is running */
     struct loop_timer drop_timer; /* armed while log lines about drops are rate limited */
     struct handler_queue_counts logged_drops; /* the counts at the last such line */
-    bool closed;                              /* no more events are accepted */
+    uint64_t announced_drops; /* dropped user events that `dropped` has been called for */
+    bool closed;              /* no more events are accepted */
     uint64_t since;
     loop_callback *finished;
     void *finished_context;
@@ -70,6 +71,14 @@ static void log_drops(const struct event_handlers *handlers, const struct handle
                          now->lost - before->lost);
 }
 
+static void announce_drops(struct event_handlers *handlers, uint64_t total)
+{
+    const struct event_handlers_config *config = &handlers->shared.config;
+    if (total > handlers->announced_drops && config->dropped)
+        config->dropped(config->context, total - handlers->announced_drops);
+    handlers->announced_drops = total;
+}
+
 /* Logs dropped events at most once per REPORT_INTERVAL_NS. A line for each would add to the
  * load. */
 static void report_drops(void *context)
@@ -80,6 +89,7 @@ static void report_drops(void *context)
     bool changed = now.dropped_user_events != before->dropped_user_events ||
                    now.dropped_queries != before->dropped_queries ||
                    now.late_queries != before->late_queries || now.lost != before->lost;
+    announce_drops(handlers, now.dropped_user_events);
     if (!changed || timer_armed(&handlers->drop_timer.timer))
         return;
     log_drops(handlers, &now);

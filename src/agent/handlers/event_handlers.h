@@ -25,6 +25,8 @@ struct event_handlers_config {
     /* Called when all handlers of a query have exited, with the exit status and output of the first
      * one that failed, or with status 0. The status is only of use if no response was sent. */
     void (*report_status)(void *context, uint32_t query, uint8_t status, struct span output);
+    /* Called when full queues have dropped `count` runs for user events. May be NULL. */
+    void (*dropped)(void *context, uint64_t count);
     struct agent_metrics *metrics;
     uint64_t hang_after; /* nanoseconds until a script counts as stuck; 0 means one minute */
 };

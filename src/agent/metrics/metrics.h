@@ -21,7 +21,8 @@ enum {
 struct agent_metrics {
     uint64_t ipc_accepted, ipc_commands;
     uint64_t failed_scripts;
-    struct name_counts scripts;                            /* event handlers, by command */
+    uint64_t dropped_events;    /* user events that a handler's full queue has dropped */
+    struct name_counts scripts; /* event handlers, by command */
     struct measurements *script_times[NAMED_METRIC_SLOTS]; /* owned; run times in nanoseconds */
     struct member_history members;
 };

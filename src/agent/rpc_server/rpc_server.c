@@ -207,26 +207,58 @@ static void write_record(struct rpc_session *session, const struct effect *event
     }
 }
 
+static void send_to_stream(struct rpc_session *session, struct rpc_event_stream *stream,
+                           const struct effect *event)
+{
+    struct buffer *body = &session->server->body;
+    rpc_session_report_gaps(session, stream->seq, &stream->gaps);
+    if (!rpc_session_takes_record(session, "event")) {
+        stream->gaps.dropped++;
+        return;
+    }
+    write_record(session, event);
+    if (body->size > 0 && !body->failed)
+        rpc_session_respond(session, stream->seq, SPAN_EMPTY, buffer_span(body));
+    else
+        stream->gaps.dropped++;
+}
+
 static void send_event(struct rpc_server *server, const struct effect *event)
 {
     const struct event_key key = event_key_of(event);
-    struct buffer *body = &server->body;
-    buffer_reset(body);
+    buffer_reset(&server->body);
+    for (struct rpc_session *session = server->sessions; session; session = session->next)
+        for (size_t i = 0; i < session->stream_count; i++)
+            if (event_filters_match(&session->streams[i].filters, &key) > 0)
+                send_to_stream(session, &session->streams[i], event);
+}
+
+/* The names of missed events are unknown, so a filter for any name counts. */
+static bool selects_user_events(const struct event_filters *filters)
+{
+    for (size_t i = 0; i < filters->count; i++)
+        if (filters->items[i].subject == EVENT_ANY || filters->items[i].subject == EVENT_USER)
+            return true;
+    return false;
+}
+
+static void send_missed(struct rpc_server *server, uint64_t count)
+{
     for (struct rpc_session *session = server->sessions; session; session = session->next)
         for (size_t i = 0; i < session->stream_count; i++) {
-            if (event_filters_match(&session->streams[i].filters, &key) == 0 ||
-                !rpc_session_takes_record(session, "event"))
+            struct rpc_event_stream *stream = &session->streams[i];
+            if (!selects_user_events(&stream->filters))
                 continue;
-            write_record(session, event);
-            if (body->size > 0 && !body->failed)
-                rpc_session_respond(session, session->streams[i].seq, SPAN_EMPTY,
-                                    buffer_span(body));
+            stream->gaps.missed += count;
+            rpc_session_report_gaps(session, stream->seq, &stream->gaps);
         }
 }
 
 void rpc_server_send(struct rpc_server *server, const struct effect *event)
 {
-    if (server && event->kind <= EFFECT_QUERY)
+    if (server && event->kind == EFFECT_EVENTS_MISSED)
+        send_missed(server, event->missed.count);
+    else if (server && event->kind <= EFFECT_QUERY)
         send_event(server, event);
     else if (server)
         rpc_send_answer(server, event);

@@ -70,8 +70,8 @@ struct rpc_server *rpc_server_new(const struct rpc_server_config *config, struct
  * between, because its pending commands would call back into the server. Accepts NULL. */
 void rpc_server_free(struct rpc_server *server);
 
-/* Delivers an effect of the core: an event to every matching stream, or a query response to the
- * client that started the query. */
+/* Delivers an effect of the core: an event to every matching stream, EFFECT_EVENTS_MISSED to the
+ * streams that want gaps, or a query response to the client that started the query. */
 void rpc_server_send(struct rpc_server *server, const struct effect *event);
 
 #endif

@@ -114,22 +114,57 @@ bool rpc_session_takes_record(struct rpc_session *session, const char *what)
     return false;
 }
 
-/* A log line can arrive while another message is being built, so it uses a separate buffer. */
+/* A log line can arrive while another message is being built, so this uses a separate buffer. */
+static void write_record(struct rpc_session *session, uint64_t seq,
+                         const struct msgpack_structure *structure, const void *record)
+{
+    struct buffer *out = &session->server->record;
+    buffer_reset(out);
+    write_header(out, seq, SPAN_EMPTY);
+    msgpack_write_structure(out, structure, MSGPACK_RPC, record);
+    if (!out->failed)
+        session_write(session, buffer_span(out));
+}
+
+static void report_gap(struct rpc_session *session, uint64_t seq, const char *reason,
+                       uint64_t *count)
+{
+    if (*count == 0 || too_slow(session))
+        return;
+    const struct rpc_gap_record record = {*count, span_text("gap"), span_text(reason)};
+    *count = 0;
+    write_record(session, seq, &rpc_gap_record_structure, &record);
+}
+
+void rpc_session_report_gaps(struct rpc_session *session, uint64_t seq, struct rpc_gaps *gaps)
+{
+    if (!gaps->wanted)
+        return;
+    report_gap(session, seq, RPC_GAP_SLOW_CLIENT, &gaps->dropped);
+    report_gap(session, seq, RPC_GAP_MISSED, &gaps->missed);
+}
+
+/* A client that has caught up must learn of its gaps even if no further record follows. */
+static void report_all_gaps(struct rpc_session *session)
+{
+    for (size_t i = 0; i < session->stream_count; i++)
+        rpc_session_report_gaps(session, session->streams[i].seq, &session->streams[i].gaps);
+    if (session->monitoring)
+        rpc_session_report_gaps(session, session->monitor_seq, &session->monitor_gaps);
+}
+
 static void monitor_line(void *context, enum log_level level, struct span text)
 {
     struct rpc_session *session = context;
     (void)level;
+    rpc_session_report_gaps(session, session->monitor_seq, &session->monitor_gaps);
     if (too_slow(session)) {
+        session->monitor_gaps.dropped++;
         log_drop(session, "logs");
         return;
     }
-    struct buffer *out = &session->server->record;
-    buffer_reset(out);
-    write_header(out, session->monitor_seq, SPAN_EMPTY);
-    const struct rpc_log_record record = {text};
-    msgpack_write_structure(out, &rpc_log_record_structure, MSGPACK_RPC, &record);
-    if (!out->failed)
-        session_write(session, buffer_span(out));
+    write_record(session, session->monitor_seq, &rpc_log_record_structure,
+                 &(struct rpc_log_record){text});
 }
 
 static void start_monitor(struct rpc_session *session, uint64_t seq, enum log_level level)
@@ -182,7 +217,9 @@ void rpc_run_stream(struct rpc_session *session, const struct rpc_request *reque
         return;
     }
     struct span type = request->stream.type, unknown;
-    struct rpc_event_stream stream = {.seq = request->header.seq, .text = span_copy_text(type)};
+    struct rpc_event_stream stream = {.seq = request->header.seq,
+                                      .text = span_copy_text(type),
+                                      .gaps.wanted = request->stream.gaps};
     enum event_filters_status status =
         stream.text ? event_filters_read(&stream.filters, span_make(stream.text, type.size),
                                          RPC_STREAM_FILTERS_MAX, &unknown)
@@ -221,6 +258,7 @@ void rpc_run_monitor(struct rpc_session *session, const struct rpc_request *requ
         return;
     }
     rpc_respond_ok(session, request);
+    session->monitor_gaps = (struct rpc_gaps){.wanted = request->monitor.gaps};
     start_monitor(session, request->header.seq, level);
 }
 
@@ -375,6 +413,7 @@ static void session_drained(void *context)
         session->server->leaving_session = NULL;
         rpc_server_left(session->server);
     }
+    report_all_gaps(session);
     rpc_session_continue(session);
 }
 

@@ -22,10 +22,18 @@ struct rpc_pending {
     uint64_t seq;
 };
 
+/* What is missing from a stream or monitor, and has not been reported to the client yet. */
+struct rpc_gaps {
+    bool wanted;      /* the client has asked for gap records */
+    uint64_t dropped; /* records that the client was too slow for */
+    uint64_t missed;  /* user events that never reached the agent */
+};
+
 struct rpc_event_stream {
     uint64_t seq;
     char *text; /* owned; the filters borrow from it */
     struct event_filters filters;
+    struct rpc_gaps gaps;
 };
 
 /* A query that the client started. Its acks and responses are forwarded until it finishes. */
@@ -69,6 +77,7 @@ struct rpc_session {
     bool monitoring;
     uint64_t monitor_seq;
     char *held_tag; /* owned; the key of the tag that this connection holds, or NULL */
+    struct rpc_gaps monitor_gaps;
 
     struct loop_timer write_timer; /* write timeout; also used for a deferred close */
     uint64_t written, sent_before; /* total bytes queued; bytes sent when the timer was armed */
@@ -133,6 +142,10 @@ void rpc_session_end_response(struct rpc_session *session);
 /* Returns true if the client can take another stream record. Otherwise logs that a record of the
  * kind `what` is dropped. */
 bool rpc_session_takes_record(struct rpc_session *session, const char *what);
+
+/* Sends the gap records that are due for the stream or monitor `seq`, unless the client is still too
+ * slow. Call it before each record, so that a gap is reported where it occurred. */
+void rpc_session_report_gaps(struct rpc_session *session, uint64_t seq, struct rpc_gaps *gaps);
 
 /* Executes a request. It either responds, or sets `session->pending` and responds later. */
 void rpc_command_run(struct rpc_session *session, const struct rpc_request *request);

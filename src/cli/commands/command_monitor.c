@@ -2,6 +2,7 @@
 #include "client_options.h"
 #include "event_json.h"
 #include "readable_text.h"
+#include "stream_gap.h"
 #include "value_text.h"
 
 #include <unistd.h>
@@ -72,6 +73,8 @@ static void append_event(const struct monitor *monitor, struct buffer *out, stru
 static void print_record(void *context, uint64_t seq, struct span body)
 {
     const struct monitor *monitor = context;
+    if (stream_gap_report(body, seq == monitor->stream_seq ? "event" : "log line", monitor->json))
+        return;
     BUFFER(out, RECORD_TEXT_SIZE_MAX);
     if (seq != monitor->stream_seq)
         append_log(monitor, &out, body);
@@ -87,8 +90,8 @@ static void print_record(void *context, uint64_t seq, struct span body)
 static int watch(const struct client_options *options, struct rpc_client *client, const char *level)
 {
     struct monitor monitor = {.json = options->json_output, .terminal = isatty(STDOUT_FILENO) == 1};
-    const struct rpc_stream stream = {span_text("*")};
-    const struct rpc_monitor lines = {span_text(level)};
+    const struct rpc_stream stream = {.type = span_text("*"), .gaps = true};
+    const struct rpc_monitor lines = {.log_level = span_text(level), .gaps = true};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     rpc_client_on_record(client, print_record, &monitor);
     if (!rpc_client_call(client, RPC_STREAM, &stream, RPC_ANSWER_TIMEOUT_NS, NULL, &error))

@@ -77,7 +77,8 @@ static bool update_file(struct rendering *rendering, const struct member_list *l
 static bool open_stream(struct rendering *rendering, struct buffer *error)
 {
     const struct rpc_stream stream = {
-        span_text("member-join,member-leave,member-failed,member-update,member-reap")};
+        .type = span_text("member-join,member-leave,member-failed,member-update,member-reap"),
+        .gaps = true};
     const struct client_options *options = &rendering->options->client;
     rendering->client = agent_outage_connect(&rendering->outage, options, NULL, error);
     if (!rendering->client)

@@ -9,6 +9,7 @@
 #include "members_output.h"
 #include "pair_list.h"
 #include "readable_text.h"
+#include "stream_gap.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -131,6 +132,8 @@ static void on_member_event(void *context, uint64_t seq, struct span body)
     struct rpc_walker walker;
     struct rpc_member member;
     (void)seq;
+    if (stream_gap_report(body, "event", !options->command && strcmp(options->format, "json") == 0))
+        return;
     if (!rpc_read(body, &rpc_member_event_record_structure, &change) ||
         !rpc_list_open(&walker, change.members))
         return;
@@ -212,7 +215,8 @@ static bool watch_leadership(const struct watch_options *options, struct rpc_cli
 static bool watch(const struct watch_options *options, struct rpc_client *client)
 {
     const struct rpc_stream stream = {
-        span_text("member-join,member-leave,member-failed,member-update,member-reap")};
+        .type = span_text("member-join,member-leave,member-failed,member-update,member-reap"),
+        .gaps = true};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     rpc_client_on_record(client, on_member_event, (void *)options);
     if (!rpc_client_call(client, RPC_STREAM, &stream, RPC_ANSWER_TIMEOUT_NS, NULL, &error))

@@ -63,6 +63,14 @@ void event_json_record(struct buffer *out, struct span record)
     end_event(&json);
 }
 
+void event_json_gap(struct buffer *out, const struct rpc_gap_record *gap)
+{
+    struct json_writer json = begin_event(out, gap->event);
+    json_field_string(&json, "reason", gap->reason);
+    json_field_uint(&json, "count", gap->count);
+    end_event(&json);
+}
+
 void event_json_log(struct buffer *out, struct span line)
 {
     struct json_writer json = begin_event(out, span_text("log"));

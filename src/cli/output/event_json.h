@@ -17,6 +17,9 @@ void event_json_member(struct buffer *out, struct span event, const struct rpc_m
  * decode. */
 void event_json_record(struct buffer *out, struct span record);
 
+/* Appends a line whose "event" is "gap", with the fields "reason" and "count". */
+void event_json_gap(struct buffer *out, const struct rpc_gap_record *gap);
+
 /* Appends a line whose "event" is "log" and whose "line" is the log line. */
 void event_json_log(struct buffer *out, struct span line);
 

@@ -13,6 +13,7 @@ static struct member_view members[MEMBERS_MAX];
 static uint32_t member_count;
 static struct swim_metrics swim_counters;
 static struct local_health local;
+static struct event_loss missed;
 static struct findings findings;
 
 /* --- the fake core --- */
@@ -87,7 +88,8 @@ static const struct finding *find(enum finding_kind kind)
     diagnose(&(struct diagnose_input){.node_metrics = &node_counters,
                                       .member_history = &history,
                                       .now = 1000,
-                                      .local = local},
+                                      .local = local,
+                                      .missed = missed},
              &findings);
     for (size_t i = 0; i < findings.count; i++)
         if (findings.items[i].kind == kind)
@@ -175,4 +177,18 @@ TEST_F(each_unsaved_state_file_is_an_urgent_finding, NULL, tear_down)
     assert_finding(FINDING_FILE_UNSAVED, true, "The tags file lacks changes: disk full");
     local = (struct local_health){.unsaved_snapshot = "disk full"};
     assert_finding(FINDING_FILE_UNSAVED, true, "The snapshot lacks changes: disk full");
+}
+
+TEST(missed_events_are_reported_until_the_last_loss_is_ten_minutes_old)
+{
+    make_cluster(3, 0);
+    event_loss_add(&missed, 3, loop_now());
+    event_loss_add(&missed, 4, loop_now());
+    assert_string_equal(find(FINDING_EVENTS_MISSED)->what,
+                        "This agent missed at least 7 user events");
+    event_loss_add(&missed, 1, missed.last + EVENT_LOSS_REPORTED_NS + 1);
+    assert_int_equal(missed.count, 1);
+    missed.last = loop_now() - EVENT_LOSS_REPORTED_NS - 1;
+    assert_null(find(FINDING_EVENTS_MISSED));
+    missed = (struct event_loss){0};
 }

@@ -4,7 +4,7 @@ foreach name : ['member_record', 'members_filter']
     suite: 'rpc_server', timeout: 120)
 endforeach
 # The member behind the server is made up: its functions come before those of the library.
-foreach name : ['rpc_limits', 'rpc_server', 'rpc_unread']
+foreach name : ['rpc_gaps', 'rpc_limits', 'rpc_server', 'rpc_unread']
   test(name,
     executable('test_' + name, 'test_' + name + '.c', 'server_fixture.c',
       dependencies: [rpc_server, cmocka],

@@ -241,7 +241,7 @@ TEST(a_connection_has_64_streams_at_most)
 {
     struct world world;
     struct peer peer;
-    const struct rpc_stream all = {span_text("*")};
+    const struct rpc_stream all = {.type = span_text("*")};
     world_open(&world, "");
     peer_introduce(&peer, &world);
     for (int i = 0; i < 64; i++) {

@@ -252,8 +252,9 @@ TEST(streams_get_the_events_that_they_want)
     struct span body;
     world_open(&world, "");
     peer_introduce(&peer, &world);
-    const struct rpc_stream bad = {span_text("bogus")}, users = {span_text("user:deploy")};
-    const struct rpc_stream failures = {span_text("member-failed")};
+    const struct rpc_stream bad = {.type = span_text("bogus")},
+                            users = {.type = span_text("user:deploy")};
+    const struct rpc_stream failures = {.type = span_text("member-failed")};
     peer_request(&peer, RPC_STREAM, &bad);
     expect_header(&peer, 2, "Invalid event filter");
     peer_request(&peer, RPC_STREAM, &users);
@@ -301,7 +302,8 @@ TEST(a_monitor_gets_the_ring_and_then_what_comes)
     agent_log_printf(world.log, LOG_LEVEL_WARN, "test: old");
     agent_log_printf(world.log, LOG_LEVEL_DEBUG, "test: below");
     peer_introduce(&peer, &world);
-    const struct rpc_monitor bad = {span_text("loud")}, warnings = {span_text("warn")};
+    const struct rpc_monitor bad = {.log_level = span_text("loud")},
+                             warnings = {.log_level = span_text("warn")};
     peer_request(&peer, RPC_MONITOR, &bad);
     expect_header(&peer, 2, "Unknown log level: LOUD");
     peer_request(&peer, RPC_MONITOR, &warnings);
@@ -332,8 +334,8 @@ TEST(a_stop_ends_only_the_stream_or_monitor_of_its_number)
     struct span body;
     world_open(&world, "");
     peer_introduce(&peer, &world);
-    const struct rpc_monitor errors = {span_text("err")};
-    const struct rpc_stream users = {span_text("user")};
+    const struct rpc_monitor errors = {.log_level = span_text("err")};
+    const struct rpc_stream users = {.type = span_text("user")};
     peer_request(&peer, RPC_MONITOR, &errors);
     expect_header(&peer, 2, "");
     peer_request(&peer, RPC_STREAM, &users);
@@ -367,7 +369,7 @@ TEST(a_slow_monitor_costs_one_notice_not_a_storm)
     line[sizeof line - 1] = '\0';
     world_open(&world, "");
     peer_introduce(&peer, &world);
-    const struct rpc_monitor monitor = {span_text("info")};
+    const struct rpc_monitor monitor = {.log_level = span_text("info")};
     peer_request(&peer, RPC_MONITOR, &monitor);
     expect_header(&peer, 2, "");
     uint64_t start = loop_now();
@@ -381,7 +383,7 @@ TEST(a_slow_monitor_costs_one_notice_not_a_storm)
     for (int i = 0; i < 3; i++)
         agent_log_printf(world.log, LOG_LEVEL_WARN, "test: last");
     peer_introduce(&other, &world);
-    const struct rpc_monitor warnings = {span_text("warn")};
+    const struct rpc_monitor warnings = {.log_level = span_text("warn")};
     peer_request(&other, RPC_MONITOR, &warnings);
     expect_header(&other, 2, "");
     for (unsigned last = 0; last < 3;) {
@@ -592,7 +594,8 @@ TEST(a_streamed_query_is_answered_under_the_connections_own_number)
     world_open(&world, "");
     peer_introduce(&peer, &world);
     peer_introduce(&other, &world);
-    const struct rpc_stream loads = {span_text("query:load")}, all = {span_text("*")};
+    const struct rpc_stream loads = {.type = span_text("query:load")},
+                            all = {.type = span_text("*")};
     peer_request(&peer, RPC_STREAM, &loads);
     expect_header(&peer, 2, "");
     peer_request(&other, RPC_STREAM, &all);
@@ -637,7 +640,7 @@ TEST(of_too_many_open_queries_the_oldest_is_forgotten)
     struct span body;
     world_open(&world, "");
     peer_introduce(&peer, &world);
-    const struct rpc_stream all = {span_text("query")};
+    const struct rpc_stream all = {.type = span_text("query")};
     peer_request(&peer, RPC_STREAM, &all);
     expect_header(&peer, 2, "");
     for (uint32_t i = 1; i <= RPC_OPEN_QUERIES_MAX + 1; i++) {
@@ -842,7 +845,7 @@ TEST(slow_clients_cost_one_line_a_second_together)
     memset(line, 'x', sizeof line - 1);
     line[sizeof line - 1] = '\0';
     world_open(&world, "");
-    const struct rpc_monitor monitor = {span_text("info")};
+    const struct rpc_monitor monitor = {.log_level = span_text("info")};
     for (int i = 0; i < SLOW; i++) {
         peer_introduce(&slow[i], &world);
         peer_request(&slow[i], RPC_MONITOR, &monitor);
@@ -955,8 +958,8 @@ TEST(of_too_many_clients_the_one_idle_longest_makes_room)
     static struct peer peers[CLIENTS], more[3];
     struct world world;
     struct span body;
-    const struct rpc_stream all = {SPAN_EMPTY};
-    const struct rpc_monitor monitor = {span_text("ERR")};
+    const struct rpc_stream all = {.type = SPAN_EMPTY};
+    const struct rpc_monitor monitor = {.log_level = span_text("ERR")};
     const struct rpc_join join = join_body();
     const struct rpc_query query = {.name = span_text("q")};
     crowded_open(&world, peers);
@@ -1011,7 +1014,7 @@ TEST(where_no_client_is_idle_a_new_one_is_refused)
     static struct peer peers[CLIENTS];
     struct world world;
     struct peer more;
-    const struct rpc_stream all = {SPAN_EMPTY};
+    const struct rpc_stream all = {.type = SPAN_EMPTY};
     crowded_open(&world, peers);
     for (int i = 0; i < CLIENTS; i++) {
         peer_request(&peers[i], RPC_STREAM, &all);
