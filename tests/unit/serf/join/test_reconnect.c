@@ -214,8 +214,7 @@ TEST(first_responder_is_joined_and_the_next_one_if_that_fails)
     assert_int_equal(fixture->count, 3);
     network_run(fixture->network, SECONDS(3)); /* The connection is refused. */
     /* The second responder is next. */
-    assert_int_equal(fixture->probed[3].member,
-                     fixture->probed[0].member);
+    assert_int_equal(fixture->probed[3].member, fixture->probed[0].member);
     assert_int_equal(fixture->count, REMEMBERED + 1);
     assert_int_equal(fixture->join_count, 1);
     network_run(fixture->network, SECONDS(40));

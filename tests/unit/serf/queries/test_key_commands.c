@@ -156,8 +156,7 @@ TEST(oversized_key_is_rejected_locally)
                         "bytes\n");
     assert_int_equal(commands_started(fixture.node), 0);
     /* This one is left for each member to validate. */
-    run_command(fixture.node, KEY_INSTALL,
-                KEY_REQUEST_SIZE_MAX);
+    run_command(fixture.node, KEY_INSTALL, KEY_REQUEST_SIZE_MAX);
     assert_int_equal(commands_started(fixture.node), 1);
     tear_down(&fixture);
 }
@@ -273,8 +272,7 @@ TEST(command_completes_when_all_live_members_have_responded)
     run_command(fixture.node, KEY_INSTALL, 16);
     receive_response(fixture.node, "m2", &(struct key_response){.result = true});
     /* An unknown member. */
-    receive_response(fixture.node, "m9",
-                     &(struct key_response){.result = true});
+    receive_response(fixture.node, "m9", &(struct key_response){.result = true});
     serf_node_run(fixture.node, SECONDS(1) / 10);
     assert_int_equal(fixture.node->host->answers.size, 0);
     receive_response(fixture.node, "m3", &(struct key_response){.result = true});
@@ -292,14 +290,13 @@ TEST(unresponsive_member_is_reported_unless_it_left)
     serf_node_run(fixture.node, SECONDS(10));
     run_command(fixture.node, KEY_INSTALL, 16);
     /* Failed during it, and may return without the key. */
-    serf_node_receive_dead(fixture.node, 3, 1,
-                           9);
+    serf_node_receive_dead(fixture.node, 3, 1, 9);
     serf_node_receive_dead(fixture.node, 4, 1, 4); /* left */
     serf_node_receive_leave(fixture.node, "m5", 9, false);
     /* Left, although another member reported the death. */
     serf_node_receive_dead(fixture.node, 5, 1, 9);
     serf_node_receive_leave(fixture.node, "m6", 9, false); /* leaving */
-    serf_node_receive_alive(fixture.node, 10, 1); /* joined during the command */
+    serf_node_receive_alive(fixture.node, 10, 1);          /* joined during the command */
     assert_report(fixture.node, "keys 1 nodes=5 responses=1 errors=0 error=1/5 nodes reported "
                                 "success [m3: no answer] [m7: no answer] [m8: no answer] "
                                 "[m9: no answer]\n");
@@ -332,8 +329,7 @@ TEST(list_commands_may_complete_out_of_order)
     run_command(fixture.node, KEY_LIST, 0);
     run_command(fixture.node, KEY_LIST, 0);
     /* Skips retransmissions of the first query. */
-    while (serf_node_last_sent(fixture.node, SERF_QUERY)->ltime <
-           2)
+    while (serf_node_last_sent(fixture.node, SERF_QUERY)->ltime < 2)
         fixture.node->sent_count--;
     receive_key_list(fixture.node, "m2", 1, 1);
     serf_node_run(fixture.node, SECONDS(1) / 10);
