@@ -47,7 +47,7 @@ def disk(tmp_path):
 def start_two(cluster, disk, **variables):
     """Returns the agent that has the files, its HTTP client, and a peer with the same key."""
     peer = cluster.agent(OURS, "peer", f"-encrypt={OLD}")
-    agent = cluster.prepare(OURS, "keeper", *disk.flags, join=[peer])
+    agent = cluster.prepare(OURS, "saver", *disk.flags, join=[peer])
     web = Http(agent, next_port())
     agent.extra.append(f"-http-addr={web.address}")
     agent.variables = variables
@@ -111,8 +111,8 @@ def test_a_hung_disk_does_not_block_gossip(
                           stdout=subprocess.PIPE, text=True) as waiting:
         wait_until(lambda: (unsaved(web) >= {"keyring"}, unsaved(web)), AGREE_SECONDS,
                    "the keyring file lacks a key")
-        assert agent.statuses() == peer.statuses() == {"keeper": "alive", "peer": "alive"}
-        assert waiting.poll() is None and "role" not in agent.members()["keeper"]["tags"]
+        assert agent.statuses() == peer.statuses() == {"saver": "alive", "peer": "alive"}
+        assert waiting.poll() is None and "role" not in agent.members()["saver"]["tags"]
         disk.held.unlink()
         assert waiting.wait(AGREE_SECONDS) == 0
     assert disk.saved("tags") == {"role": "db"}
@@ -130,7 +130,7 @@ def test_a_log_on_a_hung_disk_blocks_nothing_and_is_complete_later(
     mark = agent.log_mark()
     for number in range(3):
         peer.cli("event", "-coalesce=false", f"deploy-{number}")
-        assert agent.statuses() == {"keeper": "alive", "peer": "alive"}
+        assert agent.statuses() == {"saver": "alive", "peer": "alive"}
     assert not agent.log_lines("deploy-", mark)
     disk.held_log.unlink()
     agent.wait_log("user-event: deploy-2", since=mark)
@@ -164,7 +164,7 @@ def test_changes_that_come_faster_than_the_disk_are_all_saved(cluster, disk,
     disk.held.unlink()
     assert [client.wait(AGREE_SECONDS) for client in waiting] == [0] * 10
     wanted = {f"t{number}": "1" for number in range(10)}
-    assert disk.saved("tags") == agent.members()["keeper"]["tags"] == wanted
+    assert disk.saved("tags") == agent.members()["saver"]["tags"] == wanted
 
 
 def test_shutdown_waits_for_pending_writes(cluster, disk, two_on_a_disk_that_can_be_held):

@@ -187,7 +187,7 @@ def test_a_file_that_is_mounted_read_only_is_reported_as_such(cluster, tmp_path,
 
 def test_a_snapshot_on_a_full_disk_causes_a_warning_and_is_complete_later(cluster, disk):
     path = disk.directory / "snapshot"
-    agent = cluster.agent(OURS, "keeper", f"-snapshot={path}")
+    agent = cluster.agent(OURS, "saver", f"-snapshot={path}")
     peer = cluster.agent(OURS, "peer", join=[agent])
     wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(), AGREE_SECONDS,
                "the peer is recorded")
@@ -205,7 +205,7 @@ def test_a_snapshot_on_a_full_disk_causes_a_warning_and_is_complete_later(cluste
     for other in (peer, third):
         assert f"alive: {other.name} {other.address}\n" in path.read_text()
     agent.kill()
-    again = cluster.agent(OURS, "keeper", f"-snapshot={path}", host=agent.host)
+    again = cluster.agent(OURS, "saver", f"-snapshot={path}", host=agent.host)
     again.wait_log("serf: Re-joined to previously known node: ", AGREE_SECONDS)
     cluster.healthy_after()
 
@@ -213,7 +213,7 @@ def test_a_snapshot_on_a_full_disk_causes_a_warning_and_is_complete_later(cluste
 def test_a_leave_is_recorded_although_the_disk_was_full_before(cluster, disk):
     path = disk.directory / "snapshot"
     peer = cluster.agent(OURS, "peer")
-    agent = cluster.agent(OURS, "keeper", f"-snapshot={path}", join=[peer])
+    agent = cluster.agent(OURS, "saver", f"-snapshot={path}", join=[peer])
     wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(), AGREE_SECONDS,
                "the peer is recorded")
     with open(path, "ab", buffering=0) as file:

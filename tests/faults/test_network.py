@@ -22,12 +22,12 @@ except PermissionError:
     receiver.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 22)
 receiver.bind((sys.argv[1], 9999))
 print("ready", flush=True)
-sources, patience = [receiver, sys.stdin], None
-while ready := select.select(sources, [], [], patience)[0]:
+sources, timeout = [receiver, sys.stdin], None
+while ready := select.select(sources, [], [], timeout)[0]:
     if receiver in ready:
         print(int(receiver.recv(100)), flush=True)
     else:
-        sources, patience = [receiver], 1.5
+        sources, timeout = [receiver], 1.5
 """
 SENDER = f"""
 import socket, sys, time

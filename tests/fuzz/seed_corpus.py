@@ -149,7 +149,7 @@ CORE["questions"] = core(bytes([14, 0, 0]) + chunk(b"deploy"), bytes([15 + 36, 0
                          packet(DATAGRAMS["query"]), bytes([16, 0, 0]) + chunk(b"answer") + b"\0\0",
                          bytes([17, 0, 0]) + chunk(b"fedcba9876543210"), WAIT, WAIT)
 # A second overlay member, to which events are forwarded immediately.
-CORE["circle"] = core(packet(p.alive("friend", "10.0.0.3", versions=bytes([1, 69, 2, 2, 5, 5]))),
+CORE["overlay"] = core(packet(p.alive("friend", "10.0.0.3", versions=bytes([1, 69, 2, 2, 5, 5]))),
                       bytes([14, 0, 0]) + chunk(b"deploy"), packet(DATAGRAMS["event"]),
                       packet(DATAGRAMS["query"]), WAIT, packet(DATAGRAMS["dead"]),
                       bytes([14, 0, 0]) + chunk(b"again"), WAIT)

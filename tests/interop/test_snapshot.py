@@ -139,19 +139,19 @@ def test_a_snapshot_that_cannot_be_opened_stops_the_start(mixed_cluster, tmp_pat
 def test_both_kinds_record_the_same(mixed_cluster, tmp_path):
     """Both record the same lines for the same events, apart from their order."""
     paths = {program: tmp_path / program.kind for program in BOTH}
-    keepers = [mixed_cluster.grow(OURS, "keeper-ours", f"-snapshot={paths[OURS]}")]
-    keepers.append(mixed_cluster.grow(SERF, "keeper-ref", f"-snapshot={paths[SERF]}",
-                                      join=keepers))
-    leaver = mixed_cluster.grow(OURS, "leaver", join=keepers[:1])
-    killed = mixed_cluster.grow(OURS, "killed", join=keepers[:1])
+    savers = [mixed_cluster.grow(OURS, "saver-ours", f"-snapshot={paths[OURS]}")]
+    savers.append(mixed_cluster.grow(SERF, "saver-ref", f"-snapshot={paths[SERF]}",
+                                      join=savers))
+    leaver = mixed_cluster.grow(OURS, "leaver", join=savers[:1])
+    killed = mixed_cluster.grow(OURS, "killed", join=savers[:1])
     assert leaver.interrupt() == 0
     mixed_cluster.wait_left(leaver)
     killed.kill()
     mixed_cluster.wait_status("killed", "failed", 40)
-    keepers[1].cli("event", "deploy", "x")
-    keepers[0].wait_log("messageUserEventType: deploy", 5)
-    for keeper in keepers:
-        assert keeper.terminate() in (0, 1)
+    savers[1].cli("event", "deploy", "x")
+    savers[0].wait_log("messageUserEventType: deploy", 5)
+    for saver in savers:
+        assert saver.terminate() in (0, 1)
 
     def facts(path):
         lines = path.read_text().splitlines()

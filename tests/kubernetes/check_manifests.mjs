@@ -2,7 +2,7 @@
 // schemas, and finds the fields that no schema knows: an API server drops those, or refuses the object
 // when it is strict, while the published validators pass them over.
 //
-//     node check_manifests.mjs FOLDER   (with node_modules) answers each line with a JSON list of {path, message}
+//     node check_manifests.mjs DIRECTORY   (with node_modules) answers each line with a JSON list of {path, message}
 //
 // A validator reads every field that its schema knows by name, present or not, and every entry of a
 // map. So each object is handed to it in a wrapper that notes what is read; what is there and was not

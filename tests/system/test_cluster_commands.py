@@ -126,11 +126,11 @@ def test_a_reference_agent_started_by_hand_joins_and_is_seen(cluster, mode):
     words = [] if mode == "namespaces" else ["-bind", "{address}", "-rpc-addr", "127.0.0.1:7379"]
     by_hand = cluster.start("run", "by-hand", "--", SERF, "agent", "-node", "{name}",
                             "-retry-join", "{service}", "-retry-interval", "1s", *words)
-    wait_for(lambda: cluster.statuses(observer).get("by-hand") == "alive", "the reference is seen")
+    wait_for(lambda: cluster.statuses(observer).get("by-hand") == "alive", "Serf is seen")
     by_hand.terminate()
     by_hand.wait(20)
     wait_for(lambda: cluster.statuses(observer).get("by-hand") in ("failed", "left"),
-             "the reference's end is seen", 60)
+             "the exit of Serf is seen", 60)
 
 
 def test_a_killed_replica_is_seen_as_failed_and_leaves_the_service(cluster):

@@ -11,9 +11,9 @@
 #include <string.h>
 #include "unit_test.h"
 
-enum { ROOM = 256 };
+enum { CAPACITY = 256 };
 
-static char text[ROOM], wanted[ROOM];
+static char text[CAPACITY], wanted[CAPACITY];
 
 __attribute__((format(printf, 2, 3))) static size_t format_into(size_t size, const char *format,
                                                                 ...)
@@ -29,15 +29,15 @@ TEST(a_string_with_a_precision_may_contain_nul)
 {
     const struct span name = span_make("a\0b", 3);
     size_t size =
-        format_into(ROOM, "join: %.*s %s%.*s", SPAN_PRINT(name), "here", SPAN_PRINT(name));
+        format_into(CAPACITY, "join: %.*s %s%.*s", SPAN_PRINT(name), "here", SPAN_PRINT(name));
     assert_int_equal(size, 17);
     assert_memory_equal(text, "join: a\0b herea\0b", 18);
 }
 
 #define EXPECT_LIKE_PRINTF(...)                                                                    \
     do {                                                                                           \
-        int size = snprintf(wanted, ROOM, __VA_ARGS__);                                            \
-        assert_int_equal(format_into(ROOM, __VA_ARGS__), size);                                    \
+        int size = snprintf(wanted, CAPACITY, __VA_ARGS__);                                        \
+        assert_int_equal(format_into(CAPACITY, __VA_ARGS__), size);                                \
         assert_string_equal(text, wanted);                                                         \
     } while (0)
 

@@ -132,9 +132,9 @@ TEST(intent_for_an_unknown_member_is_rebroadcast_only_if_newer)
     struct serf_node *node = node_with_peers(4);
     for (int i = 0; i < 4; i++) {
         node->sent_count = 0;
-        serf_node_receive_leave(node, "stranger", ltimes[i], false);
+        serf_node_receive_leave(node, "outsider", ltimes[i], false);
         serf_node_run(node, SECONDS(1));
-        assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, "stranger") > 0, is_new[i]);
+        assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, "outsider") > 0, is_new[i]);
     }
     serf_node_free(node);
 }

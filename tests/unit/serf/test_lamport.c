@@ -30,7 +30,7 @@ TEST(clock_advances_past_every_witnessed_time)
     serf_node_receive_query(node, 1, 70);
     assert_clocks(node, 43, 61, 71);
     serf_node_receive_join(node, "m2", 40);
-    serf_node_receive_leave(node, "stranger", 40, false);
+    serf_node_receive_leave(node, "outsider", 40, false);
     serf_node_receive_event(node, "e", "", 59);
     serf_node_receive_query(node, 1, 69);
     assert_clocks(node, 43, 61, 71);

@@ -52,7 +52,7 @@ TEST(local_state_has_the_clocks_status_times_and_left_members)
     serf_node_receive_leave(node, "m4", 12, false);
     serf_node_receive_dead(node, 4, 1, 4); /* left */
     serf_node_receive_leave(node, "m5", 13, false);
-    serf_node_receive_leave(node, "stranger", 14, false);
+    serf_node_receive_leave(node, "outsider", 14, false);
     serf_node_receive_dead(node, 2, 1, 3);
     /* Pruned, so only the membership layer knows it. */
     serf_node_receive_leave(node, "m2", 14, true);
@@ -71,7 +71,7 @@ TEST(local_state_has_the_clocks_status_times_and_left_members)
     /* Omitted, since m5 may still refute. */
     assert_int_equal(time_of(encoded.status_ltimes, "m5"), UINT64_MAX);
     assert_int_equal(time_of(encoded.status_ltimes, "m2"), UINT64_MAX);
-    assert_int_equal(time_of(encoded.status_ltimes, "stranger"), UINT64_MAX);
+    assert_int_equal(time_of(encoded.status_ltimes, "outsider"), UINT64_MAX);
     assert_false(has_name(encoded.left_members, "m3"));
     assert_true(has_name(encoded.left_members, "m4"));
     assert_false(has_name(encoded.left_members, "m5"));

@@ -10,7 +10,7 @@ foreach name : [
     suite: 'wire')
 endforeach
 
-# Every allocation of the rooms under test goes through the wrappers in test_allocation.c.
+# Every allocation of the modules under test goes through the wrappers in test_allocation.c.
 test('allocation',
   executable('test_allocation', 'test_allocation.c', link_with: wire_test_support,
     link_args: ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc'],

@@ -114,7 +114,7 @@ void node_user_event_awaited(struct node *node, struct span name, struct span pa
 {
     (void)node, (void)name, (void)payload, (void)coalesce;
     fake.events++;
-    fake.patience = timeout;
+    fake.wait_timeout = timeout;
     begin(done, context);
 }
 

@@ -20,10 +20,10 @@ struct fake_member {
     size_t stats_size;     /* size of the stats response; 0 for an empty one */
 
     unsigned events, queries, cancels, responses;
-    uint64_t patience;   /* of the last event that was awaited */
-    uint32_t last_query; /* ID of the last query; 0 rejects the next one */
-    char question[128];  /* "name payload: nodes | tags, acks, relay, timeout" */
-    uint32_t responded;  /* the query that was answered */
+    uint64_t wait_timeout; /* of the last event that was awaited */
+    uint32_t last_query;   /* ID of the last query; 0 rejects the next one */
+    char question[128];    /* "name payload: nodes | tags, acks, relay, timeout" */
+    uint32_t responded;    /* the query that was answered */
     char response[64];
     node_keys_done *keys_done;
     void *keys_context;

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include "unit_test.h"
 
-enum { ROOM = 4096 };
+enum { CAPACITY = 4096 };
 
 static const uint8_t short_tags[] = "\xff\x82\xa4role\xa2"
                                     "db\xa2"
@@ -35,9 +35,9 @@ static void expect_with_past(const struct member_view *member, struct span tags,
                              const struct member_history_entry *past)
 {
     struct buffer record, scratch, wanted;
-    buffer_init(&record, ROOM);
-    buffer_init(&scratch, ROOM);
-    buffer_init(&wanted, ROOM);
+    buffer_init(&record, CAPACITY);
+    buffer_init(&scratch, CAPACITY);
+    buffer_init(&wanted, CAPACITY);
     const struct rpc_member table = {
         .addr = member->address,
         .delegate_cur = member->versions[5],
@@ -165,7 +165,7 @@ TEST(a_record_that_does_not_fit_fails_the_buffer_and_adds_nothing)
 {
     const struct member_view member = usual_member();
     BUFFER(record, 400);
-    BUFFER(scratch, ROOM);
+    BUFFER(scratch, CAPACITY);
     member_record_append(&record, &scratch, &member, NULL);
     assert_false(record.failed);
     size_t size = record.size;

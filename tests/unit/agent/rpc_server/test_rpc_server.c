@@ -428,7 +428,7 @@ TEST(an_awaited_event_is_answered_when_it_has_left)
     const struct rpc_event event = {.name = span_text("deploy"), .wait = 5000000000};
     peer_request(&peer, RPC_EVENT, &event);
     run_turns(&world);
-    assert_int_equal(fake.patience, 5000000000);
+    assert_int_equal(fake.wait_timeout, 5000000000);
     finish(true, 0, "");
     expect_header(&peer, 2, "");
     peer_request(&peer, RPC_EVENT, &event);
