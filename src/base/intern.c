@@ -1,3 +1,4 @@
+/* The intern pool: a hash index over reference-counted byte strings (see intern.h). */
 #include "intern.h"
 
 #include <assert.h>

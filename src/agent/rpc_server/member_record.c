@@ -3,6 +3,7 @@
  * table-driven encoder in rpc_message.h, which is seven times slower. */
 #include "member_record.h"
 
+#include "protocol_version.h"
 #include "serf_message.h"
 
 #include <assert.h>
@@ -98,16 +99,16 @@ static uint8_t *put_record(uint8_t *at, const struct member_view *member, struct
     *at++ = (uint8_t)(0x8b + (since > 0) + (failures > 0));
     at = put_big_endian(PUT_NAME(at, "Addr"), 0xc4, (uint32_t)member->address.size, 8);
     at = put(at, member->address.data, member->address.size);
-    at = PUT_NUMBER(at, "DelegateCur", member->versions[5]);
-    at = PUT_NUMBER(at, "DelegateMax", member->versions[4]);
-    at = PUT_NUMBER(at, "DelegateMin", member->versions[3]);
+    at = PUT_NUMBER(at, "DelegateCur", member->versions[VSN_DELEGATE_CURRENT]);
+    at = PUT_NUMBER(at, "DelegateMax", member->versions[VSN_DELEGATE_MAX]);
+    at = PUT_NUMBER(at, "DelegateMin", member->versions[VSN_DELEGATE_MIN]);
     if (failures > 0)
         at = PUT_NUMBER(at, "Failures", failures);
     at = put_string(PUT_NAME(at, "Name"), member->name.data, member->name.size);
     at = PUT_NUMBER(at, "Port", member->endpoint.port);
-    at = PUT_NUMBER(at, "ProtocolCur", member->versions[2]);
-    at = PUT_NUMBER(at, "ProtocolMax", member->versions[1]);
-    at = PUT_NUMBER(at, "ProtocolMin", member->versions[0]);
+    at = PUT_NUMBER(at, "ProtocolCur", member->versions[VSN_PROTOCOL_CURRENT]);
+    at = PUT_NUMBER(at, "ProtocolMax", member->versions[VSN_PROTOCOL_MAX]);
+    at = PUT_NUMBER(at, "ProtocolMin", member->versions[VSN_PROTOCOL_MIN]);
     if (since > 0)
         at = PUT_NUMBER(at, "Since", since);
     at = put_string(PUT_NAME(at, "Status"), status.data, status.size);
