@@ -200,9 +200,10 @@ CSERF_API enum cserf_code cserf_member_user_event(struct cserf_member *member, c
                                                   const void *payload, size_t payload_size,
                                                   bool coalesce, struct cserf_error *error);
 
-/* Like cserf_member_user_event, and calls back once the event has been sent to other members, or if
- * there are none. After `timeout_ms` (at least 1), the callback gets CSERF_REFUSED and the event
- * stays queued. Use this for the last event before cserf_member_free. */
+/* Like cserf_member_user_event, and calls back once another member has confirmed the event, or at
+ * once if the cluster has never had another member. After `timeout_ms` (at least 1), the callback
+ * gets CSERF_REFUSED, although the event may still arrive. Use this for the last event before
+ * cserf_member_free. */
 CSERF_API enum cserf_code
 cserf_member_user_event_sent(struct cserf_member *member, const char *name, const void *payload,
                              size_t payload_size, bool coalesce, uint32_t timeout_ms,

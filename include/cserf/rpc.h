@@ -90,9 +90,9 @@ CSERF_API enum cserf_code cserf_rpc_user_event(struct cserf_rpc *rpc, const char
                                                const void *payload, size_t payload_size,
                                                bool coalesce, struct cserf_error *error);
 
-/* Like cserf_rpc_user_event, but waits until the agent has sent the event to other members. After
- * `timeout_ms`, it returns CSERF_REFUSED and the event stays queued. HashiCorp Serf agents respond
- * immediately. */
+/* Like cserf_rpc_user_event, but waits until another member has the event, as `serf event -wait`
+ * does. After `timeout_ms`, it returns CSERF_REFUSED, although the event may still arrive.
+ * HashiCorp Serf agents respond immediately. */
 CSERF_API enum cserf_code cserf_rpc_user_event_sent(struct cserf_rpc *rpc, const char *name,
                                                     const void *payload, size_t payload_size,
                                                     bool coalesce, uint32_t timeout_ms,

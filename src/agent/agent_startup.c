@@ -152,6 +152,32 @@ static void count_dropped_events(void *context, uint64_t count)
     event_loss_add(&agent->diagnosis.dropped, count, loop_now());
 }
 
+static bool handler_has_run(void *context, struct event_id event, uint32_t run)
+{
+    const struct agent *agent = context;
+    return serf_event_handler_has_run(node_serf(agent->node), event, run);
+}
+
+static void record_handler_run(void *context, struct event_id event, uint32_t run)
+{
+    struct agent *agent = context;
+    serf_event_handler_finished(node_core(agent->node), event, run);
+}
+
+static void finish_event(void *context, struct event_id event, enum event_result result,
+                         uint8_t status)
+{
+    struct agent *agent = context;
+    serf_event_result(node_core(agent->node), event, result, status);
+    serf_event_finished(node_core(agent->node), event);
+}
+
+static void save_progress(void *context)
+{
+    struct agent *agent = context;
+    node_save_progress(agent->node);
+}
+
 static bool start_handlers(struct agent *agent, struct buffer *error)
 {
     struct event_handlers_config config = {
@@ -164,6 +190,7 @@ static bool start_handlers(struct agent *agent, struct buffer *error)
         .respond = respond_to_query,
         .report_status = report_query_status,
         .dropped = count_dropped_events,
+        .progress = {agent, handler_has_run, record_handler_run, finish_event, save_progress},
         .metrics = &agent->metrics,
     };
     agent->handlers = event_handlers_new(&config);

@@ -11,6 +11,7 @@
 #define ERROR_TEXT_AUTH_REQUIRED       "Authentication required"
 #define ERROR_TEXT_AUTH_INVALID        "Invalid authentication token"
 #define ERROR_TEXT_KEY_NOT_BASE64      "illegal base64 data"
+#define ERROR_TEXT_UNSUPPORTED_COMMAND "Unsupported command"
 #define ERROR_TEXT_QUERIES_UNSUPPORTED "Feature not supported"
 #define ERROR_TEXT_UNKNOWN_LOG_LEVEL   "Unknown log level"
 

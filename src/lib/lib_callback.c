@@ -117,6 +117,15 @@ static void deliver_message(struct cserf_member *member, struct cserf_event even
     member->on_event(member->event_context, &event);
 }
 
+/* A callback has no exit status, so its return counts as success. */
+static void report_result(struct cserf_member *member, const struct effect *event)
+{
+    if (member->node && !member->freed)
+        serf_event_result(node_core(member->node),
+                          (struct event_id){event->user.ltime, event->user.mark},
+                          member->on_event ? EVENT_RESULT_OK : EVENT_RESULT_NO_HANDLER, 0);
+}
+
 static void deliver_gap(struct cserf_member *member, uint64_t count)
 {
     char line[128];
@@ -187,6 +196,7 @@ static void on_event(void *context, const struct effect *event)
         message.ltime = event->user.ltime;
         message.coalesce = event->user.coalesce;
         deliver_message(member, message, event->user.name, event->user.payload, SPAN_EMPTY);
+        report_result(member, event);
         break;
     case EFFECT_EVENTS_MISSED:
         deliver_gap(member, event->missed.count);

@@ -46,7 +46,9 @@ struct disk {
     struct buffer compacted;
     struct buffer error; /* why the rewrite failed; or empty */
     bool syncs;
-    int sync_error; /* errno, or 0 */
+    bool rescues;    /* the last job: if the rewrite fails, overwrite the file in place */
+    bool may_forget; /* if that fails too, an empty file is better than the old one */
+    int sync_error;  /* errno, or 0 */
 };
 
 struct snapshot_file {
@@ -55,6 +57,7 @@ struct snapshot_file {
     struct disk *disk;
     struct background *thread; /* NULL before the first job, or if it cannot be created */
     struct loop_timer timer;   /* starts the next job, or reports a slow one */
+    bool rejoins;              /* rejoin_after_leave */
     bool busy;                 /* a job is in progress */
     uint64_t began;            /* when the last job began */
     uint64_t waited_until;     /* the waiting budget is spent up to this time */
@@ -131,13 +134,47 @@ static bool rewrite(struct disk *disk)
     return true;
 }
 
+static bool overwrite(int descriptor, struct span contents)
+{
+    return lseek(descriptor, 0, SEEK_SET) == 0 && descriptor_write(descriptor, contents) &&
+           ftruncate(descriptor, (off_t)contents.size) == 0 && fsync(descriptor) == 0;
+}
+
+/* Saves the state on a full disk, where there is no room for a second file. Overwriting is not
+ * atomic, but it needs no space, except on a copy-on-write file system or if the file has to grow.
+ * A member that has left then gives up the old contents to free their space, because they would
+ * make it rejoin and repeat events. */
+static bool rescue(struct disk *disk)
+{
+    struct span contents = buffer_span(&disk->compacted);
+    struct stat status;
+    int descriptor = disk->compacted.failed ? -1 : open(disk->path, O_WRONLY | O_CLOEXEC);
+    if (descriptor < 0)
+        return false;
+    bool fits = fstat(descriptor, &status) == 0 && contents.size <= (uint64_t)status.st_size;
+    bool saved = fits && overwrite(descriptor, contents);
+    if (!saved && disk->may_forget && ftruncate(descriptor, 0) == 0) {
+        saved = overwrite(descriptor, contents);
+        if (!saved && ftruncate(descriptor, 0) == 0)
+            fsync(descriptor);
+    }
+    close(descriptor);
+    if (saved) {
+        buffer_reset(&disk->error);
+        buffer_reset(&disk->stale_reason);
+    }
+    return saved;
+}
+
 /* Appends before it rewrites, so that the old file is complete if the rewrite fails. */
 static void work(void *context)
 {
     struct disk *disk = context;
     if (disk->descriptor >= 0)
         append_lines(disk);
-    bool is_synced = disk->rewrites && rewrite(disk);
+    bool is_synced =
+        disk->rewrites &&
+        (rewrite(disk) || (disk->rescues && disk->stale_reason.size > 0 && rescue(disk)));
     if (disk->syncs && !is_synced && disk->descriptor >= 0 && fsync(disk->descriptor) != 0)
         disk->sync_error = errno;
 }
@@ -290,6 +327,12 @@ void snapshot_file_append(struct snapshot_file *file, struct span lines, bool ur
         plan_next_job(file); /* the job also takes later lines of this turn */
 }
 
+void snapshot_file_write_now(struct snapshot_file *file)
+{
+    if (file->busy || file->pending.size > 0)
+        write_urgently(file);
+}
+
 const char *snapshot_file_problem(struct snapshot_file *file)
 {
     if (file->problem.size > 0)
@@ -404,6 +447,7 @@ struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
         return NULL;
     }
     file->callbacks = *callbacks;
+    file->rejoins = rejoin_after_leave;
     file->size = snapshot->complete_bytes;
     set_threshold(file, (uint64_t)snapshot->peer_count * LINE_SIZE_TYPICAL);
     log_restore(file, snapshot);
@@ -420,7 +464,9 @@ static bool flush_on_close(struct snapshot_file *file, uint64_t deadline)
     struct disk *disk = file->disk;
     if (!wait_for_job(file, deadline))
         return false;
-    disk->syncs = true;
+    disk->syncs = disk->rescues = true;
+    disk->may_forget = !file->rejoins && file->callbacks.has_left &&
+                       file->callbacks.has_left(file->callbacks.context);
     begin_job(file, file->rewrite_at != TIMER_NEVER);
     if (!wait_for_job(file, deadline))
         return false;

@@ -4,7 +4,7 @@
  * The lines of one loop turn are appended together in the next, so a killed process loses almost
  * nothing. A file that has grown too large is compacted: rewritten and renamed over the old one. If
  * the disk is full or the directory is gone, that is logged once, and a rewrite is attempted every
- * 30 seconds and at shutdown. */
+ * 30 seconds and at shutdown. The last attempt overwrites the file in place if it has to. */
 #ifndef NODE_SNAPSHOT_FILE_H
 #define NODE_SNAPSHOT_FILE_H
 
@@ -24,6 +24,7 @@ struct snapshot_file_callbacks {
     /* Appends a complete, compacted snapshot (serf_write_snapshot). Returns false if memory runs
      * out. */
     bool (*write_compacted)(void *context, struct buffer *out);
+    bool (*has_left)(void *context); /* whether the member has begun to leave; may be NULL */
     void (*log)(void *context, enum log_level level, const char *text);
     struct measurements *compact_times; /* receives the nanoseconds of each compaction */
 };
@@ -43,6 +44,9 @@ bool snapshot_file_check(const char *path, struct buffer *error);
 /* Queues complete lines. With `urgent`, blocks until they have been written to the file, unless
  * SNAPSHOT_WAIT_BUDGET_NS is used up. */
 void snapshot_file_append(struct snapshot_file *file, struct span lines, bool urgent);
+
+/* Blocks until the queued lines have been written, like an urgent snapshot_file_append. */
+void snapshot_file_write_now(struct snapshot_file *file);
 
 /* Writes and syncs the remaining lines, waiting at most PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS, and
  * frees the object. It may call the callbacks. NULL is ignored. */

@@ -269,7 +269,7 @@ bool rpc_client_call(struct rpc_client *client, enum rpc_command command, const 
     *answer = SPAN_EMPTY;
     if (!send_request(client, command, body, error))
         return false;
-    if (command == RPC_EVENT && timeout != RPC_WAIT)
+    if ((command == RPC_EVENT || command == RPC_TRACKED_EVENT) && timeout != RPC_WAIT)
         timeout += (uint64_t)((const struct rpc_event *)body)->wait;
     uint64_t deadline = timeout == RPC_WAIT ? RPC_WAIT : loop_now() + timeout;
     struct rpc_response_header header;

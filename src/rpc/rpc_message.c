@@ -88,6 +88,14 @@ STRUCTURE(rpc_report,
 
 STRUCTURE(rpc_report_response, FIELD(rpc_report_response, 0, "Report", STRING, report));
 
+STRUCTURE(rpc_tracked_event_response,
+    FIELD(rpc_tracked_event_response, 0, "Reports", VALUE, reports));
+
+STRUCTURE(rpc_event_report,
+    FIELD(rpc_event_report, 0, "Member", STRING, member),
+    FIELD(rpc_event_report, 1, "Result", STRING, result),
+    FIELD(rpc_event_report, 2, "Status", U8, status));
+
 STRUCTURE(rpc_join_response, FIELD(rpc_join_response, 0, "Num", I64, num));
 
 STRUCTURE(rpc_members_response, FIELD(rpc_members_response, 0, "Members", VALUE, members));
@@ -181,6 +189,8 @@ const struct rpc_command_info rpc_commands[RPC_COMMAND_COUNT] = {
     [RPC_GET_COORDINATE] = {"get-coordinate", &rpc_get_coordinate_structure,
                             &rpc_coordinate_response_structure},
     [RPC_REPORT] = {"report", &rpc_report_structure, &rpc_report_response_structure},
+    [RPC_TRACKED_EVENT] = {"tracked-event", &rpc_event_structure,
+                           &rpc_tracked_event_response_structure},
 };
 
 enum rpc_command rpc_command_find(struct span name)

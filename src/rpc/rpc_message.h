@@ -8,6 +8,7 @@
 #define RPC_RPC_MESSAGE_H
 
 #include "msgpack.h"
+#include "time_units.h"
 
 enum { RPC_VERSION = 1 }; /* the only version that exists */
 
@@ -18,6 +19,9 @@ enum {
      * names. */
     RPC_REQUEST_SIZE_MAX = 1024 * 1024,
 };
+
+/* How long RPC_TRACKED_EVENT waits for the members if the request sets no limit. */
+#define RPC_TRACKING_TIMEOUT_NS (60 * NANOSECONDS_PER_S)
 
 enum rpc_command {
     RPC_HANDSHAKE,
@@ -41,6 +45,7 @@ enum rpc_command {
     RPC_STATS,
     RPC_GET_COORDINATE,
     RPC_REPORT,        /* cserf only: the findings or the history, as JSON */
+    RPC_TRACKED_EVENT, /* cserf only: sends a user event, and returns each member's result */
     RPC_COMMAND_COUNT, /* also stands for an unknown command */
 };
 
@@ -82,8 +87,9 @@ struct rpc_event {
     bool coalesce;
     struct span name;
     struct span payload;
-    /* Cserf only: the agent delays its response for up to this many nanoseconds, until it has sent
-     * the event to other members. With 0 it responds immediately, as Serf agents always do. */
+    /* Cserf only: the agent delays its response for up to this many nanoseconds, until another
+     * member has the event or, for RPC_TRACKED_EVENT, until all have reported. With 0, RPC_EVENT
+     * responds once the event has been sent. */
     int64_t wait;
 };
 
@@ -158,6 +164,16 @@ struct rpc_report {
 
 struct rpc_report_response {
     struct span report; /* JSON */
+};
+
+struct rpc_tracked_event_response {
+    struct span reports; /* encoded list of struct rpc_event_report, in no particular order */
+};
+
+struct rpc_event_report {
+    struct span member;
+    struct span result; /* "ok", "failed" and so on; see enum event_result */
+    uint8_t status;     /* for "failed": the exit status of the first handler that failed */
 };
 
 struct rpc_join_response {
@@ -250,7 +266,7 @@ extern const struct msgpack_structure rpc_request_header_structure, rpc_response
     rpc_member_structure, rpc_key_response_structure, rpc_coordinate_response_structure,
     rpc_coordinate_structure, rpc_member_event_record_structure, rpc_user_event_record_structure,
     rpc_query_event_record_structure, rpc_log_record_structure, rpc_gap_record_structure,
-    rpc_query_record_structure;
+    rpc_tracked_event_response_structure, rpc_event_report_structure, rpc_query_record_structure;
 
 /* Decodes the first value in `bytes` into `message`. Returns false if it is malformed. */
 bool rpc_read(struct span bytes, const struct msgpack_structure *structure, void *message);

@@ -35,9 +35,7 @@ struct command {
     struct atom *message; /* the broadcast that the command waits for (reference held), or NULL */
     uint64_t linger;      /* nanoseconds between the end of that broadcast and the timer */
 
-    /* For COMMAND_USER_EVENT only. */
-    uint64_t event; /* the event is sent once overlay_events_sent reaches this number */
-    uint64_t timeout, deadline;
+    struct awaited_event *event; /* for COMMAND_USER_EVENT; awaited_events.c owns it */
 };
 
 struct commands {

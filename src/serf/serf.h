@@ -107,6 +107,7 @@ struct serf_config {
     bool record; /* emit EFFECT_RECORD for what must survive a restart */
     /* The driver calls serf_event_finished. Otherwise an event is finished once it is delivered. */
     bool driver_finishes_events;
+    bool hands_off_events; /* the driver calls serf_send_events after serf_user_event */
     /* The snapshot of the previous instance, or NULL. It is borrowed during serf_new. The member
      * rejoins the peers that it lists. */
     const struct snapshot *restored;
@@ -226,11 +227,26 @@ enum { USER_EVENT_SIZE_MAX = 9216 }; /* the highest allowed user_event_size_limi
 bool serf_user_event(struct serf *serf, uint64_t now, struct span name, struct span payload,
                      bool coalesce, struct buffer *error);
 
-/* Like serf_user_event, but as a command that ends when the event has been sent to other members,
- * or at once if there are none. After `timeout` the command fails, but the event stays queued and
- * is sent later. */
+/* Sends a copy of the events from serf_user_event now, ahead of the next round, so that they survive
+ * a crash of this member. It needs config.hands_off_events. */
+void serf_send_events(struct serf *serf, uint64_t now);
+
+/* Like serf_user_event, but as a command that ends when the event has been sent and another member
+ * has confirmed it, or at once if the cluster has never had another member. After `timeout` the
+ * command fails, but the event may still reach the others. */
 uint32_t serf_user_event_awaited(struct serf *serf, uint64_t now, struct span name,
                                  struct span payload, bool coalesce, uint64_t timeout);
+
+/* Like serf_user_event, but as a command that emits one EFFECT_EVENT_REPORT for each member that is
+ * now alive or failed, including the local one. It ends when all have a final result, or after
+ * `timeout`, and fails only if the event is refused. */
+uint32_t serf_user_event_tracked(struct serf *serf, uint64_t now, struct span name,
+                                 struct span payload, bool coalesce, uint64_t timeout);
+
+/* Records the result of an EFFECT_USER_EVENT for a sender that tracks it: EVENT_RESULT_OK, _FAILED
+ * with its `status`, _NO_HANDLER or _DROPPED. Call it before the event is finished. */
+void serf_event_result(struct serf *serf, struct event_id event, enum event_result result,
+                       uint8_t status);
 
 /* With config.record, an EFFECT_USER_EVENT that is not finished is delivered again after a restart.
  * The three functions below do not take the time, and may also be called after a leave. The first

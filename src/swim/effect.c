@@ -1,4 +1,4 @@
-/* The names of member statuses and member events, as Serf spells them. */
+/* The names of member statuses and member events, as Serf spells them, and of event results. */
 #include "effect.h"
 
 const char *member_status_name(enum member_status status)
@@ -12,4 +12,12 @@ const char *member_event_name(enum member_event_type type)
     static const char *const names[] = {"member-join", "member-leave", "member-failed",
                                         "member-update", "member-reap"};
     return (unsigned)type < sizeof names / sizeof *names ? names[type] : "unknown";
+}
+
+const char *event_result_name(enum event_result result)
+{
+    static const char *const names[] = {"absent",     "running",    "ok",      "failed",
+                                        "no-handler", "superseded", "dropped", "unknown",
+                                        "received",   "silent",     "gone",    "down"};
+    return (unsigned)result < sizeof names / sizeof *names ? names[result] : "unknown";
 }

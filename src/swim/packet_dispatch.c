@@ -27,6 +27,12 @@ static void handle_ping(struct swim *swim, const struct endpoint *from, struct s
     }
 }
 
+static bool answers_question(struct swim *swim, const struct ack_message *ack)
+{
+    return swim->hooks.answered &&
+           swim->hooks.answered(swim->hooks.context, ack->sequence, ack->answer);
+}
+
 /* All pings take their sequence numbers from one counter, so at most one module claims an ack. */
 static void handle_ack(struct swim *swim, const struct endpoint *from, struct span body)
 {
@@ -34,7 +40,7 @@ static void handle_ack(struct swim *swim, const struct endpoint *from, struct sp
     if (!message_read(body, &ack_structure, &ack))
         swim_log_malformed(swim, from, "ack response");
     else if (!probe_on_ack(swim, &ack) && !identity_probe_on_ack(swim, ack.sequence) &&
-             !indirect_probe_on_ack(swim, ack.sequence))
+             !indirect_probe_on_ack(swim, ack.sequence) && !answers_question(swim, &ack))
         suspicion_on_ack(swim, ack.sequence);
 }
 

@@ -40,6 +40,29 @@ void ping_send_to_suspect(struct swim *swim, uint32_t member, uint32_t sequence)
         datagram_send_to_member(swim, member);
 }
 
+uint32_t swim_next_sequence(struct swim *swim)
+{
+    return local_next_sequence(swim);
+}
+
+void swim_ask(struct swim *swim, uint32_t member, uint32_t sequence, struct span question,
+              struct span user_message)
+{
+    assert(question.size > 0);
+    struct ping_message ping = ping_make(swim, sequence, member_name(&swim->core->table, member));
+    ping.question = question;
+    compound_reset(&swim->compound);
+    if (user_message.size > 0) {
+        size_t begin = compound_begin(&swim->compound);
+        buffer_append_u8(&swim->compound.parts, MESSAGE_USER);
+        buffer_append_span(&swim->compound.parts, user_message);
+        if (!compound_end(&swim->compound, begin))
+            return;
+    }
+    if (datagram_add(swim, MESSAGE_PING, &ping_structure, &ping))
+        datagram_send_to_member(swim, member);
+}
+
 /* --- replies --- */
 
 struct requester ping_requester(const struct swim *swim, const struct endpoint *from,
@@ -87,8 +110,14 @@ void ping_answer(struct swim *swim, const struct endpoint *from, const struct pi
     /* Like gossip, the payload goes only to the sender, so that a reflected ack stays small. */
     if (requester.is_sender && swim->hooks.ack_payload)
         swim->hooks.ack_payload(swim->hooks.context, &swim->scratch);
+    BUFFER(answer, SWIM_ANSWER_SIZE_MAX);
+    if (ping->question.size > 0 && swim->hooks.answer)
+        swim->hooks.answer(swim->hooks.context, ping->question, &answer);
+    if (answer.failed) /* an ack without an answer would pass for one from a Serf agent */
+        return;
     struct ack_message ack = {
         .sequence = ping->sequence,
+        .answer = buffer_span(&answer),
         .payload = swim->scratch.failed ? SPAN_EMPTY : buffer_span(&swim->scratch),
     };
     send_reply(swim, &requester, MESSAGE_ACK, &ack_structure, &ack);

@@ -11,6 +11,7 @@
 
 static const struct msgpack_field ping_fields[] = {
     {MSGPACK_NAME("Node"), FIELD_STRING, offsetof(struct ping_message, node), 1, false},
+    {MSGPACK_NAME("Question"), FIELD_BYTES, offsetof(struct ping_message, question), 5, true},
     {MSGPACK_NAME("SeqNo"), FIELD_U32, offsetof(struct ping_message, sequence), 0, false},
     {MSGPACK_NAME("SourceAddr"), FIELD_BYTES, offsetof(struct ping_message, source_address), 2,
      true},
@@ -35,6 +36,7 @@ static const struct msgpack_field indirect_ping_fields[] = {
 const struct msgpack_structure indirect_ping_structure = STRUCTURE(indirect_ping_fields);
 
 static const struct msgpack_field ack_fields[] = {
+    {MSGPACK_NAME("Answer"), FIELD_BYTES, offsetof(struct ack_message, answer), 2, true},
     {MSGPACK_NAME("Payload"), FIELD_BYTES, offsetof(struct ack_message, payload), 1, false},
     {MSGPACK_NAME("SeqNo"), FIELD_U32, offsetof(struct ack_message, sequence), 0, false},
 };

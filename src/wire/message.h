@@ -49,6 +49,7 @@ struct ping_message {
     struct span source_address; /* 4 or 16 bytes, or empty */
     uint16_t source_port;
     struct span source_node;
+    struct span question; /* cserf only: for the Serf layer of the recipient; usually empty */
 };
 
 struct indirect_ping_message {
@@ -65,6 +66,7 @@ struct indirect_ping_message {
 struct ack_message {
     uint32_t sequence;
     struct span payload; /* encoded as nil if `data` is NULL */
+    struct span answer;  /* cserf only: to the question in the ping; usually empty */
 };
 
 struct nack_message {

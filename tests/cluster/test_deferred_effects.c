@@ -86,6 +86,9 @@ static void write_effect(const struct effect *effect, struct buffer *out)
     case EFFECT_KEYS_DONE:
         write_report(effect, out);
         break;
+    case EFFECT_EVENT_REPORT:
+        write_span("member", effect->report.member, out);
+        break;
     case EFFECT_COMMAND_DONE:
         write_span("error", effect->done.error, out);
         break;
@@ -224,6 +227,15 @@ static void send_events_and_queries(struct network *network, struct host *host)
     buffer_fini(&error);
 }
 
+static void track_event(struct network *network, struct host *host)
+{
+    struct serf *both[] = {host->serf, twin};
+    for (int i = 0; i < 2; i++)
+        serf_user_event_tracked(both[i], network->now, span_text("tracked"), SPAN_EMPTY, false,
+                                SECONDS(1));
+    host_drain(network, host);
+}
+
 static void run_workload(struct network *network, const struct serf_config *config)
 {
     struct host *host = &network->hosts[0], *other = &network->hosts[1];
@@ -235,6 +247,7 @@ static void run_workload(struct network *network, const struct serf_config *conf
     send_events_and_queries(network, host);
     network_run(network, SECONDS(10));
     send_events_and_queries(network, other);
+    track_event(network, host);
     struct tag tag = {span_text("role"), span_text("web")};
     serf_set_tags(host->serf, network->now, &tag, 1);
     host_drain(network, host);

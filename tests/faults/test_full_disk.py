@@ -226,6 +226,24 @@ def test_a_leave_is_recorded_although_the_disk_was_full_before(cluster, disk):
     assert "alive: " not in path.read_text().rpartition("leave\n")[2]
 
 
+def test_a_leave_on_a_full_disk_prevents_a_rejoin_and_repeats_no_event(cluster, disk, tmp_path):
+    path, runs = disk.directory / "snapshot", tmp_path / "runs"
+    options = [f"-snapshot={path}", f"-event-handler=user=cat >> {runs}"]
+    peer = cluster.agent(OURS, "peer")
+    agent = cluster.agent(OURS, "keeper", *options, join=[peer])
+    wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(), AGREE_SECONDS, "the peer is recorded")
+    with open(path, "ab", buffering=0) as file:
+        file.write(b"#" * (PAGE_BYTES - 2 - path.stat().st_size) + b"\n")
+    disk.fill()
+    peer.cli("event", "-until-complete", "-coalesce=false", "deploy", "before")
+    assert agent.interrupt() == 0
+    assert "alive: " not in path.read_text().rpartition("leave\n")[2]
+    cluster.agent(OURS, "keeper", *options, host=agent.host, join=[peer])
+    cluster.healthy_after()
+    peer.cli("event", "-until-complete", "-coalesce=false", "deploy", "after")
+    assert runs.read_text().split() == ["before", "after"]
+
+
 def test_a_log_on_a_full_disk_blocks_nothing_and_is_complete_later(cluster, disk):
     peer = cluster.agent(OURS, "peer")
     agent = cluster.prepare(OURS, "logger", join=[peer])

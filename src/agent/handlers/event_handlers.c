@@ -27,6 +27,7 @@
 struct event_handlers {
     struct handler_context shared;
     struct handler_queue *queue;
+    struct handler_progress progress;
     struct handler_process *processes;
     size_t running;
     size_t concurrency;
@@ -216,6 +217,7 @@ static void work(void *context)
 {
     struct event_handlers *handlers = context;
     struct handler_run run;
+    handler_progress_save(&handlers->progress);
     if (handlers->running < handlers->concurrency && !timer_armed(&handlers->shortage.timer) &&
         handler_queue_next(handlers->queue, loop_now(), &run)) {
         run_one(handlers, &run);
@@ -236,7 +238,8 @@ struct event_handlers *event_handlers_new(const struct event_handlers_config *co
     struct event_handlers *handlers = calloc(1, sizeof(*handlers));
     if (!handlers)
         return NULL;
-    *handlers = (struct event_handlers){.shared.config = *config, .concurrency = 1};
+    *handlers = (struct event_handlers){
+        .shared.config = *config, .progress.callbacks = config->progress, .concurrency = 1};
     if (config->hang_after == 0)
         handlers->shared.config.hang_after = HANG_AFTER_NS;
     handlers->queue = handler_queue_new();
@@ -254,6 +257,7 @@ void event_handlers_free(struct event_handlers *handlers)
 {
     if (!handlers)
         return;
+    handlers->progress.suspended = true;
     while (handlers->processes)
         process_free(handlers, handlers->processes);
     loop_task_cancel(&handlers->work);
@@ -295,10 +299,17 @@ bool event_handlers_set(struct event_handlers *handlers,
 void event_handlers_enqueue(struct event_handlers *handlers, const struct effect *event)
 {
     struct event_key key = event_key_of(event);
-    /* Do not even format an event that no handler wants. */
-    if (handlers->closed || !handler_queue_wants(handlers->queue, &key))
+    if (!handler_queue_wants(handlers->queue, &key)) { /* do not even format it */
+        handler_progress_skip(&handlers->progress, event, EVENT_RESULT_NO_HANDLER);
         return;
-    handler_queue_push(handlers->queue, handler_event_new(event), loop_now());
+    }
+    if (handlers->closed) /* a user event stays unfinished, for the next start */
+        return;
+    struct handler_event *queued = handler_event_new(event);
+    if (!queued)
+        handler_progress_skip(&handlers->progress, event, EVENT_RESULT_DROPPED);
+    handler_progress_track(&handlers->progress, queued);
+    handler_queue_push(handlers->queue, queued, loop_now());
     loop_defer(&handlers->work);
 }
 
@@ -422,11 +433,24 @@ size_t event_handlers_log_running(const struct event_handlers *handlers)
     return count;
 }
 
+/* These scripts keep running without the agent, so they must not run again. Otherwise a handler
+ * that restarts the agent would do so forever. */
+static void abandon_running(struct event_handlers *handlers)
+{
+    while (handlers->processes) {
+        struct handler_process *process = handlers->processes;
+        handler_progress_run_ended(process->event, process->script, 0);
+        process_free(handlers, process);
+    }
+    handlers->progress.suspended = true;
+}
+
 void event_handlers_abandon_pending(struct event_handlers *handlers,
                                     bool (*keep)(void *context, const struct handler_event *event),
                                     void *context)
 {
     size_t count = 0, kept = 0, kept_members = 0;
+    abandon_running(handlers);
     struct handler_event **events = handler_queue_take_unstarted(handlers->queue, &count);
     for (size_t i = 0; events && i < count; i++) {
         if (keep && keep(context, events[i]))
@@ -435,6 +459,9 @@ void event_handlers_abandon_pending(struct event_handlers *handlers,
     }
     free(events);
     size_t lost = count - kept - kept_members + handler_queue_waiting(handlers->queue);
+    size_t resumed = keep ? handler_queue_waiting_user_events(handlers->queue) : 0;
+    lost -= resumed;
+    kept += resumed;
 
     if (kept > 0)
         agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,

@@ -128,6 +128,7 @@ void handler_event_release(struct handler_event *event)
     assert(event->references > 0);
     if (--event->references > 0)
         return;
+    handler_progress_released(event);
     buffer_fini(&event->name);
     buffer_fini(&event->input);
     buffer_fini(&event->output);

@@ -5,6 +5,7 @@
 
 #include "config.h"
 #include "event_filter.h"
+#include "handler_progress.h"
 #include "effect.h"
 
 enum { HANDLER_INPUT_SIZE_MAX = 256 * 1024 * 1024 }; /* fits every member of a cluster */
@@ -22,8 +23,13 @@ struct handler_event {
     uint64_t deadline;    /* of a query, on the loop_now clock */
     struct buffer name;
     struct buffer input;  /* the handler's standard input */
-    uint8_t status;       /* the exit status of a query's first failed handler, or 0 */
+    uint8_t status;       /* the exit status of the first failed handler, or 0 */
     struct buffer output; /* the output that is reported with `status` */
+
+    /* For user events. */
+    struct handler_progress *progress; /* borrowed; NULL if the event is not tracked */
+    bool dropped;                      /* a handler will not run, because its queue was full */
+    bool resumed;                      /* a handler ran before the agent restarted */
 };
 
 /* Creates an event from one of the node's effects, with one reference. Returns NULL if memory runs

@@ -14,6 +14,8 @@
 #define SLOW_AFTER_NS NANOSECONDS_PER_S /* agent specification, 6 */
 #define GRACE_NS      (5 * NANOSECONDS_PER_S)
 
+enum { STATUS_NOT_STARTED = 127 }; /* as when a shell cannot find a command */
+
 static void on_slow(void *context)
 {
     struct handler_process *process = context;
@@ -94,6 +96,7 @@ static void on_ended(void *context, const struct invocation_result *result)
         log_failure(&process->shared->config, process->script, result->ending);
     if (process->event->key.subject == EVENT_QUERY)
         take_query_result(process, result);
+    handler_progress_run_ended(process->event, process->script, result->status);
     process->invocation = NULL; /* it frees itself */
     process->ended(process->context, process);
 }
@@ -163,10 +166,11 @@ struct handler_process *handler_process_start(
         handler_event_hold(run->event);
     } else if (!started) {
         log_failure(&shared->config, run->script, buffer_text(&error));
+        const struct invocation_result result = {.status = STATUS_NOT_STARTED,
+                                                 .output = buffer_span(&error)};
         if (run->event->key.subject == EVENT_QUERY)
-            take_query_result(
-                process, /* as when a shell cannot find a command */
-                &(struct invocation_result){.status = 127, .output = buffer_span(&error)});
+            take_query_result(process, &result);
+        handler_progress_run_ended(run->event, run->script, result.status);
     }
     if (!started)
         handler_process_free(process);

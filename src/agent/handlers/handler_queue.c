@@ -183,8 +183,11 @@ static void make_room(struct handler_queue *queue, struct handler *handler, uint
         fold(queue, handler);
     if (is_full(handler))
         queue->counts.late_queries += pending_events_drop_expired(&handler->events, now);
-    while (is_full(handler) && pending_events_drop_oldest(&handler->events, EVENT_USER))
+    while (is_full(handler) && handler->events.lists[EVENT_USER].first) {
+        handler->events.lists[EVENT_USER].first->event->dropped = true;
+        pending_events_drop_oldest(&handler->events, EVENT_USER);
         queue->counts.dropped_user_events++;
+    }
     while (is_full(handler) && pending_events_drop_oldest(&handler->events, EVENT_QUERY))
         queue->counts.dropped_queries++;
 }
@@ -252,16 +255,36 @@ struct handler_event **handler_queue_take_unstarted(struct handler_queue *queue,
     return events;
 }
 
+/* Returns how often the handler at `index` has yet to run for the event. Runs from before a restart
+ * are attributed to the first handlers that have the same script. */
+static size_t runs_owed(const struct handler_queue *queue, size_t index,
+                        struct handler_event *event)
+{
+    const struct handler *handler = queue->handlers[index];
+    size_t times = handler->retired ? 0 : matches(handler, event);
+    size_t done = times > 0 ? handler_progress_runs(event, handler->spec.script) : 0;
+    event->resumed |= done > 0;
+    for (size_t i = 0; i < index && done > 0; i++) {
+        const struct handler *earlier = queue->handlers[i];
+        bool is_same = !earlier->retired && strcmp(earlier->spec.script, handler->spec.script) == 0;
+        size_t taken = is_same ? matches(earlier, event) : 0;
+        done -= taken < done ? taken : done;
+    }
+    return times > done ? times - done : 0;
+}
+
 static void deliver(struct handler_queue *queue, struct handler_event *event, uint64_t now)
 {
     for (size_t i = 0; i < queue->count; i++) {
         struct handler *handler = queue->handlers[i];
-        size_t times = handler->retired ? 0 : matches(handler, event);
+        size_t times = runs_owed(queue, i, event);
         if (handler->events.lists[EVENT_MEMBER].count == 0)
             handler->folded_members = 0;
         for (size_t k = 0; k < times; k++)
-            if (!pending_events_append(&handler->events, event))
+            if (!pending_events_append(&handler->events, event)) {
+                event->dropped = true;
                 queue->counts.lost++;
+            }
         if (is_full(handler))
             make_room(queue, handler, now);
     }
@@ -410,6 +433,14 @@ size_t handler_queue_waiting(const struct handler_queue *queue)
     size_t waiting = 0;
     for (size_t i = 0; i < queue->count; i++)
         waiting += queue->handlers[i]->events.count;
+    return waiting;
+}
+
+size_t handler_queue_waiting_user_events(const struct handler_queue *queue)
+{
+    size_t waiting = 0;
+    for (size_t i = 0; i < queue->count; i++)
+        waiting += queue->handlers[i]->events.lists[EVENT_USER].count;
     return waiting;
 }
 

@@ -74,8 +74,9 @@ struct handler_event **handler_queue_take_unstarted(struct handler_queue *queue,
 /* Returns whether no events are queued, ignoring the handlers that were given up. */
 bool handler_queue_empty(const struct handler_queue *queue);
 struct handler_queue_counts handler_queue_counts(const struct handler_queue *queue);
-/* Returns the number of queued runs. */
+/* Return the number of queued runs, and of those that are for user events. */
 size_t handler_queue_waiting(const struct handler_queue *queue);
+size_t handler_queue_waiting_user_events(const struct handler_queue *queue);
 
 /* Returns whether any current handler matches the event. */
 bool handler_queue_wants(const struct handler_queue *queue, const struct event_key *event);

@@ -1,5 +1,6 @@
 handlers_sources = files(
   'event_handlers.c',
+  'handler_progress.c',
   'handler_environment.c',
   'handler_event.c',
   'handler_process.c',

@@ -35,6 +35,7 @@ static struct rpc_pending *begin_waiting(struct rpc_session *session,
 void rpc_pending_free(struct rpc_pending *pending)
 {
     LIST_REMOVE(pending);
+    buffer_fini(&pending->reports);
     free(pending);
 }
 
@@ -214,7 +215,53 @@ static void run_event(struct rpc_session *session, const struct rpc_request *req
     BUFFER(error, 1024);
     bool sent = serf_user_event(node_core(node), loop_now(), event->name, event->payload,
                                 event->coalesce, &error);
+    session->has_unsent_events |= sent;
     rpc_respond_sent(session, request, sent, "send user event", &error);
+}
+
+static void collect_report(void *context, const struct effect *effect)
+{
+    struct rpc_pending *pending = context;
+    const struct rpc_event_report report = {effect->report.member,
+                                            span_text(event_result_name(effect->report.result)),
+                                            effect->report.status};
+    msgpack_write_structure(&pending->reports, &rpc_event_report_structure, MSGPACK_RPC, &report);
+    pending->report_count++;
+}
+
+static void tracked_event_done(void *context, bool ok, uint32_t count, struct span error)
+{
+    (void)count;
+    struct rpc_pending *pending = context;
+    struct rpc_server *server = pending->server;
+    buffer_reset(&server->items);
+    msgpack_write_array(&server->items, pending->report_count);
+    buffer_append_span(&server->items, buffer_span(&pending->reports));
+    bool complete = !pending->reports.failed && !server->items.failed;
+    const struct rpc_tracked_event_response response = {complete ? buffer_span(&server->items)
+                                                                 : SPAN_EMPTY};
+    buffer_reset(&server->body);
+    msgpack_write_structure(&server->body, &rpc_tracked_event_response_structure, MSGPACK_RPC,
+                            &response);
+    if (!ok)
+        agent_log_printf(server->config.log, LOG_LEVEL_WARN,
+                         "agent: failed to send user event: %.*s", SPAN_PRINT(error));
+    end_waiting(pending, complete ? error : span_text("out of memory"), buffer_span(&server->body));
+}
+
+static void run_tracked_event(struct rpc_session *session, const struct rpc_request *request)
+{
+    const struct rpc_event *event = &request->event;
+    rpc_log_sending(session, "user event", event->name,
+                    event->coalesce ? " Coalesced: true." : " Coalesced: false.", event->payload);
+    struct rpc_pending *pending = begin_waiting(session, request);
+    if (!pending)
+        return;
+    buffer_init(&pending->reports, RPC_RESPONSE_SIZE_MAX);
+    node_user_event_tracked(session->server->config.node, event->name, event->payload,
+                            event->coalesce,
+                            event->wait > 0 ? (uint64_t)event->wait : RPC_TRACKING_TIMEOUT_NS,
+                            collect_report, tracked_event_done, pending);
 }
 
 /* --- membership --- */
@@ -411,7 +458,7 @@ static void refuse_unknown(struct rpc_session *session, const struct rpc_request
              name.size < SHOWN ? (int)name.size : SHOWN,
              name.size > 0 ? (const char *)name.data : "", name.size < SHOWN ? "" : "...");
     rpc_log_refusal(session, reason);
-    rpc_respond_error(session, request, "Unsupported command");
+    rpc_respond_error(session, request, ERROR_TEXT_UNSUPPORTED_COMMAND);
     session->closing = true;
 }
 
@@ -439,6 +486,7 @@ static run_command *const commands[RPC_COMMAND_COUNT + 1] = {
     [RPC_STATS] = run_stats,
     [RPC_GET_COORDINATE] = rpc_run_get_coordinate,
     [RPC_REPORT] = run_report,
+    [RPC_TRACKED_EVENT] = run_tracked_event,
     [RPC_COMMAND_COUNT] = refuse_unknown,
 };
 

@@ -359,6 +359,10 @@ static void rpc_session_continue(void *context)
         return;
     session->processing = true;
     drop_input(session, run_requests(session));
+    /* The responses are written at the end of the turn, so the events leave the machine first. */
+    if (session->has_unsent_events)
+        node_send_events(session->server->config.node);
+    session->has_unsent_events = false;
     session->processing = false;
     if (session->closing || (session->ended && can_take_request(session))) {
         rpc_session_end(session);

@@ -20,6 +20,8 @@ struct rpc_pending {
     const char *failed;          /* prefix for logging a failure, or NULL to log nothing */
     bool list;                   /* the command is list-keys */
     uint64_t seq;
+    struct buffer reports; /* of a tracked event, encoded */
+    uint32_t report_count;
 };
 
 /* What is missing from a stream or monitor, and has not been reported to the client yet. */
@@ -61,9 +63,10 @@ struct rpc_session {
     struct buffer input; /* received bytes that have not been processed */
     struct rpc_request_parser parser;
     bool handshaken, authenticated;
-    bool ended;      /* the client has shut down its sending side */
-    bool closing;    /* no more requests run; rpc_session_continue or the timer closes it */
-    bool processing; /* rpc_session_continue is running further up the stack */
+    bool ended;             /* the client has shut down its sending side */
+    bool closing;           /* no more requests run; rpc_session_continue or the timer closes it */
+    bool processing;        /* rpc_session_continue is running further up the stack */
+    bool has_unsent_events; /* node_send_events is due before the responses are flushed */
     struct rpc_pending *pending; /* the command that later requests wait for */
     struct loop_task resume;     /* continues with them once it completes */
 

@@ -1,5 +1,7 @@
-/* `serf event`: broadcasts a user event. */
+/* `serf event`: broadcasts a user event, and optionally waits for its outcome. */
 #include "client_options.h"
+#include "event_reports.h"
+#include "plural.h"
 
 static const char help[] =
     "Usage: serf event [options] name payload\n\n"
@@ -7,48 +9,135 @@ static const char help[] =
     "Options:\n\n"
     "  -coalesce=true            Let members deliver only the last of several events with this\n"
     "                            name that arrive within a few seconds.\n"
-    "  -wait=0s                  Wait until the event has been sent to other members; fail if "
-    "that\n"
-    "                            takes longer.\n" CLIENT_OPTIONS_HELP;
+    "  -format=text              Output format: text or json.\n"
+    "  -timeout=1m               With -until-complete, the time to wait for the members.\n"
+    "  -until-complete           Wait for the handlers of all live members, and print each "
+    "result.\n"
+    "                            The exit status is 1 if any failed or did not report.\n"
+    "  -wait=0s                  Wait until another member has the event; fail if that takes\n"
+    "                            longer.\n" CLIENT_OPTIONS_HELP;
 
-static int send_event(const struct client_options *options, const struct rpc_event *event)
+enum { OUTPUT_SIZE_MAX = 256 * 1024 * 1024 };
+
+/* `reports` is NULL without -until-complete. */
+static void write_json(const struct rpc_event *event, const struct event_reports *reports,
+                       struct buffer *out)
 {
-    SCOPED(client_close) struct rpc_client *client = client_options_connect(options);
-    if (!client)
+    struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
+    json_begin_object(&json);
+    json_field_string(&json, "name", event->name);
+    json_field_bool(&json, "coalesce", event->coalesce);
+    if (reports) {
+        json_field_bool(&json, "complete", event_reports_count_problems(reports) == 0);
+        json_key(&json, "members");
+        event_reports_write_json(reports, &json);
+    }
+    json_end_object(&json);
+    buffer_append_u8(out, '\n');
+}
+
+/* Returns the exit status. */
+static int print_result(const struct client_options *options, const struct rpc_event *event,
+                        const struct event_reports *reports)
+{
+    BUFFER(out, OUTPUT_SIZE_MAX);
+    if (options->json_output) {
+        write_json(event, reports, &out);
+    } else {
+        put_text(stdout, "Event '", event->name, "' dispatched! Coalescing enabled: ");
+        puts(event->coalesce ? "true" : "false");
+        if (reports)
+            event_reports_append_text(reports, &out);
+    }
+    if (out.failed) {
+        advise("the event was sent, but the results do not fit into memory");
         return 1;
+    }
+    put_buffer(stdout, &out);
+    size_t problems = reports ? event_reports_count_problems(reports) : 0;
+    if (problems > 0)
+        advise("%zu of %zu %s did not report success", problems, reports->count,
+               plural(reports->count, "member", "members"));
+    return problems > 0;
+}
+
+static int send_event(const struct client_options *options, struct rpc_client *client,
+                      const struct rpc_event *event)
+{
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!rpc_client_call(client, RPC_EVENT, event, RPC_ANSWER_TIMEOUT_NS, NULL, &error))
         return client_error(options, "Error sending event", &error);
-    put_text(stdout, "Event '", event->name, "' dispatched! Coalescing enabled: ");
-    puts(event->coalesce ? "true" : "false");
-    return 0;
+    return print_result(options, event, NULL);
+}
+
+static int send_tracked_event(const struct client_options *options, struct rpc_client *client,
+                              const struct rpc_event *event)
+{
+    SCOPED(event_reports_fini) struct event_reports reports = {0};
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    struct span response;
+    if (rpc_client_call(client, RPC_TRACKED_EVENT, event, RPC_ANSWER_TIMEOUT_NS, &response,
+                        &error) &&
+        event_reports_read(&reports, response, &error))
+        return print_result(options, event, &reports);
+    client_error(options, "Error sending event", &error);
+    if (error.code == ERROR_UNSUPPORTED_COMMAND)
+        advise("the event was not sent: -until-complete needs an agent of cserf 0.3.0 or later");
+    else if (rpc_client_failure(client) == RPC_CLIENT_LOST)
+        advise("the agent stopped before it had all results; the event may have been sent");
+    return 1;
+}
+
+/* Returns an error message, or NULL. */
+static const char *validate(int arguments, int64_t wait, int64_t timeout, bool until_complete)
+{
+    if (arguments == 0)
+        return "An event name must be specified.";
+    if (arguments > 2)
+        return CLIENT_TOO_MANY_ARGUMENTS;
+    if (wait < 0)
+        return "-wait must not be negative.";
+    if (timeout < 0)
+        return "-timeout must not be negative.";
+    if (timeout > 0 && !until_complete)
+        return "-timeout needs -until-complete. To wait for one other member, use -wait.";
+    return NULL;
 }
 
 static int run(int argc, char **argv)
 {
-    bool coalesce = true;
-    int64_t wait = 0;
+    bool coalesce = true, until_complete = false;
+    int64_t wait = 0, timeout = 0;
+    const char *format = "text";
     const struct flag flags[] = {
         {"coalesce", FLAG_BOOL, &coalesce, NULL},
+        {"format", FLAG_STRING, &format, NULL},
+        {"timeout", FLAG_DURATION, &timeout, NULL},
+        {"until-complete", FLAG_BOOL, &until_complete, NULL},
         {"wait", FLAG_DURATION, &wait, NULL},
     };
     struct client_options options;
-    int first = client_options_parse(&options, &command_event, flags, 2, argc, argv);
-    if (first < 0)
+    int first = client_options_parse(&options, &command_event, flags,
+                                     sizeof flags / sizeof flags[0], argc, argv);
+    if (first < 0 || !client_options_format(&options, format))
         return 1;
-    if (first >= argc)
-        return client_usage_error(&options, &command_event, "An event name must be specified.");
-    if (argc - first > 2)
-        return client_usage_error(&options, &command_event, CLIENT_TOO_MANY_ARGUMENTS);
-    if (wait < 0)
-        return client_usage_error(&options, &command_event, "-wait must not be negative.");
-    const struct rpc_event event = {
+    const char *problem = validate(argc - first, wait, timeout, until_complete);
+    if (problem)
+        return client_usage_error(&options, &command_event, problem);
+    struct rpc_event event = {
         .coalesce = coalesce,
         .name = span_text(argv[first]),
         .payload = first + 1 < argc ? span_text(argv[first + 1]) : SPAN_EMPTY,
-        .wait = wait,
+        .wait = timeout > wait ? timeout : wait,
     };
-    return send_event(&options, &event);
+    SCOPED(client_close) struct rpc_client *client = client_options_connect(&options);
+    if (!client)
+        return 1;
+    if (!until_complete)
+        return send_event(&options, client, &event);
+    if (event.wait == 0)
+        event.wait = RPC_TRACKING_TIMEOUT_NS;
+    return send_tracked_event(&options, client, &event);
 }
 
 const struct command command_event = {"event", "Send a custom event through the Serf cluster", help,

@@ -1,8 +1,6 @@
 /* User events (Serf specification, section 4): sending, and remembering those of the latest Lamport
  * times, so that each is delivered once. */
-#include "duration.h"
 #include "array.h"
-#include "plural.h"
 #include "serf_internal.h"
 
 #include <stdlib.h>
@@ -480,6 +478,8 @@ bool user_event_send(struct serf *serf, struct span name, struct span payload, b
     handle_user_event(serf, &event);
     struct atom *gossiped =
         overlay_broadcast(serf, &serf->queues.events, buffer_span(&message), command != NULL);
+    if (!command && serf->config.hands_off_events && core_other_live_count(&serf->core) > 0)
+        event_handoff_add(serf, buffer_span(&message));
     if (gossiped)
         command->message = intern_retain(gossiped);
     return true;
@@ -492,72 +492,16 @@ void event_ring_fini(struct serf *serf)
     free(serf->event_ring.slots);
 }
 
-/* --- awaited event --- */
-
-/* A user event whose sender waits until it has left this member.
- *
- * It has left when a round of the overlay has carried it, and, where only gossip reaches some
- * members, when gossip has sent it as often as it does. So a client that sends many events goes no
- * faster than they travel, and may end the agent when it has its answer. That other members have
- * received the event is not known; who needs that asks a query. */
-
-static bool has_left(const struct serf *serf, const struct command *command)
+enum event_result user_event_progress(const struct serf *serf, struct event_id id)
 {
-    return !command->message && overlay_events_sent(serf) >= command->event;
-}
-
-uint32_t awaited_event_start(struct serf *serf, struct span name, struct span payload,
-                             bool coalesce, uint64_t timeout)
-{
-    struct command *command = command_new(serf, COMMAND_USER_EVENT);
-    if (!command)
-        return command_refuse_new(serf);
-    uint32_t id = command->id;
-    BUFFER(error, 1024);
-    if (user_event_send(serf, name, payload, coalesce, command, &error)) {
-        command->event = serf->overlay.events_queued;
-        command->timeout = timeout;
-        command->deadline = serf->core.now + timeout;
-        if (core_other_live_count(&serf->core) > 0 && !has_left(serf, command))
-            timer_set(&serf->core.timers, &command->timer, command->deadline);
-        else
-            command_end(serf, command, true, NULL);
-    } else {
-        command_end(serf, command, false, buffer_text(&error));
+    if (is_missing(serf, id.ltime))
+        return EVENT_RESULT_ABSENT;
+    const struct ring_slot *slot = &serf->event_ring.slots[id.ltime % serf->config.event_buffer];
+    for (uint32_t i = 0; i < slot->count; i++) {
+        struct event_slot_entry entry;
+        if (message_read(atom_span(events_in(slot)[i]), &event_slot_entry_structure, &entry) &&
+            event_mark(entry.name, entry.payload) == id.mark)
+            return EVENT_RESULT_RUNNING;
     }
-    return id;
-}
-
-void awaited_events_check(struct serf *serf)
-{
-    if (serf->commands.by_id.count == 0)
-        return;
-    EACH_NUMBERED (struct command, command, &serf->commands.by_id)
-        if (command->kind == COMMAND_USER_EVENT && has_left(serf, command))
-            timer_set(&serf->core.timers, &command->timer, serf->core.now);
-}
-
-static void fail(struct serf *serf, struct command *command)
-{
-    char waited[DURATION_TEXT_SIZE];
-    uint32_t waiting = queues_event_depth(serf) + queues_query_depth(serf);
-    BUFFER(error, 1024);
-    buffer_printf(&error,
-                  "user event not sent within %s: %u %s to leave this member; "
-                  "the event is sent later. Send fewer a second, or raise event_bandwidth (%llu "
-                  "bytes a second)",
-                  duration_text((int64_t)command->timeout, waited), waiting,
-                  plural(waiting, "event or query waits", "events and queries wait"),
-                  (unsigned long long)serf->config.event_bandwidth);
-    command_end(serf, command, false, buffer_text(&error));
-}
-
-void awaited_event_timer(struct serf *serf, struct command *command)
-{
-    if (has_left(serf, command))
-        command_end(serf, command, true, NULL);
-    else if (serf->core.now < command->deadline)
-        timer_set(&serf->core.timers, &command->timer, command->deadline);
-    else
-        fail(serf, command);
+    return EVENT_RESULT_ABSENT;
 }

@@ -74,14 +74,7 @@ void write_events_undelivered(const struct serf *serf, struct buffer *out);
 bool events_restore_undelivered(struct serf *serf, const struct snapshot *restored);
 void events_held_fini(struct serf *serf);
 
-/* Implements serf_user_event_awaited, and returns the command's id. */
-uint32_t awaited_event_start(struct serf *serf, struct span name, struct span payload,
-                             bool coalesce, uint64_t timeout);
-
-/* Wakes the commands whose event has been sent. Call it after overlay rounds. */
-void awaited_events_check(struct serf *serf);
-
-/* Ends the command if its event has been sent or its timeout has passed. */
-void awaited_event_timer(struct serf *serf, struct command *command);
+/* Returns EVENT_RESULT_ABSENT, _RUNNING or _SKIPPED, for an event without a recorded result. */
+enum event_result user_event_progress(const struct serf *serf, struct event_id id);
 
 #endif

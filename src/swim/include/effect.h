@@ -70,6 +70,7 @@ enum effect_kind {
     EFFECT_QUERY_DONE,      /* the query has ended */
     EFFECT_KEYRING_CHANGED, /* save the keyring, then call serf_keyring_saved */
     EFFECT_KEYS_DONE,       /* a key command has finished */
+    EFFECT_EVENT_REPORT,    /* what one member has done with a tracked user event */
     EFFECT_COMMAND_DONE,    /* a join, leave, force-leave or tag change has finished */
     EFFECT_RECORD,          /* append lines to the snapshot */
     EFFECT_STOP,            /* shut the member down without leaving */
@@ -117,6 +118,27 @@ struct event_id {
     uint64_t ltime;
     uint32_t mark; /* a checksum of the name and payload */
 };
+
+/* What a member has done with a user event. The values up to EVENT_RESULT_SKIPPED go over the wire
+ * (docs/protocol/serf.md), and must not change. */
+enum event_result {
+    EVENT_RESULT_ABSENT = 0,     /* it does not have the event; never reported to a driver */
+    EVENT_RESULT_RUNNING = 1,    /* it has the event, and its handlers have not finished */
+    EVENT_RESULT_OK = 2,         /* all handlers for the event have succeeded */
+    EVENT_RESULT_FAILED = 3,     /* one of them has failed */
+    EVENT_RESULT_NO_HANDLER = 4, /* it has no handler for the event */
+    EVENT_RESULT_SUPERSEDED = 5, /* a newer coalescible event of the same name replaced it */
+    EVENT_RESULT_DROPPED = 6,    /* a handler's queue was full */
+    EVENT_RESULT_SKIPPED = 7,    /* it is done with the event, and has no record of a result */
+    /* The sender's own conclusions. */
+    EVENT_RESULT_RECEIVED, /* it has the event but cannot report: Serf, or cserf before 0.3.0 */
+    EVENT_RESULT_SILENT,   /* it has not confirmed the event */
+    EVENT_RESULT_GONE,     /* it failed or left before it reported */
+    EVENT_RESULT_DOWN,     /* it had already failed when the event was sent, and was not asked */
+};
+
+/* Returns "ok", "no-handler" and so on. */
+const char *event_result_name(enum event_result result);
 
 /* The spans and pointers in an effect are valid until the next effect is taken, even across calls
  * into the core. A new span field needs an entry in span_offsets in outbox.c. */
@@ -188,6 +210,12 @@ struct effect {
             const struct key_report *report;
             struct span error; /* Serf's error text, or empty on success */
         } keys;
+        struct {
+            uint32_t command; /* as returned by serf_user_event_tracked */
+            struct span member;
+            enum event_result result;
+            uint8_t status; /* for EVENT_RESULT_FAILED: that of the first handler that failed */
+        } report;
         struct {
             uint32_t command; /* as returned by the function that started it */
             bool ok;

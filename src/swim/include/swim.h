@@ -20,6 +20,8 @@ struct swim;
  * the type byte. */
 enum { USER_MESSAGE_OVERHEAD = 3 };
 
+enum { SWIM_ANSWER_SIZE_MAX = 16 }; /* see swim_ask */
+
 /* Synchronous requests from the SWIM layer to the Serf layer (memberlist's Delegate and
  * PingDelegate). A hook must not call any function that changes the SWIM layer. */
 struct swim_hooks {
@@ -34,6 +36,12 @@ struct swim_hooks {
     /* Reports the round-trip time and ack payload of a successful direct probe. May be NULL. */
     void (*ping_completed)(void *context, uint32_t member, uint64_t round_trip,
                            struct span payload);
+    /* Appends the answer, of at most SWIM_ANSWER_SIZE_MAX bytes, to a peer's swim_ask. May be
+     * NULL. */
+    void (*answer)(void *context, struct span question, struct buffer *out);
+    /* Offers an ack that no probe is waiting for, and returns whether it belongs to a swim_ask.
+     * `answer` is empty if the peer does not understand questions. May be NULL. */
+    bool (*answered)(void *context, uint32_t sequence, struct span answer);
 };
 
 /* --- lifetime --- */
@@ -164,6 +172,16 @@ void swim_send_user_message_to_all(struct swim *swim, struct span message);
  * datagram is compressed and encrypted only once. Returns the total number of bytes sent. */
 size_t swim_send_compound(struct swim *swim, const struct compound *compound,
                           const uint32_t *members, uint32_t count);
+
+/* Returns an unused sequence number for swim_ask. */
+uint32_t swim_next_sequence(struct swim *swim);
+
+/* Pings another member with a question for its `answer` hook. Any implementation of memberlist
+ * acknowledges the ping and ignores the question, and the `answered` hook gets the ack. A user
+ * message, unless it is empty, travels in the same datagram, so the ack also proves its arrival.
+ * The caller retries. */
+void swim_ask(struct swim *swim, uint32_t member, uint32_t sequence, struct span question,
+              struct span user_message);
 
 /* Makes sure that a gossip round is scheduled. Call it after queueing a broadcast. */
 void swim_schedule_gossip(struct swim *swim);

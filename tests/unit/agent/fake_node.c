@@ -224,6 +224,33 @@ void serf_retry_join(struct serf *serf, uint64_t now, const struct span *address
     }
 }
 
+void node_save_progress(struct node *node)
+{
+    (void)node;
+}
+
+void serf_event_result(struct serf *serf, struct event_id event, enum event_result result,
+                       uint8_t status)
+{
+    (void)serf, (void)event, (void)result, (void)status;
+}
+
+void serf_event_finished(struct serf *serf, struct event_id event)
+{
+    (void)serf, (void)event;
+}
+
+void serf_event_handler_finished(struct serf *serf, struct event_id event, uint32_t handler)
+{
+    (void)serf, (void)event, (void)handler;
+}
+
+bool serf_event_handler_has_run(const struct serf *serf, struct event_id event, uint32_t handler)
+{
+    (void)serf, (void)event, (void)handler;
+    return false;
+}
+
 void serf_report_status(struct serf *serf, uint64_t now, uint32_t query, uint8_t status,
                         struct span output)
 {
@@ -357,6 +384,12 @@ bool serf_find_member(const struct serf *serf, struct span name, struct member_v
 }
 
 bool serf_was_in_cluster(const struct serf *serf)
+{
+    (void)serf;
+    return false;
+}
+
+bool serf_is_rejoining(const struct serf *serf)
 {
     (void)serf;
     return false;

@@ -59,7 +59,14 @@ static void look(void *context, const struct host *from, const struct effect *ef
     (void)from;
     assert_int_equal(problem.error, PACKET_OK);
     node->datagrams++;
+    uint32_t first = node->sent_count;
     while (packet_next(&reader, &message, &problem)) {
+        struct ping_message ping;
+        if (message.data[0] == MESSAGE_PING &&
+            message_read(span_from(message, 1), &ping_structure, &ping) && ping.question.size > 0) {
+            node->question = ping.sequence;
+            node->sent_count = first;
+        }
         if (message.data[0] != MESSAGE_USER)
             continue;
         assert_true(node->sent_count < SERF_NODE_SENT_MAX);
@@ -107,6 +114,14 @@ void serf_node_free(struct serf_node *node)
 void serf_node_run(struct serf_node *node, uint64_t duration)
 {
     network_run(node->network, duration);
+    if (node->question == 0)
+        return;
+    BUFFER(ack, 64);
+    message_write(&ack, MESSAGE_ACK, &ack_structure,
+                  &(struct ack_message){.sequence = node->question});
+    node->question = 0;
+    host_deliver(node->network, node->host, buffer_span(&ack));
+    network_run(node->network, 0);
 }
 
 void serf_node_add_peers(struct serf_node *node, uint32_t last)

@@ -31,6 +31,7 @@ struct serf_node {
     struct wire_codec codec;
     struct sent_serf_message sent[SERF_NODE_SENT_MAX];
     uint32_t sent_count, datagrams;
+    uint32_t question;     /* the sequence number of a pending request for a receipt, or 0 */
     bool peers_in_overlay; /* Peers added from now on are overlay members, not legacy peers. */
 };
 
@@ -40,6 +41,8 @@ struct serf_config serf_node_config(void);
 struct serf_node *serf_node_new(const struct serf_config *config);
 void serf_node_free(struct serf_node *node);
 
+/* Advances the time. If the node has asked for the receipt of an event, a peer then confirms it. The
+ * copies of the event in such requests are not recorded. */
 void serf_node_run(struct serf_node *node, uint64_t duration);
 /* Adds members m2 to m`last`, runs until their broadcasts have finished, and clears the records. */
 void serf_node_add_peers(struct serf_node *node, uint32_t last);

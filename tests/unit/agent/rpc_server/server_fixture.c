@@ -118,6 +118,21 @@ void node_user_event_awaited(struct node *node, struct span name, struct span pa
     begin(done, context);
 }
 
+void node_send_events(struct node *node)
+{
+    (void)node;
+    assert_false(fake.inside);
+    fake.events_sent = fake.events;
+}
+
+void node_user_event_tracked(struct node *node, struct span name, struct span payload,
+                             bool coalesce, uint64_t timeout, node_event_report *report,
+                             node_done *done, void *context)
+{
+    (void)report;
+    node_user_event_awaited(node, name, payload, coalesce, timeout, done, context);
+}
+
 uint32_t serf_query(struct serf *serf, uint64_t now, const struct serf_query_parameters *parameters,
                     struct buffer *error)
 {

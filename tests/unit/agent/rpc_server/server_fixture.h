@@ -20,6 +20,7 @@ struct fake_member {
     size_t stats_size;     /* size of the stats response; 0 for an empty one */
 
     unsigned events, queries, cancels, responses;
+    unsigned events_sent;  /* `events` at the last node_send_events */
     uint64_t wait_timeout; /* of the last event that was awaited */
     uint32_t last_query;   /* ID of the last query; 0 rejects the next one */
     char question[128];    /* "name payload: nodes | tags, acks, relay, timeout" */

@@ -1054,3 +1054,18 @@ TEST(a_listener_that_fails_says_why)
     buffer_fini(&error);
     world_close(&world);
 }
+
+TEST(an_event_is_sent_before_the_client_gets_its_response)
+{
+    struct world world;
+    struct peer peer;
+    world_open(&world, "");
+    peer_introduce(&peer, &world);
+    for (unsigned i = 1; i <= 2; i++) {
+        peer_request(&peer, RPC_EVENT, &(struct rpc_event){.name = span_text("deploy")});
+        expect_header(&peer, peer.seq, "");
+        assert_int_equal(fake.events_sent, i);
+    }
+    peer_close(&peer);
+    world_close(&world);
+}

@@ -1,4 +1,5 @@
-/* Tests awaited user events, whose command completes when the event has been transmitted. */
+/* Tests awaited user events, whose command completes when the event has been transmitted and
+ * confirmed. tests/cluster/test_event_receipts.c covers the confirmation. */
 #include "unit_test.h"
 
 #include "serf_node.h"
@@ -125,7 +126,7 @@ TEST(event_too_large_for_gossip_is_rejected_if_some_peers_depend_on_gossip)
     assert_non_null(strstr(error, "user event not sent: it has 25"));
     assert_non_null(strstr(error, "shorten it"));
     assert_null(strstr(buffer_text(&node->host->events), "user own"));
-    command = await_event(node, 1200, SECONDS(5));
+    command = await_event(node, 1200, SECONDS(9));
     serf_node_run(node, SECONDS(5));
     assert_done(node, command, true);
     assert_true(serf_node_count_sent(node, SERF_USER_EVENT, "own") > 0);

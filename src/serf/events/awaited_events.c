@@ -1,0 +1,335 @@
+/* Commands that wait for the receipts of a local user event (see awaited_events.h). */
+#include "awaited_events.h"
+
+#include "duration.h"
+#include "plural.h"
+#include "serf_internal.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum {
+    WITNESSES = 3,   /* members that one attempt of an awaited event asks */
+    BATCH_MAX = 128, /* questions sent at once, so that the acks fit into the socket buffer */
+    ERROR_SIZE_MAX = 1024,
+};
+
+/* The interval between polls doubles from the first to the second of these. */
+static const uint64_t first_interval = 20 * NANOSECONDS_PER_MS;
+static const uint64_t last_interval = 500 * NANOSECONDS_PER_MS;
+
+/* What a tracked event has asked one member, or an awaited event any member. */
+struct question {
+    struct command *command;
+    struct atom *member; /* its name (reference held); NULL for an awaited event */
+    uint32_t sequence;   /* of all its pings */
+    struct event_receipt receipt;
+    bool reported;
+};
+
+struct awaited_event {
+    struct event_id id;
+    struct buffer message; /* the encoded event */
+    bool tracked;
+    uint64_t overlay_position; /* the event is sent once overlay_events_sent reaches this */
+    uint64_t timeout, deadline;
+    uint64_t interval; /* until the next poll; 0 before the first */
+    uint32_t next;     /* the question at which a pass over a large cluster continues */
+    uint32_t unreported;
+    uint32_t count;
+    struct question questions[];
+};
+
+/* --- lifetime --- */
+
+static void free_awaited(struct serf *serf, struct awaited_event *event)
+{
+    for (uint32_t i = 0; event && i < event->count; i++) {
+        number_map_remove(&serf->awaited.questions, event->questions[i].sequence);
+        intern_release(serf->core.pool, event->questions[i].member);
+    }
+    if (event)
+        buffer_fini(&event->message);
+    free(event);
+}
+
+static void finish(struct serf *serf, struct command *command, const char *error)
+{
+    free_awaited(serf, command->event);
+    command_end(serf, command, error == NULL, error);
+}
+
+void awaited_events_fini(struct serf *serf)
+{
+    EACH_NUMBERED (struct command, command, &serf->commands.by_id)
+        free_awaited(serf, command->event);
+    number_map_fini(&serf->awaited.questions);
+}
+
+/* `member` is MEMBER_NONE for a question to any member. Returns false when out of memory. */
+static bool add_question(struct serf *serf, struct command *command, uint32_t member,
+                         enum event_result result)
+{
+    struct question *question = &command->event->questions[command->event->count];
+    *question = (struct question){
+        .command = command, .sequence = swim_next_sequence(serf->swim), .receipt.result = result};
+    if (!number_map_insert(&serf->awaited.questions, question->sequence, question))
+        return false;
+    command->event->count++;
+    command->event->unreported++;
+    if (member == MEMBER_NONE)
+        return true;
+    question->member = intern(serf->core.pool, member_name(&serf->core.table, member));
+    return question->member != NULL;
+}
+
+static bool add_questions(struct serf *serf, struct command *command)
+{
+    const struct member_table *table = &serf->core.table;
+    if (!command->event->tracked)
+        return add_question(serf, command, MEMBER_NONE, EVENT_RESULT_ABSENT);
+    for (uint32_t member = 0; member < table->slot_count; member++) {
+        const struct member_record *record = member_at(table, member);
+        bool is_down = record->status == STATUS_FAILED;
+        if (record->in_serf && (record->status == STATUS_ALIVE || is_down) &&
+            !add_question(serf, command, member, is_down ? EVENT_RESULT_DOWN : EVENT_RESULT_ABSENT))
+            return false;
+    }
+    return true;
+}
+
+static bool prepare(struct serf *serf, struct command *command, bool tracked, uint64_t timeout)
+{
+    size_t capacity = tracked ? serf->core.table.serf_count : 1;
+    command->event = calloc(1, sizeof *command->event + capacity * sizeof(struct question));
+    if (!command->event)
+        return false;
+    command->event->tracked = tracked;
+    command->event->timeout = timeout;
+    command->event->deadline = serf->core.now + timeout;
+    buffer_init(&command->event->message, USER_MESSAGE_MAX);
+    return add_questions(serf, command);
+}
+
+/* Sets the id and the copy that travels with the questions. */
+static void set_event(struct awaited_event *event, const struct user_event_message *message)
+{
+    event->id = (struct event_id){message->ltime, event_mark(message->name, message->payload)};
+    buffer_reset(&event->message);
+    serf_message_write(&event->message, SERF_USER_EVENT, &user_event_structure, message);
+}
+
+/* --- asking --- */
+
+static void ask(struct serf *serf, const struct question *question, uint32_t member)
+{
+    const struct awaited_event *event = question->command->event;
+    bool has_event = question->receipt.result != EVENT_RESULT_ABSENT;
+    BUFFER(text, RECEIPT_QUESTION_SIZE);
+    event_receipts_write_question(event->id, &text);
+    if (!text.failed && !event->message.failed)
+        swim_ask(serf->swim, member, question->sequence, buffer_span(&text),
+                 has_event ? SPAN_EMPTY : buffer_span(&event->message));
+}
+
+static void wake_at(struct serf *serf, struct command *command, uint64_t time)
+{
+    uint64_t deadline = command->event->deadline;
+    timer_set(&serf->core.timers, &command->timer, time < deadline ? time : deadline);
+}
+
+static void schedule_poll(struct serf *serf, struct command *command)
+{
+    struct awaited_event *event = command->event;
+    event->interval = event->interval == 0 ? first_interval : 2 * event->interval;
+    if (event->interval > last_interval)
+        event->interval = last_interval;
+    wake_at(serf, command, serf->core.now + event->interval);
+}
+
+/* --- awaited events --- */
+
+static bool has_left(const struct serf *serf, const struct command *command)
+{
+    return !command->message && overlay_events_sent(serf) >= command->event->overlay_position;
+}
+
+/* A member that is still looking for its seed nodes may well belong to a larger cluster. */
+static bool has_always_been_alone(const struct serf *serf)
+{
+    bool is_searching = serf->retry_join.phase == RETRY_JOIN_JOINING && !serf_found_only_self(serf);
+    return serf->metrics.joined <= 1 && serf->core.table.serf_count <= 1 &&
+           serf->known_peers.count == 0 && !is_searching;
+}
+
+static bool is_live_peer(const void *serf, uint32_t member)
+{
+    return overlay_is_live_peer(serf, member);
+}
+
+static void ask_witnesses(struct serf *serf, const struct question *question)
+{
+    uint32_t members[WITNESSES];
+    uint32_t count = member_table_pick(&serf->core.table, &serf->core.random, WITNESSES, members,
+                                       is_live_peer, serf);
+    for (uint32_t i = 0; i < count; i++)
+        ask(serf, question, members[i]);
+}
+
+static void time_out(struct serf *serf, struct command *command)
+{
+    char waited[DURATION_TEXT_SIZE];
+    uint32_t waiting = queues_event_depth(serf) + queues_query_depth(serf);
+    BUFFER(error, ERROR_SIZE_MAX);
+    duration_text((int64_t)command->event->timeout, waited);
+    if (has_left(serf, command) || core_other_live_count(&serf->core) == 0)
+        buffer_printf(&error,
+                      "user event not confirmed within %s: no other member has acknowledged it. It "
+                      "may still reach them if this agent keeps running; see `serf status`",
+                      waited);
+    else
+        buffer_printf(&error,
+                      "user event not sent within %s: %u %s to leave this member; "
+                      "the event is sent later. Send fewer a second, or raise event_bandwidth "
+                      "(%llu bytes a second)",
+                      waited, waiting,
+                      plural(waiting, "event or query waits", "events and queries wait"),
+                      (unsigned long long)serf->config.event_bandwidth);
+    finish(serf, command, buffer_text(&error));
+}
+
+static void poll_awaited(struct serf *serf, struct command *command)
+{
+    const struct awaited_event *event = command->event;
+    if (event->questions[0].receipt.result != EVENT_RESULT_ABSENT || has_always_been_alone(serf)) {
+        finish(serf, command, NULL);
+    } else if (serf->core.now >= event->deadline) {
+        time_out(serf, command);
+    } else if (has_left(serf, command)) {
+        ask_witnesses(serf, &event->questions[0]);
+        schedule_poll(serf, command);
+    } else {
+        wake_at(serf, command, event->deadline);
+    }
+}
+
+void awaited_events_check(struct serf *serf)
+{
+    if (serf->commands.by_id.count == 0)
+        return;
+    EACH_NUMBERED (struct command, command, &serf->commands.by_id)
+        if (command->event && command->event->interval == 0 && has_left(serf, command))
+            wake_at(serf, command, serf->core.now);
+}
+
+/* --- tracked events --- */
+
+static bool is_final(enum event_result result)
+{
+    return result != EVENT_RESULT_ABSENT && result != EVENT_RESULT_RUNNING;
+}
+
+static void report(struct serf *serf, struct question *question)
+{
+    assert(!question->reported && question->member);
+    struct event_receipt receipt = question->receipt;
+    question->reported = true;
+    question->command->event->unreported--;
+    if (receipt.result == EVENT_RESULT_ABSENT)
+        receipt.result = EVENT_RESULT_SILENT;
+    outbox_add(&serf->core.outbox,
+               (struct effect){.kind = EFFECT_EVENT_REPORT,
+                               .report = {question->command->id, atom_span(question->member),
+                                          receipt.result, receipt.status}});
+}
+
+/* Reports the member's result if it is settled, and otherwise asks again. Returns whether it has
+ * sent a question. */
+static bool poll_member(struct serf *serf, struct question *question, bool is_over)
+{
+    uint32_t member = member_table_find(&serf->core.table, atom_span(question->member));
+    if (member == serf->core.self)
+        question->receipt = event_receipts_find(serf, question->command->event->id);
+    else if (!is_final(question->receipt.result) &&
+             (member == MEMBER_NONE || !overlay_is_live_peer(serf, member)))
+        question->receipt = (struct event_receipt){.result = EVENT_RESULT_GONE};
+    if (is_over || is_final(question->receipt.result))
+        report(serf, question);
+    if (question->reported || member == serf->core.self)
+        return false;
+    ask(serf, question, member);
+    return true;
+}
+
+static void poll_tracked(struct serf *serf, struct command *command)
+{
+    struct awaited_event *event = command->event;
+    bool is_over = serf->core.now >= event->deadline;
+    if (is_over)
+        event->next = 0;
+    for (uint32_t asked = 0; event->next < event->count && asked < BATCH_MAX; event->next++)
+        if (!event->questions[event->next].reported)
+            asked += poll_member(serf, &event->questions[event->next], is_over);
+    if (event->unreported == 0) {
+        finish(serf, command, NULL);
+    } else if (event->next < event->count) {
+        wake_at(serf, command, serf->core.now + first_interval);
+    } else {
+        event->next = 0;
+        schedule_poll(serf, command);
+    }
+}
+
+/* --- entry points --- */
+
+void awaited_event_timer(struct serf *serf, struct command *command)
+{
+    assert(command->kind == COMMAND_USER_EVENT && command->event);
+    if (command->event->tracked)
+        poll_tracked(serf, command);
+    else
+        poll_awaited(serf, command);
+}
+
+uint32_t awaited_event_start(struct serf *serf, struct span name, struct span payload,
+                             bool coalesce, bool tracked, uint64_t timeout)
+{
+    struct command *command = command_new(serf, COMMAND_USER_EVENT);
+    if (!command)
+        return command_refuse_new(serf);
+    uint32_t id = command->id;
+    struct user_event_message message = {
+        .ltime = serf->clocks.event, .name = name, .payload = payload, .coalesce = coalesce};
+    BUFFER(error, ERROR_SIZE_MAX);
+    if (!prepare(serf, command, tracked, timeout)) {
+        finish(serf, command, "out of memory");
+    } else if (!user_event_send(serf, name, payload, coalesce, command, &error)) {
+        finish(serf, command, buffer_text(&error));
+    } else {
+        set_event(command->event, &message);
+        command->event->overlay_position = serf->overlay.events_queued;
+        awaited_event_timer(serf, command);
+    }
+    return id;
+}
+
+/* The command goes on from its timer, because a hook must not call into the SWIM layer. */
+bool awaited_events_answered(void *context, uint32_t sequence, struct span answer)
+{
+    struct serf *serf = context;
+    struct question *question = number_map_find(&serf->awaited.questions, sequence);
+    if (!question)
+        return false;
+    struct event_receipt receipt = event_receipts_read(answer);
+    const struct awaited_event *event = question->command->event;
+    /* A member that has restarted may lack the event again, and then gets another copy. */
+    if (is_final(question->receipt.result) ||
+        (!event->tracked && receipt.result == EVENT_RESULT_ABSENT))
+        return true;
+    question->receipt = receipt;
+    if (event->tracked && is_final(receipt.result))
+        report(serf, question);
+    if (!event->tracked || event->unreported == 0)
+        wake_at(serf, question->command, serf->core.now);
+    return true;
+}

@@ -1,0 +1,71 @@
+/* The results of recent user events, and their encoding as receipts (see event_receipts.h). */
+#include "event_receipts.h"
+
+#include "serf_internal.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct recorded_result {
+    uint64_t ltime;
+    uint32_t mark;
+    uint8_t result, status;
+};
+
+void event_receipts_record(struct serf *serf, struct event_id event, struct event_receipt receipt)
+{
+    assert(receipt.result > EVENT_RESULT_RUNNING && receipt.result <= EVENT_RESULT_SKIPPED);
+    struct event_results *results = &serf->results;
+    if (!results->entries)
+        results->entries = calloc(EVENT_RESULTS_MAX, sizeof *results->entries);
+    if (results->entries)
+        results->entries[results->count++ % EVENT_RESULTS_MAX] = (struct recorded_result){
+            event.ltime, event.mark, (uint8_t)receipt.result, receipt.status};
+}
+
+/* Questions are about recent events, so the search starts with the newest result. */
+struct event_receipt event_receipts_find(const struct serf *serf, struct event_id event)
+{
+    const struct event_results *results = &serf->results;
+    for (uint64_t age = 1; age <= results->count && age <= EVENT_RESULTS_MAX; age++) {
+        const struct recorded_result *entry =
+            &results->entries[(results->count - age) % EVENT_RESULTS_MAX];
+        if (entry->ltime == event.ltime && entry->mark == event.mark)
+            return (struct event_receipt){(enum event_result)entry->result, entry->status};
+    }
+    return (struct event_receipt){.result = user_event_progress(serf, event)};
+}
+
+void event_receipts_write_question(struct event_id event, struct buffer *out)
+{
+    buffer_append_u64(out, event.ltime);
+    buffer_append_u32(out, event.mark);
+}
+
+void event_receipts_answer(void *context, struct span question, struct buffer *out)
+{
+    const struct serf *serf = context;
+    if (question.size < RECEIPT_QUESTION_SIZE)
+        return;
+    struct event_id event = {
+        .ltime = (uint64_t)read_u32(question.data) << 32 | read_u32(question.data + 4),
+        .mark = read_u32(question.data + 8),
+    };
+    struct event_receipt receipt = event_receipts_find(serf, event);
+    buffer_append_u8(out, (uint8_t)receipt.result);
+    buffer_append_u8(out, receipt.status);
+}
+
+struct event_receipt event_receipts_read(struct span answer)
+{
+    if (answer.size < RECEIPT_SIZE)
+        return (struct event_receipt){.result = EVENT_RESULT_RECEIVED};
+    if (answer.data[0] > EVENT_RESULT_SKIPPED) /* from a later version */
+        return (struct event_receipt){.result = EVENT_RESULT_SKIPPED};
+    return (struct event_receipt){(enum event_result)answer.data[0], answer.data[1]};
+}
+
+void event_receipts_fini(struct serf *serf)
+{
+    free(serf->results.entries);
+}
