@@ -110,7 +110,7 @@ test-asan: ## the unit tests under AddressSanitizer and UndefinedBehaviorSanitiz
 	@$(PYTHON) tools/run-tests asan
 
 test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; up to 90 minutes
-	@tools/install-packages $(test_packages) package package-test image container cross
+	@tools/install-packages $(test_packages) slow-test package package-test image container cross
 	@tools/install-kubernetes-tools --optional
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."
 	@TEST_ALL=1 $(PYTHON) tools/run-tests all

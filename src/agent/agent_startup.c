@@ -342,6 +342,33 @@ static bool start_http(struct agent *agent, struct buffer *error)
     return agent_config_explain_address_error(error, config, "http_addr");
 }
 
+static struct dns_settings dns_settings(void *context)
+{
+    struct agent *agent = context;
+    return (struct dns_settings){
+        .ttl = (uint32_t)((uint64_t)agent->config.dns_ttl / NANOSECONDS_PER_S),
+        .rate_limit = (uint32_t)agent->config.dns_rate_limit,
+        .list_is_incomplete = readiness_member_list(&agent->readiness, &agent->lifecycle,
+                                                    agent->mdns) != MEMBER_LIST_USABLE,
+    };
+}
+
+static struct dns_server *open_dns(struct agent *agent, const struct endpoint *address,
+                                   const struct dns_name *domain, struct buffer *error)
+{
+    const struct dns_server_config config = {
+        .loop = agent->loop,
+        .address = *address,
+        .domain = *domain,
+        .serf = node_serf(agent->node),
+        .log = agent->log,
+        .metrics = &agent->metrics.dns,
+        .context = agent,
+        .settings = dns_settings,
+    };
+    return dns_server_new(&config, error);
+}
+
 static bool start_dns(struct agent *agent, struct buffer *error)
 {
     const struct agent_config *config = &agent->config;
@@ -354,7 +381,7 @@ static bool start_dns(struct agent *agent, struct buffer *error)
         return false;
     bool resolved = config_address_resolve(config->dns_addr, DNS_PORT, &address, error);
     if (resolved && !config->check_only)
-        agent->dns = dns_server_new(agent->loop, &address, &domain, node_serf(agent->node), error);
+        agent->dns = open_dns(agent, &address, &domain, error);
     if (agent->dns || (resolved && config->check_only && bound_socket_check(&address, error)))
         return true;
     buffer_introduce(error, start, "Error starting DNS listener: ");

@@ -8,7 +8,7 @@
  * A datagram can be expensive to handle (decompression, a merge), so a turn is limited in time as
  * well as in count, and the rest stays in its slots until the next turn. Waking up costs more than
  * handling five datagrams. Above a thousand wakeups a second, the socket is therefore polled by a
- * timer every few milliseconds instead. */
+ * timer every few milliseconds instead, unless it serves requests. */
 #include "udp.h"
 
 #include <assert.h>
@@ -33,11 +33,17 @@ enum {
 #define WAKES_NS         (WAKES_COUNTED * NANOSECONDS_PER_MS)
 #define POLL_INTERVAL_NS (4 * NANOSECONDS_PER_MS)
 
+/* The ancillary data that names a datagram's local address, as IP_PKTINFO or IPV6_PKTINFO. */
+struct packet_info {
+    _Alignas(struct cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(struct in6_pktinfo))];
+};
+
 struct receiver {
     uint8_t *slots; /* SLOTS_SIZE bytes, mapped */
     struct mmsghdr headers[UDP_BATCH];
     struct iovec parts[UDP_BATCH];
     union socket_address sources[UDP_BATCH];
+    struct packet_info destinations[UDP_BATCH];
     unsigned next, count; /* datagrams of the batch that were delivered, and that were read */
     bool emptied;         /* the batch was not full, so the socket is drained */
     bool grown;           /* a datagram larger than USUAL_SIZE touched extra pages */
@@ -63,6 +69,7 @@ struct sender {
     struct mmsghdr headers[UDP_SEND_BATCH];
     struct iovec parts[UDP_SEND_BATCH];
     union socket_address targets[UDP_SEND_BATCH];
+    struct packet_info sources[UDP_SEND_BATCH];
     struct endpoint endpoints[UDP_SEND_BATCH];
     unsigned count;
     struct refusal refusals[REFUSED_MAX];
@@ -72,6 +79,7 @@ struct sender {
 struct udp {
     int descriptor;
     int family;
+    bool serves_requests;
     struct loop_watch watch;
     struct loop_task flush, more;
     struct udp_callbacks callbacks;
@@ -120,7 +128,8 @@ static void on_ready(void *context)
 {
     struct udp *udp = context;
     uint64_t now = loop_now();
-    if (is_woken_too_often(&udp->polling, now) && loop_watch_set(&udp->watch, 0)) {
+    if (!udp->serves_requests && is_woken_too_often(&udp->polling, now) &&
+        loop_watch_set(&udp->watch, 0)) {
         schedule_poll(udp, now);
         udp->polling.received -= POLLED_MIN; /* always poll at least twice */
     }
@@ -178,11 +187,13 @@ static void prepare(struct udp *udp)
         udp->in.headers[i].msg_hdr.msg_iov = &udp->in.parts[i];
         udp->in.headers[i].msg_hdr.msg_iovlen = 1;
         udp->in.headers[i].msg_hdr.msg_name = &udp->in.sources[i];
+        udp->in.headers[i].msg_hdr.msg_control = &udp->in.destinations[i];
     }
     for (unsigned i = 0; i < UDP_SEND_BATCH; i++) {
         udp->out.headers[i].msg_hdr.msg_iov = &udp->out.parts[i];
         udp->out.headers[i].msg_hdr.msg_iovlen = 1;
         udp->out.headers[i].msg_hdr.msg_name = &udp->out.targets[i];
+        udp->out.headers[i].msg_hdr.msg_control = &udp->out.sources[i];
     }
 }
 
@@ -240,6 +251,20 @@ void udp_free(struct udp *udp)
     free(udp);
 }
 
+bool udp_serve_requests(struct udp *udp, struct buffer *error)
+{
+    const struct endpoint bound = udp_bound(udp);
+    const int on = 1;
+    bool ipv6 = udp->family == AF_INET6; /* it reports IPv4 addresses too, as IPv4-mapped ones */
+    udp->serves_requests = true;
+    if (!endpoint_is_any(&bound) ||
+        setsockopt(udp->descriptor, ipv6 ? IPPROTO_IPV6 : IPPROTO_IP,
+                   ipv6 ? IPV6_RECVPKTINFO : IP_PKTINFO, &on, sizeof on) == 0)
+        return true;
+    return buffer_refuse(error, "failed to request UDP destination addresses: setsockopt: %s",
+                         system_error_text(errno));
+}
+
 struct endpoint udp_bound(const struct udp *udp)
 {
     return bound_socket_endpoint(udp->descriptor);
@@ -255,8 +280,10 @@ const struct udp_counters *udp_counters(const struct udp *udp)
 static int read_slots(struct udp *udp)
 {
     struct receiver *in = &udp->in;
-    for (unsigned i = 0; i < UDP_BATCH; i++)
+    for (unsigned i = 0; i < UDP_BATCH; i++) {
         in->headers[i].msg_hdr.msg_namelen = sizeof in->sources[i];
+        in->headers[i].msg_hdr.msg_controllen = sizeof in->destinations[i];
+    }
     int count;
     do
         count = recvmmsg(udp->descriptor, in->headers, UDP_BATCH, MSG_DONTWAIT, NULL);
@@ -364,12 +391,13 @@ void udp_flush(struct udp *udp)
     udp->out.used = 0;
 }
 
-void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram)
+/* Returns the header of the queued datagram, or NULL if it was refused. */
+static struct msghdr *enqueue(struct udp *udp, const struct endpoint *to, struct span datagram)
 {
     struct sender *out = &udp->out;
     if (datagram.size > UDP_DATAGRAM_SIZE_MAX) {
         refuse(udp, to, EMSGSIZE);
-        return;
+        return NULL;
     }
     if (out->count == UDP_SEND_BATCH || ARENA_SIZE - out->used < datagram.size)
         udp_flush(udp);
@@ -377,7 +405,7 @@ void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram)
     socklen_t size = socket_address_make(&out->targets[i], udp->family, to);
     if (size == 0) {
         refuse(udp, to, EAFNOSUPPORT);
-        return;
+        return NULL;
     }
     uint8_t *place = out->arena + out->used;
     if (datagram.size > 0)
@@ -385,7 +413,43 @@ void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram)
     out->used += datagram.size;
     out->parts[i] = (struct iovec){place, datagram.size};
     out->headers[i].msg_hdr.msg_namelen = size;
+    out->headers[i].msg_hdr.msg_controllen = 0;
     out->endpoints[i] = *to;
     out->count++;
     loop_finish_turn(&udp->flush);
+    return &out->headers[i].msg_hdr;
+}
+
+void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram)
+{
+    enqueue(udp, to, datagram);
+}
+
+/* Makes the request's destination the source of the reply. The interface is left to the routing
+ * table, because the way back may be another one. */
+static void copy_local_address(struct msghdr *reply, const struct msghdr *request)
+{
+    static const int any_interface = 0;
+    memcpy(reply->msg_control, request->msg_control, request->msg_controllen);
+    reply->msg_controllen = request->msg_controllen;
+    struct cmsghdr *info = CMSG_FIRSTHDR(reply);
+    if (!info)
+        return;
+    size_t offset = info->cmsg_level == IPPROTO_IP ? offsetof(struct in_pktinfo, ipi_ifindex)
+                                                   : offsetof(struct in6_pktinfo, ipi6_ifindex);
+    memcpy(CMSG_DATA(info) + offset, &any_interface, sizeof any_interface);
+}
+
+void udp_reply(struct udp *udp, struct span datagram)
+{
+    assert(udp->serves_requests && udp->in.active && udp->in.next > 0);
+    const struct msghdr *request = &udp->in.headers[udp->in.next - 1].msg_hdr;
+    struct endpoint to;
+    socket_address_read(&to, request->msg_name);
+    struct msghdr *reply = enqueue(udp, &to, datagram);
+    if (!reply)
+        return;
+    /* Unlike `to`, this has the scope of a link-local address. */
+    memcpy(reply->msg_name, request->msg_name, request->msg_namelen);
+    copy_local_address(reply, request);
 }

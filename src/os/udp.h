@@ -58,6 +58,14 @@ struct endpoint udp_bound(const struct udp *udp);
  * One that is too long is reported to send_failed with EMSGSIZE. */
 void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram);
 
+/* Prepares the socket for clients that wait for a reply. Datagrams are then never left to pile up
+ * into batches, and udp_reply can be used. Returns false with the reason in `error`. */
+bool udp_serve_requests(struct udp *udp, struct buffer *error);
+
+/* Like udp_send, to the sender of the datagram that is being delivered. The reply comes from the
+ * address that was asked, even on a wildcard socket, since clients ignore any other. */
+void udp_reply(struct udp *udp, struct span datagram);
+
 /* Sends the queued datagrams now. */
 void udp_flush(struct udp *udp);
 

@@ -8,10 +8,7 @@
 
 #include <assert.h>
 
-enum {
-    HEADER_SIZE = 12,
-    POINTER_BITS = 0xc0,
-};
+enum { POINTER_BITS = 0xc0 };
 
 /* --- names --- */
 
@@ -92,8 +89,8 @@ static bool read_name(struct span message, size_t *offset, struct dns_name *name
         if ((size & POINTER_BITS) == POINTER_BITS) {
             if (message.size - at < 2)
                 return false;
-            size_t target = (size_t)read_u16(message.data + at) & 0x3fff;
-            if (target >= piece || target < HEADER_SIZE)
+            size_t target = (size_t)read_u16(message.data + at) & DNS_POINTER_MAX;
+            if (target >= piece || target < DNS_HEADER_SIZE)
                 return false;
             if (!jumped)
                 *offset = at + 2;
@@ -116,8 +113,8 @@ static bool read_name(struct span message, size_t *offset, struct dns_name *name
 
 bool dns_open(struct dns_reader *reader, struct span message)
 {
-    *reader = (struct dns_reader){.message = message, .offset = HEADER_SIZE};
-    if (message.size < HEADER_SIZE || message.size > DNS_MESSAGE_SIZE_MAX)
+    *reader = (struct dns_reader){.message = message, .offset = DNS_HEADER_SIZE};
+    if (message.size < DNS_HEADER_SIZE || message.size > DNS_MESSAGE_SIZE_MAX)
         return fail(reader);
     reader->id = read_u16(message.data);
     reader->flags = read_u16(message.data + 2);
@@ -251,8 +248,11 @@ void dns_write_record(struct dns_writer *writer, const struct dns_record *record
     assert(record->section <= DNS_ADDITIONAL);
     struct buffer *out = writer->out;
     writer->records[record->section]++;
-    if (writer->asked && dns_name_equal(&record->name, writer->asked))
-        buffer_append_u16(out, POINTER_BITS << 8 | HEADER_SIZE);
+    assert(record->name_offset <= DNS_POINTER_MAX);
+    if (record->name_offset > 0)
+        buffer_append_u16(out, POINTER_BITS << 8 | record->name_offset);
+    else if (writer->asked && dns_name_equal(&record->name, writer->asked))
+        buffer_append_u16(out, POINTER_BITS << 8 | DNS_HEADER_SIZE);
     else
         write_name(out, &record->name);
     buffer_append_u16(out, record->type);
@@ -283,6 +283,11 @@ void dns_write_record(struct dns_writer *writer, const struct dns_record *record
         buffer_append_span(out, record->data);
     }
     write_u16_at(out, size_at, out->size - size_at - 2);
+}
+
+void dns_set_flags(struct dns_writer *writer, uint16_t flags)
+{
+    write_u16_at(writer->out, writer->begin + 2, flags);
 }
 
 bool dns_end(struct dns_writer *writer)

@@ -19,16 +19,33 @@ enum {
     DNS_NAME_SIZE_MAX = 255, /* RFC 1035, 2.3.4 */
     DNS_LABEL_SIZE_MAX = 63,
     DNS_MESSAGE_SIZE_MAX = 65535,
+    DNS_HEADER_SIZE = 12,
+    DNS_POINTER_MAX = 0x3fff, /* the highest offset that a compression pointer can hold */
 };
 
 enum dns_type {
     DNS_TYPE_A = 1,
+    DNS_TYPE_NS = 2,
     DNS_TYPE_CNAME = 5,
+    DNS_TYPE_SOA = 6,
     DNS_TYPE_PTR = 12,
     DNS_TYPE_TXT = 16,
     DNS_TYPE_AAAA = 28,
     DNS_TYPE_SRV = 33,
+    DNS_TYPE_OPT = 41,
+    DNS_TYPE_IXFR = 251,
+    DNS_TYPE_AXFR = 252,
     DNS_TYPE_ANY = 255,
+};
+
+enum dns_rcode {
+    DNS_NOERROR,
+    DNS_FORMERR,
+    DNS_SERVFAIL,
+    DNS_NXDOMAIN,
+    DNS_NOTIMP,
+    DNS_REFUSED,
+    DNS_BADVERS = 16, /* its upper bits are in the OPT record */
 };
 
 enum {
@@ -40,6 +57,8 @@ enum {
     DNS_FLAG_RESPONSE = 0x8000,
     DNS_FLAG_AUTHORITATIVE = 0x0400,
     DNS_FLAG_TRUNCATED = 0x0200,
+    DNS_FLAG_RECURSION_DESIRED = 0x0100,
+    DNS_FLAG_CHECKING_DISABLED = 0x0010,
     DNS_OPCODE_MASK = 0x7800,
     DNS_RESULT_MASK = 0x000f,
 };
@@ -71,6 +90,7 @@ enum dns_section { DNS_ANSWER, DNS_AUTHORITY, DNS_ADDITIONAL };
 struct dns_record {
     enum dns_section section;
     struct dns_name name;
+    uint16_t name_offset; /* for writing: if not 0, the name is a pointer to this offset instead */
     uint16_t type, class;
     uint32_t ttl;     /* seconds */
     struct span data; /* the raw data, borrowed from the message */
@@ -111,6 +131,8 @@ void dns_write_question(struct dns_writer *writer, const struct dns_question *qu
 /* Writes a record. For A, AAAA, PTR, CNAME and SRV, the data comes from the decoded fields, and for
  * other types from `data`. Sections must be written in order. */
 void dns_write_record(struct dns_writer *writer, const struct dns_record *record);
+/* Replaces the flags that dns_begin has written. */
+void dns_set_flags(struct dns_writer *writer, uint16_t flags);
 /* Fills in the counts in the header. Returns false if the buffer was too small. */
 bool dns_end(struct dns_writer *writer);
 

@@ -1,81 +1,43 @@
-"""The agent's DNS server: members by name and by tag, SRV records with ports, and reverse lookups."""
+"""The agent's DNS server with real sockets and members. Unit tests cover the names and records in detail, and
+test_dns_clients.py the programs that use them."""
 
+import contextlib
 import ipaddress
-import os
 import re
-import shutil
+import signal
 import socket
 import struct
 import subprocess
+import urllib.request
 
 import pytest
 
-import name_server
-import protocol
-from agents import OURS, REPOSITORY, next_host, wait_until
+import dns_client
+from agents import OURS, next_host, wait_until
+from dns_client import PORT, PTR, TXT, announce, ask
 from name_server import A, AAAA, NXDOMAIN, REFUSED, SERVFAIL, SRV
 
-PTR, TXT, OPT = 12, 16, 41
-PORT = 7375
+OWN_ADDRESSES = ("10.72.0.5", "10.72.0.6", "fd72::5", "fd72::6")
+REMOTE = "10.73.1.1"
 
 
-def read_name(message, offset):
-    labels = []
-    while size := message[offset]:
-        if size >= 0xc0:
-            rest, _ = read_name(message, struct.unpack_from(">H", message, offset)[0] & 0x3fff)
-            return ".".join([*labels, rest]), offset + 2
-        labels.append(message[offset + 1:offset + 1 + size].decode())
-        offset += 1 + size
-    return ".".join(labels), offset + 1
+@pytest.fixture(name="addresses")
+def _addresses(private_network):
+    """Gives the machine more addresses. It can also send from 10.73.0.0/16, which is on no interface, and so looks like
+    other machines to the agent."""
+    def change(verb):
+        for address in OWN_ADDRESSES:
+            subprocess.run(["ip", "address", verb, f"{address}/{128 if ':' in address else 32}", "dev", "lo",
+                            *(["nodad"] if ":" in address and verb == "add" else [])], check=True)
+        subprocess.run(["ip", "route", verb, "local", "10.73.0.0/16", "dev", "lo"], check=True)
+    change("add")
+    yield
+    change("delete")
 
 
-def text_of(message, offset, kind, size):
-    data = message[offset:offset + size]
-    if kind in (A, AAAA):
-        return str(ipaddress.ip_address(data))
-    if kind == SRV:
-        return f"{struct.unpack_from('>H', data, 4)[0]} {read_name(message, offset + 6)[0]}"
-    if kind == PTR:
-        return read_name(message, offset)[0]
-    return data
-
-
-class Answer:
-    def __init__(self, message):
-        _, flags, questions, *counts = struct.unpack_from(">6H", message)
-        self.result, self.truncated, self.size = flags & 15, bool(flags & 0x200), len(message)
-        offset = 12
-        for _ in range(questions):
-            offset = read_name(message, offset)[1] + 4
-        self.sections = []
-        for count in counts:
-            self.sections.append([])
-            for _ in range(count):
-                name, offset = read_name(message, offset)
-                kind, _, _, size = struct.unpack_from(">HHIH", message, offset)
-                self.sections[-1].append((name, kind, text_of(message, offset + 10, kind, size)))
-                offset += 10 + size
-
-    @property
-    def texts(self):
-        return [text for _, _, text in self.sections[0]]
-
-
-def ask(host, name, kind=A, tcp=False, size=0, port=PORT):
-    """Sends a query. `size` is the EDNS UDP payload size to advertise, if any."""
-    message = struct.pack(">6H", 7, 0x100, 1, 0, 0, size > 0) + name_server.encode(name) + struct.pack(">HH", kind, 1)
-    if size:
-        message += struct.pack(">BHHIH", 0, OPT, size, 0, 0)
-    with socket.socket(type=socket.SOCK_STREAM if tcp else socket.SOCK_DGRAM) as client:
-        client.settimeout(30)
-        client.connect((host, port))
-        if not tcp:
-            client.send(message)
-            return Answer(client.recv(65535))
-        client.sendall(struct.pack(">H", len(message)) + message)
-        with client.makefile("rb") as answer:
-            return Answer(answer.read(*struct.unpack(">H", answer.read(2))))
+def metrics(host):
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{host}:7374/metrics") as page:
+        return {name: int(value) for name, value in re.findall(r"(?m)^serf_dns_(\S+) (\d+)$", page.read().decode())}
 
 
 @pytest.fixture(name="first")
@@ -128,47 +90,109 @@ def test_failed_members_are_omitted_and_an_isolated_agent_does_not_answer(cluste
     wait_until(lambda: ask(first.host, "web.role.tag.serf").result == NXDOMAIN, 10, "no such name")
 
 
-def test_a_large_answer_is_truncated_over_udp_and_complete_over_tcp(first):
-    protocol.exchange(first, protocol.push_pull(
-        [protocol.node_state(f"told-{number:04}", f"127.9.{number // 250}.{1 + number % 250}", meta=b"many")
-         for number in range(500)]))
-    short = wait_until(lambda: (answer := ask(first.host, "many.role.tag.serf")).texts and answer, 10, "an answer")
+def test_an_agent_denies_nothing_until_it_has_joined(cluster):
+    host, seed = next_host(), next_host()
+    agent = cluster.agent(OURS, "client", f"-dns-addr={host}", f"-retry-join={seed}", host=host)
+    assert ask(host, "db.role.tag.serf").result == SERVFAIL
+    assert ask(host, "client.node.serf").texts == [host]
+    agent.join(cluster.agent(OURS, "seed", host=seed))
+    wait_until(lambda: ask(host, "db.role.tag.serf").result == NXDOMAIN, 10, "the name is denied")
+
+
+def test_an_agent_denies_nothing_while_it_looks_for_the_peers_of_its_snapshot(cluster, first, tmp_path):
+    host = next_host()
+    flags = (f"-dns-addr={host}", f"-snapshot={tmp_path}/snapshot")
+    agent = cluster.grow(OURS, "client", *flags, host=host, join=[first])
+    agent.terminate()
+    first.kill()
+    cluster.agent(OURS, "client", *flags, host=host)
+    assert ask(host, "db.role.tag.serf").result == SERVFAIL
+
+
+def test_an_agent_that_is_rightly_alone_denies_names(cluster, first):
+    assert ask(first.host, "web.service.serf").result == NXDOMAIN
+    cluster.grow(OURS, "web", join=[first], profile="local").leave()
+    cluster.wait_status("web", "left")
+    assert ask(first.host, "web.node.serf").result == NXDOMAIN
+
+
+@pytest.mark.usefixtures("addresses")
+def test_a_large_answer_is_truncated_only_as_far_as_the_path_requires(cluster):
+    host, name = OWN_ADDRESSES[0], "many.role.tag.serf"
+    agent = cluster.agent(OURS, "client", "-dns-addr=:7375", config={"suspicion_time": "1h"}, log_level="info")
+    hosts = sorted(announce(agent, 500, {"role": "many"}))
+    short = ask(host, name)
     assert short.truncated and short.size <= 512 and len(short.texts) > 25
-    longer = ask(first.host, "many.role.tag.serf", size=4096)
-    assert longer.truncated and 1100 < longer.size <= 1232
-    assert ask(first.host, "many.role.tag.serf").texts[0] != short.texts[0], "another one comes first"
-    whole = ask(first.host, "many.role.tag.serf", tcp=True)
-    assert not whole.truncated and len(set(whole.texts)) > 400
+    remote = ask(host, name, size=8192, source=REMOTE)
+    assert remote.truncated and 1200 < remote.size <= 1232
+    for whole in (ask("127.0.0.1", name, size=8192), ask("::1", name, size=65535), ask(host, name, tcp=True),
+                  ask(host, name, size=8192, source=OWN_ADDRESSES[1])):
+        assert not whole.truncated and sorted(whole.texts) == hosts
 
 
-@pytest.mark.parametrize("program, settings", [
-    ("dnsmasq", "port=53\nlisten-address=127.0.0.1\nbind-interfaces\nno-resolv\nno-hosts\n"),
-    ("unbound", 'server:\n  interface: 127.0.0.1\n  port: 53\n  chroot: ""\n  username: ""\n  pidfile: ""\n'
-                '  directory: ""\n  do-daemonize: no\n  use-syslog: no\n'),
-    ("coredns", "")], ids=["dnsmasq", "unbound", "coredns"])
-def test_a_local_resolver_forwards_to_the_agent(cluster, tmp_path, program, settings):
-    """Uses the configuration from the manual."""
-    path = shutil.which(program, path=f"{os.environ['PATH']}:{REPOSITORY}/build/kubernetes/bin")
-    if not path:
-        pytest.skip(f"{program} is not installed")
-    agent = cluster.agent(OURS, "db-1", "-dns-addr=127.0.0.1", "-tag=role=db", profile="local")
-    page = (REPOSITORY / "docs/dns.md").read_text("utf-8").replace("10.0.0.5:7375", "127.0.0.1:7375")
-    config = tmp_path / "config"
-    config.write_text(settings + re.search(rf"(?msi)^# {program}\n(.*?)\n(\n|```)", page)[1] + "\n", "utf-8")
-    # With --no-daemon, dnsmasq neither writes a PID file nor drops privileges, which fails in a user namespace.
-    options = {"dnsmasq": ["--no-daemon", f"--conf-file={config}"], "unbound": ["-d", "-c", config],
-               "coredns": ["-conf", config]}
-    with open(tmp_path / "log", "wb") as log, \
-            subprocess.Popen([path, *options[program]], stdout=log, stderr=log) as server:
-        def answers():
-            try:
-                return ask("127.0.0.1", "db.role.tag.serf", port=53).texts == [agent.host]
-            except OSError as error:
-                return False, (error, (tmp_path / "log").read_text("utf-8"))
-        try:
-            wait_until(answers, 10, f"{program} has the address from the agent")
-        finally:
-            server.kill()
+@pytest.mark.usefixtures("addresses")
+def test_a_wildcard_listener_replies_from_the_address_that_was_asked(cluster):
+    agent = cluster.agent(OURS, "web", "-dns-addr=:7375")
+    for host, source in (("127.0.0.7", "127.0.0.9"), ("10.72.0.6", REMOTE), ("10.72.0.5", "10.72.0.6"),
+                         ("fd72::5", "fd72::6"), ("fd72::6", "fd72::5")):
+        assert ask(host, "web.node.serf", source=source).texts == [agent.host]
+
+
+@pytest.mark.usefixtures("addresses")
+def test_other_machines_are_sent_to_tcp_above_the_rate_limit(cluster):
+    host = OWN_ADDRESSES[0]
+    agent = cluster.agent(OURS, "web", f"-dns-addr={host}", "-http-addr=127.0.0.1", config={"dns_rate_limit": 3})
+
+    def truncated(source):
+        answers = [ask(host, "web.node.serf", source=source) for _ in range(100)]
+        assert all(answer.texts == ([] if answer.truncated else [agent.host]) for answer in answers)
+        return sum(answer.truncated for answer in answers)
+    assert truncated(host) == truncated(OWN_ADDRESSES[1]) == truncated("127.0.0.1") == 0
+    assert not agent.log_lines("dns_rate_limit")
+    limited = truncated(REMOTE)
+    assert 0 < limited <= 97
+    assert ask(host, "web.node.serf", source=REMOTE, tcp=True).texts == [agent.host]
+    assert len(agent.wait_log(rf"\[WARN\].*network of {REMOTE} exceed the rate limit of 3 .*dns_rate_limit")) == 1
+    assert metrics("127.0.0.1")["rate_limited_total"] == limited
+
+
+@pytest.mark.usefixtures("addresses")
+def test_a_reload_applies_the_ttl_and_the_rate_limit(cluster, tmp_path):
+    host, config = OWN_ADDRESSES[0], tmp_path / "dns.json"
+    config.write_text('{"dns_rate_limit": 1}', "utf-8")
+    agent = cluster.agent(OURS, "web", f"-dns-addr={host}", f"-config-file={config}")
+    assert ask(host, "web.node.serf").ttls == {0}
+    config.write_text('{"dns_rate_limit": 0, "dns_ttl": "1m"}', "utf-8")
+    agent.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: ask(host, "web.node.serf").ttls == {60}, 10, "the new TTL applies")
+    assert not any(ask(host, "web.node.serf", source=REMOTE).truncated for _ in range(300))
+
+
+def test_queries_are_counted_by_transport_and_response_code(cluster):
+    host = next_host()
+    cluster.agent(OURS, "web", f"-dns-addr={host}", f"-http-addr={host}", f"-tag=a={'x' * 240}", f"-tag=b={'x' * 240}",
+                  host=host)
+    ask(host, "web.node.serf", tcp=True)
+    ask(host, "db.node.serf")
+    ask(host, "example.com")
+    assert ask(host, "web.node.serf", TXT).truncated
+    assert {name: value for name, value in metrics(host).items() if value} == {
+        'queries_total{transport="udp"}': 3, 'queries_total{transport="tcp"}': 1, "truncated_total": 1,
+        'responses_total{rcode="NOERROR"}': 2, 'responses_total{rcode="NXDOMAIN"}': 1,
+        'responses_total{rcode="REFUSED"}': 1}
+
+
+def test_new_connections_do_not_evict_a_busy_one(first):
+    message = dns_client.query("db-1.syd.node.serf")
+
+    def exchange(client):
+        client.sendall(struct.pack(">H", len(message)) + message)
+        return dns_client.Answer(client.recv(512)[2:]).texts
+    with contextlib.ExitStack() as stack:
+        busy = stack.enter_context(socket.create_connection((first.host, PORT), 30))
+        for _ in range(150):
+            assert exchange(stack.enter_context(socket.create_connection((first.host, PORT), 30))) == [first.host]
+            assert exchange(busy) == [first.host]
 
 
 @pytest.mark.parametrize("bad", [b"", b"\0", bytes(11), bytes(12), b"\0\7\1\0\0\1" + bytes(6) + b"\x3fabc",

@@ -153,8 +153,9 @@ def install_servers(programs, calls):
     return done, calls.read_text("utf-8").splitlines()
 
 
-@pytest.mark.parametrize("had, disabled", [("", ["serf", "haproxy", "nginx"]), ("serf", ["haproxy", "nginx"]),
-                                           ("nginx", ["serf", "haproxy"])])
+@pytest.mark.parametrize("had, disabled", [("", ["serf", "haproxy", "nginx", "unbound"]),
+                                           ("serf", ["haproxy", "nginx", "unbound"]),
+                                           ("nginx", ["serf", "haproxy", "unbound"])])
 def test_new_servers_never_start_and_existing_ones_are_left_alone(programs, tmp_path, had, disabled):
     programs("dpkg-query", f'[ "$4" = "{had}" ] && echo installed')
     programs("apt-get", "/usr/sbin/policy-rc.d; [ $? = 101 ]")

@@ -132,6 +132,9 @@ const struct config_key config_keys[] = {
     KEY("dns_addr", "dns-addr", CONFIG_STRING, dns_addr, RELOAD_RESTART, .word = true),
     KEY("dns_domain", NULL, CONFIG_STRING, dns_domain, RELOAD_RESTART, .initial_text = "serf",
         .word = true),
+    KEY("dns_ttl", NULL, CONFIG_DURATION, dns_ttl, RELOAD_APPLIES, .largest = 24 * HOUR, .zero_is_value = true),
+    KEY("dns_rate_limit", NULL, CONFIG_INTEGER, dns_rate_limit, RELOAD_APPLIES, .initial = 100,
+        .largest = 1000000, .unit = "responses per second", .zero_is_value = true),
     KEY("metrics_per_peer", "metrics-per-peer", CONFIG_BOOL, metrics_per_peer, RELOAD_APPLIES),
     KEY("http_event_payloads", NULL, CONFIG_BOOL, http_event_payloads, RELOAD_APPLIES),
     KEY("http_allowed_hosts", NULL, CONFIG_LIST, http_allowed_hosts, RELOAD_APPLIES,
@@ -201,7 +204,7 @@ const char agent_help[] =
     "  -role=ROLE                Deprecated: sets the tag \"role\".\n"
     "  -rpc-addr=127.0.0.1:7373  Address for the other commands: HOST:PORT, unix:/path or none.\n"
     "  -http-addr=HOST[:7374]    Address for health checks, metrics and members over HTTP.\n"
-    "  -dns-addr=HOST[:7375]     Address that answers DNS: web-1.node.serf, web.role.tag.serf.\n"
+    "  -dns-addr=HOST[:7375]     Address that answers DNS: web-1.node.serf, web.service.serf.\n"
     "  -metrics-per-peer         Add series for each other member to the metrics.\n"
     "  -snapshot=FILE            File that remembers the members over a restart.\n"
     "  -tag key=value            Tag of this member. Repeatable.\n"

@@ -99,6 +99,8 @@ struct agent_config {
     int64_t check_interval;
     char *dns_addr;
     char *dns_domain;
+    int64_t dns_ttl;
+    int64_t dns_rate_limit;
     bool metrics_per_peer;
     bool http_event_payloads;
     bool disable_coordinates;
@@ -140,6 +142,7 @@ struct config_key {
     int64_t smallest, largest; /* the valid range; both 0 if there is none */
     int64_t raised_to;         /* a shorter duration is raised to this, with a warning */
     const char *unit;          /* for range errors, such as "bytes" */
+    bool zero_is_value;        /* an explicit 0 replaces the default or an earlier value */
     bool flag_is_opposite;     /* the flag negates the key */
     bool word;                 /* surrounding whitespace and quotes are stripped */
     bool secret;               /* never logged or given to handlers; has a _FILE variable */

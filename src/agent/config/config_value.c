@@ -59,7 +59,7 @@ void config_set_bool(struct agent_config *config, const struct config_key *key, 
 
 void config_set_number(struct agent_config *config, const struct config_key *key, int64_t value)
 {
-    if (value == 0)
+    if (value == 0 && !key->zero_is_value)
         return;
     config_note_source(config, key, SPAN_EMPTY);
     *(int64_t *)agent_config_value(key, config) = value;

@@ -57,6 +57,11 @@ struct description {
     {type, name, page, NULL, help, FROM_NODE, IN(node_metrics, field)}
 #define AGENT(name, page, help, field) \
     {COUNT, name, page, NULL, help, FROM_AGENT, IN(agent_metrics, field)}
+#define DNS(name, page, label, help, field) \
+    {COUNT, "agent.dns." name, page, label, help, FROM_AGENT, IN(agent_metrics, dns.field)}
+#define RCODE(name, code, help) \
+    DNS("responses." name, "serf_dns_responses_total", "rcode=\"" #code "\"", help, \
+        responses[DNS_##code])
 #define COUNTER(page, help, field) \
     {COUNT, NULL, page, NULL, help, FROM_SOURCES, IN(metric_sources, field)}
 #define GAUGE(name, page, label, help, field) \
@@ -190,6 +195,20 @@ static const struct description descriptions[] = {
          "Duration of writing to the snapshot.", snapshot_append),
     NODE(TIMES, "serf.snapshot.compact", "serf_snapshot_compact_seconds",
          "Duration of rewriting the snapshot.", snapshot_compact),
+    DNS("queries.udp", "serf_dns_queries_total", "transport=\"udp\"", "DNS queries received.",
+        udp_queries),
+    DNS("queries.tcp", "serf_dns_queries_total", "transport=\"tcp\"", NULL, tcp_queries),
+    RCODE("noerror", NOERROR, "DNS responses, by response code."),
+    RCODE("nxdomain", NXDOMAIN, NULL),
+    RCODE("servfail", SERVFAIL, NULL),
+    RCODE("refused", REFUSED, NULL),
+    RCODE("formerr", FORMERR, NULL),
+    RCODE("notimp", NOTIMP, NULL),
+    RCODE("badvers", BADVERS, NULL),
+    DNS("truncated", "serf_dns_truncated_total", NULL,
+        "DNS responses that did not fit into a datagram.", truncated),
+    DNS("rate_limited", "serf_dns_rate_limited_total", NULL,
+        "DNS queries above `dns_rate_limit`, whose clients were told to use TCP.", rate_limited),
     GAUGE("runtime.num_goroutines", NULL, NULL, NULL, threads),
     GAUGE("runtime.alloc_bytes", NULL, NULL, NULL, allocated_bytes),
     GAUGE("runtime.sys_bytes", NULL, NULL, NULL, system_bytes),

@@ -6,6 +6,7 @@
 #ifndef AGENT_METRICS_H
 #define AGENT_METRICS_H
 
+#include "dns_message.h"
 #include "member_history.h"
 #include "node.h"
 #include "serf_metrics.h"
@@ -13,8 +14,14 @@
 enum {
     NAMED_METRICS = 3,        /* families with one value per event, query or handler name */
     NAMED_METRIC_SLOTS = 101, /* per family: NAME_COUNTS_MAX names, and "other" */
-    FIXED_METRICS_MAX = 96,
+    FIXED_METRICS_MAX = 160,
     METRIC_SLOTS = FIXED_METRICS_MAX + NAMED_METRICS * NAMED_METRIC_SLOTS,
+};
+
+struct dns_metrics {
+    uint64_t udp_queries, tcp_queries;
+    uint64_t responses[DNS_BADVERS + 1]; /* by enum dns_rcode */
+    uint64_t truncated, rate_limited;
 };
 
 /* The counters that the agent keeps itself, as opposed to the core. Zero-initialize before use. */
@@ -25,6 +32,7 @@ struct agent_metrics {
     struct name_counts scripts; /* event handlers, by command */
     struct measurements *script_times[NAMED_METRIC_SLOTS]; /* owned; run times in nanoseconds */
     struct member_history members;
+    struct dns_metrics dns;
 };
 
 void agent_metrics_fini(struct agent_metrics *metrics);

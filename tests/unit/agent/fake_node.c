@@ -375,6 +375,16 @@ const char *node_snapshot_problem(struct node *node)
     return NULL;
 }
 
+bool serf_next_change(const struct serf *serf, struct change_cursor *cursor, uint32_t *slot,
+                      struct member_view *member)
+{
+    (void)serf;
+    (void)cursor;
+    (void)slot;
+    (void)member;
+    return false;
+}
+
 bool serf_find_member(const struct serf *serf, struct span name, struct member_view *member)
 {
     (void)serf;

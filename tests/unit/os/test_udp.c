@@ -159,6 +159,16 @@ TEST_F(a_busy_socket_gathers_datagrams_until_it_is_quiet_again, open_loop, close
     assert_true(calm);
 }
 
+TEST_F(a_socket_that_serves_requests_never_gathers_datagrams, open_loop, close_loop)
+{
+    struct loop *loop = *state;
+    assert_true(open_side(&left, loop, "127.0.0.1"));
+    assert_true(open_side(&right, loop, "127.0.0.1"));
+    assert_true(udp_serve_requests(right.udp, &error));
+    for (int tries = 0; tries < 50; tries++)
+        assert_true(come_one_by_one(loop, 90));
+}
+
 /* Of this process, bound to that port. */
 static int find_socket(uint16_t port)
 {

@@ -11,14 +11,22 @@ enum { ANSWER_SIZE = 60000, QUESTIONS = 500 };
 
 static unsigned answers;
 
-bool dns_answer(struct dns_zone *zone, struct span request, size_t limit, struct buffer *out)
+bool dns_answer(struct dns_zone *zone, const struct dns_request *request, struct buffer *out,
+                struct dns_outcome *outcome)
 {
     static const uint8_t answer[ANSWER_SIZE];
     (void)zone;
-    assert_int_equal(request.size, 12);
-    assert_true(limit >= ANSWER_SIZE);
+    assert_int_equal(request->message.size, 12);
+    assert_int_equal(request->path, DNS_OVER_TCP);
     answers++;
+    *outcome = (struct dns_outcome){0};
     return buffer_append(out, answer, sizeof answer);
+}
+
+static struct dns_settings default_settings(void *context)
+{
+    (void)context;
+    return (struct dns_settings){0};
 }
 
 static int dial(void)
@@ -36,11 +44,15 @@ TEST(a_client_that_does_not_read_causes_backpressure)
     static uint8_t bytes[ANSWER_SIZE], questions[QUESTIONS][14];
     struct endpoint at = {.address = {127, 0, 0, 1}, .address_size = 4, .port = DNS_PORT};
     struct buffer error;
+    struct dns_metrics metrics = {0};
     if (!enter_own_network())
         skip();
     struct loop *loop = loop_new();
     buffer_init(&error, 512);
-    struct dns_server *server = dns_server_new(loop, &at, &(struct dns_name){0}, NULL, &error);
+    struct dns_server *server = dns_server_new(
+        &(struct dns_server_config){
+            .loop = loop, .address = at, .metrics = &metrics, .settings = default_settings},
+        &error);
     assert_non_null(server);
     int client = dial();
     for (size_t i = 0; i < QUESTIONS; i++)
