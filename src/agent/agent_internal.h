@@ -1,7 +1,7 @@
 /* The struct that owns the agent's components.
  *
  * Only the code that wires them together includes this header: agent.c, agent_startup.c,
- * agent_node.c and agent_stats.c. Each component has its own header and state, and gets what it
+ * agent_node.c, agent_services.c and agent_stats.c. Each component has its own header and state, and gets what it
  * needs through a config struct and callbacks. */
 #ifndef AGENT_AGENT_INTERNAL_H
 #define AGENT_AGENT_INTERNAL_H
@@ -45,6 +45,7 @@ struct agent {
     struct kube_discovery *kube_discovery; /* created on first use */
     struct mdns *mdns;
     struct checks *checks;
+    struct maintenance maintenance;
 
     /* The consumers of its events and state. */
     struct event_handlers *handlers;
@@ -68,6 +69,26 @@ bool agent_create_components(struct agent *agent, struct buffer *error);
 
 /* Creates the node, which binds its sockets, and routes its events to the other components. */
 bool agent_create_node(struct agent *agent, struct buffer *error);
+
+/* --- agent_services.c --- */
+
+/* Creates the checks and loads the maintenance state. This precedes the node, so that its very
+ * first announcement has their tags. */
+bool agent_load_services(struct agent *agent, struct buffer *error);
+
+/* Creates the checks of a configuration. `context` is the agent. Returns NULL with the reason in
+ * `error`. */
+struct checks *agent_new_checks(void *context, const struct agent_config *settings,
+                                struct buffer *error);
+
+/* Handles `serf maint` (see maintenance_set). `context` is the agent. */
+void agent_set_maintenance(void *context, struct span service, bool enable, struct span reason,
+                           node_done *done, void *done_context);
+
+struct local_services agent_local_services(const struct agent *agent);
+
+/* Appends the report "services" as one line of JSON: the local checks and maintenance. */
+void agent_write_services_report(const struct agent *agent, struct buffer *out);
 
 /* --- agent_stats.c: callbacks whose context is the agent --- */
 

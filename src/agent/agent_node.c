@@ -212,8 +212,8 @@ bool agent_create_node(struct agent *agent, struct buffer *error)
     if (!agent_config_check_limits(&agent->config, error) ||
         !agent_keyring_add_encrypt_key(&agent->keyring, &agent->config, error))
         return false;
-    if (!agent_tags_encode(&agent->tags, &agent->tags.current, &meta)) {
-        buffer_append_text(error, TAGS_TOO_LONG "; shorten or remove some");
+    if (!agent_tags_encode_initial(&agent->tags, &meta, error)) {
+        buffer_append_text(error, "; shorten or remove some");
         return agent_config_append_origin(error, &agent->config, "tags", NULL);
     }
     if (!open_node(agent, buffer_span(&meta), error))

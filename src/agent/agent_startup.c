@@ -14,7 +14,6 @@
 #include "reload.h"
 #include "rpc_client.h"
 #include "rpc_server.h"
-#include "service_checks.h"
 #include "sockets.h"
 #include "system_log.h"
 
@@ -99,6 +98,9 @@ static void on_reload_requested(void *context)
                                                   .log = agent->log,
                                                   .handlers = agent->handlers,
                                                   .tags = &agent->tags,
+                                                  .checks = &agent->checks,
+                                                  .context = agent,
+                                                  .new_checks = agent_new_checks,
                                                   .node = agent->node},
                          agent->argc, agent->argv);
     systemd_notify(&agent->systemd);
@@ -244,6 +246,10 @@ static bool start_mdns(struct agent *agent, struct buffer *error)
 static bool write_report(void *context, struct span name, uint64_t seconds, struct buffer *out)
 {
     struct agent *agent = context;
+    if (span_equal_text(name, "services")) {
+        agent_write_services_report(agent, out);
+        return true;
+    }
     return diagnosis_write_report(&agent->diagnosis, name, seconds, out);
 }
 
@@ -289,6 +295,7 @@ static bool start_rpc(struct agent *agent, struct buffer *error)
         .stats = agent_stats,
         .report = write_report,
         .set_tags = on_tags_request,
+        .set_maintenance = agent_set_maintenance,
         .hold_tag = on_hold_request,
         .leave = on_leave_request,
         .left = on_leave_acknowledged,
@@ -388,29 +395,7 @@ static bool start_dns(struct agent *agent, struct buffer *error)
     return agent_config_explain_address_error(error, config, "dns_addr");
 }
 
-/* --- health checks and metrics --- */
-
-static void on_check_results_changed(void *tags)
-{
-    agent_tags_publish_check_results(tags);
-}
-
-static bool start_checks(struct agent *agent, struct buffer *error)
-{
-    const struct checks_config config = {
-        .loop = agent->loop,
-        .reaper = agent->reaper,
-        .definitions = &agent->config.checks,
-        .interval = (uint64_t)agent->config.check_interval,
-        .context = &agent->tags,
-        .changed = on_check_results_changed,
-    };
-    if (config.definitions->count == 0)
-        return true;
-    agent->checks = checks_new(&config, error);
-    agent->tags.checks = agent->checks;
-    return agent->checks || agent_config_explain_address_error(error, &agent->config, "checks");
-}
+/* --- metrics --- */
 
 static bool start_metrics(struct agent *agent, struct buffer *error)
 {
@@ -438,6 +423,7 @@ bool agent_create_components(struct agent *agent, struct buffer *error)
         {start_loop, ""},
         {load_tags, "Failed to setup the Serf agent: "},
         {load_keyring, "Failed to setup the Serf agent: "},
+        {agent_load_services, ""},
         {start_handlers, ""},
         {agent_create_node, "Failed to start the Serf agent: Error creating Serf: "},
         {start_lifecycle, ""},
@@ -445,7 +431,6 @@ bool agent_create_components(struct agent *agent, struct buffer *error)
         {start_rpc, "Error starting RPC listener: "},
         {start_http, "Error starting HTTP listener: "},
         {start_dns, ""},
-        {start_checks, ""},
         {start_metrics, ""},
     };
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++)

@@ -166,6 +166,7 @@ void agent_metric_sources(void *context, struct metric_sources *sources)
         .keyring_unsaved = state_file_problem(agent->keyring.file),
         .tags_unsaved = state_file_problem(agent->tags.file),
         .snapshot_unsaved = node_snapshot_problem(agent->node),
+        .services = agent_local_services(agent),
         .peers = config->metrics_per_peer ? serf : NULL,
     };
     serf_stats(serf, &sources->stats);
@@ -178,6 +179,8 @@ void agent_local_health(void *context, struct local_health *health)
         .unsaved_keyring = state_file_problem(agent->keyring.file),
         .unsaved_tags = state_file_problem(agent->tags.file),
         .unsaved_snapshot = node_snapshot_problem(agent->node),
+        .unsaved_maintenance = state_file_problem(agent->maintenance.file),
+        .services = agent_local_services(agent),
         .blocked_handler_runs = event_handlers_blocked(agent->handlers),
         .accepts_plaintext = agent->keyring.keys && !agent->config.encrypt_verify_incoming,
     };

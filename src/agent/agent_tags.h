@@ -1,5 +1,7 @@
-/* The local member's tags. They come from the configuration or from a tags file, and are changed by
- * RPC clients, reloads and health checks.
+/* The local member's tags. The user's own tags come from the configuration or from a tags file, and
+ * are changed by RPC clients and reloads. The agent adds the tags of services, health checks and
+ * maintenance each time it broadcasts, and reserves their space, so no change of the user's tags can
+ * drop, overwrite or crowd out a result.
  *
  * With a tags file, a change takes effect only after it has been saved, so the tags that the
  * cluster has seen survive a crash. If the write fails, the change is rejected and the old tags are
@@ -8,20 +10,24 @@
 #define AGENT_AGENT_TAGS_H
 
 #include "config.h"
+#include "maintenance.h"
+#include "service_checks.h"
 #include "state_file.h"
 
 /* Serf's message. */
 #define TAGS_TOO_LONG "Encoded length of tags exceeds limit of 512 bytes"
 
 struct agent_tags {
-    struct text_map current; /* the tags that are in effect */
+    struct text_map own;     /* the user's tags */
+    struct text_map current; /* all tags that are in effect */
     struct text_map held;    /* gossiped in addition, while RPC clients hold them */
     struct state_file *file; /* NULL without tags_file */
     struct agent_log *log;
     const struct agent_config *settings;
-    /* These two are created later than the tags. The owner sets them before the loop runs. */
+    /* These are created later than the tags. The owner sets them before the loop runs. */
     struct node *node;
-    const struct checks *checks; /* NULL without health checks */
+    const struct checks *checks;
+    const struct maintenance *maintenance;
 };
 
 /* Loads the initial tags into a zeroed struct, which must not move afterwards. Borrows `log` and
@@ -32,18 +38,25 @@ bool agent_tags_init(struct agent_tags *tags, struct loop *loop, struct agent_lo
 /* Call after freeing the node. Waits for unsaved changes until `deadline` (loop_now time). */
 void agent_tags_fini(struct agent_tags *tags, uint64_t deadline);
 
-/* Appends `map` as member metadata for the agent's protocol version. Returns false if it does not
- * fit or memory runs out. */
-bool agent_tags_encode(const struct agent_tags *tags, const struct text_map *map,
-                       struct buffer *meta);
+/* Computes the first tags, and appends them as member metadata. Returns false with the reason in
+ * `error` if they do not fit. */
+bool agent_tags_encode_initial(struct agent_tags *tags, struct buffer *meta, struct buffer *error);
 
-/* Replaces all tags and broadcasts them. Takes ownership of the contents of `map` and leaves it
+/* Checks that `own`, or the user's present tags if it is NULL, would fit together with the tags of
+ * `checks` in every state. Returns false with the reason in `error`. */
+bool agent_tags_check_fit(const struct agent_tags *tags, const struct text_map *own,
+                          const struct checks *checks, struct buffer *error);
+
+/* Returns whether there is space for the tag that puts the machine into maintenance. */
+bool agent_tags_can_add_maintenance(const struct agent_tags *tags);
+
+/* Replaces the user's tags and broadcasts them. Takes ownership of the contents of `map` and leaves it
  * empty. `done` may be NULL, and may be called before this returns. */
 void agent_tags_replace(struct agent_tags *tags, struct text_map *map, node_done *done,
                         void *context);
 
 /* Deletes some tags and then sets others, on top of any changes that are still being saved. `done`
- * is as for agent_tags_replace. */
+ * is as for agent_tags_replace. Fails if it would change a tag that the agent maintains. */
 void agent_tags_update(struct agent_tags *tags, const struct tag *set, size_t set_count,
                        const struct span *deleted, size_t deleted_count, node_done *done,
                        void *context);
@@ -54,8 +67,11 @@ void agent_tags_update(struct agent_tags *tags, const struct tag *set, size_t se
 bool agent_tags_hold(struct agent_tags *tags, struct span key, const struct span *value,
                      struct buffer *error);
 
-/* Broadcasts the current results of the health checks. They are not saved and do not wait for the
- * tags file, since a full disk may be the very reason that a check fails. */
-void agent_tags_publish_check_results(struct agent_tags *tags);
+/* Broadcasts the tags with the current state of checks and maintenance. This does not wait for the
+ * tags file, since a full disk may be the very reason that a check fails. `done` is as for
+ * agent_tags_replace. */
+void agent_tags_publish(struct agent_tags *tags, node_done *done, void *context);
+/* Like agent_tags_publish, but does nothing if no tag has changed. */
+void agent_tags_refresh(struct agent_tags *tags);
 
 #endif

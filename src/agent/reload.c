@@ -28,24 +28,27 @@ static bool validate(const struct agent_config *fresh, struct buffer *error)
         return false;
     if (!agent_config_check_word(fresh, "log_level", error))
         return buffer_refuse(error, ". The log level stays as it was");
-    return agent_config_check_remaining(fresh, error) && checks_validate(&fresh->checks, error);
+    return agent_config_check_remaining(fresh, error);
 }
 
-/* Fills the empty map `tags` with the tags of `fresh` and the current results of health checks,
- * unless a tags file is in use. */
+/* Fills the empty map `tags` with the tags of `fresh`, unless a tags file is in use, and checks that
+ * they fit together with those of the new checks. */
 static bool prepare_tags(const struct reload_targets *targets, const struct agent_config *fresh,
-                         struct text_map *tags, struct buffer *error)
+                         const struct checks *checks, struct text_map *tags, struct buffer *error)
 {
-    BUFFER(meta, META_SIZE_MAX);
     if (fresh->tags.count > 0 && (targets->config->tags_file || fresh->tags_file))
         return buffer_refuse(
             error, "Failed to update tags: Tags config not allowed while using tag files");
-    if (targets->config->tags_file)
-        return true;
-    if (!text_map_copy(tags, &fresh->tags) || !checks_add_tags(targets->tags->checks, tags))
+    if (!text_map_copy(tags, &fresh->tags))
         return buffer_refuse(error, "Failed to update tags: out of memory");
-    return agent_tags_encode(targets->tags, tags, &meta) ||
-           buffer_refuse(error, "Failed to update tags: " TAGS_TOO_LONG);
+    return agent_tags_check_fit(targets->tags, targets->config->tags_file ? NULL : tags, checks,
+                                error) ||
+           buffer_introduce(error, 0, "Failed to update tags: ");
+}
+
+static void free_unused_checks(struct checks **checks)
+{
+    checks_free(*checks);
 }
 
 /* --- commit --- */
@@ -101,15 +104,24 @@ static bool apply(const struct reload_targets *targets, struct agent_config *fre
                   struct buffer *error)
 {
     SCOPED(text_map_fini) struct text_map tags = {0};
-    if (!validate(fresh, error) || !prepare_tags(targets, fresh, &tags, error))
+    if (!validate(fresh, error))
+        return false;
+    SCOPED(free_unused_checks)
+    struct checks *checks = targets->new_checks(targets->context, fresh, error);
+    if (!checks || !prepare_tags(targets, fresh, checks, &tags, error))
         return false;
     /* This is the only change that can fail, so it comes first. */
     if (!handlers_apply_config(targets->handlers, fresh, error))
         return buffer_introduce(error, 0, "Failed to replace the event handlers: ");
     agent_config_notices(fresh, config_notice_to_log, targets->log);
     agent_log_set_level(targets->log, (enum log_level)agent_config_word(fresh, "log_level"));
-    if (!targets->config->tags_file && !text_map_equal(&targets->tags->current, &tags))
+    checks_take_over(checks, *targets->checks);
+    targets->tags->checks = *targets->checks = checks;
+    checks = NULL;
+    if (!targets->config->tags_file && !text_map_equal(&targets->tags->own, &tags))
         agent_tags_replace(targets->tags, &tags, on_tags_broadcast, targets->log);
+    else
+        agent_tags_refresh(targets->tags);
     apply_retry_join(targets, fresh);
     log_keys_that_need_restart(targets, fresh);
     agent_config_exchange_applied(targets->config, fresh);

@@ -12,6 +12,11 @@ struct reload_targets {
     struct agent_log *log;
     struct event_handlers *handlers;
     struct agent_tags *tags;
+    struct checks **checks; /* a reload replaces them */
+    void *context;
+    /* Creates the checks of a configuration, or returns NULL with the reason in `error`. */
+    struct checks *(*new_checks)(void *context, const struct agent_config *config,
+                                 struct buffer *error);
     struct node *node;
 };
 

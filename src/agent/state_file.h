@@ -1,4 +1,4 @@
-/* A file that mirrors state in the agent's memory: the keyring file or the tags file.
+/* A file that mirrors state in the agent's memory: the keyring, the tags or maintenance mode.
  *
  * persistent_file.h does the writing, in the background and with retries. This module tracks the
  * individual changes, so that the client who made one gets its response when it is on disk, or an
@@ -22,7 +22,7 @@ struct state_change {
 
     uint32_t query;       /* keyring: the query that made the change */
     struct text_map tags; /* tags: the complete set after the change; owned */
-    node_done *done;      /* tags: the client's callback, or NULL */
+    node_done *done;      /* tags, maintenance: the client's callback, or NULL */
     void *context;
 };
 

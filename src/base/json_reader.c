@@ -39,6 +39,7 @@ struct reader {
     struct span name;        /* the key of the innermost member */
     struct json_value *free; /* the next unused value */
     json_is_secret *is_secret;
+    bool inside_secret; /* an enclosing member is secret */
     struct buffer *error;
 };
 
@@ -248,7 +249,7 @@ static bool is_number(const char *text, size_t size)
 
 static bool is_hidden(const struct reader *reader)
 {
-    return reader->is_secret && reader->is_secret(reader->name);
+    return reader->inside_secret || (reader->is_secret && reader->is_secret(reader->name));
 }
 
 static bool refuse_word(const struct reader *reader, struct span word)
@@ -405,6 +406,8 @@ static bool read_parent(struct reader *reader, struct json_value *parent)
 {
     struct bracket outer = reader->open;
     struct span name = reader->name;
+    bool inside_secret = reader->inside_secret;
+    reader->inside_secret = is_hidden(reader);
     reader->depth++;
     reader->open = (struct bracket){*reader->position.at++, reader->position.line};
     parent->kind = reader->open.opening == '{' ? JSON_IS_OBJECT : JSON_IS_LIST;
@@ -413,6 +416,7 @@ static bool read_parent(struct reader *reader, struct json_value *parent)
     reader->depth--;
     reader->open = outer;
     reader->name = name;
+    reader->inside_secret = inside_secret;
     return true;
 }
 

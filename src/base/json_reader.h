@@ -31,7 +31,7 @@ struct json_value {
     struct json_value *next;  /* next sibling */
 };
 
-/* Returns true if the value of this key is secret, and must not be quoted in an error. `name` is
+/* Returns true if the value of this key is secret, and neither it nor anything nested in it may be quoted in an error. `name` is
  * empty outside of objects. */
 typedef bool json_is_secret(struct span name);
 

@@ -72,3 +72,26 @@ void utf8_append_quoted(struct buffer *out, struct span text, utf8_append *appen
     }
     buffer_append_u8(out, '"');
 }
+
+static bool is_continuation_byte(uint8_t byte)
+{
+    return (byte & 0xc0) == 0x80;
+}
+
+struct span utf8_prefix(struct span text, size_t size)
+{
+    if (size >= text.size)
+        return text;
+    for (int i = 0; i < 3 && size > 0 && is_continuation_byte(text.data[size]); i++)
+        size--;
+    return span_make(text.data, size);
+}
+
+struct span utf8_suffix(struct span text, size_t size)
+{
+    if (size >= text.size)
+        return text;
+    for (int i = 0; i < 3 && size > 0 && is_continuation_byte(text.data[text.size - size]); i++)
+        size--;
+    return span_from(text, text.size - size);
+}

@@ -21,6 +21,10 @@ uint32_t utf8_code(const uint8_t *p, size_t size);
 /* Returns true if all of `text` is valid UTF-8. */
 bool is_utf8(struct span text);
 
+/* Return at most the first or the last `size` bytes of `text`, without cutting a character. */
+struct span utf8_prefix(struct span text, size_t size);
+struct span utf8_suffix(struct span text, size_t size);
+
 /* Encodes `code`, which is at most U+10FFFF, and returns the number of bytes written. */
 size_t utf8_write(char out[4], uint32_t code);
 

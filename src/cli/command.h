@@ -29,6 +29,7 @@ extern const struct command command_join;
 extern const struct command command_keygen;
 extern const struct command command_keys;
 extern const struct command command_leave;
+extern const struct command command_maint;
 extern const struct command command_members;
 extern const struct command command_monitor;
 extern const struct command command_query;

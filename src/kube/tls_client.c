@@ -16,9 +16,13 @@
 
 enum { RECORD_SIZE = 16 * 1024 };
 
+struct tls_trust {
+    SSL_CTX *context; /* owned; each SSL has its own reference */
+    size_t references;
+};
+
 struct tls_client {
-    SSL_CTX *context; /* owned */
-    SSL *ssl;         /* owned; it owns the two BIOs */
+    SSL *ssl; /* owned; it owns the two BIOs */
     BIO *incoming, *outgoing;
 };
 
@@ -61,9 +65,9 @@ static int add_authorities(X509_STORE *store, BIO *pem)
 
 /* Any given certificate is a trust anchor, even an intermediate one, as in other Kubernetes
  * clients. */
-static bool trust(struct tls_client *client, struct span authorities, struct buffer *error)
+static bool add_trust_anchors(SSL_CTX *context, struct span authorities, struct buffer *error)
 {
-    X509_STORE *store = SSL_CTX_get_cert_store(client->context);
+    X509_STORE *store = SSL_CTX_get_cert_store(context);
     BIO *pem = authorities.size <= INT_MAX
                    ? BIO_new_mem_buf(authorities.data ? authorities.data : (const uint8_t *)"",
                                      (int)authorities.size)
@@ -88,9 +92,9 @@ static bool expect_host(struct tls_client *client, const char *host)
            SSL_set_tlsext_host_name(client->ssl, host);
 }
 
-static bool prepare(struct tls_client *client, const char *host)
+static bool prepare(struct tls_client *client, SSL_CTX *context, const char *host)
 {
-    client->ssl = SSL_new(client->context);
+    client->ssl = SSL_new(context);
     client->incoming = BIO_new(BIO_s_mem());
     client->outgoing = BIO_new(BIO_s_mem());
     if (!client->ssl || !client->incoming || !client->outgoing) {
@@ -104,28 +108,69 @@ static bool prepare(struct tls_client *client, const char *host)
     return expect_host(client, host);
 }
 
-struct tls_client *tls_client_new(struct span authorities, const char *host, struct buffer *error)
+struct tls_trust *tls_trust_any_server(struct buffer *error)
 {
     OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
     ERR_clear_error();
-    struct tls_client *client = calloc(1, sizeof *client);
-    if (client)
-        client->context = SSL_CTX_new(TLS_client_method());
-    if (client && client->context) {
-        SSL_CTX_set_min_proto_version(client->context, TLS1_2_VERSION);
-        SSL_CTX_set_options(client->context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
-        SSL_CTX_set_session_cache_mode(client->context, SSL_SESS_CACHE_OFF);
-        SSL_CTX_set_verify(client->context, SSL_VERIFY_PEER, NULL);
-        if (!trust(client, authorities, error)) {
-            tls_client_free(client);
-            return NULL;
-        }
-        if (prepare(client, host))
-            return client;
+    struct tls_trust *trust = malloc(sizeof *trust);
+    SSL_CTX *context = trust ? SSL_CTX_new(TLS_client_method()) : NULL;
+    if (!context) {
+        buffer_append_text(error, library_reason(out_of_memory));
+        free(trust);
+        return NULL;
     }
+    SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+    SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
+    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+    *trust = (struct tls_trust){.context = context, .references = 1};
+    return trust;
+}
+
+struct tls_trust *tls_trust_new(struct span authorities, struct buffer *error)
+{
+    struct tls_trust *trust = tls_trust_any_server(error);
+    if (!trust)
+        return NULL;
+    SSL_CTX_set_verify(trust->context, SSL_VERIFY_PEER, NULL);
+    if (add_trust_anchors(trust->context, authorities, error))
+        return trust;
+    tls_trust_free(trust);
+    return NULL;
+}
+
+struct tls_trust *tls_trust_share(struct tls_trust *trust)
+{
+    trust->references++;
+    return trust;
+}
+
+void tls_trust_free(struct tls_trust *trust)
+{
+    if (!trust || --trust->references > 0)
+        return;
+    SSL_CTX_free(trust->context);
+    ERR_clear_error();
+    free(trust);
+}
+
+struct tls_client *tls_client_new_trusting(struct tls_trust *trust, const char *host,
+                                           struct buffer *error)
+{
+    ERR_clear_error();
+    struct tls_client *client = calloc(1, sizeof *client);
+    if (client && prepare(client, trust->context, host))
+        return client;
     buffer_append_text(error, library_reason(out_of_memory));
     tls_client_free(client);
     return NULL;
+}
+
+struct tls_client *tls_client_new(struct span authorities, const char *host, struct buffer *error)
+{
+    struct tls_trust *trust = tls_trust_new(authorities, error);
+    struct tls_client *client = trust ? tls_client_new_trusting(trust, host, error) : NULL;
+    tls_trust_free(trust);
+    return client;
 }
 
 void tls_client_free(struct tls_client *client)
@@ -133,7 +178,6 @@ void tls_client_free(struct tls_client *client)
     if (!client)
         return;
     SSL_free(client->ssl);
-    SSL_CTX_free(client->context);
     ERR_clear_error();
     free(client);
 }
@@ -163,7 +207,8 @@ static enum tls_progress classify_result(struct tls_client *client, int result,
     }
     long verify_result = SSL_get_verify_result(client->ssl);
     const char *reason = library_reason("the connection broke");
-    if (verify_result != X509_V_OK && reason != out_of_memory)
+    if (verify_result != X509_V_OK && SSL_get_verify_mode(client->ssl) != SSL_VERIFY_NONE &&
+        reason != out_of_memory)
         buffer_printf(error, "tls: failed to verify the server's certificate: %s",
                       X509_verify_cert_error_string(verify_result));
     else

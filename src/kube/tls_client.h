@@ -10,9 +10,22 @@
 
 struct tls_client;
 
+/* The certificates that a client trusts. Parsing a large bundle is slow, so a caller that connects
+ * repeatedly keeps one of these. It is reference counted, and may be freed before its clients. */
+struct tls_trust;
+
+/* `authorities` holds one or more PEM certificates. Both return NULL with the reason in `error`. */
+struct tls_trust *tls_trust_new(struct span authorities, struct buffer *error);
+struct tls_trust *tls_trust_any_server(struct buffer *error); /* verifies nothing */
+/* Adds a reference and returns `trust`. */
+struct tls_trust *tls_trust_share(struct tls_trust *trust);
+void tls_trust_free(struct tls_trust *trust); /* accepts NULL */
+
 /* `authorities` holds one or more PEM certificates. `host` is a name, or an IP address without
  * brackets. Returns NULL with the reason in `error`. */
 struct tls_client *tls_client_new(struct span authorities, const char *host, struct buffer *error);
+struct tls_client *tls_client_new_trusting(struct tls_trust *trust, const char *host,
+                                           struct buffer *error);
 void tls_client_free(struct tls_client *client); /* accepts NULL */
 
 enum tls_progress {

@@ -21,6 +21,13 @@ void http_response_init(struct http_response *response, size_t body_max)
     buffer_init(&response->line, HTTP_RESPONSE_LINE_MAX);
 }
 
+void http_response_make_lenient(struct http_response *response, bool head_request)
+{
+    response->lenient = true;
+    response->head_request = head_request;
+    response->line.maximum = HTTP_RESPONSE_HEAD_MAX;
+}
+
 void http_response_fini(struct http_response *response)
 {
     if (response->body.data)
@@ -89,7 +96,8 @@ static void read_status(struct http_response *response, struct span line)
     if (line.size < 12 || memcmp(line.data, "HTTP/1.", 7) != 0 || !isdigit(line.data[7]) ||
         line.data[8] != ' ' || !digits_value(span_make(line.data + 9, 3), 10, 3, &status) ||
         status < 100 || status > 599 || (line.size > 12 && line.data[12] != ' ')) {
-        fail(response, "the answer does not begin as one of HTTP/1.1 does");
+        fail(response, response->lenient ? "the response is not HTTP/1"
+                                         : "the answer does not begin as one of HTTP/1.1 does");
         return;
     }
     response->status = (unsigned)status;
@@ -100,6 +108,8 @@ static void read_status(struct http_response *response, struct span line)
 
 static void read_header(struct http_response *response, struct span line)
 {
+    if (response->lenient && byte_is_one_of(line.data[0], " \t"))
+        return; /* continues the previous header */
     const uint8_t *colon = memchr(line.data, ':', line.size);
     if (!colon || colon == line.data) {
         fail(response, "a header of the answer has no name");
@@ -116,6 +126,10 @@ static void read_header(struct http_response *response, struct span line)
         }
         response->sized = true;
         response->left = length;
+    } else if (same_name(name, span_text("transfer-encoding")) && response->lenient) {
+        const struct span chunked = span_text("chunked");
+        response->chunked = value.size >= chunked.size &&
+                            same_name(span_from(value, value.size - chunked.size), chunked);
     } else if (same_name(name, span_text("transfer-encoding"))) {
         if (response->chunked || !same_name(value, span_text("chunked")))
             fail(response, "the answer's Transfer-Encoding is not chunked");
@@ -132,13 +146,13 @@ static void begin_body(struct http_response *response)
 {
     if (response->status < 200)
         response->state = HTTP_RESPONSE_STATUS;
-    else if (response->status == 204 || response->status == 304)
+    else if (response->status == 204 || response->status == 304 || response->head_request)
         response->state = HTTP_RESPONSE_DONE;
     else if (response->chunked)
         response->state = HTTP_RESPONSE_CHUNK_HEAD;
     else if (!response->sized)
         response->state = HTTP_RESPONSE_UNSIZED;
-    else if (response->left > response->body.maximum)
+    else if (response->left > response->body.maximum && !response->lenient)
         fail(response, "the answer is larger than the limit");
     else
         response->state = response->left > 0 ? HTTP_RESPONSE_SIZED : HTTP_RESPONSE_DONE;
@@ -152,7 +166,7 @@ static void read_chunk_size(struct http_response *response, struct span line)
         line.size = (size_t)(semicolon - line.data);
     if (!digits_value(span_trim(line, " \t"), 16, CHUNK_DIGITS_MAX, &response->left))
         fail(response, "a chunk of the answer has no size");
-    else if (response->left > response->body.maximum - response->body.size)
+    else if (response->left > response->body.maximum - response->body.size && !response->lenient)
         fail(response, "the answer is larger than the limit");
     else
         response->state = response->left > 0 ? HTTP_RESPONSE_CHUNK : HTTP_RESPONSE_TRAILERS;
@@ -221,11 +235,12 @@ static struct span take_body(struct http_response *response, struct span bytes)
 {
     bool sized = response->state != HTTP_RESPONSE_UNSIZED;
     size_t size = sized && response->left < bytes.size ? (size_t)response->left : bytes.size;
-    if (size > response->body.maximum - response->body.size) {
+    size_t capacity = response->body.maximum - response->body.size;
+    if (size > capacity && !response->lenient) {
         fail(response, "the answer is larger than the limit");
         return SPAN_EMPTY;
     }
-    if (!buffer_append(&response->body, bytes.data, size)) {
+    if (!buffer_append(&response->body, bytes.data, size < capacity ? size : capacity)) {
         fail(response, "out of memory");
         return SPAN_EMPTY;
     }

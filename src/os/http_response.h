@@ -35,12 +35,17 @@ struct http_response {
     size_t head_size;
     uint64_t left;
     bool sized, chunked;
+    bool lenient, head_request;
     /* The values of the Retry-After and Date headers, or "". Longer values are truncated. */
     char retry_after[HTTP_DATE_SIZE], date[HTTP_DATE_SIZE];
 };
 
 /* A body of more than `body_max` bytes makes the response invalid. */
 void http_response_init(struct http_response *response, size_t body_max);
+/* Makes a new parser accept what curl accepts, for a caller that needs little but the status: a
+ * body of any size, of which it keeps the first `body_max` bytes, any transfer coding, and long or
+ * folded headers. Set `head_request` if the response answers HEAD, and so has no body. */
+void http_response_make_lenient(struct http_response *response, bool head_request);
 void http_response_fini(struct http_response *response); /* wipes the body, which may be secret */
 
 /* Returns the reason phrase, such as "Not Found" for 404, or NULL for a status that is not

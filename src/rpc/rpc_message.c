@@ -86,6 +86,11 @@ STRUCTURE(rpc_report,
     FIELD(rpc_report, 0, "Name", STRING, name),
     FIELD(rpc_report, 1, "Seconds", U64, seconds));
 
+STRUCTURE(rpc_maintenance,
+    FIELD(rpc_maintenance, 0, "Enable", BOOL, enable),
+    FIELD(rpc_maintenance, 1, "Reason", STRING, reason),
+    FIELD(rpc_maintenance, 2, "Service", STRING, service));
+
 STRUCTURE(rpc_report_response, FIELD(rpc_report_response, 0, "Report", STRING, report));
 
 STRUCTURE(rpc_tracked_event_response,
@@ -188,6 +193,7 @@ const struct rpc_command_info rpc_commands[RPC_COMMAND_COUNT] = {
     [RPC_STATS] = {"stats", NULL, NULL},
     [RPC_GET_COORDINATE] = {"get-coordinate", &rpc_get_coordinate_structure,
                             &rpc_coordinate_response_structure},
+    [RPC_MAINTENANCE] = {"maintenance", &rpc_maintenance_structure, NULL},
     [RPC_REPORT] = {"report", &rpc_report_structure, &rpc_report_response_structure},
     [RPC_TRACKED_EVENT] = {"tracked-event", &rpc_event_structure,
                            &rpc_tracked_event_response_structure},

@@ -46,6 +46,7 @@ enum rpc_command {
     RPC_GET_COORDINATE,
     RPC_REPORT,        /* cserf only: the findings or the history, as JSON */
     RPC_TRACKED_EVENT, /* cserf only: sends a user event, and returns each member's result */
+    RPC_MAINTENANCE,   /* cserf only */
     RPC_COMMAND_COUNT, /* also stands for an unknown command */
 };
 
@@ -156,8 +157,14 @@ struct rpc_get_coordinate {
 };
 
 struct rpc_report {
-    struct span name; /* "findings" or "history" */
+    struct span name; /* "findings", "history" or "services" */
     uint64_t seconds; /* for the history: how far back to go */
+};
+
+struct rpc_maintenance {
+    bool enable;
+    struct span reason;
+    struct span service; /* empty for the whole machine */
 };
 
 /* --- response bodies --- */
@@ -262,11 +269,12 @@ extern const struct msgpack_structure rpc_request_header_structure, rpc_response
     rpc_join_structure, rpc_members_filtered_structure, rpc_tags_structure, rpc_stream_structure,
     rpc_monitor_structure, rpc_stop_structure, rpc_query_structure, rpc_respond_structure,
     rpc_key_structure, rpc_get_coordinate_structure, rpc_report_structure,
-    rpc_report_response_structure, rpc_join_response_structure, rpc_members_response_structure,
-    rpc_member_structure, rpc_key_response_structure, rpc_coordinate_response_structure,
-    rpc_coordinate_structure, rpc_member_event_record_structure, rpc_user_event_record_structure,
-    rpc_query_event_record_structure, rpc_log_record_structure, rpc_gap_record_structure,
-    rpc_tracked_event_response_structure, rpc_event_report_structure, rpc_query_record_structure;
+    rpc_maintenance_structure, rpc_report_response_structure, rpc_join_response_structure,
+    rpc_members_response_structure, rpc_member_structure, rpc_key_response_structure,
+    rpc_coordinate_response_structure, rpc_coordinate_structure, rpc_member_event_record_structure,
+    rpc_user_event_record_structure, rpc_query_event_record_structure, rpc_log_record_structure,
+    rpc_gap_record_structure, rpc_tracked_event_response_structure, rpc_event_report_structure,
+    rpc_query_record_structure;
 
 /* Decodes the first value in `bytes` into `message`. Returns false if it is malformed. */
 bool rpc_read(struct span bytes, const struct msgpack_structure *structure, void *message);

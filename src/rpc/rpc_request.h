@@ -51,6 +51,7 @@ struct rpc_request {
         struct rpc_key key;
         struct rpc_get_coordinate get_coordinate;
         struct rpc_report report;
+        struct rpc_maintenance maintenance;
     };
 };
 

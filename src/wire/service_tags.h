@@ -14,9 +14,10 @@
 
 #include "serf_message.h"
 
-#define SERVICE_TAG_PREFIX "svc:"
-#define MAINTENANCE_TAG    "serf:maint"
-#define HEALTH_TAG         "health"
+#define SERVICE_TAG_PREFIX    "svc:"
+#define MAINTENANCE_TAG       "serf:maint"
+#define MAINTENANCE_NO_REASON "on" /* its value if there is no reason, or no space for it */
+#define HEALTH_TAG            "health"
 
 enum {
     SERVICE_NAME_SIZE_MAX = 62, /* a DNS label, less the underscore of "_web._tcp" */

@@ -81,8 +81,8 @@ def test_arguments_reveal_no_secret(boot, words):
 
 
 @pytest.mark.parametrize("settings", [
-    {"checks": {"db": "postgres://u:hush@db/x"}}, {"checks": {"web": "http://u:hush@127.0.0.1/"}},
-    {"checks": {"web": "https://a.example/?token=hush"}}, {"checks": "true hush"},
+    {"checks": {"db": "postgres://u:hush@db/x"}}, {"checks": {"web": "tcp://u:hush@127.0.0.1:1"}},
+    {"checks": {"web": "https://a.example:0/?token=hush"}}, {"checks": "true hush"},
     {"event_handlers": "notify --token hush"}, {"event_handlers": ["bogus=curl https://u:hush@hooks.example"]},
 ], ids=str)
 def test_errors_about_commands_reveal_no_secret(boot, tmp_path, settings):

@@ -1,6 +1,12 @@
 checks_sources = files(
-  'check_target.c',
+  'check_result.c',
+  'check_spec.c',
+  'check_url.c',
+  'command_check.c',
+  'network_check.c',
+  'service_catalog.c',
   'service_checks.c',
+  'spec_fields.c',
 )
 checks_includes = include_directories('.')
 checks_library = static_library('checks', checks_sources, include_directories: checks_includes,

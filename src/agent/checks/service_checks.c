@@ -1,226 +1,220 @@
-/* Runs the health checks on the event loop. A TCP check passes if it can connect, an HTTP check if
- * the status is 2xx or 3xx, and a command if it exits with 0. Each check waits one interval after
- * its previous result, so runs never overlap. */
+/* Schedules the checks and applies their thresholds. Each check waits one interval after its
+ * previous result, so its runs never overlap. */
 #include "service_checks.h"
 
-#include "check_target.h"
-#include "config_address.h"
-#include "connection.h"
-#include "handler_environment.h"
-#include "invoke.h"
+#include "command_check.h"
+#include "network_check.h"
+#include "service_tags.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
-enum { STATUS_PREFIX_SIZE = 12 }; /* "HTTP/1.1 200" */
+enum { TEXT_SIZE_MAX = 2048 };
 
-#define GRACE_NS NANOSECONDS_PER_S /* between SIGTERM and SIGKILL after a timeout */
-
+/* Allocated on its own, because timers and runs point to it and it can outlive a reload. */
 struct check {
     struct checks *checks;
-    char *tag, *definition;  /* owned */
-    const char *path;        /* for HTTP, points into `definition`; otherwise NULL */
-    struct endpoint address; /* empty for a command */
-    struct loop_timer timer; /* starts the next run, or times out a connection */
-    struct invocation *run;
-    struct connection *connection;
-    struct buffer response; /* its first STATUS_PREFIX_SIZE bytes */
-    bool has_result, passing;
-    unsigned opposite_results; /* consecutive results that differ from `passing` */
+    const struct check_spec *spec; /* in the catalog */
+    struct check_status *status;   /* in checks->statuses */
+    struct loop_timer timer;       /* starts the next run */
+    struct network_check *network_run;
+    struct command_check *command_run;
+    bool has_passed;           /* the success threshold applies only after the first pass */
+    bool untagged;             /* a check of the machine that a reload added has no result yet */
+    unsigned opposite_results; /* consecutive results that differ from the state */
+    struct buffer title, reason, output;
 };
 
 struct checks {
     struct checks_config config;
-    struct check *items;
-    size_t count;
-    struct loop_timer change;
-    uint64_t changed_at;
+    struct service_catalog catalog;
+    struct check **items; /* these two arrays parallel catalog.checks */
+    struct check_status *statuses;
+    struct command_runner *commands;
+    struct loop_timer change_timer;
+    uint64_t change_due;    /* of that timer, or TIMER_NEVER */
+    uint64_t limiter_clock; /* advances by one interval per change, and never lags behind now */
 };
 
-static void record_result(struct check *check, bool passing)
+/* --- reporting changes --- */
+
+static void schedule_change(struct checks *checks, bool rate_limited)
 {
-    struct checks *checks = check->checks;
-    connection_free(check->connection);
-    check->connection = NULL;
-    check->run = NULL;
-    loop_timer_set(&check->timer, loop_now() + checks->config.interval);
-    check->opposite_results = passing == check->passing ? 0 : check->opposite_results + 1;
-    if (check->has_result && check->opposite_results < CHECK_RESULTS_TO_FLIP)
+    const uint64_t allowance = (CHECK_CHANGE_BURST - 1) * CHECK_CHANGE_INTERVAL_NS;
+    uint64_t due = loop_now();
+    if (rate_limited && checks->change_due != TIMER_NEVER)
         return;
-    check->has_result = true;
-    check->passing = passing;
-    check->opposite_results = 0;
-    uint64_t earliest = checks->changed_at + CHECK_CHANGE_INTERVAL_NS;
-    loop_timer_set(&checks->change, earliest > loop_now() ? earliest : loop_now());
+    if (rate_limited) {
+        if (checks->limiter_clock < due)
+            checks->limiter_clock = due;
+        if (checks->limiter_clock > due + allowance)
+            due = checks->limiter_clock - allowance;
+        checks->limiter_clock += CHECK_CHANGE_INTERVAL_NS;
+    }
+    checks->change_due = due;
+    loop_timer_set(&checks->change_timer, due);
 }
 
-static void on_change(void *context)
+static void on_change_due(void *context)
 {
     struct checks *checks = context;
-    checks->changed_at = loop_now();
+    checks->change_due = TIMER_NEVER;
     checks->config.changed(checks->config.context);
 }
 
-/* --- TCP and HTTP checks --- */
+/* --- results --- */
 
-static void on_opened(void *context)
+static void remember_failure(struct check *check, const struct check_result *result)
+{
+    buffer_reset(&check->reason);
+    buffer_reset(&check->output);
+    buffer_append_text(&check->reason, result->reason);
+    check_append_excerpt(&check->output, check->spec, result->output);
+    check->status->reason = buffer_text(&check->reason);
+    check->status->output = buffer_text(&check->output);
+    check->status->failures++;
+}
+
+static void log_failure(const struct check *check, enum log_level level, const char *verb)
+{
+    const struct check_status *status = check->status;
+    agent_log_printf(check->checks->config.log, level, "agent: %s %s: %s%s%s", status->title, verb,
+                     status->reason, *status->output ? ": " : "", status->output);
+}
+
+static void on_result(void *context, const struct check_result *result)
 {
     struct check *check = context;
-    if (!check->path) {
-        record_result(check, true);
+    struct check_status *status = check->status;
+    const struct check_spec *spec = check->spec;
+    bool first = !status->has_result || (result->passed && !check->has_passed);
+    check->network_run = NULL;
+    check->command_run = NULL;
+    loop_timer_set(&check->timer, loop_now() + spec->interval);
+    if (!result->passed)
+        remember_failure(check, result);
+    check->opposite_results = result->passed == status->passing ? 0 : check->opposite_results + 1;
+    if (!first && check->opposite_results <
+                      (result->passed ? spec->success_threshold : spec->failure_threshold)) {
+        if (!result->passed)
+            log_failure(check, LOG_LEVEL_DEBUG, "failed");
         return;
     }
-    char address[ENDPOINT_TEXT_SIZE];
-    BUFFER(request, 8192);
-    buffer_printf(&request, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n",
-                  *check->path ? check->path : "/", endpoint_text(&check->address, address));
-    connection_write(check->connection, buffer_span(&request));
-}
-
-static void on_received(void *context, struct span bytes)
-{
-    struct check *check = context;
-    size_t wanted = STATUS_PREFIX_SIZE - check->response.size;
-    buffer_append(&check->response, bytes.data, bytes.size < wanted ? bytes.size : wanted);
-    if (check->response.size == STATUS_PREFIX_SIZE)
-        record_result(check,
-                      span_starts_with(buffer_span(&check->response), "HTTP/1.") &&
-                          (check->response.data[9] == '2' || check->response.data[9] == '3'));
-}
-
-static void on_ended(void *context)
-{
-    record_result(context, false);
-}
-
-static void on_failed(void *context, const char *reason)
-{
-    (void)reason;
-    record_result(context, false);
-}
-
-static void connect_service(struct check *check)
-{
-    const struct checks_config *config = &check->checks->config;
-    uint64_t deadline = loop_now() + config->interval;
-    buffer_reset(&check->response);
-    check->connection = connection_open(config->loop, &check->address, deadline,
-                                        &(struct connection_callbacks){.context = check,
-                                                                       .opened = on_opened,
-                                                                       .received = on_received,
-                                                                       .ended = on_ended,
-                                                                       .failed = on_failed});
-    loop_timer_set(&check->timer, deadline);
-}
-
-/* --- command checks --- */
-
-static void on_command_ended(void *context, const struct invocation_result *result)
-{
-    record_result(context, result->status == 0);
-}
-
-static void ignore_timeout(void *context)
-{
-    (void)context; /* the command is killed, and its exit status fails the check */
-}
-
-static void run_command(struct check *check)
-{
-    const struct checks_config *config = &check->checks->config;
-    uint64_t limit = config->interval;
-    BUFFER(error, INVOKE_ERROR_SIZE_MAX);
-    const struct invocation_config invocation = {
-        .loop = config->loop,
-        .reaper = config->reaper,
-        .script = check->definition,
-        .environment = handler_environment(NULL, NULL, NULL, &error),
-        .slow_after = limit,
-        .time_limit = limit,
-        .grace = GRACE_NS,
-        .context = check,
-        .slow = ignore_timeout,
-        .overdue = ignore_timeout,
-        .ended = on_command_ended,
-    };
-    if (invocation.environment)
-        check->run = invocation_start(&invocation, &error);
-    free(invocation.environment);
-    if (!check->run)
-        record_result(check, false);
-}
-
-static void on_timer(void *context)
-{
-    struct check *check = context;
-    if (check->connection)
-        record_result(check, false); /* timed out */
-    else if (check->address.address_size > 0)
-        connect_service(check);
+    if (status->passing != result->passed)
+        status->since = loop_now();
+    status->passing = result->passed;
+    status->has_result = true;
+    check->has_passed |= result->passed;
+    check->untagged = false;
+    check->opposite_results = 0;
+    if (result->passed)
+        agent_log_printf(check->checks->config.log, LOG_LEVEL_INFO, "agent: %s is passing",
+                         status->title);
     else
-        run_command(check);
+        log_failure(check, LOG_LEVEL_WARN, "is failing");
+    schedule_change(check->checks, !first);
 }
 
-/* --- setup --- */
-
-bool checks_validate(const struct text_map *definitions, struct buffer *error)
+static void start_run(void *context)
 {
-    struct check_target target;
-    size_t start = error->size;
-    for (size_t i = 0; i < definitions->count; i++)
-        if (!check_target_parse(definitions->pairs[i].value, &target, error))
-            return buffer_introduce(error, start,
-                                    "Invalid check of \"%s\": ", definitions->pairs[i].key);
-    return true;
+    struct check *check = context;
+    struct checks *checks = check->checks;
+    BUFFER(error, TEXT_SIZE_MAX);
+    if (check->spec->kind == CHECK_COMMAND)
+        check->command_run =
+            command_check_start(checks->commands, check->spec, on_result, check, &error);
+    else
+        check->network_run =
+            network_check_start(checks->config.loop, check->spec, on_result, check, &error);
+    if (!check->command_run && !check->network_run)
+        on_result(check, &(struct check_result){.reason = buffer_text(&error)});
 }
 
-/* Parses the check's definition and resolves its address, if it has one. */
-static bool resolve_target(struct check *check, struct buffer *error)
+/* --- creating and freeing --- */
+
+static void append_title(struct buffer *title, const struct declared_check *declared)
 {
-    struct check_target target;
-    if (!check_target_parse(check->definition, &target, error))
+    buffer_append_text(title, "Check");
+    if (!declared->service || strcmp(declared->name, DEFAULT_CHECK_NAME) != 0) {
+        buffer_append_u8(title, ' ');
+        buffer_append_quoted(title, span_text(declared->name));
+    }
+    if (declared->service)
+        buffer_printf(title, " of service %s", declared->service);
+}
+
+/* Makes `check` the one at this index of the catalog. Its status must be in place. */
+static void attach(struct checks *checks, size_t index, struct check *check)
+{
+    const struct declared_check *declared = &checks->catalog.checks[index];
+    checks->items[index] = check;
+    check->checks = checks;
+    check->spec = &declared->spec;
+    check->status = &checks->statuses[index];
+    check->status->service = declared->service;
+    check->status->name = declared->name;
+    check->status->title = buffer_text(&check->title);
+}
+
+static bool add_check(struct checks *checks, size_t index)
+{
+    struct check *check = calloc(1, sizeof *check);
+    if (!check)
         return false;
-    check->path = target.path;
-    return target.kind == CHECK_COMMAND ||
-           config_address_resolve(target.address, CHECK_HTTP_PORT, &check->address, error);
-}
-
-static bool add_check(struct checks *checks, const struct text_pair *pair, struct buffer *error)
-{
-    struct check *check = &checks->items[checks->count++];
-    *check = (struct check){.checks = checks,
-                            .tag = strdup(pair->key),
-                            .definition = strdup(pair->value),
-                            .response = {.maximum = STATUS_PREFIX_SIZE}};
-    if (!check->tag || !check->definition ||
-        !loop_timer_init(&check->timer, checks->config.loop, on_timer, check))
-        return buffer_refuse(error, "out of memory");
-    size_t start = error->size;
-    if (!resolve_target(check, error))
-        return buffer_introduce(error, start, "Invalid check of \"%s\": ", pair->key);
+    buffer_init(&check->title, TEXT_SIZE_MAX);
+    buffer_init(&check->reason, TEXT_SIZE_MAX);
+    buffer_init(&check->output, TEXT_SIZE_MAX);
+    append_title(&check->title, &checks->catalog.checks[index]);
+    checks->statuses[index] =
+        (struct check_status){.since = loop_now(), .reason = "", .output = ""};
+    attach(checks, index, check);
+    if (!loop_timer_init(&check->timer, checks->config.loop, start_run, check))
+        return false;
     loop_timer_set(&check->timer, loop_now());
     return true;
 }
 
-struct checks *checks_new(const struct checks_config *config, struct buffer *error)
+static void cancel_run(struct check *check)
 {
-    const struct text_map *definitions = config->definitions;
+    network_check_cancel(check->network_run);
+    command_check_cancel(check->command_run);
+    check->network_run = NULL;
+    check->command_run = NULL;
+}
+
+static void free_check(struct check *check)
+{
+    if (!check)
+        return;
+    cancel_run(check);
+    loop_timer_fini(&check->timer);
+    buffer_fini(&check->title);
+    buffer_fini(&check->reason);
+    buffer_fini(&check->output);
+    free(check);
+}
+
+struct checks *checks_new(const struct checks_config *config, struct service_catalog *catalog)
+{
     struct checks *checks = calloc(1, sizeof *checks);
-    if (checks)
-        checks->items = calloc(definitions->count, sizeof *checks->items);
-    if (!checks || !checks->items ||
-        !loop_timer_init(&checks->change, config->loop, on_change, checks)) {
-        free(checks ? checks->items : NULL);
-        free(checks);
-        buffer_append_text(error, "out of memory");
+    if (!checks)
+        return NULL;
+    size_t count = catalog->check_count;
+    *checks = (struct checks){.config = *config,
+                              .catalog = *catalog,
+                              .items = calloc(count + 1, sizeof(struct check *)),
+                              .statuses = calloc(count + 1, sizeof *checks->statuses),
+                              .commands = calloc(1, sizeof *checks->commands),
+                              .change_due = TIMER_NEVER};
+    *catalog = (struct service_catalog){0};
+    bool good = checks->items && checks->statuses && checks->commands &&
+                loop_timer_init(&checks->change_timer, config->loop, on_change_due, checks);
+    for (size_t i = 0; good && i < count; i++)
+        good = add_check(checks, i);
+    if (!good) {
+        checks_free(checks);
         return NULL;
     }
-    checks->config = *config;
-    for (size_t i = 0; i < definitions->count; i++)
-        if (!add_check(checks, &definitions->pairs[i], error)) {
-            checks_free(checks);
-            return NULL;
-        }
+    *checks->commands = (struct command_runner){.loop = config->loop, .reaper = config->reaper};
     return checks;
 }
 
@@ -228,26 +222,118 @@ void checks_free(struct checks *checks)
 {
     if (!checks)
         return;
-    for (size_t i = 0; i < checks->count; i++) {
-        struct check *check = &checks->items[i];
-        invocation_abandon(check->run);
-        connection_free(check->connection);
-        loop_timer_fini(&check->timer);
-        buffer_fini(&check->response);
-        free(check->tag);
-        free(check->definition);
-    }
-    loop_timer_fini(&checks->change);
+    for (size_t i = 0; checks->items && i < checks->catalog.check_count; i++)
+        free_check(checks->items[i]);
+    if (checks->commands)
+        command_runner_fini(checks->commands);
+    loop_timer_fini(&checks->change_timer);
+    service_catalog_fini(&checks->catalog);
+    free(checks->commands);
+    free(checks->statuses);
     free(checks->items);
     free(checks);
 }
 
-bool checks_add_tags(const struct checks *checks, struct text_map *tags)
+/* --- reloading --- */
+
+static bool belongs_to(const struct check_status *status, const char *service)
 {
-    bool ok = true;
-    for (size_t i = 0; checks && ok && i < checks->count; i++)
-        if (checks->items[i].has_result)
-            ok = text_map_set(tags, span_text(checks->items[i].tag),
-                              span_text(checks->items[i].passing ? "passing" : "failing"));
-    return ok;
+    return status->service && service
+               ? service_name_equal(span_text(status->service), span_text(service))
+               : !status->service && !service;
+}
+
+/* Returns the index of the same check in `old`, or the number of its checks. */
+static size_t find_previous(const struct checks *old, const struct check_status *status)
+{
+    size_t i = 0;
+    while (i < old->catalog.check_count && !(belongs_to(&old->statuses[i], status->service) &&
+                                             strcmp(old->statuses[i].name, status->name) == 0))
+        i++;
+    return i;
+}
+
+static void take_over_check(struct checks *fresh, size_t index, struct checks *old)
+{
+    struct check_status *status = &fresh->statuses[index];
+    size_t previous = find_previous(old, status);
+    if (previous == old->catalog.check_count) {
+        fresh->items[index]->untagged = !status->service;
+        status->passing = status->service &&
+                          service_catalog_find(&old->catalog, span_text(status->service)) &&
+                          checks_service_is_passing(old, status->service);
+        return;
+    }
+    struct check *check = old->items[previous];
+    bool changed = !check_spec_equal(check->spec, &fresh->catalog.checks[index].spec);
+    old->items[previous] = NULL;
+    free_check(fresh->items[index]);
+    *status = old->statuses[previous];
+    attach(fresh, index, check);
+    if (changed) {
+        cancel_run(check);
+        status->has_result = false;
+        loop_timer_set(&check->timer, loop_now());
+    }
+}
+
+void checks_take_over(struct checks *fresh, struct checks *old)
+{
+    for (size_t i = 0; i < fresh->catalog.check_count; i++)
+        take_over_check(fresh, i, old);
+    /* The old runner has the running commands, and will reap those that are killed below. */
+    struct command_runner *unused = fresh->commands;
+    fresh->commands = old->commands;
+    old->commands = unused;
+    fresh->limiter_clock = old->limiter_clock;
+    checks_free(old);
+}
+
+/* --- state --- */
+
+const struct service_catalog *checks_catalog(const struct checks *checks)
+{
+    return &checks->catalog;
+}
+
+const struct check_status *checks_status(const struct checks *checks, size_t *count)
+{
+    *count = checks->catalog.check_count;
+    return checks->statuses;
+}
+
+bool checks_service_is_passing(const struct checks *checks, const char *service)
+{
+    for (size_t i = 0; i < checks->catalog.check_count; i++)
+        if (belongs_to(&checks->statuses[i], service) && !checks->statuses[i].passing)
+            return false;
+    return true;
+}
+
+static bool add_service_tag(const struct checks *checks, const struct declared_service *declared,
+                            struct text_map *tags)
+{
+    const struct service service = {.port = declared->port,
+                                    .weight = declared->weight,
+                                    .state = checks_service_is_passing(checks, declared->name)
+                                                 ? HEALTH_PASSING
+                                                 : HEALTH_FAILING};
+    char value[SERVICE_TAG_VALUE_SIZE];
+    BUFFER(key, TEXT_SIZE_MAX);
+    return buffer_printf(&key, SERVICE_TAG_PREFIX "%s", declared->name) &&
+           text_map_set(tags, buffer_span(&key), span_text(service_tag_value(&service, value)));
+}
+
+bool checks_add_tags(const struct checks *checks, bool all, struct text_map *tags)
+{
+    bool good = true;
+    for (size_t i = 0; good && i < checks->catalog.service_count; i++)
+        good = add_service_tag(checks, &checks->catalog.services[i], tags);
+    for (size_t i = 0; good && i < checks->catalog.check_count; i++) {
+        const struct check_status *status = &checks->statuses[i];
+        const char *state = health_state_name(status->passing ? HEALTH_PASSING : HEALTH_FAILING);
+        if (!status->service && (all || !checks->items[i]->untagged))
+            good = text_map_set(tags, span_text(status->name), span_text(state));
+    }
+    return good;
 }

@@ -1,27 +1,24 @@
-/* Health checks for the services on this machine (docs/dns.md). The result of each check becomes a
- * tag of the local member, "passing" or "failing", so it reaches the cluster by ordinary gossip. */
+/* Runs the health checks of this machine and its services (docs/services.md), and turns their
+ * results into tags (service_tags.h), so that they reach the cluster by ordinary gossip. */
 #ifndef CHECKS_SERVICE_CHECKS_H
 #define CHECKS_SERVICE_CHECKS_H
 
-#include "buffer.h"
-#include "loop.h"
+#include "check_status.h"
+#include "log.h"
 #include "reaper.h"
-#include "text_map.h"
+#include "service_catalog.h"
 #include "time_units.h"
 
-/* The minimum time between two calls of `changed`, so that a flapping service cannot flood the
- * cluster with tag updates. */
+/* The rate limit for `changed`, so that a flapping service cannot flood the cluster with tag
+ * updates: a burst, and then one call per interval. The first result of a check, and its first
+ * pass, are exempt. */
 #define CHECK_CHANGE_INTERVAL_NS (5 * NANOSECONDS_PER_S)
-
-/* Consecutive opposite results that flip a check. The very first result counts immediately. */
-enum { CHECK_RESULTS_TO_FLIP = 2 };
+enum { CHECK_CHANGE_BURST = 6 };
 
 struct checks_config {
     struct loop *loop;
     struct reaper *reaper;
-    /* Maps each tag to the definition of its check (check_target.h). Copied. */
-    const struct text_map *definitions;
-    uint64_t interval; /* nanoseconds between runs, and the timeout of each run */
+    struct agent_log *log;
     void *context;
     /* Called from the loop after results have changed. Use checks_add_tags to read them. */
     void (*changed)(void *context);
@@ -29,17 +26,28 @@ struct checks_config {
 
 struct checks;
 
-/* Resolves the checks' addresses, which may block, and schedules their first runs. Returns NULL
- * with the reason in `error`. */
-struct checks *checks_new(const struct checks_config *config, struct buffer *error);
-/* Running commands are not killed. Accepts NULL. */
+/* Schedules the first run of each check; until it passes, a check is failing. Takes the contents of
+ * `catalog` and leaves it empty. Returns NULL if memory runs out. */
+struct checks *checks_new(const struct checks_config *config, struct service_catalog *catalog);
+/* Kills the commands that are still running. Accepts NULL. */
 void checks_free(struct checks *checks);
 
-/* Checks the syntax of the definitions, without resolving names. */
-bool checks_validate(const struct text_map *definitions, struct buffer *error);
+/* Completes a reload: `fresh`, which must not have run yet, takes over the state of `old`, which is
+ * freed. An unchanged check continues where it was. A changed or added check runs at once, and
+ * until that result nothing that was in rotation is taken out. */
+void checks_take_over(struct checks *fresh, struct checks *old);
 
-/* Sets the tag of each check that has a result. `checks` may be NULL. Returns false if memory runs
- * out. */
-bool checks_add_tags(const struct checks *checks, struct text_map *tags);
+const struct service_catalog *checks_catalog(const struct checks *checks);
+
+/* Returns the status of each check, in the order of the catalog. */
+const struct check_status *checks_status(const struct checks *checks, size_t *count);
+
+/* Returns whether all checks of a service pass. */
+bool checks_service_is_passing(const struct checks *checks, const char *service);
+
+/* Sets the tag of each service and of each check of the machine. With `all`, this includes checks
+ * that a reload has added and that have no result yet, to reserve their space. Returns false if
+ * memory runs out. */
+bool checks_add_tags(const struct checks *checks, bool all, struct text_map *tags);
 
 #endif

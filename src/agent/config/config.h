@@ -95,7 +95,7 @@ struct agent_config {
     char *statsd_addr;
     char *http_addr;
     struct text_list http_allowed_hosts;
-    struct text_map checks;
+    struct text_map services, checks; /* each value is JSON text */
     int64_t check_interval;
     char *dns_addr;
     char *dns_domain;
@@ -147,6 +147,7 @@ struct config_key {
     bool word;                 /* surrounding whitespace and quotes are stripped */
     bool secret;               /* never logged or given to handlers; has a _FILE variable */
     bool commands;  /* holds command lines, which may contain credentials, so boot masks it */
+    bool objects;   /* a map whose values may be objects, and are stored as JSON text */
     bool addresses; /* elements are also split at spaces, commas and semicolons */
     /* For an enumeration: the valid values, NULL-terminated. The error for any other value is
      * `error_prefix`, the value, and `fix`. */

@@ -123,6 +123,22 @@ static bool set_address(struct agent_config *config, const struct config_key *ke
     return config_set_string(config, key, bracketed);
 }
 
+/* Accepts a JSON object, or lines of "name=value". No error quotes the value, which may contain
+ * credentials. */
+static bool set_objects(struct agent_config *config, const struct config_key *key, const char *name,
+                        const char *value, struct buffer *error)
+{
+    struct span text = config_bare_text(span_text(value));
+    size_t start = error->size;
+    bool formed = true;
+    bool good = span_starts_with(text, "{") ? config_read_objects(config, key, text, error)
+                                            : config_set_pair_lines(config, key, value, &formed);
+    if (!formed)
+        buffer_append_text(error, "expected a JSON object, or lines of the form name=value");
+    return (good && formed) ||
+           buffer_introduce(error, start, "Error in the environment: %s: ", name);
+}
+
 static bool set_value(struct agent_config *config, const struct config_key *key, const char *name,
                       const char *value, struct buffer *error)
 {
@@ -140,6 +156,8 @@ static bool set_value(struct agent_config *config, const struct config_key *key,
     case CONFIG_LIST:
         return config_append_lines(config, key, value);
     case CONFIG_MAP:
+        if (key->objects)
+            return set_objects(config, key, name, value, error);
         return config_set_pair_lines(config, key, value, &formed) &&
                (formed || refuse(error, name, "lines of the form key=value", value));
     case CONFIG_SECTION:

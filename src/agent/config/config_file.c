@@ -31,7 +31,7 @@ static bool refuse(struct buffer *error, const struct config_key *key,
                    const struct json_value *value)
 {
     buffer_printf(error, "line %zu: '%s' expected %s, got ", value->line, key->name,
-                  expectations[key->type]);
+                  key->objects ? "an object with a key for each name" : expectations[key->type]);
     if (key->secret || (key->commands && value->kind == JSON_IS_STRING))
         buffer_append_text(error, key->secret ? "another type of value" : "a string");
     else
@@ -87,11 +87,13 @@ static bool decode_map(struct agent_config *config, const struct config_key *key
                        const struct json_value *map, struct buffer *error)
 {
     for (const struct json_value *v = map->first; v; v = v->next)
-        if (v->kind != JSON_IS_STRING && v->kind != JSON_IS_NULL)
+        if (v->kind != JSON_IS_STRING && v->kind != JSON_IS_NULL && !key->objects)
             return refuse(error, key, v) || name_tag(error, v->name);
     for (const struct json_value *v = map->first; v; v = v->next) {
         config->line = v->line;
-        if (!config_set_pair(config, key, v->name, v->kind == JSON_IS_NULL ? SPAN_EMPTY : v->text))
+        struct span text = v->kind == JSON_IS_NULL ? SPAN_EMPTY : v->text;
+        if (key->objects ? !config_set_object(config, key, v)
+                         : !config_set_pair(config, key, v->name, text))
             return out_of_memory(error);
     }
     return true;

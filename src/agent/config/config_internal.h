@@ -6,6 +6,7 @@
 
 #include "config.h"
 #include "flags.h"
+#include "json_reader.h"
 
 /* --- values (config_value.c, config_list.c, config_source.c) --- */
 
@@ -54,6 +55,17 @@ bool config_reset(struct agent_config *config, const struct config_key *key);
 void config_duration_error(struct buffer *error, const char *text);
 
 void agent_config_init(struct agent_config *config); /* sets all defaults except strings */
+
+/* --- maps of objects (config_objects.c) --- */
+
+/* Sets the entry that `entry` names, or removes it if the value is null. */
+bool config_set_object(struct agent_config *config, const struct config_key *key,
+                       const struct json_value *entry);
+/* Sets all entries of a JSON object. Returns false with the reason in `error`. */
+bool config_read_objects(struct agent_config *config, const struct config_key *key,
+                         struct span text, struct buffer *error);
+/* Appends a stored value without the headers, bodies and URL queries of its checks. */
+void config_append_masked_object(struct buffer *out, const char *text);
 
 /* --- files (config_file.c, config_path.c) --- */
 

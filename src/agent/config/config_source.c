@@ -27,14 +27,17 @@ static void append_list(struct buffer *out, const struct text_list *list)
     buffer_append_u8(out, ']');
 }
 
-static void append_map(struct buffer *out, const struct text_map *map)
+static void append_map(struct buffer *out, const struct text_map *map, bool objects)
 {
     buffer_append_u8(out, '{');
     for (size_t i = 0; i < map->count; i++) {
         buffer_append_text(out, i > 0 ? ", " : "");
         json_append_string(out, span_text(map->pairs[i].key));
         buffer_append_text(out, ": ");
-        json_append_string(out, span_text(map->pairs[i].value));
+        if (objects)
+            config_append_masked_object(out, map->pairs[i].value);
+        else
+            json_append_string(out, span_text(map->pairs[i].value));
     }
     buffer_append_u8(out, '}');
 }
@@ -63,7 +66,7 @@ static void append_value(struct buffer *out, const struct config_key *key,
         append_list(out, value);
         break;
     case CONFIG_MAP:
-        append_map(out, value);
+        append_map(out, value, key->objects);
         break;
     case CONFIG_SECTION:
         break;

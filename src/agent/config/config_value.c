@@ -47,6 +47,9 @@ bool config_append_element(struct agent_config *config, const struct config_key 
 bool config_set_pair(struct agent_config *config, const struct config_key *key, struct span name,
                      struct span value)
 {
+    if (key->objects)
+        return config_set_object(
+            config, key, &(struct json_value){.kind = JSON_IS_STRING, .name = name, .text = value});
     config_note_source(config, key, name);
     return text_map_set(agent_config_value(key, config), name, value);
 }

@@ -7,6 +7,7 @@ config_sources = files(
   'config_flags.c',
   'config_list.c',
   'config_notices.c',
+  'config_objects.c',
   'config_path.c',
   'config_source.c',
   'config_value.c',

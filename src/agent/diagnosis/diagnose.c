@@ -6,6 +6,7 @@
 #include "plural.h"
 #include "protocol_version.h"
 #include "serf_metrics.h"
+#include "service_findings.h"
 #include "swim_metrics.h"
 #include "time_units.h"
 
@@ -87,9 +88,7 @@ struct survey {
     uint8_t version_min, version_max;
 };
 
-/* Converts a loop_now time to Unix time. It computes in nanoseconds, so that the result does not
- * vary by a second from one request to the next. */
-static int64_t unix_time_of(uint64_t time)
+int64_t unix_time_of(uint64_t time)
 {
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
@@ -447,6 +446,7 @@ static void find_local_problems(const struct survey *survey)
     find_unsaved(survey, "keyring file", local->unsaved_keyring);
     find_unsaved(survey, "tags file", local->unsaved_tags);
     find_unsaved(survey, "snapshot", local->unsaved_snapshot);
+    find_unsaved(survey, "maintenance file", local->unsaved_maintenance);
     if (blocked > 0)
         findings_add(findings, FINDING_HANDLER_HANGS, true, 0, no_members,
                      "An event handler hangs, and holds up %zu %s", blocked,
@@ -499,6 +499,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_clock_skew(&survey);
     find_member_problems(&survey);
     find_lost_events(&survey);
+    find_service_problems(input, findings);
     find_local_problems(&survey);
     free(survey.members.members);
 }

@@ -5,6 +5,7 @@
 #ifndef DIAGNOSIS_DIAGNOSE_H
 #define DIAGNOSIS_DIAGNOSE_H
 
+#include "check_status.h"
 #include "findings.h"
 #include "member_history.h"
 #include "node.h"
@@ -13,7 +14,8 @@
 /* The problems of the agent itself that the protocol core cannot know about. */
 struct local_health {
     /* Why each state file could not be saved, or NULL. Valid until the event loop continues. */
-    const char *unsaved_keyring, *unsaved_tags, *unsaved_snapshot;
+    const char *unsaved_keyring, *unsaved_tags, *unsaved_snapshot, *unsaved_maintenance;
+    struct local_services services;
     size_t blocked_handler_runs; /* runs that are queued behind a stuck event handler */
     bool accepts_plaintext;      /* encryption is on, but encrypt_verify_incoming is off */
 };
@@ -31,6 +33,7 @@ struct diagnose_input {
     const struct serf *serf;
     const struct node_metrics *node_metrics;
     const struct member_history *member_history;
+    struct span node_name;
     uint32_t now; /* Unix time */
     struct local_health local;
     struct event_loss missed;  /* events that never reached this agent */
@@ -42,5 +45,9 @@ void event_loss_add(struct event_loss *loss, uint64_t count, uint64_t now);
 
 /* Applies every rule and appends the results to `findings`, likely causes before their effects. */
 void diagnose(const struct diagnose_input *input, struct findings *findings);
+
+/* Converts a loop_now time to Unix time. It computes in nanoseconds, so that the result does not
+ * vary by a second from one request to the next. */
+int64_t unix_time_of(uint64_t time);
 
 #endif

@@ -3,11 +3,12 @@
 
 #include "history.h"
 #include "json_writer.h"
+#include "service_findings.h"
 
 #include <time.h>
 
 /* Query responses are limited in size, and a thousand members may send one. */
-enum { STATUS_SIZE_MAX = 1024 };
+enum { STATUS_SIZE_MAX = 1024, STATUS_ENVELOPE_SIZE = 128 };
 
 void diagnosis_init(struct diagnosis *diagnosis, const struct diagnosis_config *config)
 {
@@ -97,6 +98,7 @@ void diagnosis_find(struct diagnosis *diagnosis, struct findings *findings)
         .serf = node_serf(config->node),
         .node_metrics = node_metrics(config->node),
         .member_history = &config->metrics->members,
+        .node_name = span_text(config->node_name),
         .now = agent_metrics_time(config->metrics),
         .missed = diagnosis->missed,
         .dropped = diagnosis->dropped,
@@ -151,6 +153,20 @@ static void write_finding_kinds(struct diagnosis *diagnosis, struct json_writer 
     findings_fini(&findings);
 }
 
+/* The envelope of a response, which includes the member's name, counts toward its limit. */
+static void write_service_problems(const struct diagnosis *diagnosis, struct json_writer *json)
+{
+    const struct diagnosis_config *config = &diagnosis->config;
+    size_t envelope = STATUS_ENVELOPE_SIZE + strlen(config->node_name);
+    struct local_health local;
+    config->local_health(config->context, &local);
+    if (local.services.check_count + local.services.maintenance_count == 0)
+        return;
+    json_key(json, "services");
+    write_local_service_problems(&local.services,
+                                 envelope < STATUS_SIZE_MAX ? STATUS_SIZE_MAX - envelope : 0, json);
+}
+
 void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query)
 {
     const struct diagnosis_config *config = &diagnosis->config;
@@ -169,6 +185,7 @@ void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query)
     json_field_text(&json, "key", fingerprint);
     json_key(&json, "findings");
     write_finding_kinds(diagnosis, &json);
+    write_service_problems(diagnosis, &json);
     json_end_object(&json);
     serf_respond(node_core(config->node), loop_now(), query, buffer_span(&response), IGNORED_ERROR);
 }

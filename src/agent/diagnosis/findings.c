@@ -30,6 +30,9 @@ const char *const finding_names[FINDING_KINDS] = {
     [FINDING_VERSIONS_MIXED] = "versions-mixed",
     [FINDING_PLAINTEXT_ACCEPTED] = "plaintext-accepted",
     [FINDING_ALONE] = "alone",
+    [FINDING_CHECK_FAILING] = "check-failing",
+    [FINDING_SERVICE_FAILING] = "service-failing",
+    [FINDING_MAINTENANCE] = "maintenance",
 };
 
 static const char *const fixes[FINDING_KINDS] = {
@@ -68,6 +71,10 @@ static const char *const fixes[FINDING_KINDS] = {
     [FINDING_PLAINTEXT_ACCEPTED] = "Set `encrypt_verify_incoming` when all members encrypt.",
     [FINDING_ALONE] =
         "Join one: `serf join ADDRESS`. `serf monitor` shows why a search finds none.",
+    [FINDING_CHECK_FAILING] = "Repair what it checks, or correct the check and reload the agent.",
+    [FINDING_SERVICE_FAILING] = "`serf status -all` shows why each check fails.",
+    [FINDING_MAINTENANCE] = "When the work is done, run `serf maint -disable` there, with "
+                            "`-service=NAME` for a service.",
 };
 
 /* Copies the spans and their bytes into one allocation. Returns NULL if memory runs out. */

@@ -4,6 +4,7 @@ diagnosis_sources = files(
   'failure_groups.c',
   'findings.c',
   'history.c',
+  'service_findings.c',
 )
 diagnosis_includes = include_directories('.')
 diagnosis_library = static_library('diagnosis', diagnosis_sources, include_directories: diagnosis_includes,

@@ -300,6 +300,21 @@ static void on_limit(void *context)
     }
 }
 
+bool invocation_has_exited(const struct invocation *invocation)
+{
+    return invocation->exited;
+}
+
+void invocation_kill(struct invocation *invocation)
+{
+    assert(invocation->config.time_limit > 0); /* otherwise the group's ID may have been reused */
+    invocation->stage = KILLED;
+    kill(-invocation->pid, SIGKILL);
+    close_output(invocation);
+    loop_timer_cancel(&invocation->limit_timer);
+    loop_timer_set(&invocation->slow_timer, loop_now());
+}
+
 void invocation_lift_limit(struct invocation *invocation)
 {
     if (invocation->stage == WITHIN_LIMIT)

@@ -50,6 +50,13 @@ pid_t invocation_group(const struct invocation *invocation);
  * its process group, or still has its output open, as a daemonized child may. */
 bool invocation_includes(const struct invocation *invocation, pid_t process);
 
+/* Returns whether the shell has exited. Its background processes may still be running. */
+bool invocation_has_exited(const struct invocation *invocation);
+
+/* Sends SIGKILL to the process group of a script that has a time limit. `ended` follows later, from
+ * the loop, and no other callback does. */
+void invocation_kill(struct invocation *invocation);
+
 /* Cancels the time limit, unless it has already passed. */
 void invocation_lift_limit(struct invocation *invocation);
 

@@ -73,3 +73,16 @@ struct span log_redact_urls(struct span text, struct buffer *storage)
     append_masked(storage, text, previous);
     return buffer_span(storage);
 }
+
+void log_append_without_queries(struct buffer *out, struct span text)
+{
+    for (const uint8_t *found; (found = find(text, span_text("://")));) {
+        size_t start = (size_t)(found - text.data);
+        struct span url = span_make(found, length_before(span_from(text, start), " \t\r\n\""));
+        size_t before_query = length_before(url, "?");
+        buffer_append(out, text.data, start + before_query);
+        buffer_append_text(out, before_query < url.size ? "?" LOG_MASK : "");
+        text = span_from(text, start + url.size);
+    }
+    buffer_append_span(out, text);
+}

@@ -19,4 +19,7 @@
  * result is cut short but never reveals a secret. */
 struct span log_redact_urls(struct span text, struct buffer *storage);
 
+/* Appends `text` with the query of each URL, which often carries a token, replaced by LOG_MASK. */
+void log_append_without_queries(struct buffer *out, struct span text);
+
 #endif

@@ -144,6 +144,50 @@ static void write_findings(struct page *page, const struct metric_sources *sourc
     }
 }
 
+/* --- health checks and maintenance --- */
+
+static void write_check_sample(struct page *page, const char *name,
+                               const struct check_status *check, uint64_t value)
+{
+    buffer_printf(page->out, "%s{service=", name);
+    write_label(page->out, span_text(check->service));
+    buffer_append_text(page->out, ",check=");
+    write_label(page->out, span_text(check->name));
+    buffer_printf(page->out, "} %" PRIu64 "\n", value);
+}
+
+static void write_check_states(struct page *page, const struct local_services *local)
+{
+    static const char name[] = "serf_check_passing";
+    for (size_t i = 0; i < local->check_count; i++) {
+        write_metadata(page, name, "1 if this health check of the agent is passing, else 0.",
+                       "gauge");
+        write_check_sample(page, name, &local->checks[i], local->checks[i].passing);
+    }
+}
+
+static void write_check_failures(struct page *page, const struct local_services *local)
+{
+    static const char name[] = "serf_check_failures_total";
+    for (size_t i = 0; i < local->check_count; i++) {
+        write_metadata(page, name, "Failed runs of this health check of the agent.", "counter");
+        write_check_sample(page, name, &local->checks[i], local->checks[i].failures);
+    }
+}
+
+static void write_maintenance(struct page *page, const struct local_services *local)
+{
+    static const char name[] = "serf_maintenance";
+    for (size_t i = 0; i < local->maintenance_count; i++) {
+        write_metadata(page, name,
+                       "1 while this service, or without one the machine, is in maintenance.",
+                       "gauge");
+        buffer_printf(page->out, "%s{service=", name);
+        write_label(page->out, span_text(local->maintenance[i].service));
+        buffer_append_text(page->out, "} 1\n");
+    }
+}
+
 /* --- keys and members --- */
 
 static void write_keys(struct page *page, const struct keyring *keyring)
@@ -339,6 +383,9 @@ void metric_page_write(const struct metric_sources *sources, struct buffer *out)
     write_keys(&page, sources->keyring);
     if (sources->peers)
         metric_page_write_peers(out, sources->peers, &sources->agent->members);
+    write_check_states(&page, &sources->services);
+    write_check_failures(&page, &sources->services);
+    write_maintenance(&page, &sources->services);
     write_findings(&page, sources);
     write_process(&page);
     write_metadata(&page, "serf_build_info", "The version.", "gauge");

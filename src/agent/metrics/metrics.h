@@ -7,6 +7,7 @@
 #define AGENT_METRICS_H
 
 #include "dns_message.h"
+#include "check_status.h"
 #include "member_history.h"
 #include "node.h"
 #include "serf_metrics.h"
@@ -59,7 +60,8 @@ struct metric_sources {
     bool keyring_unsaved, tags_unsaved, snapshot_unsaved; /* the file could not be saved */
     /* Filled in by metrics_visit. */
     uint64_t live_members, threads, allocated_bytes, system_bytes;
-    const struct serf *peers; /* source of the per-peer series; NULL to omit them */
+    struct local_services services; /* Prometheus only */
+    const struct serf *peers;       /* source of the per-peer series; NULL to omit them */
     /* The number of current findings of each kind (Prometheus only). */
     const char *const *finding_kinds;
     const uint32_t *finding_counts;

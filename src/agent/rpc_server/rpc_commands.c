@@ -353,7 +353,7 @@ static void run_leave(struct rpc_session *session, const struct rpc_request *req
         server->config.leave(server->config.context, session->connection, leave_done, pending);
 }
 
-/* --- tags --- */
+/* --- tags and maintenance --- */
 
 static void run_tags(struct rpc_session *session, const struct rpc_request *request)
 {
@@ -386,6 +386,16 @@ static void run_tags(struct rpc_session *session, const struct rpc_request *requ
                                 command_done, pending);
 }
 
+static void run_maintenance(struct rpc_session *session, const struct rpc_request *request)
+{
+    const struct rpc_server_config *config = &session->server->config;
+    const struct rpc_maintenance *body = &request->maintenance;
+    struct rpc_pending *pending = begin_waiting(session, request);
+    if (pending)
+        config->set_maintenance(config->context, body->service, body->enable, body->reason,
+                                command_done, pending);
+}
+
 /* --- statistics, reports and authentication --- */
 
 static void run_stats(struct rpc_session *session, const struct rpc_request *request)
@@ -403,7 +413,8 @@ static void run_report(struct rpc_session *session, const struct rpc_request *re
     buffer_reset(report);
     if (!server->config.report(server->config.context, request->report.name,
                                request->report.seconds, report)) {
-        rpc_respond_error(session, request, "No such report: there are findings and history");
+        rpc_respond_error(session, request,
+                          "No such report: there are findings, history and services");
         return;
     }
     const struct rpc_report_response response = {buffer_span(report)};
@@ -487,6 +498,7 @@ static run_command *const commands[RPC_COMMAND_COUNT + 1] = {
     [RPC_GET_COORDINATE] = rpc_run_get_coordinate,
     [RPC_REPORT] = run_report,
     [RPC_TRACKED_EVENT] = run_tracked_event,
+    [RPC_MAINTENANCE] = run_maintenance,
     [RPC_COMMAND_COUNT] = refuse_unknown,
 };
 

@@ -50,6 +50,10 @@ struct rpc_server_config {
      * reason in `error`. */
     bool (*hold_tag)(void *context, struct span key, const struct span *value,
                      struct buffer *error);
+    /* Switches maintenance of a service, or of the machine if `service` is empty. The spans are
+     * borrowed for the call. */
+    void (*set_maintenance)(void *context, struct span service, bool enable, struct span reason,
+                            node_done *done, void *done_context);
     /* Starts a graceful leave. `client` is borrowed for the call. */
     void (*leave)(void *context, const struct connection *client, node_done *done,
                   void *done_context);

@@ -158,17 +158,19 @@ static size_t write_clocks(json_t *members, struct styled_text *text)
     return write_groups(groups, "Clock", true, " on ", text);
 }
 
-static size_t write_findings(json_t *members, struct styled_text *text)
+/* Groups the members by the strings in the array `key` of their reports. */
+static size_t write_list(json_t *members, const char *key, const char *title,
+                         struct styled_text *text)
 {
     const char *name;
     const json_t *report, *finding;
     size_t i;
     SCOPED(json_decrefp) json_t *groups = json_object();
     json_object_foreach (members, name, report)
-        json_array_foreach (json_object_get(report, "findings"), i, finding)
+        json_array_foreach (json_object_get(report, key), i, finding)
             if (json_is_string(finding))
                 add_to_group(groups, json_string_value(finding), name);
-    return write_groups(groups, "Finding", true, ", says ", text);
+    return write_groups(groups, title, true, ", says ", text);
 }
 
 /* Lists the Serf agents, which acknowledge the query but do not respond. Returns their number. */
@@ -192,7 +194,8 @@ static size_t write_serf_agents(json_t *members, struct styled_text *text)
 
 void status_all_write(json_t *members, struct span silent, struct styled_text *text)
 {
-    size_t lines = write_findings(members, text) + write_clocks(members, text) +
+    size_t lines = write_list(members, "findings", "Finding", text) +
+                   write_list(members, "services", "Service", text) + write_clocks(members, text) +
                    compare(members, "version", "Version", text) +
                    compare(members, "key", "Primary key", text) +
                    compare(members, "alive", "Sees alive", text);

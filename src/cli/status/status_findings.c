@@ -24,8 +24,9 @@ static void write_time(const json_t *finding, struct styled_text *text)
 {
     struct tm then = {0}, today;
     const char *kind = text_of(finding, "kind");
-    bool is_ongoing =
-        span_ends_with(span_text(kind), "-differs") || span_ends_with(span_text(kind), "-taken");
+    bool is_ongoing = span_ends_with(span_text(kind), "-differs") ||
+                      span_ends_with(span_text(kind), "-taken") ||
+                      span_ends_with(span_text(kind), "-failing");
     time_t now = time(NULL);
     char moment[48];
     if (!strptime(text_of(finding, "since"), "%Y-%m-%dT%H:%M:%SZ", &then))

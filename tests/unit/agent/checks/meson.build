@@ -1,3 +1,5 @@
-test('agent_check_target',
-  executable('test_check_target', 'test_check_target.c', dependencies: [checks, cmocka]),
-  suite: 'agent')
+foreach name : ['check_result', 'check_spec', 'check_url', 'service_checks']
+  test('agent_' + name,
+    executable('test_' + name, 'test_' + name + '.c', dependencies: [checks, cmocka]),
+    suite: 'agent')
+endforeach

@@ -754,7 +754,7 @@ TEST(a_report_is_answered_as_text_and_an_unknown_one_with_an_error)
     expect_body(&peer, "81a65265706f7274ac7b2273696e6365223a36307d"); /* {"since":60} */
     wanted.name = span_text("weather");
     peer_request(&peer, RPC_REPORT, &wanted);
-    expect_header(&peer, 3, "No such report: there are findings and history");
+    expect_header(&peer, 3, "No such report: there are findings, history and services");
     expect_silence(&peer);
     peer_close(&peer);
     world_close(&world);

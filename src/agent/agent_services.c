@@ -1,0 +1,139 @@
+/* Connects the health checks and maintenance mode to the tags, RPC and the diagnosis. */
+#include "agent_internal.h"
+
+#include "protocol_version.h"
+#include "service_tags.h"
+
+/* --- startup --- */
+
+static void on_check_results_changed(void *tags)
+{
+    agent_tags_refresh(tags);
+}
+
+static void publish_maintenance(void *tags, node_done *done, void *done_context)
+{
+    agent_tags_publish(tags, done, done_context);
+}
+
+struct checks *agent_new_checks(void *context, const struct agent_config *settings,
+                                struct buffer *error)
+{
+    struct agent *agent = context;
+    const struct checks_config config = {.loop = agent->loop,
+                                         .reaper = agent->reaper,
+                                         .log = agent->log,
+                                         .context = &agent->tags,
+                                         .changed = on_check_results_changed};
+    SCOPED(service_catalog_fini) struct service_catalog catalog = {0};
+    if (!service_catalog_load(&catalog, settings, error))
+        return NULL;
+    struct checks *checks = checks_new(&config, &catalog);
+    if (!checks)
+        buffer_append_text(error, "out of memory");
+    return checks;
+}
+
+bool agent_load_services(struct agent *agent, struct buffer *error)
+{
+    const struct maintenance_config config = {.loop = agent->loop,
+                                              .log = agent->log,
+                                              .context = &agent->tags,
+                                              .publish = publish_maintenance};
+    agent->checks = agent_new_checks(agent, &agent->config, error);
+    agent->tags.checks = agent->checks;
+    agent->tags.maintenance = &agent->maintenance;
+    return agent->checks && maintenance_init(&agent->maintenance, &config, &agent->config, error);
+}
+
+/* --- `serf maint` --- */
+
+/* Looks at the tags, so that a service that is declared by a plain tag counts too. */
+static bool check_service_exists(const struct agent *agent, struct span name, struct buffer *error)
+{
+    const struct text_map *tags = &agent->tags.current;
+    struct service service;
+    BUFFER(known, 2 * META_SIZE_MAX);
+    for (size_t i = 0; i < tags->count; i++) {
+        if (!service_tag_parse(span_text(tags->pairs[i].key), span_text(tags->pairs[i].value),
+                               &service))
+            continue;
+        if (service_name_equal(service.name, name))
+            return true;
+        buffer_printf(&known, "%s%.*s", known.size > 0 ? ", " : "", SPAN_PRINT(service.name));
+    }
+    buffer_append_text(error, "this agent has no service ");
+    buffer_append_quoted(error, name);
+    return buffer_refuse(error, "; it has %s", known.size > 0 ? buffer_text(&known) : "none");
+}
+
+static bool check_maintenance_request(const struct agent *agent, struct span service, bool enable,
+                                      struct buffer *error)
+{
+    if (enable && agent->config.protocol < SERF_SINCE_TAGS)
+        return buffer_refuse(error, "maintenance needs tags; set protocol to %d or higher",
+                             SERF_SINCE_TAGS);
+    if (service.size > 0)
+        return (!enable && maintenance_find(&agent->maintenance, service)) ||
+               check_service_exists(agent, service, error);
+    if (enable)
+        return agent_tags_can_add_maintenance(&agent->tags) ||
+               buffer_refuse(error, "the tag " MAINTENANCE_TAG " does not fit into the 512 bytes "
+                                    "of all tags; shorten or remove another tag");
+    for (size_t i = 0; i < agent->tags.own.count; i++)
+        if (strcmp(agent->tags.own.pairs[i].key, MAINTENANCE_TAG) == 0)
+            return buffer_refuse(error, "the tag " MAINTENANCE_TAG " is set in the configuration "
+                                        "or the tags file; remove it there, or run `serf tags "
+                                        "-delete " MAINTENANCE_TAG "`");
+    return true;
+}
+
+void agent_set_maintenance(void *context, struct span service, bool enable, struct span reason,
+                           node_done *done, void *done_context)
+{
+    struct agent *agent = context;
+    BUFFER(error, 4096);
+    if (check_maintenance_request(agent, service, enable, &error))
+        maintenance_set(&agent->maintenance, service, enable, reason, done, done_context);
+    else
+        done(done_context, false, 0, buffer_span(&error));
+}
+
+/* --- reports --- */
+
+struct local_services agent_local_services(const struct agent *agent)
+{
+    struct local_services local = {.maintenance = agent->maintenance.entries,
+                                   .maintenance_count = agent->maintenance.count};
+    local.checks = checks_status(agent->checks, &local.check_count);
+    return local;
+}
+
+static void write_check(const struct check_status *check, struct json_writer *json)
+{
+    json_begin_object(json);
+    json_field_text(json, "service", check->service);
+    json_field_text(json, "name", check->name);
+    json_field_text(json, "state",
+                    health_state_name(check->passing ? HEALTH_PASSING : HEALTH_FAILING));
+    json_field_text(json, "reason", check->passing ? "" : check->reason);
+    json_field_text(json, "output", check->passing ? "" : check->output);
+    json_end_object(json);
+}
+
+void agent_write_services_report(const struct agent *agent, struct buffer *out)
+{
+    const struct local_services local = agent_local_services(agent);
+    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
+    json_begin_object(&json);
+    json_key(&json, "checks");
+    json_begin_array(&json);
+    for (size_t i = 0; i < local.check_count; i++)
+        write_check(&local.checks[i], &json);
+    json_end_array(&json);
+    json_key(&json, "maintenance");
+    maintenance_write_json(&agent->maintenance, &json);
+    json_field_bool(&json, "maintenance_persists", agent->maintenance.path != NULL);
+    json_end_object(&json);
+    buffer_append_u8(out, '\n');
+}

@@ -1,0 +1,197 @@
+/* Builds the catalog. The configuration holds each service and check as JSON text, so that its
+ * sources merge by name like those of any other map. */
+#include "service_catalog.h"
+
+#include "address_text.h"
+#include "array.h"
+#include "protocol_version.h"
+#include "service_tags.h"
+#include "spec_fields.h"
+
+#include <stdlib.h>
+
+static const char *const service_keys[] = {"port", "weight", "check", "checks", NULL};
+
+struct loader {
+    struct service_catalog *catalog;
+    const struct agent_config *config;
+    struct buffer *error;
+};
+
+/* --- checks --- */
+
+static bool load_trust(const struct loader *loader, struct check_spec *spec)
+{
+    for (size_t i = 0; i + 1 < loader->catalog->check_count; i++)
+        if (check_spec_share_trust(spec, &loader->catalog->checks[i].spec))
+            return true;
+    return check_spec_load_trust(spec, loader->error);
+}
+
+static bool add_check(const struct loader *loader, const char *service, const char *name,
+                      const struct json_value *definition)
+{
+    struct service_catalog *catalog = loader->catalog;
+    if (catalog->check_count == CHECKS_MAX)
+        return buffer_refuse(loader->error, "an agent can run at most %d checks", CHECKS_MAX);
+    for (size_t i = 0; service && i < catalog->check_count; i++)
+        if (strcmp(text_or_empty(catalog->checks[i].service), service) == 0 &&
+            strcmp(catalog->checks[i].name, name) == 0)
+            return buffer_refuse(loader->error, "another check has this name; rename one");
+    if (!array_append(&catalog->checks, &catalog->check_count, &(struct declared_check){0},
+                      sizeof *catalog->checks))
+        return buffer_refuse(loader->error, "out of memory");
+    struct declared_check *check = &catalog->checks[catalog->check_count - 1];
+    check->service = service ? strdup(service) : NULL;
+    check->name = strdup(name);
+    if (!check->name || (service && !check->service))
+        return buffer_refuse(loader->error, "out of memory");
+    return check_spec_parse(&check->spec, definition, (uint64_t)loader->config->check_interval,
+                            loader->error) &&
+           (check->spec.kind != CHECK_HTTPS || load_trust(loader, &check->spec));
+}
+
+static bool add_machine_check(const struct loader *loader, const char *name,
+                              const struct json_value *definition)
+{
+    if (span_starts_with(span_text(name), SERVICE_TAG_PREFIX) || strcmp(name, MAINTENANCE_TAG) == 0)
+        return buffer_refuse(loader->error, "the agent needs this tag; choose another name");
+    return add_check(loader, NULL, name, definition);
+}
+
+/* --- services --- */
+
+static bool add_service_checks(const struct loader *loader, const char *service,
+                               const struct json_value *definition)
+{
+    const struct json_value *single = spec_field(definition, "check");
+    const struct json_value *named = spec_field(definition, "checks");
+    size_t start = loader->error->size;
+    if (single && !add_check(loader, service, DEFAULT_CHECK_NAME, single))
+        return buffer_introduce(loader->error, start, "check: ");
+    if (named && named->kind != JSON_IS_OBJECT)
+        return buffer_refuse(loader->error, "'checks' must be an object with a name for each "
+                                            "check, such as {\"ready\": \"tcp://HOST:PORT\"}");
+    for (const struct json_value *check = named ? named->first : NULL; check; check = check->next) {
+        if (!service_name_is_valid(check->name))
+            return buffer_refuse(loader->error, "a check has an invalid name; " SERVICE_NAME_RULE);
+        const char *name = (const char *)check->name.data;
+        if (check->kind != JSON_IS_NULL && !add_check(loader, service, name, check))
+            return buffer_introduce(loader->error, start, "check \"%s\": ", name);
+    }
+    return true;
+}
+
+/* A bare port declares a service without checks. A bare URL is the check, and gives the port. */
+static bool parse_short_form(const struct loader *loader, struct declared_service *service,
+                             const struct json_value *definition)
+{
+    const struct service_catalog *catalog = loader->catalog;
+    bool scalar = definition->kind == JSON_IS_STRING || definition->kind == JSON_IS_NUMBER;
+    enum port_text is = scalar ? port_from_number(definition->text, &service->port) : PORT_UNKNOWN;
+    if (is == PORT_GOOD && service->port > 0)
+        return true;
+    if (is != PORT_UNKNOWN || definition->kind != JSON_IS_STRING ||
+        !check_looks_like_url(definition->text))
+        return buffer_refuse(loader->error, "write a port from 1 to 65535, the URL of its check, "
+                                            "or an object such as {\"port\": 8080}");
+    if (!add_check(loader, service->name, DEFAULT_CHECK_NAME, definition))
+        return false;
+    service->port = catalog->checks[catalog->check_count - 1].spec.port;
+    return true;
+}
+
+static bool add_service(const struct loader *loader, const char *name,
+                        const struct json_value *definition)
+{
+    struct service_catalog *catalog = loader->catalog;
+    struct buffer *error = loader->error;
+    if (!service_name_is_valid(span_text(name)))
+        return buffer_refuse(error, "its name must be valid in DNS; " SERVICE_NAME_RULE);
+    if (service_catalog_find(catalog, span_text(name)))
+        return buffer_refuse(error, "another service has this name, and case is ignored");
+    if (loader->config->protocol < SERF_SINCE_TAGS)
+        return buffer_refuse(error, "services need tags; set protocol to %d or higher",
+                             SERF_SINCE_TAGS);
+    const struct declared_service added = {.name = strdup(name), .weight = SERVICE_WEIGHT_DEFAULT};
+    if (!added.name ||
+        !array_append(&catalog->services, &catalog->service_count, &added, sizeof added)) {
+        free(added.name);
+        return buffer_refuse(error, "out of memory");
+    }
+    struct declared_service *service = &catalog->services[catalog->service_count - 1];
+    if (definition->kind != JSON_IS_OBJECT)
+        return parse_short_form(loader, service, definition);
+    return spec_check_names(definition, service_keys, error) &&
+           spec_read_number(definition, "port", UINT16_MAX, &service->port, error) &&
+           spec_read_number(definition, "weight", UINT16_MAX, &service->weight, error) &&
+           add_service_checks(loader, name, definition);
+}
+
+/* --- the catalog --- */
+
+typedef bool add_entry(const struct loader *loader, const char *name,
+                       const struct json_value *definition);
+
+static bool load_setting(const struct loader *loader, const char *setting, const char *what,
+                         add_entry *add)
+{
+    const struct text_map *entries = agent_config_value(agent_config_key(setting), loader->config);
+    size_t start = loader->error->size;
+    for (size_t i = 0; i < entries->count; i++) {
+        const struct text_pair *entry = &entries->pairs[i];
+        struct json_document document;
+        bool added = json_read(&document, span_text(entry->value), NULL, loader->error);
+        if (added) {
+            added = add(loader, entry->key, document.root);
+            json_document_fini(&document);
+        }
+        if (!added) {
+            buffer_introduce(loader->error, start, "Invalid %s \"%s\": ", what, entry->key);
+            return agent_config_append_origin(loader->error, loader->config, setting, entry->key);
+        }
+    }
+    return true;
+}
+
+bool service_catalog_load(struct service_catalog *catalog, const struct agent_config *config,
+                          struct buffer *error)
+{
+    const struct loader loader = {catalog, config, error};
+    return load_setting(&loader, "checks", "check of", add_machine_check) &&
+           load_setting(&loader, "services", "service", add_service);
+}
+
+void service_catalog_fini(struct service_catalog *catalog)
+{
+    for (size_t i = 0; i < catalog->service_count; i++)
+        free(catalog->services[i].name);
+    for (size_t i = 0; i < catalog->check_count; i++) {
+        free(catalog->checks[i].service);
+        free(catalog->checks[i].name);
+        check_spec_fini(&catalog->checks[i].spec);
+    }
+    free(catalog->services);
+    free(catalog->checks);
+    *catalog = (struct service_catalog){0};
+}
+
+const struct declared_service *service_catalog_find(const struct service_catalog *catalog,
+                                                    struct span name)
+{
+    for (size_t i = 0; i < catalog->service_count; i++)
+        if (service_name_equal(span_text(catalog->services[i].name), name))
+            return &catalog->services[i];
+    return NULL;
+}
+
+bool service_catalog_owns_tag(const struct service_catalog *catalog, struct span key)
+{
+    struct span service;
+    if (span_cut_start(key, SERVICE_TAG_PREFIX, &service))
+        return service_catalog_find(catalog, service) != NULL;
+    for (size_t i = 0; i < catalog->check_count; i++)
+        if (!catalog->checks[i].service && span_equal_text(key, catalog->checks[i].name))
+            return true;
+    return false;
+}

@@ -1,0 +1,100 @@
+/* The maps whose values can be objects: `services` and `checks`. Each value is stored as JSON text
+ * and interpreted by the checks module. A later source replaces an entry as a whole, and null
+ * removes it. */
+#include "config_internal.h"
+
+#include "json_writer.h"
+#include "log_redact.h"
+#include "words.h"
+
+enum { ENTRY_SIZE_MAX = 6 * CONFIG_FILE_SIZE_MAX }; /* every byte may need an escape */
+
+enum masking { MASK_NOTHING, MASK_QUERIES, MASK_STRINGS };
+
+/* Also matches "header", since the report shows a configuration before it is validated. */
+static bool has_secret_values(struct span name)
+{
+    return same_name(name, span_text("headers")) || same_name(name, span_text("header")) ||
+           same_name(name, span_text("body"));
+}
+
+static void write_string(struct json_writer *json, struct span text, enum masking masking)
+{
+    BUFFER(masked, ENTRY_SIZE_MAX);
+    if (masking == MASK_QUERIES)
+        log_append_without_queries(&masked, text);
+    else if (masking == MASK_STRINGS)
+        buffer_append_text(&masked, LOG_MASK);
+    json_write_string(json, masking == MASK_NOTHING ? text : buffer_span(&masked));
+}
+
+static void write_value(struct json_writer *json, const struct json_value *value,
+                        enum masking masking)
+{
+    bool object = value->kind == JSON_IS_OBJECT;
+    if (masking == MASK_QUERIES && has_secret_values(value->name))
+        masking = MASK_STRINGS;
+    if (value->kind == JSON_IS_STRING) {
+        write_string(json, value->text, masking);
+    } else if (object || value->kind == JSON_IS_LIST) {
+        (object ? json_begin_object : json_begin_array)(json);
+        for (const struct json_value *child = value->first; child; child = child->next) {
+            if (object)
+                json_key_span(json, child->name);
+            write_value(json, child, masking);
+        }
+        (object ? json_end_object : json_end_array)(json);
+    } else {
+        json_write_raw(json, value->text);
+    }
+}
+
+bool config_set_object(struct agent_config *config, const struct config_key *key,
+                       const struct json_value *entry)
+{
+    BUFFER(text, ENTRY_SIZE_MAX);
+    struct json_writer json = json_writer_make(&text, JSON_STYLE_COMPACT);
+    struct text_map *map = agent_config_value(key, config);
+    if (entry->kind == JSON_IS_NULL) {
+        text_map_remove(map, entry->name);
+        return true;
+    }
+    write_value(&json, entry, MASK_NOTHING);
+    config_note_source(config, key, entry->name);
+    return !text.failed && text_map_set(map, entry->name, buffer_span(&text));
+}
+
+static bool everything_is_secret(struct span name)
+{
+    (void)name;
+    return true;
+}
+
+bool config_read_objects(struct agent_config *config, const struct config_key *key,
+                         struct span text, struct buffer *error)
+{
+    struct json_document document;
+    if (!json_read(&document, text, everything_is_secret, error))
+        return false;
+    bool good = !json_find_nul(document.root) ||
+                buffer_refuse(error, "it cannot contain a NUL byte; remove \\u0000");
+    for (struct json_value *entry = document.root->first; good && entry; entry = entry->next) {
+        if (entry->kind == JSON_IS_BOOLEAN) /* the commands true and false, by way of YAML */
+            entry->kind = JSON_IS_STRING;
+        good = config_set_object(config, key, entry) || buffer_refuse(error, "out of memory");
+    }
+    json_document_fini(&document);
+    return good;
+}
+
+void config_append_masked_object(struct buffer *out, const char *text)
+{
+    struct json_document document;
+    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
+    if (!json_read(&document, span_text(text), NULL, IGNORED_ERROR)) {
+        json_write_null(&json);
+        return;
+    }
+    write_value(&json, document.root, MASK_QUERIES);
+    json_document_fini(&document);
+}

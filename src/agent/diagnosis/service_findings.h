@@ -1,0 +1,17 @@
+/* The findings about services, health checks and maintenance. */
+#ifndef DIAGNOSIS_SERVICE_FINDINGS_H
+#define DIAGNOSIS_SERVICE_FINDINGS_H
+
+#include "diagnose.h"
+
+/* Appends the failing checks of this agent with their reasons, and then what the tags of all live
+ * members show: failing services, failing machines, and maintenance. */
+void find_service_problems(const struct diagnose_input *input, struct findings *findings);
+
+/* Writes an array of sentences, one for each failing local check and each service in maintenance,
+ * for as long as the buffer stays within `size_max` bytes. They go to other members, so they do not
+ * include the output of a check. */
+void write_local_service_problems(const struct local_services *local, size_t size_max,
+                                  struct json_writer *json);
+
+#endif

@@ -1,0 +1,253 @@
+/* Keeps the maintenance entries and their file, which holds the array of maintenance_write_json. */
+#include "maintenance.h"
+
+#include "service_tags.h"
+#include "time_units.h"
+#include "utf8.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define FILE_SUFFIX ".maint"
+
+/* A slow disk delays the broadcast by at most this long. */
+#define SAVE_TIMEOUT_NS (5 * NANOSECONDS_PER_S)
+
+static const struct state_file_messages messages = {
+    .name = "maintenance",
+    .contents = "the latest change",
+    .slow = "it is still being written",
+    .restart_risk = "would undo the change",
+    .lost = "agent: The maintenance file may be out of date: %s. Check %s before this agent starts "
+            "again",
+};
+
+static const char expected[] =
+    "expected a list such as [{\"service\": \"web\", \"reason\": \"\"}]; "
+    "to end all maintenance, delete the file";
+
+/* --- entries --- */
+
+static size_t index_of(const struct maintenance *maintenance, struct span service)
+{
+    size_t i = 0;
+    while (i < maintenance->count &&
+           !service_name_equal(span_text(maintenance->entries[i].service), service))
+        i++;
+    return i;
+}
+
+const struct maintenance_entry *maintenance_find(const struct maintenance *maintenance,
+                                                 struct span service)
+{
+    size_t i = index_of(maintenance, service);
+    return i < maintenance->count ? &maintenance->entries[i] : NULL;
+}
+
+static bool add_entry(struct maintenance *maintenance, struct span service, struct span reason,
+                      int64_t since, struct buffer *error)
+{
+    size_t i = index_of(maintenance, service);
+    if (reason.size > MAINTENANCE_REASON_SIZE_MAX)
+        return buffer_refuse(error, "the reason has %zu bytes; shorten it to %d", reason.size,
+                             MAINTENANCE_REASON_SIZE_MAX);
+    if (reason.size > 0 && memchr(reason.data, '\0', reason.size))
+        return buffer_refuse(error, "the reason contains a NUL byte");
+    if (i == MAINTENANCE_ENTRIES_MAX)
+        return buffer_refuse(error, "%d services are in maintenance; disable it for one of them",
+                             MAINTENANCE_ENTRIES_MAX);
+    bool exists = i < maintenance->count;
+    if (exists && reason.size == 0)
+        return true;
+    struct maintenance_entry entry = {.service = service.size > 0 ? span_copy_text(service) : NULL,
+                                      .reason = span_copy_text(reason),
+                                      .since = exists ? maintenance->entries[i].since : since};
+    if (!entry.reason || (service.size > 0 && !entry.service)) {
+        free(entry.service);
+        free(entry.reason);
+        return buffer_refuse(error, "out of memory");
+    }
+    free(maintenance->entries[i].service);
+    free(maintenance->entries[i].reason);
+    maintenance->entries[i] = entry;
+    maintenance->count += !exists;
+    return true;
+}
+
+static void remove_entry(struct maintenance *maintenance, size_t i)
+{
+    struct maintenance_entry *entries = maintenance->entries;
+    free(entries[i].service);
+    free(entries[i].reason);
+    maintenance->count--;
+    memmove(&entries[i], &entries[i + 1], (maintenance->count - i) * sizeof *entries);
+    entries[maintenance->count] = (struct maintenance_entry){0};
+}
+
+static void log_entry(const struct maintenance *maintenance, const struct maintenance_entry *entry,
+                      const char *state, const char *reason)
+{
+    agent_log_printf(maintenance->config.log, LOG_LEVEL_INFO, "agent: %s%s is %s maintenance%s%s",
+                     entry->service ? "Service " : "This machine", text_or_empty(entry->service),
+                     state, *reason ? ": " : "", reason);
+}
+
+void maintenance_write_json(const struct maintenance *maintenance, struct json_writer *json)
+{
+    json_begin_array(json);
+    for (size_t i = 0; i < maintenance->count; i++) {
+        json_begin_object(json);
+        json_field_text(json, "service", maintenance->entries[i].service);
+        json_field_text(json, "reason", maintenance->entries[i].reason);
+        json_field_time(json, "since", maintenance->entries[i].since);
+        json_end_object(json);
+    }
+    json_end_array(json);
+}
+
+/* --- changes --- */
+
+void maintenance_set(struct maintenance *maintenance, struct span service, bool enable,
+                     struct span reason, node_done *done, void *context)
+{
+    BUFFER(error, 256);
+    if (enable && !add_entry(maintenance, service, reason, time(NULL), &error)) {
+        done(context, false, 0, buffer_span(&error));
+        return;
+    }
+    const struct maintenance_entry *entry = maintenance_find(maintenance, service);
+    if (entry)
+        log_entry(maintenance, entry, enable ? "in" : "no longer in", enable ? entry->reason : "");
+    if (entry && !enable)
+        remove_entry(maintenance, index_of(maintenance, service));
+    if (maintenance->file)
+        state_file_change(maintenance->file,
+                          &(struct state_change){.deadline = loop_now() + SAVE_TIMEOUT_NS,
+                                                 .done = done,
+                                                 .context = context});
+    else
+        maintenance->config.publish(maintenance->config.context, done, context);
+}
+
+static void on_change_completed(void *context, struct state_change *change, const char *error)
+{
+    const struct maintenance_config *config = &((struct maintenance *)context)->config;
+    BUFFER(message, STATE_FILE_SIZE_MAX);
+    if (change->timed_out)
+        return;
+    config->publish(config->context, error ? NULL : change->done, change->context);
+    if (!error)
+        return;
+    buffer_printf(&message, "%s; the change is in effect, but a restart may undo it", error);
+    change->done(change->context, false, 0, buffer_span(&message));
+}
+
+/* --- the file --- */
+
+static bool write_contents(void *context, struct buffer *out)
+{
+    struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
+    maintenance_write_json(context, &json);
+    return buffer_append_u8(out, '\n') && !out->failed;
+}
+
+/* Returns a string field of an object, or a span whose data is NULL. */
+static struct span text_field(const struct json_value *object, const char *name)
+{
+    for (const struct json_value *field = object->first; field; field = field->next)
+        if (span_equal_text(field->name, name) && field->kind == JSON_IS_STRING)
+            return field->text;
+    return SPAN_EMPTY;
+}
+
+static bool read_entries(struct maintenance *maintenance, const struct json_value *list)
+{
+    if (list->kind != JSON_IS_LIST)
+        return false;
+    for (const struct json_value *entry = list->first; entry; entry = entry->next) {
+        struct span service = text_field(entry, "service"), since = text_field(entry, "since");
+        struct tm parts = {0};
+        bool dated = since.data && strptime((const char *)since.data, "%Y-%m-%dT%H:%M:%SZ", &parts);
+        if (!service.data || (service.size > 0 && !service_name_is_valid(service)) ||
+            !add_entry(maintenance, service,
+                       utf8_prefix(text_field(entry, "reason"), MAINTENANCE_REASON_SIZE_MAX),
+                       dated ? timegm(&parts) : time(NULL), IGNORED_ERROR))
+            return false;
+    }
+    return true;
+}
+
+static bool exists(const char *path)
+{
+    return access(path, F_OK) == 0;
+}
+
+static bool load(struct maintenance *maintenance, struct buffer *error)
+{
+    struct json_document document;
+    if (!state_file_read_json(&document, maintenance->path, messages.name, expected, false, error))
+        return false;
+    bool good = read_entries(maintenance, document.root);
+    json_document_fini(&document);
+    if (!good)
+        return buffer_refuse(error, "Failed to decode maintenance file: %s; from: %s", expected,
+                             maintenance->path);
+    for (size_t i = 0; i < maintenance->count; i++)
+        log_entry(maintenance, &maintenance->entries[i], "still in",
+                  maintenance->entries[i].reason);
+    return true;
+}
+
+/* Prefers a file that exists, so that the state survives the addition of a snapshot. A state file
+ * such as /dev/null gets no neighbor. Returns false if memory runs out. */
+static bool choose_path(struct maintenance *maintenance, const struct agent_config *settings)
+{
+    const char *const state_files[] = {settings->snapshot_path, settings->tags_file};
+    for (size_t i = 0; i < sizeof state_files / sizeof *state_files; i++) {
+        struct stat status;
+        char *path;
+        if (!state_files[i] || (stat(state_files[i], &status) == 0 && !S_ISREG(status.st_mode)))
+            continue;
+        if (asprintf(&path, "%s" FILE_SUFFIX, state_files[i]) < 0)
+            return false;
+        if (maintenance->path && (exists(maintenance->path) || !exists(path))) {
+            free(path);
+            continue;
+        }
+        free(maintenance->path);
+        maintenance->path = path;
+    }
+    return true;
+}
+
+bool maintenance_init(struct maintenance *maintenance, const struct maintenance_config *config,
+                      const struct agent_config *settings, struct buffer *error)
+{
+    maintenance->config = *config;
+    if (!choose_path(maintenance, settings))
+        return buffer_refuse(error, "out of memory");
+    if (maintenance->path && exists(maintenance->path) && !load(maintenance, error))
+        return false;
+    if (!maintenance->path || settings->check_only)
+        return true;
+    maintenance->file =
+        state_file_new(&(struct state_file_config){.loop = config->loop,
+                                                   .log = config->log,
+                                                   .path = maintenance->path,
+                                                   .messages = &messages,
+                                                   .context = maintenance,
+                                                   .contents = write_contents,
+                                                   .completed = on_change_completed});
+    return maintenance->file || buffer_refuse(error, "out of memory");
+}
+
+void maintenance_fini(struct maintenance *maintenance, uint64_t deadline)
+{
+    state_file_free(maintenance->file, deadline);
+    while (maintenance->count > 0)
+        remove_entry(maintenance, maintenance->count - 1);
+    free(maintenance->path);
+}

@@ -1,0 +1,36 @@
+/* The state of this agent's health checks and maintenance, as the metrics, the findings and the
+ * reports see it. The strings are borrowed and valid until the event loop continues. */
+#ifndef AGENT_CHECK_STATUS_H
+#define AGENT_CHECK_STATUS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct check_status {
+    const char *service; /* NULL for a check of the machine */
+    const char *name;
+    const char *title; /* for messages: `Check "disk"`, `Check of service web` */
+    bool passing;
+    bool has_result;   /* false until the first run has ended */
+    uint64_t since;    /* loop_now time of the last change of `passing` */
+    uint64_t failures; /* failed runs, including those below the threshold */
+    /* Why the last failed run failed, and an excerpt of its output. Both may be empty, have no
+     * secrets of the check's definition, and are safe to print. */
+    const char *reason, *output;
+};
+
+struct maintenance_entry {
+    char *service; /* NULL for the whole machine */
+    char *reason;  /* may be empty */
+    int64_t since; /* Unix time */
+};
+
+struct local_services {
+    const struct check_status *checks;
+    size_t check_count;
+    const struct maintenance_entry *maintenance;
+    size_t maintenance_count;
+};
+
+#endif

@@ -1,0 +1,142 @@
+"""Services in the configuration, their tags through reloads, and `serf maint`."""
+
+import json
+import signal
+
+import pytest
+
+from agents import OURS, environment, next_host, run, wait_until
+
+
+def wait_tags(observer, name, wanted):
+    def seen():
+        tags = observer.members().get(name, {}).get("tags")
+        return tags == wanted, tags
+    wait_until(seen, 20, f"{name} has the tags {wanted}")
+
+
+def reload(agent, path, settings):
+    mark = agent.log_mark()
+    path.write_text(json.dumps(settings))
+    agent.process.send_signal(signal.SIGHUP)
+    agent.wait_log("Reloading", 10, mark)
+    return agent.info()["tags"]
+
+
+def check_config(tmp_path, text="{}", **variables):
+    (tmp_path / "a.json").write_text(text)
+    return run(OURS, "agent", "-check-config", f"-bind={next_host()}", f"-config-file={tmp_path}/a.json",
+               env=environment(**variables))
+
+
+def test_a_reload_adds_changes_and_removes_services_without_a_blip(cluster, tmp_path):
+    path = tmp_path / "agent.json"
+    stable = {"port": 80, "check": "true"}
+    path.write_text(json.dumps({"services": {"web": stable, "api": {"port": 81, "check": "true"}, "old": 82}}))
+    agent = cluster.agent(OURS, "a", f"-config-file={path}")
+    wait_tags(agent, "a", {"svc:web": "80:passing", "svc:api": "81:passing", "svc:old": "82:passing"})
+    hanging = {"command": "sleep 600", "timeout": "1h"}
+    services = {"web": stable, "api": {"port": 91, "weight": 3, "check": hanging}, "new": {"check": hanging}}
+    tags = {"svc:web": "80:passing", "svc:api": "91:passing:3", "svc:new": "0:failing"}
+    assert reload(agent, path, {"services": services}) == tags
+    assert reload(agent, path, {"services": {f"service-{i}": 8000 + i for i in range(30)}}) == tags
+    assert agent.log_lines("Failed to update tags: Encoded length of tags exceeds limit")
+    assert len(agent.log_lines("Check of service web is")) == 1
+
+
+@pytest.mark.parametrize("value", ['{"web": {"port": 80}, "db": "tcp://127.0.0.1:1", "old": null}',
+                                   "web=80\r\ndb=tcp://127.0.0.1:1\r\n"], ids=["json", "lines"])
+def test_the_environment_declares_services(cluster, value):
+    agent = cluster.prepare(OURS, "a", config={"services": {"web": 1, "old": 2}})
+    agent.variables["SERF_AGENT_SERVICES"] = value
+    kept = {} if "null" in value else {"svc:old": "2:passing"}
+    assert agent.start().info()["tags"] == {"svc:web": "80:passing", "svc:db": "1:failing", **kept}
+
+
+@pytest.mark.parametrize("services, reason", [
+    ({"a.b": 80}, "valid in DNS"), ({"web": 80, "Web": 81}, "case is ignored"), ({"web": 0}, "a port from 1"),
+    ({"web": "pg_isready"}, "the URL of its check"), ({"web": {"port": "80"}}, "without quotes"),
+    ({"web": {"prot": 80}}, 'unknown key "prot"'), ({"web": {"checks": ["true"]}}, "must be an object"),
+    ({"web": {"checks": {"db": "localhost:5432"}}}, 'check "db": an address needs a scheme')])
+def test_check_config_rejects_a_service_that_cannot_work(tmp_path, services, reason):
+    done = check_config(tmp_path, json.dumps({"services": services}))
+    assert done.returncode == 1 and reason in done.stdout and f"services in {tmp_path}/a.json, line 1" in done.stdout
+
+
+@pytest.mark.parametrize("header, status", [('"Bearer hush"', 0), ("hush", 1)], ids=["valid", "unquoted"])
+def test_check_config_reveals_no_header_or_query(tmp_path, header, status):
+    services = '{"web": {"check": {"url": "http://u:hush@a.invalid/?t=hush", "headers": {"Authorization": %s}}}}' % header
+    for done in (check_config(tmp_path, '{"services": %s}' % services), check_config(tmp_path, SERF_AGENT_SERVICES=services)):
+        assert done.returncode == status and "hush" not in done.stdout + done.stderr
+
+
+def test_maintenance_of_a_service_or_the_machine_reaches_other_members(cluster):
+    agent = cluster.agent(OURS, "a", "-tag=svc:db=5432:passing", config={"services": {"web": 80}}, profile="local")
+    other = cluster.agent(OURS, "b", profile="local", join=[agent])
+    assert agent.cli("maint") == "Nothing is in maintenance\n"
+    agent.cli("maint", "-enable", "-service=DB", "-reason=vacuum")
+    agent.cli("maint", "-enable", "-reason=new\x1b[2Jkernel")
+    wait_tags(other, "a", {"svc:web": "80:passing", "svc:db": "5432:maint", "serf:maint": "new\x1b[2Jkernel"})
+    assert "a is in maintenance: new\\x1b[2Jkernel" in other.cli("status")
+    assert "Service DB is in maintenance: vacuum, says a" in other.cli("status", "-all")
+    assert agent.cli("maint").endswith(": new\\x1b[2Jkernel\n")
+    assert agent.run("tags", "-delete=serf:maint").returncode == 1
+    assert "Service DB is in maintenance since" in agent.cli("maint", "-disable")
+    agent.cli("maint", "-disable", "-service=db")
+    wait_tags(other, "a", {"svc:web": "80:passing", "svc:db": "5432:passing"})
+
+
+@pytest.mark.parametrize("state_file", ["-snapshot", "-tags-file"])
+def test_maintenance_survives_reloads_and_is_in_effect_from_the_start(cluster, tmp_path, state_file):
+    path, seen = tmp_path / "agent.json", tmp_path / "seen"
+    settings = {"services": {"web": 80}, "event_handlers": [f"member-join=cat >>{seen}"]}
+    path.write_text(json.dumps(settings))
+    agent = cluster.agent(OURS, "a", f"-config-file={path}", f"{state_file}={tmp_path}/state")
+    agent.cli("maint", "-enable", "-service=web", "-reason=deploy")
+    agent.cli("maint", "-enable")
+    listed = agent.cli("maint", "-format=json")
+    assert reload(agent, path, {}) == {"serf:maint": "on"}
+    assert reload(agent, path, settings) == {"serf:maint": "on", "svc:web": "80:maint"}
+    agent.kill()
+    seen.write_text("")
+    agent = cluster.agent(OURS, "a", *agent.extra, host=agent.host)
+    wait_until(lambda: "serf:maint=on,svc:web=80:maint" in seen.read_text(), 10, "its own join has the tags")
+    assert agent.cli("maint", "-format=json") == listed
+    agent.cli("maint", "-disable")
+    agent.kill()
+    assert cluster.agent(OURS, "a", *agent.extra, host=agent.host).info()["tags"] == {"svc:web": "80:maint"}
+
+
+def test_maintenance_takes_effect_even_if_it_cannot_be_saved(cluster, tmp_path):
+    (tmp_path / "disk").mkdir()
+    agent = cluster.agent(OURS, "a", f"-tags-file={tmp_path}/disk/tags")
+    (tmp_path / "disk").rename(tmp_path / "gone")
+    done = agent.run("maint", "-enable")
+    assert done.returncode == 1 and "the change is in effect, but a restart may undo it" in done.stdout
+    assert agent.info()["tags"] == {"serf:maint": "on"}
+
+
+def test_a_damaged_maintenance_file_is_an_error(cluster, tmp_path):
+    (tmp_path / "state.maint").write_text('{"web": true}')
+    agent = cluster.prepare(OURS, "a", f"-snapshot={tmp_path}/state").spawn()
+    assert agent.wait_exit() == 1 and "to end all maintenance, delete the file" in agent.log()
+
+
+def test_space_for_maintenance_is_reserved_and_the_reason_gets_what_is_left(cluster):
+    agent = cluster.agent(OURS, "a", config={"services": {"web": 80}})
+    assert agent.run("tags", "-set=x=" + "y" * 473).returncode == 1
+    agent.cli("tags", "-set=x=" + "y" * 472)
+    agent.cli("maint", "-enable", "-reason=new kernel")
+    assert agent.info()["tags"]["serf:maint"] == "on"
+    agent.cli("tags", "-delete=x")
+    assert agent.info()["tags"]["serf:maint"] == "new kernel"
+
+
+def test_a_mistyped_command_takes_nothing_out_of_rotation(cluster):
+    agent = cluster.agent(OURS, "a", config={"services": {"web": 80}})
+    for words, error in [(["-enable", "web"], "only options"), (["-enable", "-service="], "Invalid -service"),
+                         (["-enable", "-service=wbe"], 'no service "wbe"; it has web'), (["-reason=x"], "needs -enable"),
+                         (["-enable", "-disable"], "Only one"), (["-enable", "-reason=" + "x" * 201], "shorten it")]:
+        done = agent.run("maint", *words)
+        assert done.returncode == 1 and error in done.stdout + done.stderr
+    assert agent.info()["tags"] == {"svc:web": "80:passing"}

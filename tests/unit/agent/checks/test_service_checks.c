@@ -1,0 +1,185 @@
+/* Thresholds, tags and reloads, with real commands. The checks run one result at a time, and read
+ * their exit status from the environment. */
+#include "spec_fixture.h"
+
+#include "service_checks.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define CHECK(options)                                                                             \
+    "{'command': 'exit $STATUS', 'interval': '100ms', 'timeout': '1m'" options "}"
+
+static struct checks_config config;
+static struct checks *checks;
+static unsigned changes;
+static int null_output;
+
+static void on_changed(void *context)
+{
+    (void)context;
+    changes++;
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    null_output = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    config = (struct checks_config){.loop = loop_new(),
+                                    .log = agent_log_new(null_output, LOG_LEVEL_ERR),
+                                    .changed = on_changed};
+    config.reaper = reaper_new(config.loop, false);
+    checks = NULL;
+    changes = 0;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    checks_free(checks);
+    reaper_free(config.reaper);
+    agent_log_free(config.log);
+    loop_free(config.loop);
+    return close(null_output);
+}
+
+/* Starts or reloads with the service "web", and with a check "health" unless that is NULL. */
+static void configure(const char *web, const char *health)
+{
+    BUFFER(service, 1024);
+    BUFFER(check, 1024);
+    SCOPED(text_map_fini) struct text_map services = {0}, machine = {0};
+    text_map_set(&services, span_text("web"), span_text(with_double_quotes(&service, web)));
+    if (health)
+        text_map_set(&machine, span_text("health"), span_text(with_double_quotes(&check, health)));
+    const struct agent_config settings = {
+        .services = services, .checks = machine, .protocol = 5, .check_interval = INT32_MAX};
+    struct service_catalog catalog = {0};
+    assert_true(service_catalog_load(&catalog, &settings, IGNORED_ERROR));
+    struct checks *fresh = checks_new(&config, &catalog);
+    if (checks)
+        checks_take_over(fresh, checks);
+    checks = fresh;
+}
+
+static void assert_tags(const char *expected)
+{
+    SCOPED(text_map_fini) struct text_map tags = {0};
+    BUFFER(text, 1024);
+    assert_true(checks_add_tags(checks, false, &tags));
+    for (size_t i = 0; i < tags.count; i++)
+        buffer_printf(&text, "%s%s=%s", i > 0 ? " " : "", tags.pairs[i].key, tags.pairs[i].value);
+    assert_string_equal(buffer_text(&text), expected);
+}
+
+static const struct check_status *status(void)
+{
+    size_t count;
+    return checks_status(checks, &count);
+}
+
+static void fail_once(void)
+{
+    setenv("STATUS", "3", 1);
+    for (uint64_t before = status()->failures; status()->failures == before;)
+        loop_turn(config.loop, true);
+}
+
+static void pass(void)
+{
+    setenv("STATUS", "0", 1);
+    while (!status()->passing || !status()->has_result)
+        loop_turn(config.loop, true);
+}
+
+TEST_F(a_check_is_failing_until_its_first_pass, set_up, tear_down)
+{
+    configure("{'port': 80, 'weight': 5, 'check': 'true'}", "'true'");
+    assert_tags("health=failing svc:web=80:failing:5");
+}
+
+TEST_F(a_service_without_checks_is_passing, set_up, tear_down)
+{
+    configure("8080", NULL);
+    assert_tags("svc:web=8080:passing");
+}
+
+TEST_F(the_failure_threshold_delays_the_change, set_up, tear_down)
+{
+    configure("{'check': " CHECK(", 'failure_threshold': 3") "}", NULL);
+    pass();
+    fail_once();
+    fail_once();
+    assert_tags("svc:web=0:passing");
+    fail_once();
+    assert_tags("svc:web=0:failing");
+    assert_string_equal(status()->reason, "exit status 3");
+}
+
+TEST_F(the_success_threshold_applies_after_the_first_pass, set_up, tear_down)
+{
+    /* Passes on runs 2, 4, 5, 7 and 8. */
+    char path[] = "/tmp/cserf-check-runs-XXXXXX";
+    int runs = mkstemp(path);
+    setenv("RUNS", path, 1);
+    configure(
+        "{'check': {'command': 'echo >>$RUNS; case $(wc -l <$RUNS) in 1|3|6|9) exit 1; esac', "
+        "'interval': '100ms', 'timeout': '1m', 'failure_threshold': 1, "
+        "'success_threshold': 3}}",
+        NULL);
+    pass();
+    assert_int_equal(lseek(runs, 0, SEEK_END), 2);
+    fail_once();
+    pass();
+    assert_int_equal(lseek(runs, 0, SEEK_END), 12);
+    close(runs);
+    unlink(path);
+}
+
+TEST_F(a_reload_keeps_the_state_of_an_unchanged_check, set_up, tear_down)
+{
+    configure("{'port': 80, 'check': " CHECK("") "}", NULL);
+    pass();
+    fail_once();
+    configure("{'port': 81, 'check': " CHECK("") "}", NULL);
+    assert_tags("svc:web=81:passing");
+    fail_once();
+    assert_tags("svc:web=81:failing");
+}
+
+TEST_F(a_changed_check_keeps_its_state_until_its_first_result, set_up, tear_down)
+{
+    configure("{'check': " CHECK("") "}", NULL);
+    pass();
+    configure("{'check': " CHECK(", 'failure_threshold': 9") "}", NULL);
+    assert_tags("svc:web=0:passing");
+    fail_once();
+    assert_tags("svc:web=0:failing");
+}
+
+TEST_F(checks_that_a_reload_adds_take_nothing_out_of_rotation, set_up, tear_down)
+{
+    configure("80", NULL);
+    configure("{'port': 80, 'checks': {'new': 'sleep 60'}}", CHECK(""));
+    assert_tags("svc:web=80:passing");
+    fail_once();
+    assert_tags("health=failing svc:web=80:passing");
+}
+
+static void flush_changes(void)
+{
+    loop_turn(config.loop, false);
+}
+
+TEST_F(the_first_result_and_the_next_changes_are_reported_at_once, set_up, tear_down)
+{
+    configure("{'check': " CHECK(", 'failure_threshold': 1, 'success_threshold': 1") "}", NULL);
+    for (unsigned i = 1; i <= CHECK_CHANGE_BURST + 1; i++) {
+        (i % 2 == 1 ? pass : fail_once)();
+        setenv("STATUS", i % 2 == 1 ? "3" : "0", 1);
+        flush_changes();
+        assert_int_equal(changes, i);
+    }
+}
