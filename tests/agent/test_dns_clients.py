@@ -25,7 +25,6 @@ from name_server import NXDOMAIN, SRV
 WEB = {"svc:web": "8080:passing"}
 BACKENDS = 100
 LOCALHOST = "127.0.0.1"
-FIRST_UNPRIVILEGED_PORT = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")  # of the tests' network namespace
 
 
 def recipe(title):
@@ -126,6 +125,23 @@ def backend_of_request():
 # --- resolvers ---
 
 
+@pytest.fixture
+def network_for_resolved(private_network):
+    """Lets systemd-resolved bind port 53, and gives it the configured link without which it asks no server.
+
+    The test runs only where it is installed already, because its package replaces /etc/resolv.conf."""
+    installed("systemd-resolved")
+    first_port = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
+    before = first_port.read_text("ascii")
+    first_port.write_text("53", "ascii")
+    subprocess.run(["ip", "-batch", "-"], text=True, check=True,
+                   input="link add name dns0 type veth peer name dns1\naddress add 10.74.0.1/24 dev dns0\n"
+                         "link set dns0 up\nlink set dns1 up\n")
+    yield
+    subprocess.run(["ip", "link", "delete", "dns0"], check=True)
+    first_port.write_text(before, "ascii")
+
+
 def start_resolver(program, start, write):
     """Starts a resolver on port 53 with the manual's configuration, and returns its address once it answers."""
     path, host = installed(program.lower()), LOCALHOST
@@ -143,7 +159,6 @@ def start_resolver(program, start, write):
     else:
         # It gets private directories, and a user ID other than 0 so that it does not switch to its own.
         host = "127.0.0.53"
-        FIRST_UNPRIVILEGED_PORT.write_text("53", "ascii")
         start("unshare", "--user", "--map-user=1", "--map-group=1", "--keep-caps", "--mount", "sh", "-ec",
               'mount -t tmpfs none /run; mount -t tmpfs none /etc/systemd; mkdir -p /run/systemd/resolve; '
               'cp "$1" /etc/systemd/resolved.conf; SYSTEMD_LOG_TARGET=console exec "$0"',
@@ -154,11 +169,7 @@ def start_resolver(program, start, write):
             return bool(ask(host, "client.node.serf", port=53).texts)
         except OSError as error:
             return False, error
-    try:
-        wait_until(answers, 10, f"{program} answers")
-    finally:
-        if program == "systemd-resolved":
-            FIRST_UNPRIVILEGED_PORT.write_text("1024", "ascii")
+    wait_until(answers, 10, f"{program} answers")
     return host
 
 
@@ -170,7 +181,9 @@ def with_resolver(host, write):
 
 
 @pytest.mark.parametrize("program", ["dnsmasq", "unbound", "CoreDNS", "systemd-resolved"])
-def test_a_local_resolver_forwards_to_the_agent(agent, start, write, program):
+def test_a_local_resolver_forwards_to_the_agent(request, agent, start, write, program):
+    if program == "systemd-resolved":
+        request.getfixturevalue("network_for_resolved")
     hosts = announce(agent, BACKENDS, {**WEB, "version": "1.2.3", "http": "81"})
     resolver = start_resolver(program, start, write)
 
@@ -215,12 +228,12 @@ class HAProxy:
         wait_until(lambda: listening(LOCALHOST, 9999), 10, "HAProxy listens")
 
     @staticmethod
-    def servers():
-        """Returns the addresses of the servers that are up."""
+    def servers(column="srv_addr"):
+        """Returns the addresses, or another column, of the servers that are up."""
         with socket.create_connection((LOCALHOST, 9999), 30) as client, client.makefile() as response:
             client.sendall(b"show servers state\n")
             rows = list(csv.DictReader(response.read().partition("# ")[2].splitlines(), delimiter=" "))
-        return sorted(row["srv_addr"] for row in rows if row["srv_op_state"] == "2")
+        return sorted(row[column] for row in rows if row["srv_op_state"] == "2")
 
     def wait_servers(self, hosts):
         wait_until(lambda: ((up := self.servers()) == sorted(hosts), up), 10, f"HAProxy has {len(hosts)} servers")
@@ -237,6 +250,14 @@ def test_haproxy_balances_over_100_backends_and_follows_their_health(agent, back
     announce(agent, 40, {"svc:web": "8080:failing"}, incarnation=2)
     haproxy.wait_servers(backends[40:])
     assert {backend_of_request() for _ in range(2 * BACKENDS)} == set(backends[40:])
+
+
+def test_haproxy_takes_weights_from_srv_records_in_steps_of_256(agent, backends, start, write):
+    announce(agent, 2, {"svc:web": "8080:passing:512"}, incarnation=2)
+    announce(agent, 1, {"svc:web": "8080:passing:768"}, incarnation=3)
+    haproxy = HAProxy(start, write, recipe("HAProxy"))
+    haproxy.wait_servers(backends)
+    assert haproxy.servers("srv_uweight") == ["1"] * (BACKENDS - 2) + ["2", "3"]
 
 
 def test_nginx_balances_over_100_backends_and_follows_their_health(agent, backends, start, write, tmp_path):

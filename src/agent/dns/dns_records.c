@@ -32,7 +32,7 @@ static bool write_record(struct dns_response *response, struct dns_record *recor
     record->class = DNS_CLASS_IN;
     record->ttl = response->ttl;
     dns_write_record(&response->writer, record);
-    if (message_size(response) <= response->limit)
+    if (!out->failed && message_size(response) <= response->limit)
         return true;
     buffer_truncate(out, before);
     response->writer.records[record->section]--;

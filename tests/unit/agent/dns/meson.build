@@ -15,5 +15,6 @@ counted_dns = static_library('counted_dns', dns_answer_sources,
   c_args: '-fsanitize-coverage=trace-pc', dependencies: dns)
 test('agent_dns_index',
   executable('test_dns_index', 'test_dns_index.c', link_whole: counted_dns,
+    link_args: ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc'],
     dependencies: [dns, core_fixtures]),
   suite: 'agent')

@@ -138,3 +138,23 @@ ZONE_TEST(a_rate_limited_response_is_truncated_and_as_small_as_its_query)
     assert_int_equal(reply.flags, AUTHORITATIVE | DNS_FLAG_TRUNCATED);
     assert_int_equal(reply.size, settings.message.size);
 }
+
+ZONE_TEST(a_damaged_query_gets_a_well_formed_response)
+{
+    static const char valid[] = "\0\7\1\0\0\1\0\0\0\0\0\1\5_http\4_tcp\0011\0012\1v\3tag\4serf\0"
+                                "\0\41\0\1\0\0\51\2\0\0\0\0\0\0\4\0\12\0\0";
+    announce_range(2, 30, "v=1.2,http=80");
+    settings.path = DNS_OVER_UDP;
+    assert_int_equal(send_message(span_make(valid, sizeof valid - 1)), DNS_NOERROR);
+    for (unsigned i = 0; i < 20000; i++) {
+        size_t size = sizeof valid - 1 - (i % 4 == 0 ? random_below(&node->random, 40) : 0);
+        uint8_t *message = malloc(size);
+        memcpy(message, valid, size);
+        for (unsigned damage = 0; damage <= i % 3; damage++)
+            message[random_below(&node->random, size)] = (uint8_t)random_u32(&node->random);
+        message[2] &= 0x7f; /* not a response */
+        send_message(span_make(message, size));
+        assert_in_range(reply.size, DNS_HEADER_SIZE, DNS_DATAGRAM_SIZE_MAX);
+        free(message);
+    }
+}

@@ -66,6 +66,52 @@ ZONE_TEST(random_changes_leave_the_index_equal_to_the_member_list)
     }
 }
 
+/* The linker sends all allocations here. The one at which this count reaches 0 fails. */
+static long allocations_left = -1;
+
+void *__real_malloc(size_t size);
+void *__real_calloc(size_t count, size_t size);
+void *__real_realloc(void *old, size_t size);
+void *__wrap_malloc(size_t size);
+void *__wrap_calloc(size_t count, size_t size);
+void *__wrap_realloc(void *old, size_t size);
+
+void *__wrap_malloc(size_t size)
+{
+    return allocations_left-- == 0 ? NULL : __real_malloc(size);
+}
+
+void *__wrap_calloc(size_t count, size_t size)
+{
+    return allocations_left-- == 0 ? NULL : __real_calloc(count, size);
+}
+
+void *__wrap_realloc(void *old, size_t size)
+{
+    return allocations_left-- == 0 ? NULL : __real_realloc(old, size);
+}
+
+ZONE_TEST(an_update_that_runs_out_of_memory_is_completed_by_the_next)
+{
+    const struct siphash_key key = zone.index.key;
+    long failures = 0;
+    announce("a.b", "10.0.0.2", "v=1.2,svc:web=80:passing");
+    announce("c", "fd00::3", "v=2,svc:web=80:passing");
+    ask("serf", DNS_TYPE_SOA);
+    size_t node_count = zone.index.node_count;
+    for (bool completed = false; !completed; failures++) {
+        dns_index_fini(&zone.index);
+        dns_index_init(&zone.index, &key);
+        allocations_left = failures;
+        completed = dns_index_update(&zone.index, node->serf);
+        allocations_left = -1;
+        assert_lookup("web.service.serf", SRV, "1 80 a.b.node.serf, 1 80 c.node.serf");
+        assert_lookup("1.2.v.tag.serf", A, "10.0.0.2");
+        assert_int_equal(zone.index.node_count, node_count);
+    }
+    assert_true(failures > (long)node_count);
+}
+
 /* Returns the basic blocks that it takes to apply one change and answer three queries. */
 static uint64_t cost_of_change_and_queries(const char *tags)
 {
