@@ -38,11 +38,27 @@ static void append_masked_line(struct buffer *out, const struct text_list *secre
     }
 }
 
+/* The markup of an error page would otherwise fill the excerpt. */
+static void append_without_markup(struct buffer *out, struct span html)
+{
+    bool inside_tag = false;
+    for (size_t i = 0; i < html.size; i++) {
+        inside_tag |= html.data[i] == '<';
+        buffer_append_u8(out, inside_tag ? ' ' : html.data[i]);
+        inside_tag &= html.data[i] != '>';
+    }
+}
+
 void check_append_excerpt(struct buffer *out, const struct check_spec *spec, struct span output)
 {
     BUFFER(line, MASKED_SIZE_MAX);
     BUFFER(without_credentials, MASKED_SIZE_MAX);
     BUFFER(masked, MASKED_SIZE_MAX);
+    BUFFER(page_text, MASKED_SIZE_MAX);
+    if (spec->kind != CHECK_COMMAND && span_starts_with(span_trim_start(output, " \t\r\n"), "<")) {
+        append_without_markup(&page_text, output);
+        output = buffer_span(&page_text);
+    }
     append_masked_line(&line, &spec->secrets, output);
     log_append_without_queries(&masked, log_redact_urls(buffer_span(&line), &without_credentials));
     struct span text = buffer_span(&masked);

@@ -16,7 +16,7 @@ struct check_result {
 typedef void check_done(void *context, const struct check_result *result);
 
 /* Appends about CHECK_EXCERPT_SIZE_MAX bytes of `output` as one line that is safe to print: the end
- * of a command's output, or the start of a body. The check's secrets, and the credentials and
+ * of a command's output, or the start of a body without its HTML tags. The check's secrets, and the credentials and
  * queries of any URL, are masked. */
 void check_append_excerpt(struct buffer *out, const struct check_spec *spec, struct span output);
 

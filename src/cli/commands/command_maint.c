@@ -112,9 +112,15 @@ static int run_connected(const struct maint_options *options, struct rpc_client 
     bool change = options->enable || options->disable;
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     BUFFER(out, TEXT_SIZE_MAX);
-    if (change && !rpc_client_call(client, RPC_MAINTENANCE, &request, RPC_WAIT, NULL, &error))
-        return client_error(&options->client, "Error changing maintenance", &error);
+    /* The report is fetched first to find out whether the agent knows this command at all. */
     SCOPED(json_decrefp) json_t *report = fetch_report(client, &error);
+    if (report && change &&
+        !rpc_client_call(client, RPC_MAINTENANCE, &request, RPC_WAIT, NULL, &error))
+        return client_error(&options->client, "Error changing maintenance", &error);
+    if (report && change) {
+        json_decref(report);
+        report = fetch_report(client, &error);
+    }
     if (!report)
         return client_error(&options->client, "Error querying agent", &error);
     json_t *entries = json_object_get(report, "maintenance");

@@ -156,7 +156,8 @@ function fillRow(row, member) {
   const key = JSON.stringify(member.tags);
   if (row.tags !== key)
     tags.replaceChildren(...Object.entries(member.tags).map(([tag, value]) =>
-      make("span", value === "failing" ? "tag bad" : "tag", make("i", "", tag + " "), value)));
+      make("span", /^(\d+:)?failing(:|$)/.test(value) ? "tag bad" : "tag",
+           make("i", "", tag + " "), value)));
   row.tags = key;
 }
 

@@ -35,3 +35,9 @@ TEST(long_output_keeps_the_end_of_a_command_and_the_start_of_a_body)
     assert_excerpt("'true'", output, end);
     assert_excerpt("'http://a'", output, start);
 }
+
+TEST(the_excerpt_of_an_error_page_is_its_text)
+{
+    assert_excerpt("'http://a'", "<html>\n<h1 id=a>502</h1><p>No upstream</p>", "502 No upstream");
+    assert_excerpt("'true'", "<stdin>: 1 < 2", "<stdin>: 1 < 2");
+}

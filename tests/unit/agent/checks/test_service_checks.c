@@ -168,18 +168,16 @@ TEST_F(checks_that_a_reload_adds_take_nothing_out_of_rotation, set_up, tear_down
     assert_tags("health=failing svc:web=80:passing");
 }
 
-static void flush_changes(void)
+TEST_F(changes_are_reported_at_once_until_a_check_flaps, set_up, tear_down)
 {
-    loop_turn(config.loop, false);
-}
-
-TEST_F(the_first_result_and_the_next_changes_are_reported_at_once, set_up, tear_down)
-{
+    const unsigned immediate = 1 + CHECK_CHANGE_BURST; /* the first result is exempt */
+    uint64_t start = loop_now();
     configure("{'check': " CHECK(", 'failure_threshold': 1, 'success_threshold': 1") "}", NULL);
-    for (unsigned i = 1; i <= CHECK_CHANGE_BURST + 1; i++) {
+    for (unsigned i = 1; i <= immediate + 3; i++) {
         (i % 2 == 1 ? pass : fail_once)();
         setenv("STATUS", i % 2 == 1 ? "3" : "0", 1);
-        flush_changes();
-        assert_int_equal(changes, i);
+        loop_turn(config.loop, false);
+        assert_in_range(changes, i < immediate ? i : immediate,
+                        immediate + (loop_now() - start) / CHECK_CHANGE_INTERVAL_NS);
     }
 }
