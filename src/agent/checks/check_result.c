@@ -54,12 +54,13 @@ void check_append_excerpt(struct buffer *out, const struct check_spec *spec, str
     BUFFER(line, MASKED_SIZE_MAX);
     BUFFER(without_credentials, MASKED_SIZE_MAX);
     BUFFER(masked, MASKED_SIZE_MAX);
-    BUFFER(page_text, MASKED_SIZE_MAX);
-    if (spec->kind != CHECK_COMMAND && span_starts_with(span_trim_start(output, " \t\r\n"), "<")) {
-        append_without_markup(&page_text, output);
-        output = buffer_span(&page_text);
-    }
     append_masked_line(&line, &spec->secrets, output);
+    if (spec->kind != CHECK_COMMAND && span_starts_with(buffer_span(&line), "<")) {
+        BUFFER(page_text, MASKED_SIZE_MAX);
+        append_without_markup(&page_text, buffer_span(&line));
+        buffer_reset(&line);
+        append_masked_line(&line, &spec->secrets, buffer_span(&page_text));
+    }
     log_append_without_queries(&masked, log_redact_urls(buffer_span(&line), &without_credentials));
     struct span text = buffer_span(&masked);
     if (text.size <= CHECK_EXCERPT_SIZE_MAX) {
