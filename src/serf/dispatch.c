@@ -176,7 +176,6 @@ static void member_joined(struct serf *serf, uint32_t member)
 static void member_departed(struct serf *serf, uint32_t member)
 {
     if (member_at(&serf->core.table, member)->in_serf) {
-        event_cutoff_member_departed(serf);
         retry_join_member_departed(serf);
         members_handle_leave(serf, member);
     }
@@ -204,7 +203,8 @@ static void handle_report(struct serf *serf, struct effect *effect)
         break;
     case EFFECT_SWIM_REMOTE_STATE:
         push_pull_state_merge(serf, copy_received(serf, effect->payload.bytes),
-                              effect->payload.stream, &effect->payload.from);
+                              effect->payload.stream, &effect->payload.from,
+                              effect->payload.is_reply);
         shrink_received(serf);
         break;
     case EFFECT_SWIM_JOIN_DONE:
@@ -309,8 +309,10 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         record_clock(serf);
         break;
     case TIMER_EVENT_GAP:
-        if (serf_uses(serf, SERF_MECHANISM_GAP_DETECTION))
-            gap_timer(serf);
+        event_gaps_fetch_timer(serf);
+        break;
+    case TIMER_EVENT_AUDIT:
+        event_gaps_audit_timer(serf);
         break;
     case TIMER_OVERLAY:
         overlay_round(serf, now - timer->deadline);

@@ -109,11 +109,6 @@ void serf_stats(const struct serf *serf, struct serf_stats *stats)
     };
 }
 
-bool serf_was_in_cluster(const struct serf *serf)
-{
-    return serf->cutoff.was_in_cluster;
-}
-
 bool serf_found_only_self(const struct serf *serf)
 {
     return serf->retry_join.self_only_attempts >= SELF_ONLY_ATTEMPTS;

@@ -39,18 +39,18 @@ static void write_left_members(const struct member_table *table, struct buffer *
             msgpack_write_raw(out, member_name(table, member));
 }
 
-void push_pull_state_write(void *context, bool join, struct buffer *out)
+void push_pull_state_write(void *context, const struct swim_state_request *request,
+                           struct buffer *out)
 {
-    const struct serf *serf = context;
+    struct serf *serf = context;
     const struct member_table *table = &serf->core.table;
-    bool some_failed = join && table->status_count[STATUS_FAILED] > 0;
+    bool some_failed = request->join && table->status_count[STATUS_FAILED] > 0;
     buffer_append_u8(out, SERF_PUSH_PULL);
     bool knows_time = serf->config.time_of_day > 0;
-    msgpack_write_map(out, 6u + some_failed + knows_time);
+    msgpack_write_map(out, 7u + some_failed + knows_time);
     msgpack_write_raw_text(out, "EventLTime");
     msgpack_write_unsigned(out, serf->clocks.event);
-    msgpack_write_raw_text(out, "Events");
-    write_event_ring(serf, out);
+    event_exchange_write(serf, request, out);
     if (some_failed) {
         msgpack_write_raw_text(out, "Failed");
         failed_members_write(serf, out);
@@ -171,49 +171,6 @@ static bool visit_ltimes(struct serf *serf, struct span encoded, struct left_mem
     return true;
 }
 
-/* With `serf` NULL, only checks that the slot is well formed. */
-static bool merge_event_slot(struct serf *serf, struct span encoded)
-{
-    struct event_slot_message slot;
-    struct msgpack_reader reader = msgpack_reader_of(encoded);
-    uint32_t count = 0;
-    if (msgpack_read_structure(&reader, &event_slot_structure, &slot) != MSGPACK_OK)
-        return false;
-    reader = msgpack_reader_of(slot.events);
-    if (slot.events.size > 0 && msgpack_read_array(&reader, &count) != MSGPACK_OK)
-        return false;
-    for (; count > 0; count--) {
-        struct event_slot_entry entry;
-        if (msgpack_read_structure(&reader, &event_slot_entry_structure, &entry) != MSGPACK_OK)
-            return false;
-        struct user_event_message event = {
-            .ltime = slot.ltime, .name = entry.name, .payload = entry.payload};
-        if (serf && slot.ltime >= serf->cutoff.push_pull_min_ltime)
-            handle_user_event(serf, &event);
-    }
-    return true;
-}
-
-/* With `serf` NULL, only checks that the events are well formed. */
-static bool merge_events(struct serf *serf, struct span encoded)
-{
-    struct msgpack_reader reader = msgpack_reader_of(encoded);
-    uint32_t count = 0;
-    if (encoded.size == 0)
-        return true;
-    if (msgpack_read_array(&reader, &count) != MSGPACK_OK)
-        return false;
-    for (; count > 0; count--) {
-        size_t start = reader.offset;
-        if (msgpack_skip(&reader) != MSGPACK_OK)
-            return false;
-        /* HashiCorp Serf sends nil for an unused slot, which decodes as a slot without events. */
-        if (!merge_event_slot(serf, span_make(encoded.data + start, reader.offset - start)))
-            return false;
-    }
-    return true;
-}
-
 static bool merge_members(struct serf *serf, const struct serf_push_pull *state)
 {
     struct left_members left = {.key = serf->core.pool->key};
@@ -256,7 +213,7 @@ static bool state_is_well_formed(const struct serf_push_pull *state)
         if (msgpack_read_bytes(&reader, &name) != MSGPACK_OK ||
             msgpack_read_unsigned(&reader, UINT64_MAX, &ltime) != MSGPACK_OK)
             return false;
-    return merge_events(NULL, state->events);
+    return event_exchange_is_well_formed(state);
 }
 
 /* Keeps one entry per address, and evicts the oldest. */
@@ -282,7 +239,7 @@ static void log_malformed(struct serf *serf)
 }
 
 void push_pull_state_merge(struct serf *serf, struct span bytes, uint32_t stream,
-                           const struct endpoint *from)
+                           const struct endpoint *from, bool reply)
 {
     assert(from);
     if (bytes.size == 0)
@@ -306,16 +263,13 @@ void push_pull_state_merge(struct serf *serf, struct span bytes, uint32_t stream
      * seen. */
     if (state.ltime > 0)
         lamport_witness(&serf->clocks.member, state.ltime - 1);
-    if (state.event_ltime > 0)
-        lamport_witness(&serf->clocks.event, state.event_ltime - 1);
     if (state.query_ltime > 0)
         lamport_witness(&serf->clocks.query, state.query_ltime - 1);
-    event_cutoff_before_merge(serf, stream, &state);
+    event_exchange_meet(serf, &state, reply);
     failed_members_merge(serf, state.failed);
     if (state.time > 0 && state.time <= UINT32_MAX && serf->config.time_of_day > 0)
         record_peer_clock(serf, from, state.time);
-    bool complete = merge_members(serf, &state);
-    if (!merge_events(serf, state.events) || !complete)
+    if (!merge_members(serf, &state))
         log_malformed(serf);
-    event_cutoff_after_merge(serf);
+    event_exchange_merge(serf, &state, reply, stream, from);
 }

@@ -371,10 +371,6 @@ bool serf_found_only_self(const struct serf *serf);
 /* Returns whether the snapshot lists peers, none of which has been found since the restart. */
 bool serf_is_rejoining(const struct serf *serf);
 
-/* Returns whether the member was part of a cluster before it restarted or found itself alone. It
- * has then missed events, and a join should replay them. */
-bool serf_was_in_cluster(const struct serf *serf);
-
 /* A parsed item of a list of addresses to join. */
 struct join_address {
     enum resolve_kind kind;

@@ -51,8 +51,8 @@ static void check_clocks(const struct serf *serf)
     assert(serf->recorder.event_clock < serf->clocks.event);
     assert(serf->recorder.query_clock < serf->clocks.query);
     /* A local event or query must not be rejected as too old. */
-    assert(serf->cutoff.min_ltime <= serf->clocks.event);
-    assert(serf->event_ring.floor <= serf->clocks.event);
+    assert(serf->progress.done_below <= serf->clocks.event);
+    assert(serf->window.floor <= serf->gaps.cursor && serf->gaps.cursor <= serf->clocks.event);
     assert(serf->responder.min_ltime <= serf->clocks.query);
 }
 
@@ -62,8 +62,11 @@ static void check_delivery(const struct serf *serf)
     assert(serf->coalescer.count == 0 || timer_armed(&serf->coalescer.quiescent));
     assert(serf->coalescer.by_member.count <= serf->coalescer.count);
     assert(serf->held.count == 0 || timer_armed(&serf->held.quiescent));
-    assert(serf->held.count <= SNAPSHOT_HELD_MAX);
-    assert(serf->event_ring.bytes <= EVENT_RING_BYTES_MAX);
+    assert(serf->held.count <= HELD_EVENTS_MAX);
+    assert(serf->window.bytes <= EVENT_WINDOW_BYTES_MAX);
+    assert(serf->progress.awaited <= serf->progress.count);
+    assert((serf->gaps.missed == 0 && serf->progress.awaited == 0) ||
+           timer_armed(&serf->gaps.audit_timer));
 }
 
 static void check_overlay(const struct overlay *overlay)

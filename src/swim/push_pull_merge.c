@@ -189,7 +189,8 @@ static void finish_merge(struct swim *swim, struct swim_stream *stream)
     if (state.size > 0)
         outbox_add(&swim->core->outbox,
                    (struct effect){.kind = EFFECT_SWIM_REMOTE_STATE,
-                                   .payload = {state, stream->id, stream->remote}});
+                                   .payload = {state, stream->id, stream->remote,
+                                               stream->kind != STREAM_KIND_INCOMING}});
     if (stream->kind == STREAM_KIND_JOIN)
         stream_report_join(swim, stream, NULL);
     stream_table_remove(swim, stream);

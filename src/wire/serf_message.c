@@ -23,6 +23,7 @@ static const struct msgpack_field join_intent_fields[] = {
 const struct msgpack_structure join_intent_structure = STRUCTURE(join_intent_fields);
 
 static const struct msgpack_field user_event_fields[] = {
+    {MSGPACK_NAME("Age"), FIELD_U64, offsetof(struct user_event_message, age), 4, true},
     {MSGPACK_NAME("CC"), FIELD_BOOL, offsetof(struct user_event_message, coalesce), 3, false},
     {MSGPACK_NAME("LTime"), FIELD_U64, offsetof(struct user_event_message, ltime), 0, false},
     {MSGPACK_NAME("Name"), FIELD_STRING, offsetof(struct user_event_message, name), 1, false},
@@ -64,6 +65,8 @@ const struct msgpack_structure query_response_structure = STRUCTURE(query_respon
 
 static const struct msgpack_field serf_push_pull_fields[] = {
     {MSGPACK_NAME("EventLTime"), FIELD_U64, offsetof(struct serf_push_pull, event_ltime), 3, false},
+    {MSGPACK_NAME("EventSummary"), FIELD_VALUE, offsetof(struct serf_push_pull, event_summary), 8,
+     true},
     {MSGPACK_NAME("Events"), FIELD_VALUE, offsetof(struct serf_push_pull, events), 4, false},
     {MSGPACK_NAME("Failed"), FIELD_VALUE, offsetof(struct serf_push_pull, failed), 6, true},
     {MSGPACK_NAME("LTime"), FIELD_U64, offsetof(struct serf_push_pull, ltime), 0, false},
@@ -83,10 +86,20 @@ static const struct msgpack_field event_slot_fields[] = {
 const struct msgpack_structure event_slot_structure = STRUCTURE(event_slot_fields);
 
 static const struct msgpack_field event_slot_entry_fields[] = {
+    {MSGPACK_NAME("Age"), FIELD_U64, offsetof(struct event_slot_entry, age), 2, true},
+    {MSGPACK_NAME("CC"), FIELD_BOOL, offsetof(struct event_slot_entry, coalesce), 3, true},
     {MSGPACK_NAME("Name"), FIELD_STRING, offsetof(struct event_slot_entry, name), 0, false},
     {MSGPACK_NAME("Payload"), FIELD_BYTES, offsetof(struct event_slot_entry, payload), 1, false},
 };
 const struct msgpack_structure event_slot_entry_structure = STRUCTURE(event_slot_entry_fields);
+
+static const struct msgpack_field event_summary_fields[] = {
+    {MSGPACK_NAME("Cluster"), FIELD_U64, offsetof(struct event_summary, cluster), 0, false},
+    {MSGPACK_NAME("Floor"), FIELD_U64, offsetof(struct event_summary, floor), 1, true},
+    {MSGPACK_NAME("Skipped"), FIELD_U64, offsetof(struct event_summary, skipped_to), 2, true},
+    {MSGPACK_NAME("Sums"), FIELD_BYTES, offsetof(struct event_summary, checksums), 3, true},
+};
+const struct msgpack_structure event_summary_structure = STRUCTURE(event_summary_fields);
 
 static const struct msgpack_field conflict_response_fields[] = {
     {MSGPACK_NAME("Addr"), FIELD_BYTES, offsetof(struct conflict_response, address), 1, false},

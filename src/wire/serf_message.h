@@ -36,6 +36,7 @@ struct user_event_message {
     struct span name;
     struct span payload; /* encoded as nil if `data` is NULL */
     bool coalesce;       /* "CC" on the wire */
+    uint64_t age; /* cserf only: microseconds since it was sent, if it is rebroadcast later */
 };
 
 struct query_message {
@@ -91,7 +92,8 @@ struct serf_push_pull {
     struct span left_members;
     uint64_t event_ltime;
     struct span events;
-    struct span failed; /* cserf only: the failed members, sent during a join */
+    struct span failed;        /* cserf only: the failed members, sent during a join */
+    struct span event_summary; /* cserf only: an encoded event_summary */
     uint64_t query_ltime;
     uint64_t time; /* cserf only: the sender's wall clock, as Unix time in seconds */
 };
@@ -104,6 +106,16 @@ struct event_slot_message {
 struct event_slot_entry {
     struct span name;
     struct span payload;
+    uint64_t age;  /* cserf only: microseconds since it was sent, or 0 if unknown */
+    bool coalesce; /* cserf only, and only with an age */
+};
+
+/* A cserf extension that describes the sender's window of user events. */
+struct event_summary {
+    uint64_t cluster;      /* the id of the sender's cluster; never 0 */
+    uint64_t floor;        /* the first Lamport time in the window */
+    uint64_t skipped_to;   /* earlier times without an event are not a gap */
+    struct span checksums; /* four bytes for each bucket of times, from that of `floor` on */
 };
 
 /* The response to a name conflict query. If the name is unknown, nil is sent instead. */
@@ -158,6 +170,7 @@ extern const struct msgpack_structure query_response_structure;
 extern const struct msgpack_structure serf_push_pull_structure;
 extern const struct msgpack_structure event_slot_structure;
 extern const struct msgpack_structure event_slot_entry_structure;
+extern const struct msgpack_structure event_summary_structure;
 extern const struct msgpack_structure conflict_response_structure;
 extern const struct msgpack_structure key_request_structure;
 extern const struct msgpack_structure key_response_structure;

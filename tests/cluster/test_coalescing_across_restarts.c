@@ -219,29 +219,6 @@ TEST(buffered_event_stays_in_the_snapshot_until_a_peer_resends_it)
     }
 }
 
-/* More events are buffered than a snapshot can hold. Keeping the newest is best, because coalescing
- * delivers only the last event of each name. */
-TEST(snapshot_keeps_the_newest_buffered_events)
-{
-    struct siphash_key key = {1, 2};
-    struct intern_pool pool;
-    struct snapshot snapshot;
-    struct buffer file;
-    intern_init(&pool, &key);
-    snapshot_init(&snapshot, &pool);
-    buffer_init(&file, 1 << 20);
-    enum { LAST = SNAPSHOT_HELD_MAX + 10 };
-    for (uint32_t ltime = 1; ltime <= LAST; ltime++)
-        snapshot_write_event_held(&file, &(struct snapshot_event){.ltime = ltime, .mark = 7});
-    assert_true(snapshot_read(&snapshot, buffer_span(&file), false));
-    assert_int_equal(snapshot.held_count, SNAPSHOT_HELD_MAX);
-    for (uint32_t i = 0; i < snapshot.held_count; i++)
-        assert_in_range(snapshot.held[i].ltime, LAST - SNAPSHOT_HELD_MAX + 1, LAST);
-    snapshot_fini(&snapshot);
-    buffer_fini(&file);
-    intern_fini(&pool);
-}
-
 TEST(buffered_event_that_no_peer_can_resend_expires)
 {
     struct serf_config config = coalescing();
@@ -254,7 +231,7 @@ TEST(buffered_event_that_no_peer_can_resend_expires)
         send_event(network, host, "event", false);
     buffer_reset(&host->snapshot);
     assert_true(serf_write_snapshot(host->serf, &host->snapshot));
-    assert_null(strstr(buffer_text(&host->snapshot), "# event-held"));
+    assert_null(strstr(buffer_text(&host->snapshot), "# event-due"));
     network_free(network);
 }
 
@@ -399,7 +376,7 @@ TEST(newly_joined_member_is_not_reported_as_departed_after_a_restart)
     network_free(network);
 }
 
-TEST(events_with_the_same_name_keep_their_order_when_the_buffer_overflows)
+TEST(newest_event_of_a_name_wins_when_the_buffer_overflows)
 {
     enum { HELD_MAX = 4096 };
     struct serf_config config = coalescing();
@@ -414,10 +391,9 @@ TEST(events_with_the_same_name_keep_their_order_when_the_buffer_overflows)
     assert_int_equal(seen(host, "user "), 0);
     host_hears_event(network, host, 1 + HELD_MAX, "deploy", span_text("v2"));
     network_run(network, SECONDS(5));
-    assert_int_equal(seen(host, "user "), HELD_MAX + 1);
-    const char *first = strstr(buffer_text(&host->events), "user deploy v1");
-    assert_non_null(first);
-    assert_non_null(strstr(first, "user deploy v2"));
+    assert_int_equal(seen(host, "user "), HELD_MAX);
+    assert_int_equal(seen(host, "user deploy v1"), 0);
+    assert_int_equal(seen(host, "user deploy v2"), 1);
     network_free(network);
 }
 

@@ -431,6 +431,9 @@ static void perform(struct network *network, struct host *host, const struct eff
         buffer_printf(&host->answers, "report %.*s %s %u\n", SPAN_PRINT(effect->report.member),
                       event_result_name(effect->report.result), effect->report.status);
         break;
+    case EFFECT_EVENTS_MISSED:
+        host->events_missed += effect->missed.count;
+        break;
     case EFFECT_COMMAND_DONE:
         host->done_command = effect->done.command;
         host->done_ok = effect->done.ok;

@@ -23,6 +23,7 @@ struct host {
     uint64_t ended;         /* when the last instance exited, in Unix seconds */
     struct buffer answers;  /* "ack N from\n", "answer N from payload\n", "done N\n", "keys ..." */
     struct buffer events;   /* "member-join a b\n" as the application sees them */
+    uint64_t events_missed; /* as reported by all instances */
     uint32_t done_command, done_count; /* the last EFFECT_COMMAND_DONE */
     bool done_ok;
     struct buffer done_error;

@@ -78,7 +78,7 @@ static void on_quiet(void *context)
     }
     mdns->joining_count = mdns->batch_count;
     mdns->batch_count = 0;
-    bool replay = mdns->config.replay || serf_was_in_cluster(node_serf(mdns->config.node));
+    bool replay = mdns->config.replay;
     join_log_begin(mdns->config.log, addresses, mdns->joining_count, replay);
     node_join(mdns->config.node, addresses, mdns->joining_count, replay, on_joined, mdns);
 }

@@ -1,46 +1,61 @@
-/* Decides which user events are too old for this member to deliver.
+/* Decides whether a user event is old, which means that it is not delivered here.
  *
- * A push/pull state lists recent events, and some of them may predate this member. The rules are:
+ * An event is old if it was sent before this member joined the cluster in which it was sent. Its
+ * Lamport time cannot tell: members that have been apart use the same times for different events.
+ * So every holder tracks an event's age and sends it along, which needs no shared clock. The
+ * receiver compares it with its own time of joining, which the snapshot keeps across restarts and
+ * leaves. How and through whom the event arrives makes no difference.
  *
- * - A new member delivers no event that was sent before it joined, unless the join asks for replay.
- * - A member that was away delivers what it missed, however it comes back.
- * - A member that joins another cluster delivers no event that was sent there before.
- *
- * A state comes from another cluster if this member has met none of the members in it. It has met a
- * member if it knows the Lamport time of that member's last join. That time comes from the member
- * itself or with the state of a cluster that it is in. An alive message does not count, because it
- * spreads a name before any push/pull has said how many events there have been.
- *
- * Members that start together next to an existing cluster may meet each other first. So while a new
- * member is settling in, it also skips the events of any state that lists members it has not met;
- * events that are broadcast meanwhile are new, and are delivered. It has settled one push/pull
- * interval after its first meeting, by when it has met every member that was there. */
+ * A member can join more than one cluster in its life. It is in a new one when a push/pull state
+ * has another cluster id and lists no member that it knows. The event clock in that state then
+ * bounds the events that had been sent there. The same bound stands in for the age of events that
+ * come from HashiCorp Serf agents, whose states have no ages. */
 #ifndef SERF_EVENT_CUTOFF_H
 #define SERF_EVENT_CUTOFF_H
 
+#include "event_window.h"
 #include "serf_message.h"
+#include "snapshot.h"
 
 struct serf;
 
+/* Set in the id that a member proposes until it has met another. The lowest id wins, so a newcomer
+ * adopts the id of the cluster. */
+#define CLUSTER_ID_PROPOSED (UINT64_C(1) << 63)
+
+/* Times are on the core's clock, and INT64_MIN if they predate every event. */
 struct event_cutoff {
-    uint64_t min_ltime;           /* earlier events are dropped, however they arrive */
-    uint64_t push_pull_min_ltime; /* earlier events are dropped if they arrive in a state */
-    uint64_t settled_at;          /* UINT64_MAX until this member has met another */
-    bool was_in_cluster;          /* see serf_was_in_cluster */
-    /* This member has restarted and believes that it is returning to its cluster, so it wants the
-     * events that it missed. */
-    bool returning;
+    uint64_t cluster; /* the id of the cluster; random, and not 0 */
+    bool joined;      /* this member, or a previous instance, has met another */
+    int64_t joined_at;
+
+    /* When this member last met a cluster that was new to it, and that cluster's event clock. */
+    int64_t met_at;
+    uint64_t met_ltime;
+
+    uint64_t unsettled_until; /* see is_new_cluster */
+    bool found_known_peer;    /* a peer from the snapshot has appeared since the last state */
 };
 
-/* Raises the cutoff if the events of a state predate this member. Call it before anything else in
- * the state is merged. `stream` is the stream that the state arrived on. */
-void event_cutoff_before_merge(struct serf *serf, uint32_t stream,
-                               const struct serf_push_pull *state);
+/* Starts as a newcomer, with a proposed cluster id that is derived from the member's seed. */
+void event_cutoff_init(struct serf *serf, const uint8_t *seed);
 
-/* Starts the settling period at the first state that introduces another member. */
-void event_cutoff_after_merge(struct serf *serf);
+/* Continues the membership of the previous instance, if the snapshot is this member's own and is
+ * recent enough. */
+void event_cutoff_restore(struct serf *serf, const struct snapshot *restored);
 
-/* Notes that a member has departed. If that leaves a settled member alone, later joins replay. */
-void event_cutoff_member_departed(struct serf *serf);
+/* Returns what the snapshot must keep of a member that has joined. */
+struct snapshot_membership event_cutoff_membership(const struct serf *serf);
+
+/* Updates the cutoff for a state from another member, before anything else in it is merged. `reply`
+ * is set if this member started the push/pull. `summary` is zero if the state has none. */
+void event_cutoff_meet(struct serf *serf, const struct serf_push_pull *state,
+                       const struct event_summary *summary, bool reply);
+
+/* Returns whether a join in progress has asked for old events too. */
+bool event_cutoff_is_lifted(const struct serf *serf);
+
+/* Returns whether an event that did not come straight from its sender's broadcast is old. */
+bool event_is_old(const struct serf *serf, const struct user_event *event);
 
 #endif

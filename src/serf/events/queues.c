@@ -171,8 +171,6 @@ static void check_queue(struct serf *serf, struct broadcast_queue *queue)
 
 void queues_check(struct serf *serf)
 {
-    serf->event_ring.recent = serf->event_ring.latest;
-    serf->event_ring.latest = serf->clocks.event;
     measure(&serf->metrics.intent_queue, serf->queues.intents.count);
     measure(&serf->metrics.query_queue, queues_query_depth(serf));
     measure(&serf->metrics.event_queue, queues_event_depth(serf));

@@ -94,16 +94,6 @@ bool reconnect_restore(struct serf *serf, const struct snapshot *snapshot)
         return true;
     if (!known_peers_load(serf, snapshot))
         return false;
-    /* The cluster has reaped a member that was away for longer than reconnect_timeout. It returns
-     * as a new member, and does not run last week's events. */
-    bool reaped = known_peers_timed_out(serf, snapshot->ended_by);
-    if (reaped)
-        serf_log(serf, LOG_LEVEL_INFO,
-                 "serf: Away for longer than reconnect_timeout: missed user events will not run");
-    /* If all former peers have left, only the event clock shows that there was a cluster. */
-    serf->cutoff.was_in_cluster =
-        !reaped && (serf->known_peers.count > 0 || snapshot->event_clock > 0);
-    serf->cutoff.returning = serf->cutoff.was_in_cluster;
     serf->reconnect.rejoining = serf->known_peers.count > 0;
     resume_sweep(serf);
     return true;
@@ -129,7 +119,6 @@ static void sweep_exhausted(struct serf *serf)
         return;
     }
     serf_log(serf, LOG_LEVEL_WARN, "serf: Failed to re-join any previously known node");
-    serf->cutoff.returning = false;
     /* The next periodic reconnect starts the new sweep. */
     known_peers_restart_sweep(serf);
 }
@@ -185,7 +174,7 @@ static void rejoin_peer(struct serf *serf, const struct reconnect_probe *probe)
     struct span address = span_text(endpoint_text(&probe->address, text));
     uint64_t timeout = serf->config.swim.tcp_timeout;
     struct join *join =
-        join_start(serf, JOIN_REJOIN, &address, 1, serf->cutoff.was_in_cluster,
+        join_start(serf, JOIN_REJOIN, &address, 1, false,
                    timeout < rejoin_dial_timeout ? timeout : rejoin_dial_timeout, rejoin_done);
     if (!join) {
         resume_sweep(serf);
@@ -278,7 +267,7 @@ void reconnect_member_joined(struct serf *serf, uint32_t member)
 {
     struct span name = member_name(&serf->core.table, member);
     if (known_peers_remove(serf, name))
-        serf->cutoff.returning = serf->cutoff.was_in_cluster;
+        serf->cutoff.found_known_peer = true;
     /* Until a state has arrived, the probe goes on: the push/pull after it brings missed events. */
     if (!swim_has_remote_state(serf->swim))
         return;

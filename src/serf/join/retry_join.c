@@ -171,9 +171,8 @@ static void start_join(struct serf *serf, enum join_purpose purpose)
         dial_timeout = fast_dial_timeout;
     /* A member that was in the cluster before wants the events that it missed. Those that it has
      * seen are filtered anyway. */
-    bool replay = state->replay || serf->cutoff.was_in_cluster;
     struct join *join =
-        join_start(serf, purpose, addresses, count, replay, dial_timeout, join_done);
+        join_start(serf, purpose, addresses, count, state->replay, dial_timeout, join_done);
     free(addresses);
     if (!join)
         return;

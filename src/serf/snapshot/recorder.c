@@ -63,7 +63,7 @@ void record_clock_soon(struct serf *serf)
         timer_set(&serf->core.timers, &serf->recorder.timer, serf->core.now + clock_delay);
 }
 
-/* Once the member is leaving, nothing more is recorded about members, events or queries. */
+/* Once the member is leaving, nothing more is recorded about members or queries. */
 static bool is_recording(const struct serf *serf)
 {
     return serf->config.record && serf->state == SERF_ALIVE;
@@ -96,6 +96,8 @@ void record_not_alive(struct serf *serf, struct span name)
 void record_member(struct serf *serf, uint32_t member, bool alive)
 {
     struct endpoint endpoint = member_endpoint(&serf->core.table, member);
+    if (alive && member != serf->core.self && !serf->cutoff.joined)
+        record_newcomer(serf);
     if (alive)
         record_peer(serf, member_name(&serf->core.table, member), &endpoint, 0);
     else
@@ -117,44 +119,69 @@ void record_known_peer(struct serf *serf, const struct snapshot_peer *peer)
     record_peer(serf, atom_span(peer->name), &peer->endpoint, peer->failed_at);
 }
 
-void record_event_time(struct serf *serf, uint64_t ltime)
-{
-    if (!serf->recorder.ended && is_recording(serf))
-        advance_clock(serf, "event-clock", &serf->recorder.event_clock, ltime, true);
-}
-
 void record_query_time(struct serf *serf, uint64_t ltime)
 {
     if (!serf->recorder.ended && is_recording(serf))
         advance_clock(serf, "query-clock", &serf->recorder.query_clock, ltime, true);
 }
 
-void record_event_held(struct serf *serf, const struct snapshot_event *event)
+/* --- user events --- */
+
+/* Ends a record that has finished or skipped the events up to `ltime`. The event clock is for
+ * HashiCorp Serf and earlier releases, which do not read the other lines. */
+static void end_with_event_clock(struct serf *serf, struct buffer *out, uint64_t ltime)
 {
-    if (serf->recorder.ended || !is_recording(serf))
-        return;
-    bool advances = event->ltime > serf->recorder.event_clock;
-    struct buffer *out = begin_record(serf, false);
+    bool advances = ltime > serf->recorder.event_clock;
     if (advances)
-        snapshot_write_time(out, "event-clock", event->ltime);
-    snapshot_write_event_held(out, event);
+        snapshot_write_time(out, "event-clock", ltime);
     if (end_record(serf) && advances)
-        serf->recorder.event_clock = event->ltime;
+        serf->recorder.event_clock = ltime;
 }
 
-void record_events_delivered(struct serf *serf, const struct snapshot_event *undelivered,
-                             uint32_t count)
+void record_event(struct serf *serf, const struct event_record *record, bool urgent)
 {
     if (!serf->config.record)
-        /* This is written even after a leave, because the next instance may ignore the "leave"
-         * line. */
         return;
-    struct buffer *out = begin_record(serf, true);
-    buffer_append_text(out, SNAPSHOT_EVENTS_DELIVERED);
-    for (uint32_t i = 0; i < count; i++)
-        snapshot_write_event_held(out, &undelivered[i]);
+    struct buffer *out = begin_record(serf, urgent);
+    snapshot_write_event(out, record);
+    end_with_event_clock(serf, out, record->kind == EVENT_RECORD_DONE ? record->id.ltime : 0);
+}
+
+void record_event_cursor(struct serf *serf)
+{
+    if (!serf->config.record)
+        return;
+    struct buffer *out = begin_record(serf, false);
+    snapshot_write_event_cursor(out, serf->gaps.cursor);
+    end_with_event_clock(serf, out, serf->gaps.cursor - 1);
+}
+
+void record_membership(struct serf *serf)
+{
+    if (!serf->config.record)
+        return;
+    struct snapshot_membership membership = event_cutoff_membership(serf);
+    snapshot_write_membership(begin_record(serf, false), &membership);
     end_record(serf);
 }
+
+void record_newcomer(struct serf *serf)
+{
+    if (!serf->config.record || serf->recorder.newcomer)
+        return;
+    buffer_append_text(begin_record(serf, false), SNAPSHOT_NEWCOMER);
+    serf->recorder.newcomer = end_record(serf);
+}
+
+void record_event_clock_again(struct serf *serf)
+{
+    if (!serf->config.record || serf->recorder.event_clock == 0)
+        return;
+    snapshot_write_time(begin_record(serf, false), "event-clock", serf->recorder.event_clock);
+    end_record(serf);
+}
+
+/* --- member events and leaving --- */
 
 void record_departure_held(struct serf *serf, enum member_event_type type,
                            const struct atom *identity)

@@ -4,11 +4,10 @@
  * A membership change is recorded when it happens, before it is coalesced. Departures that the
  * coalescer holds are recorded too, so that a restart does not keep them from the application.
  *
- * The event clock says which user events have been received. It is written urgently after a
- * delivery, because a crash would otherwise deliver the event again. Held events are recorded one
- * by one, and the next instance accepts them whatever the clock says.
+ * User events are recorded one by one (event_progress.h). A finished event is written urgently,
+ * because a crash would otherwise run its handlers again.
  *
- * After the "leave" line only the member clock is recorded, because the next instance starts afresh
+ * After the "leave" line no members or queries are recorded, because the next instance forgets them
  * unless rejoin_after_leave is set. */
 #ifndef SERF_RECORDER_H
 #define SERF_RECORDER_H
@@ -22,7 +21,8 @@ struct recorder {
     struct timer timer;                       /* writes the member clock after it has advanced */
     uint64_t clock, event_clock, query_clock; /* the last values that were written */
     uint64_t wall_clock_read;                 /* the core's clock at config.time_of_day */
-    bool ended;                               /* record no more events or queries as seen */
+    bool ended;                               /* record no more queries or deliveries */
+    bool newcomer;                            /* record_newcomer has written its line */
     bool departures_held;                     /* the file has departures not marked as delivered */
 };
 
@@ -48,17 +48,21 @@ void record_failed(struct serf *serf, uint32_t member);
 void record_known_peer(struct serf *serf, const struct snapshot_peer *peer);
 void record_not_alive(struct serf *serf, struct span name);
 
-/* Record that the events or queries up to `ltime` were delivered or deliberately skipped. */
-void record_event_time(struct serf *serf, uint64_t ltime);
+/* Records that the queries up to `ltime` were delivered or deliberately skipped. */
 void record_query_time(struct serf *serf, uint64_t ltime);
 
-/* Records that a user event is being held for coalescing. */
-void record_event_held(struct serf *serf, const struct snapshot_event *event);
+/* Records a step in the progress of a user event. */
+void record_event(struct serf *serf, const struct event_record *record, bool urgent);
 
-/* Records that all held user events were delivered. That line clears the whole list, so the events
- * still awaited from the previous instance are written again after it. */
-void record_events_delivered(struct serf *serf, const struct snapshot_event *undelivered,
-                             uint32_t count);
+/* Records the time before which no user event is missing (event_gaps.h). */
+void record_event_cursor(struct serf *serf);
+
+/* Repeats the event clock, which HashiCorp Serf and earlier releases reset at a "leave" line. */
+void record_event_clock_again(struct serf *serf);
+
+/* Record when the member joined (event_cutoff.h), or that it has not, whichever peers are listed. */
+void record_membership(struct serf *serf);
+void record_newcomer(struct serf *serf);
 
 /* Record that a leave or failure event is being held, and that all of them were delivered. */
 void record_departure_held(struct serf *serf, enum member_event_type type,

@@ -115,8 +115,8 @@ static void forget_all(struct snapshot *snapshot)
     snapshot->peer_count = 0;
     hash_index_fini(&snapshot->index);
     hash_index_init(&snapshot->index, snapshot, peer_hash, peer_has_name);
-    snapshot->clock = snapshot->event_clock = snapshot->query_clock = 0;
-    snapshot->held_count = 0;
+    snapshot->clock = snapshot->query_clock = 0;
+    snapshot_events_read_leave(snapshot);
     forget_departures(snapshot, SPAN_EMPTY);
 }
 
@@ -124,10 +124,10 @@ void snapshot_fini(struct snapshot *snapshot)
 {
     forget_all(snapshot);
     free(snapshot->peers);
-    free(snapshot->held);
+    free(snapshot->event_records);
     free(snapshot->departures);
     snapshot->peers = NULL;
-    snapshot->held = NULL;
+    snapshot->event_records = NULL;
     snapshot->departures = NULL;
 }
 
@@ -281,24 +281,12 @@ static enum line_verdict read_time(struct span text, uint64_t *clock)
     return LINE_TAKEN;
 }
 
-/* A comment to others, like a record of a failure. */
-static enum line_verdict read_held(struct snapshot *snapshot, struct span text)
+static enum line_verdict read_event_clock(struct snapshot *snapshot, struct span text)
 {
-    struct span mark_text;
-    uint64_t ltime, mark;
-    if (!split_last_word(&text, &mark_text) || !read_number(text, LTIME_FREE_MAX, &ltime) ||
-        !read_number(mark_text, UINT32_MAX, &mark))
-        return LINE_TAKEN;
-    struct snapshot_event event = {ltime, (uint32_t)mark};
-    if (snapshot->held_count == SNAPSHOT_HELD_MAX) { /* the latest count */
-        snapshot->held[snapshot->held_oldest++ % SNAPSHOT_HELD_MAX] = event;
-        return LINE_TAKEN;
-    }
-    struct snapshot_event *held = array_extend(snapshot->held, snapshot->held_count, sizeof *held);
-    if (!held)
-        return LINE_NO_MEMORY;
-    snapshot->held = held;
-    held[snapshot->held_count++] = event;
+    uint64_t clock;
+    if (!read_number(text, LTIME_FREE_MAX, &clock))
+        return LINE_BAD;
+    snapshot_events_read_clock(snapshot, clock);
     return LINE_TAKEN;
 }
 
@@ -314,22 +302,18 @@ static enum line_verdict read_line(struct snapshot *snapshot, struct span line, 
         return read_peer(snapshot, rest, 0);
     if (span_cut_start(line, "# failed: ", &rest))
         return read_failed(snapshot, rest);
-    if (span_cut_start(line, "# event-held: ", &rest))
-        return read_held(snapshot, rest);
     if (span_cut_start(line, "# member-held: ", &rest))
         return read_departure(snapshot, rest) ? LINE_TAKEN : LINE_NO_MEMORY;
     if (span_equal_text(line, "# members-delivered")) {
         forget_departures(snapshot, SPAN_EMPTY);
         return LINE_TAKEN;
     }
-    if (span_equal_text(line, "# events-delivered")) {
-        snapshot->held_count = 0;
-        return LINE_TAKEN;
-    }
+    if (span_starts_with(line, "#"))
+        return snapshot_events_read_comment(snapshot, line) ? LINE_TAKEN : LINE_NO_MEMORY;
     if (span_cut_start(line, "clock: ", &rest))
         return read_time(rest, &snapshot->clock);
     if (span_cut_start(line, "event-clock: ", &rest))
-        return read_time(rest, &snapshot->event_clock);
+        return read_event_clock(snapshot, rest);
     if (span_cut_start(line, "query-clock: ", &rest))
         return read_time(rest, &snapshot->query_clock);
     if (span_equal_text(line, "leave")) {
@@ -341,8 +325,7 @@ static enum line_verdict read_line(struct snapshot *snapshot, struct span line, 
         forget_all(snapshot);
         return LINE_TAKEN;
     }
-    bool known = span_cut_start(line, "coordinate: ", &rest) || span_cut_start(line, "#", &rest);
-    return known ? LINE_TAKEN : LINE_BAD;
+    return span_starts_with(line, "coordinate: ") ? LINE_TAKEN : LINE_BAD;
 }
 
 /* Whether there is a member whose name begins so and is as long, or with `longer`, longer. */
@@ -372,8 +355,8 @@ static bool may_be_whole(const struct snapshot *snapshot, struct span line)
                address.data[address.size - 1] != ':' &&
                (endpoint.port > UINT16_MAX / 10 || !name_begins(snapshot, rest, false));
     }
-    return !span_cut_start(line, "# event-held: ", &rest) &&
-           !span_cut_start(line, "# member-held: ", &rest);
+    return !span_starts_with(line, "# event-") && !span_starts_with(line, "# member-held: ") &&
+           !span_starts_with(line, "# membership: ");
 }
 
 static size_t byte_order_mark_size(struct span file)
@@ -402,6 +385,7 @@ bool snapshot_read(struct snapshot *snapshot, struct span file, bool rejoin_afte
             snapshot->first_bad_line = number;
         begin += size + (newline != NULL);
     }
+    snapshot_events_end(snapshot);
     snapshot->complete_bytes = begin;
     snapshot->newline_missing = begin > 0 && file.data[begin - 1] != '\n';
     return true;

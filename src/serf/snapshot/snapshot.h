@@ -7,18 +7,17 @@
  *     clock: N                The last Lamport time used for intents,
  *     event-clock: N          for user events,
  *     query-clock: N          and for queries.
- *     leave                   The local member left gracefully, which cancels all earlier lines.
+ *     leave                   The local member left gracefully, which cancels all earlier lines,
+ *                             except those about user events if there is a "# membership" line.
  *     # failed: NAME IP:PORT SECONDS
  *                             The member failed at this Unix time, and may come back.
- *     # event-held: N MARK    A user event with this Lamport time is waiting to be coalesced.
- *     # events-delivered      All held user events have been delivered.
  *     # member-held: leave|failed ALIVE
  *                             This member event is waiting to be coalesced. ALIVE is the member's
  *                             alive message in base64.
  *     # members-delivered     All held member events have been delivered.
  *
- * The last five are cserf extensions. HashiCorp Serf reads them as comments, and drops them when it
- * compacts the file. cserf also treats them as comments if it cannot parse them.
+ * The comments are cserf extensions, as are the lines about user events in snapshot_events.h.
+ * HashiCorp Serf drops them when it compacts the file. cserf ignores those that it cannot parse.
  *
  * The core emits lines as EFFECT_RECORD. The driver appends them to the file, and passes the file's
  * contents to snapshot_read before the next start. */
@@ -27,10 +26,11 @@
 
 #include "effect.h"
 #include "intern.h"
+#include "snapshot_events.h"
 
 enum {
     SNAPSHOT_PEERS_MAX = 1048576, /* alive and failed members; the size of a member table */
-    SNAPSHOT_HELD_MAX = 4096,     /* held events; as many as the coalescer holds */
+    SNAPSHOT_HELD_MAX = 4096,     /* held member events */
     SNAPSHOT_LINE_MAX = 2048,     /* the longest line that is written, including the newline */
 };
 
@@ -68,9 +68,16 @@ struct snapshot {
     uint32_t peer_count;
     struct hash_index index;                  /* of `peers`, by name */
     uint64_t clock, event_clock, query_clock; /* 0 if none was recorded */
-    struct snapshot_event *held;              /* owned */
-    uint32_t held_count;
-    uint32_t held_oldest;                  /* the entry to overwrite next when `held` is full */
+
+    /* User events (snapshot_events.h). */
+    struct snapshot_membership membership; /* all zero if none was recorded */
+    bool newcomer;                         /* the last instance had not joined a cluster */
+    struct event_record *event_records;    /* owned; in the order of the file */
+    uint32_t event_record_count;
+    uint64_t events_done_below; /* earlier events are finished, unless a record says otherwise */
+    uint64_t event_cursor;
+    struct snapshot_events_reader events_reader;
+
     struct snapshot_departure *departures; /* owned */
     uint32_t departure_count;
     uint32_t leaves_ignored;            /* "leave" lines skipped because of rejoin_after_leave */
@@ -96,7 +103,6 @@ bool snapshot_read(struct snapshot *snapshot, struct span file, bool rejoin_afte
 
 /* The lines that have no arguments. */
 #define SNAPSHOT_LEAVE             "leave\n"
-#define SNAPSHOT_EVENTS_DELIVERED  "# events-delivered\n"
 #define SNAPSHOT_MEMBERS_DELIVERED "# members-delivered\n"
 
 /* Each of these appends one line. `name` has 1 to MEMBER_NAME_SIZE_MAX bytes and no newline.

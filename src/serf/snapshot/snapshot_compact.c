@@ -30,6 +30,22 @@ static void write_member(const struct serf *serf, uint32_t member, struct buffer
         snapshot_write_peer(out, name, &endpoint, failure_time(serf, member));
 }
 
+static void write_events(const struct serf *serf, struct buffer *out)
+{
+    if (serf->cutoff.joined) {
+        struct snapshot_membership membership = event_cutoff_membership(serf);
+        snapshot_write_membership(out, &membership);
+    } else if (serf->recorder.newcomer) {
+        buffer_append_text(out, SNAPSHOT_NEWCOMER);
+    }
+    uint64_t highest = event_progress_write(serf, out);
+    if (serf->gaps.cursor > 1)
+        snapshot_write_event_cursor(out, serf->gaps.cursor);
+    /* A clock beyond what the lines above account for would mark unfinished events as done. */
+    snapshot_write_time(out, "event-clock",
+                        highest >= serf->gaps.cursor ? highest : serf->gaps.cursor - 1);
+}
+
 bool serf_write_snapshot(const struct serf *serf, struct buffer *out)
 {
     for (uint32_t i = 0; i < serf->core.table.slot_count; i++)
@@ -38,9 +54,7 @@ bool serf_write_snapshot(const struct serf *serf, struct buffer *out)
         const struct snapshot_peer *peer = &serf->known_peers.peers[i];
         snapshot_write_peer(out, atom_span(peer->name), &peer->endpoint, peer->failed_at);
     }
-    snapshot_write_time(out, "event-clock", serf->recorder.event_clock);
-    write_events_held(serf, out);
-    write_events_undelivered(serf, out);
+    write_events(serf, out);
     coalesce_write_pending(serf, out);
     snapshot_write_time(out, "query-clock", serf->recorder.query_clock);
     if (serf->state != SERF_ALIVE)

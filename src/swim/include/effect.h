@@ -240,6 +240,7 @@ struct effect {
             struct span bytes;
             uint32_t stream; /* for _REMOTE_STATE: the stream of the push/pull */
             struct endpoint from;
+            bool is_reply; /* for _REMOTE_STATE: the local member started the push/pull */
         } payload;
         struct { /* EFFECT_SWIM_JOIN_DONE */
             uint32_t stream;

@@ -22,6 +22,14 @@ enum { USER_MESSAGE_OVERHEAD = 3 };
 
 enum { SWIM_ANSWER_SIZE_MAX = 16 }; /* see swim_ask */
 
+/* The push/pull for which the Serf layer's state is needed. */
+struct swim_state_request {
+    uint32_t stream;
+    bool join;
+    bool is_reply;            /* the peer has started it */
+    struct span remote_state; /* for a reply: the Serf layer's part of the request */
+};
+
 /* Synchronous requests from the SWIM layer to the Serf layer (memberlist's Delegate and
  * PingDelegate). A hook must not call any function that changes the SWIM layer. */
 struct swim_hooks {
@@ -30,7 +38,8 @@ struct swim_hooks {
      * costs its size plus USER_MESSAGE_OVERHEAD out of `limit` bytes. Required. */
     void (*broadcasts)(void *context, size_t limit, struct compound *compound);
     /* Appends the Serf layer's part of a push/pull. Required. */
-    void (*local_state)(void *context, bool join, struct buffer *out);
+    void (*local_state)(void *context, const struct swim_state_request *request,
+                        struct buffer *out);
     /* Appends the payload of an outgoing ack. May be NULL. */
     void (*ack_payload)(void *context, struct buffer *out);
     /* Reports the round-trip time and ack payload of a successful direct probe. May be NULL. */
@@ -107,6 +116,10 @@ enum push_pull_reason {
 /* Starts a push/pull with a random alive member. Does nothing if push_pull_interval is 0. The
  * caller rate limits its own requests. */
 void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason);
+
+/* Starts a push/pull with the member at an address. Returns the stream id, or 0 if no stream is
+ * available or the local member has left. */
+uint32_t swim_push_pull_with(struct swim *swim, const struct endpoint *to);
 
 /* Returns whether any peer's state has been received through a push/pull yet. */
 bool swim_has_remote_state(const struct swim *swim);

@@ -393,12 +393,6 @@ bool serf_find_member(const struct serf *serf, struct span name, struct member_v
     return false;
 }
 
-bool serf_was_in_cluster(const struct serf *serf)
-{
-    (void)serf;
-    return false;
-}
-
 bool serf_is_rejoining(const struct serf *serf)
 {
     (void)serf;

@@ -204,8 +204,12 @@ TEST(event_after_the_join_is_delivered_even_if_a_later_push_pull_covers_it)
     serf_node_add_peers(node, 2);
     serf_node_receive_state(node, &(struct remote_state){.event_clock = 5, .member = "m2"});
     serf_node_receive_state(node, &(struct remote_state){.event_clock = 6, .member = "m2"});
-    serf_node_receive_event(node, "before", "", 4);
-    serf_node_receive_event(node, "after", "", 5);
+    struct remote_state later = {
+        .event_clock = 6, .member = "m2", .event = "before", .event_ltime = 4};
+    serf_node_receive_state(node, &later);
+    later.event = "after";
+    later.event_ltime = 5;
+    serf_node_receive_state(node, &later);
     assert_int_equal(serf_node_count_events(node, "user before "), 0);
     assert_int_equal(serf_node_count_events(node, "user after "), 1);
     serf_node_free(node);
@@ -254,7 +258,7 @@ TEST(oldest_events_are_evicted_at_the_memory_limit)
         serf_node_receive(node, SERF_USER_EVENT, &user_event_structure, &event);
     }
     assert_int_equal(serf_metrics(node->serf)->events, EVENTS);
-    assert_in_range(node->serf->event_ring.bytes, (4 << 20) - 2 * SIZE, 4 << 20);
+    assert_in_range(node->serf->window.bytes, (4 << 20) - 2 * SIZE, 4 << 20);
     serf_node_free(node);
 }
 
@@ -264,7 +268,7 @@ TEST(events_are_still_deduplicated_at_the_memory_limit)
     static const uint8_t payload[SIZE];
     struct serf_node *node = serf_node_new(NULL);
     for (int again = 0; again < 2; again++)
-        for (uint64_t ltime = again ? node->serf->event_ring.floor : 1; ltime <= EVENTS; ltime++) {
+        for (uint64_t ltime = again ? node->serf->window.floor : 1; ltime <= EVENTS; ltime++) {
             struct user_event_message event = {
                 .ltime = ltime, .name = span_text("e"), .payload = span_make(payload, SIZE)};
             serf_node_receive(node, SERF_USER_EVENT, &user_event_structure, &event);

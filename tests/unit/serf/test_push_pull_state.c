@@ -57,7 +57,7 @@ TEST(local_state_has_the_clocks_status_times_and_left_members)
     /* Pruned, so only the membership layer knows it. */
     serf_node_receive_leave(node, "m2", 14, true);
     serf_node_receive_event(node, "e", "", 20);
-    push_pull_state_write(node->serf, false, &bytes);
+    push_pull_state_write(node->serf, &(struct swim_state_request){.is_reply = true}, &bytes);
     assert_int_equal(bytes.data[0], SERF_PUSH_PULL);
     assert_true(
         message_read(span_from(buffer_span(&bytes), 1), &serf_push_pull_structure, &encoded));
@@ -95,7 +95,7 @@ TEST(state_carries_the_last_minute_of_events_if_there_are_no_legacy_peers)
         serf_node_receive_alive(node, 7, 1);
         for (uint64_t ltime = 1; ltime <= 600; ltime++)
             serf_node_receive_event(node, "e", "", ltime);
-        push_pull_state_write(node->serf, false, &bytes);
+        push_pull_state_write(node->serf, &(struct swim_state_request){.is_reply = true}, &bytes);
         assert_true(
             message_read(span_from(buffer_span(&bytes), 1), &serf_push_pull_structure, &encoded));
         struct msgpack_reader reader = msgpack_reader_of(encoded.events);

@@ -17,10 +17,10 @@ static void no_broadcasts(void *context, size_t limit, struct compound *compound
     (void)compound;
 }
 
-static void no_state(void *context, bool join, struct buffer *out)
+static void no_state(void *context, const struct swim_state_request *request, struct buffer *out)
 {
     (void)context;
-    (void)join;
+    (void)request;
     (void)out;
 }
 

@@ -8,10 +8,10 @@
 
 enum { LARGE_STATE_SIZE = 2 * 1024 * 1024 };
 
-static void large_state(void *context, bool join, struct buffer *out)
+static void large_state(void *context, const struct swim_state_request *request, struct buffer *out)
 {
     (void)context;
-    (void)join;
+    (void)request;
     uint8_t *bytes = buffer_extend(out, LARGE_STATE_SIZE);
     assert_non_null(bytes);
     memset(bytes, 'a', LARGE_STATE_SIZE);

@@ -64,19 +64,11 @@ static int joins;
 static node_done *join_done;
 static void *join_context;
 
-static bool had_others, replays; /* the last join */
-
-bool serf_was_in_cluster(const struct serf *serf)
-{
-    (void)serf;
-    return had_others;
-}
-
 void node_join(struct node *node, const struct span *addresses, size_t count, bool replay,
                node_done *done, void *context)
 {
     (void)node;
-    replays = replay;
+    assert_false(replay);
     for (size_t i = 0; i < count; i++)
         snprintf(joined + strlen(joined), sizeof joined - strlen(joined), "%.*s ",
                  SPAN_PRINT(addresses[i]));
@@ -258,17 +250,6 @@ TEST_F(who_is_alone_joins_again_but_never_itself, begin, end)
     stats.members = 1;
     idle_round("me", "10.0.0.1");
     round_of("a", "10.0.0.2", 1);
-}
-
-TEST_F(who_had_others_asks_for_what_it_missed, begin, end)
-{
-    had_others = false;
-    round_of("a", "10.0.0.2", 1);
-    assert_false(replays);
-    stats.members = 1;
-    had_others = true;
-    round_of("a", "10.0.0.2", 1);
-    assert_true(replays);
 }
 
 TEST_F(addresses_found_together_are_joined_together, begin, end)

@@ -159,6 +159,7 @@ TEST(events_skipped_by_a_join_are_not_a_gap)
         struct serf_node *node = listener();
         struct host *silent = network_start(node->network, 1, "m2", NULL);
         network_cut(node->network, node->host, silent, true, true);
+        serf_node_receive_alive(node, 3, 1);
         serf_node_receive_event(node, "e", "", 10);
         host_join(node->network, node->host, "10.0.0.2"); /* This join stays in progress. */
         serf_node_receive_state(node, &(struct remote_state){.event_clock = clock, .join = true});

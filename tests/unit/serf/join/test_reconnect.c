@@ -182,21 +182,21 @@ TEST(probing_stops_after_a_successful_join)
     }
 }
 
-/* While the member is still reconnecting, any peer may be the one that has the events it missed. */
-TEST(join_replays_missed_events_until_the_first_round_has_failed)
+/* Finding no known peer is no reason to take any other node for the former cluster. */
+TEST(restarted_member_skips_the_old_events_of_a_foreign_node)
 {
     for (int late = 0; late < 2; late++) {
         struct fixture *fixture = restarted(1);
         struct host *other = network_start(fixture->network, 1, "other", NULL);
         struct buffer error;
         buffer_init(&error, 256);
-        assert_true(serf_user_event(other->serf, fixture->network->now, span_text("missed"),
+        assert_true(serf_user_event(other->serf, fixture->network->now, span_text("foreign"),
                                     SPAN_EMPTY, false, &error));
         network_run(fixture->network, late ? SECONDS(5) : spacing);
         host_join(fixture->network, fixture->host, "10.0.0.2");
         network_run(fixture->network, SECONDS(10));
         assert_int_equal(host_sees(fixture->host, "other"), STATUS_ALIVE);
-        assert_int_equal(strstr(buffer_text(&fixture->host->events), "user missed") != NULL, !late);
+        assert_null(strstr(buffer_text(&fixture->host->events), "user foreign"));
         buffer_fini(&error);
         end(fixture);
     }

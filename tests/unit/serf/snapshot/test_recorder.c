@@ -69,7 +69,7 @@ TEST(restart_restores_the_clocks_and_redelivers_nothing)
     serf_node_receive_query(node, 1, 70);
     serf_node_run(node, SECONDS(1));
     assert_string_equal(buffer_text(&node->host->events), "");
-    assert_int_equal(node->sent_count, 0);
+    assert_int_equal(serf_node_count_sent(node, SERF_QUERY, "q"), 0);
     serf_node_receive_event(node, "e", "", 61);
     serf_node_receive_query(node, 1, 71);
     assert_string_equal(buffer_text(&node->host->events), "user e \nquery q  from m9\n");
@@ -102,8 +102,9 @@ TEST(delivery_and_leave_records_are_urgent)
         if (effect.kind == EFFECT_RECORD)
             buffer_append_span(effect.record.urgent ? &urgent : &other, effect.record.lines);
     assert_string_equal(buffer_text(&urgent),
-                        "event-clock: 1\nquery-clock: 1\n# events-delivered\nleave\n");
-    assert_null(strstr(buffer_text(&other), "delivered"));
+                        "# event-done: 1 192205030\nevent-clock: 1\nquery-clock: 1\n"
+                        "# event-done: 2 961777999 5907944842451900953\nevent-clock: 2\nleave\n");
+    assert_null(strstr(buffer_text(&other), "done"));
     buffer_fini(&urgent);
     buffer_fini(&other);
     buffer_fini(&error);

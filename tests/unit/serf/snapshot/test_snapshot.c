@@ -494,7 +494,7 @@ TEST(a_snapshot_written_anew_during_a_leave_keeps_members_for_a_rejoin)
         done(&snapshot);
         read_text(&snapshot, buffer_span(&text), false);
         assert_int_equal(snapshot.peer_count, 0);
-        assert_int_equal(snapshot.event_clock, 0);
+        assert_int_equal(snapshot.event_clock, 4); /* a leave keeps the record of events */
         assert_true(snapshot.clock > 0);
         done(&snapshot);
         network_run(network, SECONDS(1));
@@ -533,10 +533,10 @@ TEST(a_leave_forgets_events_that_were_held_back)
     static const char text[] = "# event-held: 5 7\n# event-held: 5 x\n# event-held: x 7\n";
     struct snapshot snapshot;
     read_text(&snapshot, span_text(text), false);
-    assert_int_equal(snapshot.held_count, 1);
+    assert_int_equal(snapshot.event_record_count, 1);
     assert_int_equal(snapshot.bad_lines, 0);
     assert_true(snapshot_read(&snapshot, span_text("leave\n"), false));
-    assert_int_equal(snapshot.held_count, 0);
+    assert_int_equal(snapshot.event_record_count, 0);
     done(&snapshot);
 }
 

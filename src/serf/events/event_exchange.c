@@ -1,0 +1,345 @@
+/* User events in push/pull (see event_exchange.h). */
+#include "event_exchange.h"
+
+#include "serf_internal.h"
+
+#include <assert.h>
+
+enum { CHECKSUM_SIZE = 4 };
+
+/* How long after a state without a summary the cluster is taken to be mixed. */
+static const uint64_t legacy_memory = 600 * NANOSECONDS_PER_S;
+/* Earlier releases have a full window, so they also get all events up to this age. */
+static const int64_t legacy_recent_age = 60 * (int64_t)NANOSECONDS_PER_S;
+
+/* --- summaries --- */
+
+/* Returns false if the summary is malformed. A missing one reads as zero. */
+static bool read_summary(const struct serf_push_pull *state, struct event_summary *summary)
+{
+    *summary = (struct event_summary){0};
+    return state->event_summary.size == 0 ||
+           (message_read(state->event_summary, &event_summary_structure, summary) &&
+            summary->floor <= state->event_ltime && summary->skipped_to <= state->event_ltime);
+}
+
+/* Mixes the bits of an id (the finalizer of SplitMix64), so that sums of ids do not collide. */
+static uint32_t checksum_of(const struct window_entry *entry)
+{
+    uint64_t bits = entry->ltime * UINT64_C(0x9e3779b97f4a7c15) + entry->mark;
+    bits = (bits ^ bits >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+    bits = (bits ^ bits >> 27) * UINT64_C(0x94d049bb133111eb);
+    return (uint32_t)(bits ^ bits >> 31);
+}
+
+/* Returns the times from `from` to the end of its bucket, or to the event clock. */
+static struct ltime_range rest_of_bucket(const struct serf *serf, uint64_t from)
+{
+    uint64_t to = (from / SUMMARY_BUCKET_TIMES + 1) * SUMMARY_BUCKET_TIMES;
+    return (struct ltime_range){from, to < serf->clocks.event ? to : serf->clocks.event};
+}
+
+/* Returns the sum over the events that this member could send, which is 0 if there are none. */
+static uint32_t local_checksum(const struct serf *serf, struct ltime_range times)
+{
+    uint32_t sum = 0;
+    for (uint64_t ltime = times.from; serf->window.slots && ltime < times.to; ltime++)
+        for (const struct window_entry *entry = event_window_first(serf, ltime); entry;
+             entry = event_window_next(entry))
+            sum += entry->body ? checksum_of(entry) : 0;
+    return sum;
+}
+
+static uint32_t remote_checksum(const struct event_summary *summary, uint64_t ltime)
+{
+    assert(ltime >= summary->floor);
+    uint64_t bucket = ltime / SUMMARY_BUCKET_TIMES - summary->floor / SUMMARY_BUCKET_TIMES;
+    if (bucket >= summary->checksums.size / CHECKSUM_SIZE)
+        return 0;
+    const uint8_t *bytes = summary->checksums.data + bucket * CHECKSUM_SIZE;
+    return (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
+}
+
+/* Returns the range that covers all buckets in which the peer may lack an event of ours. */
+static struct ltime_range find_differences(const struct serf *serf,
+                                           const struct event_summary *summary)
+{
+    struct ltime_range differing = {0, 0};
+    uint64_t ltime = summary->floor > serf->window.floor ? summary->floor : serf->window.floor;
+    while (ltime < serf->clocks.event) {
+        struct ltime_range bucket = rest_of_bucket(serf, ltime);
+        uint32_t checksum = local_checksum(serf, bucket);
+        if (checksum != 0 && checksum != remote_checksum(summary, ltime))
+            differing = (struct ltime_range){differing.to ? differing.from : ltime, bucket.to};
+        ltime = bucket.to;
+    }
+    return differing;
+}
+
+static void write_summary(const struct serf *serf, struct buffer *out)
+{
+    BUFFER(checksums, PUSH_PULL_STATE_MAX);
+    size_t used = 0; /* trailing empty buckets are omitted */
+    for (uint64_t ltime = serf->window.floor; ltime < serf->clocks.event;) {
+        struct ltime_range bucket = rest_of_bucket(serf, ltime);
+        uint32_t checksum = local_checksum(serf, bucket);
+        buffer_append_u32(&checksums, checksum);
+        used = checksum != 0 ? checksums.size : used;
+        ltime = bucket.to;
+    }
+    struct event_summary summary = {.cluster = serf->cutoff.cluster,
+                                    .floor = serf->window.floor,
+                                    .skipped_to = serf->gaps.skipped_to,
+                                    .checksums = span_make(checksums.data, used)};
+    msgpack_write_structure(out, &event_summary_structure, MSGPACK_GOSSIP, &summary);
+    out->failed = out->failed || checksums.failed;
+}
+
+/* --- writing events --- */
+
+/* HashiCorp Serf logs a warning for each event that is beyond its window, so only a cluster without
+ * such agents gets more. */
+static struct ltime_range legacy_times(const struct serf *serf)
+{
+    uint64_t clock = serf->clocks.event;
+    uint64_t from = clock > SERF_EVENT_TIMES ? clock - SERF_EVENT_TIMES : 0;
+    for (uint64_t ltime = serf->window.floor; overlay_includes_all(serf) && ltime < from; ltime++) {
+        const struct window_entry *entry = event_window_first(serf, ltime);
+        if (entry && entry->sent_at != EVENT_UNDATED &&
+            entry->sent_at > (int64_t)serf->core.now - legacy_recent_age)
+            from = ltime;
+    }
+    return (struct ltime_range){from, clock};
+}
+
+static uint32_t count_bodies(const struct serf *serf, uint64_t ltime)
+{
+    uint32_t count = 0;
+    for (const struct window_entry *entry = event_window_first(serf, ltime); entry;
+         entry = event_window_next(entry))
+        count += entry->body != NULL;
+    return count;
+}
+
+static void write_slot(const struct serf *serf, uint64_t ltime, bool with_ages, struct buffer *out)
+{
+    msgpack_write_map(out, 2);
+    msgpack_write_raw_text(out, "Events");
+    msgpack_write_array(out, count_bodies(serf, ltime));
+    for (const struct window_entry *entry = event_window_first(serf, ltime); entry;
+         entry = event_window_next(entry)) {
+        if (!entry->body)
+            continue;
+        struct user_event event = event_window_event(entry);
+        uint64_t age = with_ages ? user_event_age(serf, &event) : 0;
+        struct event_slot_entry listed = {.name = event.name,
+                                          .payload =
+                                              event.payload.size ? event.payload : SPAN_EMPTY,
+                                          .age = age,
+                                          .coalesce = age > 0 && event.coalesce};
+        msgpack_write_structure(out, &event_slot_entry_structure, MSGPACK_GOSSIP, &listed);
+    }
+    msgpack_write_raw_text(out, "LTime");
+    msgpack_write_unsigned(out, ltime);
+}
+
+/* HashiCorp Serf writes all slots of its window, most of them nil, but reads a list of any length.
+ * Returns how many slots were written. */
+static uint32_t write_events(const struct serf *serf, struct ltime_range times, bool with_ages,
+                             struct buffer *out)
+{
+    uint32_t count = 0;
+    for (uint64_t ltime = times.from; ltime < times.to; ltime++)
+        count += count_bodies(serf, ltime) > 0;
+    msgpack_write_array(out, count);
+    for (uint64_t ltime = times.from; count > 0 && ltime < times.to; ltime++)
+        if (count_bodies(serf, ltime) > 0)
+            write_slot(serf, ltime, with_ages, out);
+    return count;
+}
+
+/* Gets the summary in a request. Returns false if it has none. */
+static bool read_request(struct span bytes, struct event_summary *summary)
+{
+    struct serf_push_pull state;
+    return bytes.size > 0 && bytes.data[0] == SERF_PUSH_PULL &&
+           message_read(span_from(bytes, 1), &serf_push_pull_structure, &state) &&
+           read_summary(&state, summary) && summary->cluster != 0;
+}
+
+void event_exchange_write(struct serf *serf, const struct swim_state_request *request,
+                          struct buffer *out)
+{
+    const struct event_exchange *exchange = &serf->exchange;
+    struct ltime_range times = {0, 0};
+    struct event_summary summary;
+    bool with_ages = true;
+    if (request->is_reply) {
+        with_ages = read_request(request->remote_state, &summary);
+        times = with_ages ? find_differences(serf, &summary) : legacy_times(serf);
+    } else if (request->stream == exchange->follow_up_stream) {
+        times = exchange->follow_up_times;
+    } else if (serf->core.now < exchange->legacy_until) {
+        times = legacy_times(serf);
+    }
+    msgpack_write_raw_text(out, "EventSummary");
+    write_summary(serf, out);
+    msgpack_write_raw_text(out, "Events");
+    if (write_events(serf, times, with_ages, out) > 0 && serf->withheld.count > 0)
+        serf->withheld.keep_times = true;
+}
+
+/* --- reading events --- */
+
+typedef void event_visitor(struct serf *serf, const struct user_event *event);
+
+static bool visit_slot(struct serf *serf, struct span encoded, event_visitor *visit)
+{
+    struct event_slot_message slot;
+    struct msgpack_reader reader = msgpack_reader_of(encoded);
+    uint32_t count = 0;
+    if (msgpack_read_structure(&reader, &event_slot_structure, &slot) != MSGPACK_OK)
+        return false;
+    reader = msgpack_reader_of(slot.events);
+    if (slot.events.size > 0 && msgpack_read_array(&reader, &count) != MSGPACK_OK)
+        return false;
+    for (; count > 0; count--) {
+        struct event_slot_entry entry;
+        if (msgpack_read_structure(&reader, &event_slot_entry_structure, &entry) != MSGPACK_OK)
+            return false;
+        if (!visit)
+            continue;
+        bool dated = entry.age > 0;
+        visit(serf, &(struct user_event){
+                        .id = {slot.ltime, event_mark(entry.name, entry.payload)},
+                        .name = entry.name,
+                        .payload = entry.payload,
+                        .sent_at = dated ? user_event_sent_at(serf, entry.age) : EVENT_UNDATED,
+                        .coalesce = dated && entry.coalesce,
+                    });
+    }
+    return true;
+}
+
+/* Returns false if the list is malformed. With `visit` NULL, it only checks that. */
+static bool visit_events(struct serf *serf, struct span encoded, event_visitor *visit)
+{
+    struct msgpack_reader reader = msgpack_reader_of(encoded);
+    uint32_t count = 0;
+    if (encoded.size == 0)
+        return true;
+    if (msgpack_read_array(&reader, &count) != MSGPACK_OK)
+        return false;
+    for (; count > 0; count--) {
+        size_t start = reader.offset;
+        /* HashiCorp Serf sends nil for an unused slot, which decodes as a slot without events. */
+        if (msgpack_skip(&reader) != MSGPACK_OK ||
+            !visit_slot(serf, span_make(encoded.data + start, reader.offset - start), visit))
+            return false;
+    }
+    return true;
+}
+
+bool event_exchange_is_well_formed(const struct serf_push_pull *state)
+{
+    struct event_summary summary;
+    return read_summary(state, &summary) && visit_events(NULL, state->events, NULL);
+}
+
+/* --- merging --- */
+
+/* A join can lead back to the member itself. That state is no meeting. */
+static bool is_from_peer(const struct serf *serf, const struct event_summary *summary)
+{
+    bool is_own = summary->cluster == serf->cutoff.cluster && !serf->cutoff.joined;
+    return !is_own && core_other_live_count(&serf->core) > 0;
+}
+
+/* Returns the time up to which the clock skips because of this state. A member that restarts with
+ * the snapshot of another cluster, or of this one before it was rebuilt, has a clock that no event
+ * of this cluster accounts for. */
+static uint64_t skipped_times(const struct serf *serf, const struct serf_push_pull *state,
+                              const struct event_summary *summary, bool reply)
+{
+    bool is_stranger = summary->cluster != 0 && summary->cluster != serf->cutoff.cluster;
+    if (!reply && is_stranger && serf->exchange.has_met && summary->checksums.size == 0 &&
+        state->event_ltime > serf->clocks.event)
+        return state->event_ltime;
+    return summary->skipped_to;
+}
+
+void event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, bool reply)
+{
+    struct event_summary summary;
+    serf->exchange.replaying = event_cutoff_is_lifted(serf);
+    if (!read_summary(state, &summary) || !is_from_peer(serf, &summary))
+        return;
+    uint64_t skipped_to = skipped_times(serf, state, &summary, reply);
+    if (skipped_to > serf->gaps.skipped_to && skipped_to <= LTIME_MAX) {
+        serf->gaps.skipped_to = skipped_to;
+        event_gaps_excuse(serf, skipped_to);
+    }
+    /* The first member of a cluster has nobody to broadcast its past to. */
+    if (!reply && !serf->cutoff.joined)
+        serf->withheld = (struct withheld_events){0};
+    event_cutoff_meet(serf, state, &summary, reply);
+}
+
+static void accept_listed(struct serf *serf, const struct user_event *event)
+{
+    /* What a member learns from its first state, the others have already. An undated event is not
+     * rebroadcast, because it would look new. */
+    if (user_event_accept(serf, event, EVENT_FROM_STATE) == EVENT_ACCEPTED &&
+        serf->exchange.has_met && event->sent_at != EVENT_UNDATED)
+        user_event_rebroadcast(serf, event);
+}
+
+/* Returns the times that a legacy responder should have got in the request, if it did not. */
+static struct ltime_range unsent_legacy_times(const struct serf *serf)
+{
+    struct ltime_range times = legacy_times(serf);
+    bool was_sent = serf->core.now < serf->exchange.legacy_until;
+    return was_sent || local_checksum(serf, times) == 0 ? (struct ltime_range){0, 0} : times;
+}
+
+static void follow_up(struct serf *serf, struct ltime_range times, uint32_t stream,
+                      const struct endpoint *peer)
+{
+    struct event_exchange *exchange = &serf->exchange;
+    if (stream == exchange->follow_up_stream) {
+        exchange->follow_up_deadline = 0;
+        return;
+    }
+    if (times.to == 0 || serf->core.now < exchange->follow_up_deadline)
+        return;
+    exchange->follow_up_times = times;
+    exchange->follow_up_stream = swim_push_pull_with(serf->swim, peer);
+    exchange->follow_up_deadline = serf->core.now + serf->config.swim.tcp_timeout;
+}
+
+void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state, bool reply,
+                          uint32_t stream, const struct endpoint *from)
+{
+    struct event_summary summary;
+    read_summary(state, &summary);
+    bool from_peer = is_from_peer(serf, &summary);
+    uint64_t clock = serf->clocks.event;
+    bool is_legacy = summary.cluster == 0;
+    if (from_peer && serf->withheld.count > 0) {
+        visit_events(serf, state->events, withheld_events_compare);
+        withheld_events_release(serf, state->event_ltime);
+    }
+    struct ltime_range unsent = is_legacy ? unsent_legacy_times(serf) : (struct ltime_range){0, 0};
+    if (state->event_ltime > 0)
+        event_window_witness(serf, state->event_ltime - 1);
+    visit_events(serf, state->events, accept_listed);
+    if (!from_peer)
+        return;
+    event_gaps_notice(serf, clock);
+    serf->gaps.states++;
+    serf->exchange.has_met = true;
+    if (reply)
+        follow_up(serf, is_legacy ? unsent : find_differences(serf, &summary), stream, from);
+    if (is_legacy)
+        serf->exchange.legacy_until = serf->core.now + legacy_memory;
+}

@@ -1,0 +1,62 @@
+/* Detects missing user events, fetches them, and reports those that are lost for good.
+ *
+ * Every event takes the next Lamport time, so a time without an event is a gap. If the event does
+ * not arrive late, the member starts an early push/pull, and a second one if that does not help.
+ *
+ * A gap is reported as EFFECT_EVENTS_MISSED when it falls out of the window. It is also reported
+ * while it is in the window, once several peers have turned out not to have the event either. If
+ * some members are unreachable, one of them may have it, and the report waits for a few minutes.
+ *
+ * Concurrent events share a time, so an event can be missing without leaving a gap. The summaries
+ * in push/pull reveal those (event_exchange.h), but only while they are in the window. */
+#ifndef SERF_EVENT_GAPS_H
+#define SERF_EVENT_GAPS_H
+
+#include "snapshot.h"
+#include "timer_heap.h"
+
+struct serf;
+
+struct event_gaps {
+    /* Each earlier time has had its event, is not owed to this member, or is counted as missed. */
+    uint64_t cursor;
+    /* The clock that a member without any event has brought from elsewhere. The times that the
+     * cluster skipped for it are no gap. Summaries spread this to the other members. */
+    uint64_t skipped_to;
+
+    /* Fetching the latest gap. */
+    struct timer fetch_timer;
+    uint64_t fetch_from, fetch_to; /* `fetch_to` is excluded */
+    uint32_t fetches;              /* push/pulls requested for it */
+    uint64_t fetched_at;           /* when the last one was requested; 0 if never */
+
+    /* Deciding whether the gaps before `audit_to` are permanent. */
+    struct timer audit_timer;
+    uint64_t audit_to, audit_began;
+    uint32_t states; /* merged since `audit_began` */
+
+    /* Missed events that have not been reported yet. */
+    uint64_t missed, first_missed, last_missed;
+};
+
+/* Continues from the snapshot's cursor. */
+void event_gaps_restore(struct serf *serf, const struct snapshot *restored);
+
+/* Starts watching if there is a gap at `from` or later, or an event is awaited (event_progress.h).
+ * Call it with the previous value of the event clock after a message has been handled. */
+void event_gaps_notice(struct serf *serf, uint64_t from);
+
+/* Declares that no event with a time before `ltime` is owed to this member. */
+void event_gaps_excuse(struct serf *serf, uint64_t ltime);
+
+/* Counts the gaps before `to` as missed. The window calls this before it evicts those times. */
+void event_gaps_give_up(struct serf *serf, uint64_t to);
+
+/* Adds `count` consecutive times, starting at `ltime`, to the next report. */
+void event_gaps_add_missed(struct serf *serf, uint64_t ltime, uint64_t count);
+
+/* The handlers of the two timers. */
+void event_gaps_fetch_timer(struct serf *serf);
+void event_gaps_audit_timer(struct serf *serf);
+
+#endif
