@@ -70,10 +70,12 @@ void event_reports_fini(struct event_reports *reports)
 
 size_t event_reports_count_problems(const struct event_reports *reports)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < reports->count; i++)
+    size_t count = 0, down = 0;
+    for (size_t i = 0; i < reports->count; i++) {
         count += kind_of(&reports->items[i])->is_problem;
-    return count;
+        down += span_equal_text(reports->items[i].result, "down");
+    }
+    return 2 * down >= reports->count ? count + down : count;
 }
 
 void event_reports_append_text(const struct event_reports *reports, struct buffer *out)

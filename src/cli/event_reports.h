@@ -17,7 +17,8 @@ bool event_reports_read(struct event_reports *reports, struct span response, str
 void event_reports_fini(struct event_reports *reports);
 
 /* Returns the number of members that have not confirmed success. A member without a handler has
- * nothing to do, and one that was already down was not asked, so neither counts. */
+ * nothing to do, and does not count. Members that were already down count only if they are half of
+ * the cluster, because it is then probably the sender that is cut off. */
 size_t event_reports_count_problems(const struct event_reports *reports);
 
 /* Appends one line for each member, such as "web-1: failed (exit status 3)". */

@@ -239,7 +239,8 @@ uint32_t serf_user_event_awaited(struct serf *serf, uint64_t now, struct span na
 
 /* Like serf_user_event, but as a command that emits one EFFECT_EVENT_REPORT for each member that is
  * now alive or failed, including the local one. It ends when all have a final result, or after
- * `timeout`, and fails only if the event is refused. */
+ * `timeout`, and fails only if the event is refused, as it is before the member has found its
+ * cluster. */
 uint32_t serf_user_event_tracked(struct serf *serf, uint64_t now, struct span name,
                                  struct span payload, bool coalesce, uint64_t timeout);
 

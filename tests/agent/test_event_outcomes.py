@@ -3,8 +3,9 @@
 import json
 import signal
 import subprocess
+import urllib.request
 
-from agents import OURS, SERF, environment, wait_until
+from agents import OURS, SERF, environment, next_host, next_port, wait_until
 from rpc import RpcClient
 
 FLOOD = 30000  # events of 400 bytes: more than the socket buffers and the agent hold for a client
@@ -13,6 +14,15 @@ FLOOD = 30000  # events of 400 bytes: more than the socket buffers and the agent
 def member(cluster, name, *handlers, **options):
     flags = [f"-event-handler={handler}" for handler in handlers]
     return cluster.grow(OURS, name, *flags, join=cluster.agents[:1], **options)
+
+
+def flood(agent, count, payload=b""):
+    """Pipelines events, 100 at a time."""
+    with RpcClient(agent) as client:
+        for _ in range(count // 100):
+            for _ in range(100):
+                client.send("event", {"Name": "flood", "Payload": payload, "Coalesce": False})
+            assert not any([client.reader.value()["Error"] for _ in range(100)])
 
 
 def results(done):
@@ -42,6 +52,15 @@ def test_until_complete_names_members_that_are_slow_or_silent(cluster, tmp_path)
     (tmp_path / "go").touch()
     assert done.returncode == 1
     assert results(done) == {"a": ("no-handler", None), "b": ("running", None), "c": ("silent", None)}
+
+
+def test_until_complete_ignores_members_that_are_down_unless_half_of_them_are(cluster):
+    sender, second, third = [member(cluster, name, profile="local") for name in "abc"]
+    for victim, status in ((third, 0), (second, 1)):
+        victim.kill()
+        cluster.wait_status(victim.name, "failed")
+        done = sender.run("event", "-until-complete", "-coalesce=false", "-format=json", "deploy")
+        assert (results(done)[victim.name], done.returncode) == (("down", None), status)
 
 
 def test_wait_fails_until_another_member_has_the_event(cluster):
@@ -94,12 +113,7 @@ def test_monitor_reports_the_events_that_it_was_too_slow_for(cluster, tmp_path):
         try:
             wait_until(lambda: agent.cli("event", "-coalesce=false", "ready") and records(), 10, "the stream is open")
             monitor.send_signal(signal.SIGSTOP)
-            with RpcClient(agent) as client:
-                for _ in range(FLOOD // 500):
-                    for _ in range(500):
-                        client.send("event", {"Name": "flood", "Payload": b"x" * 400, "Coalesce": False})
-                    for _ in range(500):
-                        client.reader.value()
+            flood(agent, FLOOD, b"x" * 400)
             monitor.send_signal(signal.SIGCONT)
             wait_until(flood_is_accounted_for, 30, "each event is printed or counted in a gap")
         finally:
@@ -116,3 +130,23 @@ def test_events_that_a_full_handler_queue_drops_are_a_finding(cluster, tmp_path)
     wait_until(lambda: "Event handlers fell behind and missed 4 user events" in agent.run("status").stdout, 10,
                "serf status shows the loss")
     (tmp_path / "go").touch()
+
+
+def test_a_member_that_was_away_for_too_many_events_says_so(cluster, tmp_path):
+    http, snapshot = f"{next_host()}:{next_port()}", f"-snapshot={tmp_path}/snapshot"
+    sender = member(cluster, "a", log_level="warn")
+    away = cluster.grow(OURS, "b", snapshot, join=[sender])
+    sender.cli("event", "-until-complete", "-coalesce=false", "before")
+    away.interrupt()
+    cluster.wait_left(away)
+    flood(sender, 4200)
+    back = cluster.agent(OURS, "b", snapshot, f"-http-addr={http}", host=away.host, log_level="warn")
+    with RpcClient(back) as client:
+        client.call("stream", {"Type": "user:other", "Gaps": True})
+        back.join(sender)
+        gap = client.next_record()
+    assert gap == {"Event": b"gap", "Reason": b"missed", "Count": 4200 - 4096}
+    back.wait_log(r"\[WARN\] agent: Missed at least 104 user events")
+    assert "This agent missed at least 104 user events" in back.run("status").stdout
+    with urllib.request.urlopen(f"http://{http}/metrics", timeout=30) as page:
+        assert b"\nserf_events_missed_total 104\n" in page.read()

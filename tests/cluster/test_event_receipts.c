@@ -204,3 +204,31 @@ TEST(tracked_event_does_not_wait_for_failed_members)
     assert_true(contains(&hosts[0].answers, "report n3 gone 0\n"));
     network_free(network);
 }
+
+TEST(tracked_event_reports_that_a_newer_one_has_superseded_it)
+{
+    struct network *network = network_new(1);
+    struct serf_config config = network_config();
+    config.user_coalesce_period = config.user_quiescent_period = SECONDS(1);
+    struct host *host = network_start(network, 0, "n1", &config);
+    serf_user_event_tracked(host->serf, network->now, span_text("deploy"), span_text("v1"), true,
+                            SECONDS(60));
+    assert_true(serf_user_event(host->serf, network->now, span_text("deploy"), span_text("v2"),
+                                true, IGNORED_ERROR));
+    host_drain(network, host);
+    network_run(network, SECONDS(3));
+    assert_true(contains(&host->answers, "report n1 superseded 0\n"));
+    network_free(network);
+}
+
+TEST(tracked_event_is_refused_before_the_member_has_found_its_cluster)
+{
+    struct network *network = network_new(1);
+    struct host *host = network_start(network, 0, "n1", NULL);
+    host_retry_join(network, host, "10.0.0.9", 0);
+    track_event(network, SECONDS(60));
+    assert_false(host->done_ok);
+    assert_true(contains(&host->done_error, "has not joined its cluster"));
+    assert_false(contains(&host->events, "user deploy"));
+    network_free(network);
+}

@@ -28,8 +28,8 @@ struct question {
 };
 
 struct awaited_event {
-    struct event_id id;
-    struct buffer message; /* the encoded event */
+    struct user_event copy; /* its spans point into `body` */
+    struct buffer body;
     bool tracked;
     uint64_t overlay_position; /* the event is sent once overlay_events_sent reaches this */
     uint64_t timeout, deadline;
@@ -49,7 +49,7 @@ static void free_awaited(struct serf *serf, struct awaited_event *event)
         intern_release(serf->core.pool, event->questions[i].member);
     }
     if (event)
-        buffer_fini(&event->message);
+        buffer_fini(&event->body);
     free(event);
 }
 
@@ -98,25 +98,27 @@ static bool add_questions(struct serf *serf, struct command *command)
     return true;
 }
 
-static bool prepare(struct serf *serf, struct command *command, bool tracked, uint64_t timeout)
+/* Sets up the state for `event`, which is about to be sent. Returns false when out of memory. */
+static bool prepare(struct serf *serf, struct command *command, struct user_event event,
+                    bool tracked, uint64_t timeout)
 {
     size_t capacity = tracked ? serf->core.table.serf_count : 1;
-    command->event = calloc(1, sizeof *command->event + capacity * sizeof(struct question));
-    if (!command->event)
+    struct awaited_event *awaited = calloc(1, sizeof *awaited + capacity * sizeof(struct question));
+    if (!awaited)
         return false;
-    command->event->tracked = tracked;
-    command->event->timeout = timeout;
-    command->event->deadline = serf->core.now + timeout;
-    buffer_init(&command->event->message, USER_MESSAGE_MAX);
+    command->event = awaited;
+    awaited->tracked = tracked;
+    awaited->timeout = timeout;
+    awaited->deadline = serf->core.now + timeout;
+    buffer_init(&awaited->body, event.name.size + event.payload.size + 1);
+    if (!buffer_append_span(&awaited->body, event.name) ||
+        !buffer_append_span(&awaited->body, event.payload))
+        return false;
+    awaited->copy = event;
+    awaited->copy.name = span_make(awaited->body.data, event.name.size);
+    if (event.payload.size > 0)
+        awaited->copy.payload = span_from(buffer_span(&awaited->body), event.name.size);
     return add_questions(serf, command);
-}
-
-/* Sets the id and the copy that travels with the questions. */
-static void set_event(struct awaited_event *event, const struct user_event_message *message)
-{
-    event->id = (struct event_id){message->ltime, event_mark(message->name, message->payload)};
-    buffer_reset(&event->message);
-    serf_message_write(&event->message, SERF_USER_EVENT, &user_event_structure, message);
 }
 
 /* --- asking --- */
@@ -124,12 +126,13 @@ static void set_event(struct awaited_event *event, const struct user_event_messa
 static void ask(struct serf *serf, const struct question *question, uint32_t member)
 {
     const struct awaited_event *event = question->command->event;
-    bool has_event = question->receipt.result != EVENT_RESULT_ABSENT;
     BUFFER(text, RECEIPT_QUESTION_SIZE);
-    event_receipts_write_question(event->id, &text);
-    if (!text.failed && !event->message.failed)
-        swim_ask(serf->swim, member, question->sequence, buffer_span(&text),
-                 has_event ? SPAN_EMPTY : buffer_span(&event->message));
+    BUFFER(message, USER_MESSAGE_MAX);
+    event_receipts_write_question(event->copy.id, &text);
+    if (question->receipt.result == EVENT_RESULT_ABSENT)
+        user_event_write(serf, &event->copy, &message);
+    if (!text.failed && !message.failed)
+        swim_ask(serf->swim, member, question->sequence, buffer_span(&text), buffer_span(&message));
 }
 
 static void wake_at(struct serf *serf, struct command *command, uint64_t time)
@@ -154,12 +157,17 @@ static bool has_left(const struct serf *serf, const struct command *command)
     return !command->message && overlay_events_sent(serf) >= command->event->overlay_position;
 }
 
-/* A member that is still looking for its seed nodes may well belong to a larger cluster. */
-static bool has_always_been_alone(const struct serf *serf)
+/* Returns whether this member knows no other yet, but its snapshot or seed nodes suggest that there
+ * are some. */
+static bool expects_a_cluster(const struct serf *serf)
 {
     bool is_searching = serf->retry_join.phase == RETRY_JOIN_JOINING && !serf_found_only_self(serf);
-    return serf->metrics.joined <= 1 && serf->core.table.serf_count <= 1 &&
-           serf->known_peers.count == 0 && !is_searching;
+    return serf->core.table.serf_count <= 1 && (is_searching || serf->known_peers.count > 0);
+}
+
+static bool has_always_been_alone(const struct serf *serf)
+{
+    return !serf->cutoff.joined && serf->core.table.serf_count <= 1 && !expects_a_cluster(serf);
 }
 
 static bool is_live_peer(const void *serf, uint32_t member)
@@ -206,7 +214,8 @@ static void poll_awaited(struct serf *serf, struct command *command)
     } else if (serf->core.now >= event->deadline) {
         time_out(serf, command);
     } else if (has_left(serf, command)) {
-        ask_witnesses(serf, &event->questions[0]);
+        if (serf->withheld.count == 0) /* or its Lamport time may yet change */
+            ask_witnesses(serf, &event->questions[0]);
         schedule_poll(serf, command);
     } else {
         wake_at(serf, command, event->deadline);
@@ -220,6 +229,16 @@ void awaited_events_check(struct serf *serf)
     EACH_NUMBERED (struct command, command, &serf->commands.by_id)
         if (command->event && command->event->interval == 0 && has_left(serf, command))
             wake_at(serf, command, serf->core.now);
+}
+
+void awaited_events_moved(struct serf *serf, struct event_id id, uint64_t ltime)
+{
+    EACH_NUMBERED (struct command, command, &serf->commands.by_id) {
+        struct awaited_event *event = command->event;
+        if (event && !event->tracked && event->copy.id.ltime == id.ltime &&
+            event->copy.id.mark == id.mark)
+            event->copy.id.ltime = ltime;
+    }
 }
 
 /* --- tracked events --- */
@@ -249,7 +268,7 @@ static bool poll_member(struct serf *serf, struct question *question, bool is_ov
 {
     uint32_t member = member_table_find(&serf->core.table, atom_span(question->member));
     if (member == serf->core.self)
-        question->receipt = event_receipts_find(serf, question->command->event->id);
+        question->receipt = event_receipts_find(serf, question->command->event->copy.id);
     else if (!is_final(question->receipt.result) &&
              (member == MEMBER_NONE || !overlay_is_live_peer(serf, member)))
         question->receipt = (struct event_receipt){.result = EVENT_RESULT_GONE};
@@ -294,19 +313,24 @@ void awaited_event_timer(struct serf *serf, struct command *command)
 uint32_t awaited_event_start(struct serf *serf, struct span name, struct span payload,
                              bool coalesce, bool tracked, uint64_t timeout)
 {
+    if (tracked && expects_a_cluster(serf))
+        return command_refuse(serf, "user event not sent: this member has not joined its cluster "
+                                    "yet, so it cannot collect results; see `serf wait`");
     struct command *command = command_new(serf, COMMAND_USER_EVENT);
     if (!command)
         return command_refuse_new(serf);
     uint32_t id = command->id;
-    struct user_event_message message = {
-        .ltime = serf->clocks.event, .name = name, .payload = payload, .coalesce = coalesce};
+    const struct user_event event = {.id = {serf->clocks.event, event_mark(name, payload)},
+                                     .name = name,
+                                     .payload = payload,
+                                     .sent_at = (int64_t)serf->core.now,
+                                     .coalesce = coalesce};
     BUFFER(error, ERROR_SIZE_MAX);
-    if (!prepare(serf, command, tracked, timeout)) {
+    if (!prepare(serf, command, event, tracked, timeout)) {
         finish(serf, command, "out of memory");
     } else if (!user_event_send(serf, name, payload, coalesce, command, &error)) {
         finish(serf, command, buffer_text(&error));
     } else {
-        set_event(command->event, &message);
         command->event->overlay_position = serf->overlay.events_queued;
         awaited_event_timer(serf, command);
     }

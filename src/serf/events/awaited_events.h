@@ -30,6 +30,9 @@ uint32_t awaited_event_start(struct serf *serf, struct span name, struct span pa
 /* Wakes the commands whose event has just been sent. Call it after overlay rounds. */
 void awaited_events_check(struct serf *serf);
 
+/* Follows a withheld event that has been given a new Lamport time (withheld_events.h). */
+void awaited_events_moved(struct serf *serf, struct event_id id, uint64_t ltime);
+
 /* Asks for receipts, or ends the command. */
 void awaited_event_timer(struct serf *serf, struct command *command);
 

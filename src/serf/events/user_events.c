@@ -40,6 +40,7 @@ static bool is_superseded(const struct serf *serf, const struct user_event *even
 
 void user_event_supersede(struct serf *serf, struct event_id id)
 {
+    event_receipts_record(serf, id, (struct event_receipt){.result = EVENT_RESULT_SUPERSEDED});
     event_progress_finish(serf, id, false);
 }
 
@@ -120,7 +121,7 @@ bool handle_user_event(struct serf *serf, const struct user_event_message *messa
     return outcome != EVENT_IGNORED;
 }
 
-void user_event_rebroadcast(struct serf *serf, const struct user_event *event)
+void user_event_write(const struct serf *serf, const struct user_event *event, struct buffer *out)
 {
     uint64_t age = user_event_age(serf, event);
     struct user_event_message message = {.ltime = event->id.ltime,
@@ -128,11 +129,16 @@ void user_event_rebroadcast(struct serf *serf, const struct user_event *event)
                                          .payload = event->payload,
                                          .coalesce = event->coalesce,
                                          .age = age < fresh_age ? 0 : age};
+    serf_message_write(out, SERF_USER_EVENT, &user_event_structure, &message);
+}
+
+void user_event_rebroadcast(struct serf *serf, const struct user_event *event)
+{
     /* What does not fit into the queue now spreads by push/pull. */
     if (queues_event_depth(serf) >= queue_depth_limit(serf) / 2)
         return;
     BUFFER(encoded, USER_MESSAGE_MAX);
-    serf_message_write(&encoded, SERF_USER_EVENT, &user_event_structure, &message);
+    user_event_write(serf, event, &encoded);
     if (!encoded.failed)
         overlay_broadcast(serf, &serf->queues.events, buffer_span(&encoded), false);
 }

@@ -42,6 +42,9 @@ void user_event_deliver(struct serf *serf, const struct user_event *event);
 /* Finishes an event without delivering it, because there is a newer one with its name. */
 void user_event_supersede(struct serf *serf, struct event_id id);
 
+/* Appends the message for a dated event, with its age unless it is fresh. */
+void user_event_write(const struct serf *serf, const struct user_event *event, struct buffer *out);
+
 /* Broadcasts a dated event with its age, unless the send queue is half full. */
 void user_event_rebroadcast(struct serf *serf, const struct user_event *event);
 

@@ -66,6 +66,7 @@ void withheld_events_release(struct serf *serf, uint64_t clock)
     for (uint32_t i = 0; i < count; i++) {
         struct user_event *event = &events[i].event;
         if (moves) {
+            awaited_events_moved(serf, event->id, clock + i);
             event->id.ltime = clock + i;
             event_window_witness(serf, event->id.ltime);
             if (event_window_add(serf, event) == WINDOW_NEW)

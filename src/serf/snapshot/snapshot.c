@@ -416,8 +416,3 @@ void snapshot_write_time(struct buffer *out, const char *clock, uint64_t time)
 {
     buffer_printf(out, "%s: %llu\n", clock, (unsigned long long)time);
 }
-
-void snapshot_write_event_held(struct buffer *out, const struct snapshot_event *event)
-{
-    buffer_printf(out, "# event-held: %llu %u\n", (unsigned long long)event->ltime, event->mark);
-}

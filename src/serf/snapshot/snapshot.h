@@ -43,12 +43,6 @@ struct snapshot_peer {
     uint64_t failed_at;       /* Unix seconds; 0 if it was alive when the snapshot ended */
 };
 
-/* A user event that was received but not delivered. */
-struct snapshot_event {
-    uint64_t ltime;
-    uint32_t mark; /* see event_mark */
-};
-
 /* Returns a checksum that distinguishes an event from others with the same Lamport time. */
 uint32_t event_mark(struct span name, struct span payload);
 
@@ -112,7 +106,6 @@ void snapshot_write_peer(struct buffer *out, struct span name, const struct endp
                          uint64_t failed_at);
 void snapshot_write_not_alive(struct buffer *out, struct span name);
 void snapshot_write_time(struct buffer *out, const char *clock, uint64_t time);
-void snapshot_write_event_held(struct buffer *out, const struct snapshot_event *event);
 void snapshot_write_departure(struct buffer *out, enum member_event_type type,
                               const struct atom *identity);
 

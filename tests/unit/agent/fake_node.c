@@ -162,12 +162,6 @@ bool node_keep_departure(struct node *node, enum member_event_type type, struct 
     return false;
 }
 
-void node_keep_event(struct node *node, const struct snapshot_event *event)
-{
-    (void)event;
-    say(node, "fake: an event is kept");
-}
-
 void node_release_events(struct node *node, node_done *done, void *context)
 {
     answer(node, true, 0, "", done, context);

@@ -1,4 +1,4 @@
-/* What happens to pending events when a callback frees its member. The members are real, and talk
+/* What happens to events when a member is freed and started again. The members are real, and talk
  * over loopback. */
 #include <cserf/cserf.h>
 
@@ -12,12 +12,14 @@
 #include <unistd.h>
 
 enum { MEMBER_COUNT = 3, TIMEOUT_S = 70 };
+enum { FIRST_GAP = 0 }; /* stands in for an event type */
 
 struct program {
     struct cserf_member *member;
     unsigned events[CSERF_EVENT_STOPPED + 1];
     enum cserf_event_type free_on; /* the callback frees the member at this event; 0 for never */
     char names[16];                /* the first letter of each user event and departed member */
+    uint64_t missed;               /* the sum of the gaps */
 };
 
 static struct program programs[MEMBER_COUNT];
@@ -39,6 +41,14 @@ static void on_event(void *context, const struct cserf_event *event)
     }
 }
 
+static void on_gap(void *context, const struct cserf_gap *gap)
+{
+    struct program *program = context;
+    assert_int_equal(gap->reason, CSERF_GAP_MISSED);
+    program->missed += gap->count;
+    program->events[FIRST_GAP] = 1;
+}
+
 static void start(struct program *program, uint32_t coalesce_ms)
 {
     struct cserf_config *config = cserf_config_new();
@@ -48,6 +58,7 @@ static void start(struct program *program, uint32_t coalesce_ms)
     cserf_config_set_profile(config, CSERF_PROFILE_LOCAL);
     cserf_config_set_coalescing(config, coalesce_ms, coalesce_ms);
     cserf_config_on_event(config, on_event, program);
+    cserf_config_on_gap(config, on_gap, program);
     if (program == subject)
         cserf_config_set_snapshot(config, snapshot_path, false);
     program->free_on = 0;
@@ -131,4 +142,25 @@ TEST_F(the_rest_of_a_coalesced_departure_arrives_after_the_restart, set_up, tear
     start(subject, 0);
     run_until(subject, CSERF_EVENT_LEAVE, 2);
     assert_true(strchr(subject->names, 'b') && strchr(subject->names, 'c'));
+}
+
+TEST_F(events_beyond_the_window_are_reported_as_a_gap, set_up, tear_down)
+{
+    enum { WINDOW = 4096, SENT = WINDOW + 100 };
+    struct program *peer = &programs[1];
+    start_cluster(2, 0);
+    assert_int_equal(cserf_member_user_event(peer->member, "before", NULL, 0, false, NULL), 0);
+    run_until(subject, CSERF_EVENT_USER, 1);
+    cserf_member_leave(subject->member, NULL, NULL, NULL);
+    run_until(peer, CSERF_EVENT_LEAVE, 1);
+    cserf_member_free(subject->member);
+    subject->member = NULL;
+    for (unsigned i = 0; i < SENT; i++)
+        assert_int_equal(cserf_member_user_event(peer->member, "away", &i, sizeof i, false, NULL),
+                         0);
+    start(subject, 0);
+    const char *seed = cserf_member_advertised(peer->member);
+    cserf_member_join(subject->member, &seed, 1, false, NULL, NULL, NULL);
+    run_until(subject, (enum cserf_event_type)FIRST_GAP, 1);
+    assert_int_equal(subject->events[CSERF_EVENT_USER] + subject->missed, 1 + SENT);
 }

@@ -238,6 +238,36 @@ TEST_F(a_stopped_stream_is_silent, forget, NULL)
     end(&script, rpc);
 }
 
+static void on_gap(void *context, const struct cserf_gap *gap)
+{
+    char text[64];
+    (void)context;
+    snprintf(text, sizeof text, "gap %d %d %d", (int)gap->reason, (int)gap->count,
+             (int)gap->stream);
+    note(text);
+}
+
+TEST_F(gaps_reach_their_callback_in_order_with_the_events, forget, NULL)
+{
+    const struct rpc_gap_record gap = {9, span_text("gap"), span_text(RPC_GAP_SLOW_CLIENT)};
+    struct script script;
+    begin(&script);
+    say_answer(&script, "", 2);
+    say_user_event(&script, 2, 1);
+    say_header(&script, "", 2);
+    say_structure(&script, &rpc_gap_record_structure, &gap);
+    say_user_event(&script, 2, 2);
+    script.wanted = "Gaps";
+    struct cserf_rpc *rpc = open_client(&script);
+    cserf_rpc_on_gap(rpc, on_gap, NULL);
+    assert_int_equal(cserf_rpc_stream(rpc, NULL, on_event, NULL, NULL), 2);
+    struct pollfd wait = {cserf_rpc_descriptor(rpc), POLLIN, 0};
+    while (cserf_rpc_dispatch(rpc, NULL) == CSERF_OK)
+        assert_int_equal(poll(&wait, 1, PATIENCE_SECONDS * 1000), 1);
+    assert_string_equal(seen, "user deploy 1;gap 2 9 2;user deploy 2;");
+    end(&script, rpc);
+}
+
 TEST_F(a_client_does_not_grow_by_streams_that_were_stopped, forget, NULL)
 {
     enum { STREAMS = 7 };

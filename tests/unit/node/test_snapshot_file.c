@@ -389,6 +389,32 @@ TEST_F(what_is_lost_at_the_end_is_said, set_up, tear_down)
         strstr(buffer_text(&said), "\nserf: The snapshot lacks what happened last: write "));
 }
 
+static bool has_left(void *context)
+{
+    (void)context;
+    return true;
+}
+
+/* Closes the file of a member that has left, on a disk that takes no file above `bytes`. */
+static void leave_on_a_full_disk(rlim_t bytes)
+{
+    struct snapshot_file_callbacks leaving = callbacks;
+    leaving.has_left = has_left;
+    put("alive: somebody 10.20.30.40:7946\n");
+    struct snapshot_file *file = snapshot_file_open(loop, path, false, &leaving, &snapshot, &error);
+    buffer_append_text(&anew, "leave\n");
+    limit_files_to(bytes);
+    snapshot_file_append(file, span_text("leave\n"), false);
+    snapshot_file_close(file);
+    limit_files_no_more();
+}
+
+TEST_F(leave_that_cannot_be_written_at_all_empties_the_file, set_up, tear_down)
+{
+    leave_on_a_full_disk(3);
+    assert_int_equal(file_size(), 0);
+}
+
 /* More than is kept of them while the file is rewritten: that is done once more. */
 TEST_F(lines_that_are_too_many_are_part_of_another_rewrite, set_up, tear_down)
 {
