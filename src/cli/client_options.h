@@ -13,7 +13,7 @@
 #include "text_output.h"
 
 enum {
-    CLI_FLAGS_MAX = 16,
+    CLI_FLAGS_MAX = 24,
     CLI_TAGS_MAX = 512, /* in one invocation */
     CLI_ERROR_SIZE_MAX = 64 * 1024,
 };

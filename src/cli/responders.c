@@ -60,6 +60,7 @@ static bool apply_filters(struct responders *responders, const struct rpc_query 
                 return false;
     for (size_t i = 0; i < responders->list.count; i++)
         responders->pending += responders->states[i] == RESPONDER_PENDING;
+    responders->selected = responders->pending;
     return true;
 }
 
@@ -111,5 +112,20 @@ void responders_append_silent(const struct responders *responders, struct buffer
         buffer_append_text(out, out->size > start ? ", " : "");
         buffer_append_readable(out, responders->list.members[i].name);
         buffer_append_text(out, state == RESPONDER_GONE ? " (gone)" : "");
+    }
+}
+
+void responders_append_unreached(const struct responders *responders, const struct text_list *nodes,
+                                 struct buffer *out)
+{
+    for (size_t i = 0; i < nodes->count; i++) {
+        struct span name = span_text(nodes->values[i]);
+        size_t position = member_list_find(&responders->list, name);
+        bool is_alive = position < responders->list.count;
+        if (is_alive && responders->states[position] != RESPONDER_NOT_SELECTED)
+            continue;
+        buffer_append_text(out, out->size > 0 ? ", " : "");
+        buffer_append_readable(out, name);
+        buffer_append_text(out, is_alive ? " (excluded by -tag)" : " (not a live member)");
     }
 }

@@ -8,6 +8,7 @@
 #define CLI_RESPONDERS_H
 
 #include "client_requests.h"
+#include "text_map.h"
 
 enum responder_state {
     RESPONDER_NOT_SELECTED, /* the filters exclude this member */
@@ -20,6 +21,7 @@ enum responder_state {
 struct responders {
     struct member_list list;
     enum responder_state *states; /* owned; one for each member of `list` */
+    size_t selected;              /* number of members that the query reaches */
     size_t pending;               /* number of members in RESPONDER_PENDING */
 };
 
@@ -36,5 +38,10 @@ void responders_mark(struct responders *responders, struct span name, enum respo
 
 /* Appends the selected members that have not answered, as in "db-1, web-2 (gone)". */
 void responders_append_silent(const struct responders *responders, struct buffer *out);
+
+/* Appends the members that `nodes`, a query's -node list, names but that the query cannot reach, as
+ * in "web-9 (not a live member)". The list continues whatever `out` already contains. */
+void responders_append_unreached(const struct responders *responders, const struct text_list *nodes,
+                                 struct buffer *out);
 
 #endif

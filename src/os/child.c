@@ -12,8 +12,6 @@
 
 #include "child.h"
 
-#include "files.h"
-
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
@@ -224,35 +222,4 @@ pid_t child_start(const struct child_program *program, struct child_pipes *pipes
     }
     *pipes = (struct child_pipes){.input = input[1], .output = output[0], .written = written};
     return pid;
-}
-
-/* --- shell commands --- */
-
-int child_run_shell(const char *command, const char *argument, const struct span *input, int output)
-{
-    int ends[2] = {-1, -1}, status = 0;
-    if (input && pipe2(ends, O_CLOEXEC) != 0)
-        return -1;
-    pid_t child = fork();
-    if (child == 0) {
-        if (input)
-            dup2(ends[0], STDIN_FILENO);
-        dup2(output, STDOUT_FILENO);
-        signal(SIGPIPE, SIG_DFL);
-        execl("/bin/sh", "sh", "-c", command, "sh", argument, (char *)NULL);
-        _exit(STATUS_NOT_EXECUTED);
-    }
-    int error = errno;
-    if (input) {
-        close(ends[0]);
-        /* The command need not read it. */
-        descriptor_write(ends[1], child > 0 ? *input : SPAN_EMPTY);
-        close(ends[1]);
-    }
-    while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
-        ;
-    errno = error;
-    if (child < 0)
-        return -1;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

@@ -1,5 +1,5 @@
-/* Starts child processes: programs connected to pipes, whose exit the reaper reports (reaper.h),
- * and shell commands that the caller waits for. */
+/* Starts child processes: programs connected to pipes, whose exit the reaper reports
+ * (reaper.h). */
 #ifndef OS_CHILD_H
 #define OS_CHILD_H
 
@@ -39,12 +39,5 @@ void child_discard_output(int output);
  * Service managers and shells keep the soft limit at 1,024 for programs that use select(2), so
  * children started by child_start get the original limit back. */
 void descriptor_limit_raise(void);
-
-/* Runs a shell command and waits for it to exit. `argument` becomes $1, unless it is NULL. `input`
- * is written to its standard input; with NULL it inherits ours. `output` becomes its standard
- * output. Returns the exit status as a shell reports it, or -1 with errno. This blocks, so it is
- * for CLI commands and not for the agent. */
-int child_run_shell(const char *command, const char *argument, const struct span *input,
-                    int output);
 
 #endif

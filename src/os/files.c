@@ -77,6 +77,7 @@ struct target {
     struct stat status;    /* valid if it exists */
     mode_t mode;           /* the mode that it will get */
     const char *operation; /* the last operation attempted, for the error message */
+    bool keep_inode;       /* never rename over it */
     bool torn;             /* a failed write may have left a mix of old and new contents */
 };
 
@@ -457,14 +458,15 @@ static bool write_target(struct target *target, struct span contents)
         return open_and_write(target, contents);
     if (result != TEMPORARY_WRITTEN)
         return false;
-    bool replaceable = !target->exists || (target->status.st_nlink == 1 && temporary.equivalent);
+    bool replaceable = !target->exists || (!target->keep_inode && target->status.st_nlink == 1 &&
+                                           temporary.equivalent);
     if (replaceable && replace(target, &temporary))
         return true;
     if (!target->exists) {
         remove_temporary(&temporary);
         return false;
     }
-    if (faccessat(AT_FDCWD, target->path, R_OK | W_OK, AT_EACCESS) != 0)
+    if (!target->keep_inode && faccessat(AT_FDCWD, target->path, R_OK | W_OK, AT_EACCESS) != 0)
         return replace_forbidden(target, &temporary);
     return write_with_copy(target, &temporary, contents);
 }
@@ -506,11 +508,14 @@ bool file_is_current(const char *path, struct span contents, mode_t mode)
     return holds;
 }
 
-bool file_write(const char *path, struct span contents, mode_t mode, struct buffer *error)
+static bool write_path(const char *path, struct span contents, mode_t mode, bool keep_inode,
+                       struct buffer *error)
 {
     assert(path && error);
     struct target *target = calloc(1, sizeof *target);
-    if (!target)
+    if (target)
+        target->keep_inode = keep_inode;
+    else
         errno = ENOMEM;
     bool done = target && find_target(target, path, mode) &&
                 (write_target(target, contents) || has_contents(target, contents));
@@ -519,6 +524,16 @@ bool file_write(const char *path, struct span contents, mode_t mode, struct buff
                       system_error_text(errno));
     free(target);
     return done;
+}
+
+bool file_write(const char *path, struct span contents, mode_t mode, struct buffer *error)
+{
+    return write_path(path, contents, mode, false, error);
+}
+
+bool file_write_in_place(const char *path, struct span contents, mode_t mode, struct buffer *error)
+{
+    return write_path(path, contents, mode, true, error);
 }
 
 void file_add_copy_hint(const char *path, struct buffer *error)

@@ -24,6 +24,10 @@ bool file_read(const char *path, struct buffer *out, struct buffer *error);
  * gets `mode`. Returns false and appends the reason to `error` on failure. */
 bool file_write(const char *path, struct span contents, mode_t mode, struct buffer *error);
 
+/* Like file_write, but an existing file keeps its inode, so that a bind mount of it in a container
+ * sees the change. */
+bool file_write_in_place(const char *path, struct span contents, mode_t mode, struct buffer *error);
+
 /* Returns whether the file could be written or created, without doing either; -check-config uses
  * this. Set `replaced` if it will be written by file_write, and not by open(2). On failure, appends
  * the reason to `error`. */

@@ -15,6 +15,7 @@ os_sources = files(
   'loop.c',
   'multicast.c',
   'persistent_file.c',
+  'process_group.c',
   'process_table.c',
   'reaper.c',
   'resolver.c',

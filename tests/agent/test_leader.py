@@ -1,12 +1,16 @@
-"""Best-effort leader selection and member templates: `serf members -first`, `-format`, and `serf watch -first`."""
+"""Best-effort leaders and jobs: `serf members -first` and `-format`, and `serf watch -first` with and without -run."""
 
-import contextlib
+import json
 import os
+import re
 import signal
 import subprocess
+from hashlib import sha256
 from pathlib import Path
 
-from agents import OURS, TIMEOUT_S, environment, wait_until
+import pytest
+
+from agents import OURS, REPOSITORY, SERF, TIMEOUT_S, environment, run, wait_until
 
 
 def test_all_members_select_the_same_leader(cluster):
@@ -46,29 +50,188 @@ def test_a_command_runs_when_this_member_gains_and_loses_leadership(cluster, tmp
         assert watch.wait(TIMEOUT_S) == 0
 
 
-def has_socket(process):
-    with contextlib.suppress(FileNotFoundError):  # a descriptor was closed meanwhile
-        return any(os.readlink(path).startswith("socket:") for path in Path(f"/proc/{process.pid}/fd").iterdir()
-                   if int(path.name) > 2)
-    return False
+def test_a_backslash_in_a_format_gets_a_hint(cluster):
+    done = cluster.agent(OURS, "web", profile="local").run("members", r"-format={{name}}\t{{status}}")
+    assert done.stdout == "web\\talive\n" and "{{tab}}" in done.stderr
 
 
-def test_watch_first_does_not_repeat_its_state_after_an_agent_restart(cluster):
-    """A leader that is told "first" again would start its service a second time."""
-    agent = cluster.agent(OURS, "db-1", "-tag=role=db", profile="local")
-    with subprocess.Popen([OURS.path, "watch", f"-rpc-addr={agent.rpc_address}", "-first", "-tag=role=db"],
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=environment()) as watch:
-        try:
-            assert watch.stdout.readline() == "first\n"
-            agent.kill()
-            assert "waiting for the agent" in watch.stdout.readline()
-            agent.start()
-            wait_until(lambda: has_socket(watch), 10, "serf watch has reconnected")
-            agent.cli("tags", "-set=unrelated=1")
-            agent.cli("tags", "-delete=role")
-            assert watch.stdout.readline() == "not-first\n"
-        finally:
-            watch.kill()
+class Watch:
+    """A running `serf watch -first`."""
+
+    def __init__(self, agent, *flags):
+        self.out, self.err = agent.cluster.new_path("watch", ".out"), agent.cluster.new_path("watch", ".err")
+        with open(self.out, "wb") as out, open(self.err, "wb") as err:
+            self.process = subprocess.Popen([OURS.path, "watch", f"-rpc-addr={agent.rpc_address}", "-first", *flags],
+                                            stdout=out, stderr=err, env=environment())
+
+    def lines(self):
+        return self.out.read_text().splitlines()
+
+    def wait(self, *last):
+        wait_until(lambda: (self.lines()[-len(last):] == list(last), self.lines()), 30, f"it prints {last}")
+
+    def wait_error(self, words):
+        wait_until(lambda: (words in self.err.read_text(), self.err.read_text()), 10, f"it says {words}")
+
+    def worker(self):
+        return int(Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text())
+
+
+@pytest.fixture
+def watch():
+    started = []
+
+    def start(agent, *flags):
+        started.append(Watch(agent, *flags))
+        return started[-1]
+    yield start
+    for each in started:
+        each.process.terminate()
+    for each in started:
+        each.process.wait(TIMEOUT_S)
+
+
+def test_the_lead_is_given_up_with_the_agent_and_on_exit(cluster, watch):
+    agent = cluster.agent(OURS, "db-1", profile="local")
+    leader = watch(agent, "-exec=echo $SERF_EVENT")
+    leader.wait("first")
+    agent.kill()
+    leader.wait("first", "not-first")
+    agent.start()
+    leader.wait("first", "not-first", "first")
+    leader.process.terminate()
+    assert leader.process.wait(TIMEOUT_S) == -signal.SIGTERM
+    assert leader.lines() == ["first", "not-first"] * 2
+
+
+def test_a_member_is_not_first_before_it_has_joined(cluster, watch):
+    seed = cluster.prepare(OURS, "db-9", profile="local")
+    leader = watch(cluster.agent(OURS, "db-1", f"-retry-join={seed.address}", profile="local"), "-format=json",
+                   "-delay=0")
+    leader.wait_error("until its agent has joined")
+    assert [json.loads(line)["event"] for line in leader.lines()] == ["not-first"]
+    seed.start()
+    wait_until(lambda: json.loads(leader.lines()[-1])["event"] == "first", 20, "it is first after the join")
+
+
+def test_a_command_for_first_that_hangs_does_not_hold_back_not_first(cluster, watch):
+    agent = cluster.agent(OURS, "db-1", "-tag=svc:db=1:passing", profile="local")
+    leader = watch(agent, "-service=db", "-exec=echo $SERF_EVENT; [ $SERF_EVENT = not-first ] || sleep 1000")
+    leader.wait("first")
+    agent.cli("tags", "-set=svc:db=1:failing")
+    leader.wait("first", "not-first")
+
+
+def job(tmp_path, name, stop="sleep 0.5"):
+    """A job that is slow to stop, and that records an overlap with any other instance, however that one ended."""
+    return (f"-run=exec 9>{tmp_path}/lock; flock -n 9 || echo {name} >>{tmp_path}/overlaps; "
+            f"trap '{stop}; exit' TERM; echo started; sleep 1000 & wait")
+
+
+def is_stopped(tmp_path):
+    return subprocess.run(["flock", "-n", tmp_path / "lock", "true"]).returncode == 0
+
+
+@pytest.mark.parametrize("program", [OURS, pytest.param(SERF, marks=pytest.mark.slow)], ids=["cserf", "serf"])
+def test_a_job_moves_between_the_members_that_run_it_without_overlap(cluster, watch, tmp_path, program):
+    if not os.path.exists(program.path):
+        pytest.skip("HashiCorp Serf is not installed")
+    idle = cluster.agent(program, "db-0", profile="local")
+    first, second = (cluster.agent(program, name, profile="local", join=[idle]) for name in ("db-1", "db-2"))
+    flags = ["-delay=300ms", "-stop-timeout=2s"]
+    standby = watch(second, *flags, job(tmp_path, "db-2", "sleep 1.5"))
+    standby.wait("first", "started")
+    leader = watch(first, *flags, job(tmp_path, "db-1"))
+    leader.wait("first", "started")
+    assert standby.lines()[-1] == "not-first"
+    leader.process.kill()
+    standby.wait("not-first", "first", "started")
+    wait_until(lambda: not first.members()["db-1"]["tags"], 10, "the candidacy has ended")
+    assert not (tmp_path / "overlaps").exists()
+
+
+@pytest.mark.parametrize("fate", ["leave", pytest.param("kill", marks=pytest.mark.slow),
+                                  pytest.param("hang", marks=pytest.mark.slow)])
+def test_a_successor_waits_for_the_job_of_a_lost_agent(cluster, watch, tmp_path, fate):
+    first = cluster.agent(OURS, "db-1", profile="local")
+    second = cluster.agent(OURS, "db-2", profile="local", join=[first])
+    flags = ["-delay=300ms", "-stop-timeout=2s"]
+    leader = watch(first, *flags, job(tmp_path, "db-1", "sleep 1000"))
+    leader.wait("first", "started")
+    standby = watch(second, *flags, job(tmp_path, "db-2"))
+    standby.wait("not-first")
+    if fate == "hang":
+        first.process.send_signal(signal.SIGSTOP)
+    else:
+        getattr(first, fate)()
+    try:
+        standby.wait("first", "started")
+    finally:
+        if fate == "hang":
+            first.kill()
+    leader.wait_error("did not exit within 2s")
+    assert not (tmp_path / "overlaps").exists()
+
+
+def test_a_job_and_its_candidacy_end_with_the_supervisor(cluster, watch, tmp_path):
+    agent = cluster.agent(OURS, "db-1", profile="local", config={"tags_file": str(tmp_path / "tags")})
+    leader = watch(agent, "-key=backup", "-delay=0", job(tmp_path, "one"))
+    leader.wait("first", "started")
+    agent.cli("tags", "-set=a=b", "-delete=job:backup")
+    assert agent.members()["db-1"]["tags"] == {"a": "b", "job:backup": "running:5"}
+    assert json.loads((tmp_path / "tags").read_text()) == {"a": "b"}
+    twin = watch(agent, "-key=backup", "-delay=0", job(tmp_path, "two"))
+    twin.wait_error("another client of this agent holds the tag")
+    twin.process.terminate()
+    assert twin.process.wait(TIMEOUT_S) == 0 and twin.lines() == ["not-first"]
+    os.kill(leader.worker(), signal.SIGKILL)
+    wait_until(lambda: is_stopped(tmp_path) and agent.members()["db-1"]["tags"] == {"a": "b"}, 10, "both are gone")
+
+
+def test_a_job_needs_its_quorum_and_is_restarted_with_backoff(cluster, watch):
+    agent = cluster.agent(OURS, "db-1", profile="local")
+    leader = watch(agent, "-alive=2", "-delay=0", "-run=exit 3")
+    leader.wait("not-first")
+    other = cluster.agent(OURS, "web-1", profile="local", join=[agent])
+    leader.wait_error("exited with status 3; restarting it in 2s")
+    other.leave()
+    leader.wait("not-first", "first", "not-first")
+
+
+def test_the_published_formula_gives_the_test_vectors_and_the_owner_that_commands_choose(cluster, watch):
+    page, scope = (REPOSITORY / "docs/jobs.md").read_text("utf-8"), {}
+    exec(re.search(r"(?s)```python\n(.*?)```", page)[1], scope)
+    vectors = [re.findall("`(.*?)`", line) for line in page.splitlines() if re.search("`[0-9a-f]{16}`", line)]
+    names = ["db-1", "db-2", "db-3"]
+    agents = [cluster.agent(OURS, names[0], profile="local")]
+    agents += [cluster.agent(OURS, name, profile="local", join=agents[:1]) for name in names[1:]]
+    cluster.wait_all_alive()
+    assert len(vectors) == 4
+    for key, *scores, owner in vectors:
+        assert [sha256(f"{key}\n{name}".encode()).hexdigest()[:16] for name in names] == scores
+        assert scope["owner"](key, names) == owner
+        assert agents[0].cli("members", "-first", f"-key={key}", "-format={{name}}") == owner + "\n"
+    watch(agents[0], "-key=backup", "-delay=0").wait("not-first")
+    watch(agents[1], "-key=backup", "-delay=0").wait("first")
+
+
+@pytest.mark.parametrize("flags, words", [
+    (["-run=true"], "require -first"), (["-first", "-run=true", "-exec=true"], "cannot be combined"),
+    (["-first", "-run=sleep", "10"], "put it in quotes"), (["-first", "-key="], "must not be empty"),
+    (["-first", "-alive=0"], "at least 1"), (["-first", "-stop-timeout=2h"], "between 0 and 1h")])
+def test_options_that_cannot_work_are_rejected(flags, words):
+    done = run(OURS, "watch", *flags)
+    assert done.returncode == 1 and words in done.stdout.splitlines()[0]
+
+
+def test_a_query_that_waits_fails_if_a_named_member_or_no_member_was_asked(cluster):
+    agent = cluster.agent(OURS, "web-1", "-event-handler=query=echo done", profile="local")
+    for until in "-until-complete", "-until-acks":
+        assert agent.run("query", until, "-node=web-1", "deploy").returncode == 0
+        for flags, words in [(["-node=typo"], "typo (not a live member)"), (["-tag=role=x"], "no member was asked"),
+                             (["-node=web-1", "-node=typo", "-format=json"], "typo (not a live member)")]:
+            done = agent.run("query", until, *flags, "deploy")
+            assert done.returncode == 1 and words in done.stderr
 
 
 def test_watch_first_exits_if_the_agent_rejects_its_filter(cluster):

@@ -1,20 +1,24 @@
 """`serf render` keeps a file in sync with the member list. The examples of docs/render.md are tried with the real
 programs that read them."""
 
+import http.server
 import json
 import re
 import shutil
 import signal
 import subprocess
+import threading
+import urllib.request
 
 import pytest
 
-from agents import OURS, REPOSITORY, environment, run, wait_until
+from agents import BOTH, OURS, REPOSITORY, SERF, environment, listening, next_host, next_port, run, wait_until
 from nginx import without_privileges
 
 EXAMPLES = dict(re.findall(r"(?ms)^`([\w.-]+\.tmpl)`:\n\n```\n(.*?)^```$",
                            (REPOSITORY / "docs/render.md").read_text("utf-8")))
 
+WEB = "-tag=svc:web=80:passing"
 EVIL = 'a","b":"\\\n'
 
 
@@ -34,6 +38,9 @@ class Render:
             return found == text, f"{found}\n{self.log.read_text('utf-8')}"
         wait_until(same, 10, f"the file is {text!r}")
 
+    def wait_log(self, words):
+        wait_until(lambda: (words in self.log.read_text("utf-8"), self.log.read_text("utf-8")), 15, f"it says {words}")
+
     def stop(self):
         self.process.terminate()
         return self.process.wait(10)
@@ -41,7 +48,7 @@ class Render:
 
 @pytest.fixture
 def agent(cluster):
-    return cluster.agent(OURS, "web-1", "-tag=role=web", profile="local")
+    return cluster.agent(OURS, "web-1", WEB, profile="local")
 
 
 @pytest.fixture
@@ -120,7 +127,7 @@ def render_once(agent, tmp_path, name, *flags):
 @pytest.fixture
 def hostile(cluster, agent):
     """An agent with a peer whose name and tags attempt template injection."""
-    cluster.agent(OURS, 'x"; }', "-tag=role=web", f"-tag=zone={EVIL}", profile="local", join=[agent])
+    cluster.agent(OURS, 'x"; }', WEB, f"-tag=zone={EVIL}", profile="local", join=[agent])
     cluster.wait_all_alive()
     return agent
 
@@ -155,7 +162,7 @@ def test_nginx_accepts_its_example_and_never_gets_an_invalid_file(hostile, tmp_p
     path = render_once(hostile, tmp_path, "upstream.conf", f"-check={check}")
     good = path.read_text("utf-8")
     assert f"server {hostile.host}:80;" in good
-    hostile.cli("tags", "-set=port=x")
+    hostile.cli("tags", "-set=svc:web=0:passing")
     done = once(hostile, tmp_path / "upstream.conf.tmpl", path, f"-check={check}")
     assert done.returncode == 1 and "invalid port" in done.stderr and path.read_text("utf-8") == good
 
@@ -243,3 +250,174 @@ def test_being_stopped_before_the_first_write_is_a_failure(agent, names, tmp_pat
     process.terminate()
     assert process.wait(10) == 128 + signal.SIGTERM
     assert not (tmp_path / "names").exists()
+
+
+@pytest.mark.parametrize("program, seeds", [(OURS, True), (OURS, False), (SERF, False)],
+                         ids=["seeds", "no-seeds", "serf"])
+def test_the_file_is_kept_until_a_restarted_agent_has_joined(cluster, agent, names, tmp_path, program, seeds):
+    if not shutil.which(program.path):
+        pytest.skip("HashiCorp Serf is not installed")
+    balancer = cluster.agent(program, "lb", *[f"-retry-join={next_host()}"] * seeds, profile="local")
+    balancer.join(agent)
+    flags = ["-service=web", f'-run=cat "$1" >> {tmp_path}/loaded']
+    render = Render(balancer, names, tmp_path / "names", *flags)
+    wait_until(lambda: (tmp_path / "loaded").exists(), 10, "the first reload")
+    balancer.leave()
+    balancer.start()
+    render.wait_log("the agent has not joined yet")
+    if seeds:
+        done = once(balancer, names, render.path, *flags)
+        assert done.returncode == 1 and "has not joined yet" in done.stdout
+    assert render.path.read_text() == "web-1\n"
+    cluster.agent(OURS, "web-2", WEB, profile="local", join=[agent]).join(balancer)
+    render.wait("web-1\nweb-2\n")
+    assert render.stop() == 0
+
+
+def test_the_file_is_kept_while_the_agent_is_isolated(cluster, agent, names, tmp_path):
+    balancer = cluster.agent(OURS, "lb", profile="local", join=[agent])
+    render = Render(balancer, names, tmp_path / "names")
+    render.wait("lb\nweb-1\n")
+    agent.kill()
+    cluster.wait_status("web-1", "failed")
+    render.wait_log("the agent is isolated")
+    assert balancer.info()["agent"]["member_list"] == "isolated"
+    assert render.path.read_text() == "lb\nweb-1\n"
+    assert once(balancer, names, tmp_path / "new").returncode == 0
+    balancer.cli("force-leave", "web-1")
+    render.wait("lb\n")
+    render.stop()
+
+
+def test_sighup_rereads_the_template_and_keeps_it_if_the_new_one_is_invalid(agent, names, tmp_path):
+    render = Render(agent, names, tmp_path / "names")
+    render.wait("web-1\n")
+    names.write_text("{{each}}{{name}} {{tag.a}}{{end}}")
+    render.process.send_signal(signal.SIGHUP)
+    render.wait("web-1 ")
+    names.write_text("{{each}}")
+    render.process.send_signal(signal.SIGHUP)
+    render.wait_log("keeping the old template")
+    agent.cli("tags", "-set=a=b")
+    render.wait("web-1 b")
+    assert render.stop() == 0
+
+
+@pytest.mark.parametrize("option", ["-check", "-run"])
+def test_a_command_that_hangs_is_killed_at_its_timeout(agent, names, tmp_path, option):
+    done = once(agent, names, tmp_path / "names", "-command-timeout=100ms", f"{option}=sleep 1000; true")
+    assert done.returncode == 1 and "was killed after 100ms (-command-timeout)" in done.stdout
+    assert (tmp_path / "names").exists() == (option == "-run")
+
+
+def test_in_place_keeps_the_inode_and_mode_sets_the_permissions(agent, names, tmp_path):
+    path = tmp_path / "names"
+    path.write_text("a longer old text\n")
+    inode = path.stat().st_ino
+    assert once(agent, names, path, "-in-place", "-mode=0600").returncode == 0
+    assert (path.read_text(), path.stat().st_ino, path.stat().st_mode & 0o777) == ("web-1\n", inode, 0o600)
+    for target in path, tmp_path / "new":  # unchanged contents, and a new file
+        assert once(agent, names, target, "-mode=664").returncode == 0 and target.stat().st_mode & 0o777 == 0o664
+    for wrong in "", "rw", "0999", "4755", "64":
+        assert "-mode must be" in once(agent, names, path, f"-mode={wrong}").stdout
+
+
+def test_the_default_escaping_warns_when_it_changes_a_value(agent, names, tmp_path):
+    agent.cli("tags", "-set=net=10.0.0.0/24")
+    names.write_text("{{each}}{{name}} {{tag.net}}{{end}}")
+    done = once(agent, names, "/dev/stdout")
+    assert done.stdout == "web-1 10.0.0.0_24" and "{{tag.net}} of web-1; use -escape=text" in done.stderr
+    assert once(agent, names, "/dev/stdout", "-escape=word").stderr == ""
+    done = once(agent, names, "/dev/stdout", "-escape=text")
+    assert (done.stdout, done.stderr) == ("web-1 10.0.0.0/24", "")
+
+
+@pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
+def test_service_selects_the_same_members_in_every_command(cluster, names, tmp_path, program):
+    if not shutil.which(program.path):
+        pytest.skip("HashiCorp Serf is not installed")
+    asked = cluster.agent(program, "a-failing", "-tag=svc:web=80:failing", profile="local")
+    for name, *tags in [("b-maint", "svc:web=80:passing", "serf:maint=disk"), ("c-good", "svc:Web=81:passing"),
+                        ("d-sick", "svc:web=80:passing", "health=failing"), ("e-other", "svc:web2=80:passing")]:
+        cluster.agent(SERF if program is SERF else OURS, name, *[f"-tag={tag}" for tag in tags], profile="local",
+                      join=[asked])
+    wait_until(lambda: len(asked.members()) == 5, 10, "all have joined")
+    assert asked.cli("members", "-service=WEB", "-format={{name}}{{tab}}{{service.port}}",
+                     program=OURS) == "c-good\t81\n"
+    assert asked.cli("members", "-service=web", "-first", "-format={{name}}", program=OURS) == "c-good\n"
+    assert asked.cli("wait", "-service=web", program=OURS) == "1 member is alive\n"
+    assert asked.run("wait", "-service=web", "-alive=2", "-timeout=1ms", program=OURS).returncode == 1
+    assert once(asked, names, "/dev/stdout", "-service=web").stdout == "c-good\n"
+    names.write_text("{{each service=web}}{{name}}:{{service.port}}{{end}}")
+    assert once(asked, names, "/dev/stdout").stdout == "c-good:81"
+    for command in ["members"], ["wait"], ["watch"], ["render", names, "/dev/stdout"]:
+        done = asked.run(command[0], "-service=web.*", *command[1:], program=OURS)
+        assert done.returncode == 1 and 'invalid -service "web.*"' in done.stdout
+
+
+class Backend(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(self.server.server_address[0].encode())
+
+    def log_message(self, *_):
+        pass
+
+
+def start_balancer(name, path, port, directory):
+    """Returns the process, and the command that reloads it."""
+    if name == "haproxy":
+        process = subprocess.Popen(["haproxy", "-W", "-db", "-q", "-f", path])
+        return process, f"kill -USR2 {process.pid}"
+    (directory / "nginx.conf").write_text(without_privileges(
+        f"daemon off; pid {directory}/pid; events {{}} http {{ include {path}; server {{ access_log off; "
+        f"listen 127.0.0.1:{port}; location / {{ proxy_pass http://web; }} }} }}", directory))
+    process = subprocess.Popen(["nginx", "-e", directory / "log", "-c", directory / "nginx.conf"])
+    return process, f"kill -HUP {process.pid}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name, example", [("haproxy", "haproxy.cfg"), ("nginx", "upstream.conf")])
+def test_a_real_balancer_fails_no_request_while_its_agent_restarts(cluster, tmp_path, name, example):
+    if not shutil.which(name):
+        pytest.skip(f"{name} is not installed")
+    port, servers = next_port(), []
+
+    def add_backend(*seeds):
+        servers.append(http.server.ThreadingHTTPServer((next_host(), 0), Backend))
+        threading.Thread(target=servers[-1].serve_forever, daemon=True).start()
+        host, backend_port = servers[-1].server_address
+        return cluster.agent(OURS, f"web-{len(servers)}", f"-tag=svc:web={backend_port}:passing", host=host,
+                             profile="local", join=seeds)
+
+    def request():
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+                f"http://127.0.0.1:{port}/", timeout=10) as response:
+            return response.read().decode()
+
+    first = add_backend()
+    agent = cluster.agent(OURS, "lb", f"-retry-join={first.address}", profile="local")
+    agent.cli("wait", "-service=web")
+    template, path = tmp_path / "template", tmp_path / example
+    template.write_text(EXAMPLES[f"{example}.tmpl"].replace(":8080", f":{port}"))
+    assert once(agent, template, path).returncode == 0
+    balancer, reload = start_balancer(name, path, port, tmp_path)
+    render = Render(agent, template, path, f"-run={reload}")
+    try:
+        wait_until(lambda: listening("127.0.0.1", port), 10, "the balancer listens")
+        agent.leave()
+        first.process.send_signal(signal.SIGSTOP)  # a seed node that is slow to answer
+        agent.start()
+        wait_until(lambda: request() and "has not joined yet" in render.log.read_text(), 10, "the file is kept")
+        first.process.send_signal(signal.SIGCONT)
+        second = add_backend(first)
+        wait_until(lambda: request() == second.host, 20, "the new backend gets requests")
+    finally:
+        first.process.send_signal(signal.SIGCONT)
+        render.stop()
+        balancer.terminate()
+        balancer.wait(10)
+        for server in servers:
+            server.shutdown()
+            server.server_close()

@@ -111,3 +111,22 @@ def test_a_stream_ends_when_its_output_cannot_be_written(agent, command):
             running.kill()
         assert "cannot write to standard output: No space left on device" in running.stderr.read()
     assert running.returncode == 1
+
+
+def test_service_shows_healthy_members_and_the_change_that_ends_that(cluster):
+    agent = cluster.agent(OURS, "web-1", "-tag=svc:web=80:passing", profile="local")
+    watch = watches(agent, "-service=web")
+    cluster.agent(OURS, "db-1", profile="local", join=[agent])
+    agent.cli("tags", "-set=svc:web=80:failing")
+    watch.wait_line("member-update  web-1 .*80:failing")
+    cluster.agent(OURS, "web-2", "-tag=svc:web=80:passing", profile="local", join=[agent])
+    watch.wait_line("member-join  web-2")
+    assert watch.stop() == 0 and not [line for line in watch.lines() if "db-1" in line]
+
+
+@pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL], ids=lambda how: how.name)
+def test_a_command_that_hangs_ends_with_the_watch(agent, tmp_path, how):
+    watch = watches(agent, f"-exec=exec 9>{tmp_path}/lock; flock 9; sleep 1000 & echo running; wait")
+    watch.process.send_signal(how)
+    watch.process.wait(TIMEOUT_S)
+    assert subprocess.run(["flock", "-w", "10", tmp_path / "lock", "true"]).returncode == 0

@@ -1,13 +1,13 @@
 /* `serf members`: lists the members. The agent applies the filters, and the command sorts and
  * formats the result. */
-#include "client_options.h"
+#include "member_selection.h"
 #include "member_template.h"
 #include "members_output.h"
 
 static const char help[] =
     "Usage: serf members [options]\n\n"
-    "  Lists the members of the cluster, live ones first. The filters are regular\n"
-    "  expressions.\n\n"
+    "  Lists the members of the cluster, live ones first. The filters, except for\n"
+    "  -service, are regular expressions.\n\n"
     "Options:\n\n"
     "  -detailed                 Also show the protocol versions. With -format=json, also since\n"
     "                            when members have had their status, and how often they failed.\n"
@@ -15,9 +15,12 @@ static const char help[] =
     "the\n"
     "                            same list choose the same one.\n"
     "  -format=text              Output format: text, json, or a template for each member, such\n"
-    "                            as '{{name}} {{ip}}'.\n"
+    "                            as '{{name}}{{tab}}{{ip}}'.\n"
+    "  -key=JOB                  With -first, show the member that owns this key instead.\n"
     "  -name=<regexp>            Show only members whose name matches.\n"
     "  -role=<regexp>            Deprecated: the same as -tag role=<regexp>.\n"
+    "  -service=NAME             Show only members where this service is healthy: alive, passing\n"
+    "                            and not in maintenance.\n"
     "  -status=<regexp>          Show only members with this status: alive, leaving, left or\n"
     "                            failed.\n"
     "  -tag <key>=<regexp>       Show only members whose tag matches. Repeatable: all must "
@@ -26,7 +29,7 @@ static const char help[] =
 struct members_options {
     struct client_options client;
     bool detailed, first;
-    const char *format, *name, *role, *status;
+    const char *format, *key, *name, *role, *service, *status;
     struct text_list tags;
 };
 
@@ -37,8 +40,10 @@ static int parse(struct members_options *options, int argc, char **argv)
         {"detailed", FLAG_BOOL, &options->detailed, NULL},
         {"first", FLAG_BOOL, &options->first, NULL},
         {"format", FLAG_STRING, &options->format, NULL},
+        {"key", FLAG_STRING, &options->key, NULL},
         {"name", FLAG_STRING, &options->name, NULL},
         {"role", FLAG_STRING, &options->role, NULL},
+        {"service", FLAG_STRING, &options->service, NULL},
         {"status", FLAG_STRING, &options->status, NULL},
         {"tag", FLAG_LIST, &options->tags, NULL},
     };
@@ -61,15 +66,46 @@ static bool append_filters(struct members_options *options, struct buffer *out)
 
 /* Treats `format` as the body of a template block that selects every member, whatever its
  * status. */
-static bool render_format(const char *format, const struct member_list *list, struct buffer *out,
-                          struct buffer *error)
+static bool render_format(const struct members_options *options, const struct member_list *list,
+                          struct buffer *out, struct buffer *error)
 {
     BUFFER(text, TEMPLATE_SIZE_MAX);
-    buffer_printf(&text, "{{each status!=none}}%s\n{{end}}", format);
-    struct member_template *template = member_template_new(buffer_span(&text), error);
-    bool good = template && member_template_render(template, list, ESCAPE_TEXT, out);
+    buffer_printf(&text, "{{each status!=none}}%s\n{{end}}", options->format);
+    struct member_template *template =
+        member_template_new(buffer_span(&text), options->service, error);
+    bool good = template && member_template_render(template, list, ESCAPE_TEXT, out, NULL);
     member_template_free(template);
     return good;
+}
+
+static void advise_about_backslashes(const char *format)
+{
+    if (strstr(format, "\\t") || strstr(format, "\\n"))
+        advise("-format prints backslashes as they are; write {{tab}} for a tab and {{newline}} "
+               "for a line break, or let the shell expand them: -format=$'{{name}}\\t{{ip}}'");
+}
+
+/* Reduces the list to the leader, or to nothing if no member is alive. */
+static void keep_leader(struct member_list *list, const char *key)
+{
+    struct leader_choice choice = {.key = key};
+    for (size_t i = 0; i < list->count; i++)
+        if (member_is_alive(&list->members[i]))
+            leader_choice_offer(&choice, &list->members[i]);
+    if (choice.leader)
+        list->members[0] = *choice.leader;
+    list->count = choice.leader != NULL;
+}
+
+static void advise_about_empty_list(const struct members_options *options)
+{
+    if (options->service)
+        advise("no matching member has a healthy service %s; serf members shows its state in the "
+               "tag " SERVICE_TAG_PREFIX "%s",
+               options->service, options->service);
+    else
+        advise("no member matches; a filter must match the whole value, such as -name='web.*'%s",
+               *options->status ? "; a status is alive, leaving, left or failed" : "");
 }
 
 static int list_members(const struct members_options *options, struct span filters)
@@ -88,13 +124,15 @@ static int list_members(const struct members_options *options, struct span filte
                          &error) ||
         !member_list_read(&list, answer, &error))
         return client_error(client_options, "Error retrieving members", &error);
+    member_selection_apply(&(struct member_selection){.service = options->service}, &list);
     member_list_order_alive_first(&list);
     if (options->first)
-        list.count = list.count > 0 && span_equal_text(list.members[0].status, "alive");
+        keep_leader(&list, options->key);
     if (strstr(options->format, "{{")) {
-        if (!render_format(options->format, &list, &out, &error))
+        if (!render_format(options, &list, &out, &error))
             return client_error(client_options, "Invalid format", &error);
         put_buffer(stdout, &out);
+        advise_about_backslashes(options->format);
         return options->first && list.count == 0;
     }
     bool good = client_options->json_output ? members_json(&list, options->detailed, &out)
@@ -103,9 +141,18 @@ static int list_members(const struct members_options *options, struct span filte
         buffer_append_text(&error, "out of memory, or malformed tags");
     int status = client_print(client_options, options->format, &out, &error);
     if (status == 0 && list.count == 0 && stderr_is_terminal())
-        advise("no member matches; a filter must match the whole value, such as -name='web.*'%s",
-               *options->status ? "; a status is alive, leaving, left or failed" : "");
+        advise_about_empty_list(options);
     return options->first && list.count == 0 ? 1 : status;
+}
+
+static bool validate(const struct members_options *options)
+{
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (options->key && (!options->first || !*options->key))
+        return client_usage_error(&options->client, &command_members,
+                                  "-key requires -first, and must not be empty.") == 0;
+    return service_option_check(options->service, &error) ||
+           client_error(&options->client, "Error", &error) == 0;
 }
 
 static int run(int argc, char **argv)
@@ -113,7 +160,7 @@ static int run(int argc, char **argv)
     struct members_options options;
     BUFFER(filters, RPC_REQUEST_SIZE_MAX);
     int status = 1;
-    if (parse(&options, argc, argv) >= 0) {
+    if (parse(&options, argc, argv) >= 0 && validate(&options)) {
         if (*options.role)
             fprintf(stderr, "Deprecation warning: 'Role' has been replaced with 'Tags'\n");
         if (append_filters(&options, &filters))

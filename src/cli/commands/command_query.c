@@ -23,7 +23,8 @@ static const char help[] =
     "  -no-ack                   Do not ask members to acknowledge the query.\n"
     "  -relay-factor=0           Send each response through this number of other members too.\n"
     "  -until-complete           End when all live members that were asked have responded. The\n"
-    "                            exit status is 1 if some have not.\n"
+    "                            exit status is 1 if some have not, if a -node was not asked, or\n"
+    "                            if no member was.\n"
     "  -until-acks               The same for acknowledgements.\n" CLIENT_OPTIONS_HELP;
 
 enum { RELAY_FACTOR_MAX = 255 };
@@ -163,14 +164,20 @@ static void advise_about_silence(const struct query_state *state)
             "no live member has been asked; -node takes a whole name, and -tag the key of a tag");
 }
 
-/* Names the silent members. Returns false if the command waited for all members and some are
- * missing or their handlers failed. Without waiting, silence is normal: a member may have no
- * handler. */
+/* Names the silent members. Returns false if the command waited for all members, and some are
+ * missing, their handlers failed or none was asked. Without waiting, silence is normal: a member may
+ * have no handler. */
 static bool have_all_answered(const struct query_state *state)
 {
     BUFFER(silent, CLI_ERROR_SIZE_MAX);
     if (state->awaiting || state->responses + state->statuses > 0)
         responders_append_silent(&state->responders, &silent);
+    if (state->awaiting)
+        responders_append_unreached(&state->responders, &state->options->nodes, &silent);
+    if (state->awaiting && silent.size == 0 && state->responders.selected == 0) {
+        advise("no member was asked: no live member matches the -tag filters");
+        return false;
+    }
     if (silent.size > 0)
         advise("%s from: %s", state->options->until_acks ? "no acknowledgement" : "no response",
                buffer_text(&silent));

@@ -2,100 +2,199 @@
  *
  * A member event only triggers a new fetch of the whole list, so no state can drift. The list is
  * also fetched once a minute, because an agent drops records that a client does not read in time.
- * While the agent is unreachable, the file is left unchanged. */
+ * While the agent is unreachable, has not joined or is isolated, the file is left unchanged. */
 #include "agent_outage.h"
-#include "client_options.h"
+#include "agent_view.h"
 #include "files.h"
 #include "loop.h"
+#include "member_selection.h"
 #include "member_template.h"
 #include "rendered_file.h"
 #include "saved_text.h"
+#include "shell_command.h"
 #include "time_units.h"
 
 #include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 
 static const char help[] =
     "Usage: serf render [options] TEMPLATE FILE\n\n"
     "  Writes a file from the members of the cluster, and keeps it up to date until\n"
-    "  you press Ctrl-C.\n\n"
+    "  you press Ctrl-C. SIGHUP rereads the template.\n\n"
     "Options:\n\n" AGENT_TIMEOUT_HELP
     "  -alive=1                  Keep the old file while fewer members are alive.\n"
     "  -check=COMMAND            Replace the file only if this shell command accepts the new\n"
     "                            one, whose path is $1.\n"
+    "  -command-timeout=0s       Kill a -check or -run command after this time. 0: no limit.\n"
     "  -escape=word              Form of names and tags: word, json or text. Default: json for\n"
     "                            .json, .yml and .yaml files, else word.\n"
+    "  -in-place                 Overwrite the file instead of replacing it, for a file that is\n"
+    "                            bind-mounted into a container.\n"
     "  -interval=2s              Shortest time between two changes of the file.\n"
+    "  -mode=MODE                Permissions of the file in octal, such as 0640. Default: keep\n"
+    "                            those of the old file.\n"
     "  -once                     Write the file once, and end.\n"
     "  -run=COMMAND              Shell command to run after each change, such as a reload. One\n"
-    "                            that fails is run again within a minute.\n" CLIENT_OPTIONS_HELP;
+    "                            that fails is run again within a minute.\n"
+    "  -service=NAME             Select only members where this service is healthy, in blocks\n"
+    "                            that name no service themselves.\n" CLIENT_OPTIONS_HELP;
 
 #define RESYNC_INTERVAL_NS NANOSECONDS_PER_MINUTE
+/* No event says that a list has become usable, so an unusable one is checked this often. */
+#define RECHECK_INTERVAL_NS NANOSECONDS_PER_S
 
 enum { RECONNECT_INTERVAL_MS = 1000 };
 
 struct render_options {
     struct client_options client;
     struct rendered_file file;
+    const char *template_path, *service;
     enum template_escape escape;
+    bool escape_given;
     int64_t agent_timeout, alive, interval;
     bool once;
 };
 
 struct rendering {
     const struct render_options *options;
-    const struct member_template *template;
+    struct buffer text; /* the template borrows from it */
+    struct member_template *template;
     struct rendered_file file;
     struct agent_outage outage;
     struct rpc_client *client; /* NULL while disconnected */
-    bool changed;              /* a member event has arrived since the list was fetched */
+    struct agent_view view;
+    enum member_list_state kept_for; /* why the last update left the file alone, if it did */
 };
+
+/* --- the template --- */
+
+static volatile sig_atomic_t reload_requested;
+
+static void request_reload(int signal_number)
+{
+    (void)signal_number;
+    reload_requested = true;
+}
+
+static struct member_template *parse_template(const struct render_options *options,
+                                              struct buffer *text, struct buffer *error)
+{
+    const char *path = options->template_path;
+    if (!file_read(path, text, error))
+        return NULL;
+    if (!saved_text_decode(text)) {
+        buffer_printf(error, "%s: out of memory", path);
+        return NULL;
+    }
+    struct member_template *template =
+        member_template_new(buffer_span(text), options->service, error);
+    if (!template)
+        buffer_introduce(error, 0, "%s, ", path);
+    return template;
+}
+
+/* Replaces the template. Keeps the old one, and returns false with the reason in `error`, if the
+ * new one is invalid. */
+static bool load_template(struct rendering *rendering, struct buffer *error)
+{
+    struct buffer text = {.maximum = TEMPLATE_SIZE_MAX};
+    struct member_template *template = parse_template(rendering->options, &text, error);
+    if (!template) {
+        buffer_fini(&text);
+        return false;
+    }
+    member_template_free(rendering->template);
+    buffer_fini(&rendering->text);
+    rendering->template = template;
+    rendering->text = text;
+    return true;
+}
+
+static void reload_if_requested(struct rendering *rendering)
+{
+    const char *path = rendering->options->template_path;
+    struct stat status;
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (!reload_requested)
+        return;
+    reload_requested = false;
+    if (stat(path, &status) == 0 && !S_ISREG(status.st_mode)) /* a pipe would now be empty */
+        advise("keeping the old template: %s is not a regular file", path);
+    else if (load_template(rendering, &error))
+        advise("reloaded the template %s", path);
+    else
+        advise("keeping the old template: %s", buffer_text(&error));
+}
 
 /* --- the file --- */
 
-/* Renders the list and updates the file. Returns false with the reason in `error`. */
-static bool update_file(struct rendering *rendering, const struct member_list *list,
-                        struct buffer *error)
+/* Returns whether the list is too unreliable to write. An isolated agent's list is still better
+ * than no file, and `-once` to a terminal or pipe replaces nothing. */
+static bool must_keep_file(const struct rendering *rendering)
+{
+    if (rendering->view.state == MEMBER_LIST_ISOLATED)
+        return rendered_file_exists(&rendering->file);
+    return rendering->view.state == MEMBER_LIST_NOT_JOINED &&
+           !(rendering->options->once && rendered_file_is_device(&rendering->file));
+}
+
+static bool write_file(struct rendering *rendering, struct buffer *error)
 {
     const struct render_options *options = rendering->options;
-    int64_t alive = 0;
-    for (size_t i = 0; i < list->count; i++)
-        alive += span_equal_text(list->members[i].status, "alive");
-    if (alive < options->alive)
-        return buffer_refuse(error,
-                             "the file stays as it is: members alive: %" PRId64
-                             ", required by -alive: %" PRId64,
-                             alive, options->alive);
     BUFFER(contents, RENDERED_SIZE_MAX);
-    if (!member_template_render(rendering->template, list, options->escape, &contents))
+    BUFFER(altered, CLI_ERROR_SIZE_MAX);
+    if (!member_template_render(rendering->template, &rendering->view.list, options->escape,
+                                &contents, options->escape_given ? NULL : &altered))
         return buffer_refuse(error, "the file would be larger than %d MiB",
                              RENDERED_SIZE_MAX >> 20);
+    if (altered.size > 0)
+        advise("the default escaping has replaced characters with _ in %s; use -escape=text to "
+               "keep them, or -escape=word to silence this warning",
+               buffer_text(&altered));
     return rendered_file_update(&rendering->file, buffer_span(&contents), error) != RENDERED_FAILED;
+}
+
+/* Updates the file from the current view. Returns false with the reason in `error`, which stays
+ * empty if the previous call has already given the same reason for distrusting the list. */
+static bool update_file(struct rendering *rendering, struct buffer *error)
+{
+    const struct agent_view *view = &rendering->view;
+    enum member_list_state before = rendering->kept_for;
+    rendering->kept_for = must_keep_file(rendering) ? view->state : MEMBER_LIST_USABLE;
+    if (rendering->kept_for != MEMBER_LIST_USABLE && rendering->kept_for == before)
+        return false;
+    if ((int64_t)view->alive < rendering->options->alive)
+        return buffer_refuse(
+            error, "the file stays as it is: members alive: %zu, required by -alive: %" PRId64,
+            view->alive, rendering->options->alive);
+    if (rendering->kept_for == MEMBER_LIST_NOT_JOINED)
+        return buffer_refuse(error, "the file stays as it is: the agent has not joined yet");
+    if (rendering->kept_for == MEMBER_LIST_ISOLATED)
+        return buffer_refuse(error, "the file stays as it is: the agent is isolated; if its peers "
+                                    "are gone for good, remove them with serf force-leave");
+    return write_file(rendering, error);
 }
 
 /* --- the agent --- */
 
 static bool open_stream(struct rendering *rendering, struct buffer *error)
 {
-    const struct rpc_stream stream = {
-        .type = span_text("member-join,member-leave,member-failed,member-update,member-reap"),
-        .gaps = true};
     const struct client_options *options = &rendering->options->client;
     rendering->client = agent_outage_connect(&rendering->outage, options, NULL, error);
-    if (!rendering->client)
-        return false;
-    rpc_client_on_record(rendering->client, client_note_record, &rendering->changed);
-    return rpc_client_call(rendering->client, RPC_STREAM, &stream, RPC_ANSWER_TIMEOUT_NS, NULL,
-                           error);
+    return rendering->client &&
+           agent_view_subscribe(&rendering->view, rendering->client, RPC_ANSWER_TIMEOUT_NS, error);
 }
 
 /* Fetches the members and updates the file. On failure, `*lost` says whether the agent was the
  * cause. */
 static bool render(struct rendering *rendering, struct buffer *error, bool *lost)
 {
-    SCOPED(member_list_fini) struct member_list list = {0};
-    rendering->changed = false;
-    *lost = !client_read_members(rendering->client, &list, error);
-    return !*lost && update_file(rendering, &list, error);
+    if (rendering->kept_for == MEMBER_LIST_USABLE)
+        rendering->view.stale = true;
+    *lost = !agent_view_refresh(&rendering->view, rendering->client, RPC_ANSWER_TIMEOUT_NS, error);
+    return !*lost && update_file(rendering, error);
 }
 
 static void disconnect(struct rendering *rendering)
@@ -104,16 +203,22 @@ static void disconnect(struct rendering *rendering)
     rendering->client = NULL;
 }
 
-/* Waits for a member event or the periodic refresh, but at least for -interval. Returns false if
- * the connection is lost. */
+/* Waits for a member event or the periodic refresh, but at least for -interval, or else for SIGHUP.
+ * Returns false if the connection is lost. */
 static bool wait_for_change(struct rendering *rendering, struct buffer *error)
 {
     uint64_t now = loop_now(), pause = now + (uint64_t)rendering->options->interval;
     uint64_t latest = now + RESYNC_INTERVAL_NS > pause ? now + RESYNC_INTERVAL_NS : pause;
-    while (loop_now() < latest && !(rendering->changed && loop_now() >= pause)) {
-        buffer_reset(error);
-        if (!rpc_client_next(rendering->client, rendering->changed ? pause : latest, error) &&
-            rpc_client_failure(rendering->client) != RPC_CLIENT_TIMED_OUT)
+    if (rendering->kept_for != MEMBER_LIST_USABLE)
+        pause = latest = now + RECHECK_INTERVAL_NS;
+    buffer_reset(error);
+    for (; !reload_requested; now = loop_now()) {
+        uint64_t until = rendering->view.stale ? pause : latest;
+        if (now >= until)
+            break;
+        /* The limit catches a signal that arrives just before the wait. */
+        if (!client_wait(rendering->client,
+                         until - now < NANOSECONDS_PER_S ? until : now + NANOSECONDS_PER_S, error))
             return false;
     }
     return true;
@@ -124,8 +229,9 @@ static int follow_members(struct rendering *rendering, struct buffer *error)
 {
     for (;;) {
         buffer_reset(error);
+        reload_if_requested(rendering);
         bool lost = !rendering->client && !open_stream(rendering, error);
-        if (!lost && !render(rendering, error, &lost) && !lost)
+        if (!lost && !render(rendering, error, &lost) && !lost && error->size > 0)
             advise("%s", buffer_text(error));
         if (!lost) {
             agent_outage_end(&rendering->outage);
@@ -142,27 +248,38 @@ static int follow_members(struct rendering *rendering, struct buffer *error)
     }
 }
 
-static int render_connected(const struct render_options *options,
-                            const struct member_template *template)
+static int connect_and_render(struct rendering *rendering, struct buffer *error)
 {
-    struct rendering rendering = {.options = options,
-                                  .template = template,
-                                  .file = options->file,
-                                  .outage = {.timeout = options->agent_timeout},
-                                  .client = client_options_connect(&options->client)};
+    const struct render_options *options = rendering->options;
     bool lost;
-    int status = 0;
-    if (!rendering.client)
+    rendering->client = client_options_connect(&options->client);
+    if (!rendering->client)
         return 1;
-    buffer_init(&rendering.file.printed, RENDERED_SIZE_MAX);
+    if (options->once)
+        return render(rendering, error, &lost)
+                   ? 0
+                   : client_error(&options->client, "Error rendering", error);
+    disconnect(rendering); /* this one only proved that the agent is reachable */
+    return follow_members(rendering, error);
+}
+
+static int render_template(const struct render_options *options)
+{
+    struct rendering rendering = {
+        .options = options, .file = options->file, .outage = {.timeout = options->agent_timeout}};
+    const struct sigaction reload = {.sa_handler = request_reload, .sa_flags = SA_RESTART};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
-    if (!options->once) {
-        disconnect(&rendering); /* this one only proved that the agent is reachable */
-        status = follow_members(&rendering, &error);
-    } else if (!render(&rendering, &error, &lost)) {
-        status = client_error(&options->client, "Error rendering", &error);
-    }
+    if (!options->once)
+        sigaction(SIGHUP, &reload, NULL);
+    buffer_init(&rendering.file.printed, RENDERED_SIZE_MAX);
+    bool loaded = load_template(&rendering, &error);
+    rendered_file_exit_on_signal(!options->once);
+    int status = loaded ? connect_and_render(&rendering, &error)
+                        : client_error(&options->client, "Error reading the template", &error);
     disconnect(&rendering);
+    agent_view_fini(&rendering.view);
+    member_template_free(rendering.template);
+    buffer_fini(&rendering.text);
     buffer_fini(&rendering.file.printed);
     return status;
 }
@@ -187,46 +304,50 @@ static bool find_escape(const char *name, const char *path, enum template_escape
     return !*name;
 }
 
-static struct member_template *read_template(const char *path, struct buffer *text,
-                                             struct buffer *error)
+/* Accepts three or four octal digits, as chmod does, but no special bits. */
+static bool parse_mode(const char *text, mode_t *mode)
 {
-    if (!file_read(path, text, error))
-        return NULL;
-    if (!saved_text_decode(text)) {
-        buffer_printf(error, "%s: out of memory", path);
-        return NULL;
-    }
-    struct member_template *template = member_template_new(buffer_span(text), error);
-    if (!template)
-        buffer_introduce(error, 0, "%s, ", path);
-    return template;
+    size_t digits = strspn(text, "01234567");
+    *mode = (mode_t)strtoul(text, NULL, 8);
+    return text[digits] == '\0' && (digits == 3 || (digits == 4 && text[0] == '0'));
 }
 
-static int render_template(const struct render_options *options, const char *path)
+/* Completes the options. Returns an error message, or NULL. */
+static const char *validate(struct render_options *options, const char *escape, const char *mode)
 {
-    BUFFER(text, TEMPLATE_SIZE_MAX);
-    BUFFER(error, CLI_ERROR_SIZE_MAX);
-    struct member_template *template = read_template(path, &text, &error);
-    rendered_file_exit_on_signal(!options->once);
-    int status = template ? render_connected(options, template)
-                          : client_error(&options->client, "Error reading the template", &error);
-    member_template_free(template);
-    return status;
+    options->escape_given = *escape != '\0';
+    if (!find_escape(escape, options->file.path, &options->escape))
+        return "-escape must be word, json or text.";
+    if (options->file.has_mode && !parse_mode(mode, &options->file.mode))
+        return "-mode must be octal permissions, such as 0640.";
+    if (options->interval < 0)
+        return "-interval must not be negative.";
+    if (options->agent_timeout < 0)
+        return AGENT_TIMEOUT_NEGATIVE;
+    if (options->file.command_timeout < 0)
+        return COMMAND_TIMEOUT_NEGATIVE;
+    if (is_same_file(options->template_path, options->file.path))
+        return "The template and the file to write must be different files.";
+    return NULL;
 }
 
 static int run(int argc, char **argv)
 {
     struct render_options options = {
         .agent_timeout = AGENT_TIMEOUT_NONE, .alive = 1, .interval = 2 * NANOSECONDS_PER_S};
-    const char *escape = "";
+    const char *escape = "", *mode = "";
     const struct flag flags[] = {
         {"agent-timeout", FLAG_DURATION, &options.agent_timeout, NULL},
         {"alive", FLAG_INTEGER, &options.alive, NULL},
         {"check", FLAG_STRING, &options.file.check, NULL},
+        {"command-timeout", FLAG_DURATION, &options.file.command_timeout, NULL},
         {"escape", FLAG_STRING, &escape, NULL},
+        {"in-place", FLAG_BOOL, &options.file.in_place, NULL},
         {"interval", FLAG_DURATION, &options.interval, NULL},
+        {"mode", FLAG_STRING, &mode, &options.file.has_mode},
         {"once", FLAG_BOOL, &options.once, NULL},
         {"run", FLAG_STRING, &options.file.run, NULL},
+        {"service", FLAG_STRING, &options.service, NULL},
     };
     int first = client_options_parse(&options.client, &command_render, flags,
                                      sizeof flags / sizeof flags[0], argc, argv);
@@ -235,19 +356,15 @@ static int run(int argc, char **argv)
     if (argc - first != 2 || !*argv[first] || !*argv[first + 1])
         return client_usage_error(&options.client, &command_render,
                                   "A template and the file to write must be specified.");
+    options.template_path = argv[first];
     options.file.path = argv[first + 1];
-    if (!find_escape(escape, options.file.path, &options.escape))
-        return client_usage_error(&options.client, &command_render,
-                                  "-escape must be word, json or text.");
-    if (options.interval < 0)
-        return client_usage_error(&options.client, &command_render,
-                                  "-interval must not be negative.");
-    if (options.agent_timeout < 0)
-        return client_usage_error(&options.client, &command_render, AGENT_TIMEOUT_NEGATIVE);
-    if (is_same_file(argv[first], options.file.path))
-        return client_usage_error(&options.client, &command_render,
-                                  "The template and the file to write must be different files.");
-    return render_template(&options, argv[first]);
+    const char *reason = validate(&options, escape, mode);
+    if (reason)
+        return client_usage_error(&options.client, &command_render, reason);
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (!service_option_check(options.service, &error))
+        return client_error(&options.client, "Error", &error);
+    return render_template(&options);
 }
 
 const struct command command_render = {"render", "Writes a file from the members", help, run, 2};

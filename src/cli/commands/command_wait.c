@@ -1,8 +1,8 @@
 /* `serf wait`: polls until enough members are alive, for scripts that start a cluster.
  *
  * The agent itself may still be starting, so failures to connect are retried too. */
-#include "client_options.h"
 #include "loop.h"
+#include "member_selection.h"
 
 #include "duration.h"
 #include "plural.h"
@@ -18,6 +18,7 @@ static const char help[] =
     "  has, else 1.\n\n"
     "Options:\n\n"
     "  -alive=1                  Number of live members to wait for.\n"
+    "  -service=NAME             Count only members where this service is healthy.\n"
     "  -tag <key>=<regexp>       Count only members whose tag matches. Repeatable: all must "
     "match.\n"
     "  -timeout=1m               Longest time to wait. 0: no limit.\n" CLIENT_OPTIONS_HELP;
@@ -31,6 +32,7 @@ enum { POLL_INTERVAL_MS = 200 };
 struct wait_options {
     struct client_options client;
     int64_t alive, timeout;
+    const char *service;
     struct text_list tags;
 };
 
@@ -73,6 +75,8 @@ static bool count_members(struct waiting *waiting, struct buffer *error)
                         error)) {
         if (!member_list_read(&list, answer, error))
             return false;
+        member_selection_apply(&(struct member_selection){.service = waiting->options->service},
+                               &list);
         waiting->alive = (int64_t)list.count;
         return true;
     }
@@ -124,6 +128,8 @@ static void append_state(const struct waiting *waiting, struct buffer *error)
     buffer_printf(error, "%" PRId64 " of %" PRId64 " %s alive after %s", waiting->alive,
                   waiting->options->alive, members_are(waiting->options->alive),
                   DURATION_TEXT(waiting->options->timeout));
+    if (waiting->options->service)
+        buffer_printf(error, " with a healthy service %s", waiting->options->service);
     if (reason.size > 0)
         buffer_printf(error, ": %s", buffer_text(&reason));
 }
@@ -162,7 +168,10 @@ static int wait_connected(const struct wait_options *options, struct span filter
     };
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     BUFFER(advice, CLI_ERROR_SIZE_MAX);
-    bool good = wait_for_members(&waiting, &error, &advice);
+    /* A Serf agent closes the connection on an invalid pattern, which would look like a restart. */
+    SCOPED(member_selection_fini) struct member_selection checked;
+    bool good = member_selection_init(&checked, options->service, filters, &error) &&
+                wait_for_members(&waiting, &error, &advice);
     end_line(&waiting);
     if (good)
         printf("%" PRId64 " %s alive\n", waiting.alive, members_are(waiting.alive));
@@ -178,12 +187,14 @@ static int run(int argc, char **argv)
     struct wait_options options = {.alive = 1, .timeout = NANOSECONDS_PER_MINUTE};
     const struct flag flags[] = {
         {"alive", FLAG_INTEGER, &options.alive, NULL},
+        {"service", FLAG_STRING, &options.service, NULL},
         {"tag", FLAG_LIST, &options.tags, NULL},
         {"timeout", FLAG_DURATION, &options.timeout, NULL},
     };
     int status = 1;
     BUFFER(filters, RPC_REQUEST_SIZE_MAX);
-    int first = client_options_parse(&options.client, &command_wait, flags, 3, argc, argv);
+    int first = client_options_parse(&options.client, &command_wait, flags,
+                                     sizeof flags / sizeof flags[0], argc, argv);
     if (first >= 0 && first < argc)
         status = client_usage_error(&options.client, &command_wait,
                                     "The number of members is an option, such as -alive=3.");

@@ -1,32 +1,41 @@
 /* `serf watch`: reports each membership change as text, as JSON or to a command.
  *
- * With -first, it instead reports whether this member is the leader: the first live member by name.
- * That is best effort, because each side of a partition has its own. */
+ * With -first, it instead follows whether this member is the leader (leader_watch.h). */
 #include "agent_outage.h"
-#include "child.h"
-#include "client_options.h"
 #include "event_json.h"
+#include "leader_watch.h"
 #include "members_output.h"
 #include "pair_list.h"
 #include "readable_text.h"
 #include "stream_gap.h"
 
-#include <errno.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
 static const char help[] =
     "Usage: serf watch [options]\n\n"
     "  Prints a line for each member that joins, leaves, fails or changes its tags,\n"
-    "  until you press Ctrl-C. If the agent stops, it waits for the next one.\n\n"
+    "  until you press Ctrl-C. If the agent stops, it waits for the next one.\n"
+    "  With -first, it follows whether this member is the leader instead, and with\n"
+    "  -run it keeps a job running on one member. This is not a distributed lock.\n\n"
     "Options:\n\n" AGENT_TIMEOUT_HELP
+    "  -alive=1                  With -first, no member is first while it sees fewer live\n"
+    "                            members. Use a majority of the cluster.\n"
+    "  -command-timeout=0s       Kill the -exec command after this time. 0: no limit.\n"
+    "  -delay=2s                 With -first, how long a new leader waits before it starts.\n"
     "  -exec=COMMAND             Run a shell command for each change instead. Its input and\n"
     "                            SERF_EVENT are those of an event handler.\n"
     "  -first                    Watch only whether this member is the one that serf members\n"
     "                            -first shows. SERF_EVENT is first or not-first.\n"
     "  -format=text              Output format: text, or json for one object a line.\n"
+    "  -key=JOB                  With -first, choose the member by a hash of this name, so that\n"
+    "                            different jobs spread over the members.\n"
+    "  -run=COMMAND              With -first, keep this shell command running on the leader.\n"
+    "                            Only members that run such a watch are candidates.\n"
+    "  -service=NAME             Watch, or choose among, only members where this service is\n"
+    "                            healthy.\n"
+    "  -stop-timeout=5s          With -run, the time between SIGTERM and SIGKILL.\n"
     "  -tag <key>=<regexp>       With -first, choose among members whose tag matches. "
     "Repeatable.\n" CLIENT_OPTIONS_HELP;
 
@@ -34,14 +43,18 @@ enum { CHANGE_SIZE_MAX = 64 * 1024 * 1024, RECONNECT_INTERVAL_MS = 200 };
 
 struct watch_options {
     struct client_options client;
-    const char *command, *format;
+    const char *command, *format, *key, *run, *service;
     bool first;
-    int64_t agent_timeout;
+    bool needs_first; /* an option was given that only applies with -first */
+    int64_t agent_timeout, alive, command_timeout, delay, stop_timeout;
     struct text_list tags;
-    struct span filters; /* the -tag options as a msgpack map */
 };
 
-enum leadership { LEADERSHIP_UNKNOWN, LEADERSHIP_FIRST, LEADERSHIP_NOT_FIRST };
+struct member_watch {
+    const struct watch_options *options;
+    struct member_selection selection;
+    struct text_map serving; /* with -service: the names of the members that it last selected */
+};
 
 /* --- formatting --- */
 
@@ -98,16 +111,11 @@ static void append_handler_line(struct buffer *out, const struct rpc_member *mem
 }
 
 /* Waits for the command to exit, so that changes are handled in order. */
-static void run_command(const char *command, struct span event, struct span input)
+static void run_command(const struct watch_options *options, struct span event, struct span input)
 {
-    char name[64];
-    snprintf(name, sizeof name, "%.*s", SPAN_PRINT(event));
-    setenv("SERF_EVENT", name, 1);
-    int status = child_run_shell(command, NULL, &input, STDOUT_FILENO);
-    if (status < 0)
-        advise("the command was not run: %s", strerror(errno));
-    else if (status > 0)
-        advise("the command failed for %s, with status %d", name, status);
+    struct shell_command handler = {.option = "-exec", .timeout = options->command_timeout};
+    if (exec_handler_start(&handler, options->command, event, &input))
+        exec_handler_wait(&handler, UINT64_MAX);
 }
 
 /* --- the stream --- */
@@ -125,9 +133,24 @@ static void append_line(const struct watch_options *options, struct buffer *out,
         append_text_line(out, event, member, &tags);
 }
 
+/* With -service, shows the changes of healthy members, and the change that ends that state. */
+static bool is_shown(struct member_watch *watch, const struct rpc_member *member)
+{
+    size_t before = watch->serving.count;
+    if (!watch->selection.service)
+        return true;
+    if (member_selection_matches(&watch->selection, member)) {
+        text_map_set(&watch->serving, member->name, SPAN_EMPTY);
+        return true;
+    }
+    text_map_remove(&watch->serving, member->name);
+    return watch->serving.count < before;
+}
+
 static void on_member_event(void *context, uint64_t seq, struct span body)
 {
-    const struct watch_options *options = context;
+    struct member_watch *watch = context;
+    const struct watch_options *options = watch->options;
     struct rpc_member_event_record change;
     struct rpc_walker walker;
     struct rpc_member member;
@@ -139,91 +162,44 @@ static void on_member_event(void *context, uint64_t seq, struct span body)
         return;
     BUFFER(lines, CHANGE_SIZE_MAX);
     while (rpc_member_next(&walker, &member))
-        append_line(options, &lines, change.event, &member);
-    if (options->command)
-        run_command(options->command, change.event, buffer_span(&lines));
-    else
+        if (is_shown(watch, &member))
+            append_line(options, &lines, change.event, &member);
+    if (!options->command)
         put_buffer(stdout, &lines);
+    else if (lines.size > 0)
+        run_command(options, change.event, buffer_span(&lines));
     if (!output_is_written())
         _exit(1);
 }
 
-/* --- -first --- */
-
-/* Determines whether this member is the leader. Returns false with the reason in `error`. */
-static bool find_leadership(const struct watch_options *options, struct rpc_client *client,
-                            enum leadership *leadership, struct buffer *error)
+/* Adds to the earlier members, so that a departure during an outage can still be shown. */
+static bool note_serving_members(struct member_watch *watch, struct rpc_client *client,
+                                 struct buffer *error)
 {
-    const struct rpc_members_filtered alive = {SPAN_EMPTY, span_text("alive"), options->filters};
     SCOPED(member_list_fini) struct member_list list = {0};
-    SCOPED(pair_list_fini) struct pair_list agent = {0};
-    struct span answer;
-    BUFFER(self, 1024);
-    if (!client_read_section(client, "agent", &agent, error))
+    if (!watch->selection.service)
+        return true;
+    if (!client_read_members(client, &list, error))
         return false;
-    /* The next call invalidates the span. */
-    buffer_append_span(&self, section_find(&agent, "name"));
-    if (!rpc_client_call(client, RPC_MEMBERS_FILTERED, &alive, RPC_ANSWER_TIMEOUT_NS, &answer,
-                         error) ||
-        !member_list_read(&list, answer, error))
-        return false;
-    *leadership = list.count > 0 && span_equal(list.members[0].name, buffer_span(&self))
-                      ? LEADERSHIP_FIRST
-                      : LEADERSHIP_NOT_FIRST;
-    return true;
-}
-
-static void report_leadership(const struct watch_options *options, enum leadership leadership)
-{
-    struct span event = span_text(leadership == LEADERSHIP_FIRST ? "first" : "not-first");
-    if (options->command)
-        run_command(options->command, event, SPAN_EMPTY);
-    else
-        printf("%.*s\n", SPAN_PRINT(event));
-    if (!output_is_written())
-        _exit(1);
-}
-
-/* Reevaluates after each membership change, and reports only changes of the result. Returns like
- * watch(). */
-static bool watch_leadership(const struct watch_options *options, struct rpc_client *client)
-{
-    /* Static, so that a restart of the agent does not repeat the last report. A leader would start
-     * its service twice. */
-    static enum leadership reported = LEADERSHIP_UNKNOWN;
-    bool changed = true;
-    BUFFER(error, CLI_ERROR_SIZE_MAX);
-    rpc_client_on_record(client, client_note_record, &changed);
-    while (changed || rpc_client_next(client, RPC_WAIT, &error)) {
-        enum leadership leadership = reported;
-        changed = false;
-        if (!find_leadership(options, client, &leadership, &error)) {
-            if (rpc_client_failure(client) != RPC_CLIENT_REFUSED)
-                return true;
-            client_error(&options->client, "Error retrieving members", &error);
-            return false;
-        }
-        if (leadership != reported)
-            report_leadership(options, leadership);
-        reported = leadership;
-    }
+    member_selection_apply(&watch->selection, &list);
+    for (size_t i = 0; i < list.count; i++)
+        text_map_set(&watch->serving, list.members[i].name, SPAN_EMPTY);
     return true;
 }
 
 /* Follows one connection. Returns true when it is lost, or false, after printing an error, if the
  * command should exit. */
-static bool watch(const struct watch_options *options, struct rpc_client *client)
+static bool follow(struct member_watch *watch, struct rpc_client *client)
 {
     const struct rpc_stream stream = {
         .type = span_text("member-join,member-leave,member-failed,member-update,member-reap"),
         .gaps = true};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
-    rpc_client_on_record(client, on_member_event, (void *)options);
+    rpc_client_on_record(client, on_member_event, watch);
     if (!rpc_client_call(client, RPC_STREAM, &stream, RPC_ANSWER_TIMEOUT_NS, NULL, &error))
-        return client_error(&options->client, "Error starting stream", &error) == 0;
-    if (options->first)
-        return watch_leadership(options, client);
-    rpc_client_listen(client);
+        return client_error(&watch->options->client, "Error starting stream", &error) == 0;
+    if (note_serving_members(watch, client, &error))
+        rpc_client_listen(client);
     return true;
 }
 
@@ -253,39 +229,134 @@ static struct rpc_client *reconnect(const struct watch_options *options)
     return NULL;
 }
 
+/* Stops a running -exec command first. Ctrl-C is the normal way to exit. */
+static void exit_on_signal(int number)
+{
+    shell_command_stop();
+    if (number == SIGINT)
+        _exit(0);
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+static void catch_signals(void)
+{
+    struct sigaction action = {.sa_handler = exit_on_signal}, hangup;
+    sigfillset(&action.sa_mask);
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
+        sigaction(SIGHUP, &action, NULL);
+}
+
+static int watch_members(const struct watch_options *options)
+{
+    struct member_watch watch = {.options = options, .selection = {.service = options->service}};
+    SCOPED(client_close) struct rpc_client *client = client_options_connect(&options->client);
+    catch_signals();
+    signal(SIGPIPE, options->command ? SIG_IGN : SIG_DFL);
+    while (client && follow(&watch, client)) {
+        rpc_client_free(client);
+        client = reconnect(options);
+    }
+    text_map_fini(&watch.serving);
+    return 1;
+}
+
+/* --- -first --- */
+
+static int watch_leader(const struct watch_options *options, struct span filters)
+{
+    SCOPED(member_selection_fini) struct member_selection selection;
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (!member_selection_init(&selection, options->service, filters, &error))
+        return client_error(&options->client, "Error retrieving members", &error);
+    char tag[JOB_TAG_SIZE];
+    election_job_tag(options->key, options->service, filters, tag);
+    SCOPED(election_fini)
+    struct election election = {
+        .selection = &selection,
+        .key = options->key,
+        .tag = options->run ? tag : NULL,
+        .quorum = (uint64_t)options->alive,
+        .delay = (uint64_t)options->delay,
+    };
+    struct leader_duty duty = {
+        .exec = options->command,
+        .run = options->run,
+        .json = options->client.json_output,
+        .stop_timeout = (uint64_t)options->stop_timeout,
+        .handler = {.option = "-exec", .timeout = options->command_timeout},
+    };
+    return leader_watch(&options->client, options->agent_timeout, &election, &duty);
+}
+
+/* --- arguments --- */
+
+/* Returns an error message, or NULL. */
+static const char *validate(const struct watch_options *options)
+{
+    if (options->agent_timeout < 0)
+        return AGENT_TIMEOUT_NEGATIVE;
+    if (options->command_timeout < 0)
+        return COMMAND_TIMEOUT_NEGATIVE;
+    if (options->needs_first && !options->first)
+        return "-alive, -delay, -key, -run and -stop-timeout require -first.";
+    if (options->run && options->command)
+        return "-run and -exec cannot be combined.";
+    if ((options->run && !*options->run) || (options->key && !*options->key))
+        return "-run and -key must not be empty.";
+    if (options->alive < 1 || options->delay < 0)
+        return "-alive must be at least 1, and -delay must not be negative.";
+    if (options->stop_timeout < 0 ||
+        (uint64_t)options->stop_timeout > STOP_TIMEOUT_MAX_S * NANOSECONDS_PER_S)
+        return "-stop-timeout must be between 0 and 1h.";
+    if (options->run && options->client.ignored)
+        return "-run takes the whole command as one argument; put it in quotes.";
+    return NULL;
+}
+
+static int run_parsed(struct watch_options *options)
+{
+    BUFFER(filters, RPC_REQUEST_SIZE_MAX);
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (!client_options_format(&options->client, options->format) ||
+        !client_append_tags(&options->client, &options->tags, &filters))
+        return 1;
+    const char *reason = validate(options);
+    if (reason)
+        return client_usage_error(&options->client, &command_watch, reason);
+    if (!service_option_check(options->service, &error))
+        return client_error(&options->client, "Error", &error);
+    return options->first ? watch_leader(options, buffer_span(&filters)) : watch_members(options);
+}
+
 static int run(int argc, char **argv)
 {
-    struct watch_options options = {.format = "text", .agent_timeout = AGENT_TIMEOUT_NONE};
+    struct watch_options options = {.format = "text",
+                                    .agent_timeout = AGENT_TIMEOUT_NONE,
+                                    .alive = 1,
+                                    .delay = 2 * NANOSECONDS_PER_S,
+                                    .stop_timeout = 5 * NANOSECONDS_PER_S};
     const struct flag flags[] = {
         {"agent-timeout", FLAG_DURATION, &options.agent_timeout, NULL},
+        {"alive", FLAG_INTEGER, &options.alive, &options.needs_first},
+        {"command-timeout", FLAG_DURATION, &options.command_timeout, NULL},
+        {"delay", FLAG_DURATION, &options.delay, &options.needs_first},
         {"exec", FLAG_STRING, &options.command, NULL},
         {"first", FLAG_BOOL, &options.first, NULL},
         {"format", FLAG_STRING, &options.format, NULL},
+        {"key", FLAG_STRING, &options.key, &options.needs_first},
+        {"run", FLAG_STRING, &options.run, &options.needs_first},
+        {"service", FLAG_STRING, &options.service, NULL},
+        {"stop-timeout", FLAG_DURATION, &options.stop_timeout, &options.needs_first},
         {"tag", FLAG_LIST, &options.tags, NULL},
     };
-    if (client_options_parse(&options.client, &command_watch, flags, sizeof flags / sizeof flags[0],
-                             argc, argv) < 0)
-        return 1;
-    if (!client_options_format(&options.client, options.format))
-        return 1;
-    BUFFER(filters, RPC_REQUEST_SIZE_MAX);
-    bool good = client_append_tags(&options.client, &options.tags, &filters);
-    options.filters = buffer_span(&filters);
+    int first = client_options_parse(&options.client, &command_watch, flags,
+                                     sizeof flags / sizeof flags[0], argc, argv);
+    int status = first < 0 ? 1 : run_parsed(&options);
     text_list_fini(&options.tags);
-    if (!good)
-        return 1;
-    if (options.agent_timeout < 0)
-        return client_usage_error(&options.client, &command_watch, AGENT_TIMEOUT_NEGATIVE);
-    SCOPED(client_close) struct rpc_client *client = client_options_connect(&options.client);
-    if (!client)
-        return 1;
-    client_exit_on_interrupt(0, "");
-    signal(SIGPIPE, options.command ? SIG_IGN : SIG_DFL);
-    while (client && watch(&options, client)) {
-        rpc_client_free(client);
-        client = reconnect(&options);
-    }
-    return 1;
+    return status;
 }
 
 const struct command command_watch = {"watch", "Prints each change of the members", help, run, 0};

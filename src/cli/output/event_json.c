@@ -71,6 +71,12 @@ void event_json_gap(struct buffer *out, const struct rpc_gap_record *gap)
     end_event(&json);
 }
 
+void event_json_plain(struct buffer *out, struct span event)
+{
+    struct json_writer json = begin_event(out, event);
+    end_event(&json);
+}
+
 void event_json_log(struct buffer *out, struct span line)
 {
     struct json_writer json = begin_event(out, span_text("log"));

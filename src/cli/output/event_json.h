@@ -20,6 +20,9 @@ void event_json_record(struct buffer *out, struct span record);
 /* Appends a line whose "event" is "gap", with the fields "reason" and "count". */
 void event_json_gap(struct buffer *out, const struct rpc_gap_record *gap);
 
+/* Appends a line with no further fields, such as for the event "first". */
+void event_json_plain(struct buffer *out, struct span event);
+
 /* Appends a line whose "event" is "log" and whose "line" is the log line. */
 void event_json_log(struct buffer *out, struct span line);
 

@@ -5,11 +5,13 @@
 #include "member_index.h"
 
 #include "array.h"
+#include "member_selection.h"
 #include "members_output.h"
 #include "rpc_client.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <strings.h>
 
 /* A tag with an empty value has no entry, because conditions treat it as missing. Every other tag
  * has two: one with its value, and one with an empty value that only says that the tag is set. */
@@ -22,7 +24,7 @@ struct index_entry {
 void member_append_field(struct buffer *out, const struct rpc_member *member,
                          enum member_field field)
 {
-    assert(field != FIELD_TAG);
+    assert(field < FIELD_TAG);
     if (field == FIELD_IP)
         member_append_ip(out, member);
     else if (field == FIELD_HOST)
@@ -35,6 +37,13 @@ void member_append_field(struct buffer *out, const struct rpc_member *member,
         buffer_append_span(out, field == FIELD_NAME ? member->name : member->status);
 }
 
+static int compare_service_names(struct span a, struct span b)
+{
+    if (a.size != b.size)
+        return a.size < b.size ? -1 : 1;
+    return strncasecmp((const char *)a.data, (const char *)b.data, a.size);
+}
+
 static int compare_entries(const void *a, const void *b)
 {
     const struct index_entry *x = a, *y = b;
@@ -42,7 +51,8 @@ static int compare_entries(const void *a, const void *b)
     if (order == 0)
         order = span_compare(x->key, y->key);
     if (order == 0)
-        order = span_compare(x->value, y->value);
+        order = x->field == FIELD_SERVICE ? compare_service_names(x->value, y->value)
+                                          : span_compare(x->value, y->value);
     return order != 0 ? order : (x->member > y->member) - (x->member < y->member);
 }
 
@@ -87,6 +97,20 @@ static bool add_tags(struct member_index *index, const struct rpc_member *member
     return true;
 }
 
+static bool add_services(struct member_index *index, const struct rpc_member *member,
+                         size_t position)
+{
+    const struct member_health health = member_health_of(member);
+    struct member_health iterator = health;
+    struct service service;
+    while (member_health_next_service(&iterator, &service))
+        if (member_health_serves(&health, service.name) &&
+            !add_entry(index,
+                       (struct index_entry){FIELD_SERVICE, SPAN_EMPTY, service.name, position}))
+            return false;
+    return true;
+}
+
 /* A malformed tag map can repeat a key, but next_unlisted relies on distinct entries. */
 static void sort_and_deduplicate(struct member_index *index)
 {
@@ -107,7 +131,7 @@ bool member_index_init(struct member_index *index, const struct member_list *lis
     if (!add_fields(index, list))
         return false;
     for (size_t i = 0; i < list->count; i++)
-        if (!add_tags(index, &list->members[i], i))
+        if (!add_tags(index, &list->members[i], i) || !add_services(index, &list->members[i], i))
             return false;
     sort_and_deduplicate(index);
     return true;

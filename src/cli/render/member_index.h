@@ -16,9 +16,10 @@ enum member_field {
     FIELD_ADDRESS,
     FIELD_STATUS,
     FIELD_TAG,
+    FIELD_SERVICE, /* has a value for each healthy service; compared regardless of case */
 };
 
-/* Appends the unescaped value of any field except FIELD_TAG. */
+/* Appends the unescaped value of a field before FIELD_TAG. */
 void member_append_field(struct buffer *out, const struct rpc_member *member,
                          enum member_field field);
 

@@ -9,6 +9,7 @@
 #include "client_requests.h"
 #include "json_output.h"
 #include "member_index.h"
+#include "member_selection.h"
 #include "nearest_word.h"
 #include "readable_text.h"
 #include "words.h"
@@ -17,13 +18,24 @@
 #include <stdlib.h>
 
 /* The directives come last, in the order in which they must appear in a block. */
-enum part_kind { PART_TEXT, PART_VALUE, PART_NUMBER, PART_EACH, PART_BETWEEN, PART_ELSE, PART_END };
+enum part_kind {
+    PART_TEXT,
+    PART_VALUE,
+    PART_NUMBER,
+    PART_SERVICE_PORT,
+    PART_SERVICE_WEIGHT,
+    PART_EACH,
+    PART_BETWEEN,
+    PART_ELSE,
+    PART_END
+};
 
 struct part {
     enum part_kind kind;
     enum member_field field; /* of a PART_VALUE */
-    struct span text;        /* the literal of a PART_TEXT, or the key of a tag */
-    struct span fallback;    /* of a tag: the value for members without it */
+    struct span text;        /* the literal of a PART_TEXT, a tag's key or a service's name */
+    struct span fallback;    /* the value for members without the tag or the port */
+    bool reported;           /* as altered by the escaping */
     /* The conditions of a PART_EACH, as a range of the template's array. */
     size_t first_condition, condition_count;
 };
@@ -59,7 +71,11 @@ static bool parse_condition(struct span word, struct member_condition *condition
     bool negated = offset > 0 && word.data[offset - 1] == '!';
     *condition =
         (struct member_condition){.value = span_from(word, offset + 1), .negated = negated};
-    return parse_field(span_make(word.data, offset - negated), &condition->field, &condition->key);
+    struct span name = span_make(word.data, offset - negated);
+    if (!span_equal_text(name, "service"))
+        return parse_field(name, &condition->field, &condition->key);
+    condition->field = FIELD_SERVICE;
+    return true;
 }
 
 struct template_reader {
@@ -67,8 +83,10 @@ struct template_reader {
     const uint8_t *start; /* of the whole template */
     struct span text;     /* the part that has not been parsed yet */
     size_t line;
-    size_t block_line;      /* the line of the open block's {{each}}, or 0 outside blocks */
-    enum part_kind section; /* the most recent directive of that block */
+    size_t block_line;           /* the line of the open block's {{each}}, or 0 outside blocks */
+    enum part_kind section;      /* the most recent directive of that block */
+    struct span default_service; /* empty if there is none */
+    struct span block_service;   /* the first service that the open block selects, if any */
     struct buffer *error;
 };
 
@@ -100,6 +118,8 @@ static const char *validate_value(enum member_field field, struct span value)
         return "has quotes, which would have to be in the value; write it without them";
     if (value.size > 0 && value.data[0] == '=')
         return "has one = too many; write KEY=VALUE";
+    if (field == FIELD_SERVICE && !service_name_is_valid(value))
+        return "does not name a service; " SERVICE_NAME_RULE;
     if (field != FIELD_STATUS)
         return NULL;
     for (size_t i = 0; i < sizeof statuses / sizeof statuses[0]; i++)
@@ -121,20 +141,30 @@ static bool add_condition(struct template_reader *reader, struct member_conditio
 static bool read_conditions(struct template_reader *reader, struct part *each)
 {
     const struct member_condition alive = {.field = FIELD_STATUS, .value = span_text("alive")};
+    const struct member_condition serving = {.field = FIELD_SERVICE,
+                                             .value = reader->default_service};
     bool has_status = false;
+    reader->block_service = SPAN_EMPTY;
     each->first_condition = reader->template->condition_count;
     for (struct span rest = each->text, word; (word = take_word(&rest)).size > 0;) {
         struct member_condition condition;
         if (!parse_condition(word, &condition))
             return refuse(reader, word,
-                          "is no condition; write one as status=alive, tag.KEY=VALUE "
-                          "or name!=VALUE, without blanks");
+                          "is no condition; write one as status=alive, service=NAME, "
+                          "tag.KEY=VALUE or name!=VALUE, without blanks");
         const char *fault = validate_value(condition.field, condition.value);
         if (fault)
             return refuse(reader, word, fault);
         if (!add_condition(reader, condition))
             return false;
         has_status = has_status || condition.field == FIELD_STATUS;
+        if (condition.field == FIELD_SERVICE && !condition.negated && !reader->block_service.size)
+            reader->block_service = condition.value;
+    }
+    if (reader->block_service.size == 0 && serving.value.size > 0) {
+        reader->block_service = serving.value;
+        if (!add_condition(reader, serving))
+            return false;
     }
     if (!has_status && !add_condition(reader, alive))
         return false;
@@ -144,8 +174,10 @@ static bool read_conditions(struct template_reader *reader, struct part *each)
 
 static bool refuse_placeholder(const struct template_reader *reader, struct span word)
 {
-    static const char *const words[] = {"name",   "ip",   "host",    "port", "address", "status",
-                                        "number", "each", "between", "else", "end",     "tag.KEY"};
+    static const char *const words[] = {
+        "name", "ip",      "host", "port", "address", "status",       "number",
+        "each", "between", "else", "end",  "tag.KEY", "service.port", "service.weight",
+        "tab",  "newline"};
     struct nearest_word nearest;
     nearest_word_init(&nearest, word);
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
@@ -156,22 +188,43 @@ static bool refuse_placeholder(const struct template_reader *reader, struct span
     }
     return refuse(reader, word,
                   "is no word of templates; there are name, ip, host, port, address, status, "
-                  "number, tag.KEY, each, between, else and end");
+                  "number, tag.KEY, service.port, service.weight, tab, newline, each, between, "
+                  "else and end");
+}
+
+static enum part_kind find_placeholder(struct span word)
+{
+    return span_equal_text(word, "number")           ? PART_NUMBER
+           : span_equal_text(word, "service.port")   ? PART_SERVICE_PORT
+           : span_equal_text(word, "service.weight") ? PART_SERVICE_WEIGHT
+                                                     : PART_VALUE;
 }
 
 static bool read_placeholder(struct template_reader *reader, struct span word, struct span rest)
 {
-    struct part part = {.kind = span_equal_text(word, "number") ? PART_NUMBER : PART_VALUE};
+    struct part part = {.kind = find_placeholder(word)};
+    bool is_tab = span_equal_text(word, "tab");
+    if ((is_tab || span_equal_text(word, "newline")) && rest.size == 0)
+        return add(reader, (struct part){.text = span_text(is_tab ? "\t" : "\n")});
     if (part.kind == PART_VALUE && !parse_field(word, &part.field, &part.text))
         return refuse_placeholder(reader, word);
     if (reader->block_line == 0 || reader->section == PART_ELSE)
         return refuse(reader, word,
                       "is about a member, and stands between {{each}} and {{end}} "
                       "or {{else}} only");
-    if (rest.size > 0 && part.field == FIELD_TAG && span_equal_text(take_word(&rest), "or"))
+    if (part.kind == PART_SERVICE_PORT || part.kind == PART_SERVICE_WEIGHT) {
+        part.text = reader->block_service;
+        if (part.text.size == 0)
+            return refuse(reader, word,
+                          "needs a service; select one with {{each service=NAME}} or -service");
+    }
+    bool has_fallback = part.field == FIELD_TAG || part.kind == PART_SERVICE_PORT;
+    if (rest.size > 0 && has_fallback && span_equal_text(take_word(&rest), "or"))
         part.fallback = span_trim_start(rest, whitespace);
     else if (rest.size > 0)
-        return refuse(reader, rest, "is too much; only a tag may have more: {{tag.KEY or VALUE}}");
+        return refuse(
+            reader, rest,
+            "is too much; only a tag or service.port may have more: {{tag.KEY or VALUE}}");
     return add(reader, part);
 }
 
@@ -268,9 +321,14 @@ static bool read_part(struct template_reader *reader)
     return true;
 }
 
-struct member_template *member_template_new(struct span text, struct buffer *error)
+struct member_template *member_template_new(struct span text, const char *service,
+                                            struct buffer *error)
 {
-    struct template_reader reader = {.start = text.data, .text = text, .line = 1, .error = error};
+    struct template_reader reader = {.start = text.data,
+                                     .text = text,
+                                     .line = 1,
+                                     .default_service = span_text(service),
+                                     .error = error};
     reader.template = allocate_or_refuse(sizeof *reader.template, error);
     if (!reader.template)
         return NULL;
@@ -332,15 +390,44 @@ static void append_value(struct buffer *out, const struct rpc_member *member,
         buffer_append_span(out, part->fallback); /* written by the template's author */
 }
 
+static void append_service_number(struct buffer *out, const struct rpc_member *member,
+                                  const struct part *part)
+{
+    struct member_health health = member_health_of(member);
+    struct service service = {0};
+    member_health_find_service(&health, part->text, &service); /* the block has selected it */
+    if (part->kind == PART_SERVICE_PORT && service.port == 0 && part->fallback.size > 0)
+        buffer_append_span(out, part->fallback);
+    else
+        buffer_printf(out, "%u", part->kind == PART_SERVICE_PORT ? service.port : service.weight);
+}
+
 /* --- rendering --- */
 
 struct rendering {
-    const struct member_template *template;
+    struct member_template *template;
     const struct member_list *list;
     const struct member_index *index;
     enum template_escape escape;
-    struct buffer *out;
+    struct buffer *out, *altered;
 };
+
+/* The value itself is left out, because it may be a key. */
+static void note_if_altered(struct buffer *altered, const struct rpc_member *member,
+                            struct part *part)
+{
+    struct span value = part->field == FIELD_NAME ? member->name : SPAN_EMPTY;
+    if (part->field == FIELD_TAG)
+        member_find_tag(member, part->text, &value);
+    for (size_t i = 0; i < value.size && !part->reported; i++) {
+        if (is_plain(value.data[i]))
+            continue;
+        part->reported = true;
+        buffer_printf(altered, "%s{{%s%.*s}} of ", altered->size > 0 ? ", " : "",
+                      part->field == FIELD_TAG ? "tag." : "name", SPAN_PRINT(part->text));
+        buffer_append_readable(altered, member->name);
+    }
+}
 
 /* Writes the parts from `position` up to the next directive, and returns the position of that
  * directive. `number` counts the members of the block, starting at 1. */
@@ -349,7 +436,7 @@ static size_t write_section(const struct rendering *rendering, size_t position,
 {
     const struct member_template *template = rendering->template;
     for (; position < template->count; position++) {
-        const struct part *part = &template->parts[position];
+        struct part *part = &template->parts[position];
         if (part->kind == PART_TEXT) {
             buffer_append_span(rendering->out, part->text);
         } else if (part->kind == PART_NUMBER) {
@@ -357,6 +444,11 @@ static size_t write_section(const struct rendering *rendering, size_t position,
         } else if (part->kind == PART_VALUE) {
             assert(member); /* the parser rejects placeholders elsewhere */
             append_value(rendering->out, member, part, rendering->escape);
+            if (rendering->altered && rendering->escape == ESCAPE_WORD)
+                note_if_altered(rendering->altered, member, part);
+        } else if (part->kind < PART_EACH) {
+            assert(member);
+            append_service_number(rendering->out, member, part);
         } else {
             break;
         }
@@ -401,13 +493,13 @@ static size_t write_block(const struct rendering *rendering, size_t each)
     return end + 1;
 }
 
-bool member_template_render(const struct member_template *template, const struct member_list *list,
-                            enum template_escape escape, struct buffer *out)
+bool member_template_render(struct member_template *template, const struct member_list *list,
+                            enum template_escape escape, struct buffer *out, struct buffer *altered)
 {
     SCOPED(member_index_fini) struct member_index index;
     if (!member_index_init(&index, list))
         return false;
-    const struct rendering rendering = {template, list, &index, escape, out};
+    const struct rendering rendering = {template, list, &index, escape, out, altered};
     for (size_t position = 0; position < template->count;) {
         position = write_section(&rendering, position, NULL, 0);
         if (position < template->count)

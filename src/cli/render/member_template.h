@@ -1,8 +1,8 @@
 /* The template language of `serf render` and `serf members -format`: text with placeholders and
  * directives in double braces.
  *
- *     {{each tag.role=web}}            repeated for each live member with this tag
- *     server {{name}} {{host}}:{{tag.port or 80}}
+ *     {{each service=web}}             repeated for each member where this service is healthy
+ *     server {{name}} {{host}}:{{service.port}}
  *     {{between}},                     only between two members
  *     {{else}}                         used instead if no member matches
  *     {{end}}
@@ -29,14 +29,20 @@ enum template_escape {
 
 struct member_template;
 
-/* Parses a template. `text` must outlive the result. Returns NULL with the line number and the
- * problem in `error`. */
-struct member_template *member_template_new(struct span text, struct buffer *error);
+/* Parses a template. `text` must outlive the result. Unless `service` is NULL, it is a
+ * condition of every block that has none about services, and must outlive the result too. Returns
+ * NULL with the line number and the problem in `error`. */
+struct member_template *member_template_new(struct span text, const char *service,
+                                            struct buffer *error);
 void member_template_free(struct member_template *template);
 
 /* Appends the output for the members, in the order of the list. Returns false if memory runs out or
- * the output exceeds the maximum size of `out`. */
-bool member_template_render(const struct member_template *template, const struct member_list *list,
-                            enum template_escape escape, struct buffer *out);
+ * the output exceeds the maximum size of `out`.
+ *
+ * Unless `altered` is NULL, the placeholders whose values ESCAPE_WORD has changed are appended to
+ * it, as in "{{tag.subnet}} of web-1". Each is reported only once in the template's lifetime. */
+bool member_template_render(struct member_template *template, const struct member_list *list,
+                            enum template_escape escape, struct buffer *out,
+                            struct buffer *altered);
 
 #endif

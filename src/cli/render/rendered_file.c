@@ -1,8 +1,9 @@
 /* Checks, replaces and reloads the output file of `serf render`. */
 #include "rendered_file.h"
 
-#include "child.h"
+#include "duration.h"
 #include "files.h"
+#include "shell_command.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { PATH_SIZE_MAX = 8192, FILE_MODE = 0644 };
+enum { PATH_SIZE_MAX = 8192, FILE_MODE = 0644, PERMISSIONS = 07777 };
 
 /* The temporary copy for -check, or ""; global for the signal handler. */
 static char candidate_path[PATH_SIZE_MAX];
@@ -26,6 +27,7 @@ static void remove_candidate(void)
 
 static void interrupted(int signal_number)
 {
+    shell_command_stop();
     remove_candidate();
     _exit(signal_is_success ? 0 : 128 + signal_number);
 }
@@ -38,12 +40,20 @@ void rendered_file_exit_on_signal(bool is_done)
 }
 
 /* The command's output goes to standard error, because standard output may be the rendered file. */
-static bool run_shell(const char *command, const char *path, struct buffer *error)
+static bool run_shell(const struct rendered_file *file, const char *option, const char *command,
+                      const char *path, struct buffer *error)
 {
-    int status = child_run_shell(command, path, NULL, STDERR_FILENO);
-    if (status < 0)
+    const struct process_group_options options = {
+        .command = command, .argument = path, .output = STDERR_FILENO};
+    struct shell_command shell = {.option = option, .timeout = file->command_timeout};
+    if (!shell_command_start(&shell, &options))
         return buffer_refuse(error, "fork: %s", strerror(errno));
-    return status == 0 || buffer_refuse(error, "'%s' ended with status %d", command, status);
+    shell_command_wait(&shell, UINT64_MAX);
+    if (shell.timed_out)
+        return buffer_refuse(error, "'%s' was killed after %s (-command-timeout)", command,
+                             DURATION_TEXT(shell.timeout));
+    return shell.group.status == 0 ||
+           buffer_refuse(error, "'%s' ended with status %d", command, shell.group.status);
 }
 
 /* Appends DIRECTORY/.NAME followed by `ending`. The different suffix keeps programs that read all
@@ -58,10 +68,12 @@ static void append_hidden(struct buffer *out, const char *path, const char *endi
 
 /* Returns the mode to pass to file_write. The umask restricts only a file that does not exist yet:
  * given a stricter mode, file_write would also take permissions away from an existing file. */
-static mode_t mode_for(const char *path)
+static mode_t mode_for(const struct rendered_file *file)
 {
     struct stat status;
-    if (stat(path, &status) == 0 && S_ISREG(status.st_mode))
+    if (file->has_mode)
+        return file->mode;
+    if (stat(file->path, &status) == 0 && S_ISREG(status.st_mode))
         return FILE_MODE;
     mode_t mask = umask(0); /* the only portable way to read it; the command has one thread */
     umask(mask);
@@ -74,13 +86,12 @@ static bool check(const struct rendered_file *file, struct span contents, struct
     append_hidden(&name, file->path, ".serf-check-XXXXXX");
     snprintf(candidate_path, PATH_SIZE_MAX, "%s", buffer_text(&name));
     int descriptor = mkostemp(candidate_path, O_CLOEXEC);
-    bool good =
-        descriptor >= 0 && file_fill(descriptor, file->path, contents, mode_for(file->path));
+    bool good = descriptor >= 0 && file_fill(descriptor, file->path, contents, mode_for(file));
     if (!good)
         buffer_printf(error, "write %s, which -check needs: %s", candidate_path, strerror(errno));
     if (descriptor >= 0)
         close(descriptor);
-    if (good && !run_shell(file->check, candidate_path, error))
+    if (good && !run_shell(file, "-check", file->check, candidate_path, error))
         good =
             buffer_introduce(error, 0, "the new contents were refused, and the old file stays: ");
     remove_candidate();
@@ -106,12 +117,33 @@ static bool is_device(const char *path)
     return is_standard_output(path) || (stat(path, &status) == 0 && !S_ISREG(status.st_mode));
 }
 
+bool rendered_file_is_device(const struct rendered_file *file)
+{
+    return is_device(file->path);
+}
+
+bool rendered_file_exists(const struct rendered_file *file)
+{
+    return is_device(file->path) ? file->printed.size > 0 : access(file->path, F_OK) == 0;
+}
+
+/* This comes before any write, because the new contents inherit the mode of the old file. */
+static bool apply_mode(const struct rendered_file *file, struct buffer *error)
+{
+    struct stat status;
+    if (!file->has_mode || is_device(file->path) || stat(file->path, &status) != 0 ||
+        (status.st_mode & PERMISSIONS) == file->mode || chmod(file->path, file->mode) == 0)
+        return true;
+    return buffer_refuse(error, "chmod %s: %s", file->path, strerror(errno));
+}
+
 static bool replace(struct rendered_file *file, struct span contents, struct buffer *error)
 {
     bool good = is_standard_output(file->path)
                     ? descriptor_write(STDOUT_FILENO, contents) ||
                           buffer_refuse(error, "write %s: %s", file->path, strerror(errno))
-                    : file_write(file->path, contents, mode_for(file->path), error);
+                    : (file->in_place ? file_write_in_place : file_write)(file->path, contents,
+                                                                          mode_for(file), error);
     if (good && is_device(file->path)) {
         buffer_reset(&file->printed);
         buffer_append_span(&file->printed, contents);
@@ -158,6 +190,8 @@ enum rendered_result rendered_file_update(struct rendered_file *file, struct spa
                                           struct buffer *error)
 {
     bool due = is_run_due(file);
+    if (!apply_mode(file, error))
+        return RENDERED_FAILED;
     if (!has_contents(file, contents)) {
         if (file->check && !check(file, contents, error))
             return RENDERED_FAILED;
@@ -169,7 +203,7 @@ enum rendered_result rendered_file_update(struct rendered_file *file, struct spa
     } else if (!due) {
         return RENDERED_SAME;
     }
-    if (file->run && !run_shell(file->run, file->path, error)) {
+    if (file->run && !run_shell(file, "-run", file->run, file->path, error)) {
         buffer_introduce(error, 0, "%s is written, but -run failed: ", file->path);
         return RENDERED_FAILED;
     }

@@ -7,11 +7,17 @@
 
 #include "buffer.h"
 
+#include <sys/types.h>
+
 struct rendered_file {
     const char *path;
     const char *check; /* -check: shell command that gets a temporary copy as $1, or NULL */
     const char *run;   /* -run: shell command to run after a change, with `path` as $1, or NULL */
-    bool run_due;      /* `run` has not succeeded since the last change */
+    int64_t command_timeout; /* for `check` and `run`, in nanoseconds; 0 for no limit */
+    bool in_place;           /* keep the inode instead of renaming a new file over it */
+    bool has_mode;           /* -mode: the file gets exactly `mode`, even if it exists */
+    mode_t mode;
+    bool run_due; /* `run` has not succeeded since the last change */
     /* The last contents written to a pipe or device, which cannot be read back. The caller
      * initializes and frees this buffer. */
     struct buffer printed;
@@ -28,8 +34,14 @@ enum rendered_result { RENDERED_SAME, RENDERED_REPLACED, RENDERED_FAILED };
 enum rendered_result rendered_file_update(struct rendered_file *file, struct span contents,
                                           struct buffer *error);
 
-/* Installs handlers for SIGINT and SIGTERM that remove the temporary copy and exit. If `is_done`, a
- * signal is the normal way to stop and the status is 0. Otherwise it is 128 plus the signal number,
+/* Returns true if the path is a pipe, a terminal or standard output, and not a regular file. */
+bool rendered_file_is_device(const struct rendered_file *file);
+
+/* Returns true if there are contents that an update would replace. */
+bool rendered_file_exists(const struct rendered_file *file);
+
+/* Installs handlers for SIGINT and SIGTERM that stop a running command, remove the temporary copy
+ * and exit. If `is_done`, a signal is the normal way to stop and the status is 0. Otherwise it is 128 plus the signal number,
  * as a shell reports it. */
 void rendered_file_exit_on_signal(bool is_done);
 

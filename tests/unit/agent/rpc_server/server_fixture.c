@@ -225,6 +225,15 @@ static void fake_set_tags(void *context, const struct tag *set, size_t set_count
     begin(done, done_context);
 }
 
+static bool fake_hold_tag(void *context, struct span key, const struct span *value,
+                          struct buffer *error)
+{
+    (void)context, (void)error;
+    struct span shown = value ? *value : span_text("(released)");
+    snprintf(fake.tags, sizeof fake.tags, "%.*s=%.*s", SPAN_PRINT(key), SPAN_PRINT(shown));
+    return true;
+}
+
 static void fake_leave(void *context, const struct connection *client, node_done *done,
                        void *done_context)
 {
@@ -279,6 +288,7 @@ void world_open_at(struct world *world, const char *at, const char *auth_key)
         .stats = fake_stats,
         .report = fake_report,
         .set_tags = fake_set_tags,
+        .hold_tag = fake_hold_tag,
         .leave = fake_leave,
         .left = fake_left,
         .metrics = &world->metrics,

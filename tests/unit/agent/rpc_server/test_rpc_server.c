@@ -245,6 +245,31 @@ TEST(tags_are_handed_over)
     world_close(&world);
 }
 
+TEST(a_held_tag_is_exclusive_and_ends_with_its_connection)
+{
+    struct world world;
+    struct peer holder, other;
+    world_open(&world, "");
+    peer_introduce(&holder, &world);
+    peer_introduce(&other, &world);
+    const struct rpc_tags x = {.tags = span_make("\x81\xa1x\xa1y", 5), .hold = true};
+    const struct rpc_tags z = {.tags = span_make("\x81\xa1z\xa1y", 5), .hold = true};
+    peer_request(&holder, RPC_TAGS, &x);
+    expect_header(&holder, 2, "");
+    peer_request(&holder, RPC_TAGS, &z);
+    expect_header(&holder, 3, "a connection can hold only one tag");
+    peer_request(&other, RPC_TAGS, &x);
+    expect_header(&other, 2, "another client of this agent holds the tag");
+    assert_string_equal(fake.tags, "x=y");
+    peer_close(&holder);
+    while (strcmp(fake.tags, "x=(released)") != 0)
+        turn(&world);
+    peer_request(&other, RPC_TAGS, &x);
+    expect_header(&other, 3, "");
+    peer_close(&other);
+    world_close(&world);
+}
+
 TEST(streams_get_the_events_that_they_want)
 {
     struct world world;

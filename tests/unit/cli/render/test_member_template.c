@@ -35,10 +35,10 @@ static void assert_renders(const char *text, enum template_escape escape, const 
     struct buffer out, error;
     buffer_init(&out, 4096);
     buffer_init(&error, 4096);
-    struct member_template *template = member_template_new(span_text(text), &error);
+    struct member_template *template = member_template_new(span_text(text), NULL, &error);
     assert_string_equal(buffer_text(&error), "");
     assert_non_null(template);
-    assert_true(member_template_render(template, &list, escape, &out));
+    assert_true(member_template_render(template, &list, escape, &out, NULL));
     assert_string_equal(buffer_text(&out), wanted);
     member_template_free(template);
     buffer_fini(&out);
@@ -92,7 +92,7 @@ static void assert_rejected(const char *text, const char *wanted)
 {
     struct buffer error;
     buffer_init(&error, 4096);
-    assert_null(member_template_new(span_text(text), &error));
+    assert_null(member_template_new(span_text(text), NULL, &error));
     if (!strstr(buffer_text(&error), wanted))
         assert_string_equal(buffer_text(&error), wanted);
     buffer_fini(&error);
@@ -114,6 +114,40 @@ TEST(syntax_error_names_the_line_and_the_fix)
                     "\"role=web\" is no condition; write one as status=alive");
     assert_rejected("{{each}}{{name or x}}{{end}}", "\"or x\" is too much");
     assert_rejected("{{each}}{{end x}}", "\"x\" is too much");
+}
+
+TEST(service_placeholders_need_a_valid_service)
+{
+    assert_rejected("{{each}}{{service.port}}{{end}}", "needs a service");
+    assert_rejected("{{each service!=web}}{{service.port}}{{end}}", "needs a service");
+    assert_rejected("{{each service=a}}{{end}}{{each}}{{service.weight}}{{end}}",
+                    "needs a service");
+    assert_rejected("{{each service=}}{{end}}", "does not name a service");
+}
+
+TEST(a_block_selects_its_own_service_or_else_the_default)
+{
+    struct rpc_member members[] = {
+        {.name = span_text("a"),
+         .status = span_text("alive"),
+         .tags = span_text("\x82\xa7svc:web\xac"
+                           "80:passing:3\xa6svc:db\xa9"
+                           "0:passing")},
+        {.name = span_text("b"),
+         .status = span_text("alive"),
+         .tags = span_text("\x82\xa7svc:web\xaa"
+                           "80:failing\xa6svc:DB\xa9"
+                           "5:passing")},
+    };
+    BUFFER(out, 256);
+    struct member_template *template = member_template_new(
+        span_text("{{each}}{{name}}:{{service.port}}*{{service.weight}}{{end}}{{tab}}"
+                  "{{each service=db}}{{name}}:{{service.port or 9}} {{end}}"),
+        "web", IGNORED_ERROR);
+    assert_true(member_template_render(
+        template, &(struct member_list){.members = members, .count = 2}, ESCAPE_WORD, &out, NULL));
+    assert_string_equal(buffer_text(&out), "a:80*3\ta:9 b:5 ");
+    member_template_free(template);
 }
 
 /* --- cost --- */
@@ -164,9 +198,9 @@ static size_t rendering_cost(const char *before, const char *after, unsigned cou
     }
     const struct member_list list = {.members = members, .count = count};
     operations = 0;
-    struct member_template *template = member_template_new(buffer_span(&text), IGNORED_ERROR);
+    struct member_template *template = member_template_new(buffer_span(&text), NULL, IGNORED_ERROR);
     assert_non_null(template);
-    assert_true(member_template_render(template, &list, ESCAPE_WORD, &out));
+    assert_true(member_template_render(template, &list, ESCAPE_WORD, &out, NULL));
     member_template_free(template);
     assert_int_equal(out.size, count);
     return operations;

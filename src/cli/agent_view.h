@@ -1,0 +1,52 @@
+/* An agent's view of the cluster, for the commands that act on it: its member list, and whether that
+ * list can be trusted.
+ *
+ * The agent reports that itself (member_list_state.h). Two more rules apply here, which also cover
+ * agents that report nothing: an agent whose peers have all failed is isolated, and one that had
+ * peers and comes back from a restart knowing none has not joined yet, even if it has no seeds. */
+#ifndef CLI_AGENT_VIEW_H
+#define CLI_AGENT_VIEW_H
+
+#include "client_requests.h"
+#include "member_list_state.h"
+#include "time_units.h"
+
+/* How long a restarted agent counts as not joined, and after which it counts as isolated. Its peers
+ * try to reconnect every 30 seconds. */
+#define AGENT_VIEW_REJOIN_NS NANOSECONDS_PER_MINUTE
+
+/* A zeroed struct is an empty view. It is kept across reconnects. */
+struct agent_view {
+    char *name; /* owned; the agent's own member */
+    struct member_list list;
+    enum member_list_state state;
+    size_t alive; /* members, including the agent's own */
+    bool stale;   /* the list may have changed since it was fetched */
+
+    enum member_list_state reported; /* by the agent */
+    uint64_t fingerprint;            /* of the agent's member counters */
+    bool reconnected;                /* and the agent has known no other member since */
+    uint64_t reconnected_at;
+    size_t former_alive, former_failed; /* other members in the last list that had any */
+};
+
+void agent_view_fini(struct agent_view *view);
+
+/* Subscribes a new connection to member events. Each of them, and each gap in the stream, marks the
+ * view as stale. The functions that take a `timeout` apply it to each request, and return false with
+ * the reason in `error`. */
+bool agent_view_subscribe(struct agent_view *view, struct rpc_client *client, uint64_t timeout,
+                          struct buffer *error);
+
+/* Asks the agent for its state, which is cheap, and fetches the list if that shows a change or the
+ * view is stale. Joins, leaves and failures show at once, although their events are coalesced. */
+bool agent_view_refresh(struct agent_view *view, struct rpc_client *client, uint64_t timeout,
+                        struct buffer *error);
+
+/* Derives `state` and `alive` from `list` and `reported`. agent_view_refresh calls this. */
+void agent_view_assess(struct agent_view *view, uint64_t now);
+
+/* Waits for a record, a signal or `deadline`. Returns false if the connection is lost. */
+bool client_wait(struct rpc_client *client, uint64_t deadline, struct buffer *error);
+
+#endif

@@ -1,0 +1,159 @@
+/* The leader rule and the handover of a job (see election.h). */
+#include "election.h"
+
+#include <ctype.h>
+
+enum { PLAIN_KEY_SIZE_MAX = 32 };
+
+/* --- the job's tag --- */
+
+static bool is_plain(const char *key)
+{
+    size_t size = strlen(key);
+    for (size_t i = 0; i < size; i++)
+        if (!isalnum((unsigned char)key[i]) && !strchr("_.-", key[i]))
+            return false;
+    return size <= PLAIN_KEY_SIZE_MAX;
+}
+
+/* All tags of a member share 512 bytes, so anything but a short, plain key is hashed. */
+void election_job_tag(const char *key, const char *service, struct span filters,
+                      char tag[JOB_TAG_SIZE])
+{
+    char lower[SERVICE_NAME_SIZE_MAX + 1] = "";
+    if (key && is_plain(key)) {
+        snprintf(tag, JOB_TAG_SIZE, "job:%s", key);
+        return;
+    }
+    for (size_t i = 0; service && service[i] && i < SERVICE_NAME_SIZE_MAX; i++)
+        lower[i] = (char)tolower((unsigned char)service[i]);
+    struct rendezvous_score hash = key ? rendezvous_score(span_text(key), SPAN_EMPTY)
+                                       : rendezvous_score(span_text(lower), filters);
+    snprintf(tag, JOB_TAG_SIZE, "job:#%02x%02x%02x%02x", hash.bytes[0], hash.bytes[1],
+             hash.bytes[2], hash.bytes[3]);
+}
+
+static struct span job_state(const struct election *election, const struct rpc_member *member)
+{
+    struct span value;
+    member_find_tag(member, span_text(election->tag), &value);
+    return value;
+}
+
+/* --- claims --- */
+
+static bool is_claim(struct span state)
+{
+    return span_starts_with(state, JOB_RUNNING);
+}
+
+static void wait_for_stop(struct election *election, struct span claim, uint64_t now)
+{
+    uint64_t seconds = 0;
+    for (size_t i = strlen(JOB_RUNNING);
+         i < claim.size && isdigit(claim.data[i]) && seconds < STOP_TIMEOUT_MAX_S; i++)
+        seconds = 10 * seconds + (uint64_t)(claim.data[i] - '0');
+    if (seconds > STOP_TIMEOUT_MAX_S)
+        seconds = STOP_TIMEOUT_MAX_S;
+    uint64_t clear_at = now + seconds * NANOSECONDS_PER_S + ELECTION_MARGIN_NS;
+    if (clear_at > election->clear_at)
+        election->clear_at = clear_at;
+}
+
+/* Returns true if the member still shows its claim, or shows that it has given it up. */
+static bool is_accounted_for(const struct election *election, const struct member_list *list,
+                             const char *name)
+{
+    size_t position = member_list_find(list, span_text(name));
+    if (position == list->count)
+        return false;
+    struct span state = job_state(election, &list->members[position]);
+    return is_claim(state) ? member_is_alive(&list->members[position]) : state.size > 0;
+}
+
+static void track_claims(struct election *election, const struct agent_view *view, uint64_t now)
+{
+    for (size_t i = 0; i < election->claims.count; i++) {
+        const struct text_pair *claim = &election->claims.pairs[i];
+        if (!is_accounted_for(election, &view->list, claim->key))
+            wait_for_stop(election, span_text(claim->value), now);
+    }
+    text_map_fini(&election->claims);
+    for (size_t i = 0; i < view->list.count; i++) {
+        const struct rpc_member *member = &view->list.members[i];
+        struct span state = job_state(election, member);
+        if (!is_claim(state) || span_equal_text(member->name, view->name))
+            continue;
+        /* Without history, a runner that is gone may have gone only a moment ago. */
+        if (member_is_alive(member) ? !text_map_set(&election->claims, member->name, state)
+                                    : !election->has_history)
+            wait_for_stop(election, state, now);
+    }
+    election->has_history = true;
+}
+
+/* --- the leader --- */
+
+static bool is_candidate(const struct election *election, const struct rpc_member *member)
+{
+    if (!member_is_alive(member) || !member_selection_matches(election->selection, member))
+        return false;
+    if (!election->tag)
+        return true;
+    struct span state = job_state(election, member);
+    return is_claim(state) || span_starts_with(state, JOB_STANDBY);
+}
+
+static bool is_leader(struct election *election, const struct agent_view *view)
+{
+    struct leader_choice choice = {.key = election->key};
+    election->rivals = 0;
+    for (size_t i = 0; i < view->list.count; i++) {
+        const struct rpc_member *member = &view->list.members[i];
+        if (!is_candidate(election, member))
+            continue;
+        leader_choice_offer(&choice, member);
+        election->rivals += !span_equal_text(member->name, view->name);
+    }
+    return choice.leader && span_equal_text(choice.leader->name, view->name);
+}
+
+/* An isolated agent still counts the members that it has yet to declare failed. Without -alive, it
+ * may lead: it cannot be told from the last survivor. */
+static bool has_quorum(const struct election *election, const struct agent_view *view)
+{
+    return (view->state == MEMBER_LIST_ISOLATED ? 1 : view->alive) >= election->quorum;
+}
+
+enum election_result election_update(struct election *election, const struct agent_view *view,
+                                     bool eligible, uint64_t now)
+{
+    if (view->state == MEMBER_LIST_NOT_JOINED) {
+        election_interrupt(election);
+        return ELECTION_LOST;
+    }
+    if (election->tag)
+        track_claims(election, view, now);
+    if (!election->chosen)
+        election->chosen_at = now;
+    election->chosen = is_leader(election, view) && eligible && has_quorum(election, view);
+    if (!election->chosen)
+        return ELECTION_LOST;
+    /* A job waits even on a lone agent, in case others are just about to join it. */
+    bool settled =
+        now - election->chosen_at >= election->delay || (!election->tag && view->list.count == 1);
+    return settled && election->claims.count == 0 && now >= election->clear_at ? ELECTION_WON
+                                                                               : ELECTION_PENDING;
+}
+
+void election_interrupt(struct election *election)
+{
+    election->chosen = false;
+    election->has_history = false;
+    election->rivals = 0;
+}
+
+void election_fini(struct election *election)
+{
+    text_map_fini(&election->claims);
+}

@@ -1,0 +1,38 @@
+/* What `serf watch -first` does when its member gains or loses the lead: print a line, run the -exec
+ * command, or start and stop the -run job. */
+#ifndef CLI_LEADER_DUTY_H
+#define CLI_LEADER_DUTY_H
+
+#include "shell_command.h"
+
+enum leadership { LEADERSHIP_UNKNOWN, LEADERSHIP_FIRST, LEADERSHIP_NOT_FIRST };
+
+/* Set the first five fields and zero the rest. At most one of `exec` and `run` is set. */
+struct leader_duty {
+    const char *exec, *run;
+    bool json;
+    uint64_t stop_timeout;        /* nanoseconds between SIGTERM and SIGKILL */
+    struct shell_command handler; /* runs `exec` */
+
+    enum leadership reported;
+    bool output_failed;
+    struct process_group job;
+    uint64_t started_at, restart_at, backoff;
+};
+
+/* Acts on the leadership if it has changed, and supervises the commands. Call it at least every
+ * second. When it returns for LEADERSHIP_NOT_FIRST, no process of the job is left. */
+void leader_duty_update(struct leader_duty *duty, enum leadership leadership);
+
+/* Gives up the lead before exiting, and waits up to the stop timeout for the -exec command. */
+void leader_duty_finish(struct leader_duty *duty);
+
+/* Runs an -exec command for `event`, without waiting for it. `input` must stay valid until it has
+ * ended. Returns false after printing the reason. */
+bool exec_handler_start(struct shell_command *handler, const char *command, struct span event,
+                        const struct span *input);
+
+/* Like shell_command_wait, but prints a message if the command has failed. */
+bool exec_handler_wait(struct shell_command *handler, uint64_t deadline);
+
+#endif

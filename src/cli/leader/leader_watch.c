@@ -1,0 +1,336 @@
+/* Follows the agent for `serf watch -first`.
+ *
+ * The agent is asked for its state twice a second. Member events alone would not do: they are
+ * coalesced for seconds, and an agent that hangs sends none while its peers choose a new leader.
+ *
+ * With a job, the loop runs in a child process, and the process that the user started only forwards
+ * signals to it. If that one is killed, the child still stops the job and hands it over in the
+ * usual way. If the child is killed, the kernel kills the job (process_group.h), and the agent
+ * removes the job's tag when the connection closes. */
+#include "leader_watch.h"
+
+#include "agent_outage.h"
+#include "loop.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define HEARTBEAT_NS     (500 * NANOSECONDS_PER_MS)
+#define HANDOVER_POLL_NS (200 * NANOSECONDS_PER_MS)
+/* Shorter than the cluster needs to declare a silent agent failed. */
+#define AGENT_SILENCE_NS (3 * NANOSECONDS_PER_S)
+/* An agent without held tags responds only when it has broadcast the change, or after 5 seconds. */
+#define TAG_TIMEOUT_NS (10 * NANOSECONDS_PER_S)
+/* A successor sees new tags once their event is delivered, which takes up to 3 seconds. */
+#define HANDOVER_MAX_NS (4 * NANOSECONDS_PER_S)
+#define REFETCH_NS      (30 * NANOSECONDS_PER_S) /* Serf agents drop records without telling */
+/* How long a leader waits for the previous runner before it says so. */
+#define PENDING_WARNING_NS (15 * NANOSECONDS_PER_S)
+
+enum { RECONNECT_INTERVAL_MS = 200, JOB_STATE_SIZE = 32 };
+
+struct watch {
+    const struct client_options *options;
+    struct election *election;
+    struct leader_duty *duty;
+    struct agent_outage outage;
+    struct rpc_client *client; /* NULL while disconnected */
+    struct agent_view view;
+    uint64_t refetch_at;
+    char standby[JOB_STATE_SIZE], claim[JOB_STATE_SIZE]; /* the values of this member's tag */
+    const char *published; /* the value of the tag that the connection holds, or NULL */
+    bool refused;          /* the agent has refused the tag, and that has been said */
+    bool said_not_joined, said_pending;
+};
+
+/* --- signals --- */
+
+static volatile sig_atomic_t stop_signal;
+static volatile sig_atomic_t worker; /* in the parent: where signals are forwarded to */
+
+static void on_signal(int number)
+{
+    int error = errno;
+    stop_signal = number;
+    if (worker > 0)
+        kill(worker, SIGTERM);
+    errno = error;
+}
+
+static void catch_signals(void)
+{
+    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
+    struct sigaction hangup;
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
+        sigaction(SIGHUP, &action, NULL);
+    signal(SIGPIPE, SIG_IGN);
+    signal(SIGCHLD, SIG_DFL);
+}
+
+/* --- the job's tag --- */
+
+/* Sets the tag, or removes it if `state` is NULL. */
+static bool send_tag(struct watch *watch, const char *state, struct buffer *error)
+{
+    BUFFER(set, 256);
+    BUFFER(deleted, 256);
+    msgpack_write_map(&set, state != NULL);
+    if (state) {
+        msgpack_write_string_text(&set, watch->election->tag);
+        msgpack_write_string_text(&set, state);
+    }
+    rpc_write_texts(&deleted, &watch->election->tag, state == NULL);
+    const struct rpc_tags body = {
+        .delete_tags = buffer_span(&deleted), .tags = buffer_span(&set), .hold = true};
+    watch->view.stale = true;
+    return rpc_client_call(watch->client, RPC_TAGS, &body, TAG_TIMEOUT_NS, NULL, error);
+}
+
+/* Returns true if the tag is missing, which a reload of an agent without held tags can cause. An
+ * agent that is leaving no longer changes its tags. */
+static bool is_tag_lost(const struct watch *watch)
+{
+    const struct member_list *list = &watch->view.list;
+    size_t self = member_list_find(list, span_text(watch->view.name));
+    struct span value;
+    return self < list->count && member_is_alive(&list->members[self]) &&
+           !member_find_tag(&list->members[self], span_text(watch->election->tag), &value);
+}
+
+/* Returns false if the connection is lost. A member that cannot publish its state is no candidate:
+ * it tries to withdraw, so that the others do not wait for it, and tries again later. */
+static bool publish(struct watch *watch, const char *state, struct buffer *error)
+{
+    if (watch->published && strcmp(state, watch->published) == 0 && !is_tag_lost(watch))
+        return true;
+    if (send_tag(watch, state, error)) {
+        watch->published = state;
+        watch->refused = false;
+        return true;
+    }
+    if (rpc_client_failure(watch->client) != RPC_CLIENT_REFUSED)
+        return false;
+    leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
+    if (!watch->refused)
+        advise("this member is no candidate until it can set the tag %s: %s%s",
+               watch->election->tag, buffer_text(error),
+               watch->election->key ? "" : "; give each job its own -key");
+    watch->refused = true;
+    buffer_reset(error);
+    if (watch->published)
+        send_tag(watch, NULL, IGNORED_ERROR);
+    watch->published = NULL;
+    return true;
+}
+
+/* Tells the others that the job has stopped, and stays until one of them has seen it. A claim that
+ * just vanished would make them wait for the stop timeout. */
+static void hand_over(struct watch *watch)
+{
+    uint64_t deadline = loop_now() + HANDOVER_MAX_NS;
+    bool waiting = watch->published == watch->claim && watch->election->rivals > 0 &&
+                   send_tag(watch, JOB_STOPPED, IGNORED_ERROR);
+    while (waiting && loop_now() < deadline) {
+        poll(NULL, 0, loop_milliseconds_until(loop_now() + HANDOVER_POLL_NS));
+        watch->view.stale = true;
+        if (!agent_view_refresh(&watch->view, watch->client, AGENT_SILENCE_NS, IGNORED_ERROR))
+            return;
+        election_update(watch->election, &watch->view, false, loop_now());
+        waiting = watch->election->claims.count == 0 && watch->election->rivals > 0;
+    }
+    send_tag(watch, NULL, IGNORED_ERROR);
+}
+
+/* --- one connection --- */
+
+static bool should_exit(const struct watch *watch)
+{
+    return stop_signal != 0 || watch->duty->output_failed;
+}
+
+static void explain_waiting(struct watch *watch, bool pending)
+{
+    const struct election *election = watch->election;
+    bool not_joined = watch->view.state == MEMBER_LIST_NOT_JOINED;
+    bool blocked = pending && election->claims.count > 0 &&
+                   loop_now() - election->chosen_at >= election->delay + PENDING_WARNING_NS;
+    if (not_joined && !watch->said_not_joined)
+        advise("this member is not first until its agent has joined the cluster");
+    if (blocked && !watch->said_pending)
+        advise("waiting for %s to stop the job; it still has the tag %s=%s",
+               election->claims.pairs[0].key, election->tag, election->claims.pairs[0].value);
+    watch->said_not_joined = not_joined;
+    watch->said_pending = blocked;
+}
+
+/* Holds the election once and acts on it. Returns false if the connection is lost. */
+static bool step(struct watch *watch, bool *pending, struct buffer *error)
+{
+    struct leader_duty *duty = watch->duty;
+    bool has_job = duty->run != NULL;
+    if (*pending || loop_now() >= watch->refetch_at) {
+        watch->view.stale = true;
+        watch->refetch_at = loop_now() + REFETCH_NS;
+    }
+    if (!agent_view_refresh(&watch->view, watch->client, AGENT_SILENCE_NS, error))
+        return false;
+    agent_outage_end(&watch->outage);
+    if (has_job && !watch->published && !watch->refused)
+        return publish(watch, watch->standby, error); /* the next step sees it in the list */
+    enum election_result result =
+        election_update(watch->election, &watch->view, !has_job || watch->published, loop_now());
+    bool may_start = result == ELECTION_WON && (!has_job || watch->published == watch->claim);
+    *pending = result != ELECTION_LOST && !may_start && duty->reported != LEADERSHIP_FIRST;
+    if (should_exit(watch))
+        return true;
+    leader_duty_update(duty, result == ELECTION_LOST ? LEADERSHIP_NOT_FIRST
+                             : may_start             ? LEADERSHIP_FIRST
+                                                     : duty->reported);
+    explain_waiting(watch, *pending);
+    return !has_job ||
+           publish(watch, result == ELECTION_LOST ? watch->standby : watch->claim, error);
+}
+
+/* Returns true if the command should exit, or false if the connection is lost. */
+static bool follow(struct watch *watch, struct buffer *error)
+{
+    bool pending = false;
+    if (!agent_view_subscribe(&watch->view, watch->client, AGENT_SILENCE_NS, error))
+        return false;
+    while (!should_exit(watch)) {
+        if (!step(watch, &pending, error))
+            return false;
+        uint64_t soon = loop_now() + HANDOVER_POLL_NS;
+        uint64_t late = pending ? soon : loop_now() + HEARTBEAT_NS;
+        for (uint64_t until;
+             !should_exit(watch) && loop_now() < (until = watch->view.stale ? soon : late);)
+            if (!client_wait(watch->client, until, error))
+                return false;
+    }
+    return true;
+}
+
+/* --- outages --- */
+
+static void step_down(struct watch *watch)
+{
+    /* A job is stopped before anything is printed, because standard error could block. */
+    if (watch->duty->run)
+        leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
+    if (agent_outage_begin(&watch->outage) && watch->outage.timeout > 0)
+        advise("the agent has stopped or does not answer; waiting for the agent");
+    leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
+    election_interrupt(watch->election);
+    if (watch->refused) /* another client of the same agent may still be stopping the job */
+        watch->election->clear_at = loop_now() + watch->duty->stop_timeout + ELECTION_MARGIN_NS;
+    rpc_client_free(watch->client);
+    watch->client = NULL;
+    watch->published = NULL;
+}
+
+/* Returns false, after printing the reason, if -agent-timeout expires or the agent rejects us. */
+static bool reconnect(struct watch *watch, struct buffer *error)
+{
+    while (!watch->client && !should_exit(watch)) {
+        struct rpc_open_failure failure;
+        if (agent_outage_is_expired(&watch->outage))
+            return agent_outage_give_up(&watch->outage, error) == 0;
+        agent_outage_pause(&watch->outage, RECONNECT_INTERVAL_MS);
+        leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
+        buffer_reset(error);
+        watch->client =
+            rpc_client_open_until(watch->options->address, watch->options->auth_key,
+                                  loop_now() + AGENT_SILENCE_NS, &failure, error, IGNORED_ERROR);
+        if (!watch->client && !failure.may_recover)
+            return client_error(watch->options, "Error connecting to Serf agent", error) == 0;
+    }
+    return true;
+}
+
+/* Returns true if the command was asked to exit, or false after printing an error. */
+static bool follow_across_outages(struct watch *watch)
+{
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    while (watch->client && !follow(watch, &error)) {
+        if (rpc_client_failure(watch->client) == RPC_CLIENT_REFUSED)
+            return client_error(watch->options, "Error retrieving members", &error) == 0;
+        step_down(watch);
+        if (!reconnect(watch, &error))
+            return false;
+        buffer_reset(&error);
+    }
+    return true;
+}
+
+static int run_watch(struct watch *watch)
+{
+    watch->client = client_options_connect(watch->options);
+    if (!watch->client)
+        return 1;
+    bool good = follow_across_outages(watch);
+    leader_duty_finish(watch->duty);
+    if (watch->client && watch->published)
+        hand_over(watch);
+    rpc_client_free(watch->client);
+    agent_view_fini(&watch->view);
+    return good && !watch->duty->output_failed ? 0 : 1;
+}
+
+/* --- the two processes of a job --- */
+
+/* Also reaps other children, in case this is the first process of a container. */
+static int wait_for_worker(pid_t child)
+{
+    int status = 0;
+    worker = child;
+    if (stop_signal)
+        kill(child, SIGTERM);
+    for (pid_t pid; (pid = wait(&status)) != child;)
+        if (pid < 0 && errno != EINTR)
+            return 1;
+    worker = 0;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+static int run_in_worker(struct watch *watch)
+{
+    pid_t parent = getpid(), child = fork();
+    if (child < 0) {
+        advise("fork: %s", strerror(errno));
+        return 1;
+    }
+    if (child > 0)
+        return wait_for_worker(child);
+    setpgid(0, 0); /* so that it also survives a SIGKILL to the parent's process group */
+    signal(SIGTTOU, SIG_IGN);
+    prctl(PR_SET_PDEATHSIG, SIGTERM);
+    return getppid() == parent ? run_watch(watch) : 1;
+}
+
+int leader_watch(const struct client_options *client, int64_t agent_timeout,
+                 struct election *election, struct leader_duty *duty)
+{
+    struct watch watch = {.options = client,
+                          .election = election,
+                          .duty = duty,
+                          .outage = {.timeout = agent_timeout}};
+    uint64_t seconds = (duty->stop_timeout + NANOSECONDS_PER_S - 1) / NANOSECONDS_PER_S;
+    snprintf(watch.standby, sizeof watch.standby, JOB_STANDBY "%" PRIu64, seconds);
+    snprintf(watch.claim, sizeof watch.claim, JOB_RUNNING "%" PRIu64, seconds);
+    catch_signals();
+    if (duty->run)
+        return run_in_worker(&watch);
+    int status = run_watch(&watch);
+    if (stop_signal == SIGTERM || stop_signal == SIGHUP) { /* as without -first */
+        signal(stop_signal, SIG_DFL);
+        raise(stop_signal);
+    }
+    return status;
+}

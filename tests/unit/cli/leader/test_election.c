@@ -1,0 +1,115 @@
+/* Who leads, and when a job may start. The local member is always "b". */
+#include "election.h"
+
+#include "unit_test.h"
+
+#define S NANOSECONDS_PER_S
+
+static const struct member_selection everyone;
+static enum member_list_state list_state;
+
+static struct election job_election(void)
+{
+    list_state = MEMBER_LIST_USABLE;
+    return (struct election){.selection = &everyone, .tag = "job:x", .quorum = 1, .delay = 2 * S};
+}
+
+/* Holds the election among "b", which claims the job, and one other member with this status and
+ * value of the job's tag. */
+static enum election_result vote(struct election *election, uint64_t now, const char *name,
+                                 const char *status, const char *state)
+{
+    static char self[] = "b";
+    BUFFER(tags, 64);
+    msgpack_write_map(&tags, state != NULL);
+    if (state) {
+        msgpack_write_string_text(&tags, "job:x");
+        msgpack_write_string_text(&tags, state);
+    }
+    struct rpc_member members[2];
+    bool is_before = name[0] < 'b';
+    members[is_before] = (struct rpc_member){.name = span_text(self),
+                                             .status = span_text("alive"),
+                                             .tags = span_text("\x81\xa5job:x\xa9running:5")};
+    members[!is_before] = (struct rpc_member){
+        .name = span_text(name), .status = span_text(status), .tags = buffer_span(&tags)};
+    const struct agent_view view = {.name = self,
+                                    .list = {.members = members, .count = 2},
+                                    .state = list_state,
+                                    .alive = strcmp(status, "alive") == 0 ? 2 : 1};
+    return election_update(election, &view, true, now);
+}
+
+TEST(only_members_that_run_the_job_are_candidates)
+{
+    SCOPED(election_fini) struct election election = job_election();
+    assert_int_equal(vote(&election, 0, "a", "alive", "standby:5"), ELECTION_LOST);
+    assert_int_equal(vote(&election, 1 * S, "a", "alive", NULL), ELECTION_PENDING);
+    assert_int_equal(vote(&election, 3 * S - 1, "a", "alive", "stopped"), ELECTION_PENDING);
+    assert_int_equal(vote(&election, 3 * S, "a", "failed", "standby:5"), ELECTION_WON);
+    election.tag = NULL;
+    assert_int_equal(vote(&election, 4 * S, "a", "alive", NULL), ELECTION_LOST);
+}
+
+TEST(a_leader_waits_until_the_previous_runner_gives_up_its_claim)
+{
+    SCOPED(election_fini) struct election election = job_election();
+    assert_int_equal(vote(&election, 0, "c", "alive", "running:5"), ELECTION_PENDING);
+    assert_int_equal(vote(&election, 100 * S, "c", "alive", "running:5"), ELECTION_PENDING);
+    assert_int_equal(vote(&election, 100 * S, "c", "alive", "standby:5"), ELECTION_WON);
+}
+
+TEST(a_claim_that_just_ends_is_followed_by_the_stop_timeout_of_its_member)
+{
+    static const char *const ends[][3] = {{"a", "left", "running:30"},
+                                          {"a", "failed", "running:30"},
+                                          {"a", "alive", NULL},
+                                          {"pruned", "alive", NULL}};
+    for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++) {
+        SCOPED(election_fini) struct election election = job_election();
+        const char *const *end = ends[i];
+        uint64_t clear = 31 * S + ELECTION_MARGIN_NS;
+        assert_int_equal(vote(&election, 0, "a", "alive", "running:30"), ELECTION_LOST);
+        assert_int_equal(vote(&election, 1 * S, end[0], end[1], end[2]), ELECTION_PENDING);
+        assert_int_equal(vote(&election, clear - 1, end[0], end[1], end[2]), ELECTION_PENDING);
+        assert_int_equal(vote(&election, clear, end[0], end[1], end[2]), ELECTION_WON);
+    }
+}
+
+TEST(a_newcomer_waits_for_a_runner_that_may_just_have_left_but_at_most_an_hour)
+{
+    SCOPED(election_fini) struct election election = job_election();
+    const char *claim = "running:99999999999999999999999";
+    assert_int_equal(vote(&election, 0, "a", "left", claim), ELECTION_PENDING);
+    assert_int_equal(vote(&election, 3600 * S, "a", "left", claim), ELECTION_PENDING);
+    assert_int_equal(vote(&election, 3602 * S, "a", "left", claim), ELECTION_WON);
+}
+
+TEST(no_member_leads_before_joining_or_without_the_quorum)
+{
+    SCOPED(election_fini) struct election election = job_election();
+    election.delay = 0;
+    list_state = MEMBER_LIST_NOT_JOINED;
+    assert_int_equal(vote(&election, 0, "c", "alive", NULL), ELECTION_LOST);
+    list_state = MEMBER_LIST_ISOLATED;
+    assert_int_equal(vote(&election, 0, "c", "failed", NULL), ELECTION_WON);
+    election.quorum = 2;
+    assert_int_equal(vote(&election, 0, "c", "alive", NULL), ELECTION_LOST);
+    list_state = MEMBER_LIST_USABLE;
+    assert_int_equal(vote(&election, 0, "c", "alive", NULL), ELECTION_WON);
+    assert_int_equal(vote(&election, 0, "c", "left", NULL), ELECTION_LOST);
+}
+
+TEST(a_job_is_identified_by_its_key_or_else_its_filters)
+{
+    char tag[JOB_TAG_SIZE], other[JOB_TAG_SIZE];
+    election_job_tag("backup", "db", SPAN_EMPTY, tag);
+    assert_string_equal(tag, "job:backup");
+    election_job_tag("a key=with, syntax", NULL, SPAN_EMPTY, tag);
+    assert_int_equal(strlen(tag), strlen("job:#12345678"));
+    election_job_tag(NULL, "db", SPAN_EMPTY, tag);
+    election_job_tag(NULL, "DB", SPAN_EMPTY, other);
+    assert_string_equal(tag, other);
+    election_job_tag(NULL, "db", span_text("role"), other);
+    assert_string_not_equal(tag, other);
+}
