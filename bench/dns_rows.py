@@ -14,10 +14,11 @@ from clusters import Agent
 from processes import cpu_seconds
 from row import Row
 from traffic import PEER_PORT, Traffic, address_of, exchange
-import protocol  # tests/support, which `clusters` has put on the path
-from agents import listening, wait_until
-from dns_client import PORT, PTR, ask
-from name_server import A, SRV
+# These are in tests/support, which `clusters` has put on the path.
+import protocol  # type: ignore
+from agents import listening, wait_until  # type: ignore
+from dns_client import PORT, PTR, ask  # type: ignore
+from name_server import A, SRV  # type: ignore
 
 HOST = "127.0.0.1"
 DNSMASQ_PORT = 5300
@@ -121,7 +122,7 @@ def dns_rows(bench: Any) -> Iterator[Row]:
         def microseconds(port: int, question: Question) -> float:
             before = cpu_seconds(servers[port])
             send(dnsperf(directory, port, question, "-q", "20"), count)
-            return float(cpu_seconds(servers[port]) - before) * 1e6 / count
+            return float((cpu_seconds(servers[port]) - before) * 1e6 / count)
 
         wait_until(lambda: all(map(has_records, QUESTIONS)), 10, "both servers have all records")
         for question in QUESTIONS:

@@ -53,7 +53,9 @@ def test_python_programs_pass_mypy(tmp_path):
     programs = [path for path in linted(is_python) if not path.startswith("tests/")]
     assert "tools/mutate" in programs
     # Which "type: ignore" comments are needed differs between the versions in Debian 12 and 13.
-    result = run("mypy", "--strict", "--no-warn-unused-ignores", "--scripts-are-modules", "--cache-dir", tmp_path, *programs)
+    # Without --follow-imports=skip, importing a file of not_linted.txt would check that file too.
+    result = run("mypy", "--strict", "--no-warn-unused-ignores", "--scripts-are-modules", "--follow-imports=skip",
+                 "--cache-dir", tmp_path, *programs)
     assert result.returncode == 0, result.stdout
 
 

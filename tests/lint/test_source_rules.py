@@ -38,7 +38,7 @@ MODULES = {
     "rpc_server": {"base", "wire", "swim", "serf", "os", "node", "rpc", "log", "metrics"},
     "checks": {"base", "wire", "swim", "serf", "os", "kube", "node", "log", "metrics", "config", "handlers"},
     "diagnosis": {"base", "wire", "swim", "serf", "os", "node", "log", "metrics"},
-    "dns": {"base", "wire", "swim", "serf", "os", "node", "log"},
+    "dns": {"base", "wire", "swim", "serf", "os", "node", "log", "metrics"},
     "web_ui": set(),
     "http": {"base", "wire", "swim", "serf", "os", "node", "log", "metrics", "diagnosis", "web_ui"},
     "agent": {"base", "wire", "swim", "serf", "os", "kube", "node", "rpc",
