@@ -94,4 +94,4 @@ def test_labeled_traffic_is_rejected_by_a_cluster_without_a_label(cluster, progr
         assert agent.log_lines('discarding packet with unacceptable label "blue"')
         assert agent.log_lines('discarding stream with unacceptable label "blue"')
     else:
-        assert agent.log_lines(r"\[ERR\] memberlist: .*244")
+        agent.wait_log(r"\[ERR\] memberlist: .*244")  # Serf buffers its log until its startup is complete

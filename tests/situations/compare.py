@@ -79,6 +79,9 @@ def _run_side(program, situation, arguments, directory, members, settings):
         _wait_for(all_received, site)
         site.finish()
         return measure(site)
+    except pytest.skip.Exception as skipped:  # it cannot be pickled, so it would not reach the test's process
+        _shared["together"].abort()
+        return skipped.msg
     except BaseException:
         _shared["together"].abort()
         raise
