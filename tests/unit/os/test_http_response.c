@@ -155,3 +155,22 @@ TEST(a_truncated_response_is_invalid)
     assert_invalid("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n", cut);
     assert_invalid("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n", cut);
 }
+
+TEST(a_lenient_parser_reads_a_large_body_and_keeps_its_start)
+{
+    static const char *const responses[] = {
+        "HTTP/1.1 200 OK\r\nContent-Length: 10\r\nA: b\r\n folded\r\n\r\n0123456789",
+        "HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n3\r\n012\r\n7\r\n3456789\r\n"
+        "0\r\n\r\n"};
+    for (size_t i = 0; i < sizeof responses / sizeof *responses; i++) {
+        struct http_response response;
+        struct span text = span_text(responses[i]);
+        http_response_init(&response, 4);
+        http_response_make_lenient(&response, false);
+        assert_true(http_response_feed(&response, span_make(text.data, text.size - 1)));
+        assert_false(http_response_feed(&response, span_from(text, text.size - 1)));
+        assert_int_equal(response.state, HTTP_RESPONSE_DONE);
+        assert_string_equal(buffer_text(&response.body), "0123");
+        http_response_fini(&response);
+    }
+}
