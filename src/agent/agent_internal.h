@@ -50,6 +50,7 @@ struct agent {
     /* The consumers of its events and state. */
     struct event_handlers *handlers;
     struct rpc_server *rpc;
+    struct api_server *api;
     struct http_api *http;
     struct dns_server *dns;
     struct diagnosis diagnosis;

@@ -1,6 +1,7 @@
 /* Creates the agent's node and distributes its events to the other components. */
 #include "agent_internal.h"
 
+#include "api_server.h"
 #include "http_api.h"
 #include "kube_discovery.h"
 #include "node_settings.h"
@@ -89,6 +90,11 @@ static void on_events_missed(struct agent *agent, const struct effect *event)
 static void on_event(void *context, const struct effect *event)
 {
     struct agent *agent = context;
+    if (event->kind == EFFECT_QUERY && span_equal_text(event->query.name, SERF_STATUS_QUERY)) {
+        diagnosis_answer_status(&agent->diagnosis, event->query.query);
+        return;
+    }
+    api_server_send(agent->api, event);
     switch (event->kind) {
     case EFFECT_MEMBER_EVENT:
         on_member_event(agent, event->members.type, event->members.members, event->members.count);
@@ -100,10 +106,6 @@ static void on_event(void *context, const struct effect *event)
         on_events_missed(agent, event);
         return;
     case EFFECT_QUERY:
-        if (span_equal_text(event->query.name, SERF_STATUS_QUERY)) {
-            diagnosis_answer_status(&agent->diagnosis, event->query.query);
-            return;
-        }
         log_event(agent, "query", event->query.name, &event->query.ltime);
         break;
     default: /* an ack or a response to a query that an RPC client has sent */
@@ -128,6 +130,12 @@ static void on_keyring_changed(void *context, uint32_t query)
 {
     struct agent *agent = context;
     agent_keyring_save(&agent->keyring, query);
+}
+
+static void on_settled(void *context)
+{
+    struct agent *agent = context;
+    api_server_check_members(agent->api);
 }
 
 static void on_stopped(void *context, enum stop_reason reason)
@@ -190,6 +198,7 @@ static bool open_node(struct agent *agent, struct span meta, struct buffer *erro
                       .event = on_event,
                       .keyring_changed = on_keyring_changed,
                       .discover = discover,
+                      .settled = on_settled,
                       .stopped = on_stopped},
     };
     if (agent->addresses.bind.address_size > 0)

@@ -4,6 +4,7 @@
  * the start would. The steps follow Serf's order, because scripts look at the first error. */
 #include "agent_internal.h"
 
+#include "api_server.h"
 #include "config_address.h"
 #include "dns_server.h"
 #include "http_api.h"
@@ -281,10 +282,35 @@ static void on_leave_acknowledged(void *context)
     lifecycle_exit_after_leave(&agent->lifecycle);
 }
 
+static enum member_list_state member_list_for_api(void *context)
+{
+    struct agent *agent = context;
+    return readiness_member_list(&agent->readiness, &agent->lifecycle, agent->mdns);
+}
+
+static bool start_api(struct agent *agent, struct buffer *error)
+{
+    const struct api_server_config config = {
+        .loop = agent->loop,
+        .node = agent->node,
+        .log = agent->log,
+        .metrics = &agent->metrics,
+        .auth_key = text_or_empty(agent->config.rpc_auth),
+        .allowed_hosts = &agent->config.http_allowed_hosts,
+        .context = agent,
+        .member_list = member_list_for_api,
+        .set_tags = on_tags_request,
+    };
+    agent->api = api_server_new(&config, error);
+    return agent->api != NULL;
+}
+
 static bool start_rpc(struct agent *agent, struct buffer *error)
 {
     if (strcmp(text_or_empty(agent->config.rpc_addr), RPC_ADDRESS_NONE) == 0)
         return true;
+    if (!start_api(agent, error))
+        return false;
     struct rpc_server_config config = {
         .loop = agent->loop,
         .address = text_or_empty(agent->config.rpc_addr),
@@ -299,6 +325,7 @@ static bool start_rpc(struct agent *agent, struct buffer *error)
         .hold_tag = on_hold_request,
         .leave = on_leave_request,
         .left = on_leave_acknowledged,
+        .http = api_server_handler(agent->api),
         .metrics = &agent->metrics,
         .check_only = agent->config.check_only,
     };

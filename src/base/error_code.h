@@ -30,6 +30,11 @@ enum error_code {
     ERROR_PEER_KEY_UNKNOWN,  /* no installed key decrypts the peer's response */
     ERROR_PEER_IS_ENCRYPTED, /* the response is encrypted, and this member has no keyring */
 
+    /* Sending a user event, a query or a response. */
+    ERROR_MESSAGE_TOO_LARGE,
+    ERROR_SEND_QUEUE_FULL, /* it may succeed later */
+    ERROR_ALREADY_ANSWERED,
+
     /* Calling an agent. Except for the timeout, these come from rpc_error.h. */
     ERROR_AGENT_TIMED_OUT,
     ERROR_AUTH_REQUIRED,

@@ -33,7 +33,8 @@ static struct span take_part(struct span *line)
     return word;
 }
 
-static enum http_parse_result parse_line(struct span line, struct http_request *request)
+static enum http_parse_result parse_line(struct span line, bool any_method,
+                                         struct http_request *request)
 {
     struct span method = take_part(&line), target = take_part(&line);
     if (method.size == 0 || target.size == 0 || line.size < 6 || memcmp(line.data, "HTTP/", 5) != 0)
@@ -42,7 +43,8 @@ static enum http_parse_result parse_line(struct span line, struct http_request *
     if (!request->http_1_0 && !span_equal_text(line, "HTTP/1.1"))
         return refuse(request, 505);
     request->head = span_equal_text(method, "HEAD");
-    if (!request->head && !span_equal_text(method, "GET"))
+    request->method = method;
+    if (!any_method && !request->head && !span_equal_text(method, "GET"))
         return refuse(request, 405);
     if (target.data[0] != '/')
         return refuse(request, 400);
@@ -71,7 +73,8 @@ static bool may_be_http(struct span bytes)
     return first >= 'a' && first <= 'z';
 }
 
-enum http_parse_result http_request_parse(struct span bytes, struct http_request *request)
+static enum http_parse_result parse(struct span bytes, bool any_method,
+                                    struct http_request *request)
 {
     *request = (struct http_request){0};
     if (!may_be_http(bytes))
@@ -85,8 +88,29 @@ enum http_parse_result http_request_parse(struct span bytes, struct http_request
         return refuse(request, 400);
     struct span head = span_make(bytes.data, size), line;
     take_line(&head, &line);
+    request->size = size;
+    request->fields = head;
     request->host = find_host(head);
     if (line.size > 0 && line.data[line.size - 1] == '\r')
         line.size--;
-    return parse_line(line, request);
+    return parse_line(line, any_method, request);
+}
+
+enum http_parse_result http_request_parse(struct span bytes, struct http_request *request)
+{
+    return parse(bytes, false, request);
+}
+
+enum http_parse_result http_request_parse_any_method(struct span bytes,
+                                                     struct http_request *request)
+{
+    return parse(bytes, true, request);
+}
+
+bool http_request_starts(struct span bytes)
+{
+    size_t size = 0;
+    while (size < bytes.size && bytes.data[size] >= 'A' && bytes.data[size] <= 'Z')
+        size++;
+    return size > 0 && (size == bytes.size || bytes.data[size] == ' ');
 }

@@ -1,5 +1,5 @@
-/* Parses the head of an HTTP/1 request (RFC 9112). It covers what a small read-only server needs:
- * GET and HEAD, without bodies. */
+/* Parses the head of an HTTP/1 request (RFC 9112): the request line and the Host header. That is
+ * all that a small read-only server needs. One that takes bodies reads `fields` itself. */
 #ifndef OS_HTTP_REQUEST_H
 #define OS_HTTP_REQUEST_H
 
@@ -14,15 +14,25 @@ enum http_parse_result {
 };
 
 struct http_request {
-    struct span path;  /* the target up to any '?'; all spans point into the input */
-    struct span query; /* the target after the '?', or empty */
-    struct span host;  /* the Host header, which may include a port; or empty */
-    bool head;         /* the method is HEAD */
-    bool http_1_0;     /* the client cannot handle chunked encoding */
-    unsigned status;   /* after HTTP_REFUSED: 400, 405, 431 or 505 */
+    struct span method;
+    struct span fields; /* the lines after the request line, including the empty one */
+    size_t size;        /* of the whole head */
+    struct span path;   /* the target up to any '?'; all spans point into the input */
+    struct span query;  /* the target after the '?', or empty */
+    struct span host;   /* the Host header, which may include a port; or empty */
+    bool head;          /* the method is HEAD */
+    bool http_1_0;      /* the client cannot handle chunked encoding */
+    unsigned status;    /* after HTTP_REFUSED: 400, 405, 431 or 505 */
 };
 
-/* Parses all bytes that have been received so far. Call it again as more arrive. */
+/* Parses all bytes that have been received so far. Call it again as more arrive. Methods other than
+ * GET and HEAD are refused. */
 enum http_parse_result http_request_parse(struct span bytes, struct http_request *request);
+enum http_parse_result http_request_parse_any_method(struct span bytes,
+                                                     struct http_request *request);
+
+/* Returns whether `bytes` are upper-case letters up to their end or the first space. A single byte
+ * is enough to tell HTTP from msgpack or TLS. */
+bool http_request_starts(struct span bytes);
 
 #endif

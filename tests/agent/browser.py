@@ -18,8 +18,8 @@ FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--d
 class Browser:
     """A browser with one page. `complaints` collects uncaught exceptions and Content-Security-Policy violations."""
 
-    def __init__(self, directory):
-        flags = [*FLAGS, f"--user-data-dir={directory}"]
+    def __init__(self, directory, *extra):
+        flags = [*FLAGS, *extra, f"--user-data-dir={directory}"]
         if os.geteuid() == 0:
             flags.append("--no-sandbox")  # Chromium does not start as root without it
         reader, out = os.pipe()

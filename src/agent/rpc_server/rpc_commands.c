@@ -438,10 +438,10 @@ static void run_handshake(struct rpc_session *session, const struct rpc_request 
     }
 }
 
-/* Compares in constant time, so that timing does not reveal a prefix of the token. */
-static bool token_matches(const struct rpc_server *server, struct span token)
+bool rpc_token_matches(const char *auth_key, struct span token)
 {
-    struct span wanted = span_text(server->auth_key);
+    struct span wanted = span_text(auth_key);
+    token = secret_text(token);
     unsigned difference = token.size != wanted.size;
     for (size_t i = 0; i < token.size && wanted.size > 0; i++)
         difference |= (unsigned)(token.data[i] ^ wanted.data[i % wanted.size]);
@@ -450,7 +450,7 @@ static bool token_matches(const struct rpc_server *server, struct span token)
 
 static void run_auth(struct rpc_session *session, const struct rpc_request *request)
 {
-    if (!token_matches(session->server, secret_text(request->auth.auth_key))) {
+    if (!rpc_token_matches(session->server->auth_key, request->auth.auth_key)) {
         rpc_respond_error(session, request, ERROR_TEXT_AUTH_INVALID);
         return;
     }

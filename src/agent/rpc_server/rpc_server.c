@@ -13,6 +13,21 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
+static bool is_full(const struct rpc_server *server)
+{
+    const struct rpc_http_handler *http = &server->config.http;
+    return server->session_count + (http->count ? http->count(http->context) : 0) >=
+           server->sessions_max;
+}
+
+/* Idle HTTP clients go first, because their libraries reconnect by themselves. */
+static bool close_idle_client(struct rpc_server *server, const char *reason)
+{
+    const struct rpc_http_handler *http = &server->config.http;
+    return (http->close_idle && http->close_idle(http->context, reason)) ||
+           rpc_idle_close_oldest(server, reason);
+}
+
 static void server_accepted(void *context, struct connection *connection)
 {
     struct rpc_server *server = context;
@@ -22,7 +37,7 @@ static void server_accepted(void *context, struct connection *connection)
     char reason[64];
     snprintf(reason, sizeof reason, "%u %s connected, which is the limit", server->sessions_max,
              plural(server->sessions_max, "client is", "clients are"));
-    if (server->session_count < server->sessions_max || rpc_idle_close_oldest(server, reason)) {
+    if (!is_full(server) || close_idle_client(server, reason)) {
         agent_log_printf(server->config.log, LOG_LEVEL_INFO, "agent.ipc: Accepted client: %s",
                          text);
         rpc_session_new(server, connection);
@@ -38,7 +53,7 @@ static void server_accept_failed(void *context, const char *reason)
     struct rpc_server *server = context;
     agent_log_printf(server->config.log, LOG_LEVEL_ERR, "agent.ipc: Failed to accept client: %s",
                      reason);
-    rpc_idle_close_oldest(server, "file descriptors may be out");
+    close_idle_client(server, "file descriptors may be out");
 }
 
 /* RPC may use half of the file descriptors. The rest is for gossip, HTTP, handlers and files. */

@@ -29,6 +29,16 @@ enum {
 #define RPC_WRITE_TIMEOUT_NS (60 * NANOSECONDS_PER_S) /* for a client that reads nothing */
 #define RPC_CLOSE_TIMEOUT_NS NANOSECONDS_PER_S        /* to flush a closing connection */
 
+/* Takes the connections that begin with an HTTP request. They count toward RPC_CLIENTS_MAX. */
+struct rpc_http_handler {
+    void *context;
+    /* Takes ownership of a started connection. `bytes` have been read from it, and are borrowed. */
+    void (*adopt)(void *context, struct connection *connection, struct span bytes);
+    uint32_t (*count)(void *context);
+    /* Evicts the client that has been idle longest. Returns false if none is idle. */
+    bool (*close_idle)(void *context, const char *reason);
+};
+
 struct rpc_server_config {
     struct loop *loop;
     const char *address;  /* as in rpc_client.h, except "none"; no host means any address */
@@ -60,6 +70,7 @@ struct rpc_server_config {
     /* Called once a leave request has been answered; the agent should exit with status 0. The
      * callback may free the server. */
     void (*left)(void *context);
+    struct rpc_http_handler http; /* if it is zeroed, HTTP is refused */
     struct agent_metrics *metrics;
     bool check_only; /* only check that the address is usable; open nothing */
 };
@@ -77,5 +88,9 @@ void rpc_server_free(struct rpc_server *server);
 /* Delivers an effect of the core: an event to every matching stream, EFFECT_EVENTS_MISSED to the
  * streams that want gaps, or a query response to the client that started the query. */
 void rpc_server_send(struct rpc_server *server, const struct effect *event);
+
+/* Returns whether a client's token is `auth_key`. It compares in constant time, so that timing does
+ * not reveal a prefix of the key. */
+bool rpc_token_matches(const char *auth_key, struct span token);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "error_text.h"
 #include "foreign_protocol.h"
+#include "http_request.h"
 #include "list.h"
 
 #include <stdlib.h>
@@ -291,9 +292,9 @@ static void refuse_protocol(struct rpc_session *session, enum foreign_protocol p
                     session->remote, foreign_protocol_name(protocol));
     if (protocol == FOREIGN_HTTP || protocol == FOREIGN_TLS)
         session_write(session, span_text(FOREIGN_HTTP_ANSWER(
-                                   "This port (rpc_addr) of a Serf agent takes commands, not HTTP. "
-                                   "Its http_addr sets an address for HTTP, such as "
-                                   "127.0.0.1:7374.")));
+                                   "This port (rpc_addr) of a Serf agent is for commands and "
+                                   "applications, without TLS. The web UI is on the address that "
+                                   "http_addr sets, such as 127.0.0.1:7374.")));
 }
 
 static void refuse_request(struct rpc_session *session, enum rpc_request_status status,
@@ -374,10 +375,25 @@ static void rpc_session_continue(void *context)
 
 /* --- the connection --- */
 
+/* Ends a session that has received nothing before, and passes its connection to the HTTP API. */
+static void hand_over(struct rpc_session *session, struct span bytes)
+{
+    const struct rpc_http_handler *http = &session->server->config.http;
+    struct connection *connection = session->connection;
+    session->connection = NULL;
+    rpc_session_end(session);
+    http->adopt(http->context, connection, bytes);
+}
+
 static void session_received(void *context, struct span bytes)
 {
     struct rpc_session *session = context;
     struct rpc_server *server = session->server;
+    if (!session->has_received && server->config.http.adopt && http_request_starts(bytes)) {
+        hand_over(session, bytes);
+        return;
+    }
+    session->has_received = true;
     if (server->input_bytes + bytes.size > RPC_INPUT_BYTES_MAX ||
         !buffer_append_span(&session->input, bytes)) {
         rpc_log_limited(&server->error_log, LOG_LEVEL_ERR,

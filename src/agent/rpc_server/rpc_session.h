@@ -62,6 +62,7 @@ struct rpc_session {
 
     struct buffer input; /* received bytes that have not been processed */
     struct rpc_request_parser parser;
+    bool has_received; /* the first bytes were not HTTP */
     bool handshaken, authenticated;
     bool ended;             /* the client has shut down its sending side */
     bool closing;           /* no more requests run; rpc_session_continue or the timer closes it */

@@ -204,6 +204,7 @@ bool overlay_has_capacity(struct serf *serf, const char *what, struct buffer *er
 {
     if (is_below_limit(serf, LOCAL_DIVISOR))
         return true;
+    error->code = ERROR_SEND_QUEUE_FULL;
     return buffer_refuse(
         error,
         "%s not sent: %u events and queries (%zu bytes) wait to leave this member, the "
@@ -234,6 +235,7 @@ bool overlay_can_deliver(struct serf *serf, const char *what, size_t size, struc
     }
     if (reaches_all(serf))
         return true;
+    error->code = ERROR_MESSAGE_TOO_LARGE;
     return buffer_refuse(
         error,
         "%s not sent: it has %zu bytes after encoding, and some members only receive it "

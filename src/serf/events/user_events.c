@@ -149,6 +149,7 @@ static bool exceeds(size_t size, uint32_t limit, const char *before, struct buff
 {
     if (size <= limit)
         return false;
+    error->code = ERROR_MESSAGE_TOO_LARGE;
     buffer_printf(error, before, limit);
     return true;
 }

@@ -184,8 +184,10 @@ static bool query_answer(struct serf *serf, struct open_query *query, struct spa
     bool good = false;
     BUFFER(message, USER_MESSAGE_MAX);
     if (!query_response_encode(serf, query, 0, payload, &message) || message.size > limit) {
+        error->code = ERROR_MESSAGE_TOO_LARGE;
         buffer_printf(error, "response exceeds limit of %u bytes", limit);
     } else if (query->answered) {
+        error->code = ERROR_ALREADY_ANSWERED;
         buffer_append_text(error, "response already sent");
     } else if (serf->core.now > query->timer.deadline) {
         buffer_append_text(error, "response is past the deadline");
@@ -208,6 +210,7 @@ bool query_respond(struct serf *serf, uint32_t query, struct span payload, struc
         buffer_append_text(&reason, "response is past the deadline");
     if (!good) /* Serf's words, whatever the query was about */
         buffer_printf(error, "failed to respond to key query: %s", buffer_text(&reason));
+    error->code = reason.code;
     return good;
 }
 

@@ -34,6 +34,7 @@ static struct collector *new_collector(struct serf *serf, const struct query_own
     struct collector *collector =
         serf->collectors.by_id.count < COLLECTORS_MAX ? calloc(1, sizeof *collector) : NULL;
     if (!collector) {
+        error->code = ERROR_SEND_QUEUE_FULL;
         buffer_printf(error, "%u queries are in progress, which is the limit",
                       (unsigned)COLLECTORS_MAX);
         return NULL;
@@ -197,15 +198,18 @@ struct collector *query_start(struct serf *serf, const struct query_owner *owner
         .payload = parameters->payload,
     };
     serf_message_write(&message, SERF_QUERY, &query_structure, &query);
-    if (serf->config.protocol_version < SERF_SINCE_QUERIES)
+    uint32_t limit = serf->config.query_size_limit;
+    if (serf->config.protocol_version < SERF_SINCE_QUERIES) {
         buffer_append_text(error, ERROR_TEXT_QUERIES_UNSUPPORTED);
-    else if (filters.failed || message.failed)
+    } else if (message.size > limit || parameters->payload.size > limit) {
+        error->code = ERROR_MESSAGE_TOO_LARGE;
+        buffer_printf(error, "query exceeds limit of %u bytes", limit);
+    } else if (filters.failed || message.failed) {
         buffer_append_text(error, "out of memory");
-    else if (message.size > serf->config.query_size_limit)
-        buffer_printf(error, "query exceeds limit of %u bytes", serf->config.query_size_limit);
-    else if (owner->purpose != QUERY_APPLICATION ||
-             can_be_sent(serf, parameters, message.size, error))
+    } else if (owner->purpose != QUERY_APPLICATION ||
+               can_be_sent(serf, parameters, message.size, error)) {
         collector = new_collector(serf, owner, error);
+    }
     if (collector) {
         collector->ltime = query.ltime;
         collector->query_id = query.id;

@@ -2,10 +2,10 @@
  * they are told appears in the log. The address "nobody" can't be joined, a node named "stuck"
  * never finishes its leave, one named "loser" is told to stop when it retries joining,
  * and of one named "keyed" the keyring changes. */
+#include "api_server.h"
 #include "node.h"
 #include "serf_metrics.h"
 #include "rpc_client.h"
-#include "rpc_server.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -326,6 +326,34 @@ void rpc_server_free(struct rpc_server *server)
 void rpc_server_send(struct rpc_server *server, const struct effect *event)
 {
     (void)server, (void)event;
+}
+
+/* The RPC server above accepts no connections, so the HTTP API has nothing to do. */
+
+struct api_server *api_server_new(const struct api_server_config *config, struct buffer *error)
+{
+    (void)config;
+    return allocate_or_refuse(1, error);
+}
+
+void api_server_free(struct api_server *server)
+{
+    free(server);
+}
+
+struct rpc_http_handler api_server_handler(struct api_server *server)
+{
+    return (struct rpc_http_handler){.context = server};
+}
+
+void api_server_send(struct api_server *server, const struct effect *event)
+{
+    (void)server, (void)event;
+}
+
+void api_server_check_members(struct api_server *server)
+{
+    (void)server;
 }
 
 void serf_keyring_saved(struct serf *serf, uint64_t now, uint32_t query, const char *error)

@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+"""A cache that follows its cluster. Type `store KEY`, `invalidate KEY` or `size`. See docs/http-api.md."""
+import http.client
+import json
+import os
+import sys
+import threading
+import time
+
+cache: set[str] = set()
+peers: dict[str, str] = {}
+headers = {"Authorization": "Bearer " + os.environ.get("SERF_RPC_AUTH", "none")}
+
+
+def agent(method: str, path: str, body: str = "") -> http.client.HTTPResponse:
+    connection = http.client.HTTPConnection(os.environ.get("SERF_RPC_ADDR", "127.0.0.1:7373"), timeout=45)
+    connection.request(method, "/v1/" + path, body.encode(), headers)
+    if (response := connection.getresponse()).status >= 400:
+        print("refused:", json.load(response)["error"])
+    return response
+
+
+def handle(record: dict) -> None:
+    match record:
+        case {"event": "reset"}:  # invalidations may have been missed
+            cache.clear()
+        case {"event": "user", "name": "invalidate", "payload": key}:
+            cache.discard(key)
+        case {"event": "query", "name": "size", "id": query}:
+            agent("POST", f"response/{query}", str(len(cache)))
+        case {"event": "members", "members": members}:
+            peers.clear()
+            peers.update({member["name"]: member["ip"] for member in members})
+        case {"event": "member-up", "member": member}:
+            peers[member["name"]] = member["ip"]
+        case {"event": "member-down", "name": name}:
+            del peers[name]
+    print(f"{record['event']}: {len(peers)} peers, {len(cache)} keys", flush=True)
+
+
+def watch() -> None:
+    while True:
+        try:
+            for line in agent("GET", "watch?event=invalidate&event=size"):
+                if line.startswith(b"data: "):
+                    handle(json.loads(line[6:]))
+                elif line.startswith(b"id: "):
+                    headers["Last-Event-ID"] = line[4:].decode().strip()
+        except (OSError, ValueError, http.client.HTTPException):
+            pass  # the agent is restarting
+        time.sleep(1)
+
+
+threading.Thread(target=watch, daemon=True).start()
+for command, _, key in (line.strip().partition(" ") for line in sys.stdin):
+    if command == "store":
+        cache.add(key)
+    elif command == "invalidate":
+        agent("POST", "event/invalidate", key)
+    elif command == "size":
+        print(agent("POST", "query/size").read().decode(), end="", flush=True)

@@ -1,0 +1,39 @@
+#!/bin/bash
+# A cache that follows its cluster. Type `store KEY`, `invalidate KEY` or `size`. See docs/http-api.md.
+cache=$(mktemp -d)
+agent() {
+    curl -sSN --noproxy '*' -H "Authorization: Bearer ${SERF_RPC_AUTH:-none}" "${@:2}" \
+        "http://${SERF_RPC_ADDR:-127.0.0.1:7373}/v1/$1"
+}
+file_of() { echo "$cache/$(printf %s "$1" | sha256sum | cut -c1-64)"; }
+size() { find "$cache" -type f | wc -l; }
+# Prints a string field of $line. The agent's JSON is compact, so this does without jq.
+field() { [[ $line =~ \"$1\":\"(([^\"\\]|\\.)*)\" ]] && printf %b "${BASH_REMATCH[1]//\\\"/\"}"; }
+
+watch() {
+    while :; do
+        while read -r kind line; do
+            [[ $kind == id: ]] && last_id=$line
+            [[ $kind == data: ]] || continue
+            case $(field event):$(field name) in
+            reset:) rm -f "$cache"/* ;; # invalidations may have been missed
+            user:invalidate) rm -f "$(file_of "$(field payload)")" ;;
+            query:size) agent "response/$(field id)" --data-raw "$(size)" ;;
+            member*) peers=$(agent members | grep -o '"ip":"[^"]*","healthy"' | cut -d'"' -f4) ;;
+            esac
+            echo "$(field event): $(wc -w <<<"$peers") peers, $(size) keys"
+        done < <(agent 'watch?event=invalidate&event=size' -H "Last-Event-ID: $last_id" --fail)
+        sleep 1 # the agent is restarting
+    done
+}
+
+set -m # gives the watcher and its curl a process group
+watch </dev/null &
+trap 'kill -- -$!; rm -r "$cache"' EXIT
+while read -r command key; do
+    case $command in
+    store) touch "$(file_of "$key")" ;;
+    invalidate) agent event/invalidate --data-raw "$key" ;;
+    size) agent query/size -X POST ;;
+    esac
+done

@@ -1,0 +1,170 @@
+/* Internals of the HTTP API, shared by its source files:
+ * - api_server.c owns the clients, and passes the core's effects on;
+ * - api_client.c handles one connection: pipelining, backpressure, timeouts and responses;
+ * - api_routes.c has the guards, the routing table and the simple routes;
+ * - api_watch.c implements /v1/watch;
+ * - api_queries.c implements /v1/query and /v1/response. */
+#ifndef API_API_INTERNAL_H
+#define API_API_INTERNAL_H
+
+#include "api_request.h"
+#include "api_server.h"
+#include "event_backlog.h"
+#include "json_writer.h"
+#include "number_map.h"
+#include "rpc_log_limiter.h"
+#include "siphash.h"
+
+enum {
+    API_UNSENT_MAX = 64 * 1024, /* above this, a client gets no further response or record */
+    API_ERROR_SIZE_MAX = 64 * 1024,
+    API_ID_SIZE = sizeof "0123456789abcdef-18446744073709551615",
+};
+
+#define API_TICK_NS (5 * NANOSECONDS_PER_S) /* the resolution of timeouts and heartbeats */
+
+/* A change of tags in progress. It can outlive the client that requested it. */
+struct api_tag_change {
+    struct api_tag_change *next, **link; /* in the server's list */
+    struct api_client *client;           /* NULL if it has disconnected */
+    bool submitted;                      /* set_tags has returned */
+};
+
+struct api_client {
+    struct api_client *next, **link; /* in the server's list */
+    struct api_server *server;
+    struct connection *connection; /* owned */
+    struct loop_task resume;       /* continues with the next request, or closes the connection */
+
+    struct buffer input; /* received bytes that have not been processed */
+    struct api_parser parser;
+    bool admitted;      /* the head of the incomplete request has passed the guards */
+    bool ended;         /* the client has shut down its sending side */
+    bool closing;       /* the current response is the last one */
+    bool broken;        /* a write has failed, so nothing more may be sent */
+    bool head_only;     /* the current request is a HEAD */
+    bool http_1_0;      /* the current response cannot be chunked */
+    uint64_t idle_from; /* when the last request ended or, if later, the next one began */
+
+    uint64_t written, sent; /* total bytes queued; of those, the ones sent at `sent_at` */
+    uint64_t sent_at;
+
+    /* At most one of these is set, and later requests wait for it. */
+    struct api_watcher *watcher;
+    struct api_query *query;
+    struct api_tag_change *tag_change;
+};
+
+struct api_server {
+    struct api_server_config config;
+    char *auth_key;               /* owned */
+    struct text_list local_names; /* read when the first client connects */
+    struct rpc_log_limiter refusal_log;
+    bool logging; /* for the limiter */
+
+    struct api_client *clients;
+    uint32_t client_count;
+    size_t input_bytes;     /* held by all clients */
+    struct loop_timer tick; /* armed while there are clients */
+    bool has_new_events;    /* node_send_events is due */
+    struct api_tag_change *tag_changes;
+    struct number_map queries; /* struct api_query, by the core's query ID */
+
+    /* Random, and part of every ID, so that the IDs of a previous instance are recognized. */
+    uint64_t instance;
+    struct siphash_key digest_key;
+
+    struct api_watcher *watchers;
+    uint32_t watcher_count;
+    bool recording;       /* there has been a watcher, which may want to resume */
+    bool has_met_cluster; /* there has been another live member; kept only while recording */
+    struct event_backlog backlog;
+    struct change_cursor changes; /* how far the queries have seen the member list */
+    struct loop_task refresh;
+};
+
+/* One request, for the function of its route. */
+struct api_call {
+    struct api_client *client;
+    const struct api_request *request;
+    struct api_arguments arguments; /* the function may take them, and leave a zeroed struct */
+};
+
+/* --- api_server.c --- */
+
+/* Formats the ID of a position in the backlog, or of a query. Returns `text`. */
+const char *api_id_text(const struct api_server *server, uint64_t number, char text[API_ID_SIZE]);
+/* Returns false if the ID is malformed or belongs to another instance. */
+bool api_id_parse(const struct api_server *server, struct span id, uint64_t *number);
+
+/* --- api_client.c ---
+ *
+ * Only the first three functions can free a client, so the others are safe in any callback. */
+
+/* Takes over a started connection, with the bytes that have been read from it. */
+void api_client_new(struct api_server *server, struct connection *connection, struct span bytes);
+/* Frees the client. Data already queued is still sent. */
+void api_client_end(struct api_client *client);
+/* Enforces the timeouts, and sends a heartbeat if one is due. */
+void api_client_tick(struct api_client *client, uint64_t now);
+
+/* Returns whether closing the connection would lose nothing. */
+bool api_client_is_idle(const struct api_client *client);
+/* Returns whether the client is keeping up with what it is sent. */
+bool api_client_is_writable(const struct api_client *client);
+/* Queues bytes. If that fails, the connection is closed soon. */
+void api_client_write(struct api_client *client, struct span bytes);
+/* Closes the connection soon, and sends nothing more. For a response that cannot be completed. */
+void api_client_abort(struct api_client *client);
+/* Continues with the next request, after an asynchronous one has been answered. */
+void api_client_resume(struct api_client *client);
+
+/* Sends a 204 response. */
+void api_respond_empty(struct api_client *client);
+/* Sends a 200 response with a newline after `body`, or an error if the buffer has failed. */
+void api_respond_json(struct api_client *client, struct buffer *body);
+void api_respond_error(struct api_client *client, enum api_error error, const char *message);
+void api_respond_wrong_method(struct api_client *client, const char *allowed);
+/* Sends the head of a 200 response that lasts until the connection is closed. */
+void api_begin_stream(struct api_client *client, const char *type);
+/* Send a 200 response in pieces. An empty piece ends it. */
+void api_begin_chunked(struct api_client *client, const char *type);
+void api_write_chunk(struct api_client *client, struct span bytes);
+
+/* --- api_routes.c --- */
+
+/* Applies the guards to the head of a request. If it is refused, responds, marks the client as
+ * closing and returns false. */
+bool api_admit(struct api_client *client, const struct api_request *request);
+/* Executes an admitted request. It either responds, or makes the client wait. */
+void api_route(struct api_client *client, const struct api_request *request);
+/* Responds with the reason why the core has refused to send a message. `limit` names the setting
+ * that limits its size. */
+void api_respond_not_sent(struct api_client *client, struct buffer *error, const char *limit);
+/* Writes the fields "self" and "member_list". */
+void api_write_view(struct api_server *server, struct json_writer *json);
+
+/* --- api_watch.c --- */
+
+void api_run_watch(struct api_call *call);
+void api_watcher_free(struct api_watcher *watcher);
+/* Sends what the watcher has not seen yet, for as long as it keeps up. */
+void api_watcher_catch_up(struct api_watcher *watcher);
+void api_watcher_tick(struct api_watcher *watcher, uint64_t now);
+/* Adds a user event, a query or EFFECT_EVENTS_MISSED to the backlog. */
+void api_watch_record(struct api_server *server, const struct effect *event);
+/* Brings all watchers up to date. */
+void api_watch_refresh(struct api_server *server);
+
+/* --- api_queries.c --- */
+
+void api_run_query(struct api_call *call);
+void api_run_response(struct api_call *call);
+/* Cancels a query, without ending its response. */
+void api_query_free(struct api_query *query);
+/* Handles EFFECT_QUERY_RESPONSE, _STATUS or _DONE. */
+void api_queries_on_reply(struct api_server *server, const struct effect *event);
+/* Stops waiting for the members that have failed or left. */
+void api_queries_refresh(struct api_server *server);
+
+#endif

@@ -1,0 +1,55 @@
+/* The HTTP API for applications (docs/http-api.md).
+ *
+ * It has no listener. The RPC server hands over each connection to rpc_addr that begins like an
+ * HTTP request, so there is no second port to secure: the socket's permissions, rpc_auth and the
+ * limit on clients apply to both protocols. The read-only endpoints of http_addr are in
+ * agent/http. */
+#ifndef API_API_SERVER_H
+#define API_API_SERVER_H
+
+#include "member_list_state.h"
+#include "rpc_server.h"
+#include "text_map.h"
+
+enum {
+    API_WATCHERS_MAX = 256,
+    API_QUERIES_MAX = 256, /* in progress, over all clients */
+};
+
+struct api_server_config {
+    struct loop *loop;
+    struct node *node;
+    struct agent_log *log;
+    struct agent_metrics *metrics;
+    const char *auth_key;                  /* copied; with "", any token is accepted */
+    const struct text_list *allowed_hosts; /* borrowed; see host_check.h */
+    void *context;
+    enum member_list_state (*member_list)(void *context);
+    /* As in struct rpc_server_config. `done` may be called before it returns, but only to refuse
+     * tags that do not fit. */
+    void (*set_tags)(void *context, const struct tag *set, size_t set_count,
+                     const struct span *deleted, size_t deleted_count, node_done *done,
+                     void *done_context);
+};
+
+struct api_server;
+
+/* Returns NULL with the reason in `error`. */
+struct api_server *api_server_new(const struct api_server_config *config, struct buffer *error);
+
+/* Closes all connections. Free the node next, without running the event loop in between, because
+ * its pending commands would call back into the server. Accepts NULL. */
+void api_server_free(struct api_server *server);
+
+/* Returns the callbacks through which the RPC server hands over connections. */
+struct rpc_http_handler api_server_handler(struct api_server *server);
+
+/* Delivers an effect of the core: a user event, a query or EFFECT_EVENTS_MISSED to the watchers, or
+ * a reply to the client that started the query. Other effects are ignored. Accepts a NULL server. */
+void api_server_send(struct api_server *server, const struct effect *event);
+
+/* Reports that the member list may have changed. The server looks at the end of the loop turn, and
+ * does not wait for member events, which are coalesced. Accepts NULL. */
+void api_server_check_members(struct api_server *server);
+
+#endif

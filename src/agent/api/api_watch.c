@@ -1,0 +1,420 @@
+/* GET /v1/watch: a stream of server-sent events that never misses anything silently.
+ *
+ * A watcher has two positions, and advances them only as fast as its client reads:
+ *
+ * - Peers are state. The watcher follows the journal of the member table (serf_next_change), and
+ *   sends the difference between each changed member and what the client has been told. Nothing can
+ *   be missed, and a new connection simply starts with the whole list.
+ * - User events and queries are a sequence, kept in the backlog. The ID of a record is the position
+ *   after it, which the client returns in Last-Event-ID. Whenever the sequence has a gap, the client
+ *   gets a "reset" in its place.
+ *
+ * The `id:` line follows the `data:` line. A client that reads line by line can then never resume
+ * after a record that it has not received. */
+#include "api_internal.h"
+
+#include "http_streams.h"
+#include "list.h"
+#include "peer_selection.h"
+
+#include <stdlib.h>
+
+enum {
+    RECORD_SIZE_MAX = 1024 * 1024, /* a whole datagram, with every byte escaped and in base64 */
+    SEND_BUFFER_SIZE = 64 * 1024,  /* socket buffers count toward a container's memory limit */
+};
+
+/* A peer as the client knows it. */
+struct known_peer {
+    uint64_t digest; /* of its JSON */
+    size_t name_size;
+    uint8_t name[];
+};
+
+struct api_watcher {
+    struct api_watcher *next, **link; /* in the server's list */
+    struct api_client *client;
+    struct api_arguments arguments; /* owned; `selection` borrows from them */
+    struct peer_selection selection;
+    struct change_cursor changes;
+    struct number_map peers; /* struct known_peer, by slot in the member table */
+    enum member_list_state member_list;
+    uint64_t position; /* the number of the next record in the backlog */
+    uint64_t heartbeat_at;
+};
+
+/* --- records --- */
+
+static struct json_writer begin_record(struct buffer *out, const char *event)
+{
+    struct json_writer json = json_writer_make(out, JSON_STYLE_COMPACT);
+    buffer_append_text(out, "data: ");
+    json_begin_object(&json);
+    json_field_text(&json, "event", event);
+    return json;
+}
+
+static void end_record(struct json_writer *json)
+{
+    json_end_object(json);
+    buffer_append_text(json->out, "\n\n");
+}
+
+static void end_record_at(struct json_writer *json, const struct api_server *server,
+                          uint64_t position)
+{
+    char id[API_ID_SIZE];
+    json_end_object(json);
+    buffer_printf(json->out, "\nid: %s\n\n", api_id_text(server, position, id));
+}
+
+static void format_reset(struct buffer *out, const struct api_server *server, const char *reason,
+                         uint64_t position)
+{
+    struct json_writer json = begin_record(out, "reset");
+    json_field_text(&json, "reason", reason);
+    end_record_at(&json, server, position);
+}
+
+static void send_buffer(struct api_watcher *watcher, const struct buffer *out)
+{
+    if (out->failed)
+        api_client_abort(watcher->client);
+    else
+        api_client_write(watcher->client, buffer_span(out));
+}
+
+/* --- the backlog --- */
+
+static void store(struct api_server *server, struct backlog_record record, const struct buffer *out)
+{
+    record.text = buffer_span(out);
+    if (out->failed)
+        event_backlog_lose(&server->backlog);
+    else
+        event_backlog_append(&server->backlog, &record);
+}
+
+static void record_reset(struct api_server *server, const char *reason)
+{
+    BUFFER(out, RECORD_SIZE_MAX);
+    format_reset(&out, server, reason, server->backlog.next + 1);
+    store(server, (struct backlog_record){.is_reset = true}, &out);
+}
+
+static void record_user_event(struct api_server *server, const struct effect *event)
+{
+    BUFFER(out, RECORD_SIZE_MAX);
+    struct json_writer json = begin_record(&out, "user");
+    json_field_string(&json, "name", event->user.name);
+    json_field_uint(&json, "ltime", event->user.ltime);
+    json_field_payload(&json, event->user.payload);
+    end_record_at(&json, server, server->backlog.next + 1);
+    store(server, (struct backlog_record){.name = event->user.name}, &out);
+}
+
+static void record_query(struct api_server *server, const struct effect *event)
+{
+    BUFFER(out, RECORD_SIZE_MAX);
+    char id[API_ID_SIZE];
+    struct json_writer json = begin_record(&out, "query");
+    json_field_text(&json, "id", api_id_text(server, event->query.query, id));
+    json_field_string(&json, "name", event->query.name);
+    json_field_string(&json, "from", event->query.source);
+    json_field_payload(&json, event->query.payload);
+    end_record_at(&json, server, server->backlog.next + 1);
+    store(server, (struct backlog_record){.name = event->query.name, .query = event->query.query},
+          &out);
+}
+
+void api_watch_record(struct api_server *server, const struct effect *event)
+{
+    if (event->kind == EFFECT_USER_EVENT)
+        record_user_event(server, event);
+    else if (event->kind == EFFECT_QUERY)
+        record_query(server, event);
+    else
+        record_reset(server, "missed");
+}
+
+static bool wants_name(const struct api_watcher *watcher, struct span name)
+{
+    bool filters = false;
+    struct span wanted;
+    for (size_t at = 0; api_arguments_next(&watcher->arguments, "event", &at, &wanted);) {
+        if (span_equal(wanted, name))
+            return true;
+        filters = true;
+    }
+    return !filters;
+}
+
+static bool wants_record(const struct api_watcher *watcher, const struct backlog_record *record)
+{
+    const struct serf *serf = node_serf(watcher->client->server->config.node);
+    if (record->query && serf_query_deadline(serf, record->query) == 0)
+        return false; /* its sender is no longer waiting */
+    return record->is_reset || wants_name(watcher, record->name);
+}
+
+/* Skips to the end of the backlog. The reset covers all that comes before. */
+static void send_reset(struct api_watcher *watcher, const char *reason)
+{
+    const struct api_server *server = watcher->client->server;
+    BUFFER(out, RECORD_SIZE_MAX);
+    watcher->position = server->backlog.next;
+    format_reset(&out, server, reason, watcher->position);
+    send_buffer(watcher, &out);
+}
+
+static void send_backlog(struct api_watcher *watcher)
+{
+    const struct event_backlog *backlog = &watcher->client->server->backlog;
+    while (watcher->position < backlog->next && api_client_is_writable(watcher->client)) {
+        if (watcher->position < backlog->oldest) {
+            send_reset(watcher, "slow-client");
+            return;
+        }
+        const struct backlog_record *record = event_backlog_at(backlog, watcher->position++);
+        if (wants_record(watcher, record))
+            api_client_write(watcher->client, record->text);
+    }
+}
+
+/* --- peers --- */
+
+static struct span name_of(const struct known_peer *peer)
+{
+    return span_make(peer->name, peer->name_size);
+}
+
+/* Writes a selected member and remembers it. Returns false if the client knows it as it is. If
+ * memory runs out, the writer's buffer fails. */
+static bool write_peer(struct api_watcher *watcher, struct json_writer *json, uint32_t slot,
+                       const struct member_view *member)
+{
+    BUFFER(text, RECORD_SIZE_MAX);
+    struct json_writer object = json_writer_make(&text, JSON_STYLE_COMPACT);
+    peer_write(&object, member);
+    uint64_t digest = siphash(&watcher->client->server->digest_key, buffer_span(&text));
+    struct known_peer *peer = number_map_find(&watcher->peers, slot);
+    if (peer && peer->digest == digest)
+        return false;
+    if (!peer) {
+        peer = malloc(sizeof *peer + member->name.size);
+        if (!peer || !number_map_insert(&watcher->peers, slot, peer)) {
+            free(peer);
+            json->out->failed = true;
+            return true;
+        }
+        peer->name_size = member->name.size;
+        if (member->name.size > 0)
+            memcpy(peer->name, member->name.data, member->name.size);
+    }
+    peer->digest = digest;
+    json_write_raw(json, buffer_span(&text));
+    json->out->failed = json->out->failed || text.failed;
+    return true;
+}
+
+/* Reports that a peer is gone from its slot, unless it has been reaped and is back in another. */
+static void send_member_down(struct api_watcher *watcher, struct span name)
+{
+    BUFFER(out, RECORD_SIZE_MAX);
+    struct member_view member = {.status = STATUS_NONE};
+    const struct serf *serf = node_serf(watcher->client->server->config.node);
+    bool listed = serf_find_member(serf, name, &member);
+    if (listed && peer_is_selected(&watcher->selection, &member))
+        return;
+    struct json_writer json = begin_record(&out, "member-down");
+    json_field_string(&json, "name", name);
+    json_field_text(&json, "reason",
+                    member.status == STATUS_ALIVE    ? "unselected"
+                    : member.status == STATUS_FAILED ? "failed"
+                                                     : "left");
+    end_record(&json);
+    send_buffer(watcher, &out);
+}
+
+static void send_change(struct api_watcher *watcher, uint32_t slot,
+                        const struct member_view *member)
+{
+    BUFFER(out, RECORD_SIZE_MAX);
+    bool selected = peer_is_selected(&watcher->selection, member);
+    struct known_peer *peer = number_map_find(&watcher->peers, slot);
+    if (peer && !(selected && span_equal(name_of(peer), member->name))) {
+        send_member_down(watcher, name_of(peer));
+        free(number_map_remove(&watcher->peers, slot));
+    }
+    if (!selected)
+        return;
+    struct json_writer json = begin_record(&out, "member-up");
+    json_key(&json, "member");
+    if (!write_peer(watcher, &json, slot, member))
+        return;
+    end_record(&json);
+    send_buffer(watcher, &out);
+}
+
+/* Sends the whole list. A new cursor visits every slot, some of them more than once. */
+static void send_members(struct api_watcher *watcher)
+{
+    struct api_server *server = watcher->client->server;
+    BUFFER(out, RPC_RESPONSE_SIZE_MAX);
+    struct member_view member;
+    uint32_t slot;
+    struct json_writer json = begin_record(&out, "members");
+    watcher->member_list = server->config.member_list(server->config.context);
+    api_write_view(server, &json);
+    json_key(&json, "members");
+    json_begin_array(&json);
+    while (serf_next_change(node_serf(server->config.node), &watcher->changes, &slot, &member))
+        if (peer_is_selected(&watcher->selection, &member))
+            write_peer(watcher, &json, slot, &member);
+    json_end_array(&json);
+    end_record(&json);
+    send_buffer(watcher, &out);
+}
+
+static void send_member_list_state(struct api_watcher *watcher, enum member_list_state state)
+{
+    BUFFER(out, RECORD_SIZE_MAX);
+    struct json_writer json = begin_record(&out, "member-list");
+    watcher->member_list = state;
+    json_field_text(&json, "member_list", member_list_state_name(state));
+    end_record(&json);
+    send_buffer(watcher, &out);
+}
+
+/* --- watchers --- */
+
+/* A list is declared unusable before its changes, and usable only after them, so that the client
+ * never trusts one that is incomplete. */
+static void catch_up(struct api_watcher *watcher, enum member_list_state state)
+{
+    struct api_client *client = watcher->client;
+    const struct serf *serf = node_serf(client->server->config.node);
+    struct member_view member;
+    uint32_t slot;
+    if (state != watcher->member_list && state != MEMBER_LIST_USABLE &&
+        api_client_is_writable(client))
+        send_member_list_state(watcher, state);
+    while (api_client_is_writable(client) &&
+           serf_next_change(serf, &watcher->changes, &slot, &member))
+        send_change(watcher, slot, &member);
+    if (state != watcher->member_list && api_client_is_writable(client))
+        send_member_list_state(watcher, state);
+    send_backlog(watcher);
+}
+
+void api_watcher_catch_up(struct api_watcher *watcher)
+{
+    const struct api_server_config *config = &watcher->client->server->config;
+    catch_up(watcher, config->member_list(config->context));
+}
+
+void api_watch_refresh(struct api_server *server)
+{
+    if (!server->recording)
+        return;
+    /* A new member need not get the events that its cluster sent before it joined. Whatever its
+     * application has cached in the meantime may therefore be stale. */
+    if (!server->has_met_cluster && node_has_others(server->config.node)) {
+        server->has_met_cluster = true;
+        record_reset(server, "joined");
+    }
+    enum member_list_state state = server->config.member_list(server->config.context);
+    for (struct api_watcher *watcher = server->watchers; watcher; watcher = watcher->next)
+        catch_up(watcher, state);
+}
+
+/* The heartbeat carries the position, so that a client whose filter selects few records can still
+ * resume after the backlog has turned over. */
+void api_watcher_tick(struct api_watcher *watcher, uint64_t now)
+{
+    BUFFER(out, RECORD_SIZE_MAX);
+    char id[API_ID_SIZE];
+    if (now + API_TICK_NS / 2 < watcher->heartbeat_at || !api_client_is_writable(watcher->client))
+        return;
+    watcher->heartbeat_at = now + HTTP_HEARTBEAT_NS;
+    buffer_printf(&out, ": heartbeat\nid: %s\n\n",
+                  api_id_text(watcher->client->server, watcher->position, id));
+    send_buffer(watcher, &out);
+}
+
+static void discard(struct api_watcher *watcher)
+{
+    peer_selection_fini(&watcher->selection);
+    api_arguments_fini(&watcher->arguments);
+    number_map_free_values(&watcher->peers);
+    free(watcher);
+}
+
+void api_watcher_free(struct api_watcher *watcher)
+{
+    watcher->client->watcher = NULL;
+    watcher->client->server->watcher_count--;
+    LIST_REMOVE(watcher);
+    discard(watcher);
+}
+
+static void start(struct api_watcher *watcher, struct span last_event_id)
+{
+    struct api_client *client = watcher->client;
+    struct api_server *server = client->server;
+    if (!server->recording)
+        server->has_met_cluster = node_has_others(server->config.node);
+    server->recording = true;
+    client->watcher = watcher;
+    LIST_ADD(server->watchers, watcher);
+    server->watcher_count++;
+    watcher->heartbeat_at = loop_now() + HTTP_HEARTBEAT_NS - API_TICK_NS / 2;
+    connection_set_kernel_limit(client->connection, SEND_BUFFER_SIZE);
+    api_begin_stream(client, "text/event-stream");
+    if (last_event_id.size == 0)
+        send_reset(watcher, "start");
+    else if (!api_id_parse(server, last_event_id, &watcher->position) ||
+             watcher->position > server->backlog.next)
+        send_reset(watcher, "restart");
+    else if (watcher->position < server->backlog.oldest)
+        send_reset(watcher, "slow-client");
+    send_members(watcher);
+    send_backlog(watcher);
+}
+
+/* An empty name is most likely an unset variable, and would silently select nothing. */
+static bool check_event_names(const struct api_arguments *arguments, struct buffer *error)
+{
+    struct span name;
+    for (size_t at = 0; api_arguments_next(arguments, "event", &at, &name);)
+        if (name.size == 0)
+            return buffer_refuse(error, "the parameter \"event\" needs the name of a user event or "
+                                        "query");
+    return true;
+}
+
+void api_run_watch(struct api_call *call)
+{
+    struct api_client *client = call->client;
+    BUFFER(error, API_ERROR_SIZE_MAX);
+    if (client->server->watcher_count == API_WATCHERS_MAX) {
+        buffer_printf(&error, "%d clients are watching, which is the limit", API_WATCHERS_MAX);
+        api_respond_error(client, API_ERROR_BUSY, buffer_text(&error));
+        return;
+    }
+    struct api_watcher *watcher = calloc(1, sizeof *watcher);
+    if (!watcher) {
+        api_respond_error(client, API_ERROR_UNAVAILABLE, "out of memory");
+        return;
+    }
+    watcher->client = client;
+    watcher->arguments = call->arguments;
+    call->arguments = (struct api_arguments){0};
+    if (check_event_names(&watcher->arguments, &error) &&
+        peer_selection_init(&watcher->selection, &watcher->arguments, &error)) {
+        start(watcher, call->request->last_event_id);
+        return;
+    }
+    discard(watcher);
+    api_respond_error(client, API_ERROR_INVALID_PARAMETER, buffer_text(&error));
+}

@@ -1,0 +1,16 @@
+api_sources = files(
+  'api_client.c',
+  'api_error.c',
+  'api_queries.c',
+  'api_request.c',
+  'api_routes.c',
+  'api_server.c',
+  'api_watch.c',
+  'event_backlog.c',
+  'peer_selection.c',
+)
+api_includes = include_directories('.')
+api_library = static_library('api', api_sources, include_directories: api_includes,
+  dependencies: [http, rpc_server])
+api = declare_dependency(link_with: api_library, include_directories: api_includes,
+  dependencies: [http, rpc_server])

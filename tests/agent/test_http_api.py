@@ -1,0 +1,328 @@
+"""The HTTP API on rpc_addr, as applications use it. test_http_api_guards.py has what it refuses."""
+
+import base64
+import hashlib
+import json
+import re
+import socket
+import subprocess
+import urllib.parse
+
+import pytest
+
+import http_api
+from agents import OURS, REPOSITORY, TIMEOUT_S, next_host, wait_until
+from http_api import OPENAPI, Api
+
+# A query with this timeout fails the test unless it ends early.
+LONG = "timeout=30m"
+
+
+@pytest.fixture
+def agent(cluster):
+    return cluster.agent(OURS, "a", "-tag=role=web", profile="local", log_level="warn")
+
+
+@pytest.fixture
+def api(agent):
+    return Api(agent)
+
+
+def join(cluster, agent, name, *flags):
+    return cluster.grow(OURS, name, *flags, join=[agent], profile="local")
+
+
+def open_watch(api, parameters=""):
+    """Returns a watcher that has read the records with which every stream begins."""
+    watcher = api.watch(parameters)
+    assert watcher.next() == {"event": "reset", "reason": "start"}
+    assert watcher.next()["event"] == "members"
+    return watcher
+
+
+def names(members):
+    return sorted(member["name"] for member in members)
+
+
+def event_request(name, payload=b""):
+    return (f"POST /v1/event/{name} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer x\r\n"
+            f"Content-Length: {len(payload)}\r\n\r\n").encode() + payload
+
+
+def exchange(agent, request):
+    """Sends bytes, shuts down the sending side, and returns all that the agent answers."""
+    with socket.create_connection((agent.host, agent.rpc_port), TIMEOUT_S) as client:
+        client.sendall(request)
+        client.shutdown(socket.SHUT_WR)
+        return client.makefile("rb").read()
+
+
+# --- the description ---
+
+
+def test_the_description_has_exactly_the_routes_and_parameters_of_the_agent(api):
+    listed = re.findall(r"([A-Z]+) (/v1/[a-z]+)", api.call("GET", "/v1/nothing").body["error"])
+    described = {(method.upper(), re.sub(r"/\{.*", "", path)): (path, operation)
+                 for path, operations in OPENAPI["paths"].items() for method, operation in operations.items()}
+    assert sorted(listed) == sorted(described)
+    for (method, _), (path, operation) in described.items():
+        target = re.sub(r"\{.*", "x", path)
+        parameters = [http_api.resolve(parameter) for parameter in operation.get("parameters", [])]
+        taken = api.call(method, target + "?other=1").body["error"].partition("takes:")[2].split()
+        assert taken == [parameter["name"] for parameter in parameters if parameter["in"] == "query"]
+        refused = api.call("DELETE", target)
+        assert refused.error == (405, "method-not-allowed") and refused.headers["Allow"] == method
+
+
+def test_the_description_and_the_manual_have_every_error():
+    source = (REPOSITORY / "src/agent/api/api_error.c").read_text(encoding="utf-8")
+    errors = re.findall(r'\{(\d+), "([a-z-]+)"\}', source)
+    manual = (REPOSITORY / "docs/http-api.md").read_text(encoding="utf-8")
+    assert [code for _, code in errors] == OPENAPI["components"]["schemas"]["Error"]["properties"]["code"]["enum"]
+    assert re.findall(r"^\| (\d{3}) \| `([a-z-]+)` \|", manual, re.M) == errors
+
+
+@pytest.mark.parametrize("record", [{"event": "reset"}, {"event": "reset", "reason": "other"}, {"event": "other"},
+                                    {"event": "reset", "reason": "start", "other": 1},
+                                    {"event": "user", "name": "a", "ltime": "1", "payload": ""}])
+def test_a_record_that_differs_from_the_description_is_detected(record):
+    assert not http_api.conforms(record, OPENAPI["components"]["schemas"]["WatchRecord"])
+
+
+# --- members and owners ---
+
+
+def test_members_are_selected_by_service_and_tag(cluster, agent, api):
+    b = join(cluster, agent, "b", "-tag=role=web-2", "-tag=svc:web=8080:passing:3")
+    join(cluster, agent, "c", "-tag=role=db", "-tag=svc:web=8080:failing")
+    everybody = api.ok("GET", "/v1/members")
+    assert (everybody["self"], everybody["member_list"], names(everybody["members"])) == ("a", "usable", list("abc"))
+    assert api.ok("GET", "/v1/members?service=WEB")["members"] == [{
+        "name": "b", "addr": b.address, "port": b.port, "ip": b.host, "status": "alive", "healthy": True,
+        "tags": {"role": "web-2", "svc:web": "8080:passing:3"},
+        "services": {"web": {"port": 8080, "weight": 3, "state": "passing"}}}]
+    assert names(api.ok("GET", "/v1/members?tag=role=web")["members"]) == ["a"]
+    assert names(api.ok("GET", "/v1/members?tag=role%3Dweb.*")["members"]) == ["a", "b"]
+    assert names(api.ok("GET", "/v1/members?tag=role=web.*&tag=svc:web=.%2B")["members"]) == ["b"]
+
+
+def test_the_owner_of_a_key_follows_the_published_formula(cluster, agent, api):
+    join(cluster, agent, "b", "-tag=role=db")
+    join(cluster, agent, "c", "-tag=role=db")
+    for key in ["backup", "a/b c+d?é%", *map(str, range(10))]:
+        target = "/v1/owner/" + urllib.parse.quote(key, safe="/+")
+        ranking = sorted("abc", key=lambda name, key=key: hashlib.sha256(f"{key}\n{name}".encode()).digest())
+        found = api.ok("GET", target)
+        assert (found["key"], found["owner"]["name"], found["is_self"]) == (key, ranking[-1], ranking[-1] == "a")
+        ranking.remove("a")
+        assert api.ok("GET", target + "?tag=role=db")["owner"]["name"] == ranking[-1]
+    assert api.ok("GET", "/v1/owner/k?service=none") == {"key": "k", "member_list": "usable", "owner": None,
+                                                         "is_self": False}
+
+
+def test_an_agent_owns_nothing_before_it_joins_and_resets_its_watchers_when_it_does(cluster):
+    seed_host = next_host()
+    api = Api(cluster.agent(OURS, "late", f"-retry-join={seed_host}", "-retry-interval=1s", profile="local"))
+    watcher = open_watch(api)
+    assert api.ok("GET", "/v1/owner/k") == {"key": "k", "member_list": "not-joined", "owner": None, "is_self": False}
+    cluster.agent(OURS, "seed", host=seed_host, profile="local")
+    assert watcher.next()["member"]["name"] == "seed"
+    assert watcher.next() == {"event": "member-list", "member_list": "usable"}
+    assert watcher.next() == {"event": "reset", "reason": "joined"}
+
+
+# --- watching ---
+
+
+def test_a_watcher_sees_a_peer_come_and_go_with_its_health(cluster, agent, api):
+    b = join(cluster, agent, "b")
+    watcher = open_watch(api, "?service=web")
+
+    def set_tags(tags):
+        Api(b).ok("PATCH", "/v1/tags", json.dumps(tags))
+        return watcher.next("member-up", "member-down")
+    assert set_tags({"svc:web": "80:passing"})["member"]["name"] == "b"
+    assert set_tags({"zone": "east"})["member"]["tags"]["zone"] == "east"
+    assert set_tags({"svc:web": "80:failing"}) == {"event": "member-down", "name": "b", "reason": "unselected"}
+    assert set_tags({"svc:web": "80:passing"})["event"] == "member-up"
+    assert set_tags({"serf:maint": "disk"})["event"] == "member-down"
+    assert set_tags({"serf:maint": None})["event"] == "member-up"
+    b.leave()
+    assert watcher.next("member-up", "member-down") == {"event": "member-down", "name": "b", "reason": "left"}
+
+
+def test_a_member_change_is_not_held_for_coalescing(api):
+    """The event is sent after the change, so it would overtake a change that was held."""
+    watcher = open_watch(api)
+    for value in "123":
+        api.ok("PATCH", "/v1/tags", json.dumps({"step": value}))
+        api.ok("POST", "/v1/event/after")
+        assert watcher.next()["member"]["tags"]["step"] == value
+        assert watcher.next()["event"] == "user"
+
+
+def test_every_event_reaches_the_watchers_of_all_members(cluster, agent, api):
+    other = Api(join(cluster, agent, "b"))
+    watchers = [open_watch(api, "?event=drop+it"), open_watch(other, "?event=other&event=drop%20it")]
+    payloads = [b"same"] * 20 + [b"", "é\"\n\ndata: x".encode(), bytes(range(256))]
+    for payload in payloads:
+        api.ok("POST", "/v1/event/unwanted")
+        api.ok("POST", "/v1/event/drop%20it", payload)
+    for watcher in watchers:
+        records = [watcher.next() for _ in payloads]
+        assert {record["name"] for record in records} == {"drop it"}
+        assert sorted(base64.b64decode(record["payload_base64"]) if "payload_base64" in record
+                      else record["payload"].encode() for record in records) == sorted(payloads)
+
+
+def test_a_watcher_resumes_where_it_stopped(api):
+    watcher = open_watch(api)
+    api.ok("POST", "/v1/event/first")
+    assert watcher.next()["name"] == "first"
+    watcher.close()
+    api.ok("POST", "/v1/event/second")
+    assert api.start_query("/v1/query/over?timeout=1ms")() == {"a": {"error": "timeout"}}
+    result = api.start_query(f"/v1/query/open?{LONG}")
+    resumed = api.watch(last_id=watcher.last_id)
+    assert names(resumed.next()["members"]) == ["a"]
+    assert resumed.next()["name"] == "second"
+    query = resumed.next()
+    assert query["name"] == "open"
+    api.ok("POST", f"/v1/response/{query['id']}", b"here")
+    assert result() == {"a": {"payload": "here"}}
+
+
+def test_the_ids_of_a_previous_instance_are_not_taken_for_new_ones(cluster, agent, api):
+    old = open_watch(api)
+    api.start_query(f"/v1/query/old?{LONG}")
+    old_query = old.next("query")
+    agent.kill()
+    api = Api(cluster.agent(OURS, "a", host=agent.host))
+    new = open_watch(api)
+    result = api.start_query(f"/v1/query/new?{LONG}")
+    new_query = new.next("query")
+    for last_id in (old.last_id, "nonsense", new.last_id + "999"):
+        assert api.watch(last_id=last_id).next() == {"event": "reset", "reason": "restart"}
+    assert api.call("POST", f"/v1/response/{old_query['id']}", b"wrong").error == (410, "query-ended")
+    api.ok("POST", f"/v1/response/{new_query['id']}", b"right")
+    assert result() == {"a": {"payload": "right"}}
+
+
+def test_a_watcher_that_falls_behind_gets_a_reset_in_place_of_what_it_missed(agent, api):
+    slow, absent = open_watch(api), open_watch(api)
+    absent.close()
+    # Each control character takes six bytes in JSON, so these events overflow the backlog twice.
+    for start in range(0, 4000, 200):
+        requests = b"".join(event_request(number, b"\1" * 400) for number in range(start, start + 200))
+        assert exchange(agent, requests).count(b"HTTP/1.1 204") == 200
+    expected = 0
+    while (record := slow.next())["event"] == "user":
+        assert record["name"] == str(expected)
+        expected += 1
+    assert record == api.watch(last_id=absent.last_id).next() == {"event": "reset", "reason": "slow-client"}
+    api.ok("POST", "/v1/event/afterward")
+    assert slow.next()["name"] == "afterward"
+
+
+@pytest.mark.slow
+def test_a_heartbeat_moves_the_id_past_the_events_that_a_filter_has_left_out(api):
+    narrow, wide = open_watch(api, "?event=rare"), open_watch(api)
+    api.ok("POST", "/v1/event/common")
+    wide.next()
+    assert narrow.next_block() == {"": "heartbeat", "id": wide.last_id}
+
+
+# --- queries ---
+
+
+def test_a_query_ends_when_the_selected_members_have_answered(cluster, agent, api):
+    b = join(cluster, agent, "b", "-tag=role=web", "-event-handler=query=true")
+    join(cluster, agent, "c", "-tag=role=web-2", "-event-handler=query=echo c")
+    watchers = {api: open_watch(api), (other := Api(b)): open_watch(other)}
+    for filters, answers in (("", "abc"), ("tag=role=web", "ab"), ("node=a&node=b&node=a", "ab")):
+        result = api.start_query(f"/v1/query/size?{LONG}&{filters}", b"\xff")
+        for client, watcher in watchers.items():
+            query = watcher.next("query")
+            assert (query["name"], query["from"], query["payload_base64"]) == ("size", "a", "/w==")
+            client.ok("POST", f"/v1/response/{query['id']}", client.agent.name)
+        assert {name: line["payload"].strip() for name, line in result().items()} == {name: name for name in answers}
+    assert api.ok("POST", f"/v1/query/size?{LONG}&tag=role=none") == []
+    assert api.ok("POST", f"/v1/query/size?{LONG}&node=typo") == [{"from": "typo", "error": "gone"}]
+
+
+def test_a_query_names_the_members_that_did_not_answer(cluster, agent, api):
+    b = join(cluster, agent, "b", "-event-handler=query:fails=exit 3")
+    assert wait_until(lambda: api.start_query("/v1/query/fails?timeout=1s")() == {
+        "a": {"error": "timeout"}, "b": {"error": "no-response", "status": 3}}, 10, "b reports its exit status")
+    watcher = open_watch(api)
+    result = api.start_query(f"/v1/query/size?{LONG}&node=b")
+    b.kill()
+    assert result() == {"b": {"error": "gone"}}
+    assert watcher.next() == {"event": "member-list", "member_list": "isolated"}
+    assert watcher.next("member-down") == {"event": "member-down", "name": "b", "reason": "failed"}
+
+
+def test_a_query_takes_one_response_that_fits(api):
+    watcher = open_watch(api)
+    result = api.start_query(f"/v1/query/size?{LONG}")
+    target = f"/v1/response/{watcher.next()['id']}"
+    assert api.call("POST", target, b"x" * 2000).error == (413, "too-large")
+    api.ok("POST", target)
+    assert api.call("POST", target, b"again").error == (409, "already-answered")
+    assert result() == {"a": {"payload": ""}}
+
+
+# --- tags ---
+
+
+def test_tags_are_merged_and_saved(cluster):
+    path = cluster.new_path("tags", ".json")
+    api = Api(cluster.agent(OURS, "a", f"-tags-file={path}"))
+    api.ok("PATCH", "/v1/tags", '{"role": "web", "old": "1"}')
+    api.ok("PATCH", "/v1/tags", '\ufeff{"zone": "\\u00e9",\r\n"old": null, "never": null}\r\n'.encode())
+    for body in ("", "[]", '{"a": 1}', '{"a": "b"} x', '{"": "b"}', '{"a": "\\u0000"}', "a=b"):
+        assert api.call("PATCH", "/v1/tags", body).error == (400, "invalid-body"), body
+    assert api.call("PATCH", "/v1/tags", json.dumps({"a": "x" * 600})).error == (413, "too-large")
+    assert api.agent.members()["a"]["tags"] == json.loads(path.read_text("utf-8")) == {"role": "web", "zone": "é"}
+
+
+# --- connections ---
+
+
+def test_pipelined_requests_are_answered_in_order(agent):
+    common = b" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer x\r\n"
+    answer = exchange(agent, b"PATCH /v1/tags" + common + b'Content-Length: 11\r\n\r\n{"new":"1"}\r\n' +
+                      b"HEAD /v1/members" + common + b"\r\n" + event_request("big", b"x" * 600) +
+                      b"GET /v1/members" + common + b"Connection: close\r\n\r\n" + event_request("ignored"))
+    assert re.findall(rb"^HTTP/1.1 (\d+)", answer, re.M) == [b"204", b"405", b"413", b"200"]
+    assert b'"new":"1"' in answer and b"method-not-allowed" not in answer
+
+
+def test_a_request_may_arrive_byte_by_byte_and_wait_for_continue(agent, api):
+    watcher = open_watch(api)
+    with socket.create_connection((agent.host, agent.rpc_port), TIMEOUT_S) as client:
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        answers = client.makefile("rb")
+        for part, answer in ((b"POST /v1/event/e HTTP/1.1\r\nhost: localhost\r\nauthorization: bearer x\r\n"
+                              b"Transfer-Encoding: chunked\r\nExpect: 100-continue\r\n\r\n", b"100 Continue"),
+                             (b"2\r\nab\r\n1;x=y\r\nc\r\n0\r\nTrailer: 1\r\n\r\n", b"204 No Content")):
+            for byte in part:
+                client.send(bytes([byte]))
+                api.ok("GET", "/v1/members")  # gives the agent a turn in which to read it
+            assert answers.readline() + answers.readline() == b"HTTP/1.1 " + answer + b"\r\n\r\n"
+    assert watcher.next()["payload"] == "abc"
+
+
+def test_curl_can_upload_and_use_the_unix_socket(cluster):
+    path = cluster.new_path("rpc", ".sock")
+    agent = cluster.agent(OURS, "a", f"-rpc-addr=unix:{path}", "-event-handler=query=cat", config={"rpc_auth": "s3"})
+    watcher = open_watch(Api(agent, "s3", path))
+
+    def curl(target, *options):
+        return subprocess.run(["curl", "-sS", "--fail-with-body", "--unix-socket", path, "--oauth2-bearer", "s3", *options,
+                               f"http://any.example/v1/{target}"], input=b"from stdin", capture_output=True,
+                              timeout=TIMEOUT_S, check=True).stdout
+    curl("event/upload", "-X", "POST", "-T", "-")  # chunked, after "Expect: 100-continue"
+    assert watcher.next()["payload"] == "from stdin"
+    for version in ("--http1.0", "--http1.1", "--http2"):
+        assert json.loads(curl("query/echo", version, "--data-binary", "@-"))["payload"].strip() == "from stdin"

@@ -1,0 +1,85 @@
+"""Runs the programs of examples/http-api and the commands of docs/http-api.md, as their readers would."""
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from agents import OURS, REPOSITORY, TIMEOUT_S, environment, wait_until
+from http_api import Api
+
+KEY = 'a "b" <c> \\ $(d) ../e'
+
+
+class Example:
+    def __init__(self, interpreter, name, agent):
+        self.path, self.seen = agent.cluster.new_path(name, ".out"), 0
+        with open(self.path, "wb") as output:
+            self.process = subprocess.Popen(
+                [interpreter, REPOSITORY / "examples/http-api" / name], stdin=subprocess.PIPE, stdout=output, text=True,
+                env=environment(SERF_RPC_ADDR=agent.rpc_address, SERF_RPC_AUTH="s3"))
+
+    def type(self, *lines):
+        print(*lines, sep="\n", file=self.process.stdin, flush=True)
+
+    def expect(self, pattern):
+        """Waits for a line that matches, after the one that matched before."""
+        def printed():
+            text = self.path.read_text(encoding="utf-8")
+            return re.compile(f"^{pattern}$", re.M).search(text, self.seen), text
+        self.seen = wait_until(printed, 30, f"the example prints /{pattern}/").end()
+
+    def close(self):
+        self.process.stdin.close()
+        try:
+            return self.process.wait(TIMEOUT_S)
+        finally:
+            self.process.kill()
+
+
+@pytest.mark.parametrize("interpreter, name", [(sys.executable, "cache.py"), ("node", "cache.mjs"), ("bash", "cache.sh")])
+def test_an_example_tracks_peers_invalidates_answers_and_survives_a_restart(cluster, interpreter, name):
+    if not shutil.which(interpreter):
+        pytest.skip(f"there is no {interpreter}")
+    agent = cluster.agent(OURS, "a", profile="local", config={"rpc_auth": "s3"})
+    example = Example(interpreter, name, agent)
+    try:
+        example.expect("members: 1 peers, 0 keys")
+        peer = cluster.agent(OURS, "b", "-event-handler=query:size=echo 7", join=[agent], profile="local")
+        example.expect("reset: 2 peers, 0 keys")
+        watcher = Api(peer).watch("?event=invalidate")
+
+        example.type(f"store {KEY}", "store two", "store three", "invalidate two")
+        example.expect("user: 2 peers, 2 keys")
+        assert watcher.next("user")["payload"] == "two"
+        Api(peer).ok("POST", "/v1/event/invalidate", KEY)
+        example.expect("user: 2 peers, 1 keys")
+        assert Api(peer).start_query("/v1/query/size?node=a&timeout=1m")() == {"a": {"payload": "1"}}
+        example.type("size")
+        example.expect(r'\{"from":"b","payload":"7\\n"\}')
+
+        peer.leave()
+        example.expect("member-down: 1 peers, 1 keys")
+        agent.kill()
+        cluster.agent(OURS, "a", host=agent.host, config=agent.config)
+        example.expect("members: 1 peers, 0 keys")
+    finally:
+        status = example.close()
+    assert status == 0
+
+
+def test_the_commands_of_the_manual_work(cluster):
+    agent = cluster.agent(OURS, "web-1", "-tag=role=web", "-tag=svc:web=8080:passing", "-event-handler=query=echo 42")
+    manual = (REPOSITORY / "docs/http-api.md").read_text(encoding="utf-8").replace("127.0.0.1:7373", agent.rpc_address)
+    commands = re.findall(r"^\$ (.*)\n((?:\{.*\n)*)", manual, re.M)
+    helper = next(command for command, _ in commands if command.startswith("api()"))
+    requests = [(command, shown) for command, shown in commands if command.startswith("api ") and "watch" not in command]
+    assert len(requests) >= 5
+    for command, shown in requests:
+        printed = subprocess.run(["bash", "-c", f"{helper}\n{command}"], capture_output=True, text=True, check=True,
+                                 timeout=TIMEOUT_S, env=environment()).stdout
+        assert [list(json.loads(line)) for line in printed.splitlines()[:1]] == [
+            list(json.loads(line)) for line in shown.splitlines()[:1]], command
