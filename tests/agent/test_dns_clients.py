@@ -18,6 +18,7 @@ from pathlib import Path
 import pytest
 
 import nginx
+import protocol
 from agents import OURS, REPOSITORY, environment, listening, next_host, wait_until
 from dns_client import announce, ask
 from name_server import NXDOMAIN, SRV
@@ -120,6 +121,19 @@ def backend_of_request():
     status, body = get(80)
     assert status == 200, body
     return body.split('"')[1]
+
+
+def test_dig_prints_what_the_first_example_shows(agent):
+    installed("dig")
+    protocol.exchange(agent, protocol.push_pull([
+        protocol.node_state(name, host, meta=b"\xff" + protocol.pack(WEB))
+        for name, host in (("web-1", "10.0.0.5"), ("web-2", "10.0.0.7"))]))
+    wait_until(lambda: len(agent.members()) == 3, 10, "the members are known")
+    examples = re.findall(r"(?m)^\$ (dig .*)\n([^$`]+)", (REPOSITORY / "docs/dns.md").read_text("utf-8"))
+    assert len(examples) == 2
+    for command, output in examples:
+        printed = subprocess.check_output(command.split(), text=True, timeout=75)
+        assert sorted(printed.splitlines()) == sorted(output.splitlines())
 
 
 # --- resolvers ---
