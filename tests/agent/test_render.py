@@ -289,6 +289,21 @@ def test_the_file_is_kept_while_the_agent_is_isolated(cluster, agent, names, tmp
     render.stop()
 
 
+@pytest.mark.slow
+def test_an_isolated_agent_does_not_lose_its_backends_one_by_one(cluster, agent, names, tmp_path):
+    backends = [agent] + [cluster.agent(OURS, f"web-{n}", WEB, profile="local", join=[agent]) for n in range(2, 7)]
+    balancer = cluster.agent(OURS, "lb", profile="local", join=[agent])
+    render = Render(balancer, names, tmp_path / "names", "-service=web")
+    everyone = "".join(f"{backend.name}\n" for backend in backends)
+    render.wait(everyone)
+    for backend in backends:
+        backend.kill()
+    wait_until(lambda: "failed" in balancer.statuses().values(), 60, "the first backend is declared failed")
+    render.wait_log("the agent is isolated")
+    assert render.path.read_text() == everyone
+    render.stop()
+
+
 def test_sighup_rereads_the_template_and_keeps_it_if_the_new_one_is_invalid(agent, names, tmp_path):
     render = Render(agent, names, tmp_path / "names")
     render.wait("web-1\n")

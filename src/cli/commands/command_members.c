@@ -6,8 +6,8 @@
 
 static const char help[] =
     "Usage: serf members [options]\n\n"
-    "  Lists the members of the cluster, live ones first. The filters, except for\n"
-    "  -service, are regular expressions.\n\n"
+    "  Lists the members of the cluster, live ones first. The filters other than\n"
+    "  the service are regular expressions.\n\n"
     "Options:\n\n"
     "  -detailed                 Also show the protocol versions. With -format=json, also since\n"
     "                            when members have had their status, and how often they failed.\n"

@@ -27,7 +27,7 @@ static void remove_candidate(void)
 
 static void interrupted(int signal_number)
 {
-    shell_command_stop();
+    shell_command_stop(); /* NOLINT(bugprone-signal-handler): it is async-signal-safe */
     remove_candidate();
     _exit(signal_is_success ? 0 : 128 + signal_number);
 }
