@@ -158,7 +158,7 @@ def test_a_successor_waits_for_the_job_of_a_lost_agent(cluster, watch, tmp_path,
     flags = ["-delay=300ms", "-stop-timeout=2s"]
     leader = watch(first, *flags, job(tmp_path, "db-1", "sleep 1000"))
     leader.wait("first", "started")
-    standby = watch(second, *flags, job(tmp_path, "db-2"))
+    standby = watch(second, *flags, job(tmp_path, "db-2", "sleep 1.5"))
     standby.wait("not-first")
     if fate == "hang":
         first.process.send_signal(signal.SIGSTOP)
@@ -168,8 +168,10 @@ def test_a_successor_waits_for_the_job_of_a_lost_agent(cluster, watch, tmp_path,
         standby.wait("first", "started")
     finally:
         if fate == "hang":
-            first.kill()
+            first.process.send_signal(signal.SIGCONT)
     leader.wait_error("did not exit within 2s")
+    if fate == "hang":  # the agent has missed the claim of its successor
+        wait_until(lambda: leader.lines().count("started") == 2, 60, "the job returns")
     assert not (tmp_path / "overlaps").exists()
 
 

@@ -136,7 +136,11 @@ enum election_result election_update(struct election *election, const struct age
         track_claims(election, view, now);
     if (!election->chosen)
         election->chosen_at = now;
-    election->chosen = is_leader(election, view) && eligible && has_quorum(election, view);
+    bool leads = is_leader(election, view);
+    if (election->claims.count > 0 || election->rivals == 0 || now >= election->quarantine_until)
+        election->quarantine_until = 0;
+    election->chosen =
+        leads && eligible && election->quarantine_until == 0 && has_quorum(election, view);
     if (!election->chosen)
         return ELECTION_LOST;
     /* A job waits even on a lone agent, in case others are just about to join it. */
@@ -151,6 +155,12 @@ void election_interrupt(struct election *election)
     election->chosen = false;
     election->has_history = false;
     election->rivals = 0;
+}
+
+void election_quarantine(struct election *election, uint64_t now)
+{
+    if (election->tag)
+        election->quarantine_until = now + ELECTION_QUARANTINE_NS;
 }
 
 void election_fini(struct election *election)

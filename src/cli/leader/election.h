@@ -6,7 +6,7 @@
  *
  *     job:KEY=standby:5    a candidate
  *     job:KEY=running:5    it has claimed the job, and needs at most 5 seconds to stop it
- *     job:KEY=stopped      it has stopped the job and is about to exit
+ *     job:KEY=stopped      it has stopped the job, and is no candidate for now
  *
  * The leader claims first, and starts only if no other live member has a claim after the delay. A
  * member gives up its claim only once the job is gone. If a claim ends in any other way, because
@@ -34,6 +34,10 @@ enum {
 /* Added to a runner's stop timeout: the time it needs to notice that it has to stop. */
 #define ELECTION_MARGIN_NS (1500 * NANOSECONDS_PER_MS)
 
+/* An agent that has hung may have missed the claim of its successor. A periodic push/pull corrects
+ * its list within this time. */
+#define ELECTION_QUARANTINE_NS (35 * NANOSECONDS_PER_S)
+
 /* Set the first five fields and zero the rest. */
 struct election {
     const struct member_selection *selection;
@@ -44,10 +48,11 @@ struct election {
 
     bool chosen;
     uint64_t chosen_at;
-    struct text_map claims; /* the other live members that claim the job: name to tag value */
-    bool has_history;       /* `claims` follows on from the previous view */
-    uint64_t clear_at;      /* when a runner that vanished must have stopped */
-    size_t rivals;          /* other candidates */
+    struct text_map claims;    /* the other live members that claim the job: name to tag value */
+    bool has_history;          /* `claims` follows on from the previous view */
+    uint64_t clear_at;         /* when a runner that vanished must have stopped */
+    uint64_t quarantine_until; /* 0 unless this member abstains; see election_quarantine */
+    size_t rivals;             /* other candidates */
 };
 
 enum election_result {
@@ -63,6 +68,11 @@ enum election_result election_update(struct election *election, const struct age
 
 /* Records that the agent was lost, so that the delay starts over. */
 void election_interrupt(struct election *election);
+
+/* Records that the agent answers again after it has hung. For a job, this member then abstains until
+ * it sees another member's claim, has no rivals, or ELECTION_QUARANTINE_NS has passed. Meanwhile
+ * it must publish JOB_STOPPED, so that the job keeps running elsewhere. */
+void election_quarantine(struct election *election, uint64_t now);
 
 void election_fini(struct election *election);
 

@@ -170,6 +170,11 @@ static void explain_waiting(struct watch *watch, bool pending)
     watch->said_pending = blocked;
 }
 
+static const char *idle_state(const struct watch *watch)
+{
+    return watch->election->quarantine_until != 0 ? JOB_STOPPED : watch->standby;
+}
+
 /* Holds the election once and acts on it. Returns false if the connection is lost. */
 static bool step(struct watch *watch, bool *pending, struct buffer *error)
 {
@@ -183,7 +188,7 @@ static bool step(struct watch *watch, bool *pending, struct buffer *error)
         return false;
     agent_outage_end(&watch->outage);
     if (has_job && !watch->published && !watch->refused)
-        return publish(watch, watch->standby, error); /* the next step sees it in the list */
+        return publish(watch, idle_state(watch), error); /* the next step sees it in the list */
     enum election_result result =
         election_update(watch->election, &watch->view, !has_job || watch->published, loop_now());
     bool may_start = result == ELECTION_WON && (!has_job || watch->published == watch->claim);
@@ -195,7 +200,7 @@ static bool step(struct watch *watch, bool *pending, struct buffer *error)
                                                      : duty->reported);
     explain_waiting(watch, *pending);
     return !has_job ||
-           publish(watch, result == ELECTION_LOST ? watch->standby : watch->claim, error);
+           publish(watch, result == ELECTION_LOST ? idle_state(watch) : watch->claim, error);
 }
 
 /* Returns true if the command should exit, or false if the connection is lost. */
@@ -261,9 +266,12 @@ static bool follow_across_outages(struct watch *watch)
     while (watch->client && !follow(watch, &error)) {
         if (rpc_client_failure(watch->client) == RPC_CLIENT_REFUSED)
             return client_error(watch->options, "Error retrieving members", &error) == 0;
+        bool has_hung = rpc_client_failure(watch->client) == RPC_CLIENT_TIMED_OUT;
         step_down(watch);
         if (!reconnect(watch, &error))
             return false;
+        if (has_hung)
+            election_quarantine(watch->election, loop_now());
         buffer_reset(&error);
     }
     return true;

@@ -85,6 +85,20 @@ TEST(a_newcomer_waits_for_a_runner_that_may_just_have_left_but_at_most_an_hour)
     assert_int_equal(vote(&election, 3602 * S, "a", "left", claim), ELECTION_WON);
 }
 
+TEST(after_its_agent_has_hung_a_member_abstains_until_its_list_is_current)
+{
+    SCOPED(election_fini) struct election election = job_election();
+    election.delay = 0;
+    election_quarantine(&election, 0);
+    assert_int_equal(vote(&election, 34 * S, "c", "alive", "standby:5"), ELECTION_LOST);
+    assert_int_equal(vote(&election, 35 * S, "c", "alive", "standby:5"), ELECTION_WON);
+    election_quarantine(&election, 40 * S);
+    assert_int_equal(vote(&election, 41 * S, "c", "alive", "running:5"), ELECTION_PENDING);
+    assert_int_equal(vote(&election, 42 * S, "c", "alive", "standby:5"), ELECTION_WON);
+    election_quarantine(&election, 50 * S);
+    assert_int_equal(vote(&election, 51 * S, "c", "alive", NULL), ELECTION_WON);
+}
+
 TEST(no_member_leads_before_joining_or_without_the_quorum)
 {
     SCOPED(election_fini) struct election election = job_election();
