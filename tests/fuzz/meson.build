@@ -1,5 +1,6 @@
 # The libFuzzer targets, with the modules that each one links. `make fuzz` builds them with clang.
 fuzz_targets = {
+  'api': api,
   'config': agent,
   'core': [serf, swim_private],
   'dns': wire,

@@ -112,6 +112,15 @@ HTTP = {
     "post": b"POST / HTTP/1.1\r\nContent-Length: 3\r\n\r\nabc",
 }
 
+API_HEADERS = b" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer t\r\n"
+API = {
+    "watch": b"GET /v1/watch?service=web&tag=role%3Da+b" + API_HEADERS + b"Last-Event-ID: 1-2\r\nOrigin: null\r\n\r\n",
+    "pipelined": (b"POST /v1/event/a%20b" + API_HEADERS + b"Content-Length: 3\r\n\r\nabc") * 2,
+    "chunked": b"POST /v1/query/q" + API_HEADERS + b"Expect: 100-continue\r\nTransfer-Encoding: chunked\r\n"
+               b"Connection: close\r\n\r\n2\r\nab\r\n1;x=y\r\nc\r\n0\r\nTrailer: 1\r\n\r\n",
+    "old": b"PATCH /v1/tags HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}",
+}
+
 
 def chunk(data):
     return bytes([len(data) & 0xff, len(data) >> 8]) + data
@@ -187,7 +196,7 @@ TARGETS = {
                                              for name, data in DATAGRAMS.items()}},
     "stream": {name: bytes([1, 9]) + data for name, data in STREAMS.items()},
     "dns": DNS, "http": HTTP, "rpc": RPC, "config": CONFIG, "keyring": KEYRING, "snapshot": SNAPSHOT,
-    "kube": KUBE,
+    "kube": KUBE, "api": API,
 }
 
 for target, inputs in TARGETS.items():

@@ -1,0 +1,5 @@
+foreach name : ['api_request', 'event_backlog']
+  test('agent_' + name,
+    executable('test_' + name, 'test_' + name + '.c', dependencies: [api, cmocka]),
+    suite: 'agent')
+endforeach
