@@ -14,6 +14,7 @@ from clusters import Agent, Cluster, LogReader
 from processes import (MEGABYTE, cpu_seconds, datagrams_lost, drop_from_page_cache, memory,
                        seconds_until_answer)
 from row import Row
+import api_rows
 import dns_rows
 import rpc_rows
 from traffic import (PEER_PORT, Traffic, address_of, exchange, exchange_of, exchange_of_sources,
@@ -65,6 +66,7 @@ class Scale:
     event_seconds: int = 4
     event_drain: float = 12
     single_events: int = 20
+    api_events: int = 300
     dns_queries: int = 10_000
     quiet_seconds: float = 20  # until no member catches up with others any more
 
@@ -74,7 +76,7 @@ QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, 
               form_reference=20, thousands=((30, 12),), form_cutoff=15, starts=2, reference_starts=1,
               start_cutoff=10, leaves=2, leave_cutoff=10, crashes=2, settle_cutoff=30,
               rpc_events=5_000, rpc_calls=100, queries=3, event_rates=(100, 200), event_seconds=2,
-              single_events=5, dns_queries=1_000, quiet_seconds=2)
+              single_events=5, api_events=30, dns_queries=1_000, quiet_seconds=2)
 
 
 def median_of_both(bench, runs, measure):
@@ -555,6 +557,7 @@ SCENARIOS = {
     "leaving": leaving_rows,
     "crashing": crashing_rows,
     **rpc_rows.SCENARIOS,
+    "api": api_rows.api_rows,
     "dns": dns_rows.dns_rows,
     "thousand": thousand_rows,  # last: it may take what time is left
 }
