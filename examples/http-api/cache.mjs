@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// A cache that follows its cluster. Type `store KEY`, `invalidate KEY` or `size`. See docs/http-api.md.
+// A cache that follows its cluster. Type `store KEY` or `invalidate KEY`. See docs/http-api.md.
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -37,6 +37,5 @@ createInterface(process.stdin).on("close", process.exit).on("line", async (line)
   const [, command, key] = line.match(/^(\S*) ?(.*)/s);
   if (command === "store") cache.add(key);
   else if (command === "invalidate") await agent("POST", "event/invalidate", key);
-  else if (command === "size") process.stdout.write(await (await agent("POST", "query/size")).text());
 });
 for (; ; await sleep(1000)) await watch().catch(() => {}); // it fails while the agent restarts

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""A cache that follows its cluster. Type `store KEY`, `invalidate KEY` or `size`. See docs/http-api.md."""
+"""A cache that follows its cluster. Type `store KEY` or `invalidate KEY`. See docs/http-api.md."""
+import contextlib
 import http.client
 import json
 import os
@@ -9,7 +10,7 @@ import time
 
 cache: set[str] = set()
 peers: dict[str, str] = {}
-headers = {"Authorization": "Bearer " + os.environ.get("SERF_RPC_AUTH", "none")}
+headers = {"Authorization": "Bearer " + os.environ.get("SERF_RPC_AUTH", "none"), "Last-Event-ID": ""}
 
 
 def agent(method: str, path: str, body: str = "") -> http.client.HTTPResponse:
@@ -40,14 +41,12 @@ def handle(record: dict) -> None:
 
 def watch() -> None:
     while True:
-        try:
+        with contextlib.suppress(OSError, ValueError, http.client.HTTPException):  # the agent is restarting
             for line in agent("GET", "watch?event=invalidate&event=size"):
                 if line.startswith(b"data: "):
                     handle(json.loads(line[6:]))
                 elif line.startswith(b"id: "):
                     headers["Last-Event-ID"] = line[4:].decode().strip()
-        except (OSError, ValueError, http.client.HTTPException):
-            pass  # the agent is restarting
         time.sleep(1)
 
 
@@ -57,5 +56,3 @@ for command, _, key in (line.strip().partition(" ") for line in sys.stdin):
         cache.add(key)
     elif command == "invalidate":
         agent("POST", "event/invalidate", key)
-    elif command == "size":
-        print(agent("POST", "query/size").read().decode(), end="", flush=True)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A cache that follows its cluster. Type `store KEY`, `invalidate KEY` or `size`. See docs/http-api.md.
+# A cache that follows its cluster. Type `store KEY` or `invalidate KEY`. See docs/http-api.md.
 cache=$(mktemp -d)
 agent() {
     curl -sSN --noproxy '*' -H "Authorization: Bearer ${SERF_RPC_AUTH:-none}" "${@:2}" \
@@ -34,6 +34,5 @@ while read -r command key; do
     case $command in
     store) touch "$(file_of "$key")" ;;
     invalidate) agent event/invalidate --data-raw "$key" ;;
-    size) agent query/size -X POST ;;
     esac
 done

@@ -106,7 +106,7 @@ def test_members_are_selected_by_service_and_tag(cluster, agent, api):
     assert names(api.ok("GET", "/v1/members?tag=role=web.*&tag=svc:web=.%2B")["members"]) == ["b"]
 
 
-def test_the_owner_of_a_key_follows_the_published_formula(cluster, agent, api):
+def test_the_owner_of_a_key_is_that_of_the_published_formula_and_the_commands(cluster, agent, api):
     join(cluster, agent, "b", "-tag=role=db")
     join(cluster, agent, "c", "-tag=role=db")
     for key in ["backup", "a/b c+d?é%", *map(str, range(10))]:
@@ -116,6 +116,7 @@ def test_the_owner_of_a_key_follows_the_published_formula(cluster, agent, api):
         assert (found["key"], found["owner"]["name"], found["is_self"]) == (key, ranking[-1], ranking[-1] == "a")
         ranking.remove("a")
         assert api.ok("GET", target + "?tag=role=db")["owner"]["name"] == ranking[-1]
+        assert list(agent.members("-first", f"-key={key}", "-tag=role=db")) == ranking[-1:]
     assert api.ok("GET", "/v1/owner/k?service=none") == {"key": "k", "member_list": "usable", "owner": None,
                                                          "is_self": False}
 
@@ -145,8 +146,9 @@ def test_a_watcher_sees_a_peer_come_and_go_with_its_health(cluster, agent, api):
     assert set_tags({"zone": "east"})["member"]["tags"]["zone"] == "east"
     assert set_tags({"svc:web": "80:failing"}) == {"event": "member-down", "name": "b", "reason": "unselected"}
     assert set_tags({"svc:web": "80:passing"})["event"] == "member-up"
-    assert set_tags({"serf:maint": "disk"})["event"] == "member-down"
-    assert set_tags({"serf:maint": None})["event"] == "member-up"
+    for flag, event in (("-enable", "member-down"), ("-disable", "member-up")):
+        b.cli("maint", flag)
+        assert watcher.next("member-up", "member-down")["event"] == event
     b.leave()
     assert watcher.next("member-up", "member-down") == {"event": "member-down", "name": "b", "reason": "left"}
 
@@ -224,6 +226,29 @@ def test_a_watcher_that_falls_behind_gets_a_reset_in_place_of_what_it_missed(age
     assert slow.next()["name"] == "afterward"
 
 
+def test_events_that_never_reached_the_agent_are_a_reset_whatever_the_filter(cluster, agent, tmp_path):
+    snapshot = f"-snapshot={tmp_path}/snapshot"
+    away = join(cluster, agent, "b", snapshot)
+    agent.cli("event", "-until-complete", "-coalesce=false", "before")
+    away.interrupt()
+    cluster.wait_left(away)
+    for _ in range(21):  # more events than members keep for those that were away
+        assert exchange(agent, event_request("flood") * 200).count(b"HTTP/1.1 204") == 200
+    back = cluster.agent(OURS, "b", snapshot, host=away.host, profile="local", log_level="warn")
+    watcher = open_watch(Api(back), "?event=other")
+    back.join(agent)
+    assert {watcher.next("reset")["reason"] for _ in range(2)} == {"joined", "missed"}
+
+
+@pytest.mark.slow
+def test_a_watcher_that_reads_nothing_is_disconnected(agent, api):
+    watcher = open_watch(api)
+    for _ in range(10):
+        exchange(agent, event_request("flood", b"\1" * 400) * 100)
+    agent.wait_log("Closing HTTP client .*: it has read nothing for 60 s", 120)
+    watcher.close()
+
+
 @pytest.mark.slow
 def test_a_heartbeat_moves_the_id_past_the_events_that_a_filter_has_left_out(api):
     narrow, wide = open_watch(api, "?event=rare"), open_watch(api)
@@ -282,7 +307,9 @@ def test_tags_are_merged_and_saved(cluster):
     api.ok("PATCH", "/v1/tags", '\ufeff{"zone": "\\u00e9",\r\n"old": null, "never": null}\r\n'.encode())
     for body in ("", "[]", '{"a": 1}', '{"a": "b"} x', '{"": "b"}', '{"a": "\\u0000"}', "a=b"):
         assert api.call("PATCH", "/v1/tags", body).error == (400, "invalid-body"), body
-    assert api.call("PATCH", "/v1/tags", json.dumps({"a": "x" * 600})).error == (413, "too-large")
+    for tags, words in (({"a": "x" * 600}, "512 bytes"), ({"serf:maint": "disk"}, "serf maint")):
+        reply = api.call("PATCH", "/v1/tags", json.dumps(tags))
+        assert reply.error == (422, "tags-refused") and words in reply.body["error"]
     assert api.agent.members()["a"]["tags"] == json.loads(path.read_text("utf-8")) == {"role": "web", "zone": "é"}
 
 

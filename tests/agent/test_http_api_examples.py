@@ -48,7 +48,7 @@ def test_an_example_tracks_peers_invalidates_answers_and_survives_a_restart(clus
     example = Example(interpreter, name, agent)
     try:
         example.expect("members: 1 peers, 0 keys")
-        peer = cluster.agent(OURS, "b", "-event-handler=query:size=echo 7", join=[agent], profile="local")
+        peer = cluster.agent(OURS, "b", join=[agent], profile="local")
         example.expect("reset: 2 peers, 0 keys")
         watcher = Api(peer).watch("?event=invalidate")
 
@@ -58,8 +58,6 @@ def test_an_example_tracks_peers_invalidates_answers_and_survives_a_restart(clus
         Api(peer).ok("POST", "/v1/event/invalidate", KEY)
         example.expect("user: 2 peers, 1 keys")
         assert Api(peer).start_query("/v1/query/size?node=a&timeout=1m")() == {"a": {"payload": "1"}}
-        example.type("size")
-        example.expect(r'\{"from":"b","payload":"7\\n"\}')
 
         peer.leave()
         example.expect("member-down: 1 peers, 1 keys")

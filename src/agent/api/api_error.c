@@ -19,6 +19,7 @@ static const struct {
     [API_ERROR_QUERY_ENDED] = {410, "query-ended"},
     [API_ERROR_TOO_LARGE] = {413, "too-large"},
     [API_ERROR_HOST_REFUSED] = {421, "host-refused"},
+    [API_ERROR_TAGS_REFUSED] = {422, "tags-refused"},
     [API_ERROR_BUSY] = {429, "busy"},
     [API_ERROR_HEADERS_TOO_LARGE] = {431, "headers-too-large"},
     [API_ERROR_UNAVAILABLE] = {503, "unavailable"},

@@ -216,7 +216,7 @@ static void on_tags_done(void *context, bool ok, uint32_t count, struct span err
     (void)count;
     struct api_tag_change *change = context;
     struct api_client *client = change->client;
-    enum api_error failure = change->submitted ? API_ERROR_UNAVAILABLE : API_ERROR_TOO_LARGE;
+    enum api_error failure = change->submitted ? API_ERROR_UNAVAILABLE : API_ERROR_TAGS_REFUSED;
     BUFFER(message, API_ERROR_SIZE_MAX);
     LIST_REMOVE(change);
     free(change);

@@ -26,7 +26,7 @@ struct api_server_config {
     void *context;
     enum member_list_state (*member_list)(void *context);
     /* As in struct rpc_server_config. `done` may be called before it returns, but only to refuse
-     * tags that do not fit. */
+     * tags that do not fit or that the agent maintains itself. */
     void (*set_tags)(void *context, const struct tag *set, size_t set_count,
                      const struct span *deleted, size_t deleted_count, node_done *done,
                      void *done_context);
