@@ -88,7 +88,7 @@ class Browser:
 
     def press(self, key):
         self._tell("Input.dispatchKeyEvent", type="keyDown", key=key,
-                   text=key if len(key) == 1 else "")
+                   text="\r" if key == "Enter" else key if len(key) == 1 else "")
         self._tell("Input.dispatchKeyEvent", type="keyUp", key=key)
 
     def type(self, text):

@@ -3,7 +3,9 @@
 import contextlib
 import http.client
 import http.server
+import json
 import re
+import signal
 import threading
 import urllib.request
 
@@ -15,8 +17,11 @@ from browser import CHROMIUM, Browser
 
 MARKUP = "<img src=x onerror=document.title=1>"
 HEADLINE = "document.querySelector('h1')?.textContent.replace(/ at [0-9:]+$/, '')"
-ROWS = "[...document.querySelectorAll('#rows tr')].map(row => row.cells[1].textContent)"
-
+ROWS = "[...document.querySelectorAll('#rows tr:not(#details)')].map(row => row.cells[1].textContent)"
+LEVEL = "document.body.dataset.level"
+DIMMED = "getComputedStyle(document.querySelector('#data')).opacity < 1"
+FOCUS = "document.activeElement.textContent"
+VIEW = "document.querySelector('#view').selectedOptions[0].text"
 
 CONNECTION = "document.querySelector('#connection')?.textContent"
 # The UI's next request gets no response.
@@ -53,6 +58,33 @@ class Page:
             return value == wanted, (value, self.browser.complaints, self.agent.log())
         wait_until(seen, AGREE_SECONDS, f"the page shows {wanted!r}")
 
+    def wait_texts(self, selector, wanted):
+        self.wait(f"[...document.querySelectorAll({selector!r})].map(element => element.textContent)", wanted)
+
+    def click(self, selector):
+        self.browser.evaluate(f"document.querySelector({selector!r}).click()")
+
+    def show(self, members, findings=(), coordinates=()):
+        """Replaces the agent's responses, for clusters that would be costly to run."""
+        self.wait(CONNECTION, "Live")
+        responses = {"v1/members": {"members": members}, "v1/coordinates": {"coordinates": coordinates},
+                     "v1/findings": {"findings": findings, "name": "first", "revision": json.dumps(members)}}
+        self.browser.evaluate("""(async responses => {
+          const real = window.realFetch ||= fetch;
+          fetch = async (path, options) => path in responses ? Response.json(responses[path]) : real(path, options);
+          while ([...loops.values()].includes(0)) await new Promise(resume => setTimeout(resume, 20));
+          await Promise.all([readFindings(), readSlowly()]);
+          draw();
+        })(%s)""" % json.dumps(responses))
+
+
+def member(name, status="alive", **tags):
+    return {"name": name, "addr": "127.9.9.9:7946", "status": status, "tags": tags, "since": None, "failures": 0}
+
+
+def finding(kind, what, urgent=False):
+    return {"kind": kind, "what": what, "urgent": urgent, "since": None, "members": [], "count": 0, "remedy": "Fix it."}
+
 
 @pytest.fixture(name="start")
 def _start(cluster, chromium):
@@ -81,6 +113,144 @@ def test_it_follows_the_cluster(cluster, start):
     page.wait(HEADLINE, "web failed")
     page.wait(ROWS, ["web", MARKUP, "first"])  # failed ones come first
     assert page.browser.complaints == []
+
+
+def test_a_dead_agent_is_not_shown_as_current_and_its_restart_is_noticed(start):
+    agent, _, page = start("-tag=run=1")
+    page.wait(HEADLINE, "This agent is alone")
+    page.wait(DIMMED, False)
+    agent.kill()
+    page.wait(HEADLINE, "The agent on first does not answer")
+    page.wait(DIMMED, True)
+    page.wait("document.title.startsWith('Status unknown')", True)
+    agent.extra.append("-tag=run=2")
+    agent.start()
+    page.wait_texts(".tag", ["run 2"])
+    page.wait(DIMMED, False)
+
+
+def test_a_hung_agent_is_not_shown_as_current(start):
+    agent, _, page = start()
+    page.wait(HEADLINE, "This agent is alone")
+    agent.process.send_signal(signal.SIGSTOP)
+    try:
+        page.wait(DIMMED, True)
+        page.wait(HEADLINE, "The agent on first does not answer")
+    finally:
+        agent.process.send_signal(signal.SIGCONT)
+    page.wait(DIMMED, False)
+
+
+def test_a_failing_service_is_the_headline_and_its_reason_is_shown(cluster, start):
+    config = cluster.new_path("services", ".json")
+    with open(config, "w") as file:
+        json.dump({"services": {"db": {"port": 5432, "check": f"tcp://{next_host()}:{next_port()}"}}}, file)
+    _, _, page = start(f"-config-file={config}")
+    page.wait(LEVEL, "bad")
+    page.wait(f"/db is failing/.test({HEADLINE})", True)
+    page.wait("/connection refused/i.test(document.querySelector('main').innerText)", True)
+    page.wait_texts("#service-list span", ["db", "0 of 1 healthy", "1 failing"])
+
+
+def test_the_headline_has_the_severity_of_the_worst_finding(start):
+    _, _, page = start()
+    members = [member("a"), member("b")]
+    slow, flapping = finding("slow", "Slow"), finding("flapping", "b flaps")
+    for findings, level, texts in [
+            ([], "ok", ["Healthy", "All 2 members are alive"]),
+            ([slow], "warn", ["1 warning", "All 2 members are alive", "Slow"]),
+            ([slow, flapping], "warn", ["2 warnings", "b flaps", "Slow"]),
+            ([finding("failed", "c failed", True), slow], "bad", ["1 urgent problem, 1 warning", "c failed", "Slow"])]:
+        page.show(members, findings)
+        page.wait(LEVEL, level)
+        page.wait_texts("#severity, h1, #advice b", texts)
+    page.show([*members, member("c", "failed")])
+    page.wait(HEADLINE, "2 of 3 members are alive")
+
+
+def test_services_are_counted_by_the_rules_of_their_tags(start):
+    _, _, page = start()
+    web = {"svc:web": "80:passing"}
+    page.show([
+        member("ok", **web), member("weighted", **{"svc:WEB": "80:passing:5:later"}),
+        member("dead", "failed", **web), member("gone", "left", **web),
+        member("sick", health="failing", **web), member("unknown-state", **{"svc:web": "80:later"}),
+        member("drained", **web, **{"serf:maint": "on"}),
+        member("other", **{"svc:web2": "0:passing", "svc:web": "99999:passing", "svc:-": "80:passing", "svc:x": "80"})])
+    page.wait_texts("#service-list span", ["web", "2 of 6 healthy", "1 failed, 2 failing, 1 in maintenance",
+                                           "web2", "1 of 1 healthy", ""])
+    page.click("#service-list [data-filter='svc:web2=*']")
+    page.wait(ROWS, ["other"])
+    page.wait("""new Set([...document.querySelectorAll('#counts .mark')].map(mark => {
+      const style = getComputedStyle(mark, '::before');
+      return style.clipPath + style.borderWidth;
+    })).size""", 5)  # alive, failed, unhealthy, maintenance and left differ in shape
+
+
+def test_tags_match_exactly_and_a_dead_rack_stays_visible(start):
+    _, _, page = start()
+    page.show([member("a", rack="iad-1"), member("b", rack="iad-10"), member("c", rack="IAD-1"),
+               member("d", "failed", rack='the "old" one'), member("e", subrack="iad-1")])
+    page.click("#tags [data-filter='rack=iad-1']")
+    page.wait(ROWS, ["a"])
+    page.click("#tags button:has(em)")
+    page.wait(ROWS, ["d"])
+    page.wait_texts("#groups [data-card=failed] button > *", ['the "old" one', "0 of 1 alive", "1 failed"])
+    page.browser.press("Escape")
+    page.browser.press("/")
+    page.browser.type("rack=iad*")
+    page.wait(ROWS, ["a", "b", "c"])
+
+
+def test_the_map_is_the_default_only_if_distances_carry_information(start):
+    _, _, page = start()
+    members = [member(f"m{n}", rack=f"r{n % 3}", role=f"role{n % 2}") for n in range(8)]
+
+    def coordinates(noise, offset):
+        return [{"name": f"m{n}", "height": 1e-5, "adjustment": 0,
+                 "vector": [noise * (axis == n) + offset(n) * (axis == 0) for axis in range(8)]} for n in range(8)]
+    for noise, offset, view in [(.0002, lambda n: 0, "by rack"), (.01, lambda n: 0, "by rack"),
+                                (.0002, lambda n: .05 * (n == 3), "by rack"),  # one slow machine
+                                (1e-6, lambda n: .05 * (n % 2), "by network distance")]:
+        page.show(members, coordinates=coordinates(noise, offset))
+        page.wait(VIEW, view)
+    page.wait("document.querySelector('#canvas').ariaLabel", "8 members in 2 groups")
+    page.browser.evaluate("document.querySelector('#view').focus()")
+    page.browser.press("ArrowUp")
+    page.wait_texts("#groups b", ["role0", "role1"])
+    assert page.browser.complaints == []
+
+
+def test_the_keyboard_opens_details_below_the_row_and_a_tag_cannot_replace_the_status(start):
+    _, _, page = start()
+    others = [member("a"), member("c")]
+    page.show([*others, member("b", Status="fine")])
+    for key in ("/", "ArrowDown", "ArrowDown", "Enter"):
+        page.browser.press(key)
+    above = "document.querySelector('#details')?.previousSibling.cells[1].textContent"
+    page.wait(above, "b")
+    page.show([*others, member("b", "failed", Status="fine")])  # the row moves to the top
+    page.wait(ROWS, ["b", "a", "c"])
+    page.wait(above, "b")
+    page.wait(FOCUS, "b")
+    page.wait_texts("#details-facts > :first-child > *, #details-tags div > *", ["Status", "failed", "Status", "fine"])
+    page.wait_texts("#details code", ["serf force-leave -prune b"])
+    page.show([*others, member("b", "failed")], [finding("cut-off", "Isolated", True)])
+    page.wait_texts("#details code", [])
+    page.browser.press("Escape")
+    page.wait(above, None)
+    page.wait(FOCUS, "b")
+    assert page.browser.complaints == []
+
+
+def test_markup_in_tags_and_findings_stays_text(start):
+    _, _, page = start()
+    page.show([member(MARKUP, **{MARKUP: MARKUP}), member("b", **{MARKUP: MARKUP}), member("c", **{MARKUP: "c"})],
+              [finding("failed", MARKUP, True), finding("slow", MARKUP)])
+    page.click("#groups [data-member]")
+    page.wait_texts("h1, #advice b, #groups > :first-child b, #details-title, #details-tags dt", [MARKUP] * 5)
+    page.wait(VIEW, f"by {MARKUP}")
+    page.wait("document.images.length", 0)
 
 
 def test_the_tag_of_a_failing_check_is_highlighted(start):
@@ -126,6 +296,7 @@ def test_a_hidden_tab_stops_polling_and_resumes_when_shown(cluster, start):
     show = "Object.defineProperty(document, 'hidden', {value: %s, configurable: true}); watch()"
     page.browser.evaluate(show % "true")
     page.wait("loops.size", 0)
+    page.wait("document.title.startsWith('Paused')", True)
     cluster.agent(OURS, "second", join=[agent], profile="local")
     page.browser.evaluate(show % "false")
     page.wait(ROWS, ["first", "second"])

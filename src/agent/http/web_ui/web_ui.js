@@ -4,16 +4,19 @@
 // of a reverse proxy. Data from the cluster is untrusted, and is only ever inserted as text, never
 // as markup.
 
-const ROWS = 100, CHANGES = 60, POLL_MS = 2000, SLOW_MS = 20000, TIMEOUT_MS = 10000, STRIP_MS = 3600000;
-const ORDER = {failed: 0, leaving: 1, alive: 2, left: 3, none: 4};
+const ROWS = 100, CHANGES = 60, SERVICES = 48, GROUPS = 48, GROUP_MARKS = 240;
+const POLL_MS = 2000, SLOW_MS = 20000, STALE_MS = 7000, TIMEOUT_MS = 10000, STRIP_MS = 3600000;
+// The states of a member, worst first. Alive members can also be "unhealthy" or in "maintenance".
+const ORDER = {failed: 0, unhealthy: 1, maintenance: 2, leaving: 3, alive: 4, left: 5, none: 6};
 const VERBS = {"member-join": "joined", "member-return": "returned", "member-leave": "left", "member-failed": "failed",
                "member-update": "changed tags", "member-reap": "was removed"};
 
 const members = new Map();  // name -> entry of v1/members
 const places = new Map();   // name -> entry of v1/coordinates
 let history = [], began;    // entries of v1/history, oldest first, and its start time
-let self = "", stats = null, findings = [], revision = -1, lastResponse = 0;
-let status = "", words = [], shown = ROWS, sort = "status", backwards = false, chosen = "";
+let self = "", stats = null, findings = [], revision = "";
+let lastResponse = 0, problem = "";  // when the findings last arrived, and why they did not since
+let status = "", terms = [], shown = ROWS, sort = "status", backwards = false, chosen = "";
 
 const $ = id => document.getElementById(id);
 
@@ -32,16 +35,67 @@ const setText = (element, text) => {
   if (element.textContent !== text) element.textContent = text;
 };
 
+// Sets data attributes. A button with `filter`, `status` or `member` is handled by onClick.
+function data(element, values) {
+  Object.assign(element.dataset, values);
+  return element;
+}
+
+// Each state has its own shape, so that nothing depends on color.
+const mark = (state, ...content) => data(make("span", "mark", ...content), {state});
+
+// Replaces the children only if they differ, which preserves selected text, and keeps the focus.
+function update(box, children) {
+  const next = make("div", "", ...children), old = box.childNodes, focused = document.activeElement;
+  if (old.length === next.childNodes.length && [...old].every((node, i) => node.isEqualNode(next.childNodes[i]))) return;
+  const target = box !== focused && box.contains(focused) && JSON.stringify(focused.dataset);
+  box.replaceChildren(...next.childNodes);
+  if (target) [...box.querySelectorAll("button")].find(button => JSON.stringify(button.dataset) === target)?.focus({preventScroll: true});
+}
+
+const pairs = list => list.map(([name, ...value]) => make("div", "", make("dt", "", name), make("dd", "", ...value)));
+
+const isCurrent = () => !problem && !document.hidden && Date.now() - lastResponse < STALE_MS;
+// The time that the data describes. Ages and the timeline stop when the agent stops answering.
+const dataTime = () => isCurrent() ? Date.now() : lastResponse;
+
 const number = value => value.toLocaleString("en");
 const plural = (count, word) => `${number(count)} ${word}${count === 1 ? "" : "s"}`;
 
 // --- members ---
 
-const countOf = wanted => {
-  let count = 0;
-  for (const member of members.values()) count += member.status === wanted;
-  return count;
-};
+// Derives `state` and `services` from the tags, by the rules of wire/service_tags.h.
+function readHealth(member) {
+  const tags = Object.entries(member.tags);
+  const machine = tags.some(([key]) => key === "serf:maint") ? "maintenance"
+    : tags.some(([key, value]) => /^health$/i.test(key) && value === "failing") ? "unhealthy" : "alive";
+  member.services = [];
+  for (const [key, value] of tags) {
+    const [, name] = /^svc:([A-Za-z\d](?:[\w-]{0,60}[A-Za-z\d])?)$/.exec(key) || [];
+    const [, port, own, weight] = /^(\d+):([^:]+)(?::(\d*)(?::.*)?)?$/s.exec(value) || [];
+    if (!name || !own || port > 65535 || weight > 65535) continue;
+    const state = member.status !== "alive" ? member.status
+      : own === "maint" || machine === "maintenance" ? "maintenance" : own === "passing" ? machine : "unhealthy";
+    member.services.push({key, name, port: Number(port), state});
+  }
+  const states = [machine, ...member.services.map(service => service.state)];
+  member.state = member.status !== "alive" ? member.status : states.sort((a, b) => ORDER[a] - ORDER[b])[0];
+  return member;
+}
+
+const plainTags = member => Object.entries(member.tags).filter(([key]) => !member.services.some(service => service.key === key));
+const isIn = (member, wanted) => member.status === wanted || member.state === wanted;
+const present = () => [...members.values()].filter(member => member.status !== "left");
+const countOf = (wanted, list = [...members.values()]) => list.filter(member => isIn(member, wanted)).length;
+
+function groupBy(list, keyOf) {
+  const groups = new Map();
+  for (const item of list) {
+    const key = keyOf(item);
+    (groups.get(key) || groups.set(key, []).get(key)).push(item);
+  }
+  return groups;
+}
 
 function direct(a, b) {
   let sum = 0;
@@ -59,7 +113,7 @@ function distance(a, b) {
   return adjusted > 0 ? adjusted : plain;
 }
 
-const roundTrip = member => member.name === self ? NaN
+const roundTrip = member => member.name === self || member.status !== "alive" ? NaN
   : distance(places.get(self), places.get(member.name));
 
 function milliseconds(seconds) {
@@ -68,24 +122,48 @@ function milliseconds(seconds) {
 }
 
 function ago(time) {
-  const seconds = Math.max(0, (Date.now() - Date.parse(time)) / 1000);
+  const seconds = Math.max(0, (dataTime() - Date.parse(time)) / 1000);
   if (isNaN(seconds)) return "";
   for (const [size, unit] of [[86400, "d"], [3600, "h"], [60, "min"]])
     if (seconds >= size) return `${Math.floor(seconds / size)} ${unit}`;
   return seconds < 10 ? "just now" : `${Math.floor(seconds / 10) * 10} s`;
 }
 
-const textOf = member => [member.name, member.addr, member.status,
-  ...Object.entries(member.tags).map(pair => pair.join("="))].join("\n").toLowerCase();
+const tagsOf = member => Object.entries(member.tags).map(pair => pair.join("="));
 
-const matches = member => (!status || member.status === status)
-  && (!words.length || words.every(word => textOf(member).includes(word)));
+// Returns the test for one word of the filter. KEY=VALUE matches a whole tag, so that rack=iad-1
+// does not select iad-10; it ignores case unless a member has exactly this tag. KEY=PREFIX* matches
+// the start of a value. A quoted word is a JSON string and has no wildcard.
+function parseTerm(word) {
+  const isPrefix = /^[^"].*\*$/.test(word);
+  try {
+    if (word[0] === '"') word = JSON.parse(word);
+  } catch {
+    word = word.slice(1);  // the closing quote has not been typed yet
+  }
+  const lower = word.toLowerCase(), hasExactly = member => tagsOf(member).includes(word);
+  if (!word.includes("="))
+    return member => [member.name, member.addr, member.status, member.state, ...tagsOf(member)].join("\n").toLowerCase().includes(lower);
+  if (!isPrefix && [...members.values()].some(hasExactly)) return hasExactly;
+  return member => member.name.toLowerCase().includes(lower)
+    || tagsOf(member).some(tag => isPrefix ? tag.toLowerCase().startsWith(lower.slice(0, -1)) : tag.toLowerCase() === lower);
+}
+
+const termFor = (key, value) => /[\s"*\p{C}]/u.test(key + value) ? JSON.stringify(`${key}=${value}`) : `${key}=${value}`;
+
+function filterButton(filter, className, ...content) {
+  const button = data(make("button", className, ...content), {filter});
+  button.setAttribute("aria-pressed", $("filter").value === filter);
+  return button;
+}
+
+const matches = member => (!status || isIn(member, status)) && terms.every(term => term(member));
 
 const names = new Intl.Collator("en", {numeric: true});
 
 // The sort key of each column. Members without a value sort last.
 const SORTS = {
-  status: member => ORDER[member.status],
+  status: member => ORDER[member.state],
   rtt: member => -roundTrip(member),
   since: member => -Date.parse(member.since),
   failures: member => -member.failures,
@@ -108,8 +186,9 @@ function sorted() {
 // --- the member table ---
 
 const COLUMNS = [["status", "Status"], ["name", "Name"], ["", "Address"], ["rtt", "Round trip"],
-                 ["since", "Since"], ["failures", "Failures"], ["", "Tags"]];
+                 ["since", "Since"], ["failures", "Failures"], ["", "Services and tags"]];
 const rows = new Map();
+const detailsRow = $("details");
 
 function makeColumns() {
   $("columns").append(...COLUMNS.map(([key, title]) => {
@@ -131,135 +210,185 @@ function makeColumns() {
   }));
 }
 
-function makeRow() {
+function makeRow(name) {
   const row = make("tr", "", ...["state short", "name", "short", "number", "short", "number failures", "tags"]
     .map(kind => make("td", kind)));
-  row.onclick = () => choose(row.name);
-  row.cells[0].append(make("span", "status"));
+  row.onclick = () => getSelection().isCollapsed && choose(name);
+  const button = make("button", "", name);
+  button.onclick = event => {
+    event.stopPropagation();
+    choose(name);
+  };
+  row.cells[1].append(button);
   return row;
 }
+
+const STATE_TEXTS = {unhealthy: "failing", maintenance: "in maintenance"};
+const stateText = ({status, state}) => state === status ? status : `${status}, ${state}`;
+const serviceText = ({state}) => state === "alive" ? "passing" : STATE_TEXTS[state] || "unavailable";
 
 function fillRow(row, member) {
   const [state, name, address, rtt, since, failures, tags] = row.cells;
   const flaps = member.failures > 0;
-  row.name = member.name;
-  row.className = member.status === "failed" ? "hot" : "";
-  state.firstChild.dataset.status = member.status;
-  setText(state.firstChild, member.status);
-  setText(name, clean(member.name));
+  row.className = (member.status === "failed" ? "hot" : "") + (member.name === chosen ? " open" : "");
+  update(state, [mark(member.state, stateText(member))]);
+  name.firstChild.setAttribute("aria-expanded", member.name === chosen);
   setText(address, clean(member.addr));
   setText(rtt, milliseconds(roundTrip(member)));
   setText(since, ago(member.since));
   since.title = member.since || "";
   setText(failures, flaps ? number(member.failures) : "");
   failures.title = flaps ? `${plural(member.failures, "failure")} seen by this agent` : "";
-  const key = JSON.stringify(member.tags);
-  if (row.tags !== key)
-    tags.replaceChildren(...Object.entries(member.tags).map(([tag, value]) =>
-      make("span", /^(\d+:)?failing(:|$)/.test(value) ? "tag bad" : "tag",
-           make("i", "", tag + " "), value)));
-  row.tags = key;
+  update(tags, [
+    ...member.services.map(service => make("span", "service", mark(service.state,
+      service.name + (STATE_TEXTS[service.state] ? " " + serviceText(service) : "")))),
+    ...plainTags(member).map(([tag, value]) => make("span", value === "failing" ? "tag bad" : "tag", make("i", "", tag + " "), value))]);
 }
 
 function drawList() {
-  const list = sorted(), visible = list.slice(0, shown), body = $("rows");
+  const list = sorted(), body = $("rows"), focused = document.activeElement;
+  const visible = list.filter((member, place) => place < shown || member.name === chosen);
   const kept = new Set(visible.map(member => member.name));
   for (const [name, row] of rows)
     if (!kept.has(name)) {
       row.remove();
       rows.delete(name);
     }
-  visible.forEach((member, place) => {
-    let row = rows.get(member.name);
-    if (!row) rows.set(member.name, row = makeRow());
-    fillRow(row, member);
-    if (body.children[place] !== row) body.insertBefore(row, body.children[place] || null);
-  });
+  if (!kept.has(chosen)) detailsRow.remove();
+  let next = body.firstChild;
+  const place = row => row === next ? next = row.nextSibling : body.insertBefore(row, next);
+  for (const member of visible) {
+    if (!rows.has(member.name)) rows.set(member.name, makeRow(member.name));
+    fillRow(rows.get(member.name), member);
+    place(rows.get(member.name));
+    if (member.name !== chosen) continue;
+    place(detailsRow);
+    drawDetails(member);
+  }
+  if (focused !== document.activeElement && body.contains(focused)) focused.focus({preventScroll: true});  // its row moved
   for (const cell of $("columns").children)
     if (cell.dataset.key === sort && sort !== "status")
       cell.setAttribute("aria-sort", backwards ? "descending" : "ascending");
     else
       cell.removeAttribute("aria-sort");
   $("none").hidden = list.length > 0 || members.size === 0;
+  $("clear").hidden = !status && terms.length === 0;
   $("more").hidden = list.length <= shown;
   setText($("matching"), list.length === members.size ? "" : `${number(list.length)} of ${number(members.size)}`);
   setText($("more"), `Show ${number(Math.min(ROWS * 5, list.length - shown))} more of ${number(list.length)}`);
 }
 
-// --- the summary ---
+// --- the headline ---
 
-// Returns the headline, which tells an on-call engineer whether to act.
-function summary() {
-  const there = countOf("alive") + countOf("leaving"), urgent = findings.find(finding => finding.urgent);
-  if (urgent) return urgent.what + when(urgent);
-  return there === 1 ? "This agent is alone" : `All ${number(there)} members are alive`;
+// Returns the finding for the headline. The headline is about the cluster, so warnings about this
+// agent's own load or solitude stay below it.
+const leadFinding = () => !isCurrent() ? undefined
+  : findings.find(finding => finding.urgent)
+    || findings.find(({kind}) => !/^(alone|slow|paused|maintenance)$/.test(kind))
+    || findings.find(({kind}) => kind === "maintenance");
+
+function memberSummary() {
+  const alive = countOf("alive") + countOf("leaving"), failed = countOf("failed");
+  if (failed) return `${number(alive)} of ${number(alive + failed)} members ${alive === 1 ? "is" : "are"} alive`;
+  return alive === 1 ? "This agent is alone" : `All ${number(alive)} members are alive`;
+}
+
+// Returns the level, its label, the headline and the text below it.
+function verdict() {
+  const age = lastResponse ? ` Everything below is from ${moment(lastResponse)} and may be out of date.` : "";
+  if (problem)
+    return ["lost", "Status unknown", self ? `The agent on ${self} does not answer` : "The agent does not answer",
+            [`${problem}${age} Check the agent, or open the web UI of another member.`]];
+  if (!isCurrent()) return ["wait", document.hidden ? "Paused" : "Updating", "Waiting for the agent", [age]];
+  const urgent = findings.filter(finding => finding.urgent).length, warnings = findings.length - urgent, lead = leadFinding();
+  const label = [urgent && plural(urgent, "urgent problem"), warnings && plural(warnings, "warning")].filter(Boolean).join(", ");
+  return [urgent ? "bad" : warnings ? "warn" : "ok", label || "Healthy",
+          lead ? lead.what + when(lead) : memberSummary(), lead ? explain(lead) : []];
+}
+
+function drawVerdict() {
+  const [level, label, headline, text] = verdict(), current = isCurrent();
+  document.body.dataset.level = level;
+  document.body.classList.toggle("stale", !current);
+  setText($("severity"), label);
+  setText($("summary"), clean(headline));
+  $("summary").classList.toggle("long", headline.length > 70);
+  update($("remedy"), text);
+  $("connection").dataset.state = current ? "live" : level;
+  setText($("connection"), current ? "Live" : !problem ? "Connecting" : lastResponse ? `No answer since ${moment(lastResponse)}` : "No answer");
+  document.title = `${level === "ok" ? "" : label + " \u2013 "}${self && clean(self) + " \u2013 "}Serf`;
 }
 
 const clock = (time, seconds) => new Date(time).toLocaleTimeString("en",
   {hourCycle: "h23", hour: "2-digit", minute: "2-digit", second: seconds ? "2-digit" : undefined});
 const day = time => new Date(time).toLocaleDateString("en", {day: "numeric", month: "short"});
-const isOld = time => Date.now() - Date.parse(time) > 72000000;
+const isOld = time => Date.now() - new Date(time) > 72000000;
 
 const moment = time => isOld(time) ? day(time) : clock(time, true);
 const when = ({kind, since}) => !since ? ""
-  : (/-differs|-taken/.test(kind) ? " since " : kind === "flapping" ? ", last at " : isOld(since) ? " on " : " at ") + moment(since);
+  : (kind === "flapping" ? ", last at " : !/^(failed|cut-off|paused|events-)/.test(kind) ? " since " : isOld(since) ? " on " : " at ") + moment(since);
 
+// The counts are also the legend of the overview.
 function drawCounts() {
-  const counts = Object.keys(ORDER).map(key => [key, countOf(key)])
-    .filter(([key, count]) => count > 0 || key === status);
-  const box = $("counts");
-  while (box.children.length > counts.length) box.lastChild.remove();
-  while (box.children.length < counts.length) {
-    const button = make("button", "status", make("b", ""), make("span", ""));
-    button.onclick = () => filterStatus(button.dataset.status);
-    box.append(button);
-  }
-  counts.forEach(([key, count], place) => {
-    const button = box.children[place];
-    button.dataset.status = key;
+  update($("counts"), ["alive", ...Object.keys(ORDER).filter(key => key !== "alive")].flatMap(key => {
+    const count = countOf(key);
+    if (count === 0 && key !== status) return [];
+    const text = key === "maintenance" ? "in maintenance" : key;
+    const button = data(make("button", "", mark(key, make("b", "", number(count)), " " + text)), {status: key});
     button.setAttribute("aria-pressed", key === status);
-    setText(button.firstChild, number(count));
-    setText(button.lastChild, key);
-  });
-}
-
-function filterStatus(wanted) {
-  status = status === wanted ? "" : wanted;
-  shown = ROWS;
-  draw();
+    return [button];
+  }));
 }
 
 // --- findings ---
 
 const coded = text => text.split("`").map((part, i) => i % 2 ? make("code", "", part) : part);
 
+// Returns the members that a finding is about, and its fix.
+function explain({members: all, count, remedy}) {
+  const listed = [...all].sort(names.compare).slice(0, 8), more = count > listed.length ? ` and ${number(count - listed.length)} more` : "";
+  return [...listed.length > 1 ? [make("p", "name", listed.join(", ") + more)] : [], make("p", "", ...coded(remedy))];
+}
+
 function drawAdvice() {
-  const key = JSON.stringify(findings), list = $("advice");
-  if (list.key === key) return;
-  list.key = key;
-  const first = findings.find(finding => finding.urgent);  // already shown in the headline
-  list.replaceChildren(...findings.map(finding => {
-    const {urgent, what, members: all, count, remedy} = finding, names = all.slice(0, 8);
-    const more = count > names.length && names.length ? ` and ${number(count - names.length)} more` : "";
-    const item = make("li", "", ...finding === first ? [] : [make("b", "", what + when(finding))],
-      ...names.length > 1 ? [make("span", "name", names.join(", ") + more), make("br", "")] : [], ...coded(remedy));
-    item.dataset.level = urgent ? "bad" : "warn";
-    return item;
-  }));
+  const lead = leadFinding();
+  update($("advice"), findings.filter(finding => finding !== lead).map(finding => data(make("li", "",
+    mark(finding.urgent ? "failed" : "unhealthy", finding.urgent ? "Urgent" : "Warning"),
+    make("div", "", make("b", "", finding.what + when(finding)), ...explain(finding))), {level: finding.urgent ? "bad" : "warn"})));
 }
 
 function drawFacts() {
+  $("agent").hidden = !stats;
   if (!stats) return;
   const {serf, runtime} = stats, score = Number(serf.health_score);
   const facts = {
-    Health: score === 0 ? "good" : `answers are missing (score ${score})`,
+    "Local health": score === 0 ? "probes are answered" : `probes go unanswered (score ${score})`,
     Gossip: serf.encrypted === "true" ? "encrypted" : "not encrypted",
-    "Messages waiting": number(Number(serf.intent_queue) + Number(serf.event_queue) + Number(serf.query_queue)),
+    "Queued messages": number(Number(serf.intent_queue) + Number(serf.event_queue) + Number(serf.query_queue)),
     Files: findings.some(finding => finding.kind === "file-unsaved") ? "unsaved changes" : "saved",
     Version: runtime.version,
   };
-  $("facts").replaceChildren(...Object.entries(facts).map(([name, value]) =>
-    make("div", "", make("dt", "", name), make("dd", "", value))));
+  update($("facts"), pairs(Object.entries(facts)));
+}
+
+// --- services ---
+
+// Describes what is wrong with some members or service instances, such as "2 failed, 1 failing".
+const troubles = (list, texts) => ["failed", "unhealthy", "maintenance", "leaving"]
+  .map(state => [countOf(state, list), texts[state] || state]).filter(([count]) => count)
+  .map(([count, text]) => `${number(count)} ${text}`).join(", ");
+
+function drawServices() {
+  const services = [...groupBy(present().flatMap(member => member.services), ({name}) => name.toLowerCase())].map(([name, instances]) => {
+    const healthy = countOf("alive", instances), broken = countOf("failed", instances) + countOf("unhealthy", instances);
+    return {name, instances, healthy, state: broken ? healthy ? "unhealthy" : "failed" : healthy ? "alive" : "maintenance"};
+  }).sort((a, b) => ORDER[a.state] - ORDER[b.state] || names.compare(a.name, b.name));
+  $("services").hidden = services.length === 0;
+  setText($("services-note"), services.length > SERVICES ? `${SERVICES} of ${number(services.length)}, the least healthy first` : "");
+  update($("service-list"), services.slice(0, SERVICES).map(({name, instances, healthy, state}) =>
+    data(filterButton(`svc:${name}=*`, "card", mark(state, make("b", "name", name)),
+      make("span", "", `${number(healthy)} of ${number(instances.length)} healthy`),
+      make("span", "quiet", troubles(instances, STATE_TEXTS))), {card: state})));
 }
 
 // --- history ---
@@ -294,8 +423,7 @@ function describe({event, names}) {
 
 function drawChanges() {
   const changes = recentChanges();
-  if (changes.length === 0) $("changes").replaceChildren(make("li", "quiet", "None in the last day"));
-  else $("changes").replaceChildren(...changes.map(change => {
+  update($("changes"), changes.length === 0 ? [make("li", "quiet", "None in the last day")] : changes.map(change => {
     const time = make("time", "", moment(change.time));
     time.dateTime = change.time;
     return make("li", "", time, make("div", "", ...describe(change)));
@@ -305,25 +433,29 @@ function drawChanges() {
 // Draws the timeline of the last hour: a bar for the failures in each minute, and a mark for each
 // event.
 function drawStrip() {
-  const canvas = $("strip"), {pen, width, height, color} = paint(canvas), now = Date.now();
+  const canvas = $("strip"), {pen, width, height, color} = paint(canvas), now = dataTime();
   const x = time => width * (1 - (now - time) / STRIP_MS), base = height - 18, start = Math.max(0, x(began));
   const failures = new Array(60).fill(0), events = [];
   for (const {time, event, name} of history) {
-    const age = now - Date.parse(time);
-    if (age < 0 || age >= STRIP_MS) continue;
+    const age = Math.max(0, now - Date.parse(time));  // the agent's clock may be ahead
+    if (age >= STRIP_MS) continue;
     if (event === "member-failed") failures[Math.floor(age / 60000)]++;
     if (event === "user") events.push([x(now - age), name]);
   }
   pen.fillStyle = color("line");
-  pen.fillRect(start, base, width - start, 1);
+  pen.fillRect(0, base, width, 1);
+  for (let at = start - 1; at > 0; at -= 6) pen.fillRect(at, 14, 1, base - 14);
+  $("unrecorded").hidden = start === 0;
+  pen.font = "12px system-ui, sans-serif";
   pen.fillStyle = color("failed");
   failures.forEach((count, minute) => {
     const size = Math.min(base - 14, 6 + 7 * Math.log2(count || 1));
-    if (count) pen.fillRect(x(now - (minute + 1) * 60000) + 1, base - size, width / 60 - 2, size);
+    const left = x(now - (minute + 1) * 60000) + 1, bar = width / 60 - 2, textWidth = pen.measureText(count).width;
+    if (count) pen.fillRect(left, base - size, bar, size);
+    if (count && (textWidth <= bar || count === Math.max(...failures)))
+      pen.fillText(count, Math.min(left + (bar - textWidth) / 2, width - textWidth), base - size - 3);
   });
-  pen.font = "12px system-ui, sans-serif";
   pen.fillStyle = color("quiet");
-  if (start > 160) pen.fillText("This agent started", start - 8 - pen.measureText("This agent started").width, base - 4);
   for (let time = now - now % 600000; time > now - STRIP_MS; time -= 600000) {
     const text = clock(time), at = x(time), half = pen.measureText(text).width / 2;
     pen.fillRect(at, base, 1, 4);
@@ -332,7 +464,8 @@ function drawStrip() {
   let free = 0;
   for (const [at, name] of events) {
     pen.fillStyle = color("accent");
-    pen.fillRect(at - 1, 12, 2, base - 12);
+    pen.fillRect(at - 1, 14, 2, base - 14);
+    pen.fillRect(at - 3, 14, 6, 6);
     const text = clean(name.slice(0, 24)), size = pen.measureText(text).width, left = Math.min(at - 1, width - size);
     if (left < free) continue;
     pen.fillText(text, left, 9);
@@ -353,55 +486,127 @@ function paint(canvas) {
 
 // --- member details ---
 
-function drawDetails() {
-  const member = members.get(chosen), box = $("details");
-  box.hidden = !member;
-  if (!member) return;
+// Facts, services and tags are separate lists, so that a tag cannot pose as a fact.
+function drawDetails(member) {
   const past = history.filter(({event, name}) => name === chosen && event === "member-failed").slice(-3).reverse();
-  const facts = {
-    Status: member.status + (member.since ? ` since ${moment(member.since)}` : ""), Address: member.addr, "Round trip": milliseconds(roundTrip(member)),
-    Failures: past.length ? past.map(({time}) => moment(time)).join(", ") : "",
-    ...member.tags,
-  };
-  // People paste this command, so offer it only if the name needs no shell quoting.
-  const command = member.status === "failed" && /^[\w][\w.-]*$/.test(chosen)
-    ? [make("p", "quiet", "To remove it for good:"), make("code", "", `serf force-leave -prune ${chosen}`)] : [];
-  $("details-title").textContent = clean(chosen);
-  $("details-facts").replaceChildren(...Object.entries(facts).filter(([, value]) => value).map(([name, value]) =>
-    make("div", "", make("dt", "", name), make("dd", "", value))), ...command);
+  setText($("details-title"), clean(chosen));
+  update($("details-facts"), pairs([
+    ["Status", stateText(member)], ["Since", member.since && moment(member.since)], ["Address", member.addr],
+    ["Round trip", milliseconds(roundTrip(member))], ["Last failures", past.map(({time}) => moment(time)).join(", ")],
+  ].filter(([, value]) => value)));
+  update($("details-services"), pairs(member.services.map(service =>
+    [service.name, mark(service.state, serviceText(service) + (service.port ? `, port ${service.port}` : ""))])));
+  update($("details-tags"), pairs(plainTags(member).map(([tag, value]) => [tag, filterButton(termFor(tag, value), "link", value || "(empty)")])));
+  // People paste this command, so offer it only if the name needs no shell quoting. An isolated
+  // agent sees healthy members as failed.
+  const removable = member.status === "failed" && /^\w[\w.-]*$/.test(chosen) && isCurrent() && !findings.some(({kind}) => kind === "cut-off");
+  update($("details-advice"), [
+    ...findings.filter(finding => finding.members.includes(chosen)).map(finding =>
+      make("p", "", mark(finding.urgent ? "failed" : "unhealthy", finding.what))),
+    ...removable ? [make("p", "", "To remove it permanently: ", make("code", "", `serf force-leave -prune ${chosen}`))] : []]);
 }
 
 function choose(name) {
   chosen = name === chosen ? "" : name;
   draw();
+  if (detailsRow.isConnected) detailsRow.scrollIntoView({block: "nearest"});
+}
+
+// Opens the details of a member that was clicked outside the table.
+function reveal(name) {
+  if (!members.has(name)) return;
+  if (!matches(members.get(name))) clearFilter();
+  chosen = name;
+  draw();
+  rows.get(name).scrollIntoView({block: "center"});
+  rows.get(name).querySelector("button").focus({preventScroll: true});
 }
 
 // --- tags ---
 
+// Returns [tag, Map of value -> members] for each tag that divides the members. Failed members
+// count, so that a dead rack stays visible.
+function dividingTags() {
+  const tags = groupBy(present().flatMap(member => plainTags(member).map(([tag, value]) => ({tag, value, member}))), ({tag}) => tag);
+  return [...tags].map(([tag, list]) => [tag, new Map([...groupBy(list, ({value}) => value)]
+    .sort(([a], [b]) => names.compare(a, b)).map(([value, group]) => [value, group.map(({member}) => member)]))])
+    .filter(([tag, values]) => values.size > 1 && !/^(serf|job):/.test(tag)).sort(([a], [b]) => names.compare(a, b));
+}
+
 // For each tag with few distinct values, shows how many members have each value. This makes the
 // progress of a rollout visible.
-function drawTags() {
-  const tags = new Map();
-  for (const member of members.values())
-    if (member.status === "alive")
-      for (const [tag, value] of Object.entries(member.tags)) {
-        const counts = tags.get(tag) || tags.set(tag, new Map()).get(tag);
-        counts.set(value, (counts.get(value) || 0) + 1);
-      }
-  const few = [...tags].filter(([, counts]) => counts.size > 1 && counts.size <= 6)
-    .sort(([a], [b]) => names.compare(a, b)).slice(0, 8);
-  const key = JSON.stringify(few.map(([tag, counts]) => [tag, ...counts]));
-  if ($("tags").key === key) return;
-  $("tags").key = key;
-  $("tags").replaceChildren(...few.map(([tag, counts]) => make("div", "", make("dt", "", tag),
-    make("dd", "", ...[...counts].sort((a, b) => b[1] - a[1]).map(([value, count]) => {
-      const button = make("button", "", make("b", "", value || "(empty)"), ` ${number(count)}`);
-      button.onclick = () => {
-        $("filter").value = `${tag}=${value}`;
-        search();
-      };
-      return button;
-    })))));
+function drawTags(tags) {
+  update($("tags"), pairs(tags.filter(([, values]) => values.size <= 6).slice(0, 8).map(([tag, values]) =>
+    [tag, ...[...values].map(([value, list]) => {
+      const failed = countOf("failed", list);
+      return filterButton(termFor(tag, value), "", make("b", "", value || "(empty)"), ` \u00d7${number(list.length)}`,
+        ...failed ? [make("em", "", ` (${number(failed)} failed)`)] : []);
+    })])));
+}
+
+// --- the overview: members grouped by a tag, or on a map ---
+
+const PREFERRED_TAGS = [/(^|[-_./])rack$/i, /(^|[-_./])(zone|az)$/i, /(^|[-_./])(dc|datacenter|region|site)$/i, /^role$/i, /^/];
+const MAP_VIEW = "map", ALL_VIEW = "all";  // every other view is "=" and a tag
+let chosenView = "", hasTopology = false;
+
+const median = values => values.sort((a, b) => a - b)[values.length >> 1];
+
+// Decides whether distances carry information: a typical member must have near neighbors, and
+// others that are several times as far and at least 2 ms away. A few slow machines do not count as a
+// site. The thresholds are lower once the map is shown, so that the view does not flip back and forth.
+function findTopology() {
+  const all = [...places.values()], step = Math.ceil(all.length / 100), sample = all.filter((_, i) => i % step === 0);
+  if (sample.length < 4) return false;
+  const near = [], far = [], slack = hasTopology ? .7 : 1;
+  for (const a of sample) {
+    const others = sample.filter(b => b !== a), outliers = Math.max(1, Math.floor(others.length / 10));
+    near.push(Math.min(...others.map(b => distance(a, b))));
+    far.push(others.map(b => direct(a.vector, b.vector)).sort((x, y) => y - x)[outliers]);
+  }
+  return median(far) >= slack * Math.max(.002, 5 * median(near));
+}
+
+// Prefers tags that name a failure domain. A tag that is unique to each member groups nothing.
+function defaultView(tags) {
+  const total = present().length, rank = tag => PREFERRED_TAGS.findIndex(pattern => pattern.test(tag));
+  const useful = tags.filter(([tag, values]) => {
+    const tagged = [...values.values()].flat().length;
+    return 2 * tagged >= total && !values.has("failing") && (values.size < tagged || rank(tag) < PREFERRED_TAGS.length - 1);
+  }).map(([tag]) => tag).sort((a, b) => rank(a) - rank(b));
+  return hasTopology ? MAP_VIEW : useful.length ? "=" + useful[0] : ALL_VIEW;
+}
+
+function makeGroup(title, filter, list) {
+  const label = [make("b", "name", title), make("span", "", `${number(countOf("alive", list))} of ${number(list.length)} alive`),
+                 make("span", "quiet", troubles(list, {maintenance: "in maintenance"}))];
+  const marks = list.sort((a, b) => ORDER[a.state] - ORDER[b.state] || names.compare(a.name, b.name)).slice(0, GROUP_MARKS).map(member => {
+    const element = data(mark(member.state), {member: member.name});
+    element.title = `${clean(member.name)}: ${stateText(member)}`;
+    element.classList.toggle("faded", !matches(member));
+    return element;
+  });
+  const box = make("div", "marks", ...marks, list.length > GROUP_MARKS ? `+${number(list.length - GROUP_MARKS)}` : "");
+  box.setAttribute("aria-hidden", true);  // the label and the table say the same
+  const card = list[0].state === "failed" && 2 * countOf("failed", list) < list.length ? "unhealthy" : list[0].state;
+  return data(make("div", "card", filter ? filterButton(filter, "", ...label) : make("p", "", ...label), box), {card});
+}
+
+function drawOverview(tags) {
+  tags = tags.filter(([, values]) => values.size <= GROUPS);
+  const views = new Map([...tags.map(([tag]) => ["=" + tag, "by " + tag]), ...places.size > 1 ? [[MAP_VIEW, "by network distance"]] : [], [ALL_VIEW, "ungrouped"]]);
+  const view = views.has(chosenView) ? chosenView : defaultView(tags), isMap = view === MAP_VIEW;
+  update($("view"), [...views].map(([value, text]) => new Option(clean(text), value)));
+  if ($("view").value !== view) $("view").value = view;
+  $("view").hidden = views.size === 1;
+  $("plane").hidden = $("map-note").hidden = !isMap;
+  $("groups").hidden = isMap;
+  if (isMap) return drawMap();
+  const [tag, values = []] = tags.find(([tag]) => "=" + tag === view) || [];
+  const rest = present().filter(member => tag === undefined || !Object.hasOwn(member.tags, tag));
+  $("groups").classList.toggle("dense", members.size > 150);
+  update($("groups"), [...[...values].map(([value, list]) => makeGroup(value || "(empty)", termFor(tag, value), list)),
+    ...rest.length ? [makeGroup(tag === undefined ? "All members" : `No ${tag}`, "", rest)] : []]);
 }
 
 // --- the map ---
@@ -429,10 +634,11 @@ function choosePivots(points) {
   return pivots;
 }
 
-let arranged = 0;  // counts the layouts
+let arranged = 0, needsLayout = true;  // the number of layouts, and whether the last is outdated
 
 function arrange() {
   arranged++;
+  needsLayout = false;
   const points = [...places.values()].filter(place => members.has(place.name));
   const fresh = points.every(point => !spots.has(point.name));
   const at = points.map((point, i) => spots.get(point.name)
@@ -485,8 +691,8 @@ function findIslands(reach) {
 // Names an island after the tag value that most of its members have and few others do.
 function nameIsland(island) {
   const here = new Map(), everywhere = new Map();
-  const count = (map, list) => list.forEach(({member}) => Object.values(member.tags)
-    .forEach(value => /^\d*$/.test(value) || map.set(value, (map.get(value) || 0) + 1)));  // skips ports
+  const count = (map, list) => list.forEach(({member}) => plainTags(member)
+    .forEach(([, value]) => /^\d*$/.test(value) || map.set(value, (map.get(value) || 0) + 1)));  // skips ports
   count(here, island);
   count(everywhere, pixels);
   const others = pixels.length - island.length;
@@ -524,7 +730,21 @@ function fit(width, height, spacing) {
   if (pixels.length <= DOTS) separate(spacing);
 }
 
+// Draws the same shapes as the style sheet's marks.
+function drawMark(pen, state, x, y, size) {
+  const lines = (...points) => points.forEach(([dx, dy], i) => pen[i ? "lineTo" : "moveTo"](x + dx * size, y + dy * size));
+  pen.beginPath();
+  if (state === "failed") for (const side of [-1, 1]) lines([side, -1], [-side, 1]);
+  else if (state === "maintenance") for (const side of [-.5, .5]) lines([side, -1], [side, 1]);
+  else if (state === "unhealthy") lines([0, -1.3], [1.3, 1], [-1.3, 1]);
+  else pen.arc(x, y, size, 0, state === "leaving" ? Math.PI : 7);
+  pen.lineWidth = size / (state === "left" ? 3 : 1.8);
+  if (["failed", "maintenance", "left"].includes(state)) pen.stroke();
+  else pen.fill();
+}
+
 function drawMap() {
+  if (needsLayout) arrange();
   const canvas = $("canvas"), {pen, width, height, color} = paint(canvas);
   const many = spots.size > 30, radius = many ? spots.size > 300 ? 2 : 4 : 5, halo = many ? 15 : 20;
   const key = [width, height, arranged, members.size].join();
@@ -547,14 +767,12 @@ function drawMap() {
   pen.lineWidth = 2;
   pen.stroke();
   pen.fill();
-  for (const state of ["left", "alive", "leaving", "failed"])
+  for (const state of Object.keys(ORDER).reverse())
     for (const {member, x, y} of pixels)
-      if (member.status === state) {
+      if (member.state === state) {
         pen.globalAlpha = matches(member) ? 1 : .15;
-        pen.fillStyle = color(state);
-        pen.beginPath();
-        pen.arc(x, y, state === "failed" ? radius + 1 : radius, 0, 7);
-        pen.fill();
+        pen.fillStyle = pen.strokeStyle = color(state);
+        drawMark(pen, state, x, y, state === "failed" ? Math.max(3, radius) : radius);
       }
   pen.globalAlpha = 1;
   for (const {name, x, y} of pixels)
@@ -566,19 +784,19 @@ function drawMap() {
         pen.arc(x, y, radius + 4, 0, 7);
         pen.stroke();
       }
-  label(pen, many, halo, color, width);
+  label(pen, many || 3 * islands.length <= pixels.length, halo, color, width);
   if (!$("tip").hidden) point(pointed);
-  const placed = pixels.length, missing = countOf("alive") - pixels.filter(({member}) => member.status === "alive").length;
+  const placed = pixels.length, missing = present().filter(({name}) => !spots.has(name)).length;
   canvas.setAttribute("aria-label", `${plural(placed, "member")} in ${plural(islands.length, "group")}`);
   setText($("map-note"), placed === 0 ? "Members appear here when their distance is known."
-    : "The closer two members are, the faster they reach each other. The ring is this agent."
-      + (missing > 0 ? ` Not measured yet: ${number(missing)}.` : ""));
+    : "Members that are close together have low latency between them. This agent is circled."
+      + (missing > 0 ? ` Not shown for lack of measurements: ${plural(missing, "member")}.` : ""));
 }
 
-// Labels the members, or the islands if there are many members. A label goes above or below its
+// Labels the members, or the islands if the members are crowded. A label goes above or below its
 // target, and is omitted if it would cover a dot or another label.
-function label(pen, many, halo, color, width) {
-  const taken = [], texts = many
+function label(pen, crowded, halo, color, width) {
+  const taken = [], texts = crowded
     ? islands.filter(island => island.length > 1).sort((a, b) => b.length - a.length).map(island => {
       const xs = island.map(pixel => pixel.x), ys = island.map(pixel => pixel.y);
       return [nameIsland(island), (Math.min(...xs) + Math.max(...xs)) / 2, Math.min(...ys), Math.max(...ys)];
@@ -618,7 +836,7 @@ function point(event) {
   $("canvas").style.cursor = found ? "pointer" : "";
   if (!found) return;
   const {member, x, y} = found, rtt = milliseconds(roundTrip(member));
-  tip.textContent = `${clean(member.name)}\n${member.status}${rtt && ` \u00b7 ${rtt}`}`;
+  tip.textContent = `${clean(member.name)}\n${stateText(member)}${rtt && ` \u00b7 ${rtt}`}`;
   tip.style.left = Math.max(0, Math.min(x + 12, $("plane").clientWidth - tip.offsetWidth)) + "px";
   tip.style.top = Math.max(0, Math.min(y + 12, $("plane").clientHeight - tip.offsetHeight)) + "px";
 }
@@ -630,42 +848,47 @@ let drawing = 0;
 function draw() {
   clearTimeout(drawing);
   drawing = 0;
+  drawVerdict();
+  $("data").hidden = members.size === 0;
   if (members.size === 0) return;
-  const bad = findings.filter(finding => finding.urgent).length;
-  setText($("summary"), clean(summary()));
   setText($("self"), clean(self));
-  document.title = `${bad ? `(${bad}) ` : ""}${clean(self)} \u2013 Serf`;
-  for (const part of [drawCounts, drawAdvice, drawStrip, drawTags, drawList, drawChanges, drawDetails, drawFacts, drawMap])
-    part();
+  const tags = dividingTags();
+  for (const part of [drawCounts, drawAdvice, drawServices, drawOverview, drawTags, drawList, drawChanges, drawFacts, drawStrip])
+    part(tags);
 }
 
 const drawSoon = () => drawing ||= setTimeout(draw, 250);
-
-function connection(state, text) {
-  $("connection").dataset.state = state;
-  setText($("connection"), text);
-}
 
 // --- polling the agent ---
 
 async function fetchJson(path) {
   const answer = await fetch(path, {signal: AbortSignal.timeout(TIMEOUT_MS)});
-  if (!answer.ok) throw new Error(path);
+  if (!answer.ok) throw Object.assign(new Error(path), {status: answer.status});
   return answer.json();
 }
 
 async function readMembers() {
   const [list, past] = await Promise.all([fetchJson("v1/members"), fetchJson("v1/history")]);
   members.clear();
-  for (const member of list.members) members.set(member.name, member);
+  for (const member of list.members) members.set(member.name, readHealth(member));
   [history, began] = [past.history, Date.parse(past.since)];
-  arrange();
+  needsLayout = true;
 }
 
+// Only this task decides whether the page is current. Revisions start over when the agent restarts,
+// so they are compared together with its start time.
 async function readFindings() {
-  const answer = await fetchJson("v1/findings");
-  if (answer.revision !== revision) await readMembers();
-  [findings, revision, self] = [answer.findings, answer.revision, answer.name];
+  try {
+    const answer = await fetchJson("v1/findings"), latest = `${answer.since} ${answer.revision}`;
+    if (latest !== revision) await readMembers();
+    [findings, revision, self] = [answer.findings, latest, answer.name];
+    [lastResponse, problem] = [Date.now(), ""];
+  } catch (error) {
+    revision = "";
+    problem = error.status ? `The server returned HTTP status ${error.status}.`
+      : error.name === "TimeoutError" ? "The request timed out."
+      : error.name === "SyntaxError" ? "The response is not JSON." : "The connection failed.";
+  }
 }
 
 // Counters and coordinates change constantly and matter less, so they are polled less often.
@@ -674,7 +897,8 @@ async function readSlowly() {
   stats = counters;
   places.clear();
   for (const place of list.coordinates) places.set(place.name, place);
-  arrange();
+  hasTopology = findTopology();
+  needsLayout = true;
 }
 
 // Polling stops while the tab is hidden.
@@ -682,16 +906,10 @@ const loops = new Map();  // task -> its timer, or 0 while its request is in fli
 
 async function repeat(task, delay) {
   loops.set(task, 0);
-  try {
-    await task();
-    lastResponse = Date.now();
-    connection("live", "Live");
-    drawSoon();
-  } catch {
-    connection("lost", lastResponse ? `No answer since ${clock(lastResponse, true)}` : "No answer");
-  }
+  const wait = await task().then(() => delay, () => POLL_MS);
+  drawSoon();
   if (document.hidden) loops.delete(task);
-  else loops.set(task, setTimeout(repeat, delay, task, delay));
+  else loops.set(task, setTimeout(repeat, wait, task, delay));
 }
 
 function watch() {
@@ -702,39 +920,84 @@ function watch() {
       loops.delete(task);
     } else if (!document.hidden && timer === undefined) repeat(task, delay);
   }
+  drawVerdict();
 }
 
 // --- user input ---
 
 function search() {
-  words = $("filter").value.toLowerCase().split(/\s+/).filter(Boolean);
+  terms = ($("filter").value.match(/"(\\.|[^"\\])*"?|\S+/g) || []).map(parseTerm);
   shown = ROWS;
   draw();
 }
 
+function clearFilter() {
+  $("filter").value = status = "";
+  search();
+}
+
+// Handles every element that filters the table or opens a member. A second click ends the filter.
+function onClick(event) {
+  const target = event.target.closest("[data-filter], [data-status], [data-member]");
+  if (!target) return;
+  const {filter, status: wanted, member} = target.dataset, isOn = target.getAttribute("aria-pressed") === "true";
+  if (member !== undefined) return reveal(member);
+  if (filter) $("filter").value = isOn ? "" : filter;
+  else status = isOn ? "" : wanted;
+  const isOutside = !$("list").contains(target);
+  search();
+  if (isOn || !isOutside) return;
+  $("list").focus({preventScroll: true});
+  $("list").scrollIntoView({block: "nearest"});
+}
+
+// Moves the focus to the next or previous member. The filter box comes before the first one.
+function moveFocus(event, step) {
+  const stops = [$("filter"), ...$("rows").querySelectorAll("td.name button")], place = stops.indexOf(event.target);
+  if (place < 0) return;
+  event.preventDefault();
+  stops[place + step]?.focus();
+}
+
+function onKey(event) {
+  if (event.ctrlKey || event.metaKey) return;
+  if (event.key === "/" && event.target !== $("filter")) {
+    event.preventDefault();
+    $("filter").focus();
+  } else if (event.key === "ArrowDown" || event.key === "ArrowUp") {
+    moveFocus(event, event.key === "ArrowDown" ? 1 : -1);
+  } else if (event.key === "Escape" && detailsRow.isConnected) {
+    event.preventDefault();
+    rows.get(chosen).querySelector("button").focus();
+    choose(chosen);
+  } else if (event.key === "Escape") {
+    clearFilter();
+  }
+}
+
+document.onclick = onClick;
+document.onkeydown = onKey;
 $("filter").oninput = search;
+$("clear").onclick = () => {
+  clearFilter();
+  $("list").focus({preventScroll: true});
+};
+$("view").onchange = () => {
+  chosenView = $("view").value;
+  draw();
+};
 $("more").onclick = () => {
   shown += ROWS * 5;
   draw();
 };
 $("canvas").onpointermove = $("canvas").onpointerdown = point;
 $("canvas").onpointerleave = () => $("tip").hidden = true;
-$("canvas").onclick = event => {
-  const found = nearest(event);
-  choose(found ? found.name : "");
-};
-document.onkeydown = event => {
-  if (event.key === "/" && event.target !== $("filter") && !event.ctrlKey && !event.metaKey) {
-    event.preventDefault();
-    $("filter").focus();
-  } else if (event.key === "Escape" && (words.length || status || chosen)) {
-    $("filter").value = status = chosen = "";
-    search();
-  }
-};
+$("canvas").onclick = event => reveal(nearest(event)?.name);
 document.onvisibilitychange = watch;
 matchMedia("(prefers-color-scheme: dark)").onchange = drawSoon;
-new ResizeObserver(drawSoon).observe($("plane"));
-setInterval(drawSoon, 60000);
+new ResizeObserver(drawSoon).observe($("strip"));
+// Notices a request that hangs, and a computer that wakes from sleep.
+setInterval(() => isCurrent() || document.body.classList.contains("stale") || draw(), 1000);
+detailsRow.remove();
 makeColumns();
 watch();
