@@ -19,19 +19,19 @@ enum {
     PAUSE_CHURN_FACTOR = 2,
 };
 
-void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason)
+void anti_entropy_push_pull(struct swim *swim, uint32_t member, enum push_pull_reason reason)
 {
     static const char *const reasons[] = {
         [PUSH_PULL_PERIODIC] = "periodic",
         [PUSH_PULL_CHURN] = "much of the member list is new or unconfirmed",
         [PUSH_PULL_MISSING_EVENTS] = "user events are missing",
         [PUSH_PULL_AFTER_REJOIN] = "no state was received since the restart",
+        [PUSH_PULL_DIGEST_DIFFERS] = "its state digest differs from ours",
     };
     assert(reason < sizeof reasons / sizeof *reasons);
     struct core *core = swim->core;
-    uint32_t member;
     if (swim->config.push_pull_interval == 0 || local_leave_stage(swim) == LEAVE_ANNOUNCED ||
-        core_pick_alive(core, 1, &member, MEMBER_NONE) == 0)
+        (member == MEMBER_NONE && core_pick_alive(core, 1, &member, MEMBER_NONE) == 0))
         return;
     struct span name = member_name(&core->table, member);
     core_log(core, LOG_LEVEL_TRACE, "memberlist: Requesting a push/pull with %.*s: %s",
@@ -40,6 +40,11 @@ void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason)
     stream_table_dial(swim, STREAM_KIND_ANTI_ENTROPY, &to,
                       member_at(&core->table, member)->identity,
                       core->now + swim->config.tcp_timeout);
+}
+
+void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason)
+{
+    anti_entropy_push_pull(swim, MEMBER_NONE, reason);
 }
 
 /* --- the periodic push/pull --- */

@@ -1,5 +1,5 @@
 /* Anti-entropy: decides when to do a push/pull with a random member (memberlist specification,
- * 7.2). All of them go through swim_request_push_pull.
+ * 7.2). All of them go through anti_entropy_push_pull, as do those of state_digest.h.
  *
  * Gossip reaches every member only with high probability, and the periodic push/pull repairs the
  * rest. That is enough for ordinary churn. When a large part of the cluster joins at once, there is
@@ -22,6 +22,9 @@ struct anti_entropy {
     uint64_t churn;
     uint64_t decayed_at; /* `churn` includes the decay up to this time */
 };
+
+/* Implements swim_request_push_pull, with the given live member, or a random one for MEMBER_NONE. */
+void anti_entropy_push_pull(struct swim *swim, uint32_t member, enum push_pull_reason reason);
 
 /* Starts the periodic push/pull. */
 void anti_entropy_start(struct swim *swim);

@@ -69,12 +69,14 @@ static void send_next_ping(struct swim *swim, struct identity_probe *probe)
     struct endpoint to = identity_endpoint(target);
     uint64_t end = swim->core->now + (schedule->pings - probe->pings) * schedule->interval;
     probe->pings++;
-    ping_send(swim, &to, identity_name(target), probe->sequence, WITHOUT_GOSSIP);
+    if (!schedule->anonymous)
+        ping_send(swim, &to, identity_name(target), probe->sequence, WITHOUT_GOSSIP);
     if (schedule->indirect && probe->pings == 2)
         ask_helpers(swim, probe);
-    if (probe->pings > 1 && probe->stream == 0 && swim->config.tcp_pings) {
+    if ((probe->pings > 1 || schedule->anonymous) && probe->stream == 0 && swim->config.tcp_pings) {
         struct tcp_ping ping = {.sequence = probe->sequence,
                                 .deadline = end > probe->tcp_deadline ? end : probe->tcp_deadline,
+                                .anonymous = schedule->anonymous,
                                 .done = on_tcp_ping_done};
         probe->stream = tcp_ping_open(swim, probe->identity, &ping);
     }

@@ -119,6 +119,7 @@ void ping_answer(struct swim *swim, const struct endpoint *from, const struct pi
         .sequence = ping->sequence,
         .answer = buffer_span(&answer),
         .payload = swim->scratch.failed ? SPAN_EMPTY : buffer_span(&swim->scratch),
+        .digests = requester.is_sender ? state_digest_for_ack(swim) : 0,
     };
     send_reply(swim, &requester, MESSAGE_ACK, &ack_structure, &ack);
 }

@@ -154,6 +154,16 @@ static enum error_code problem_code(const struct stream_problem *problem)
     return ERROR_UNSPECIFIED;
 }
 
+static uint32_t first_listed_member(const struct swim *swim, const struct swim_stream *stream)
+{
+    struct push_pull_reader reply;
+    struct push_node_state node;
+    if (!push_pull_open(&reply, stream_reader_message(&stream->reader)) ||
+        !push_pull_next(&reply, &node))
+        return MEMBER_NONE;
+    return swim_find_member(swim, node.name);
+}
+
 void stream_report_join(struct swim *swim, const struct swim_stream *stream, const char *error)
 {
     assert(stream->kind == STREAM_KIND_JOIN);
@@ -164,6 +174,7 @@ void stream_report_join(struct swim *swim, const struct swim_stream *stream, con
                  .self = stream->push_pull.reached_self,
                  .refused = error && stream->stage != STREAM_STAGE_CONNECTING,
                  .new_members = stream->push_pull.new_members,
+                 .first_member = error ? MEMBER_NONE : first_listed_member(swim, stream),
                  .error = span_text(error),
                  .code = problem_code(&stream->reader.problem)},
     };

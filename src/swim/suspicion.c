@@ -1,6 +1,7 @@
 /* Suspicion timers, from the first suspect message until the member refutes or is declared dead. */
 #include "suspicion.h"
 
+#include "datagram.h"
 #include "ping.h"
 #include "state.h"
 #include "swim_internal.h"
@@ -9,6 +10,8 @@
 
 #include <assert.h>
 #include <stdlib.h>
+
+enum { DIRECT_MEMBERS_MAX = 32 };
 
 static const uint64_t out_of_memory_retry = NANOSECONDS_PER_S;
 
@@ -150,6 +153,15 @@ void suspicion_on_ack(struct swim *swim, uint32_t sequence)
     }
 }
 
+void suspicion_send_directly(struct swim *swim, enum message_type type,
+                             const struct suspect_message *message)
+{
+    assert(type == MESSAGE_SUSPECT || type == MESSAGE_DEAD);
+    if (swim->core->table.swim_count <= DIRECT_MEMBERS_MAX &&
+        swim_rule_enabled(swim, SWIM_RULE_DIRECT_SUSPICION))
+        datagram_send_to_live(swim, RECIPIENTS_ALL, type, &suspect_structure, message);
+}
+
 void suspicion_on_timer(struct swim *swim, struct timer *timer)
 {
     assert(timer->kind == TIMER_SUSPICION);
@@ -167,6 +179,7 @@ void suspicion_on_timer(struct swim *swim, struct timer *timer)
     core_log(swim->core, LOG_LEVEL_INFO,
              "memberlist: Marking %.*s as failed, suspect timeout reached (%u peer confirmations)",
              SPAN_PRINT(dead.node), suspicion->confirmations);
+    suspicion_send_directly(swim, MESSAGE_DEAD, &dead);
     state_apply_dead(swim, &dead);
 }
 

@@ -64,6 +64,12 @@ void suspicion_cancel(struct swim *swim, uint32_t member);
 /* Handles an ack that may answer a final ping. Any other ack is ignored. */
 void suspicion_on_ack(struct swim *swim, uint32_t sequence);
 
+/* In a small cluster, sends this member's own suspect or dead message directly to every live member.
+ * Such a cluster gossips each message only a few times. If half of it has just died, most copies go
+ * to the dead, and a survivor that misses the confirmations waits for the longest timeout. */
+void suspicion_send_directly(struct swim *swim, enum message_type type,
+                             const struct suspect_message *message);
+
 void suspicion_on_timer(struct swim *swim, struct timer *timer);
 uint32_t suspicion_count(const struct swim *swim);
 void suspicion_fini(struct swim *swim);

@@ -39,6 +39,7 @@ static const struct msgpack_field ack_fields[] = {
     {MSGPACK_NAME("Answer"), FIELD_BYTES, offsetof(struct ack_message, answer), 2, true},
     {MSGPACK_NAME("Payload"), FIELD_BYTES, offsetof(struct ack_message, payload), 1, false},
     {MSGPACK_NAME("SeqNo"), FIELD_U32, offsetof(struct ack_message, sequence), 0, false},
+    {MSGPACK_NAME("Sum"), FIELD_U32, offsetof(struct ack_message, digests), 3, true},
 };
 const struct msgpack_structure ack_structure = STRUCTURE(ack_fields);
 

@@ -67,6 +67,7 @@ struct ack_message {
     uint32_t sequence;
     struct span payload; /* encoded as nil if `data` is NULL */
     struct span answer;  /* cserf only: to the question in the ping; usually empty */
+    uint32_t digests;    /* a cserf extension (state_digest.h); omitted if 0 */
 };
 
 struct nack_message {

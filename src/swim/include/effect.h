@@ -248,6 +248,8 @@ struct effect {
             bool self;            /* the address led back to the local member */
             bool refused;         /* it failed after the connection was established */
             uint32_t new_members; /* members that joined, returned or moved through it */
+            /* The first member in the reply, or MEMBER_NONE. A cserf member lists itself first. */
+            uint32_t first_member;
             struct span error;
             enum error_code code; /* the cause of the error, if it has a code */
         } join;

@@ -40,6 +40,9 @@ struct swim_hooks {
     /* Appends the Serf layer's part of a push/pull. Required. */
     void (*local_state)(void *context, const struct swim_state_request *request,
                         struct buffer *out);
+    /* Returns a sum of hashes over the part of that state on which all members should agree. Call
+     * swim_note_user_state_change whenever the result may have changed. May be NULL. */
+    uint64_t (*user_state_sum)(void *context);
     /* Appends the payload of an outgoing ack. May be NULL. */
     void (*ack_payload)(void *context, struct buffer *out);
     /* Reports the round-trip time and ack payload of a successful direct probe. May be NULL. */
@@ -105,12 +108,13 @@ uint32_t swim_join(struct swim *swim, const struct endpoint *to, uint64_t dial_t
  * already sent; that join runs to its end. */
 bool swim_cancel_join(struct swim *swim, uint32_t stream);
 
-/* Every reason for a push/pull with a random member. */
+/* Every reason for a push/pull that is not a join. */
 enum push_pull_reason {
     PUSH_PULL_PERIODIC,       /* push_pull_interval has passed */
     PUSH_PULL_CHURN,          /* much of the member list is new, or unconfirmed after a pause */
     PUSH_PULL_MISSING_EVENTS, /* there is a gap in the Lamport times of the user events */
     PUSH_PULL_AFTER_REJOIN,   /* a restarted member has met its peers by gossip only */
+    PUSH_PULL_DIGEST_DIFFERS, /* an ack shows that the probed member knows something else */
 };
 
 /* Starts a push/pull with a random alive member. Does nothing if push_pull_interval is 0. The
@@ -120,6 +124,9 @@ void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason);
 /* Starts a push/pull with the member at an address. Returns the stream id, or 0 if no stream is
  * available or the local member has left. */
 uint32_t swim_push_pull_with(struct swim *swim, const struct endpoint *to);
+
+/* Notes that the result of the user_state_sum hook may have changed. Takes constant time. */
+void swim_note_user_state_change(struct swim *swim);
 
 /* Returns whether any peer's state has been received through a push/pull yet. */
 bool swim_has_remote_state(const struct swim *swim);
@@ -147,6 +154,9 @@ struct identity_probe_schedule {
     uint32_t pings;    /* at least 1; from the second one on, TCP is tried as well */
     uint64_t interval; /* the wait after each ping */
     bool indirect;     /* with the second ping, ask a few members to ping the address too */
+    /* Ask whether any agent answers, whatever its name. This uses only TCP, because a UDP ack
+     * carries gossip, which would introduce the members of a foreign cluster. */
+    bool anonymous;
 };
 
 /* Starts checking whether a member called `name` (1 to MEMBER_NAME_SIZE_MAX bytes) answers at

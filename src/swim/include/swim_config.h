@@ -15,11 +15,13 @@ enum swim_rule {
     SWIM_RULE_LAST_PING = 8,     /* a suspect is pinged once more before it is declared dead */
     SWIM_RULE_SECOND_PROBE = 32, /* a probe during which the process stalled is repeated */
     SWIM_RULE_PROMPT = 64,       /* an update after a quiet period is gossiped immediately */
-    SWIM_RULE_ANTI_ENTROPY = 128,     /* members do extra push/pulls after many have joined */
-    SWIM_RULE_ADDRESS_CONFLICT = 256, /* the holder of a name is probed when another claims it */
-    SWIM_RULE_PAUSE_RECOVERY = 512,   /* a long pause makes the member list unconfirmed */
-    SWIM_RULE_DIRECT_LEAVE = 1024,    /* a leave is also sent directly to each member */
-    SWIM_RULE_DEAD_FILTER = 2048,     /* a dead member is sent only its own dead message */
+    SWIM_RULE_ANTI_ENTROPY = 128,      /* members do extra push/pulls after many have joined */
+    SWIM_RULE_ADDRESS_CONFLICT = 256,  /* the holder of a name is probed when another claims it */
+    SWIM_RULE_PAUSE_RECOVERY = 512,    /* a long pause makes the member list unconfirmed */
+    SWIM_RULE_DIRECT_LEAVE = 1024,     /* a leave is also sent directly to each member */
+    SWIM_RULE_DEAD_FILTER = 2048,      /* a dead member is sent only its own dead message */
+    SWIM_RULE_DIRECT_SUSPICION = 4096, /* a small cluster is told of a failed probe directly */
+    SWIM_RULE_STATE_DIGESTS = 8192,    /* a probe that reveals a difference starts a push/pull */
 };
 
 struct swim_config {

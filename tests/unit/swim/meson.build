@@ -16,6 +16,7 @@ foreach name : [
     'test_rate_limit',
     'test_refutation',
     'test_state',
+    'test_state_digest',
     'test_state_old_protocol',
     'test_stream_dispatch',
     'test_stream_eviction',
