@@ -16,6 +16,7 @@ enum {
     BUCKET = 8,      /* receipts per hash bucket, newest first */
     COPIES_MASK = 7, /* the bits of a receipt that stand for predecessors */
     REPEATS = 4,     /* retransmissions of an unconfirmed event */
+    TAIL = 8,        /* the newest messages, which are repeated to a single silent member */
     /* Messages are kept for this many probe intervals, by when a crash is almost certain to have
      * been noticed. */
     PROBES_UNTIL_SUSPECT = 10,
@@ -173,8 +174,7 @@ static uint64_t flush_packet(struct serf *serf, uint32_t member)
 /* Sends each forwarded message from `begin` up to `end` to the predecessors whose copy of it is
  * missing. `is_due`, if not NULL, selects among the messages. Returns the bytes sent. */
 static uint64_t retransmit_to_predecessors(struct serf *serf, uint32_t begin, uint32_t end,
-                                           bool (*is_due)(struct serf *,
-                                                          const struct forwarded_message *))
+                                           bool (*is_due)(struct serf *, uint32_t position))
 {
     assert(begin <= end && end <= serf->overlay.repair.count);
     const struct overlay_repair *repair = &serf->overlay.repair;
@@ -187,7 +187,7 @@ static uint64_t retransmit_to_predecessors(struct serf *serf, uint32_t begin, ui
         for (uint32_t position = begin; position < end; position++) {
             const struct forwarded_message *forwarded = forwarded_at(repair, position);
             if (!(copies_of(serf, atom_span(forwarded->message)) >> i & 1) &&
-                (!is_due || is_due(serf, forwarded)))
+                (!is_due || is_due(serf, position)))
                 bytes += retransmit(serf, atom_span(forwarded->message), member);
         }
         bytes += flush_packet(serf, member);
@@ -208,21 +208,67 @@ static uint64_t repair_lost_copies(struct serf *serf)
 }
 
 /* Queries are not repeated, because they expire soon. */
-static bool is_unconfirmed(struct serf *serf, const struct forwarded_message *forwarded)
+static bool is_repeatable(const struct serf *serf, const struct forwarded_message *forwarded)
 {
     assert(forwarded->due <= serf->core.now);
     uint64_t since = serf->core.now - forwarded->due;
-    int copies = __builtin_popcountll(copies_of(serf, atom_span(forwarded->message)));
     return forwarded->message->bytes[0] == SERF_USER_EVENT && since >= pass_interval &&
-           since < (1 + REPEATS) * pass_interval &&
-           2 * (uint32_t)copies < serf->overlay.topology.predecessors.count;
+           since < (1 + REPEATS) * pass_interval;
+}
+
+/* A single silent member gets only the newest events. It may well be dead, and otherwise they
+ * reveal the gap to it. */
+static uint32_t tail_begin(const struct overlay_repair *repair)
+{
+    return repair->checked > TAIL ? repair->checked - TAIL : 0;
+}
+
+static bool is_unconfirmed(struct serf *serf, uint32_t position)
+{
+    const struct forwarded_message *forwarded = forwarded_at(&serf->overlay.repair, position);
+    int copies = __builtin_popcountll(copies_of(serf, atom_span(forwarded->message)));
+    return is_repeatable(serf, forwarded) &&
+           (position >= tail_begin(&serf->overlay.repair) ||
+            2 * (uint32_t)copies < serf->overlay.topology.predecessors.count);
+}
+
+static uint64_t send_tail(struct serf *serf, uint32_t member)
+{
+    const struct overlay_repair *repair = &serf->overlay.repair;
+    uint64_t bytes = 0;
+    compound_reset(&serf->overlay.packet);
+    for (uint32_t position = tail_begin(repair); position < repair->checked; position++)
+        if (is_repeatable(serf, forwarded_at(repair, position)))
+            bytes += retransmit(serf, atom_span(forwarded_at(repair, position)->message), member);
+    return bytes + flush_packet(serf, member);
+}
+
+/* A suspect is not a predecessor, so no member misses its copies. It gets the newest events from
+ * those whose successor it is, until one pass after its refutation. */
+static uint64_t repair_suspect_successors(struct serf *serf)
+{
+    struct overlay_repair *repair = &serf->overlay.repair;
+    struct neighbors suspects = {.count = 0};
+    uint32_t members[NEIGHBORS_MAX];
+    uint32_t count = neighbors_collect_live(serf, &serf->overlay.topology.successors, members);
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        bool is_suspect = member_at(&serf->core.table, members[i])->state == NODE_SUSPECT;
+        if (is_suspect)
+            suspects.members[suspects.count++] = members[i];
+        if (is_suspect || neighbors_include(&repair->suspects, members[i]))
+            bytes += send_tail(serf, members[i]);
+    }
+    repair->suspects = suspects;
+    return bytes;
 }
 
 static uint64_t repair_unconfirmed_events(struct serf *serf)
 {
     if (!serf_uses(serf, SERF_MECHANISM_UNCONFIRMED_EVENTS))
         return 0;
-    return retransmit_to_predecessors(serf, 0, serf->overlay.repair.checked, is_unconfirmed);
+    return retransmit_to_predecessors(serf, 0, serf->overlay.repair.checked, is_unconfirmed) +
+           repair_suspect_successors(serf);
 }
 
 /* Sends a new successor the events that were forwarded since it joined. */

@@ -8,7 +8,9 @@
  *   message is sent back to it. A member then misses a message only if three copies to it are lost,
  *   and also the three that its successors send back.
  * - Unconfirmed events. An outage of a second loses every copy, including those repairs. So an
- *   event for which fewer than half of the copies arrived is sent again, a few times.
+ *   event for which fewer than half of the copies arrived is sent again, a few times. So
+ *   are the newest events, to any silent predecessor or suspect successor, because there may be no
+ *   later event that reveals their loss.
  * - New successors. If all predecessors of a member have crashed, it receives nothing and no member
  *   notices. Once they are suspect, other members become its predecessors and send it their recent
  *   events. The same brings recent events to a member that has just joined.
@@ -39,6 +41,7 @@ struct overlay_repair {
     uint32_t checked;            /* this many of the oldest were checked for lost copies */
     size_t bytes;                /* the total size of the messages */
     struct neighbors up_to_date; /* the successors that were sent those messages */
+    struct neighbors suspects;   /* the successors that were suspect at the last pass */
     uint64_t next_pass;          /* when the second and third repair run next */
 };
 

@@ -134,7 +134,7 @@ TEST(predecessor_that_sent_its_copy_gets_no_retransmission)
     serf_node_free(node);
 }
 
-TEST(event_with_few_copies_is_resent_four_more_times)
+TEST(event_with_few_copies_or_no_later_event_is_resent_four_more_times)
 {
     struct serf_config config = serf_node_config();
     /* No member becomes suspect, and messages stay buffered. */
@@ -143,8 +143,14 @@ TEST(event_with_few_copies_is_resent_four_more_times)
     serf_node_receive_event(node, "rare", "", 5);
     serf_node_receive_event(node, "common", "", 6);
     serf_node_receive_event(node, "common", "", 6);
+    for (uint64_t ltime = 7; ltime < 15; ltime++) /* push those two out of the tail */
+        for (int copy = 0; copy < RING_COUNT; copy++)
+            serf_node_receive_event(node, "complete", "", ltime);
+    serf_node_receive_event(node, "last", "", 15);
+    serf_node_receive_event(node, "last", "", 15);
     serf_node_receive_query(node, 7, 5);
     serf_node_run(node, SECONDS(20));
+    assert_resent_to_predecessors(node, "last", 2, 5);
     assert_resent_to_predecessors(node, "rare", 1, 5);
     assert_resent_to_predecessors(node, "common", 2, 1);
     assert_resent_to_predecessors(node, "q", 1, 1); /* Queries expire too soon to be repeated. */
