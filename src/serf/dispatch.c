@@ -169,6 +169,7 @@ static void shrink_received(struct serf *serf)
 static void member_joined(struct serf *serf, uint32_t member)
 {
     reconnect_member_joined(serf, member);
+    seed_members_member_joined(serf, member);
     members_handle_join(serf, member);
     collectors_member_joined(serf, member);
 }
@@ -214,6 +215,7 @@ static void handle_report(struct serf *serf, struct effect *effect)
         break;
     case EFFECT_SWIM_IDENTITY_PROBED:
         reconnect_probe_done(serf, effect->identity_probe.id, effect->identity_probe.answered);
+        seed_members_probe_done(serf, effect->identity_probe.id, effect->identity_probe.answered);
         name_conflict_probe_done(serf, effect->identity_probe.id, effect->identity_probe.answered);
         break;
     case EFFECT_SWIM_LEFT:
@@ -301,6 +303,9 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
     case TIMER_EVENT_QUANTUM:
     case TIMER_EVENT_QUIESCENT:
         events_flush(serf);
+        break;
+    case TIMER_PARTITION_PROBE:
+        reconnect_partition_timer(serf);
         break;
     case TIMER_REJOIN:
         reconnect_rejoin_timer(serf);

@@ -50,7 +50,9 @@ enum serf_mechanism {
     SERF_MECHANISM_SNAPSHOT_RECONNECT = 1 << 7, /* contact failed peers after a restart */
     SERF_MECHANISM_JOIN_CHECKS = 1 << 8,        /* contact the seeds again just after a join */
     SERF_MECHANISM_SEED_WATCH = 1 << 9,         /* and occasionally from then on */
-    SERF_MECHANISM_DIRECT_LEAVE = 1 << 10,      /* send a leave intent to each member */
+    SERF_MECHANISM_PARTITION_PROBE = 1 << 16, /* ping failed members while they are the majority */
+    SERF_MECHANISM_SEED_PROBE = 1 << 17,      /* probe a missing seed node by its name */
+    SERF_MECHANISM_DIRECT_LEAVE = 1 << 10,    /* send a leave intent to each member */
 };
 
 /* Most fields have the meaning of the field with the same name in HashiCorp Serf's Config. */
@@ -368,6 +370,16 @@ void serf_retry_join(struct serf *serf, uint64_t now, const struct span *address
 /* Returns whether, in several attempts in a row, every seed address has led back to the local
  * member. It is then probably the first member of its cluster. */
 bool serf_found_only_self(const struct serf *serf);
+
+/* A seed address at which an agent answers that is not in this cluster (seed_members.h). */
+struct foreign_seed {
+    struct endpoint address;
+    struct span expected; /* the member that was there; valid until the core is next changed */
+    uint64_t since;
+};
+
+/* Iterates over those addresses. `position` starts at 0. Returns false after the last one. */
+bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct foreign_seed *seed);
 
 /* Returns whether the snapshot lists peers, none of which has been found since the restart. */
 bool serf_is_rejoining(const struct serf *serf);

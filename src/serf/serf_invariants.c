@@ -111,7 +111,7 @@ static void check_joins(const struct serf *serf)
         joins++;
         streams += join->running_count;
         lookups += join->unresolved;
-        automatic += join->purpose == JOIN_ATTEMPT || join->purpose == JOIN_CHECK;
+        automatic += join->purpose != JOIN_COMMAND && join->purpose != JOIN_REJOIN;
     }
     assert(joins == serf->joins.count && joins <= JOINS_MAX);
     assert(streams == serf->joins.streams.count);

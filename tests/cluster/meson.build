@@ -13,6 +13,7 @@ foreach name : [
     'test_leaving',
     'test_membership',
     'test_moving',
+    'test_partition_healing',
     'test_protection',
     'test_queries',
     'test_readiness',

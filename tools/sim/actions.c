@@ -78,16 +78,14 @@ void simulation_force_leave(struct simulation *simulation, uint32_t member, uint
 }
 
 void simulation_join(struct simulation *simulation, uint32_t member, const struct span *addresses,
-                     size_t count, bool once)
+                     size_t count, enum join_mode mode)
 {
     struct machine *machine = &simulation->machines[member];
     if (!machine->serf || machine->leaving)
         return;
     uint64_t now = machine_now(simulation, machine);
-    /* All addresses belong to one cluster, so the member watches them, as in the container
-     * image. */
-    static const struct retry_join options = {.interval = retry_interval, .watch = true};
-    if (once)
+    struct retry_join options = {.interval = retry_interval, .watch = mode == JOIN_MODE_WATCH};
+    if (mode == JOIN_MODE_ONCE)
         serf_join(machine->serf, now, addresses, count, false);
     else
         serf_retry_join(machine->serf, now, addresses, count, &options);

@@ -43,7 +43,7 @@ def measure(requests: list[Request], jobs: int) -> list[tuple[Request, Result]]:
 # The paper measured Consul, which is multithreaded. Each component of Lifeguard is therefore measured with the multithreaded
 # stall model, and with cserf's own additions disabled. The values are those of enum swim_rule.
 BUDDY, NACKS, CONFIRMATIONS = 1, 2, 4
-OWN_RULES = 8 | 32 | 64 | 128
+OWN_RULES = 8 | 32 | 64 | 128 | 4096 | 8192
 EVERY_RULE = OWN_RULES | BUDDY | NACKS | CONFIRMATIONS
 
 

@@ -18,6 +18,8 @@ static const struct mechanism {
     {"query-retry", .serf = SERF_MECHANISM_QUERY_RETRY},
     {"prompt-gossip", .swim = SWIM_RULE_PROMPT},
     {"anti-entropy", .swim = SWIM_RULE_ANTI_ENTROPY},
+    {"state-digests", .swim = SWIM_RULE_STATE_DIGESTS},
+    {"direct-suspicion", .swim = SWIM_RULE_DIRECT_SUSPICION},
     {"final-ping", .swim = SWIM_RULE_LAST_PING},
     {"probe-restart", .swim = SWIM_RULE_SECOND_PROBE},
     {"pause-recovery", .swim = SWIM_RULE_PAUSE_RECOVERY},
@@ -27,6 +29,8 @@ static const struct mechanism {
     {"leave-challenge", .serf = SERF_MECHANISM_LEAVE_CHALLENGE},
     {"identity-probe", .serf = SERF_MECHANISM_IDENTITY_PROBE},
     {"snapshot-reconnect", .serf = SERF_MECHANISM_SNAPSHOT_RECONNECT},
+    {"partition-probe", .serf = SERF_MECHANISM_PARTITION_PROBE},
+    {"seed-probe", .serf = SERF_MECHANISM_SEED_PROBE},
     {"join-checks", .serf = SERF_MECHANISM_JOIN_CHECKS},
     {"seed-watch", .serf = SERF_MECHANISM_SEED_WATCH},
 };

@@ -67,7 +67,13 @@ static uint32_t pick_other_member(struct runner *runner, uint32_t member)
     return UINT32_MAX;
 }
 
-static void join_members(struct runner *runner, uint32_t member, const uint8_t *chosen, bool once)
+static enum join_mode mode_of(const struct join_target *target)
+{
+    return target->once ? JOIN_MODE_ONCE : target->unwatched ? JOIN_MODE_RETRY : JOIN_MODE_WATCH;
+}
+
+static void join_members(struct runner *runner, uint32_t member, const uint8_t *chosen,
+                         enum join_mode mode)
 {
     char texts[SEEDS_MAX][ENDPOINT_TEXT_SIZE];
     struct span addresses[SEEDS_MAX];
@@ -80,7 +86,7 @@ static void join_members(struct runner *runner, uint32_t member, const uint8_t *
         count++;
     }
     if (count > 0)
-        simulation_join(runner->simulation, member, addresses, count, once);
+        simulation_join(runner->simulation, member, addresses, count, mode);
 }
 
 static void join(struct runner *runner, uint32_t member, const struct join_target *target)
@@ -92,18 +98,18 @@ static void join(struct runner *runner, uint32_t member, const struct join_targe
         break;
     case JOIN_SERVICE:
     case JOIN_HEADLESS:
-        simulation_join(runner->simulation, member, &name, 1, target->once);
+        simulation_join(runner->simulation, member, &name, 1, mode_of(target));
         break;
     case JOIN_RANDOM:
         other = pick_other_member(runner, member);
         memset(runner->members, 0, runner->member_count);
         if (other != UINT32_MAX)
             runner->members[other] = 1;
-        join_members(runner, member, runner->members, target->once);
+        join_members(runner, member, runner->members, mode_of(target));
         break;
     case JOIN_SEEDS:
         resolve(runner, &target->seeds);
-        join_members(runner, member, runner->members, target->once);
+        join_members(runner, member, runner->members, mode_of(target));
         break;
     }
 }

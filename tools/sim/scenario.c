@@ -22,7 +22,8 @@ static const struct value link_values[] = {
     VALUE(link, delay_min), VALUE(link, delay_max), VALUE(link, loss),
     VALUE(link, duplicate), VALUE(link, reorder),   {0},
 };
-static const struct value join_values[] = {VALUE(join_target, kind), VALUE(join_target, once), {0}};
+static const struct value join_values[] = {
+    VALUE(join_target, kind), VALUE(join_target, once), VALUE(join_target, unwatched), {0}};
 static const struct value action_values[] = {
     VALUE(action, kind),
     VALUE(action, line),

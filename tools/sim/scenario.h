@@ -40,7 +40,8 @@ enum join_kind {
 
 struct join_target {
     enum join_kind kind;
-    bool once; /* a single attempt, without retries */
+    bool once;      /* a single attempt, without retries */
+    bool unwatched; /* retries without retry_watch, which is an agent's default */
     struct member_set seeds;
 };
 

@@ -16,6 +16,7 @@ PROFILE_RULES_MAX = 8  # as in scenario.h, like SIDES_MAX and SET_ITEMS_MAX
 SIDES_MAX = 6
 SET_ITEMS_MAX = 32
 UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
+SWIM_RULE_STATE_DIGESTS = 8192  # see enum swim_rule
 PROFILES = ("lan", "wan", "local", "serf")
 JOINS = ("nobody", "service", "headless", "random")  # or addresses of members
 RANGE, RANDOM_COUNT, RANDOM_SHARE, SHARE, ALL = range(5)  # enum set_kind, and two that fit() replaces
@@ -132,6 +133,8 @@ class Reader:
 
     def target(self) -> dict[str, Any]:
         join: dict[str, Any] = {"once": bool(self.take("once"))}
+        if self.take("unwatched"):
+            join["unwatched"] = True
         word = self.take(*JOINS)
         return join | {"kind": JOINS.index(word) if word else len(JOINS), "seeds": [] if word else self.set()}
 
@@ -223,7 +226,9 @@ class Reader:
             self.want(durations[what][0])
             scenario[durations[what][1]] = self.duration()
         elif self.take("suspicion"):
-            scenario["swim"] = {"suspicion_time": self.duration()}
+            scenario["swim"] = scenario.get("swim", {}) | {"suspicion_time": self.duration()}
+        elif self.take("digestless"):
+            scenario["swim"] = scenario.get("swim", {}) | {"left_out": SWIM_RULE_STATE_DIGESTS}
         elif self.take("plane"):
             scenario["plane"] = self.value(
                 lambda text: side if (side := nanoseconds(text)) and 10**6 <= side <= 10**10 else None,

@@ -271,9 +271,15 @@ void simulation_force_leave(struct simulation *simulation, uint32_t member, uint
 /* Tells the checker whether any fault is active. Call it after changing links or processes. */
 void simulation_update_health(struct simulation *simulation);
 
-/* Makes the member join these addresses, either once or with retries. */
+enum join_mode {
+    JOIN_MODE_ONCE,
+    JOIN_MODE_RETRY,
+    JOIN_MODE_WATCH, /* with retries and retry_watch, as in the container image */
+};
+
+/* Makes the member join these addresses. */
 void simulation_join(struct simulation *simulation, uint32_t member, const struct span *addresses,
-                     size_t count, bool once);
+                     size_t count, enum join_mode mode);
 
 /* Returns a random running member, or UINT32_MAX if there is none. */
 uint32_t simulation_any_up(struct simulation *simulation);

@@ -342,6 +342,16 @@ static void find_duplicate_names(const struct survey *survey)
         }
 }
 
+static void find_foreign_seeds(const struct survey *survey)
+{
+    struct foreign_seed seed;
+    for (uint32_t position = 0; serf_next_foreign_seed(survey->serf, &position, &seed);)
+        findings_add(
+            survey->findings, FINDING_FOREIGN_SEED, false, unix_time_of(seed.since), no_members,
+            "An agent outside this cluster answers at the seed address %s, in place of %.*s",
+            ENDPOINT_TEXT(&seed.address), SPAN_PRINT(seed.expected));
+}
+
 /* --- clocks --- */
 
 struct clock_skew {
@@ -496,6 +506,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
                          "has no label or that of another cluster");
     find_duplicate_names(&survey);
     find_shared_addresses(&survey);
+    find_foreign_seeds(&survey);
     find_clock_skew(&survey);
     find_member_problems(&survey);
     find_lost_events(&survey);

@@ -19,6 +19,7 @@ const char *const finding_names[FINDING_KINDS] = {
     [FINDING_LABEL_DIFFERS] = "label-differs",
     [FINDING_NAME_TAKEN] = "name-taken",
     [FINDING_ADDRESS_TAKEN] = "address-taken",
+    [FINDING_FOREIGN_SEED] = "foreign-seed",
     [FINDING_FILE_UNSAVED] = "file-unsaved",
     [FINDING_HANDLER_HANGS] = "handler-hangs",
     [FINDING_EVENTS_MISSED] = "events-missed",
@@ -53,6 +54,9 @@ static const char *const fixes[FINDING_KINDS] = {
     [FINDING_NAME_TAKEN] = "Give one of them another `node_name`, and restart it.",
     [FINDING_ADDRESS_TAKEN] =
         "Correct `advertise` of the member that is not there, and restart it.",
+    [FINDING_FOREIGN_SEED] =
+        "If that agent belongs to this cluster, run `serf join ADDRESS`. Otherwise remove the "
+        "address from `retry_join` or `start_join`, before a restart joins its cluster.",
     [FINDING_FILE_UNSAVED] =
         "Make room on the disk, or correct the permissions. Do not restart the "
         "agent before.",

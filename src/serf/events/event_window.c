@@ -140,12 +140,30 @@ struct user_event event_window_event(const struct window_entry *entry)
                                .coalesce = entry->topic != 0};
 }
 
+/* --- the sum for state digests --- */
+
+uint64_t event_window_sum(void *context)
+{
+    const struct serf *serf = context;
+    return serf->window.sum;
+}
+
+/* Counts an entry that has gained its body, or is about to lose it. */
+static void update_sum(struct serf *serf, const struct window_entry *entry, bool gained)
+{
+    const struct siphash_key key = {entry->ltime, entry->mark};
+    uint64_t hash = siphash(&key, span_text(""));
+    serf->window.sum += gained ? hash : 0 - hash;
+    swim_note_user_state_change(serf->swim);
+}
+
 /* --- eviction --- */
 
 void event_window_drop_body(struct serf *serf, struct window_entry *entry)
 {
     if (!entry->body)
         return;
+    update_sum(serf, entry, false);
     serf->window.bytes -= entry->body->size;
     intern_release(serf->core.pool, entry->body);
     entry->body = NULL;
@@ -318,6 +336,7 @@ enum window_result event_window_add(struct serf *serf, const struct user_event *
     entry->body = body;
     entry->name_size = (uint32_t)event->name.size;
     serf->window.bytes += body->size;
+    update_sum(serf, entry, true);
     complete_entry(serf, entry, event);
     return result;
 }

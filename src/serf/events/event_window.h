@@ -50,6 +50,7 @@ struct event_window {
     struct window_entry **slots; /* by Lamport time; owned, and allocated for the first event */
     uint64_t floor;              /* earlier times have been evicted */
     size_t bytes;
+    uint64_t sum; /* of a hash of the id of each entry that has a body */
 
     /* The newest Lamport time of each topic in the window. */
     struct window_topic *topics; /* owned */
@@ -91,6 +92,9 @@ struct window_entry *event_window_find(const struct serf *serf, struct event_id 
 
 /* Returns the event of an entry that has a body. The spans point into that body. */
 struct user_event event_window_event(const struct window_entry *entry);
+
+/* The user_state_sum hook (swim.h): members that can pass on the same events get the same sum. */
+uint64_t event_window_sum(void *context);
 
 /* Returns the time of the newest coalescible event with this topic, or 0 if there is none. */
 uint64_t event_window_newest(const struct serf *serf, uint64_t topic);

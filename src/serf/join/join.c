@@ -38,9 +38,17 @@ void joins_fini(struct serf *serf)
 
 /* --- contacts --- */
 
-static bool add_contact(struct join *join, uint32_t entry, const struct endpoint *endpoint)
+static bool is_automatic(const struct join *join)
+{
+    return join->purpose == JOIN_ATTEMPT || join->purpose == JOIN_CHECK;
+}
+
+static bool add_contact(struct serf *serf, struct join *join, uint32_t entry,
+                        const struct endpoint *endpoint)
 {
     assert(entry < join->entry_count);
+    if (is_automatic(join) || join->purpose == JOIN_LOOKUP)
+        seed_members_list(serf, endpoint);
     struct contact *contacts = array_extend(join->contacts, join->contact_count, sizeof *contacts);
     if (!contacts)
         return false;
@@ -94,11 +102,6 @@ static void start_contact(struct serf *serf, struct join *join, uint32_t index)
 }
 
 /* --- choosing contacts --- */
-
-static bool is_automatic(const struct join *join)
-{
-    return join->purpose == JOIN_ATTEMPT || join->purpose == JOIN_CHECK;
-}
 
 static bool has_met_enough(const struct serf *serf, const struct join *join)
 {
@@ -220,6 +223,8 @@ static void start_automatic_contact(struct serf *serf, struct join *join)
 
 static void start_contacts(struct serf *serf, struct join *join)
 {
+    if (join->purpose == JOIN_LOOKUP)
+        return;
     if (is_automatic(join)) {
         start_automatic_contact(serf, join);
         return;
@@ -237,9 +242,9 @@ static void fail_entry(struct serf *serf, struct join_address_entry *entry, cons
     snprintf(error, sizeof error, "failed to resolve %s: %s", entry->text ? entry->text : "",
              reason);
     entry->error = span_copy_text(span_text(error));
-    /* Checks repeat forever, so retry_join logs a failing address only once. */
-    serf_log(serf, entry->join->purpose == JOIN_CHECK ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN,
-             "memberlist: %s", error);
+    /* Checks and lookups repeat forever, so retry_join logs a failing address only once. */
+    bool repeats = entry->join->purpose == JOIN_CHECK || entry->join->purpose == JOIN_LOOKUP;
+    serf_log(serf, repeats ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN, "memberlist: %s", error);
 }
 
 static void request_resolution(struct serf *serf, struct join *join, uint32_t entry,
@@ -282,7 +287,7 @@ static void start_entry(struct serf *serf, struct join *join, uint32_t entry, st
     snprintf(host, sizeof host, "%.*s", SPAN_PRINT(address.name));
     if (address.kind != RESOLVE_HOST || !endpoint_from_text(&endpoint, host, address.port))
         request_resolution(serf, join, entry, &address);
-    else if (!add_contact(join, entry, &endpoint))
+    else if (!add_contact(serf, join, entry, &endpoint))
         join->entries[entry].error = span_copy_text(span_text("out of memory"));
 }
 
@@ -331,7 +336,7 @@ void join_resolved(struct serf *serf, uint32_t request, const struct endpoint *e
     if (count == 0 || !complete)
         fail_entry(serf, entry, error ? error : "no address");
     for (size_t i = 0; i < count && i < RESOLVED_ADDRESSES_MAX; i++)
-        if (!add_contact(join, (uint32_t)(entry - join->entries), &endpoints[i])) {
+        if (!add_contact(serf, join, (uint32_t)(entry - join->entries), &endpoints[i])) {
             fail_entry(serf, entry, "out of memory");
             break;
         }
@@ -364,6 +369,10 @@ void join_push_pull_done(struct serf *serf, const struct effect *effect)
         join->reached++;
         join->peers += !effect->join.self;
         join->new_members += effect->join.new_members;
+        /* The addresses of a join at startup become seed addresses once it has succeeded. */
+        if (is_automatic(join) ||
+            (join->purpose == JOIN_COMMAND && serf->retry_join.phase == RETRY_JOIN_OFF))
+            seed_members_note_responder(serf, &contact->endpoint, effect->join.first_member);
     } else {
         fail_contact(serf, contact, effect->join.error);
         contact->code = effect->join.code;

@@ -25,6 +25,7 @@ enum join_purpose {
     JOIN_ATTEMPT, /* retry_join is looking for the cluster */
     JOIN_CHECK,   /* retry_join is checking whether the seed nodes know more members */
     JOIN_REJOIN,  /* reconnect is joining a peer from the snapshot */
+    JOIN_LOOKUP,  /* only resolves the seed addresses, for seed_members.h */
 };
 
 /* One item of the address list. It may resolve to several contacts. */

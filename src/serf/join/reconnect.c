@@ -1,6 +1,7 @@
 /* Reconnecting to failed members, and rejoining after a restart (see reconnect.h). */
 #include "reconnect.h"
 
+#include "logarithm.h"
 #include "serf_internal.h"
 
 #include <assert.h>
@@ -15,11 +16,27 @@ static const struct identity_probe_schedule probe_schedule = {
     .interval = 500 * NANOSECONDS_PER_MS,
 };
 
+static const struct identity_probe_schedule single_ping = {
+    .pings = 1,
+    .interval = NANOSECONDS_PER_S,
+};
+
+enum {
+    PARTITION_ROUNDS = 8,  /* per reconnect_interval */
+    PARTITION_PROBERS = 8, /* members that take part in a round on average, at most */
+};
+
+enum probe_purpose {
+    PROBE_FOR_RECONNECT,
+    PROBE_FOR_REJOIN,    /* it belongs to the sweep */
+    PROBE_FOR_PARTITION, /* a single ping, which is not logged */
+};
+
 struct reconnect_probe {
     uint32_t id;
     struct atom *name; /* reference held */
     struct endpoint address;
-    bool rejoin; /* it belongs to the sweep */
+    enum probe_purpose purpose;
 };
 
 /* --- identity probes --- */
@@ -41,7 +58,7 @@ static void free_probe(struct serf *serf, struct reconnect_probe *probe)
 
 /* Returns false if too many probes are running or memory ran out. */
 static bool start_probe(struct serf *serf, struct span name, const struct endpoint *address,
-                        bool rejoin)
+                        enum probe_purpose purpose)
 {
     assert(serf->state == SERF_ALIVE);
     struct number_map *probes = &serf->reconnect.probes;
@@ -50,24 +67,26 @@ static bool start_probe(struct serf *serf, struct span name, const struct endpoi
     if (!probe)
         return false;
     *probe = (struct reconnect_probe){
-        .name = intern(serf->core.pool, name), .address = *address, .rejoin = rejoin};
+        .name = intern(serf->core.pool, name), .address = *address, .purpose = purpose};
     if (probe->name)
-        probe->id = swim_identity_probe_start(serf->swim, name, address, &probe_schedule,
-                                              rejoin ? 0 : tcp_ping_deadline(serf));
+        probe->id = swim_identity_probe_start(
+            serf->swim, name, address,
+            purpose == PROBE_FOR_PARTITION ? &single_ping : &probe_schedule,
+            purpose == PROBE_FOR_RECONNECT ? tcp_ping_deadline(serf) : 0);
     if (probe->id == 0 || !number_map_insert(probes, probe->id, probe)) {
         free_probe(serf, probe);
         return false;
     }
-    serf->reconnect.rejoin_probes += rejoin;
+    serf->reconnect.rejoin_probes += purpose == PROBE_FOR_REJOIN;
     return true;
 }
 
 /* Takes a probe out of the table. The caller frees it. */
 static void remove_probe(struct serf *serf, const struct reconnect_probe *probe)
 {
-    assert(serf->reconnect.rejoin_probes >= probe->rejoin);
+    assert(serf->reconnect.rejoin_probes >= (probe->purpose == PROBE_FOR_REJOIN));
     number_map_remove(&serf->reconnect.probes, probe->id);
-    serf->reconnect.rejoin_probes -= probe->rejoin;
+    serf->reconnect.rejoin_probes -= probe->purpose == PROBE_FOR_REJOIN;
 }
 
 static struct reconnect_probe *find_probe(const struct serf *serf, struct span name)
@@ -135,7 +154,7 @@ void reconnect_rejoin_timer(struct serf *serf)
     }
     const struct snapshot_peer *peer = &known->peers[known->next];
     timer_set(&serf->core.timers, &serf->reconnect.rejoin_timer, serf->core.now + sweep_spacing);
-    if (!start_probe(serf, atom_span(peer->name), &peer->endpoint, true))
+    if (!start_probe(serf, atom_span(peer->name), &peer->endpoint, PROBE_FOR_REJOIN))
         return; /* the timer tries the same peer again */
     char address[ENDPOINT_TEXT_SIZE];
     serf_log(serf, LOG_LEVEL_INFO, "serf: Attempting re-join to previously known node: %.*s: %s",
@@ -200,7 +219,7 @@ static void reconnect_to(struct serf *serf, struct span name, const struct endpo
     serf_log(serf, LOG_LEVEL_INFO, "serf: attempting reconnect to %.*s %s", SPAN_PRINT(name),
              endpoint_text(to, text));
     if (serf_uses(serf, SERF_MECHANISM_IDENTITY_PROBE))
-        start_probe(serf, name, to, false);
+        start_probe(serf, name, to, PROBE_FOR_RECONNECT);
     else
         swim_join(serf->swim, to, serf->config.swim.tcp_timeout, serf->config.swim.tcp_timeout);
 }
@@ -237,6 +256,85 @@ void reconnect_timer(struct serf *serf)
     reconnect_to_random_member(serf);
 }
 
+/* --- probes across a partition --- */
+
+struct recent_failure {
+    const struct serf *serf;
+    uint64_t age;
+};
+
+static bool failed_more_recently(const void *context, uint32_t member)
+{
+    const struct recent_failure *than = context;
+    return is_failed(than->serf, member) && core_member_age(&than->serf->core, member) < than->age;
+}
+
+/* Picks a failed member whose rank by time of failure is roughly log-uniform, so that a hundred old
+ * failures do not hide the last three. Each step halves the rank on average. */
+static uint32_t pick_recent_failure(struct serf *serf)
+{
+    const struct member_table *table = &serf->core.table;
+    struct recent_failure than = {serf, UINT64_MAX};
+    uint32_t picked = MEMBER_NONE, member;
+    uint64_t steps =
+        1 + random_below(&serf->core.random, log2_ceiling(table->status_count[STATUS_FAILED]) + 1);
+    for (; steps > 0 && member_table_pick(table, &serf->core.random, 1, &member,
+                                          failed_more_recently, &than) > 0;
+         steps--) {
+        picked = member;
+        than.age = core_member_age(&serf->core, member);
+    }
+    return picked;
+}
+
+static void ping_across_partition(struct serf *serf, uint32_t live)
+{
+    uint32_t failed = serf->core.table.status_count[STATUS_FAILED];
+    uint32_t known = serf->reconnect.rejoining ? 0 : serf->known_peers.count;
+    if (failed + known < live || !serf_uses(serf, SERF_MECHANISM_PARTITION_PROBE))
+        return;
+    uint32_t drawn = (uint32_t)random_below(&serf->core.random, failed + known);
+    if (drawn < known) {
+        const struct snapshot_peer *peer = &serf->known_peers.peers[drawn];
+        start_probe(serf, atom_span(peer->name), &peer->endpoint, PROBE_FOR_PARTITION);
+        return;
+    }
+    uint32_t member = pick_recent_failure(serf);
+    assert(member != MEMBER_NONE);
+    struct endpoint to = member_endpoint(&serf->core.table, member);
+    start_probe(serf, member_name(&serf->core.table, member), &to, PROBE_FOR_PARTITION);
+}
+
+static uint64_t partition_interval(const struct serf *serf)
+{
+    uint64_t interval = serf->config.reconnect_interval / PARTITION_ROUNDS;
+    return interval > single_ping.interval ? interval : single_ping.interval;
+}
+
+void reconnect_partition_timer(struct serf *serf)
+{
+    if (serf->state != SERF_ALIVE)
+        return;
+    timer_set(&serf->core.timers, &serf->reconnect.partition_timer,
+              serf->core.now + partition_interval(serf));
+    uint32_t live = core_other_live_count(&serf->core) + 1;
+    if (live > PARTITION_PROBERS && random_below(&serf->core.random, live) >= PARTITION_PROBERS)
+        return;
+    ping_across_partition(serf, live);
+    seed_members_round(serf);
+}
+
+void reconnect_start(struct serf *serf)
+{
+    struct core *core = &serf->core;
+    if (serf->config.reconnect_interval == 0)
+        return;
+    timer_set(&core->timers, &serf->reconnect.timer, core->now + serf->config.reconnect_interval);
+    /* Members that start together would otherwise all probe at the same moments. */
+    timer_set(&core->timers, &serf->reconnect.partition_timer,
+              core->now + 1 + random_below(&core->random, partition_interval(serf)));
+}
+
 /* --- results --- */
 
 void reconnect_probe_done(struct serf *serf, uint32_t id, bool answered)
@@ -245,16 +343,18 @@ void reconnect_probe_done(struct serf *serf, uint32_t id, bool answered)
     if (!probe)
         return;
     remove_probe(serf, probe);
-    if (!answered) {
+    if (!answered && probe->purpose == PROBE_FOR_PARTITION) {
+        /* The periodic reconnect logs this often enough. */
+    } else if (!answered) {
         char text[ENDPOINT_TEXT_SIZE];
         serf_log(serf, LOG_LEVEL_INFO,
                  "serf: not joining %s: no member there answers to the name %.*s. It is down or "
                  "cut off, or has another key or label; if another member of this cluster has its "
                  "address, join that with 'serf join'",
                  endpoint_text(&probe->address, text), SPAN_PRINT(atom_span(probe->name)));
-        if (probe->rejoin)
+        if (probe->purpose == PROBE_FOR_REJOIN)
             resume_sweep(serf);
-    } else if (probe->rejoin) {
+    } else if (probe->purpose == PROBE_FOR_REJOIN) {
         rejoin_peer(serf, probe);
     } else {
         uint64_t timeout = serf->config.swim.tcp_timeout;
@@ -273,7 +373,7 @@ void reconnect_member_joined(struct serf *serf, uint32_t member)
         return;
     for (struct reconnect_probe *probe; (probe = find_probe(serf, name));) {
         remove_probe(serf, probe);
-        if (probe->rejoin)
+        if (probe->purpose == PROBE_FOR_REJOIN)
             resume_sweep(serf);
         free_probe(serf, probe);
     }

@@ -5,7 +5,13 @@
  * whatever its size. Peers from the snapshot that have not been seen since the restart
  * (known_peers.h) count as failed.
  *
- * After a restart that would be too slow, so the member first rejoins (8.3): it sweeps through the
+ * That alone can leave a partition in place for a minute after the network is back, and much longer
+ * if most failed members are really dead. But the smaller side of a partition always lists at least
+ * as many failed members as live ones. A member in that position also sends a single ping eight
+ * times per interval, and prefers the members that failed last. A cluster with a few failed members
+ * sends none of these. The same timer paces the probes of seed_members.h.
+ *
+ * After a restart, reconnects would be too slow, so the member first rejoins (8.3): it sweeps through the
  * known peers in quick succession until one answers. It sends no join intent, because its status
  * has not changed, and it accepts the events that it missed. HashiCorp Serf sweeps once and skips
  * failed peers. But when a whole cluster loses power, the last members to stop have seen the others
@@ -28,8 +34,9 @@ struct serf;
 enum { RECONNECT_PROBES_MAX = 32 };
 
 struct reconnect {
-    struct timer timer;       /* fires every reconnect_interval */
-    struct number_map probes; /* probe id -> struct reconnect_probe, owned */
+    struct timer timer;           /* fires every reconnect_interval */
+    struct timer partition_timer; /* fires eight times as often */
+    struct number_map probes;     /* probe id -> struct reconnect_probe, owned */
 
     /* The sweep after a restart. */
     struct timer rejoin_timer; /* probes the next known peer */
@@ -42,7 +49,11 @@ struct reconnect {
  * memory. */
 bool reconnect_restore(struct serf *serf, const struct snapshot *snapshot);
 
-/* The handlers of the two timers. */
+/* Starts the periodic timers, unless reconnect_interval is 0. */
+void reconnect_start(struct serf *serf);
+
+/* The handlers of the timers. */
+void reconnect_partition_timer(struct serf *serf);
 void reconnect_timer(struct serf *serf);
 void reconnect_rejoin_timer(struct serf *serf);
 

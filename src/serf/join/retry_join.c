@@ -152,10 +152,10 @@ static bool may_start_join(const struct serf *serf)
 static void start_join(struct serf *serf, enum join_purpose purpose)
 {
     assert(serf->retry_join.in_flight < ATTEMPTS_AT_ONCE_MAX);
-    assert(purpose == JOIN_ATTEMPT || purpose == JOIN_CHECK);
+    assert(purpose == JOIN_ATTEMPT || purpose == JOIN_CHECK || purpose == JOIN_LOOKUP);
     struct retry_join_state *state = &serf->retry_join;
     uint32_t seeds = state->seeds.count;
-    uint32_t count = purpose == JOIN_CHECK ? seeds + state->joined.count : seeds;
+    uint32_t count = purpose == JOIN_ATTEMPT ? seeds : seeds + state->joined.count;
     struct span *addresses = malloc(count * sizeof *addresses);
     if (!addresses)
         return;
@@ -178,6 +178,12 @@ static void start_join(struct serf *serf, enum join_purpose purpose)
         return;
     state->in_flight++;
     join_end_if_done(serf, join);
+}
+
+void retry_join_look_up(struct serf *serf)
+{
+    if (serf->retry_join.phase != RETRY_JOIN_OFF && may_start_join(serf))
+        start_join(serf, JOIN_LOOKUP);
 }
 
 /* --- phases --- */
@@ -447,7 +453,9 @@ static void join_done(struct serf *serf, const struct join *join)
     if (state->in_flight > 0)
         state->in_flight--;
     /* A join that hung may end after the phase has changed. Its result is then ignored. */
-    if (state->phase == RETRY_JOIN_JOINING && join->purpose == JOIN_ATTEMPT)
+    if (join->purpose == JOIN_LOOKUP)
+        seed_members_lookup_done(serf, join);
+    else if (state->phase == RETRY_JOIN_JOINING && join->purpose == JOIN_ATTEMPT)
         attempt_ended(serf, join);
     else if (state->phase == RETRY_JOIN_CHECKING && join->purpose == JOIN_CHECK)
         check_ended(serf, join);
@@ -488,10 +496,13 @@ void retry_join_configure(struct serf *serf, const struct span *addresses, size_
         return;
     if (options->joined) {
         watch_joined(serf, addresses, count, options);
+        if (!state->watch)
+            retry_join_look_up(serf);
         return;
     }
     /* Joins that are still running count toward the new configuration when they end. */
     stop(serf);
+    seed_members_unlist_all(serf);
     state->failures = 0;
     state->reached_any = false;
     state->self_only_attempts = 0;
@@ -506,4 +517,6 @@ void retry_join_configure(struct serf *serf, const struct span *addresses, size_
         begin_joining(serf);
     else if (state->joined.count > 0)
         begin_watching(serf);
+    if (state->joined.count > 0 && !state->watch)
+        retry_join_look_up(serf);
 }

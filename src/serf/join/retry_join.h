@@ -20,7 +20,7 @@
  * partition find each other. Checks are more frequent while a seed address may have no member, and
  * back off exponentially if a foreign node there refuses them. They run only if a label or a key
  * keeps other clusters out, or the driver asks for them. Otherwise a stale address would one day
- * merge two unrelated clusters. */
+ * merge two unrelated clusters, and the more careful probes of seed_members.h take their place. */
 #ifndef SERF_RETRY_JOIN_H
 #define SERF_RETRY_JOIN_H
 
@@ -87,6 +87,9 @@ void retry_join_configure(struct serf *serf, const struct span *addresses, size_
                           const struct retry_join *options);
 
 void retry_join_timer(struct serf *serf);
+
+/* Resolves all addresses again for seed_members.h, and contacts none. */
+void retry_join_look_up(struct serf *serf);
 
 /* Notes that a member has departed. Its address may be a seed address that a replacement takes
  * over, so checks become more frequent. */

@@ -85,6 +85,14 @@ static void record_peer(struct serf *serf, struct span name, const struct endpoi
     end_record(serf);
 }
 
+void record_seed(struct serf *serf, const struct snapshot_seed *seed)
+{
+    if (!is_recording(serf) || !record_name_is_valid(atom_span(seed->name)))
+        return;
+    snapshot_write_seed(begin_record(serf, false), seed);
+    end_record(serf);
+}
+
 void record_not_alive(struct serf *serf, struct span name)
 {
     if (!is_recording(serf) || !record_name_is_valid(name))

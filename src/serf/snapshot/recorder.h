@@ -43,6 +43,9 @@ void record_member(struct serf *serf, uint32_t member, bool alive);
 /* Records, after record_member, that the member has failed and may come back. */
 void record_failed(struct serf *serf, uint32_t member);
 
+/* Records which member is at a seed address. */
+void record_seed(struct serf *serf, const struct snapshot_seed *seed);
+
 /* Record a peer from the previous instance that is not in the member table: either as it is now, or
  * as one that is no longer worth contacting. */
 void record_known_peer(struct serf *serf, const struct snapshot_peer *peer);

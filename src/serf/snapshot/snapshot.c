@@ -123,6 +123,8 @@ static void forget_all(struct snapshot *snapshot)
 void snapshot_fini(struct snapshot *snapshot)
 {
     forget_all(snapshot);
+    while (snapshot->seed_count > 0)
+        intern_release(snapshot->pool, snapshot->seeds[--snapshot->seed_count].name);
     free(snapshot->peers);
     free(snapshot->event_records);
     free(snapshot->departures);
@@ -290,6 +292,30 @@ static enum line_verdict read_event_clock(struct snapshot *snapshot, struct span
     return LINE_TAKEN;
 }
 
+/* Parses what follows "# seed: ". A malformed line is just a comment. */
+static enum line_verdict read_seed(struct snapshot *snapshot, struct span text)
+{
+    struct span seed_text, address_text;
+    struct snapshot_seed seed, *seeds = snapshot->seeds;
+    if (!split_last_word(&text, &seed_text) || !split_last_word(&text, &address_text) ||
+        !name_fits(text) || !read_endpoint(seed_text, &seed.seed) ||
+        !read_endpoint(address_text, &seed.address) || seed.address.port == 0)
+        return LINE_TAKEN;
+    if (!(seed.name = intern(snapshot->pool, text)))
+        return LINE_NO_MEMORY;
+    uint32_t old = 0;
+    while (old < snapshot->seed_count && !endpoint_equal(&seeds[old].seed, &seed.seed))
+        old++;
+    if (old == SNAPSHOT_SEEDS_MAX)
+        old = 0;
+    if (old < snapshot->seed_count) {
+        intern_release(snapshot->pool, seeds[old].name);
+        memmove(&seeds[old], &seeds[old + 1], (--snapshot->seed_count - old) * sizeof *seeds);
+    }
+    seeds[snapshot->seed_count++] = seed;
+    return LINE_TAKEN;
+}
+
 static enum line_verdict read_line(struct snapshot *snapshot, struct span line, bool rejoin)
 {
     struct span rest;
@@ -302,6 +328,8 @@ static enum line_verdict read_line(struct snapshot *snapshot, struct span line, 
         return read_peer(snapshot, rest, 0);
     if (span_cut_start(line, "# failed: ", &rest))
         return read_failed(snapshot, rest);
+    if (span_cut_start(line, "# seed: ", &rest))
+        return read_seed(snapshot, rest);
     if (span_cut_start(line, "# member-held: ", &rest))
         return read_departure(snapshot, rest) ? LINE_TAKEN : LINE_NO_MEMORY;
     if (span_equal_text(line, "# members-delivered")) {
@@ -403,6 +431,13 @@ void snapshot_write_peer(struct buffer *out, struct span name, const struct endp
     if (failed_at)
         buffer_printf(out, " %llu", (unsigned long long)failed_at);
     buffer_append_u8(out, '\n');
+}
+
+void snapshot_write_seed(struct buffer *out, const struct snapshot_seed *seed)
+{
+    buffer_append_text(out, "# seed: ");
+    buffer_append_span(out, atom_span(seed->name));
+    buffer_printf(out, " %s %s\n", ENDPOINT_TEXT(&seed->address), ENDPOINT_TEXT(&seed->seed));
 }
 
 void snapshot_write_not_alive(struct buffer *out, struct span name)

@@ -11,6 +11,9 @@
  *                             except those about user events if there is a "# membership" line.
  *     # failed: NAME IP:PORT SECONDS
  *                             The member failed at this Unix time, and may come back.
+ *     # seed: NAME IP:PORT SEED
+ *                             This member answered at the seed address SEED. The line replaces an
+ *                             earlier one for that address, and outlasts a "leave".
  *     # member-held: leave|failed ALIVE
  *                             This member event is waiting to be coalesced. ALIVE is the member's
  *                             alive message in base64.
@@ -31,6 +34,7 @@
 enum {
     SNAPSHOT_PEERS_MAX = 1048576, /* alive and failed members; the size of a member table */
     SNAPSHOT_HELD_MAX = 4096,     /* held member events */
+    SNAPSHOT_SEEDS_MAX = 16,      /* seed addresses whose members are remembered */
     SNAPSHOT_LINE_MAX = 2048,     /* the longest line that is written, including the newline */
 };
 
@@ -45,6 +49,13 @@ struct snapshot_peer {
 
 /* Returns a checksum that distinguishes an event from others with the same Lamport time. */
 uint32_t event_mark(struct span name, struct span payload);
+
+/* The member that was last seen at a seed address. */
+struct snapshot_seed {
+    struct endpoint seed;
+    struct endpoint address; /* the one that the member advertises; usually the same */
+    struct atom *name;       /* reference held */
+};
 
 /* A leave or failure event that was not delivered. */
 struct snapshot_departure {
@@ -74,6 +85,8 @@ struct snapshot {
 
     struct snapshot_departure *departures; /* owned */
     uint32_t departure_count;
+    struct snapshot_seed seeds[SNAPSHOT_SEEDS_MAX]; /* the latest ones, oldest first */
+    uint32_t seed_count;
     uint32_t leaves_ignored;            /* "leave" lines skipped because of rejoin_after_leave */
     uint32_t peers_forgotten;           /* by the last "leave" line, including the local member */
     uint32_t bad_lines, first_bad_line; /* skipped as malformed; lines count from 1 */
@@ -104,6 +117,7 @@ bool snapshot_read(struct snapshot *snapshot, struct span file, bool rejoin_afte
  * "query-clock". */
 void snapshot_write_peer(struct buffer *out, struct span name, const struct endpoint *endpoint,
                          uint64_t failed_at);
+void snapshot_write_seed(struct buffer *out, const struct snapshot_seed *seed);
 void snapshot_write_not_alive(struct buffer *out, struct span name);
 void snapshot_write_time(struct buffer *out, const char *clock, uint64_t time);
 void snapshot_write_departure(struct buffer *out, enum member_event_type type,

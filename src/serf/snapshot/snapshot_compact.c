@@ -56,6 +56,7 @@ bool serf_write_snapshot(const struct serf *serf, struct buffer *out)
     }
     write_events(serf, out);
     coalesce_write_pending(serf, out);
+    seed_members_write(serf, out);
     snapshot_write_time(out, "query-clock", serf->recorder.query_clock);
     if (serf->state != SERF_ALIVE)
         buffer_append_text(out, SNAPSHOT_LEAVE);

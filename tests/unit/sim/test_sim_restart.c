@@ -33,7 +33,7 @@ static struct simulation *cluster(void)
     struct span service = span_text("serf");
     for (uint32_t member = 0; member < MEMBERS; member++) {
         simulation_start(simulation, member, false);
-        simulation_join(simulation, member, &service, 1, false);
+        simulation_join(simulation, member, &service, 1, JOIN_MODE_WATCH);
     }
     run_for(simulation, 60 * NANOSECONDS_PER_S);
     return simulation;

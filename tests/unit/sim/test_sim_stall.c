@@ -35,7 +35,7 @@ static struct simulation *pair_with_vanished_peer(uint64_t suspicion, unsigned l
     struct span address = span_text(endpoint_text(&first, text));
     simulation_start(simulation, 0, false);
     simulation_start(simulation, 1, false);
-    simulation_join(simulation, 1, &address, 1, true);
+    simulation_join(simulation, 1, &address, 1, JOIN_MODE_ONCE);
     run_until(simulation, 10 * second);
     assert_int_equal(view_table_status(&simulation->checker->views, 0, 1), STATUS_ALIVE);
     simulation_crash(simulation, 1, true);

@@ -87,6 +87,7 @@ static struct fixture *restarted(uint64_t seed)
     assert_non_null(fixture);
     config.swim.probe_interval = config.swim.push_pull_interval = 0;
     config.swim.compress = config.swim.tcp_pings = false;
+    config.disabled_mechanisms = SERF_MECHANISM_PARTITION_PROBE; /* its pings would be counted */
     config.record = true;
     random_init(&fixture->random, key);
     wire_codec_init(&fixture->codec, &fixture->random);
