@@ -30,6 +30,12 @@ void simulation_user_event(struct simulation *simulation, uint32_t member)
     uint32_t event = deliveries_add_event(&simulation->checker->deliveries, simulation->now);
     if (event == UINT32_MAX)
         return;
+    if (simulation->guarantee) {
+        sim_trace_line(simulation, member, "sends user event %u", event);
+        guarantee_send(simulation, machine, event);
+        machine_drain(simulation, machine);
+        return;
+    }
     struct serf_stats stats;
     serf_stats(machine->serf, &stats);
     BUFFER(number, 4);

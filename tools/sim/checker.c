@@ -18,9 +18,9 @@ static const char *const clock_names[] = {"incarnation", "member clock", "event 
 
 const char *invariant_name(enum invariant invariant)
 {
-    static const char *const names[] = {"false failure",   "crash known", "going back",
-                                        "delivered twice", "queue limit", "agreement",
-                                        "cross-check",     "isolation",   "expectation"};
+    static const char *const names[] = {
+        "false failure", "crash known", "going back", "delivered twice", "queue limit",
+        "agreement",     "cross-check", "isolation",  "guarantee",       "expectation"};
     return names[invariant];
 }
 
@@ -49,11 +49,8 @@ void checker_free(struct checker *checker)
     free(checker);
 }
 
-static void violate(struct checker *checker, enum invariant invariant, uint64_t now, int64_t viewer,
-                    int64_t subject, const char *format, ...) __attribute__((format(printf, 6, 7)));
-
-static void violate(struct checker *checker, enum invariant invariant, uint64_t now, int64_t viewer,
-                    int64_t subject, const char *format, ...)
+void checker_violate(struct checker *checker, enum invariant invariant, uint64_t now,
+                     int64_t viewer, int64_t subject, const char *format, ...)
 {
     struct violation *violation = &checker->violation;
     if (violation->found)
@@ -135,9 +132,9 @@ static void note_detection(struct checker *checker, uint64_t now, uint32_t membe
     checker->totals.worst_crash = later(checker->totals.worst_crash, took);
     if (checker->healthy &&
         now > later(instance->ended, checker->healthy_since) + checker->bounds.crash)
-        violate(checker, INVARIANT_CRASH_KNOWN, now, CHECKER_NO_MEMBER, member,
-                "its crash was detected everywhere only after %.1f s; the bound is %.1f s",
-                seconds(took), seconds(checker->bounds.crash));
+        checker_violate(checker, INVARIANT_CRASH_KNOWN, now, CHECKER_NO_MEMBER, member,
+                        "its crash was detected everywhere only after %.1f s; the bound is %.1f s",
+                        seconds(took), seconds(checker->bounds.crash));
 }
 
 /* Discards a member's views. It may have been the last one to list a crashed member as alive. */
@@ -238,8 +235,8 @@ static void note_agreement(struct checker *checker, uint64_t now, uint32_t viewe
         checker->agrees_since = now;
     if (!agrees && checker->agrees && checker->healthy && checker->checked[CHECK_AGREEMENT] &&
         now > due(checker, CHECK_AGREEMENT))
-        violate(checker, INVARIANT_AGREEMENT, now, viewer, subject,
-                "the views had agreed and nothing has happened since, but one has changed");
+        checker_violate(checker, INVARIANT_AGREEMENT, now, viewer, subject,
+                        "the views had agreed and nothing has happened since, but one has changed");
     checker->agrees = agrees;
 }
 
@@ -258,9 +255,10 @@ static void check_expectation(struct checker *checker, uint64_t now, uint32_t vi
     if (!checker->expect.no_failures || truth_of(checker, member) == TRUTH_CRASHED ||
         truth_of(checker, viewer) != TRUTH_RUNNING)
         return;
-    violate(checker, INVARIANT_EXPECTATION, now, viewer, member,
-            "a member that %s was declared failed, which the scenario expects never to happen",
-            truth_of(checker, member) == TRUTH_RUNNING ? "is running" : "left gracefully");
+    checker_violate(
+        checker, INVARIANT_EXPECTATION, now, viewer, member,
+        "a member that %s was declared failed, which the scenario expects never to happen",
+        truth_of(checker, member) == TRUTH_RUNNING ? "is running" : "left gracefully");
 }
 
 /* Checks a report that `member` has failed or left. */
@@ -273,10 +271,11 @@ static void check_false_failure(struct checker *checker, uint64_t now, uint32_t 
     uint64_t deadline = later(checker->healthy_since, checker->instances[member].started) +
                         checker_healing_bound(checker);
     if (checker->healthy && now > deadline)
-        violate(checker, INVARIANT_FALSE_FAILURE, now, viewer, member,
-                "a running member was declared failed or left on a network healthy for %.1f s; "
-                "the healing bound is %.1f s",
-                seconds(now - checker->healthy_since), seconds(checker_healing_bound(checker)));
+        checker_violate(
+            checker, INVARIANT_FALSE_FAILURE, now, viewer, member,
+            "a running member was declared failed or left on a network healthy for %.1f s; "
+            "the healing bound is %.1f s",
+            seconds(now - checker->healthy_since), seconds(checker_healing_bound(checker)));
 }
 
 static void check_resurrection(struct checker *checker, uint64_t now, uint32_t viewer,
@@ -287,30 +286,30 @@ static void check_resurrection(struct checker *checker, uint64_t now, uint32_t v
     if (truth != TRUTH_CRASHED && truth != TRUTH_LEFT)
         return;
     if (checker->expect.no_resurrections && before != STATUS_NONE)
-        violate(
+        checker_violate(
             checker, INVARIANT_EXPECTATION, now, viewer, member,
             "a dead member was declared alive again, which the scenario expects never to happen");
     if (checker->healthy && now > later(ended, checker->healthy_since) + checker->bounds.crash)
-        violate(checker, INVARIANT_CRASH_KNOWN, now, viewer, member,
-                "a dead member was declared alive %.1f s after its death; the crash "
-                "bound is %.1f s",
-                seconds(now - ended), seconds(checker->bounds.crash));
+        checker_violate(checker, INVARIANT_CRASH_KNOWN, now, viewer, member,
+                        "a dead member was declared alive %.1f s after its death; the crash "
+                        "bound is %.1f s",
+                        seconds(now - ended), seconds(checker->bounds.crash));
 }
 
 void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer,
                           enum member_event_type type, uint32_t subject, uint32_t tag_version)
 {
     if (subject >= checker->member_count)
-        violate(checker, INVARIANT_ISOLATION, now, viewer, CHECKER_NO_MEMBER,
-                "it lists a foreign node, so two clusters have merged");
+        checker_violate(checker, INVARIANT_ISOLATION, now, viewer, CHECKER_NO_MEMBER,
+                        "it lists a foreign node, so two clusters have merged");
     if (checker->violation.found)
         return;
     enum member_status before = view_table_status(&checker->views, viewer, subject);
     count_event(checker, type);
     if (!view_table_report(&checker->views, viewer, type, subject, tag_version))
-        violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, subject,
-                "%s was delivered for a member that was listed as %s", member_event_name(type),
-                member_status_name(before));
+        checker_violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, subject,
+                        "%s was delivered for a member that was listed as %s",
+                        member_event_name(type), member_status_name(before));
     if (type == MEMBER_EVENT_FAILED)
         check_expectation(checker, now, viewer, subject);
     if (type == MEMBER_EVENT_FAILED || type == MEMBER_EVENT_LEAVE)
@@ -324,23 +323,23 @@ void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer
 void checker_user_event(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t event)
 {
     if (!deliveries_record_event(&checker->deliveries, now, viewer, event))
-        violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, CHECKER_NO_MEMBER,
-                "user event %" PRIu32 " was delivered twice to the same instance", event);
+        checker_violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, CHECKER_NO_MEMBER,
+                        "user event %" PRIu32 " was delivered twice to the same instance", event);
 }
 
 void checker_query(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t query)
 {
     if (!deliveries_record_query(&checker->deliveries, viewer, query))
-        violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, CHECKER_NO_MEMBER,
-                "query %" PRIu32 " was delivered twice to the same instance", query);
+        checker_violate(checker, INVARIANT_DELIVERED_TWICE, now, viewer, CHECKER_NO_MEMBER,
+                        "query %" PRIu32 " was delivered twice to the same instance", query);
 }
 
 static void check_limit(struct checker *checker, uint64_t now, uint32_t viewer, const char *what,
                         uint32_t depth, uint32_t limit)
 {
     if (depth > limit)
-        violate(checker, INVARIANT_QUEUE_LIMIT, now, viewer, CHECKER_NO_MEMBER,
-                "its %s holds %" PRIu32 "; the limit is %" PRIu32, what, depth, limit);
+        checker_violate(checker, INVARIANT_QUEUE_LIMIT, now, viewer, CHECKER_NO_MEMBER,
+                        "its %s holds %" PRIu32 "; the limit is %" PRIu32, what, depth, limit);
 }
 
 void checker_stats(struct checker *checker, uint64_t now, uint32_t viewer,
@@ -352,14 +351,14 @@ void checker_stats(struct checker *checker, uint64_t now, uint32_t viewer,
     uint64_t *seen = checker->instances[viewer].clocks;
     for (size_t i = 0; i < sizeof clocks / sizeof *clocks; i++) {
         if (clocks[i] < seen[i])
-            violate(checker, INVARIANT_MONOTONIC_CLOCKS, now, viewer, CHECKER_NO_MEMBER,
-                    "its %s went back from %" PRIu64 " to %" PRIu64, clock_names[i], seen[i],
-                    clocks[i]);
+            checker_violate(checker, INVARIANT_MONOTONIC_CLOCKS, now, viewer, CHECKER_NO_MEMBER,
+                            "its %s went back from %" PRIu64 " to %" PRIu64, clock_names[i],
+                            seen[i], clocks[i]);
         seen[i] = clocks[i];
     }
     if (checker->expect.no_suspicions && stats->suspicions > 0)
-        violate(checker, INVARIANT_EXPECTATION, now, viewer, CHECKER_NO_MEMBER,
-                "it suspects a member, which the scenario expects never to happen");
+        checker_violate(checker, INVARIANT_EXPECTATION, now, viewer, CHECKER_NO_MEMBER,
+                        "it suspects a member, which the scenario expects never to happen");
     check_limit(checker, now, viewer, "intent queue", stats->intent_queue, limits->serf_queue);
     check_limit(checker, now, viewer, "event queue", stats->event_queue, limits->serf_queue);
     check_limit(checker, now, viewer, "query queue", stats->query_queue, limits->serf_queue);
@@ -376,17 +375,17 @@ void checker_compare(struct checker *checker, uint64_t now, uint32_t viewer, uin
     enum member_status reported = view_table_status(&checker->views, viewer, subject);
     if (checker->expect.no_leaving && status == STATUS_LEAVING &&
         truth_of(checker, subject) == TRUTH_RUNNING)
-        violate(checker, INVARIANT_EXPECTATION, now, viewer, subject,
-                "a running member is still listed as leaving at the end of the run");
+        checker_violate(checker, INVARIANT_EXPECTATION, now, viewer, subject,
+                        "a running member is still listed as leaving at the end of the run");
     /* The status "leaving" has no event, so it counts as alive. */
     if (status == STATUS_LEAVING)
         status = STATUS_ALIVE;
     /* Neither is there an event for a member that failed before this process joined. */
     bool had_failed = status == STATUS_FAILED && reported == STATUS_NONE;
     if (status != reported && !had_failed)
-        violate(checker, INVARIANT_CROSS_CHECK, now, viewer, subject,
-                "its member list says %s, but its events said %s", member_status_name(status),
-                member_status_name(reported));
+        checker_violate(checker, INVARIANT_CROSS_CHECK, now, viewer, subject,
+                        "its member list says %s, but its events said %s",
+                        member_status_name(status), member_status_name(reported));
 }
 
 /* --- verdicts --- */
@@ -408,11 +407,12 @@ static void check_crashes(struct checker *checker, uint64_t now)
         const struct view_subject *subject = &checker->views.subjects[i];
         bool dead = subject->truth == TRUTH_CRASHED || subject->truth == TRUTH_LEFT;
         if (dead && subject->views[STATUS_ALIVE] > 0)
-            violate(checker, INVARIANT_CRASH_KNOWN, now, find_viewer(checker, i, STATUS_ALIVE), i,
-                    "%" PRIu32 " %s it as alive %.1f s after it exited; the bound is %.1f s",
-                    subject->views[STATUS_ALIVE],
-                    plural(subject->views[STATUS_ALIVE], "member lists", "members list"),
-                    seconds(now - checker->instances[i].ended), seconds(checker->bounds.crash));
+            checker_violate(
+                checker, INVARIANT_CRASH_KNOWN, now, find_viewer(checker, i, STATUS_ALIVE), i,
+                "%" PRIu32 " %s it as alive %.1f s after it exited; the bound is %.1f s",
+                subject->views[STATUS_ALIVE],
+                plural(subject->views[STATUS_ALIVE], "member lists", "members list"),
+                seconds(now - checker->instances[i].ended), seconds(checker->bounds.crash));
     }
 }
 
@@ -424,14 +424,15 @@ static void check_failures(struct checker *checker, uint64_t now)
             continue;
         for (unsigned status = STATUS_LEFT; status <= STATUS_FAILED; status++)
             if (subject->views[status] > 0)
-                violate(checker, INVARIANT_FALSE_FAILURE, now,
-                        find_viewer(checker, i, (enum member_status)status), i,
-                        "%" PRIu32 " %s it as %s although it is running; the healing bound of "
-                        "%.1f s has passed",
-                        subject->views[status],
-                        plural(subject->views[status], "member lists", "members list"),
-                        member_status_name((enum member_status)status),
-                        seconds(checker_healing_bound(checker)));
+                checker_violate(checker, INVARIANT_FALSE_FAILURE, now,
+                                find_viewer(checker, i, (enum member_status)status), i,
+                                "%" PRIu32
+                                " %s it as %s although it is running; the healing bound of "
+                                "%.1f s has passed",
+                                subject->views[status],
+                                plural(subject->views[status], "member lists", "members list"),
+                                member_status_name((enum member_status)status),
+                                seconds(checker_healing_bound(checker)));
     }
 }
 
@@ -449,10 +450,11 @@ static void check_agreement(struct checker *checker, uint64_t now, const char *w
             enum member_status status = view_table_status(&checker->views, viewer, i);
             enum truth truth = truth_of(checker, i);
             if (!view_table_is_right(&checker->views, viewer, i))
-                violate(checker, INVARIANT_AGREEMENT, now, viewer, i,
-                        "%s it is listed as %s%s, although it %s", when, member_status_name(status),
-                        status == STATUS_ALIVE && truth == TRUTH_RUNNING ? " with stale tags" : "",
-                        truths[truth]);
+                checker_violate(
+                    checker, INVARIANT_AGREEMENT, now, viewer, i,
+                    "%s it is listed as %s%s, although it %s", when, member_status_name(status),
+                    status == STATUS_ALIVE && truth == TRUTH_RUNNING ? " with stale tags" : "",
+                    truths[truth]);
         }
     }
 }

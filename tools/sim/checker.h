@@ -13,6 +13,7 @@
  *                    since the last change and since the network became healthy, and stay so.
  *   cross-check      An instance's member list matches the member events that it delivered.
  *   isolation        No member lists a foreign node that has taken over a member's address.
+ *   guarantee        User events are handled exactly once across restarts (guarantee.h).
  *   expectation      The scenario's own `expect` statements hold.
  *
  * Only the first violation is kept. Members are numbered from 0. Times are virtual nanoseconds. */
@@ -180,6 +181,7 @@ enum invariant {
     INVARIANT_AGREEMENT,
     INVARIANT_CROSS_CHECK,
     INVARIANT_ISOLATION,
+    INVARIANT_GUARANTEE,
     INVARIANT_EXPECTATION,
 };
 
@@ -223,6 +225,7 @@ struct expectations {
     bool no_suspicions;    /* No member ever suspects another. */
     bool no_resurrections; /* A dead member that was listed as failed or left never joins again. */
     bool no_leaving;       /* At the end, no running member is listed as leaving. */
+    bool guarantee;        /* The delivery guarantee holds (guarantee.h). */
 };
 
 struct checker {
@@ -282,6 +285,11 @@ void checker_compare(struct checker *checker, uint64_t now, uint32_t viewer, uin
                      enum member_status status);
 
 /* --- verdicts --- */
+
+/* Records a violation with a printf-style description, unless there is one already. */
+void checker_violate(struct checker *checker, enum invariant invariant, uint64_t now,
+                     int64_t viewer, int64_t subject, const char *format, ...)
+    __attribute__((format(printf, 6, 7)));
 
 /* Return the bounds for healing and for agreement, given the faults so far. */
 uint64_t checker_healing_bound(const struct checker *checker);

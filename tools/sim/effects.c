@@ -212,9 +212,15 @@ void machine_drain(struct simulation *simulation, struct machine *machine)
 {
     struct effect effect;
     struct serf_stats stats;
-    while (serf_next_effect(machine->serf, &effect))
+    bool is_agent = simulation->guarantee && !machine->foreign;
+    if (is_agent)
+        guarantee_run_handlers(simulation, machine);
+    while (serf_next_effect(machine->serf, &effect)) {
         if (performers[effect.kind] && !(machine->foreign && is_for_checker(effect.kind)))
             performers[effect.kind](simulation, machine, &effect);
+        if (is_agent)
+            guarantee_effect(simulation, machine, &effect);
+    }
     check_core(simulation, machine);
     serf_stats(machine->serf, &stats);
     if (!machine->foreign)

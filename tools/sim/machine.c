@@ -72,6 +72,7 @@ static struct serf *new_process(struct simulation *simulation, struct machine *m
     config.swim.meta = buffer_span(&meta);
     random_bytes(&simulation->random, seed, sizeof seed);
     config.time_of_day = machine_now(simulation, machine) / NANOSECONDS_PER_S;
+    config.record = config.driver_finishes_events = simulation->guarantee && !machine->foreign;
     struct snapshot snapshot;
     snapshot_init(&snapshot, &simulation->pool);
     if (machine->snapshot.size > 0 &&
@@ -100,6 +101,8 @@ void simulation_start(struct simulation *simulation, uint32_t member, bool new_a
     machine->serf = new_process(simulation, machine);
     simulation_came_up(simulation, member);
     sim_trace_line(simulation, member, "starts");
+    if (simulation->guarantee)
+        guarantee_started(simulation, member, machine->snapshot.size > 0);
     checker_started(simulation->checker, simulation->now, member, machine->tag_version,
                     new_address_wanted);
     machine_drain(simulation, machine);
@@ -218,6 +221,8 @@ void simulation_pause(struct simulation *simulation, uint32_t member, uint64_t d
     machine->paused = true;
     machine->pause_until = until > machine->pause_until ? until : machine->pause_until;
     sim_trace_line(simulation, member, "is stopped");
+    if (simulation->guarantee)
+        guarantee_paused(simulation->guarantee, duration);
     simulation_push_number(simulation, until, SIM_EVENT_RESUME, member, machine->instance);
     simulation_update_health(simulation);
 }
@@ -244,6 +249,8 @@ void simulation_jump(struct simulation *simulation, uint32_t member, uint64_t by
     struct machine *machine = &simulation->machines[member];
     machine->clock_offset += by;
     sim_trace_line(simulation, member, "clock jumps");
+    if (simulation->guarantee)
+        guarantee_jumped(simulation->guarantee, by);
     if (simulation->checker->healthy) {
         checker_fault_began(simulation->checker);
         checker_faults_ended(simulation->checker, simulation->now);

@@ -106,5 +106,10 @@ def random_scenario(seed: int) -> str:
         else:
             lines.append(f"at {at}s {member_fault(dice, members) if kind < 8 else workload(dice)}")
         linked = linked or kind < 3
+    # Events are sent throughout, and half of the runs also restart members in turn, by a kill or a leave.
+    lines += ["expect guarantee", f"at {FORMING_S - 5}s every {dice.draw(300, 1500)}ms 100 times event any 1"]
+    for _ in range(dice.draw(0, 1) * dice.draw(1, 3)):
+        lines.append(f"at {dice.draw(FORMING_S, FORMING_S + FAULTS_S)}s restart any {dice.draw(1, members)} over "
+                     f"{dice.draw(1, 40)}s{' gracefully' * dice.draw(0, 1)} after {dice.draw(0, 8000)}ms")
     # Most runs end soon after convergence. One in eight checks that the views then stay stable.
     return "\n".join([*lines, "run until settled" if seed % 8 == 0 else "run until agreed for 60s", ""])

@@ -19,6 +19,9 @@ enum {
  * step. */
 static const uint64_t unhealed_timeout = 600 * NANOSECONDS_PER_S;
 
+/* With the guarantee, the last user event gets this long to reach every member. */
+static const uint64_t delivery_time = 60 * NANOSECONDS_PER_S;
+
 /* A scheduled event carries the step in the high 16 bits of its number, and the action's index in
  * the low 16 bits. */
 enum step {
@@ -119,10 +122,13 @@ static void start_member(struct runner *runner, const struct action *action, uin
     struct simulation *simulation = runner->simulation;
     if (simulation->machines[member].serf)
         return;
+    if (action->without_memory)
+        buffer_reset(&simulation->machines[member].snapshot);
     simulation_start(simulation, member, action->new_address);
     /* Join even with a snapshot, because all peers in it may be unreachable. */
     join(runner, member, &action->join);
-    buffer_fini(&simulation->machines[member].snapshot);
+    if (!simulation->guarantee)
+        buffer_fini(&simulation->machines[member].snapshot);
 }
 
 static void restart_member(struct runner *runner, uint32_t action_number, uint32_t member)
@@ -136,7 +142,8 @@ static void restart_member(struct runner *runner, uint32_t action_number, uint32
     }
     if (simulation->machines[member].leaving)
         return;
-    if (!action->without_memory)
+    /* With the guarantee, members append to their snapshots, and half of them compact them here. */
+    if (!action->without_memory && (!simulation->guarantee || member % 2 == 0))
         simulation_save_snapshot(simulation, member);
     simulation_crash(simulation, member, false);
     schedule(runner, simulation->now + action->pause, STEP_START, action_number, member);
@@ -316,6 +323,8 @@ static bool is_over(const struct runner *runner)
         return false;
     if (!checker->healthy)
         return simulation->now > runner->last_step + unhealed_timeout;
+    if (simulation->guarantee && simulation->now < runner->last_step + delivery_time)
+        return false;
     uint64_t agreed_for = runner->scenario->agreed_for;
     return checker_is_settled(checker) ||
            (!runner->scenario->run_until_settled && checker->agrees &&
@@ -334,6 +343,8 @@ static void run(struct runner *runner, void (*progress)(const struct simulation 
             progress(simulation);
     }
     checker_finish(simulation->checker, simulation->now);
+    if (simulation->guarantee)
+        guarantee_finish(simulation);
     if (!simulation->checker->violation.found &&
         (runner->member_count <= CROSS_CHECK_MEMBERS_MAX || runner->scenario->expect.no_leaving))
         simulation_cross_check(simulation);
@@ -375,6 +386,8 @@ json_t *run_request(const json_t *request, FILE *trace,
     runner.members = sim_allocate(config.member_count, 1);
     runner.restart_as = sim_allocate(config.member_count, sizeof *runner.restart_as);
     runner.simulation = simulation_new(&config);
+    if (scenario.expect.guarantee)
+        runner.simulation->guarantee = guarantee_new(config.member_count);
     runner.simulation->trace.file = trace;
     runner.simulation->on_scheduled = run_step;
     runner.simulation->left = on_left;

@@ -64,6 +64,7 @@ static const struct value expectation_values[] = {
     EXPECTATION(no_suspicions),
     EXPECTATION(no_resurrections),
     EXPECTATION(no_leaving),
+    EXPECTATION(guarantee),
     {0},
 };
 

@@ -195,7 +195,9 @@ class Reader:
             return fields | ({"event_deadline": self.positive_duration()} if word == "events" and self.take("within") else {})
         if self.take("coordinates"):
             return {f"expect_{word}": self.want(word) and self.share() for word in ("median", "most")}
-        self.take("no") or self.expected('"no failures", "events", "answers" or "coordinates"')
+        if self.take("guarantee"):
+            return {"expect_guarantee": True}
+        self.take("no") or self.expected('"no failures", "events", "guarantee", "answers" or "coordinates"')
         word = self.take("failures", "suspicions", "resurrections", "leaving") or self.expected(
             '"failures", "suspicions", "resurrections" or "leaving"')
         return {f"expect_no_{word}": True}

@@ -140,6 +140,7 @@ void simulation_free(struct simulation *simulation)
     }
     while (simulation->queue.count > 0)
         drop_event(next_event(simulation));
+    guarantee_free(simulation->guarantee);
     checker_free(simulation->checker);
     links_fini(&simulation->links);
     timer_heap_fini(&simulation->queue);

@@ -201,7 +201,8 @@ struct simulation {
     uint32_t listed_count;
     uint32_t paused_count, slowed_count, stalled_count; /* Machines with a temporary fault. */
     struct serf_config profiles[PROFILES_MAX];
-    struct checker *checker; /* owned */
+    struct checker *checker;     /* owned */
+    struct guarantee *guarantee; /* owned; NULL unless the scenario expects it (guarantee.h) */
     struct sim_trace trace;
     struct simulation_counts counts;
     uint32_t unchecked_steps; /* since the last call of serf_check_invariants */

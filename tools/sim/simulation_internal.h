@@ -2,6 +2,7 @@
 #ifndef SIM_SIMULATION_INTERNAL_H
 #define SIM_SIMULATION_INTERNAL_H
 
+#include "guarantee.h"
 #include "simulation.h"
 
 /* The kinds of events in the queue, with the meaning of their arguments. */

@@ -1,0 +1,46 @@
+/* Checks the delivery guarantee for user events (docs/events.md), if the scenario expects it.
+ *
+ * Members then behave like agents with a snapshot and two slow event handlers, and every third event
+ * is a coalescible "deploy". A member's history spans all of its instances that share a snapshot.
+ *
+ *   twice        No handler runs twice for an event within one history.
+ *   old          No handler runs for an event from before the history began.
+ *   stale        No deploy runs after one with a later Lamport time.
+ *   lost         At the end, each running member has run both handlers for every event that was
+ *                sent while it was in the cluster, if some running member holds that event. Of the
+ *                deploys, only the newest is required.
+ *   false alarm  No member reports more missed events than it has left out. */
+#ifndef SIM_GUARANTEE_H
+#define SIM_GUARANTEE_H
+
+#include "serf.h"
+
+struct machine;
+struct simulation;
+
+struct guarantee *guarantee_new(uint32_t member_count);
+void guarantee_free(struct guarantee *guarantee);
+
+/* Notes that a member's process has started, with or without a snapshot. */
+void guarantee_started(struct simulation *simulation, uint32_t member, bool restored);
+
+/* Note the faults that falsify ages. An event looks younger by the time that it waits in the socket
+ * of a paused process. It looks older after a jump of the monotonic clock, which no real machine
+ * makes. */
+void guarantee_paused(struct guarantee *guarantee, uint64_t duration);
+void guarantee_jumped(struct guarantee *guarantee, uint64_t by);
+
+/* Sends the user event with this number (struct deliveries) from a machine. */
+void guarantee_send(struct simulation *simulation, struct machine *machine, uint32_t event);
+
+/* Takes an effect of the machine's core, and ignores the kinds that do not matter here. */
+void guarantee_effect(struct simulation *simulation, struct machine *machine,
+                      const struct effect *effect);
+
+/* Runs the handlers that are due, and reports them to the core. Call it before taking effects. */
+void guarantee_run_handlers(struct simulation *simulation, struct machine *machine);
+
+/* Makes the checks that apply at the end of a run. */
+void guarantee_finish(struct simulation *simulation);
+
+#endif
