@@ -172,6 +172,7 @@ static void member_joined(struct serf *serf, uint32_t member)
     seed_members_member_joined(serf, member);
     members_handle_join(serf, member);
     collectors_member_joined(serf, member);
+    withheld_events_member_joined(serf);
 }
 
 static void member_departed(struct serf *serf, uint32_t member)

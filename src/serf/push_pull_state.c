@@ -48,8 +48,6 @@ void push_pull_state_write(void *context, const struct swim_state_request *reque
     buffer_append_u8(out, SERF_PUSH_PULL);
     bool knows_time = serf->config.time_of_day > 0;
     msgpack_write_map(out, 7u + some_failed + knows_time);
-    msgpack_write_raw_text(out, "EventLTime");
-    msgpack_write_unsigned(out, serf->clocks.event);
     event_exchange_write(serf, request, out);
     if (some_failed) {
         msgpack_write_raw_text(out, "Failed");

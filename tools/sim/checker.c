@@ -92,7 +92,8 @@ uint64_t checker_settle_bound(const struct checker *checker)
 
 static uint64_t due(const struct checker *checker, enum check check)
 {
-    const uint64_t changes[] = {checker->last_crash, checker->last_start, checker->last_change};
+    const uint64_t changes[] = {later(checker->last_crash, checker->last_start),
+                                checker->last_start, checker->last_change};
     const uint64_t bounds[] = {checker->bounds.crash, checker_healing_bound(checker),
                                checker_settle_bound(checker)};
     return later(changes[check], checker->healthy_since) + bounds[check];
@@ -130,8 +131,8 @@ static void note_detection(struct checker *checker, uint64_t now, uint32_t membe
     instance->detected = true;
     checker->totals.crashes_known++;
     checker->totals.worst_crash = later(checker->totals.worst_crash, took);
-    if (checker->healthy &&
-        now > later(instance->ended, checker->healthy_since) + checker->bounds.crash)
+    uint64_t since = later(instance->ended, later(checker->last_start, checker->healthy_since));
+    if (checker->healthy && now > since + checker->bounds.crash)
         checker_violate(checker, INVARIANT_CRASH_KNOWN, now, CHECKER_NO_MEMBER, member,
                         "its crash was detected everywhere only after %.1f s; the bound is %.1f s",
                         seconds(took), seconds(checker->bounds.crash));

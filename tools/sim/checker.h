@@ -5,7 +5,8 @@
  *   false failure    No running member lists another running member as failed or left, once the
  *                    network has been healthy and that member has run for the healing bound.
  *   crash known      No running member lists a dead member as alive, once the crash bound has
- *                    passed since its death and since the network became healthy.
+ *                    passed since its death, since the network became healthy and since the last
+ *                    start. A new instance can inherit a suspicion, and times it from the start.
  *   going back       The incarnation and Lamport clocks of an instance never decrease.
  *   delivered twice  No event or query reaches an instance twice.
  *   queue limit      Every queue and table of an instance stays within its limit.

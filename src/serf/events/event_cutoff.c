@@ -11,6 +11,7 @@
 static const uint64_t transit_margin = 1 * NANOSECONDS_PER_S;
 /* The snapshot and config.time_of_day both have whole seconds. */
 enum { ROUNDING_SECONDS = 2 };
+enum { RANDOM_ID_BITS = 31 };
 
 bool event_is_old(const struct serf *serf, const struct user_event *event)
 {
@@ -87,7 +88,8 @@ void event_cutoff_init(struct serf *serf, const uint8_t *seed)
     struct siphash_key key;
     static_assert(sizeof key <= RANDOM_SEED_SIZE, "the seed is long enough for a key");
     memcpy(&key, seed, sizeof key);
-    uint64_t id = siphash(&key, member_name(&serf->core.table, serf->core.self));
+    uint32_t random = (uint32_t)siphash(&key, member_name(&serf->core.table, serf->core.self));
+    uint64_t id = (uint64_t)(uint32_t)serf->config.time_of_day << RANDOM_ID_BITS | random >> 1;
     serf->cutoff = (struct event_cutoff){.cluster = id | CLUSTER_ID_PROPOSED | 1,
                                          .joined_at = (int64_t)serf->core.now,
                                          .met_at = INT64_MIN};

@@ -19,13 +19,14 @@
 
 struct serf;
 
-/* Set in the id that a member proposes until it has met another. The lowest id wins, so a newcomer
- * adopts the id of the cluster. */
+/* A cluster id is the start time of its oldest founder, followed by random bits. The lowest id wins
+ * in every push/pull, so a cluster keeps its id when newcomers arrive that have met each other first.
+ * This bit is set in the id that a member proposes until it has met another. */
 #define CLUSTER_ID_PROPOSED (UINT64_C(1) << 63)
 
 /* Times are on the core's clock, and INT64_MIN if they predate every event. */
 struct event_cutoff {
-    uint64_t cluster; /* the id of the cluster; random, and not 0 */
+    uint64_t cluster; /* the id of the cluster; not 0 */
     bool joined;      /* this member, or a previous instance, has met another */
     int64_t joined_at;
 

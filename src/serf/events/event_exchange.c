@@ -182,6 +182,9 @@ void event_exchange_write(struct serf *serf, const struct swim_state_request *re
     } else if (serf->core.now < exchange->legacy_until) {
         times = legacy_times(serf);
     }
+    msgpack_write_raw_text(out, "EventLTime");
+    msgpack_write_unsigned(out,
+                           request->is_reply ? serf->clocks.event : withheld_events_clock(serf));
     msgpack_write_raw_text(out, "EventSummary");
     write_summary(serf, out);
     msgpack_write_raw_text(out, "Events");

@@ -34,7 +34,7 @@ struct event_exchange {
     struct ltime_range follow_up_times;
 };
 
-/* Appends the "EventSummary" and "Events" fields of the local state, with their keys. */
+/* Appends "EventLTime", "EventSummary" and "Events" to the local state, with their keys. */
 void event_exchange_write(struct serf *serf, const struct swim_state_request *request,
                           struct buffer *out);
 

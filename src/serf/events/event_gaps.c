@@ -15,7 +15,7 @@ static const uint64_t fetch_spacing = 10 * NANOSECONDS_PER_S;
 static const uint64_t audit_interval = 5 * NANOSECONDS_PER_S;
 /* How long a gap in the window must last before it is reported, and how long if some member is
  * unreachable. */
-static const uint64_t shortest_wait = 30 * NANOSECONDS_PER_S;
+static const uint64_t shortest_wait = 120 * NANOSECONDS_PER_S;
 static const uint64_t wait_for_absent = 300 * NANOSECONDS_PER_S;
 
 static uint64_t later(uint64_t a, uint64_t b)

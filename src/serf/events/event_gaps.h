@@ -4,8 +4,8 @@
  * not arrive late, the member starts an early push/pull, and a second one if that does not help.
  *
  * A gap is reported as EFFECT_EVENTS_MISSED when it falls out of the window. It is also reported
- * while it is in the window, once several peers have turned out not to have the event either. If
- * some members are unreachable, one of them may have it, and the report waits for a few minutes.
+ * while it is in the window, once it has lasted for two minutes and several push/pulls. If some
+ * members are unreachable, one of them may have the event, and the report waits for five.
  *
  * Concurrent events share a time, so an event can be missing without leaving a gap. The summaries
  * in push/pull reveal those (event_exchange.h), but only while they are in the window. */

@@ -156,9 +156,11 @@ void event_progress_give_up(struct serf *serf, uint64_t ltime)
         struct unfinished_event *event = &serf->progress.events[item];
         if (event->state == EVENT_DUE || event->id.ltime >= ltime)
             continue;
-        if (event->state == EVENT_AWAITED)
+        if (event->state == EVENT_AWAITED) {
             event_gaps_add_missed(serf, event->id.ltime, 1);
-        set_state(serf, event, EVENT_AWAITED_REPORTED);
+            set_state(serf, event, EVENT_AWAITED_REPORTED);
+            record_event(serf, &(struct event_record){EVENT_RECORD_MISSED, event->id, 0}, false);
+        }
         if (event->id.ltime < serf->window.floor)
             event_progress_finish(serf, event->id, false);
     }
@@ -198,6 +200,11 @@ static bool replay_record(struct serf *serf, const struct event_record *record)
     if (record->kind == EVENT_RECORD_HANDLER) {
         if (event)
             add_handler(event, (uint32_t)record->value);
+        return true;
+    }
+    if (record->kind == EVENT_RECORD_MISSED) {
+        if (event)
+            set_state(serf, event, EVENT_AWAITED_REPORTED);
         return true;
     }
     if (!event && (event = add(serf, record->id)))
@@ -252,6 +259,8 @@ uint64_t event_progress_write(const struct serf *serf, struct buffer *out)
     for (uint32_t i = 0; i < progress->count; i++) {
         const struct unfinished_event *event = &progress->events[i];
         snapshot_write_event(out, &(struct event_record){EVENT_RECORD_DUE, event->id, 0});
+        if (event->state == EVENT_AWAITED_REPORTED)
+            snapshot_write_event(out, &(struct event_record){EVENT_RECORD_MISSED, event->id, 0});
         for (uint32_t k = 0; k < event->handler_count; k++)
             snapshot_write_event(
                 out, &(struct event_record){EVENT_RECORD_HANDLER, event->id, event->handlers[k]});

@@ -271,6 +271,27 @@ static uint64_t repair_unconfirmed_events(struct serf *serf)
            repair_suspect_successors(serf);
 }
 
+/* Retransmits an event with its age. The member may have restarted without a snapshot since then,
+ * and the event would look new to it. */
+static uint64_t retransmit_with_age(struct serf *serf, const struct forwarded_message *forwarded,
+                                    uint32_t member)
+{
+    struct user_event_message message;
+    if (!message_read(span_from(atom_span(forwarded->message), 1), &user_event_structure, &message))
+        return 0;
+    struct user_event event = {
+        .id.ltime = message.ltime,
+        .name = message.name,
+        .payload = message.payload,
+        .sent_at =
+            user_event_sent_at(serf, message.age) - (int64_t)(serf->core.now - forwarded->sent),
+        .coalesce = message.coalesce,
+    };
+    BUFFER(encoded, USER_MESSAGE_MAX);
+    user_event_write(serf, &event, &encoded);
+    return encoded.failed ? 0 : retransmit(serf, buffer_span(&encoded), member);
+}
+
 /* Sends a new successor the events that were forwarded since it joined. */
 static uint64_t send_recent_events(struct serf *serf, uint32_t member)
 {
@@ -281,7 +302,7 @@ static uint64_t send_recent_events(struct serf *serf, uint32_t member)
         const struct forwarded_message *forwarded = forwarded_at(repair, i);
         if (serf->core.now - forwarded->sent < age + join_propagation_time &&
             forwarded->message->bytes[0] == SERF_USER_EVENT)
-            bytes += retransmit(serf, atom_span(forwarded->message), member);
+            bytes += retransmit_with_age(serf, forwarded, member);
     }
     return bytes + flush_packet(serf, member);
 }

@@ -1,4 +1,4 @@
-/* Local user events from before the first push/pull (see withheld_events.h). */
+/* Local user events that were sent while the member was alone (see withheld_events.h). */
 #include "withheld_events.h"
 
 #include "serf_internal.h"
@@ -13,14 +13,23 @@ struct withheld_event {
 bool withheld_events_add(struct serf *serf, uint64_t ltime)
 {
     struct withheld_events *withheld = &serf->withheld;
-    if (serf->exchange.has_met || core_other_live_count(&serf->core) > 0)
+    if (core_other_live_count(&serf->core) > 0)
         return false;
     if (withheld->count == 0)
         withheld->first = ltime;
     /* If events from others have come in between, theirs must not be moved. */
     withheld->keep_times |= withheld->first + withheld->count != ltime;
+    withheld->keep_times |= serf->exchange.has_met;
     withheld->count = ltime + 1 - withheld->first;
     return true;
+}
+
+uint64_t withheld_events_clock(const struct serf *serf)
+{
+    const struct withheld_events *withheld = &serf->withheld;
+    if (withheld->count == 0 || withheld->keep_times)
+        return serf->clocks.event;
+    return withheld->first > serf->window.floor ? withheld->first : serf->window.floor;
 }
 
 void withheld_events_compare(struct serf *serf, const struct user_event *event)
@@ -43,7 +52,7 @@ static uint32_t collect(struct serf *serf, struct withheld_event *events, bool m
     for (; ltime < withheld->first + withheld->count && count < serf->config.event_buffer;
          ltime++) {
         struct window_entry *entry = event_window_first(serf, ltime);
-        if (!entry || !entry->body)
+        if (!entry || !entry->body || entry->sent_at == EVENT_UNDATED)
             continue;
         events[count++] =
             (struct withheld_event){event_window_event(entry), intern_retain(entry->body)};
@@ -77,4 +86,10 @@ void withheld_events_release(struct serf *serf, uint64_t clock)
     }
     free(events);
     *withheld = (struct withheld_events){0};
+}
+
+void withheld_events_member_joined(struct serf *serf)
+{
+    if (serf->withheld.count > 0 && serf->exchange.has_met)
+        withheld_events_release(serf, 0);
 }

@@ -1,9 +1,11 @@
-/* Local user events that wait for this instance's first push/pull, such as one sent at boot.
+/* Local user events that wait for a peer, because the member was alone when they were sent.
  *
- * Until then the member does not know the cluster's event clock. An event with a time from the past
- * could fall out of the others' windows, count as superseded, or be dropped by HashiCorp Serf
- * agents. So it is delivered locally, but not broadcast. After the first push/pull it gets a current
- * time, and is broadcast with its age. */
+ * They are delivered locally at once, and broadcast with their age when there is a peer. A queued
+ * copy would have no age, and would look new to a member that has joined in the meantime.
+ *
+ * Before its first push/pull, as at boot, a member does not know the cluster's event clock either.
+ * An event with a time from the past could fall out of the others' windows, count as superseded, or
+ * be dropped by HashiCorp Serf agents. So it waits for that push/pull, and gets a current time. */
 #ifndef SERF_WITHHELD_EVENTS_H
 #define SERF_WITHHELD_EVENTS_H
 
@@ -17,13 +19,20 @@ struct withheld_events {
     bool keep_times; /* they must not get new times, for instance because a peer has seen them */
 };
 
-/* Withholds a local event if there is nobody to send it to yet. Returns whether it did. */
+/* Withholds a local event if there is no live peer. Returns whether it did. */
 bool withheld_events_add(struct serf *serf, uint64_t ltime);
+
+/* Returns the event clock without the times that the events may give up. A peer that learned of
+ * those times would take them for a gap. */
+uint64_t withheld_events_clock(const struct serf *serf);
 
 /* Makes the events keep their times if `event`, from the first state, should supersede one. */
 void withheld_events_compare(struct serf *serf, const struct user_event *event);
 
 /* Broadcasts the events, after moving them to the times from `clock` on if they have earlier ones. */
 void withheld_events_release(struct serf *serf, uint64_t clock);
+
+/* Broadcasts the events, unless they are waiting for the first push/pull. */
+void withheld_events_member_joined(struct serf *serf);
 
 #endif

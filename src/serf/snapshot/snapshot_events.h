@@ -6,6 +6,7 @@
  *     # event-due: N MARK     The event with this Lamport time and mark has yet to be handled.
  *     # event-ran: N MARK HANDLER
  *                             One of its handlers has run.
+ *     # event-missed: N MARK  No peer had it after a restart, and that has been reported.
  *     # event-done: N MARK [TOPIC]
  *                             It is finished or was skipped. A coalescible event has a topic.
  *     # event-cursor: N       No event with an earlier time is missing.
@@ -33,6 +34,7 @@ struct snapshot_membership {
 enum event_record_kind {
     EVENT_RECORD_DUE,
     EVENT_RECORD_HANDLER,
+    EVENT_RECORD_MISSED,
     EVENT_RECORD_DONE,
     EVENT_RECORD_HELD, /* due, according to an earlier release; never written */
 };

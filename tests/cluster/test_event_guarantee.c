@@ -1,0 +1,556 @@
+/* Tests the delivery guarantee for user events (docs/events.md) across restarts, leaves and
+ * partitions, and the reports of events that are lost for good. */
+#include "unit_test.h"
+
+#include "serf_message.h"
+#include "snapshot.h"
+#include "swim_metrics.h"
+#include "virtual_network.h"
+
+#include <stdio.h>
+
+static struct serf_config recording(void)
+{
+    struct serf_config config = network_config();
+    config.record = true;
+    return config;
+}
+
+static struct host *start(struct network *network, uint32_t number,
+                          const struct serf_config *config)
+{
+    struct serf_config usual = recording();
+    char name[16];
+    snprintf(name, sizeof name, "n%u", number + 1);
+    return network_start(network, number, name, config ? config : &usual);
+}
+
+static void join(struct network *network, struct host *host, uint32_t contact)
+{
+    char address[24];
+    snprintf(address, sizeof address, "10.0.0.%u", contact + 1);
+    host_join(network, host, address);
+}
+
+static struct network *cluster(uint32_t size, const struct serf_config *config)
+{
+    struct network *network = network_new(size);
+    for (uint32_t i = 0; i < size; i++) {
+        struct host *host = start(network, i, config);
+        if (i > 0)
+            join(network, host, 0);
+    }
+    network_run(network, SECONDS(10));
+    assert_true(network_agrees(network));
+    return network;
+}
+
+static void send_as(struct network *network, struct host *host, const char *name,
+                    const char *payload, bool coalesce)
+{
+    BUFFER(error, 256);
+    assert_true(serf_user_event(host->serf, network->now, span_text(name), span_text(payload),
+                                coalesce, &error));
+    host_drain(network, host);
+}
+
+static void send_event(struct network *network, struct host *host, const char *name)
+{
+    send_as(network, host, name, "", false);
+}
+
+static void send_many(struct network *network, struct host *host, const char *name, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        char payload[16];
+        snprintf(payload, sizeof payload, "%u", i);
+        send_as(network, host, name, payload, false);
+        network_run(network, 2 * NANOSECONDS_PER_MS);
+    }
+    network_run(network, SECONDS(1));
+}
+
+/* Counts the deliveries to all instances of the host whose name and payload start with `text`. */
+static uint32_t runs(struct host *host, const char *text)
+{
+    char line[64];
+    uint32_t count = 0;
+    int size = snprintf(line, sizeof line, "user %s", text);
+    for (const char *at = buffer_text(&host->events); *at; at = strchr(at, '\n') + 1)
+        count += strncmp(at, line, (size_t)size) == 0;
+    return count;
+}
+
+/* Separates the hosts from `first` on from the others. */
+static void partition(struct network *network, uint32_t first)
+{
+    for (uint32_t a = 0; a < first; a++)
+        for (uint32_t b = first; b < network->host_count; b++)
+            network_cut(network, &network->hosts[a], &network->hosts[b], true, true);
+}
+
+static void heal(struct network *network)
+{
+    network_heal(network);
+    network_run(network, SECONDS(120));
+    assert_true(network_agrees(network));
+}
+
+static void kill_host(struct network *network, struct host *host, bool compacted)
+{
+    if (compacted) {
+        buffer_reset(&host->snapshot);
+        assert_true(serf_write_snapshot(host->serf, &host->snapshot));
+    }
+    network_kill(network, host);
+}
+
+static void restart(struct network *network, struct host *host, bool compacted)
+{
+    kill_host(network, host, compacted);
+    start(network, host->number, NULL);
+    network_run(network, SECONDS(3));
+}
+
+/* --- restarts and leaves --- */
+
+TEST(event_missed_before_a_restart_runs_although_a_later_one_has_run)
+{
+    for (int compacted = 0; compacted < 2; compacted++) {
+        struct network *network = cluster(3, NULL);
+        struct host *host = &network->hosts[2];
+        partition(network, 1);
+        send_event(network, &network->hosts[0], "far");
+        send_many(network, &network->hosts[1], "near", 3);
+        restart(network, host, compacted);
+        heal(network);
+        assert_int_equal(runs(host, "far"), 1);
+        assert_int_equal(runs(host, "near"), 3);
+        network_free(network);
+    }
+}
+
+TEST(restarted_member_runs_a_new_event_from_a_sender_whose_clock_is_behind)
+{
+    struct network *network = cluster(3, NULL);
+    struct host *host = &network->hosts[2];
+    send_many(network, &network->hosts[0], "early", 3);
+    restart(network, host, false);
+    host_hears_event(network, host, 1, "behind", span_text(""));
+    network_run(network, SECONDS(2));
+    assert_int_equal(runs(host, "behind"), 1);
+    assert_int_equal(runs(host, "early"), 3);
+    network_free(network);
+}
+
+TEST(leave_keeps_the_record_of_events)
+{
+    for (int variant = 0; variant < 4; variant++) {
+        struct network *network = cluster(2, NULL);
+        struct host *other = &network->hosts[0], *host = &network->hosts[1];
+        network->rejoin_after_leave = variant & 1;
+        send_many(network, other, "before", 1);
+        host_leave(network, host);
+        send_many(network, other, "during", 5);
+        network_run(network, SECONDS(5));
+        kill_host(network, host, variant & 2);
+        send_many(network, other, "after", 1);
+        restart(network, other, false); /* It forgets the member that has left, and the events. */
+        send_many(network, other, "last", 1);
+        join(network, start(network, 1, NULL), 0);
+        network_run(network, SECONDS(40));
+        assert_int_equal(runs(host, "before"), 1);
+        assert_int_equal(runs(host, "during"), 5);
+        assert_int_equal(runs(host, "last"), 1);
+        network_free(network);
+    }
+}
+
+TEST(event_survives_a_rolling_restart_of_all_its_holders)
+{
+    struct network *network = cluster(4, NULL);
+    network_kill(network, &network->hosts[3]);
+    send_many(network, &network->hosts[0], "missed", 1);
+    for (uint32_t i = 0; i < 3; i++)
+        restart(network, &network->hosts[i], i % 2);
+    start(network, 3, NULL);
+    network_run(network, SECONDS(5));
+    for (uint32_t i = 0; i < 4; i++)
+        assert_int_equal(runs(&network->hosts[i], "missed"), 1);
+    network_free(network);
+}
+
+static struct event_id id_of(uint64_t ltime, const char *name, const char *payload)
+{
+    return (struct event_id){ltime, event_mark(span_text(name), span_text(payload))};
+}
+
+TEST(unfinished_events_come_again_with_the_handlers_that_have_run)
+{
+    struct serf_config config = recording();
+    config.driver_finishes_events = true;
+    for (int compacted = 0; compacted < 2; compacted++) {
+        struct network *network = cluster(2, &config);
+        struct host *host = &network->hosts[1];
+        send_many(network, &network->hosts[0], "job", 4);
+        serf_event_finished(host->serf, id_of(4, "job", "3"));
+        serf_event_handler_finished(host->serf, id_of(1, "job", "0"), 7);
+        host_drain(network, host);
+        kill_host(network, host, compacted);
+        buffer_reset(&host->events);
+        start(network, 1, &config);
+        network_run(network, SECONDS(3));
+        assert_non_null(strstr(buffer_text(&host->events), "user job 0\nuser job 1\nuser job 2\n"));
+        assert_int_equal(runs(host, "job"), 3);
+        assert_true(serf_event_handler_has_run(host->serf, id_of(1, "job", "0"), 7));
+        assert_false(serf_event_handler_has_run(host->serf, id_of(1, "job", "0"), 8));
+        assert_false(serf_event_handler_has_run(host->serf, id_of(2, "job", "1"), 7));
+        network_free(network);
+    }
+}
+
+/* --- newcomers --- */
+
+TEST(newcomer_runs_an_event_that_it_missed_while_another_joined)
+{
+    struct network *network = cluster(3, NULL);
+    partition(network, 2);
+    join(network, start(network, 3, NULL), 0);
+    send_event(network, &network->hosts[0], "missed");
+    network_run(network, SECONDS(20));
+    heal(network);
+    assert_int_equal(runs(&network->hosts[2], "missed"), 1);
+    network_free(network);
+}
+
+TEST(newcomer_behind_a_lagging_member_skips_older_events_even_after_a_restart)
+{
+    for (int variant = 0; variant < 3; variant++) {
+        struct network *network = cluster(3, NULL);
+        partition(network, 1);
+        network_run(network, SECONDS(variant == 2 ? 60 : 0)); /* until the sender is alone */
+        send_event(network, &network->hosts[0], "old");
+        network_run(network, SECONDS(20));
+        struct host *newcomer = start(network, 3, NULL);
+        partition(network, 1);
+        join(network, newcomer, 2);
+        network_run(network, SECONDS(2));
+        if (variant == 1)
+            restart(network, newcomer, false);
+        heal(network);
+        assert_int_equal(runs(&network->hosts[2], "old"), 1);
+        assert_int_equal(runs(newcomer, "old"), 0);
+        assert_int_equal(newcomer->events_missed, 0);
+        network_free(network);
+    }
+}
+
+TEST(clone_with_the_snapshot_of_another_member_is_a_newcomer)
+{
+    struct network *network = cluster(3, NULL);
+    struct serf_config config = recording();
+    network_kill(network, &network->hosts[2]);
+    send_many(network, &network->hosts[0], "old", 1);
+    network_run(network, SECONDS(20));
+    struct host *clone = network_start(network, 2, "clone", &config);
+    network_run(network, SECONDS(60));
+    assert_int_equal(host_sees(clone, "n1"), STATUS_ALIVE);
+    assert_int_equal(runs(clone, "old"), 0);
+    network_free(network);
+}
+
+TEST(last_member_skips_the_old_events_of_a_cluster_that_it_finds)
+{
+    for (uint32_t strangers = 1; strangers <= 2; strangers++) {
+        struct network *network = cluster(2, NULL);
+        struct host *last = &network->hosts[0], *stranger = start(network, 2, NULL);
+        if (strangers == 2)
+            join(network, start(network, 3, NULL), 2);
+        network_run(network, SECONDS(1));
+        send_many(network, stranger, "foreign", 3);
+        network_kill(network, &network->hosts[1]);
+        network_run(network, SECONDS(60));
+        host_retry_join(network, last, "10.0.0.3", 0);
+        network_run(network, SECONDS(60));
+        restart(network, last, false);
+        send_many(network, stranger, "new", 1);
+        assert_int_equal(runs(last, "foreign"), 0);
+        assert_int_equal(runs(last, "new"), 1);
+        assert_int_equal(last->events_missed, 0);
+        network_free(network);
+    }
+}
+
+/* The event's first Lamport time is far below the cluster's window, and below its last deploy. */
+TEST(event_sent_before_the_network_is_up_reaches_all_once)
+{
+    for (uint32_t size = 1; size <= 3; size += 2) {
+        struct network *network = cluster(size, NULL);
+        send_many(network, &network->hosts[0], "earlier", 5000);
+        send_as(network, &network->hosts[0], "deploy", "v1", true);
+        network_run(network, SECONDS(5));
+        struct host *booting = start(network, size, NULL);
+        partition(network, size);
+        host_retry_join(network, booting, "10.0.0.1", 0);
+        send_as(network, booting, "deploy", "v2", true);
+        network_run(network, SECONDS(2));
+        heal(network);
+        for (uint32_t i = 0; i <= size; i++) {
+            assert_int_equal(runs(&network->hosts[i], "deploy v2"), 1);
+            assert_int_equal(network->hosts[i].events_missed, 0);
+        }
+        assert_int_equal(runs(booting, "earlier") + runs(booting, "deploy v1"), 0);
+        network_free(network);
+    }
+}
+
+TEST(newcomers_that_met_each_other_first_do_not_make_the_cluster_foreign)
+{
+    for (uint32_t size = 2; size < 8; size++) {
+        struct network *network = cluster(size, NULL);
+        struct host *host = &network->hosts[1];
+        host_leave(network, host);
+        network_run(network, SECONDS(5));
+        network_kill(network, host);
+        send_many(network, &network->hosts[0], "missed", 1);
+        struct host *newcomer = start(network, size, NULL);
+        join(network, start(network, size + 1, NULL), size);
+        network_run(network, SECONDS(1));
+        join(network, newcomer, 0);
+        network_run(network, SECONDS(1));
+        join(network, start(network, 1, NULL), size);
+        network_run(network, SECONDS(40));
+        assert_int_equal(runs(host, "missed"), 1);
+        assert_int_equal(runs(newcomer, "missed"), 0);
+        network_free(network);
+    }
+}
+
+/* --- the newest deploy wins --- */
+
+TEST(late_deploy_is_superseded_even_across_a_restart)
+{
+    for (int restarts = 0; restarts < 3; restarts++) {
+        struct network *network = cluster(1, NULL);
+        struct host *host = &network->hosts[0];
+        host_hears_event(network, host, 5, "deploy", span_text("v2"));
+        network_run(network, SECONDS(2));
+        if (restarts > 0)
+            restart(network, host, restarts == 2);
+        host_hears_event(network, host, 5, "deploy", span_text("concurrent"));
+        host_hears_event(network, host, 4, "deploy", span_text("v1"));
+        host_hears_event(network, host, 3, "other", span_text(""));
+        network_run(network, SECONDS(2));
+        assert_int_equal(runs(host, "deploy v1"), 0);
+        assert_int_equal(runs(host, "deploy"), 2);
+        assert_int_equal(runs(host, "other"), 1);
+        network_free(network);
+    }
+}
+
+TEST(member_that_was_down_runs_only_the_newest_deploy_but_every_plain_event)
+{
+    struct serf_config config = recording();
+    config.user_coalesce_period = SECONDS(3);
+    config.user_quiescent_period = SECONDS(1);
+    struct network *network = cluster(2, &config);
+    struct host *host = &network->hosts[1];
+    network_kill(network, host);
+    send_as(network, &network->hosts[0], "deploy", "v1", true);
+    send_as(network, &network->hosts[0], "deploy", "plain", false);
+    send_as(network, &network->hosts[0], "deploy", "v2", true);
+    network_run(network, SECONDS(30));
+    start(network, 1, &config);
+    network_run(network, SECONDS(10));
+    assert_non_null(strstr(buffer_text(&host->events), "user deploy plain\nuser deploy v2\n"));
+    assert_int_equal(runs(host, "deploy"), 2);
+    network_free(network);
+}
+
+TEST(deploy_from_before_a_join_does_not_supersede_a_later_one)
+{
+    struct network *network = cluster(2, NULL);
+    struct host *alone = start(network, 2, NULL);
+    send_as(network, alone, "deploy", "v1", true);
+    network_run(network, SECONDS(60));
+    send_many(network, &network->hosts[0], "job", 3);
+    send_as(network, &network->hosts[0], "deploy", "v2", true);
+    network_run(network, SECONDS(5));
+    join(network, alone, 0);
+    network_run(network, SECONDS(60));
+    assert_int_equal(runs(&network->hosts[1], "deploy v1"), 0);
+    network_free(network);
+}
+
+/* --- partitions and gaps --- */
+
+TEST(both_sides_of_a_long_partition_get_the_events_of_the_other)
+{
+    struct network *network = cluster(8, NULL);
+    partition(network, 5);
+    network_run(network, SECONDS(60));
+    send_many(network, &network->hosts[0], "large", 2000);
+    send_many(network, &network->hosts[7], "small", 20);
+    network_run(network, SECONDS(540));
+    heal(network);
+    for (uint32_t i = 0; i < 8; i++) {
+        assert_int_equal(runs(&network->hosts[i], "large"), 2000);
+        assert_int_equal(runs(&network->hosts[i], "small"), 20);
+        assert_int_equal(network->hosts[i].events_missed, 0);
+    }
+    network_free(network);
+}
+
+TEST(events_beyond_the_window_are_reported_exactly_and_once)
+{
+    enum { SENT = 8000, WINDOW = 4096 };
+    for (int down = 0; down < 2; down++) {
+        struct network *network = cluster(3, NULL);
+        struct host *host = &network->hosts[2];
+        send_many(network, &network->hosts[0], "first", 10);
+        partition(network, 2);
+        if (down)
+            network_kill(network, host);
+        network_run(network, SECONDS(60));
+        send_many(network, &network->hosts[0], "flood", SENT);
+        network_run(network, SECONDS(60));
+        if (down)
+            start(network, 2, NULL);
+        heal(network);
+        restart(network, host, down);
+        network_run(network, SECONDS(400));
+        assert_int_equal(runs(host, "flood"), WINDOW);
+        assert_int_equal(host->events_missed, SENT - WINDOW);
+        assert_int_equal(network->hosts[0].events_missed + network->hosts[1].events_missed, 0);
+        network_free(network);
+    }
+}
+
+TEST(event_that_no_member_holds_any_more_is_reported_once)
+{
+    struct serf_config config = recording();
+    config.driver_finishes_events = true;
+    for (int unfinished = 0; unfinished < 2; unfinished++) {
+        struct network *network = cluster(2, unfinished ? &config : NULL);
+        struct host *host = &network->hosts[1];
+        if (!unfinished)
+            network_kill(network, host);
+        send_many(network, &network->hosts[0], "lost", 1);
+        if (unfinished)
+            network_kill(network, host);
+        restart(network, &network->hosts[0], false);
+        start(network, 1, NULL);
+        for (int instance = 0; instance < 3; instance++) {
+            network_run(network, SECONDS(150));
+            assert_int_equal(host->events_missed, 1);
+            restart(network, host, instance == 1);
+        }
+        network_free(network);
+    }
+}
+
+TEST(gap_is_not_reported_while_an_unreachable_member_may_close_it)
+{
+    struct network *network = cluster(4, NULL);
+    partition(network, 1);
+    send_event(network, &network->hosts[0], "late");
+    host_hears_event(network, &network->hosts[1], 2, "next", span_text(""));
+    network_run(network, SECONDS(180));
+    heal(network);
+    network_run(network, SECONDS(400));
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_int_equal(runs(&network->hosts[i], "late"), 1);
+        assert_int_equal(network->hosts[i].events_missed, 0);
+    }
+    network_free(network);
+}
+
+TEST(clock_from_the_snapshot_of_another_cluster_is_no_gap)
+{
+    struct network *network = cluster(4, NULL);
+    struct host *host = &network->hosts[3];
+    network_kill(network, host);
+    buffer_reset(&host->snapshot);
+    buffer_append_text(&host->snapshot, "event-clock: 300\n");
+    join(network, start(network, 3, NULL), 0);
+    network_run(network, SECONDS(1));
+    send_event(network, host, "event");
+    network_run(network, SECONDS(600));
+    for (uint32_t i = 0; i < 4; i++) {
+        assert_int_equal(runs(&network->hosts[i], "event"), 1);
+        assert_int_equal(network->hosts[i].events_missed, 0);
+    }
+    network_free(network);
+}
+
+TEST(full_window_adds_little_to_an_idle_push_pull)
+{
+    struct network *network = cluster(3, NULL);
+    const struct swim_metrics *metrics = serf_swim_metrics(network->hosts[0].serf);
+    network_run(network, SECONDS(120));
+    uint64_t empty = metrics->local_state_bytes;
+    send_many(network, &network->hosts[0], "event", 5000);
+    network_run(network, SECONDS(120));
+    assert_in_range(metrics->local_state_bytes, empty, empty + 200);
+    network_free(network);
+}
+
+/* --- snapshots of other agents --- */
+
+static const char peers[] = "alive: n1 10.0.0.1:7946\nalive: n2 10.0.0.2:7946\n";
+
+/* Sends the events "e 0" to "e 3" while the second member is down, and starts it with `lines` after
+ * either its own snapshot or just the peers. Returns a bit for each event that it then runs. */
+static uint32_t runs_with_snapshot(bool own, const char *lines)
+{
+    struct network *network = cluster(2, NULL);
+    struct host *host = &network->hosts[1];
+    network_kill(network, host);
+    send_many(network, &network->hosts[0], "e", 4);
+    network_run(network, SECONDS(20));
+    if (!own) {
+        buffer_reset(&host->snapshot);
+        buffer_append_text(&host->snapshot, peers);
+    }
+    buffer_append_text(&host->snapshot, lines);
+    join(network, start(network, 1, NULL), 0);
+    network_run(network, SECONDS(5));
+    restart(network, host, true);
+    network_run(network, SECONDS(150));
+    assert_int_equal(host->events_missed, 0);
+    uint32_t bits =
+        runs(host, "e 0") + 2 * runs(host, "e 1") + 4 * runs(host, "e 2") + 8 * runs(host, "e 3");
+    assert_int_equal(runs(host, "e "), __builtin_popcount(bits));
+    network_free(network);
+    return bits;
+}
+
+TEST(event_clock_of_another_agent_means_that_earlier_events_are_done)
+{
+    char lines[128];
+    assert_int_equal(runs_with_snapshot(false, ""), 15);
+    assert_int_equal(runs_with_snapshot(false, "event-clock: 2\n"), 12);
+    assert_int_equal(runs_with_snapshot(false, "event-clock: 2\nleave\n"), 0);
+    /* After a rollback and a second upgrade. */
+    snprintf(lines, sizeof lines, "# event-due: 1 %u\nevent-clock: 3\n", id_of(1, "e", "0").mark);
+    assert_int_equal(runs_with_snapshot(true, lines), 8);
+}
+
+TEST(events_held_by_an_earlier_release_run_unless_they_were_delivered)
+{
+    char lines[128];
+    int size = snprintf(lines, sizeof lines, "event-clock: 1\n# event-held: 1 %u\nevent-clock: 3\n",
+                        id_of(1, "e", "0").mark);
+    assert_int_equal(runs_with_snapshot(false, lines), 9);
+    snprintf(lines + size, sizeof lines - (size_t)size, "# events-delivered\n");
+    assert_int_equal(runs_with_snapshot(false, lines), 8);
+}
+
+TEST(torn_or_malformed_event_lines_mark_nothing_as_done)
+{
+    char lines[128];
+    assert_int_equal(runs_with_snapshot(true, "# event-done: 1\n# event-done: x y\n"), 15);
+    snprintf(lines, sizeof lines, "# event-done: 1 %u\r\n# event-cursor: 3",
+             id_of(1, "e", "0").mark);
+    assert_int_equal(runs_with_snapshot(true, lines), 14);
+}
