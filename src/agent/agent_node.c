@@ -229,12 +229,12 @@ bool agent_create_node(struct agent *agent, struct buffer *error)
         return false;
     agent->tags.node = agent->node;
     agent->keyring.node = agent->node;
-    diagnosis_init(&agent->diagnosis,
-                   &(struct diagnosis_config){.node = agent->node,
-                                              .node_name = agent->config.node_name,
-                                              .keyring = agent->keyring.keys,
-                                              .metrics = &agent->metrics,
-                                              .context = agent,
-                                              .local_health = agent_local_health});
-    return true;
+    return diagnosis_init(&agent->diagnosis,
+                          &(struct diagnosis_config){.loop = agent->loop,
+                                                     .node = agent->node,
+                                                     .node_name = agent->config.node_name,
+                                                     .keyring = agent->keyring.keys,
+                                                     .metrics = &agent->metrics,
+                                                     .context = agent,
+                                                     .local_health = agent_local_health});
 }

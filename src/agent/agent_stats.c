@@ -174,7 +174,7 @@ void agent_metric_sources(void *context, struct metric_sources *sources)
 
 void agent_local_health(void *context, struct local_health *health)
 {
-    const struct agent *agent = context;
+    struct agent *agent = context;
     *health = (struct local_health){
         .unsaved_keyring = state_file_problem(agent->keyring.file),
         .unsaved_tags = state_file_problem(agent->tags.file),
@@ -183,5 +183,7 @@ void agent_local_health(void *context, struct local_health *health)
         .services = agent_local_services(agent),
         .blocked_handler_runs = event_handlers_blocked(agent->handlers),
         .accepts_plaintext = agent->keyring.keys && !agent->config.encrypt_verify_incoming,
+        .not_joined = readiness_member_list(&agent->readiness, &agent->lifecycle, agent->mdns) ==
+                      MEMBER_LIST_NOT_JOINED,
     };
 }

@@ -101,7 +101,7 @@ static void on_written(void *context, const char *problem, bool outcome_changed)
     schedule_timeout(file);
     if (rejected) {
         agent_log_printf(file->config.log, LOG_LEVEL_ERR, "agent: %s", buffer_text(&error));
-        persistent_file_save(file->writer);
+        persistent_file_restore(file->writer);
     } else {
         log_outcome(file, problem);
     }
@@ -148,7 +148,8 @@ struct state_file *state_file_new(const struct state_file_config *config)
                                          .retry_delay = PERSISTENT_FILE_RETRY_DELAY_NS,
                                          .context = file,
                                          .contents = write_contents,
-                                         .written = on_written});
+                                         .written = on_written,
+                                         .is_equivalent = config->is_equivalent});
     if (file->writer && loop_timer_init(&file->timeout, config->loop, on_timeout, file))
         return file;
     persistent_file_free(file->writer);

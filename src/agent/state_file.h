@@ -50,6 +50,8 @@ struct state_file_config {
     /* Reports the outcome of a change; `error` is NULL if it was saved. A change that times out is
      * reported twice: at its deadline, and again with `timed_out` set when the write ends. */
     void (*completed)(void *context, struct state_change *change, const char *error);
+    /* See struct persistent_file_config. May be NULL. */
+    bool (*is_equivalent)(const char *path, struct span contents);
 };
 
 struct state_file;

@@ -7,6 +7,8 @@
 
 #include <errno.h>
 #include <unistd.h>
+#include <libgen.h>
+#include <stdlib.h>
 
 static const char expected[] = "expected an object of strings, such as {\"role\": \"web\"}";
 
@@ -63,4 +65,24 @@ void tags_file_format(struct buffer *out, const struct text_map *tags)
     for (size_t i = 0; i < tags->count; i++)
         json_field_text(&json, tags->pairs[i].key, tags->pairs[i].value);
     json_end_object(&json);
+}
+
+static bool directory_exists(const char *path)
+{
+    char *copy = strdup(path);
+    bool exists = copy && access(dirname(copy), F_OK) == 0;
+    free(copy);
+    return exists;
+}
+
+bool tags_file_is_equivalent(const char *path, struct span contents)
+{
+    SCOPED(text_map_fini) struct text_map tags = {0};
+    BUFFER(error, 256);
+    BUFFER(formatted, STATE_FILE_SIZE_MAX);
+    bool found;
+    if (!tags_file_load(path, &tags, &found, &error) || (!found && !directory_exists(path)))
+        return false;
+    tags_file_format(&formatted, &tags);
+    return span_equal(buffer_span(&formatted), contents);
 }

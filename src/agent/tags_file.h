@@ -13,4 +13,8 @@ bool tags_file_load(const char *path, struct text_map *tags, bool *found, struct
 /* Appends the contents of the file, with sorted keys and an indentation of two spaces. */
 void tags_file_format(struct buffer *out, const struct text_map *tags);
 
+/* Returns whether loading the file gives the tags that tags_file_format wrote as `contents`,
+ * however the file is formatted. Returns false if its directory is gone. Thread-safe. */
+bool tags_file_is_equivalent(const char *path, struct span contents);
+
 #endif

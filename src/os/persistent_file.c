@@ -26,6 +26,7 @@ struct write_job {
     mode_t mode;
     struct buffer contents, error;
     bool saved_before; /* the previous write succeeded, so the file is synced */
+    bool (*is_equivalent)(const char *path, struct span contents); /* only when restoring */
     bool done;
 };
 
@@ -35,6 +36,7 @@ struct persistent_file {
     struct loop_timer timer; /* starts the next write */
     bool saved;              /* the last write succeeded */
     bool unsaved;            /* the latest contents are not being written, or their write failed */
+    bool restoring;          /* the latest request was persistent_file_restore */
     struct buffer problem;   /* why the last write failed; empty if it succeeded */
     struct background *background; /* the worker of the write in progress, or NULL */
     struct write_job *job;         /* the write in progress, or NULL */
@@ -59,7 +61,8 @@ static void work(void *context)
     struct write_job *job = context;
     struct span contents = buffer_span(&job->contents);
     job->done = (job->saved_before && file_is_current(job->path, contents, job->mode)) ||
-                file_write(job->path, contents, job->mode, &job->error);
+                file_write(job->path, contents, job->mode, &job->error) ||
+                (job->is_equivalent && job->is_equivalent(job->path, contents));
 }
 
 /* Captures the current contents. Returns NULL if memory runs out. */
@@ -73,6 +76,7 @@ static struct write_job *make_job(struct persistent_file *file)
     job->file = file;
     job->mode = file->config.mode;
     job->saved_before = file->saved;
+    job->is_equivalent = file->restoring ? file->config.is_equivalent : NULL;
     job->path = strdup(file->path);
     if (job->path && file->config.contents(file->config.context, &job->contents) &&
         !job->contents.failed)
@@ -139,8 +143,15 @@ static void begin(void *context)
 void persistent_file_save(struct persistent_file *file)
 {
     file->unsaved = true;
+    file->restoring = false;
     if (!file->background)
         loop_timer_set(&file->timer, loop_now());
+}
+
+void persistent_file_restore(struct persistent_file *file)
+{
+    persistent_file_save(file);
+    file->restoring = true;
 }
 
 /* --- shutdown --- */

@@ -34,6 +34,9 @@ struct persistent_file_config {
      * `changed` is set on the first failure after a success (or after the start), and on the first
      * success after a failure, which are the moments worth logging. */
     void (*written)(void *context, const char *error, bool changed);
+    /* For persistent_file_restore; may be NULL. Returns whether reading the file would give the
+     * same state as reading `contents`. It runs on the background thread. */
+    bool (*is_equivalent)(const char *path, struct span contents);
 };
 
 /* Writes nothing until persistent_file_save is called. Returns NULL if memory runs out. */
@@ -46,6 +49,10 @@ void persistent_file_free(struct persistent_file *file);
 /* Marks the contents as changed. A write starts in the next loop turn, or after the one in
  * progress. */
 void persistent_file_save(struct persistent_file *file);
+
+/* Like persistent_file_save, for contents that were in effect before a change was rejected. The
+ * file usually still has them, so a failed write counts as a success if `is_equivalent` holds. */
+void persistent_file_restore(struct persistent_file *file);
 
 /* For shutdown: writes any unsaved changes and blocks until they are on disk, or until `deadline`
  * on the loop_now clock. Calls `written` directly. Returns false and appends the reason to `error`

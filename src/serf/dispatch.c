@@ -206,7 +206,7 @@ static void handle_report(struct serf *serf, struct effect *effect)
     case EFFECT_SWIM_REMOTE_STATE:
         push_pull_state_merge(serf, copy_received(serf, effect->payload.bytes),
                               effect->payload.stream, &effect->payload.from,
-                              effect->payload.is_reply);
+                              effect->payload.is_reply, effect->payload.is_prompt);
         shrink_received(serf);
         break;
     case EFFECT_SWIM_JOIN_DONE:

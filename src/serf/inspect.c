@@ -114,6 +114,13 @@ bool serf_found_only_self(const struct serf *serf)
     return serf->retry_join.self_only_attempts >= SELF_ONLY_ATTEMPTS;
 }
 
+const char *serf_join_failure(const struct serf *serf, uint64_t *since)
+{
+    const struct retry_join_state *state = &serf->retry_join;
+    *since = state->failing_since;
+    return state->phase == RETRY_JOIN_JOINING && state->failure[0] ? state->failure : NULL;
+}
+
 bool serf_is_rejoining(const struct serf *serf)
 {
     return serf->reconnect.rejoining && serf->known_peers.count > 0;

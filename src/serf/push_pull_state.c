@@ -214,8 +214,17 @@ static bool state_is_well_formed(const struct serf_push_pull *state)
     return event_exchange_is_well_formed(state);
 }
 
+/* Returns whether the peer's clock has simply kept running since `sample`. */
+static bool continues_sample(const struct peer_clock *sample, uint64_t time, uint64_t now)
+{
+    enum { TOLERANCE_S = 3 };
+    uint64_t expected = sample->time + (now - sample->at) / NANOSECONDS_PER_S;
+    return time + TOLERANCE_S >= expected && time <= expected + TOLERANCE_S;
+}
+
 /* Keeps one entry per address, and evicts the oldest. */
-static void record_peer_clock(struct serf *serf, const struct endpoint *from, uint64_t time)
+static void record_peer_clock(struct serf *serf, const struct endpoint *from, uint64_t time,
+                              bool prompt)
 {
     struct peer_clock *clocks = serf->metrics.peer_clocks, *entry = clocks;
     for (int i = 0; i < PEER_CLOCKS; i++) {
@@ -226,7 +235,10 @@ static void record_peer_clock(struct serf *serf, const struct endpoint *from, ui
         if (clocks[i].at < entry->at)
             entry = &clocks[i];
     }
-    *entry = (struct peer_clock){.peer = *from, .time = time, .at = serf->core.now};
+    bool verified = prompt || (entry->verified && endpoint_address_equal(&entry->peer, from) &&
+                               continues_sample(entry, time, serf->core.now));
+    *entry = (struct peer_clock){
+        .peer = *from, .time = time, .at = serf->core.now, .verified = verified};
     entry->peer.port = 0;
 }
 
@@ -237,7 +249,7 @@ static void log_malformed(struct serf *serf)
 }
 
 void push_pull_state_merge(struct serf *serf, struct span bytes, uint32_t stream,
-                           const struct endpoint *from, bool reply)
+                           const struct endpoint *from, bool reply, bool prompt)
 {
     assert(from);
     if (bytes.size == 0)
@@ -266,7 +278,7 @@ void push_pull_state_merge(struct serf *serf, struct span bytes, uint32_t stream
     event_exchange_meet(serf, &state, reply);
     failed_members_merge(serf, state.failed);
     if (state.time > 0 && state.time <= UINT32_MAX && serf->config.time_of_day > 0)
-        record_peer_clock(serf, from, state.time);
+        record_peer_clock(serf, from, state.time, prompt);
     if (!merge_members(serf, &state))
         log_malformed(serf);
     event_exchange_merge(serf, &state, reply, stream, from);

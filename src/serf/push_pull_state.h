@@ -19,8 +19,8 @@ void push_pull_state_write(void *context, const struct swim_state_request *reque
                            struct buffer *out);
 
 /* Merges a state that `from` sent on `stream`, as a reply or as a request. A malformed state is
- * logged and changes nothing. */
+ * logged and changes nothing. `prompt` says that the state is known to be recent. */
 void push_pull_state_merge(struct serf *serf, struct span bytes, uint32_t stream,
-                           const struct endpoint *from, bool reply);
+                           const struct endpoint *from, bool reply, bool prompt);
 
 #endif

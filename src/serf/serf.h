@@ -381,6 +381,14 @@ struct foreign_seed {
 /* Iterates over those addresses. `position` starts at 0. Returns false after the last one. */
 bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct foreign_seed *seed);
 
+/* Returns why the last attempt to join through the seed nodes found no other member, and sets
+ * `since` to the time of the first such attempt in a row. Returns NULL if it succeeded, or if there
+ * was no error. The text is valid until the next call into the core. */
+const char *serf_join_failure(const struct serf *serf, uint64_t *since);
+
+/* Starts a push/pull with a member, whose reply renews its entry in serf_metrics.peer_clocks. */
+void serf_sample_clock(struct serf *serf, uint64_t now, const struct endpoint *member);
+
 /* Returns whether the snapshot lists peers, none of which has been found since the restart. */
 bool serf_is_rejoining(const struct serf *serf);
 

@@ -13,6 +13,9 @@ struct peer_clock {
     struct endpoint peer; /* the peer's address, with port 0 */
     uint64_t time;        /* its wall clock, in Unix seconds */
     uint64_t at;          /* the core's clock when that arrived; 0 if the entry is unused */
+    /* It came with a short round trip, or agrees with a sample that did. Otherwise it may have been
+     * delayed, which makes the peer's clock seem to be behind. */
+    bool verified;
 };
 
 struct serf_metrics {

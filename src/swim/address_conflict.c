@@ -189,6 +189,8 @@ static void resolve_conflict(struct swim *swim, const struct peer_conflict *conf
                         conflict->claimant_incarnation);
         return;
     }
+    if (state == NODE_ALIVE)
+        rejection_confirm(swim->metrics.rejections[REJECTED_NAME], &conflict->claimant);
     /* The claimant's address comes from a message that may be forged, hence the rate limit. */
     uint32_t bucket = source_bucket(&swim->core->pool->key, &conflict->claimant);
     if (state == NODE_LEFT || !rate_limit_third_party_reply(swim, bucket))
@@ -284,6 +286,8 @@ static void on_other_address_probe(struct swim *swim, struct identity_probe *pro
     if (event == IDENTITY_PROBE_PINGED) {
         after_ping_of_other_address(swim);
     } else if (event == IDENTITY_PROBE_ANSWERED && !conflict->other_is_ours) {
+        struct endpoint other = identity_endpoint(identity_of(probe->identity));
+        rejection_confirm(swim->metrics.rejections[REJECTED_NAME], &other);
         identity_probe_end(swim, probe);
         conflict->quiet_until = swim->core->now + duplicate_probe_backoff;
         outbox_add(&swim->core->outbox, (struct effect){.kind = EFFECT_SWIM_DUPLICATE_NAME});

@@ -177,5 +177,6 @@ void identity_view(const struct atom *atom, struct member_view *view)
         .meta = identity_meta(identity),
     };
     memcpy(view->versions, identity->versions, VERSIONS_SIZE);
+    view->in_overlay = (view->versions[VSN_PROTOCOL_MAX] & VSN_FLAG_OVERLAY) != 0;
     view->versions[VSN_PROTOCOL_MAX] &= (uint8_t)~VSN_FLAG_OVERLAY;
 }

@@ -186,11 +186,13 @@ static void refuse_merge(struct swim *swim, struct swim_stream *stream, const ch
 static void finish_merge(struct swim *swim, struct swim_stream *stream)
 {
     struct span state = push_pull_user_state(&stream->push_pull.merge.nodes);
+    bool is_reply = stream->kind != STREAM_KIND_INCOMING;
+    bool is_prompt = is_reply && swim->core->now - stream->started <= 2 * NANOSECONDS_PER_S;
     if (state.size > 0)
-        outbox_add(&swim->core->outbox,
-                   (struct effect){.kind = EFFECT_SWIM_REMOTE_STATE,
-                                   .payload = {state, stream->id, stream->remote,
-                                               stream->kind != STREAM_KIND_INCOMING}});
+        outbox_add(
+            &swim->core->outbox,
+            (struct effect){.kind = EFFECT_SWIM_REMOTE_STATE,
+                            .payload = {state, stream->id, stream->remote, is_reply, is_prompt}});
     if (stream->kind == STREAM_KIND_JOIN)
         stream_report_join(swim, stream, NULL);
     stream_table_remove(swim, stream);

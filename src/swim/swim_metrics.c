@@ -18,19 +18,36 @@ void swim_count_round_trip(struct swim_metrics *metrics, uint64_t round_trip)
     metrics->round_trip_sum += round_trip;
 }
 
-void rejection_note(struct rejection *entries, const struct endpoint *from,
-                    const struct endpoint *member, uint64_t now)
+static struct rejection *find_or_evict(struct rejection *entries, const struct endpoint *from)
 {
     struct rejection *oldest = entries;
     for (int i = 0; i < REJECTIONS_MAX; i++) {
-        if (entries[i].last > 0 && endpoint_equal(&entries[i].from, from)) {
-            entries[i].last = now;
-            return;
-        }
+        if (entries[i].last > 0 && endpoint_equal(&entries[i].from, from))
+            return &entries[i];
         if (entries[i].last < oldest->last)
             oldest = &entries[i];
     }
-    *oldest = (struct rejection){.from = *from, .first = now, .last = now};
+    oldest->last = 0;
+    return oldest;
+}
+
+struct rejection *rejection_note(struct rejection *entries, const struct endpoint *from,
+                                 const struct endpoint *member, uint64_t now)
+{
+    struct rejection *entry = find_or_evict(entries, from);
+    if (entry->last == 0 || now - entry->last > REJECTION_KEPT_NS ||
+        (member && !endpoint_equal(member, &entry->member)))
+        *entry = (struct rejection){.from = *from, .first = now};
     if (member)
-        oldest->member = *member;
+        entry->member = *member;
+    entry->last = now;
+    entry->count += entry->count < UINT32_MAX;
+    return entry;
+}
+
+void rejection_confirm(struct rejection *entries, const struct endpoint *from)
+{
+    for (int i = 0; i < REJECTIONS_MAX; i++)
+        if (entries[i].last > 0 && endpoint_equal(&entries[i].from, from))
+            entries[i].confirmed = true;
 }

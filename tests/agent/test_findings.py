@@ -1,9 +1,13 @@
 """/v1/findings names the cause of a real fault and is empty in a healthy cluster. /v1/history lists past changes."""
 
 import json
+import resource
 import signal
+import socket
 import threading
+import time
 import urllib.request
+from contextlib import suppress
 
 import pytest
 
@@ -34,6 +38,11 @@ def wait_for(agent, kind):
         findings = ask(agent, "findings")
         return next((finding for finding in findings if finding["kind"] == kind), False), findings
     return wait_until(found, 30, f"a finding {kind}")
+
+
+def kinds(agent):
+    """The kinds of the current findings, except those that a busy test machine causes."""
+    return {finding["kind"] for finding in ask(agent, "findings")} - {"slow", "paused"}
 
 
 def test_a_rack_that_fails_is_one_finding_and_a_healthy_cluster_has_none(cluster):
@@ -112,7 +121,7 @@ def test_a_file_that_cannot_be_saved_and_a_pause_are_found(cluster, tmp_path):
     directory.rmdir()
     agent.run("tags", "-set", "a=b")
     assert "tags file" in wait_for(agent, "file-unsaved")["what"]
-    assert [finding["kind"] for finding in ask(agent, "findings")] == ["file-unsaved", "alone"]  # the urgent one first
+    assert [finding["kind"] for finding in ask(agent, "findings")] == ["file-unsaved"]
     agent.process.send_signal(signal.SIGSTOP)
     try:
         wait_until(lambda: process_state(agent.process.pid) == "T", 5, "it stands still")
@@ -136,6 +145,78 @@ def test_a_clock_that_is_a_day_ahead_is_found(cluster, tmp_path):
     moved.join(first, second)
     assert wait_for(moved, "clock-off")["what"] == "The clock of this machine is 24 h ahead"
     assert "24 h" in wait_for(first, "clock-off")["what"]
+    clock.set(0)
+    wait_until(lambda: not any("clock-off" in kinds(agent) for agent in (first, second, moved)), 60,
+               "the corrected clock is no longer reported")
+
+
+def test_a_delayed_push_pull_is_not_a_wrong_clock(cluster):
+    first = grow(cluster, "one")
+    other = cluster.agent(OURS, "other", profile="local", join=[first])
+    cluster.wait_all_alive()
+    state = bytes([protocol.SERF_PUSH_PULL]) + protocol.pack({"Time": int(time.time()) - 12})
+    with socket.create_connection((first.host, first.port), 10, (other.host, 0)) as peer:
+        peer.sendall(protocol.push_pull([], state))
+        while peer.recv(65536):
+            pass
+    assert "clock-off" not in kinds(first)
+
+
+def test_a_restart_at_a_new_address_is_not_a_duplicate_name(cluster):
+    first = grow(cluster, "one")
+    old = grow(cluster, "mover", join=[first])
+    cluster.wait_all_alive()
+    old.terminate()
+    new = cluster.prepare(OURS, "mover", f"-http-addr={(address := f'{next_host()}:{next_port()}')}", profile="local")
+    new.http = address
+    new.start()
+    new.run("join", first.address)
+
+    def moved():
+        assert "name-taken" not in kinds(first) | kinds(new)
+        member = first.members()["mover"]
+        return (member["addr"], member["status"]) == (new.address, "alive")
+    wait_until(moved, 30, "the member has its new address")
+    wait_until(lambda: not kinds(first) | kinds(new), 10, "no findings")
+
+
+def test_a_single_agent_is_healthy_unless_it_cannot_reach_its_seeds(cluster):
+    seed = cluster.prepare(OURS, "seed", profile="local")
+    lost = cluster.prepare(OURS, "lost", f"-http-addr={(address := f'{next_host()}:{next_port()}')}",
+                           f"-retry-join={seed.address}", "-retry-interval=1s", profile="local")
+    lost.http = address
+    single = grow(cluster, "single")
+    lost.start()
+    finding = wait_for(lost, "alone")
+    assert finding["urgent"] and seed.address in finding["what"] and "refused" in finding["what"]
+    assert not kinds(single)
+    seed.start()
+    wait_until(lambda: not kinds(lost), 30, "the finding ends with the join")
+
+
+def test_a_refused_tag_change_is_no_finding_while_the_file_has_the_current_tags(cluster, tmp_path):
+    path = tmp_path / "tags.json"
+    path.write_text('{"role": "web"}\n', "utf-8")
+    agent = grow(cluster, "one", f"-tags-file={path}")
+    resource.prlimit(agent.process.pid, resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))  # every write fails
+    assert agent.run("tags", "-set", "a=b").returncode == 1
+    wait_until(lambda: not kinds(agent), 10, "no findings")
+    path.write_text('{"role": "db"}\n', "utf-8")
+    assert agent.run("tags", "-set", "a=b").returncode == 1
+    wait_for(agent, "file-unsaved")
+
+
+@pytest.mark.parametrize("flag", [f"-encrypt={KEYS[0]}", "-label=blue"], ids=["key", "label"])
+def test_other_protocols_on_the_gossip_port_are_no_finding(cluster, flag):
+    agent = grow(cluster, "one", flag)
+    with socket.socket(type=socket.SOCK_DGRAM) as scanner:
+        scanner.sendto(b"is anybody there?" * 4, (agent.host, agent.port))
+    for greeting in (b"GET / HTTP/1.1\r\n\r\n", b"\x16\x03\x01\x00\x05hello", b"SSH-2.0-OpenSSH\r\n", b"\r\n\r\n"):
+        with socket.create_connection((agent.host, agent.port), 10) as client, suppress(ConnectionResetError):
+            client.sendall(greeting)
+            while client.recv(65536):
+                pass
+    assert not kinds(agent)
 
 
 def test_a_member_of_another_label_is_found(cluster):

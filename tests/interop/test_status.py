@@ -99,7 +99,7 @@ def test_an_unsaved_file_is_shown_with_its_reason(cluster, tmp_path):
 def test_each_kind_of_problem_has_an_exit_status(cluster):
     first = cluster.agent(OURS, "web-1", profile="local")
     alone = first.run("status", "-check")
-    assert (alone.returncode, alone.stdout) == (1, "This agent has no other members\n")
+    assert (alone.returncode, alone.stdout) == (0, "1 member is alive\n")
     second = cluster.agent(OURS, "web-2", profile="local", join=[first])
     cluster.wait_all_alive()
     good = first.run("status", "-check")
@@ -120,8 +120,9 @@ def test_all_members_are_asked_and_only_what_differs_is_shown(mixed_cluster, tmp
     assert first.cli("status", "-all") == "All 2 members agree, and find nothing wrong\n"
     mixed_cluster.agent(SERF, "old", profile="local", join=[first])
     mixed_cluster.wait_all_alive()
-    assert first.cli("status", "-all") == ("No report       from agents of HashiCorp Serf: old\n"
-                                           "All 2 others agree, and find nothing wrong\n")
+    assert first.cli("status", "-all") == (
+        "No report       from agents without this feature, such as HashiCorp Serf or cserf 0.1: old\n"
+        "All 2 others agree, and find nothing wrong\n")
     directory.rmdir()
     full.run("tags", "-set=a=b")
     wait_until(lambda: "file-unsaved, says web-2\n" in first.cli("status", "-all"), 10, "the full disk of another member")
@@ -204,7 +205,7 @@ def test_arrows_move_to_a_member_and_enter_shows_it(cluster):
 
 def test_a_short_terminal_shows_the_first_lines(cluster):
     terminal = Terminal(cluster.agent(OURS, "web-1", profile="local"), rows=3)
-    terminal.wait(r"^This agent has no other members\nAgent .*\nMembers .*$")
+    terminal.wait(r"^1 member is alive\nAgent .*\nMembers .*$")
     assert terminal.quit() == 0
 
 

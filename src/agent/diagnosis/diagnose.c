@@ -21,16 +21,24 @@ enum {
     TOGETHER_S = 60,   /* a failure group gets a start time only if it failed within this span */
     PARTITION_S = 600, /* the same for a partition, which takes longer to detect */
     CLOCK_OFF_S = 10,  /* the smallest clock skew that is reported */
-    NAMES_MAX = 64,    /* members that one finding lists by name */
+    PARTITION_REPORTED_S = 3600, /* afterward, the lost members are only reported as failed */
+    BURST_GAP_PROBES = 6,        /* probe intervals between the first two failures of a burst */
+    BURST_GAP_GROWTH = 5,        /* later gaps may be up to this many times as long */
+    STRAY_PACKETS_MAX = 2, /* unreadable packets from a foreign address that are not reported */
+    NAMES_MAX = 64,        /* members that one finding lists by name */
 };
 
 /* A peer's clock sample expires after this long. Samples come with each push/pull, which happens at
  * least every few minutes. */
 #define CLOCK_AGE_NS (15 * NANOSECONDS_PER_MINUTE)
+/* The same for a sample from an address that no member advertises, which cannot be repeated. */
+#define ANONYMOUS_CLOCK_AGE_NS (30 * NANOSECONDS_PER_S)
 /* How long a rejected message or a stall is reported. */
 #define RECENT_NS (2 * NANOSECONDS_PER_MINUTE)
 /* The same for a rejected message from a live member, which gossips all the time. */
 #define GOSSIP_NS (20 * NANOSECONDS_PER_S)
+/* How long joins must fail to be reported. Members that start together fail at first. */
+#define JOIN_GRACE_NS (5 * NANOSECONDS_PER_S)
 /* The average timer delay that indicates CPU starvation. A single stall does not reach it. */
 #define SLOW_NS (100 * NANOSECONDS_PER_MS)
 
@@ -109,14 +117,14 @@ static bool position_of(const void *serf, struct span member, struct coordinate 
 
 static void survey_member(struct survey *survey, const struct member_view *member)
 {
+    if (member->status == STATUS_LEFT)
+        return;
     const struct member_history_entry *history =
         member_history_find(survey->input->member_history, member->name);
     if (history && history->flaps >= FLAPS_MIN && survey->now - history->failed < FLAP_PERIOD_S) {
         add_name(&survey->flapping, member->name);
         survey->flapped = history->failed > survey->flapped ? history->failed : survey->flapped;
     }
-    if (member->status == STATUS_LEFT)
-        return;
     bool failed = member->status == STATUS_FAILED;
     /* The history has the exact time of a failure, but lags behind while the event is being
      * coalesced. Until then, use the member's age. */
@@ -135,10 +143,23 @@ static void survey_member(struct survey *survey, const struct member_view *membe
         add_name(&survey->only_tcp, member->name);
     survey->tcp_probes += member->only_tcp;
     uint8_t version = member->versions[VSN_DELEGATE_CURRENT];
+    /* Programs that embed the Serf library, such as Consul and Nomad, speak version 4 for good. It
+     * has every feature, so there is no upgrade to finish. */
+    if (!member->in_overlay && version >= SERF_SINCE_QUERIES && version < SERF_VERSION_MAX)
+        return;
     if (survey->version_min == 0 || version < survey->version_min)
         survey->version_min = version;
     if (version > survey->version_max)
         survey->version_max = version;
+}
+
+/* Orders the live members first, and then the failed ones from the newest failure to the oldest. */
+static int by_recency(const void *left, const void *right)
+{
+    const struct grouped_member *a = left, *b = right;
+    if (a->failed != b->failed)
+        return a->failed - b->failed;
+    return a->since != b->since ? (a->since > b->since ? -1 : 1) : span_compare(a->name, b->name);
 }
 
 static bool survey_members(struct survey *survey)
@@ -154,42 +175,90 @@ static bool survey_members(struct survey *survey)
         return false;
     for (uint32_t position = 0; serf_next_member(survey->serf, &position, &member);)
         survey_member(survey, &member);
+    if (survey->failed > 0)
+        qsort(survey->members.members, survey->members.count, sizeof(struct grouped_member),
+              by_recency);
     return true;
+}
+
+/* --- failures --- */
+
+/* Members that were lost together, and were at least half of the cluster at that time. */
+struct partition {
+    uint32_t lost;        /* 0 if there is no partition */
+    uint32_t survivors;   /* including the local member */
+    uint32_t first, last; /* Unix times */
+};
+
+/* Counts the members that have left, but were still there at `time`. */
+static uint32_t count_left_since(const struct survey *survey, uint32_t time)
+{
+    struct member_view member;
+    uint32_t count = 0;
+    for (uint32_t position = 0; serf_next_member(survey->serf, &position, &member);)
+        count +=
+            member.status == STATUS_LEFT && member.age / NANOSECONDS_PER_S + time < survey->now;
+    return count;
+}
+
+/* Returns the longest pause, in seconds, after which another failure still belongs to a burst of
+ * `size` failures. Detection slows down as an agent loses members, most of all if it loses all. */
+static uint32_t burst_gap(const struct survey *survey, uint32_t size)
+{
+    uint64_t interval = survey->input->probe_interval / NANOSECONDS_PER_S;
+    uint32_t gap = BURST_GAP_PROBES * (interval > 1 ? (uint32_t)interval : 1);
+    if (survey->alive == 1)
+        return 2 * BURST_GAP_GROWTH * gap;
+    return gap * (size < BURST_GAP_GROWTH ? size : BURST_GAP_GROWTH);
+}
+
+/* Splits the failures into bursts, and returns the newest that is a partition. In an even split,
+ * both sides see one. Failures that accumulate over time, as with autoscaling, are none. */
+static struct partition newest_partition(const struct survey *survey)
+{
+    const struct grouped_member *failed = survey->members.members + survey->alive;
+    struct partition newest = {0};
+    for (uint32_t later = survey->failed; later > 0;) {
+        struct partition burst = {.lost = 1, .first = failed[--later].since};
+        while (later > 0 &&
+               failed[later - 1].since - failed[later].since <= burst_gap(survey, burst.lost)) {
+            burst.lost++;
+            later--;
+        }
+        burst.last = failed[later].since;
+        burst.survivors = survey->alive + later;
+        if (burst.lost >= burst.survivors)
+            burst.survivors += count_left_since(survey, burst.last);
+        if (burst.lost >= burst.survivors &&
+            (survey->alive == 1 || burst.last + PARTITION_REPORTED_S >= survey->now))
+            newest = burst;
+    }
+    return newest;
 }
 
 /* Detects isolation early. In a large cluster, an isolated agent needs minutes to declare every
  * member failed on its own. */
-static void find_isolation(const struct survey *survey)
+static bool probes_go_unanswered(const struct survey *survey)
 {
-    uint32_t unanswered = serf_swim_metrics(survey->serf)->probes_unanswered;
-    if (unanswered >= PROBES_UNANSWERED_ISOLATED && survey->alive > 1)
-        findings_add(survey->findings, FINDING_CUT_OFF, true, 0, no_members,
-                     "None of the last %u members that this agent probed has answered", unanswered);
+    return serf_swim_metrics(survey->serf)->probes_unanswered >= PROBES_UNANSWERED_ISOLATED &&
+           survey->alive > 1;
 }
 
-/* Reports a network partition if at least half of the members have failed. In an even split, both
- * sides report it. */
-static void find_partition(const struct survey *survey)
+static void find_cut_off(const struct survey *survey, const struct partition *partition)
 {
-    uint32_t others = survey->alive + survey->failed - 1, first = UINT32_MAX, last = 0;
-    if (survey->failed == 0 || survey->failed < survey->alive) {
-        find_isolation(survey);
-        return;
-    }
-    for (size_t i = 0; i < survey->members.count; i++)
-        if (survey->members.members[i].failed) {
-            uint32_t since = survey->members.members[i].since;
-            first = since < first ? since : first;
-            last = since > last ? since : last;
-        }
-    uint32_t since = last - first <= PARTITION_S ? first : 0;
-    const struct finding_members lost = {NULL, 0, survey->failed};
-    if (others == 1)
+    uint32_t others = partition->lost + partition->survivors - 1;
+    uint32_t since = partition->last - partition->first <= PARTITION_S ? partition->first : 0;
+    const struct finding_members lost = {NULL, 0, partition->lost};
+    if (partition->lost > 0 && others == 1)
         findings_add(survey->findings, FINDING_CUT_OFF, true, since, lost,
                      "This agent lost the only other member");
-    else
+    else if (partition->lost > 0)
         findings_add(survey->findings, FINDING_CUT_OFF, true, since, lost,
-                     "This agent lost %u of %u other members", survey->failed, others);
+                     "This agent lost %u of %u other members", partition->lost, others);
+    else if (probes_go_unanswered(survey))
+        findings_add(survey->findings, FINDING_CUT_OFF, true, 0, no_members,
+                     "None of the last %u members that this agent probed has answered",
+                     serf_swim_metrics(survey->serf)->probes_unanswered);
 }
 
 static void find_group(const struct survey *survey, const struct failure_group *group)
@@ -199,6 +268,9 @@ static void find_group(const struct survey *survey, const struct failure_group *
     if (!group->what[0] && group->failed == 1)
         findings_add(survey->findings, FINDING_FAILED, true, since, failed, "%.*s failed",
                      SPAN_PRINT(group->names[0]));
+    else if (group->spread[0])
+        findings_add(survey->findings, FINDING_FAILED, true, since, failed, "%u members failed, %s",
+                     group->failed, group->spread);
     else if (!group->what[0])
         findings_add(survey->findings, FINDING_FAILED, true, since, failed, "%u members failed",
                      group->failed);
@@ -213,13 +285,51 @@ static void find_group(const struct survey *survey, const struct failure_group *
                      "%s: %u of %u members failed", group->what, group->failed, group->members);
 }
 
+/* Groups the latest failures apart from those before a pause, which would otherwise hide them, and
+ * returns the number of groups. They are ordered from new to old. */
+static size_t group_failures(struct survey *survey,
+                             struct failure_group groups[2 * FAILURE_GROUPS_MAX])
+{
+    struct grouped_member *failed = survey->members.members + survey->alive;
+    struct grouped_members latest = survey->members;
+    uint32_t size = survey->failed > 0, gap = burst_gap(survey, BURST_GAP_GROWTH);
+    while (size < survey->failed &&
+           failed[size - 1].since - failed[size].since <= (gap > TOGETHER_S ? gap : TOGETHER_S))
+        size++;
+    latest.count = survey->alive + size;
+    size_t count = failure_groups_find(&latest, groups);
+    for (uint32_t i = 0; i < size; i++) /* they were alive when the others failed */
+        failed[i].failed = failed[i].grouped = false;
+    count += failure_groups_find(&survey->members, groups + count);
+    for (uint32_t i = 0; i < size; i++)
+        failed[i].failed = true;
+    for (size_t i = 1; i < count; i++) /* groups that overlap in time keep their order */
+        for (size_t j = i; j > 0 && groups[j].first > groups[j - 1].last; j--) {
+            struct failure_group newer = groups[j];
+            groups[j] = groups[j - 1];
+            groups[j - 1] = newer;
+        }
+    return count;
+}
+
+/* The newest failure comes first. A partition precedes its own failures only if this agent is
+ * isolated or they have nothing in common: "rack=b" says more than "lost 12 of 23". */
 static void find_failures(struct survey *survey)
 {
-    struct failure_group groups[FAILURE_GROUPS_MAX];
-    find_partition(survey);
-    size_t count = failure_groups_find(&survey->members, groups);
-    for (size_t i = 0; i < count; i++)
-        find_group(survey, &groups[i]);
+    struct failure_group groups[2 * FAILURE_GROUPS_MAX];
+    const struct partition partition = newest_partition(survey);
+    bool isolated = survey->alive == 1 || probes_go_unanswered(survey);
+    size_t count = group_failures(survey, groups), next = 0;
+    while (!isolated && next < count && groups[next].last >= partition.first &&
+           (groups[next].first > partition.last || groups[next].what[0] || groups[next].spread[0]))
+        find_group(survey, &groups[next++]);
+    find_cut_off(survey, &partition);
+    while (next < count)
+        find_group(survey, &groups[next++]);
+    if (isolated || partition.lost > 0)
+        findings_set_fix(survey->findings, FINDING_FAILED,
+                         "Check the network of this agent first: a member that it cannot reach may "
+                         "be healthy. Otherwise start the agent there again.");
 }
 
 static void find_member_problems(const struct survey *survey)
@@ -274,20 +384,22 @@ static void find_shared_addresses(const struct survey *survey)
     free(list);
 }
 
-/* Returns the name of the member at `at`, or else the address, formatted in `text`. Port 0 matches
- * any port. If a member is found and `status` is not NULL, stores its status. */
-static struct span name_at(const struct survey *survey, const struct endpoint *at, char *text,
-                           enum member_status *status)
+/* Looks up the member at `at`, where port 0 matches any port. Addresses are reused, so a live
+ * member is preferred, and then the one that departed last. Its status is STATUS_NONE if there is
+ * none. */
+static struct member_view member_at_address(const struct serf *serf, const struct endpoint *at)
 {
-    struct member_view member;
-    for (uint32_t position = 0; serf_next_member(survey->serf, &position, &member);)
-        if (endpoint_address_equal(&member.endpoint, at) &&
-            (at->port == 0 || at->port == member.endpoint.port)) {
-            if (status)
-                *status = member.status;
-            return member.name;
-        }
-    return span_text(at->port == 0 ? endpoint_address_text(at, text) : endpoint_text(at, text));
+    struct member_view member, found = {.status = STATUS_NONE};
+    for (uint32_t position = 0; serf_next_member(serf, &position, &member);) {
+        if (!endpoint_address_equal(&member.endpoint, at) ||
+            (at->port != 0 && at->port != member.endpoint.port))
+            continue;
+        if (member.status == STATUS_ALIVE)
+            return member;
+        if (found.status == STATUS_NONE || member.age < found.age)
+            found = member;
+    }
+    return found;
 }
 
 /* The senders whose gossip was rejected for one reason. */
@@ -300,19 +412,37 @@ struct rejected {
     uint32_t members;
 };
 
+/* Returns whether a recent rejection still indicates a problem with `sender`. */
+static bool is_rejection_current(const struct rejection *rejection,
+                                 const struct member_view *sender)
+{
+    if (sender->status ==
+        STATUS_ALIVE) /* it gossips constantly, so silence means that it is over */
+        return is_recent(rejection->last, GOSSIP_NS);
+    if (sender->status == STATUS_LEFT && !is_recent(rejection->last, sender->age))
+        return false;
+    return sender->status == STATUS_FAILED || rejection->confirmed ||
+           rejection->count > STRAY_PACKETS_MAX;
+}
+
 static void collect_rejected(const struct survey *survey, enum rejection_reason trouble,
                              struct rejected *rejected)
 {
     const struct rejection *sources = serf_swim_metrics(survey->serf)->rejections[trouble];
     *rejected = (struct rejected){.first = UINT64_MAX};
     for (int i = 0; i < REJECTIONS_MAX; i++) {
-        enum member_status status = STATUS_NONE;
         if (!is_recent(sources[i].last, RECENT_NS))
             continue;
-        struct span from = name_at(survey, &sources[i].from, rejected->texts[i], &status);
-        if (status == STATUS_ALIVE && !is_recent(sources[i].last, GOSSIP_NS))
-            continue; /* it gossips constantly, so the problem is over */
-        rejected->members += add_name(&rejected->senders, from) && status != STATUS_NONE;
+        struct member_view member = member_at_address(survey->serf, &sources[i].from);
+        if (!is_rejection_current(&sources[i], &member))
+            continue;
+        bool is_member = member.status != STATUS_NONE && member.status != STATUS_LEFT;
+        const struct endpoint *at = &sources[i].from;
+        struct span from = is_member ? member.name
+                           : at->port == 0
+                               ? span_text(endpoint_address_text(at, rejected->texts[i]))
+                               : span_text(endpoint_text(at, rejected->texts[i]));
+        rejected->members += add_name(&rejected->senders, from) && is_member;
         rejected->first = sources[i].first < rejected->first ? sources[i].first : rejected->first;
     }
 }
@@ -327,19 +457,23 @@ static void find_rejected_gossip(const struct survey *survey, const struct rejec
                      describe_names(&rejected->senders, subject), reason);
 }
 
+/* A member that restarts at a new address also causes rejections, until the old address is found to
+ * be silent. Those are never confirmed. */
 static void find_duplicate_names(const struct survey *survey)
 {
     const struct rejection *sources = serf_swim_metrics(survey->serf)->rejections[REJECTED_NAME];
-    char member[ENDPOINT_TEXT_SIZE], unused[ENDPOINT_TEXT_SIZE];
-    for (int i = 0; i < REJECTIONS_MAX; i++)
-        if (is_recent(sources[i].last, RECENT_NS)) {
-            struct span shared = name_at(survey, &sources[i].member, unused, NULL);
+    char address[ENDPOINT_TEXT_SIZE];
+    for (int i = 0; i < REJECTIONS_MAX; i++) {
+        if (!sources[i].confirmed || !is_recent(sources[i].last, RECENT_NS))
+            continue;
+        struct member_view holder = member_at_address(survey->serf, &sources[i].member);
+        if (holder.status == STATUS_ALIVE)
             findings_add(survey->findings, FINDING_NAME_TAKEN, true, unix_time_of(sources[i].first),
-                         (struct finding_members){&shared, 1, 1},
-                         "Two agents are called %.*s: at %s and at %s", SPAN_PRINT(shared),
-                         endpoint_text(&sources[i].member, member),
+                         (struct finding_members){&holder.name, 1, 1},
+                         "Two agents are called %.*s: at %s and at %s", SPAN_PRINT(holder.name),
+                         endpoint_text(&sources[i].member, address),
                          ENDPOINT_TEXT(&sources[i].from));
-        }
+    }
 }
 
 static void find_foreign_seeds(const struct survey *survey)
@@ -355,7 +489,7 @@ static void find_foreign_seeds(const struct survey *survey)
 /* --- clocks --- */
 
 struct clock_skew {
-    const struct endpoint *peer;
+    struct span name;
     int64_t ahead; /* how far the peer is ahead of us, in seconds */
 };
 
@@ -375,41 +509,112 @@ static const char *format_skew(int64_t ahead, char text[32])
     return text;
 }
 
-/* Assumes that the majority has the correct time. If the median peer differs from us, our clock is
- * wrong. Otherwise each outlier is. */
+static int64_t seconds_ahead(const struct peer_clock *sample)
+{
+    return (int64_t)sample->time - unix_time_of(sample->at);
+}
+
+/* Returns whether the sample is recent and belongs to a live member, which it stores. */
+static bool is_sample_current(const struct serf *serf, const struct peer_clock *sample,
+                              struct member_view *member)
+{
+    if (!is_recent(sample->at, CLOCK_AGE_NS))
+        return false;
+    *member = member_at_address(serf, &sample->peer);
+    return member->status == STATUS_ALIVE;
+}
+
+static bool is_skewed(const struct peer_clock *sample)
+{
+    return is_recent(sample->at, CLOCK_AGE_NS) && llabs(seconds_ahead(sample)) >= CLOCK_OFF_S;
+}
+
+bool diagnose_doubtful_clock(const struct serf *serf, struct endpoint *member)
+{
+    const struct peer_clock *samples = serf_metrics(serf)->peer_clocks;
+    uint64_t oldest = UINT64_MAX;
+    struct member_view view;
+    for (int i = 0; i < PEER_CLOCKS; i++)
+        if (samples[i].at < oldest && is_skewed(&samples[i]) &&
+            is_sample_current(serf, &samples[i], &view)) {
+            oldest = samples[i].at;
+            *member = view.endpoint;
+        }
+    return oldest < UINT64_MAX;
+}
+
+/* A delay can make a clock seem to be behind, but never ahead. */
+static bool is_trustworthy(const struct peer_clock *sample)
+{
+    return sample->verified || seconds_ahead(sample) > -CLOCK_OFF_S;
+}
+
+/* The skews that can be trusted, in ascending order. The local clock is one of them. */
+struct clock_skews {
+    struct clock_skew items[PEER_CLOCKS + 1];
+    size_t count;
+    char address[ENDPOINT_TEXT_SIZE]; /* the name of an item that belongs to no member */
+};
+
+/* A member behind NAT or with several interfaces connects from an address that it does not
+ * advertise. Such a sample is used only if no member's clock is known to differ, since it would
+ * probably count that member twice. */
+static void collect_skews(const struct serf *serf, struct clock_skews *skews)
+{
+    const struct peer_clock *samples = serf_metrics(serf)->peer_clocks, *anonymous = NULL;
+    bool any_skewed = false, member_skewed = false;
+    *skews = (struct clock_skews){.count = 1};
+    for (int i = 0; i < PEER_CLOCKS; i++)
+        any_skewed |= is_skewed(&samples[i]);
+    for (int i = 0; any_skewed && i < PEER_CLOCKS; i++) {
+        struct member_view member = {0};
+        if (!is_recent(samples[i].at, CLOCK_AGE_NS) || !is_trustworthy(&samples[i]))
+            continue;
+        if (is_sample_current(serf, &samples[i], &member)) {
+            skews->items[skews->count++] =
+                (struct clock_skew){member.name, seconds_ahead(&samples[i])};
+            member_skewed |= is_skewed(&samples[i]);
+        } else if (member.status == STATUS_NONE && is_skewed(&samples[i]) &&
+                   is_recent(samples[i].at, ANONYMOUS_CLOCK_AGE_NS)) {
+            anonymous = &samples[i];
+        }
+    }
+    if (anonymous && !member_skewed)
+        skews->items[skews->count++] =
+            (struct clock_skew){span_text(endpoint_address_text(&anonymous->peer, skews->address)),
+                                seconds_ahead(anonymous)};
+    qsort(skews->items, skews->count, sizeof *skews->items, by_skew);
+}
+
+/* Assumes that the majority has the correct time. Without a majority, neither side is blamed. */
 static void find_clock_skew(const struct survey *survey)
 {
-    const struct peer_clock *known = serf_metrics(survey->serf)->peer_clocks;
-    struct clock_skew clocks[PEER_CLOCKS];
-    char text[32], address[ENDPOINT_TEXT_SIZE];
-    size_t count = 0;
-    for (int i = 0; i < PEER_CLOCKS; i++)
-        if (known[i].at > 0 && loop_now() - known[i].at < CLOCK_AGE_NS)
-            clocks[count++] = (struct clock_skew){&known[i].peer, (int64_t)known[i].time -
-                                                                      unix_time_of(known[i].at)};
-    if (count == 0)
-        return;
-    qsort(clocks, count, sizeof *clocks, by_skew);
+    struct clock_skews skews;
+    char text[32];
+    collect_skews(survey->serf, &skews);
+    const struct clock_skew *clocks = skews.items;
+    size_t count = skews.count, agreeing = 0;
     int64_t median = clocks[count / 2].ahead;
-    if (count > 1 && llabs(median) >= CLOCK_OFF_S) {
+    if (median <= -CLOCK_OFF_S || clocks[(count - 1) / 2].ahead >= CLOCK_OFF_S) {
         findings_add(survey->findings, FINDING_CLOCK_OFF, false, 0, no_members,
                      "The clock of this machine is %s %s", format_skew(median, text),
                      median < 0 ? "ahead" : "behind");
         return;
     }
+    for (size_t i = 0; i < count; i++)
+        agreeing += llabs(clocks[i].ahead) < CLOCK_OFF_S;
     for (size_t i = 0; i < count; i++) {
         if (llabs(clocks[i].ahead) < CLOCK_OFF_S)
             continue;
-        struct span name = name_at(survey, clocks[i].peer, address, NULL);
-        const struct finding_members member = {&name, 1, 1};
+        const struct finding_members member = {&clocks[i].name, 1, 1};
         format_skew(clocks[i].ahead, text);
-        if (count == 1)
+        if (2 * agreeing <= count)
             findings_add(survey->findings, FINDING_CLOCK_OFF, false, 0, member,
-                         "The clocks of this machine and of %.*s differ by %s", SPAN_PRINT(name),
-                         text);
+                         "The clocks of this machine and of %.*s differ by %s",
+                         SPAN_PRINT(clocks[i].name), text);
         else
             findings_add(survey->findings, FINDING_CLOCK_OFF, false, 0, member,
-                         "The clock of %.*s is %s %s", SPAN_PRINT(name), text,
+                         "The clock of %.*s is %s %s", SPAN_PRINT(clocks[i].name), text,
                          clocks[i].ahead < 0 ? "behind" : "ahead");
     }
 }
@@ -477,9 +682,21 @@ static void find_local_problems(const struct survey *survey)
     if (local->accepts_plaintext)
         findings_add(findings, FINDING_PLAINTEXT_ACCEPTED, false, 0, no_members,
                      "This agent accepts gossip that is not encrypted");
-    if (survey->alive + survey->failed == 1)
-        findings_add(findings, FINDING_ALONE, false, 0, no_members,
-                     "This agent has no other members");
+}
+
+/* Being the only member is fine, unless the agent is meant to be part of a cluster. */
+static void find_failed_join(const struct survey *survey)
+{
+    if (!survey->input->local.not_joined)
+        return;
+    uint64_t since;
+    const char *failure = serf_join_failure(survey->serf, &since);
+    if (failure && !is_recent(since, JOIN_GRACE_NS))
+        findings_add(survey->findings, FINDING_ALONE, true, unix_time_of(since), no_members,
+                     "This agent cannot join its cluster: %s", failure);
+    else if (serf_is_rejoining(survey->serf))
+        findings_add(survey->findings, FINDING_ALONE, false, 0, no_members,
+                     "This agent has not found any member that its snapshot lists");
 }
 
 void diagnose(const struct diagnose_input *input, struct findings *findings)
@@ -504,6 +721,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
         find_failures(&survey);
     find_rejected_gossip(&survey, &labels, FINDING_LABEL_DIFFERS,
                          "has no label or that of another cluster");
+    find_failed_join(&survey);
     find_duplicate_names(&survey);
     find_shared_addresses(&survey);
     find_foreign_seeds(&survey);

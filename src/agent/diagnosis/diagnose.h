@@ -18,6 +18,7 @@ struct local_health {
     struct local_services services;
     size_t blocked_handler_runs; /* runs that are queued behind a stuck event handler */
     bool accepts_plaintext;      /* encryption is on, but encrypt_verify_incoming is off */
+    bool not_joined;             /* it is meant to join a cluster, and has met no member yet */
 };
 
 /* How long lost user events are reported after the last of them. */
@@ -34,7 +35,8 @@ struct diagnose_input {
     const struct node_metrics *node_metrics;
     const struct member_history *member_history;
     struct span node_name;
-    uint32_t now; /* Unix time */
+    uint32_t now;            /* Unix time */
+    uint64_t probe_interval; /* nanoseconds */
     struct local_health local;
     struct event_loss missed;  /* events that never reached this agent */
     struct event_loss dropped; /* handler runs that were dropped from a full queue */
@@ -45,6 +47,10 @@ void event_loss_add(struct event_loss *loss, uint64_t count, uint64_t now);
 
 /* Applies every rule and appends the results to `findings`, likely causes before their effects. */
 void diagnose(const struct diagnose_input *input, struct findings *findings);
+
+/* Of the live members whose clocks seem to differ from ours, chooses the one with the oldest
+ * sample, so that the caller can sample it again. Returns false if there is none. */
+bool diagnose_doubtful_clock(const struct serf *serf, struct endpoint *member);
 
 /* Converts a loop_now time to Unix time. It computes in nanoseconds, so that the result does not
  * vary by a second from one request to the next. */

@@ -10,13 +10,46 @@
 /* Query responses are limited in size, and a thousand members may send one. */
 enum { STATUS_SIZE_MAX = 1024, STATUS_ENVELOPE_SIZE = 128 };
 
-void diagnosis_init(struct diagnosis *diagnosis, const struct diagnosis_config *config)
+/* --- resampling clocks ---
+ *
+ * Clock samples come with push/pulls, which reach a given member only rarely. A clock that seems
+ * wrong is therefore sampled again, to confirm the skew and to notice when it has been corrected.
+ * Healthy clusters have no such traffic. */
+
+#define CLOCK_CHECK_INTERVAL_NS (10 * NANOSECONDS_PER_S)
+/* Every member may be asking the same one, so the interval grows by this much for each member. */
+#define CLOCK_CHECK_PER_MEMBER_NS (500 * NANOSECONDS_PER_MS)
+
+static void schedule_clock_check(struct diagnosis *diagnosis)
+{
+    struct serf_stats stats;
+    serf_stats(node_serf(diagnosis->config.node), &stats);
+    uint64_t alive = stats.members - stats.failed - stats.left;
+    diagnosis->checks_clocks = alive > 1;
+    if (diagnosis->checks_clocks)
+        loop_timer_set(&diagnosis->clock_check,
+                       loop_now() + CLOCK_CHECK_INTERVAL_NS + alive * CLOCK_CHECK_PER_MEMBER_NS);
+}
+
+static void on_clock_check(void *context)
+{
+    struct diagnosis *diagnosis = context;
+    struct node *node = diagnosis->config.node;
+    struct endpoint member;
+    if (diagnose_doubtful_clock(node_serf(node), &member))
+        serf_sample_clock(node_core(node), loop_now(), &member);
+    schedule_clock_check(diagnosis);
+}
+
+bool diagnosis_init(struct diagnosis *diagnosis, const struct diagnosis_config *config)
 {
     *diagnosis = (struct diagnosis){.config = *config};
+    return loop_timer_init(&diagnosis->clock_check, config->loop, on_clock_check, diagnosis);
 }
 
 void diagnosis_fini(struct diagnosis *diagnosis)
 {
+    loop_timer_fini(&diagnosis->clock_check);
     history_free(diagnosis->history);
 }
 
@@ -51,6 +84,8 @@ static void record(struct diagnosis *diagnosis, enum history_kind kind, struct s
 
 void diagnosis_record_event(struct diagnosis *diagnosis, const struct effect *event)
 {
+    if (!diagnosis->checks_clocks && diagnosis->config.node)
+        schedule_clock_check(diagnosis);
     if (event->kind == EFFECT_USER_EVENT)
         record(diagnosis, HISTORY_USER_EVENT, event->user.name);
     else if (event->kind == EFFECT_QUERY)
@@ -100,6 +135,7 @@ void diagnosis_find(struct diagnosis *diagnosis, struct findings *findings)
         .member_history = &config->metrics->members,
         .node_name = span_text(config->node_name),
         .now = agent_metrics_time(config->metrics),
+        .probe_interval = node_probe_interval(config->node),
         .missed = diagnosis->missed,
         .dropped = diagnosis->dropped,
     };

@@ -12,6 +12,7 @@
 
 /* All pointers are borrowed. */
 struct diagnosis_config {
+    struct loop *loop;
     struct node *node;
     const char *node_name;
     const struct keyring *keyring; /* NULL without encryption */
@@ -26,9 +27,12 @@ struct diagnosis {
     uint32_t history_start;            /* the time of that event, in monotonic seconds */
     uint64_t recorded;                 /* the number of history entries ever added */
     struct event_loss missed, dropped; /* see struct diagnose_input */
+    struct loop_timer clock_check;     /* runs while there are other live members */
+    bool checks_clocks;                /* that timer is armed */
 };
 
-void diagnosis_init(struct diagnosis *diagnosis, const struct diagnosis_config *config);
+/* Returns false if memory runs out. */
+bool diagnosis_init(struct diagnosis *diagnosis, const struct diagnosis_config *config);
 /* Accepts a zeroed struct. */
 void diagnosis_fini(struct diagnosis *diagnosis);
 

@@ -1,17 +1,20 @@
 /* A greedy search. A trait is a tag, a name prefix or a name suffix, and it explains failures only
  * if at least FAILED_PERCENT_MIN of the members that have it have failed. The trait that covers the
- * most ungrouped failures forms a group, and the search repeats on the rest. Network coordinates
- * are tried last. */
+ * most ungrouped failures forms a group, and the search repeats on the rest. What remains may
+ * still be concentrated on a few values of one tag. Network coordinates are tried last. */
 #include "failure_groups.h"
 
 #include "array.h"
 #include "serf_message.h"
+#include "utf8.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum {
     FAILED_PERCENT_MIN = 80, /* of the members with a trait, or in a location */
+    SPREAD_VALUES_MAX = 3,   /* values of a tag that failures may be concentrated on */
+    SPREAD_FAILURES_MIN = 4, /* fewer are easier to read as a list of names */
     NEAR_FAILURES_MIN = 3,   /* failures needed to blame a network location */
     NEAR_CENTERS_MAX = 8,    /* failed members that are tried as its center */
 };
@@ -185,15 +188,10 @@ static const struct trait *choose_trait(struct traits *traits,
     return best;
 }
 
-static void group_by_trait(struct failure_group *group, const struct grouped_members *members,
-                           const struct trait *trait)
+static void add_members_with(struct failure_group *group, const struct grouped_members *members,
+                             const struct trait *trait)
 {
-    const char *format = trait->kind == TRAIT_TAG      ? "%.*s=%.*s"
-                         : trait->kind == TRAIT_PREFIX ? "%.*s%.*s*"
-                                                       : "%.*s*%.*s";
-    snprintf(group->what, sizeof group->what, format, SPAN_PRINT(trait->key),
-             SPAN_PRINT(trait->value));
-    group->members = trait->members;
+    group->members += trait->members;
     for (size_t i = 0; i < members->count; i++) {
         if (!is_ungrouped_failure(&members->members[i]))
             continue;
@@ -205,6 +203,73 @@ static void group_by_trait(struct failure_group *group, const struct grouped_mem
                 break;
             }
     }
+}
+
+static void group_by_trait(struct failure_group *group, const struct grouped_members *members,
+                           const struct trait *trait)
+{
+    const char *format = trait->kind == TRAIT_TAG      ? "%.*s=%.*s"
+                         : trait->kind == TRAIT_PREFIX ? "%.*s%.*s*"
+                                                       : "%.*s*%.*s";
+    snprintf(group->what, sizeof group->what, format, SPAN_PRINT(trait->key),
+             SPAN_PRINT(trait->value));
+    add_members_with(group, members, trait);
+}
+
+/* --- grouping by a few values of one tag --- */
+
+struct spread {
+    const struct trait *values[SPREAD_VALUES_MAX];
+    uint32_t count;
+    uint32_t failed, members; /* with any of the values */
+};
+
+/* Collects the values of one tag at which at least half of the members have failed, and advances
+ * `next` to the following tag. */
+static struct spread read_spread(const struct traits *traits, uint32_t *next)
+{
+    struct spread spread = {0};
+    struct span key = traits->traits[*next].key;
+    for (; *next < traits->count; ++*next) {
+        const struct trait *trait = &traits->traits[*next];
+        if (trait->kind != TRAIT_TAG || !span_equal(trait->key, key))
+            break;
+        if (trait->ungrouped < 2 || 2 * trait->failed < trait->members ||
+            spread.count == SPREAD_VALUES_MAX)
+            continue;
+        spread.values[spread.count++] = trait;
+        spread.failed += trait->ungrouped;
+        spread.members += trait->members;
+    }
+    return spread;
+}
+
+/* Looks for the most specific tag whose values cover most of the `ungrouped` failures, but at most
+ * two thirds of the cluster. It needs the counts of the last choose_trait. */
+static bool group_by_spread(struct failure_group *group, const struct grouped_members *members,
+                            const struct traits *traits, size_t ungrouped)
+{
+    struct spread best = {0};
+    for (uint32_t next = 0; next < traits->count && traits->traits[next].kind == TRAIT_TAG;) {
+        struct spread spread = read_spread(traits, &next);
+        if (spread.failed >= SPREAD_FAILURES_MIN &&
+            (size_t)spread.failed * 100 >= ungrouped * FAILED_PERCENT_MIN &&
+            (size_t)spread.members * 3 <= members->count * 2 &&
+            (best.count == 0 || spread.members < best.members))
+            best = spread;
+    }
+    if (best.count == 0)
+        return false;
+    BUFFER(text, 4096);
+    buffer_printf(&text, "by %.*s:", SPAN_PRINT(best.values[0]->key));
+    for (uint32_t i = 0; i < best.count; i++) {
+        buffer_printf(&text, "%s %u in %.*s", i > 0 ? "," : "", best.values[i]->ungrouped,
+                      SPAN_PRINT(best.values[i]->value));
+        add_members_with(group, members, best.values[i]);
+    }
+    struct span kept = utf8_prefix(buffer_span(&text), sizeof group->spread - 1);
+    snprintf(group->spread, sizeof group->spread, "%.*s", SPAN_PRINT(kept));
+    return true;
 }
 
 /* --- grouping by network location --- */
@@ -297,6 +362,8 @@ static size_t group_by_traits(struct grouped_members *members, struct failure_gr
     for (const struct trait *trait;
          count < FAILURE_GROUPS_MAX - 2 && (trait = choose_trait(&traits, members));)
         group_by_trait(&groups[count++], members, trait);
+    if (count < FAILURE_GROUPS_MAX - 2)
+        count += group_by_spread(&groups[count], members, &traits, ungrouped_count(members));
     free(traits.traits);
     return count;
 }

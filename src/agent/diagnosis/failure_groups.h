@@ -30,7 +30,10 @@ enum {
 };
 
 struct failure_group {
-    char what[192];       /* "rack=iad-10", "db-*", "near web-3", or "" for nothing in common */
+    char what[192]; /* "rack=iad-10", "db-*", "near web-3", or "" for nothing in common */
+    /* If `what` is empty, but the failures are concentrated on a few values of one tag:
+     * "by rack: 4 in r2, 4 in r4". */
+    char spread[192];
     uint32_t failed;      /* failed members in the group */
     uint32_t members;     /* all members that have the trait */
     uint32_t first, last; /* Unix times of the earliest and latest failure, or 0 */

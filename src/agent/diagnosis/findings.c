@@ -74,7 +74,8 @@ static const char *const fixes[FINDING_KINDS] = {
     [FINDING_VERSIONS_MIXED] = "Finish the upgrade, then set the same `protocol` everywhere.",
     [FINDING_PLAINTEXT_ACCEPTED] = "Set `encrypt_verify_incoming` when all members encrypt.",
     [FINDING_ALONE] =
-        "Join one: `serf join ADDRESS`. `serf monitor` shows why a search finds none.",
+        "Check the seed addresses, and that their agents run and can be reached over TCP. To "
+        "join another one: `serf join ADDRESS`.",
     [FINDING_CHECK_FAILING] = "Repair what it checks, or correct the check and reload the agent.",
     [FINDING_SERVICE_FAILING] = "`serf status -all` shows why each check fails.",
     [FINDING_MAINTENANCE] = "When the work is done, run `serf maint -disable` there, with "
@@ -110,7 +111,7 @@ void findings_add(struct findings *findings, enum finding_kind kind, bool urgent
     va_end(arguments);
     struct span *names = copy_names(members.names, members.name_count);
     members.names = names;
-    const struct finding finding = {kind, urgent, since, strdup(what), members, names};
+    const struct finding finding = {kind, urgent, since, strdup(what), members, names, fixes[kind]};
     findings->counts[kind]++;
     if (names && finding.what &&
         array_append(&findings->items, &findings->count, &finding, sizeof finding))
@@ -118,6 +119,13 @@ void findings_add(struct findings *findings, enum finding_kind kind, bool urgent
     free(finding.what);
     free(names);
     findings->incomplete = true;
+}
+
+void findings_set_fix(struct findings *findings, enum finding_kind kind, const char *fix)
+{
+    for (size_t i = 0; i < findings->count; i++)
+        if (findings->items[i].kind == kind)
+            findings->items[i].fix = fix;
 }
 
 void findings_fini(struct findings *findings)
@@ -146,7 +154,7 @@ static void write_finding(const struct finding *finding, struct json_writer *jso
         json_write_string(json, finding->members.names[i]);
     json_end_array(json);
     json_field_uint(json, "count", finding->members.count);
-    json_field_text(json, "remedy", fixes[finding->kind]);
+    json_field_text(json, "remedy", finding->fix);
     json_end_object(json);
 }
 

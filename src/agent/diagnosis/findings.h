@@ -51,6 +51,7 @@ struct finding {
     char *what;                     /* owned: one sentence without a final period */
     struct finding_members members; /* the names point into `name_storage` */
     void *name_storage;             /* owned */
+    const char *fix;                /* static */
 };
 
 /* Zero-initialize before use. */
@@ -67,6 +68,9 @@ void findings_fini(struct findings *findings);
 void findings_add(struct findings *findings, enum finding_kind kind, bool urgent, int64_t since,
                   struct finding_members members, const char *format, ...)
     __attribute__((format(printf, 6, 7)));
+
+/* Replaces the usual fix of the findings of this kind that have been added. `fix` is static. */
+void findings_set_fix(struct findings *findings, enum finding_kind kind, const char *fix);
 
 /* Writes an array of objects, the urgent findings first and otherwise in the order in which they
  * were added. If the list is incomplete, marks the output buffer as failed. */

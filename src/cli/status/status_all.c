@@ -173,7 +173,8 @@ static size_t write_list(json_t *members, const char *key, const char *title,
     return write_groups(groups, title, true, ", says ", text);
 }
 
-/* Lists the Serf agents, which acknowledge the query but do not respond. Returns their number. */
+/* Lists the members that acknowledge the query but do not respond, and returns their number. Which
+ * program they run cannot be seen from here. */
 static size_t write_serf_agents(json_t *members, struct styled_text *text)
 {
     const char *name;
@@ -186,7 +187,9 @@ static size_t write_serf_agents(json_t *members, struct styled_text *text)
         return 0;
     styled_put(text, STYLE_TITLE, span_text("No report"));
     styled_column(text, 16);
-    styled_put(text, STYLE_PLAIN, span_text("from agents of HashiCorp Serf: "));
+    styled_put(
+        text, STYLE_PLAIN,
+        span_text("from agents without this feature, such as HashiCorp Serf or cserf 0.1: "));
     status_write_names(names, NAMES_SHOWN, json_array_size(names), text);
     styled_end_line(text);
     return json_array_size(names);

@@ -26,7 +26,7 @@ static void write_time(const json_t *finding, struct styled_text *text)
     const char *kind = text_of(finding, "kind");
     bool is_ongoing = span_ends_with(span_text(kind), "-differs") ||
                       span_ends_with(span_text(kind), "-taken") ||
-                      span_ends_with(span_text(kind), "-failing");
+                      span_ends_with(span_text(kind), "-failing") || strcmp(kind, "alone") == 0;
     time_t now = time(NULL);
     char moment[48];
     if (!strptime(text_of(finding, "since"), "%Y-%m-%dT%H:%M:%SZ", &then))
@@ -92,7 +92,8 @@ void status_write_findings(const struct status_report *report, struct styled_tex
     size_t i;
     if (!report->findings)
         return;
-    if (report->counts[KIND_ALIVE] > 1 && !is_urgent(json_array_get(report->findings, 0)))
+    if ((report->counts[KIND_ALIVE] > 1 || json_array_size(report->findings) == 0) &&
+        !is_urgent(json_array_get(report->findings, 0)))
         write_counts(report, text);
     json_array_foreach (report->findings, i, finding) {
         write_title(finding, text);

@@ -4,6 +4,7 @@
 #include "duration.h"
 #include "join_errors.h"
 #include "log_text.h"
+#include "utf8.h"
 #include "serf_internal.h"
 
 #include <assert.h>
@@ -197,6 +198,7 @@ static void begin_joining(struct serf *serf)
 {
     assert(serf->retry_join.seeds.count > 0);
     serf->retry_join.phase = RETRY_JOIN_JOINING;
+    serf->retry_join.failure[0] = '\0';
     serf->retry_join.backoff_steps = 0;
     serf->retry_join.fast_until = serf->core.now + fast_period;
     schedule(serf, 0);
@@ -349,6 +351,20 @@ static void log_failure(struct serf *serf, const struct join *join)
                  delay_text(serf, delay));
 }
 
+static void record_failure(struct serf *serf, const struct join *join)
+{
+    struct retry_join_state *state = &serf->retry_join;
+    BUFFER(text, JOIN_ERROR_TEXT_MAX);
+    if (join->peers == 0)
+        join_error_text(join, true, &text);
+    if (!state->failure[0])
+        state->failing_since = serf->core.now;
+    struct span kept = utf8_prefix(buffer_span(&text), sizeof state->failure - 1);
+    if (kept.size > 0)
+        memcpy(state->failure, kept.data, kept.size);
+    state->failure[kept.size] = '\0';
+}
+
 static void attempt_ended(struct serf *serf, const struct join *join)
 {
     assert(join->purpose == JOIN_ATTEMPT && join->peers <= join->reached);
@@ -356,6 +372,7 @@ static void attempt_ended(struct serf *serf, const struct join *join)
     struct retry_join_state *state = &serf->retry_join;
     bool only_self = join->peers == 0 && join->reached > 0 &&
                      join->reached == join->contact_count && !join_has_unresolved(join);
+    record_failure(serf, join);
     state->self_only_attempts = only_self ? state->self_only_attempts + 1 : 0;
     if (join->peers > 0 || join->reached == 0)
         state->quiet_until = 0;

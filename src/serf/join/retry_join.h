@@ -69,6 +69,8 @@ struct retry_join_state {
     uint64_t fast_until; /* until then, delays and dial timeouts are short */
     bool reached_any; /* some member answered, if only this one: max_attempts no longer applies */
     uint32_t failures;
+    char failure[512]; /* see serf_join_failure; empty if there is none */
+    uint64_t failing_since;
     uint32_t self_only_attempts; /* consecutive attempts in which every seed led back here */
     uint64_t quiet_until;        /* until then, attempts are logged at debug level */
 

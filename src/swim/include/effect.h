@@ -30,6 +30,7 @@ struct member_view {
     uint8_t versions[VERSIONS_SIZE]; /* see protocol_version.h; VSN_FLAG_OVERLAY is masked out */
     enum member_status status;
     uint8_t only_tcp; /* its latest probes that only TCP answered; saturates at 2 */
+    bool in_overlay;  /* it has VSN_FLAG_OVERLAY, which only cserf sets */
     uint64_t age;     /* nanoseconds since it joined, left or failed, to about 67 ms */
 };
 
@@ -240,7 +241,8 @@ struct effect {
             struct span bytes;
             uint32_t stream; /* for _REMOTE_STATE: the stream of the push/pull */
             struct endpoint from;
-            bool is_reply; /* for _REMOTE_STATE: the local member started the push/pull */
+            bool is_reply;  /* for _REMOTE_STATE: the local member started the push/pull */
+            bool is_prompt; /* the reply came within two seconds of the dial */
         } payload;
         struct { /* EFFECT_SWIM_JOIN_DONE */
             uint32_t stream;

@@ -26,12 +26,22 @@ struct rejection {
     struct endpoint from;
     struct endpoint member; /* for REJECTED_NAME: the address of the member that holds the name */
     uint64_t first, last;   /* on the core's clock; `last` is 0 in an unused entry */
+    uint32_t count;         /* rejections since `first`; saturates */
+    /* For a name: two agents were seen to use it, so this is not an address change. Otherwise: the
+     * peer has opened or answered a stream in our protocol, so this is not a stray packet. */
+    bool confirmed;
 };
 
+/* After this long without a rejection, an entry is obsolete and starts over. */
+#define REJECTION_KEPT_NS (2 * NANOSECONDS_PER_MINUTE)
+
 /* Records a rejection in an array of REJECTIONS_MAX entries, replacing the least recent one if the
- * array is full. `member` may be NULL. */
-void rejection_note(struct rejection *entries, const struct endpoint *from,
-                    const struct endpoint *member, uint64_t now);
+ * array is full, and returns its entry. `member` may be NULL. */
+struct rejection *rejection_note(struct rejection *entries, const struct endpoint *from,
+                                 const struct endpoint *member, uint64_t now);
+
+/* Confirms the entry for `from`, if there is one. */
+void rejection_confirm(struct rejection *entries, const struct endpoint *from);
 
 /* --- counters --- */
 

@@ -2,16 +2,20 @@
 #include "unit_test.h"
 
 #include "diagnose.h"
+#include "protocol_version.h"
 #include "serf_metrics.h"
 #include "swim_metrics.h"
 
 #include <stdio.h>
 
-enum { MEMBERS_MAX = 8 };
+enum { MEMBERS_MAX = 26 };
 
 static struct member_view members[MEMBERS_MAX];
 static uint32_t member_count;
 static struct swim_metrics swim_counters;
+static struct serf_metrics serf_counters;
+static const char *join_failure;
+static uint64_t join_failing_since;
 static struct local_health local;
 static struct event_loss missed;
 static struct findings findings;
@@ -49,9 +53,29 @@ const struct swim_metrics *serf_swim_metrics(const struct serf *serf)
 
 const struct serf_metrics *serf_metrics(const struct serf *serf)
 {
-    static const struct serf_metrics none;
     (void)serf;
-    return &none;
+    return &serf_counters;
+}
+
+const char *serf_join_failure(const struct serf *serf, uint64_t *since)
+{
+    (void)serf;
+    *since = join_failing_since;
+    return join_failure;
+}
+
+bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct foreign_seed *seed)
+{
+    (void)serf;
+    (void)position;
+    (void)seed;
+    return false;
+}
+
+bool serf_is_rejoining(const struct serf *serf)
+{
+    (void)serf;
+    return false;
 }
 
 /* --- helpers --- */
@@ -66,17 +90,45 @@ static void make_cluster(uint32_t alive, uint32_t failed)
 {
     member_count = alive + failed;
     for (uint32_t i = 0; i < member_count; i++)
-        members[i] = (struct member_view){.name = span_make(&"abcdefgh"[i], 1),
+        members[i] = (struct member_view){.name = span_make(&"abcdefghijklmnopqrstuvwxyz"[i], 1),
                                           .endpoint = address((uint8_t)i),
                                           .status = i < alive ? STATUS_ALIVE : STATUS_FAILED};
     swim_counters = (struct swim_metrics){0};
+    serf_counters = (struct serf_metrics){0};
     local = (struct local_health){0};
 }
 
 static void reject_gossip(enum rejection_reason kind, struct endpoint from)
 {
-    swim_counters.rejections[kind][0] =
-        (struct rejection){.from = from, .first = loop_now(), .last = loop_now()};
+    swim_counters.rejections[kind][0] = (struct rejection){
+        .from = from, .first = loop_now(), .last = loop_now(), .count = 1, .confirmed = true};
+}
+
+static void set_age(uint32_t member, uint64_t seconds)
+{
+    members[member].age = seconds * NANOSECONDS_PER_S;
+}
+
+static void sample_clock(uint8_t member, int ahead, bool verified)
+{
+    uint64_t now = loop_now();
+    struct peer_clock *sample = &serf_counters.peer_clocks[member];
+    *sample =
+        (struct peer_clock){address(member), (uint64_t)(unix_time_of(now) + ahead), now, verified};
+    sample->peer.port = 0;
+}
+
+/* Puts 24 members into the racks r1 to r4, and fails this many in each of r2 and r4. */
+static void fail_in_two_racks(uint32_t failed)
+{
+    static const char *const metas[] = {"\xff\x81\xa4rack\xa2r1", "\xff\x81\xa4rack\xa2r2",
+                                        "\xff\x81\xa4rack\xa2r3", "\xff\x81\xa4rack\xa2r4"};
+    make_cluster(24, 0);
+    for (uint32_t i = 0; i < 24; i++) {
+        members[i].meta = span_text(metas[i / 6]);
+        if (i / 6 % 2 == 1 && i % 6 < failed)
+            members[i].status = STATUS_FAILED;
+    }
 }
 
 /* Runs the rules, and returns the first finding of this kind or NULL. */
@@ -87,7 +139,7 @@ static const struct finding *find(enum finding_kind kind)
     findings_fini(&findings);
     diagnose(&(struct diagnose_input){.node_metrics = &node_counters,
                                       .member_history = &history,
-                                      .now = 1000,
+                                      .now = 100000,
                                       .local = local,
                                       .missed = missed},
              &findings);
@@ -191,4 +243,166 @@ TEST(missed_events_are_reported_until_the_last_loss_is_ten_minutes_old)
     missed.last = loop_now() - EVENT_LOSS_REPORTED_NS - 1;
     assert_null(find(FINDING_EVENTS_MISSED));
     missed = (struct event_loss){0};
+}
+
+TEST_F(failures_that_accumulate_are_no_partition_and_the_newest_comes_first, NULL, tear_down)
+{
+    make_cluster(3, 9);
+    for (uint32_t i = 4; i < 12; i++)
+        set_age(i, i * 100);
+    assert_null(find(FINDING_CUT_OFF));
+    assert_int_equal(findings.count, 2);
+    assert_string_equal(findings.items[0].what, "d failed");
+    assert_string_equal(findings.items[1].what, "8 members failed");
+}
+
+TEST_F(a_partition_is_relative_to_the_cluster_at_that_time, NULL, tear_down)
+{
+    make_cluster(4, 1);
+    set_age(4, 300);
+    for (uint32_t i = 1; i < 4; i++)
+        members[i].status = STATUS_LEFT;
+    assert_null(find(FINDING_CUT_OFF));
+    for (uint32_t i = 1; i < 4; i++)
+        set_age(i, 400);
+    assert_finding(FINDING_CUT_OFF, true, "This agent lost the only other member");
+}
+
+TEST_F(old_failures_do_not_count_toward_a_partition, NULL, tear_down)
+{
+    make_cluster(2, 6);
+    for (uint32_t i = 5; i < 8; i++)
+        set_age(i, i * 1000);
+    assert_finding(FINDING_CUT_OFF, true, "This agent lost 3 of 4 other members");
+    for (uint32_t i = 2; i < 5; i++)
+        set_age(i, 3601);
+    assert_null(find(FINDING_CUT_OFF));
+}
+
+TEST_F(failed_racks_come_before_the_partition, NULL, tear_down)
+{
+    fail_in_two_racks(6);
+    assert_finding(FINDING_CUT_OFF, true, "This agent lost 12 of 23 other members");
+    assert_string_equal(findings.items[0].what, "rack=r2: all 6 members failed");
+    assert_string_equal(findings.items[1].what, "rack=r4: all 6 members failed");
+}
+
+TEST_F(failures_that_are_concentrated_in_racks_are_counted_by_rack, NULL, tear_down)
+{
+    fail_in_two_racks(4);
+    assert_finding(FINDING_FAILED, true, "8 members failed, by rack: 4 in r2, 4 in r4");
+    fail_in_two_racks(2);
+    assert_finding(FINDING_FAILED, true, "4 members failed");
+}
+
+TEST_F(an_isolated_agent_does_not_suggest_removing_members, NULL, tear_down)
+{
+    make_cluster(5, 1);
+    assert_non_null(strstr(find(FINDING_FAILED)->fix, "force-leave"));
+    swim_counters.probes_unanswered = PROBES_UNANSWERED_ISOLATED;
+    assert_null(strstr(find(FINDING_FAILED)->fix, "force-leave"));
+    assert_int_equal(findings.items[0].kind, FINDING_CUT_OFF);
+    make_cluster(1, 3);
+    assert_null(strstr(find(FINDING_FAILED)->fix, "force-leave"));
+}
+
+TEST_F(a_duplicate_name_must_be_confirmed_and_ends_with_its_holder, NULL, tear_down)
+{
+    struct rejection *rejection = &swim_counters.rejections[REJECTED_NAME][0];
+    make_cluster(3, 0);
+    reject_gossip(REJECTED_NAME, address(99));
+    rejection->member = address(1);
+    assert_non_null(find(FINDING_NAME_TAKEN));
+    rejection->confirmed = false;
+    assert_null(find(FINDING_NAME_TAKEN));
+    rejection->confirmed = true;
+    members[1].endpoint = address(99);
+    assert_null(find(FINDING_NAME_TAKEN));
+}
+
+TEST_F(stray_packets_are_reported_only_if_they_keep_coming, NULL, tear_down)
+{
+    struct rejection *rejection = &swim_counters.rejections[REJECTED_KEY][0];
+    make_cluster(3, 0);
+    reject_gossip(REJECTED_KEY, address(99));
+    rejection->confirmed = false;
+    assert_null(find(FINDING_KEY_DIFFERS));
+    rejection->count = 3;
+    assert_non_null(find(FINDING_KEY_DIFFERS));
+}
+
+TEST_F(a_key_mismatch_ends_when_the_member_leaves, NULL, tear_down)
+{
+    make_cluster(3, 0);
+    reject_gossip(REJECTED_KEY, address(1));
+    swim_counters.rejections[REJECTED_KEY][0].last -= NANOSECONDS_PER_S;
+    members[1].status = STATUS_LEFT;
+    assert_null(find(FINDING_KEY_DIFFERS));
+}
+
+TEST_F(a_clock_sample_that_may_be_delayed_is_repeated_instead_of_reported, NULL, tear_down)
+{
+    struct endpoint doubtful, expected = address(1);
+    make_cluster(3, 0);
+    sample_clock(2, 0, true);
+    assert_false(diagnose_doubtful_clock(NULL, &doubtful));
+    sample_clock(1, -200, false);
+    assert_null(find(FINDING_CLOCK_OFF));
+    assert_true(diagnose_doubtful_clock(NULL, &doubtful));
+    assert_true(endpoint_equal(&doubtful, &expected));
+    sample_clock(1, -200, true);
+    assert_finding(FINDING_CLOCK_OFF, false, "The clock of b is 3 min behind");
+}
+
+TEST_F(the_local_clock_counts_toward_the_majority, NULL, tear_down)
+{
+    make_cluster(4, 0);
+    sample_clock(1, 0, true);
+    sample_clock(2, 330, true);
+    assert_finding(FINDING_CLOCK_OFF, false, "The clock of c is 5 min ahead");
+    sample_clock(3, 330, true);
+    assert_finding(FINDING_CLOCK_OFF, false, "The clocks of this machine and of c differ by 5 min");
+    sample_clock(1, 330, true);
+    assert_finding(FINDING_CLOCK_OFF, false, "The clock of this machine is 5 min behind");
+}
+
+TEST_F(a_wrong_clock_ends_with_its_member, NULL, tear_down)
+{
+    make_cluster(3, 0);
+    sample_clock(2, 330, true);
+    members[2].status = STATUS_LEFT;
+    assert_null(find(FINDING_CLOCK_OFF));
+}
+
+TEST_F(being_alone_is_a_finding_only_if_joins_keep_failing, NULL, tear_down)
+{
+    make_cluster(1, 0);
+    assert_null(find(FINDING_ALONE));
+    local.not_joined = true;
+    join_failure = "connection refused";
+    join_failing_since = loop_now();
+    assert_null(find(FINDING_ALONE));
+    join_failing_since -= 6 * NANOSECONDS_PER_S;
+    assert_finding(FINDING_ALONE, true, "This agent cannot join its cluster: connection refused");
+}
+
+TEST_F(programs_that_embed_serf_are_not_an_unfinished_upgrade, NULL, tear_down)
+{
+    make_cluster(2, 0);
+    members[0].versions[VSN_DELEGATE_CURRENT] = 5;
+    members[1].versions[VSN_DELEGATE_CURRENT] = 4;
+    assert_null(find(FINDING_VERSIONS_MIXED));
+    members[1].in_overlay = true;
+    assert_non_null(find(FINDING_VERSIONS_MIXED));
+}
+
+TEST_F(a_clock_at_an_unknown_address_is_reported_unless_a_member_explains_it, NULL, tear_down)
+{
+    make_cluster(3, 0);
+    sample_clock(1, 0, true);
+    sample_clock(9, 330, false);
+    assert_finding(FINDING_CLOCK_OFF, false, "The clock of 10.0.0.9 is 5 min ahead");
+    sample_clock(2, 330, true);
+    assert_finding(FINDING_CLOCK_OFF, false, "The clock of c is 5 min ahead");
+    assert_int_equal(findings.count, 1);
 }

@@ -48,7 +48,8 @@ TEST(clocks_are_compared_with_the_median_not_with_the_local_clock)
 TEST(single_reporting_member_is_not_described_in_the_plural)
 {
     assert_comparison(json_pack("{s:{}}", "a"), "The only member finds nothing wrong\n");
-    assert_comparison(json_pack("{s:{}, s:n}", "a", "b"),
-                      "No report       from agents of HashiCorp Serf: b\n"
-                      "The only other member finds nothing wrong\n");
+    assert_comparison(
+        json_pack("{s:{}, s:n}", "a", "b"),
+        "No report       from agents without this feature, such as HashiCorp Serf or cserf 0.1: b\n"
+        "The only other member finds nothing wrong\n");
 }
