@@ -10,10 +10,8 @@
 enum { NUMBERS_MAX = 5, DIGITS_MAX = 20 };
 
 static const char *const record_prefixes[] = {
-    [EVENT_RECORD_DUE] = "# event-due:",
-    [EVENT_RECORD_HANDLER] = "# event-ran:",
-    [EVENT_RECORD_MISSED] = "# event-missed:",
-    [EVENT_RECORD_DONE] = "# event-done:",
+    [EVENT_RECORD_DUE] = "# event-due:",       [EVENT_RECORD_HANDLER] = "# event-ran:",
+    [EVENT_RECORD_MISSED] = "# event-missed:", [EVENT_RECORD_DONE] = "# event-done:",
     [EVENT_RECORD_HELD] = "# event-held:",
 };
 static const char membership_prefix[] = "# membership:", cursor_prefix[] = "# event-cursor:";
