@@ -130,6 +130,26 @@ def test_all_members_are_asked_and_only_what_differs_is_shown(mixed_cluster, tmp
     assert told["old"] is None and told["web-2"]["findings"] == ["file-unsaved"]
 
 
+def test_all_names_a_failed_member_once_and_accounts_for_a_silent_one(cluster):
+    config = {"suspicion_time": "60s"}
+    first = cluster.grow(OURS, "web-1", profile="local")
+    cluster.grow(OURS, "web-2", profile="local", join=[first])
+    database = cluster.grow(OURS, "db-7", profile="local", join=[first])
+    database.kill()
+    cluster.wait_status("db-7", "failed")
+    shown = first.cli("status", "-all")
+    assert shown.count("db-7 failed at ") == 1 and shown.count("force-leave") == 1
+    checked = first.run("status", "-all", "-check")
+    assert checked.returncode == 2 and re.fullmatch(r"web-\d, web-\d: db-7 failed at .*\n", checked.stdout)
+    asking = cluster.agent(OURS, "asking", profile="local", config=config)
+    silent = cluster.agent(OURS, "silent", profile="local", config=config, join=[asking])
+    silent.process.send_signal(signal.SIGSTOP)
+    try:
+        assert json.loads(asking.cli("status", "-all", "-format=json"))["silent"] is None
+    finally:
+        silent.process.send_signal(signal.SIGCONT)
+
+
 class Terminal:
     """`serf status -watch` on a terminal."""
 

@@ -177,30 +177,48 @@ bool diagnosis_write_report(struct diagnosis *diagnosis, struct span name, uint6
     return true;
 }
 
-static void write_finding_kinds(struct diagnosis *diagnosis, struct json_writer *json)
+static void write_finding_kinds(const struct findings *findings, struct json_writer *json)
 {
-    struct findings findings;
-    diagnosis_find(diagnosis, &findings);
     json_begin_array(json);
     for (int kind = 0; kind < FINDING_KINDS; kind++)
-        if (findings.counts[kind] > 0)
+        if (findings->counts[kind] > 0)
             json_write_text(json, finding_names[kind]);
     json_end_array(json);
-    findings_fini(&findings);
 }
 
 /* The envelope of a response, which includes the member's name, counts toward its limit. */
+static size_t status_capacity(const struct diagnosis *diagnosis)
+{
+    size_t envelope = STATUS_ENVELOPE_SIZE + strlen(diagnosis->config.node_name);
+    return envelope < STATUS_SIZE_MAX ? STATUS_SIZE_MAX - envelope : 0;
+}
+
 static void write_service_problems(const struct diagnosis *diagnosis, struct json_writer *json)
 {
     const struct diagnosis_config *config = &diagnosis->config;
-    size_t envelope = STATUS_ENVELOPE_SIZE + strlen(config->node_name);
     struct local_health local;
     config->local_health(config->context, &local);
     if (local.services.check_count + local.services.maintenance_count == 0)
         return;
     json_key(json, "services");
-    write_local_service_problems(&local.services,
-                                 envelope < STATUS_SIZE_MAX ? STATUS_SIZE_MAX - envelope : 0, json);
+    write_local_service_problems(&local.services, status_capacity(diagnosis), json);
+}
+
+/* The kinds are always complete. The details get the space that remains. */
+static void write_problems(struct diagnosis *diagnosis, struct json_writer *json)
+{
+    struct findings findings;
+    diagnosis_find(diagnosis, &findings);
+    json_key(json, "findings");
+    write_finding_kinds(&findings, json);
+    json_field_bool(json, "urgent", findings_any_urgent(&findings));
+    write_service_problems(diagnosis, json);
+    if (findings.count > 0 &&
+        json->out->size + sizeof ",\"details\":[]" < status_capacity(diagnosis)) {
+        json_key(json, "details");
+        findings_write_brief_json(&findings, status_capacity(diagnosis), json);
+    }
+    findings_fini(&findings);
 }
 
 void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query)
@@ -219,9 +237,7 @@ void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query)
     json_field_uint(&json, "alive", stats.members - stats.failed - stats.left);
     json_field_uint(&json, "failed", stats.failed);
     json_field_text(&json, "key", fingerprint);
-    json_key(&json, "findings");
-    write_finding_kinds(diagnosis, &json);
-    write_service_problems(diagnosis, &json);
+    write_problems(diagnosis, &json);
     json_end_object(&json);
     serf_respond(node_core(config->node), loop_now(), query, buffer_span(&response), IGNORED_ERROR);
 }

@@ -48,7 +48,7 @@ bool diagnosis_write_report(struct diagnosis *diagnosis, struct span name, uint6
                             struct buffer *out);
 
 /* Answers a SERF_STATUS_QUERY, which `serf status -all` sends, with what only this agent can see:
- * its version, clock, member counts, primary key fingerprint and kinds of findings. */
+ * its version, clock, member counts, primary key fingerprint and findings. */
 void diagnosis_answer_status(struct diagnosis *diagnosis, uint32_t query);
 
 #endif

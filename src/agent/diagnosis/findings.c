@@ -2,12 +2,13 @@
 #include "findings.h"
 
 #include "array.h"
+#include "utf8.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { WHAT_SIZE_MAX = 1024 };
+enum { WHAT_SIZE_MAX = 1024, BRIEF_WHAT_SIZE_MAX = 240 };
 
 const char *const finding_names[FINDING_KINDS] = {
     [FINDING_CUT_OFF] = "cut-off",
@@ -169,4 +170,48 @@ void findings_write_json(const struct findings *findings, struct json_writer *js
             write_finding(&findings->items[i], json);
     json_end_array(json);
     json->out->failed |= findings->incomplete;
+}
+
+static void write_brief_finding(const struct finding *finding, bool with_fix,
+                                struct json_writer *json)
+{
+    json_begin_object(json);
+    json_field_text(json, "kind", finding_names[finding->kind]);
+    json_field_bool(json, "urgent", finding->urgent);
+    if (finding->since > 0)
+        json_field_time(json, "since", finding->since);
+    json_field_string(json, "what", utf8_prefix(span_text(finding->what), BRIEF_WHAT_SIZE_MAX));
+    if (with_fix)
+        json_field_text(json, "remedy", finding->fix);
+    json_end_object(json);
+}
+
+void findings_write_brief_json(const struct findings *findings, size_t size_max,
+                               struct json_writer *json)
+{
+    bool has_fix[FINDING_KINDS] = {0}; /* once for each kind is enough */
+    BUFFER(item, 4 * WHAT_SIZE_MAX);
+    json_begin_array(json);
+    for (int urgent = 1; urgent >= 0; urgent--)
+        for (size_t i = 0; i < findings->count; i++) {
+            const struct finding *finding = &findings->items[i];
+            if (finding->urgent != urgent || finding->kind == FINDING_CHECK_FAILING)
+                continue;
+            buffer_reset(&item);
+            struct json_writer trial = json_writer_make(&item, JSON_STYLE_COMPACT);
+            write_brief_finding(finding, !has_fix[finding->kind], &trial);
+            if (item.failed || json->out->size + item.size + sizeof ",]" > size_max)
+                continue;
+            json_write_raw(json, buffer_span(&item));
+            has_fix[finding->kind] = true;
+        }
+    json_end_array(json);
+}
+
+bool findings_any_urgent(const struct findings *findings)
+{
+    for (size_t i = 0; i < findings->count; i++)
+        if (findings->items[i].urgent)
+            return true;
+    return false;
 }

@@ -76,4 +76,12 @@ void findings_set_fix(struct findings *findings, enum finding_kind kind, const c
  * were added. If the list is incomplete, marks the output buffer as failed. */
 void findings_write_json(const struct findings *findings, struct json_writer *json);
 
+/* Writes a shorter array in the same order, for a query response. It has no member names, `what` may
+ * be truncated, and findings that would grow the output buffer beyond `size_max` are left out.
+ * So is "check-failing", because it quotes a check's output, which must stay on this machine. */
+void findings_write_brief_json(const struct findings *findings, size_t size_max,
+                               struct json_writer *json);
+
+bool findings_any_urgent(const struct findings *findings);
+
 #endif

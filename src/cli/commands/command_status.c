@@ -19,7 +19,7 @@ static const char help[] =
     "Options:\n\n"
     "  -agent-timeout=DURATION   With -watch, exit with status 1 if the agent stops and is not\n"
     "                            back within this time. 0: exit at once. Default: wait forever.\n"
-    "  -all                      Ask every member, and print what differs between them.\n"
+    "  -all                      Ask every member, and print their findings and differences.\n"
     "  -check                    Print one line, and end with status 0 if nothing is wrong, 1 for\n"
     "                            warnings, 2 if something is urgent.\n"
     "  -format=text              Output format: text or json.\n"
@@ -77,18 +77,25 @@ static int show_all_members(const struct status_options *options, struct rpc_cli
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     BUFFER(out, STATUS_SIZE_MAX);
     struct styled_text text = {.out = &out, .color = styled_color_wanted(STDOUT_FILENO)};
-    SCOPED(json_decrefp) json_t *members = status_all_fetch(client, &silent, &error);
-    if (!members)
-        return client_error(&options->client, "Error querying agent", &error);
+    SCOPED(json_decrefp) json_t *silent_members = json_object();
+    SCOPED(json_decrefp)
+    json_t *members = status_all_fetch(client, &silent, silent_members, &error);
+    if (!members) {
+        client_error(&options->client, "Error querying agent", &error);
+        return options->check ? 2 : 1;
+    }
+    int status = options->check ? status_all_check(members, buffer_span(&silent), &text) : 0;
     if (options->client.json_output) {
+        buffer_reset(&out); /* JSON replaces the line of -check */
         struct json_writer json = json_writer_make(&out, JSON_STYLE_INDENTED);
+        json_object_update_missing(members, silent_members);
         json_write_tree(&json, members, JSON_KEYS_SORTED);
         buffer_append_u8(&out, '\n');
-    } else {
+    } else if (!options->check) {
         status_all_write(members, buffer_span(&silent), &text);
     }
     put_buffer(stdout, &out);
-    return 0;
+    return status;
 }
 
 static int run(int argc, char **argv)
@@ -111,9 +118,9 @@ static int run(int argc, char **argv)
                                   "-watch can't be combined with -keys or -format=json.");
     if (options.agent_timeout < 0)
         return client_usage_error(&options.client, &command_status, AGENT_TIMEOUT_NEGATIVE);
-    if (options.all + options.check + options.watch > 1)
+    if (options.watch && (options.all || options.check))
         return client_usage_error(&options.client, &command_status,
-                                  "Only one of -all, -check and -watch can be used.");
+                                  "-watch can't be combined with -all or -check.");
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options.client);
     if (!client)
         return options.check ? 2 : 1;

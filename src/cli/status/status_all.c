@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { CLOCK_SKEW_MIN_S = 10, NAMES_SHOWN = 5 };
+enum { CLOCK_SKEW_MIN_S = 10, NAMES_SHOWN = 5, SUBJECTS_SHOWN = 8, VALUE_COLUMN = 16 };
 
 struct survey {
     json_t *members; /* the result of status_all_fetch */
@@ -81,7 +81,7 @@ static size_t write_groups(const json_t *groups, const char *title, bool show_al
         if (most > 0 && strcmp(value, majority) == 0)
             continue;
         styled_put(text, STYLE_TITLE, span_text(title));
-        styled_column(text, 16);
+        styled_column(text, VALUE_COLUMN);
         styled_put(text, STYLE_WARNING, span_text(value));
         styled_put(text, STYLE_PLAIN, span_text(of));
         status_write_names(names, NAMES_SHOWN, json_array_size(names), text);
@@ -173,6 +173,132 @@ static size_t write_list(json_t *members, const char *key, const char *title,
     return write_groups(groups, title, true, ", says ", text);
 }
 
+/* --- findings --- */
+
+static const char *string_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "";
+}
+
+static bool is_urgent(const json_t *object)
+{
+    return json_is_true(json_object_get(object, "urgent"));
+}
+
+/* Returns the object under `key`, which it adds if it is missing. */
+static json_t *child_object(json_t *parent, const char *key)
+{
+    if (!json_object_get(parent, key))
+        json_object_set_new(parent, key, json_object());
+    return json_object_get(parent, key);
+}
+
+/* Adds one member's finding to those of its kind. Members that say the same share an entry in
+ * "subjects", which keeps the earliest start. Each distinct fix has a count in "fixes". */
+static void merge_finding(json_t *kind, const char *member, json_t *finding)
+{
+    const char *what = string_of(finding, "what"), *since = string_of(finding, "since");
+    json_t *subjects = child_object(kind, "subjects"), *fixes = child_object(kind, "fixes");
+    const char *earliest = string_of(json_object_get(subjects, what), "since");
+    if (!earliest[0] || (since[0] && strcmp(since, earliest) < 0))
+        json_object_set(subjects, what, finding);
+    add_to_group(child_object(kind, "reporters"), what, member);
+    if (is_urgent(finding))
+        json_object_set_new(kind, "urgent", json_true());
+    const char *fix = string_of(finding, "remedy");
+    if (fix[0])
+        json_object_set_new(fixes, fix,
+                            json_integer(json_integer_value(json_object_get(fixes, fix)) + 1));
+}
+
+/* Returns a new object with the findings of all members by kind. Agents before 0.3.0 send only the
+ * kinds, so a kind may have nothing but its "members". */
+static json_t *merge_findings(json_t *members)
+{
+    json_t *kinds = json_object(), *report, *item;
+    const char *name;
+    size_t i;
+    json_object_foreach (members, name, report) {
+        json_array_foreach (json_object_get(report, "findings"), i, item)
+            if (json_is_string(item))
+                add_to_group(child_object(kinds, json_string_value(item)), "members", name);
+        json_array_foreach (json_object_get(report, "details"), i, item) {
+            json_t *kind = json_object_get(kinds, string_of(item, "kind"));
+            if (kind && string_of(item, "what")[0])
+                merge_finding(kind, name, item);
+        }
+    }
+    return kinds;
+}
+
+/* Writes the fix that most members suggest. An isolated member may suggest another. */
+static void write_fix(json_t *fixes, struct styled_text *text)
+{
+    const char *fix, *best = NULL;
+    const json_t *count;
+    json_object_foreach (fixes, fix, count)
+        if (!best || json_integer_value(count) > json_integer_value(json_object_get(fixes, best)))
+            best = fix;
+    if (!best)
+        return;
+    styled_column(text, VALUE_COLUMN);
+    styled_put(text, STYLE_PLAIN, span_text(best));
+    styled_end_line(text);
+}
+
+/* Writes what the members say. A subject that only some of them report begins with their names. */
+static void write_subjects(const json_t *kind, struct styled_text *text)
+{
+    json_t *subjects = json_object_get(kind, "subjects");
+    const char *what;
+    const json_t *finding;
+    size_t shown = 0;
+    json_object_foreach (subjects, what, finding) {
+        const json_t *names = json_object_get(json_object_get(kind, "reporters"), what);
+        styled_column(text, VALUE_COLUMN);
+        if (shown++ == SUBJECTS_SHOWN) {
+            styled_printf(text, STYLE_PLAIN, "and %zu more",
+                          json_object_size(subjects) - SUBJECTS_SHOWN);
+            styled_end_line(text);
+            return;
+        }
+        if (json_array_size(names) < json_array_size(json_object_get(kind, "members"))) {
+            status_write_names(names, NAMES_SHOWN, json_array_size(names), text);
+            styled_put(text, STYLE_PLAIN, span_text(": "));
+        }
+        status_write_title(finding, text);
+    }
+}
+
+static void write_kind(const char *name, const json_t *kind, struct styled_text *text)
+{
+    const json_t *names = json_object_get(kind, "members");
+    styled_put(text, STYLE_TITLE, span_text("Finding"));
+    styled_column(text, VALUE_COLUMN);
+    styled_put(text, is_urgent(kind) ? STYLE_BAD : STYLE_WARNING, span_text(name));
+    styled_put(text, STYLE_PLAIN, span_text(", says "));
+    status_write_names(names, NAMES_SHOWN, json_array_size(names), text);
+    styled_end_line(text);
+    write_subjects(kind, text);
+    write_fix(json_object_get(kind, "fixes"), text);
+}
+
+/* Writes each finding once, the urgent kinds first. Returns the number of kinds. */
+static size_t write_findings(json_t *members, struct styled_text *text)
+{
+    SCOPED(json_decrefp) json_t *kinds = merge_findings(members);
+    const char *name;
+    const json_t *kind;
+    for (int urgent = 1; urgent >= 0; urgent--)
+        json_object_foreach (kinds, name, kind)
+            if (is_urgent(kind) == urgent)
+                write_kind(name, kind, text);
+    return json_object_size(kinds);
+}
+
+/* --- the whole output --- */
+
 /* Lists the members that acknowledge the query but do not respond, and returns their number. Which
  * program they run cannot be seen from here. */
 static size_t write_serf_agents(json_t *members, struct styled_text *text)
@@ -186,7 +312,7 @@ static size_t write_serf_agents(json_t *members, struct styled_text *text)
     if (json_array_size(names) == 0)
         return 0;
     styled_put(text, STYLE_TITLE, span_text("No report"));
-    styled_column(text, 16);
+    styled_column(text, VALUE_COLUMN);
     styled_put(
         text, STYLE_PLAIN,
         span_text("from agents without this feature, such as HashiCorp Serf or cserf 0.1: "));
@@ -195,22 +321,22 @@ static size_t write_serf_agents(json_t *members, struct styled_text *text)
     return json_array_size(names);
 }
 
-void status_all_write(json_t *members, struct span silent, struct styled_text *text)
+bool status_all_write(json_t *members, struct span silent, struct styled_text *text)
 {
-    size_t lines = write_list(members, "findings", "Finding", text) +
+    size_t lines = write_findings(members, text) +
                    write_list(members, "services", "Service", text) + write_clocks(members, text) +
                    compare(members, "version", "Version", text) +
                    compare(members, "key", "Primary key", text) +
                    compare(members, "alive", "Sees alive", text);
     if (silent.size > 0) {
         styled_put(text, STYLE_TITLE, span_text("No answer"));
-        styled_column(text, 16);
+        styled_column(text, VALUE_COLUMN);
         styled_put(text, STYLE_PLAIN, silent);
         styled_end_line(text);
     }
     size_t serf_agents = write_serf_agents(members, text);
     if (lines > 0 || silent.size > 0 || serf_agents == json_object_size(members))
-        return;
+        return lines > 0 || silent.size > 0;
     size_t reporting = json_object_size(members) - serf_agents;
     if (reporting == 1)
         styled_printf(text, STYLE_GOOD, "The only %smember finds nothing wrong",
@@ -219,9 +345,51 @@ void status_all_write(json_t *members, struct span silent, struct styled_text *t
         styled_printf(text, STYLE_GOOD, "All %zu %s agree, and find nothing wrong", reporting,
                       serf_agents > 0 ? "others" : "members");
     styled_end_line(text);
+    return false;
 }
 
-json_t *status_all_fetch(struct rpc_client *client, struct buffer *silent, struct buffer *error)
+/* Returns the finding that most members report, an urgent one if there is any, or NULL. */
+static const json_t *worst_finding(json_t *kinds, const json_t **reporters)
+{
+    const char *name, *what;
+    const json_t *kind, *finding, *worst = NULL;
+    json_object_foreach (kinds, name, kind)
+        json_object_foreach (json_object_get(kind, "subjects"), what, finding) {
+            const json_t *names = json_object_get(json_object_get(kind, "reporters"), what);
+            if (!worst || is_urgent(finding) > is_urgent(worst) ||
+                (is_urgent(finding) == is_urgent(worst) &&
+                 json_array_size(names) > json_array_size(*reporters))) {
+                worst = finding;
+                *reporters = names;
+            }
+        }
+    return worst;
+}
+
+int status_all_check(json_t *members, struct span silent, struct styled_text *text)
+{
+    BUFFER(whole, 64 * 1024);
+    SCOPED(json_decrefp) json_t *kinds = merge_findings(members);
+    const json_t *report, *names = NULL, *worst = worst_finding(kinds, &names);
+    const char *name;
+    int status = status_all_write(members, silent, &(struct styled_text){.out = &whole});
+    json_object_foreach (members, name, report)
+        status = is_urgent(report) ? 2 : status;
+    if (worst) {
+        status_write_names(names, 2, json_array_size(names), text);
+        styled_put(text, STYLE_PLAIN, span_text(": "));
+        status_write_title(worst, text);
+        return status;
+    }
+    struct span line = buffer_span(&whole);
+    const uint8_t *end = line.size > 0 ? memchr(line.data, '\n', line.size) : NULL;
+    styled_put(text, STYLE_PLAIN, end ? span_make(line.data, (size_t)(end - line.data)) : line);
+    styled_end_line(text);
+    return status;
+}
+
+json_t *status_all_fetch(struct rpc_client *client, struct buffer *silent, json_t *silent_members,
+                         struct buffer *error)
 {
     const struct rpc_query query = {.name = span_text(SERF_STATUS_QUERY), .request_ack = true};
     struct survey survey = {.members = json_object()};
@@ -238,6 +406,11 @@ json_t *status_all_fetch(struct rpc_client *client, struct buffer *silent, struc
         if (find(&survey, survey.responders.list.members[i].name))
             responders_mark(&survey.responders, survey.responders.list.members[i].name,
                             RESPONDER_ANSWERED);
+    for (size_t i = 0; i < survey.responders.list.count; i++) {
+        struct span name = survey.responders.list.members[i].name;
+        if (survey.responders.states[i] != RESPONDER_NOT_SELECTED && !find(&survey, name))
+            json_object_setn_new(silent_members, (const char *)name.data, name.size, json_null());
+    }
     responders_append_silent(&survey.responders, silent);
     responders_fini(&survey.responders);
     if (end == QUERY_DONE || end == QUERY_SATISFIED)

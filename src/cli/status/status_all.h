@@ -9,10 +9,15 @@
 
 /* Queries all members. Returns a new object that maps each name to the member's report, or to null
  * if it only acknowledged the query, as Serf agents do. Appends the names of the members that did
- * neither to `silent`. Returns NULL with the reason in `error`. */
-json_t *status_all_fetch(struct rpc_client *client, struct buffer *silent, struct buffer *error);
+ * neither to `silent`, and adds them as nulls to the object `silent_members`. Returns NULL with the
+ * reason in `error`. */
+json_t *status_all_fetch(struct rpc_client *client, struct buffer *silent, json_t *silent_members,
+                         struct buffer *error);
 /* Writes the findings, wrong clocks and minority values in the result of status_all_fetch, or one
- * line if all members agree. */
-void status_all_write(json_t *members, struct span silent, struct styled_text *text);
+ * line if all members agree. Returns whether anything is wrong. */
+bool status_all_write(json_t *members, struct span silent, struct styled_text *text);
+/* Writes one line about the worst problem, and returns the exit status of `-all -check`: 2 if any
+ * member has an urgent finding, 1 for other findings, differences or silent members, and else 0. */
+int status_all_check(json_t *members, struct span silent, struct styled_text *text);
 
 #endif

@@ -42,7 +42,7 @@ static void write_time(const json_t *finding, struct styled_text *text)
                   moment);
 }
 
-static void write_title(const json_t *finding, struct styled_text *text)
+void status_write_title(const json_t *finding, struct styled_text *text)
 {
     styled_put(text, is_urgent(finding) ? STYLE_BAD : STYLE_WARNING,
                span_text(text_of(finding, "what")));
@@ -81,7 +81,7 @@ static void write_counts(const struct status_report *report, struct styled_text 
 void status_write_headline(const struct status_report *report, struct styled_text *text)
 {
     if (json_array_size(report->findings) > 0)
-        write_title(json_array_get(report->findings, 0), text);
+        status_write_title(json_array_get(report->findings, 0), text);
     else
         write_counts(report, text);
 }
@@ -96,7 +96,7 @@ void status_write_findings(const struct status_report *report, struct styled_tex
         !is_urgent(json_array_get(report->findings, 0)))
         write_counts(report, text);
     json_array_foreach (report->findings, i, finding) {
-        write_title(finding, text);
+        status_write_title(finding, text);
         const json_t *names = json_object_get(finding, "members");
         if (json_array_size(names) > 1) {
             styled_column(text, 2);

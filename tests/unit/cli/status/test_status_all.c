@@ -53,3 +53,45 @@ TEST(single_reporting_member_is_not_described_in_the_plural)
         "No report       from agents without this feature, such as HashiCorp Serf or cserf 0.1: b\n"
         "The only other member finds nothing wrong\n");
 }
+
+static json_t *report_with(const char *kind, bool urgent, const char *what)
+{
+    return json_pack("{s:[s], s:b, s:[{s:s, s:b, s:s, s:s}]}", "findings", kind, "urgent", urgent,
+                     "details", "kind", kind, "urgent", urgent, "what", what, "remedy", "Fix it.");
+}
+
+TEST(each_finding_is_shown_once_with_its_subject_and_fix)
+{
+    assert_comparison(json_pack("{s:o, s:o, s:o, s:o}", "a", report_with("slow", false, "No CPU"),
+                                "b", report_with("failed", true, "db-7 failed"), "c",
+                                report_with("failed", true, "db-7 failed"), "d",
+                                report_with("failed", true, "db-8 failed")),
+                      "Finding         failed, says b, c, d\n"
+                      "                b, c: db-7 failed\n"
+                      "                d: db-8 failed\n"
+                      "                Fix it.\n"
+                      "Finding         slow, says a\n"
+                      "                No CPU\n"
+                      "                Fix it.\n");
+}
+
+/* Takes ownership of `members`. */
+static void assert_check(json_t *members, const char *silent, int status, const char *expected)
+{
+    BUFFER(out, 4096);
+    struct styled_text text = {.out = &out};
+    assert_int_equal(status_all_check(members, span_text(silent), &text), status);
+    json_decref(members);
+    assert_string_equal(buffer_text(&out), expected);
+}
+
+TEST(check_reports_the_worst_problem_of_any_member)
+{
+    assert_check(three_clocks(0, 0, 0), "", 0, "All 3 members agree, and find nothing wrong\n");
+    assert_check(three_clocks(0, 0, 0), "d", 1, "No answer       d\n");
+    assert_check(json_pack("{s:o}", "a", report_with("slow", false, "No CPU")), "", 1,
+                 "a: No CPU\n");
+    assert_check(json_pack("{s:o, s:o}", "a", report_with("slow", false, "No CPU"), "b",
+                           report_with("failed", true, "db-7 failed")),
+                 "", 2, "b: db-7 failed\n");
+}
