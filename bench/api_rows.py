@@ -5,6 +5,7 @@ import select
 import socket
 import statistics
 import time
+from itertools import chain
 from typing import Any, Iterator
 
 from clusters import Agent, Cluster
@@ -16,7 +17,8 @@ HEADERS = b" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer none\r\n"
 POST = b"POST /v1/event/bench" + HEADERS + b"Content-Length: %d\r\n\r\n" % len(PAYLOAD) + PAYLOAD
 ACCEPTED = b"HTTP/1.1 204 No Content\r\n\r\n"
 PIPELINE_DEPTH = 100
-PAUSE_SECONDS = 0.05  # between two events whose latency is measured
+# The pause between two events. Members batch those that follow another within half a gossip interval, 100 ms.
+IDLE_PAUSE_SECONDS, BUSY_PAUSE_SECONDS = 0.2, 0.05
 TIMEOUT_SECONDS = 10
 
 
@@ -69,16 +71,18 @@ def watch(agent: Agent) -> socket.socket:
     return client
 
 
-def seconds_to_each(sender: socket.socket, watchers: dict[int, socket.socket], ready: select.epoll) -> list[float]:
-    """Sends one event, and returns the times after which the watchers had read it, in ascending order."""
+def milliseconds_to_each(sender: socket.socket, watchers: dict[int, socket.socket], ready: select.epoll,
+                         pause: float) -> list[float]:
+    """Pauses, sends one event, and returns the times after which the watchers had read it, in ascending order."""
     times: list[float] = []
+    time.sleep(pause)
     start = time.monotonic()
     sender.sendall(POST)
     while len(times) < len(watchers):
         assert time.monotonic() - start < TIMEOUT_SECONDS, f"only {len(times)} watchers have received an event"
         for descriptor, _ in ready.poll(1):
             if b'"event":"user"' in watchers[descriptor].recv(1 << 16):
-                times.append(time.monotonic() - start)
+                times.append((time.monotonic() - start) * 1e3)
     expect_accepted(sender, 1)
     return times
 
@@ -99,14 +103,13 @@ def latency_row(bench: Any) -> Row:
         watchers = {client.fileno(): client for client in (stack.enter_context(watch(agent)) for agent in cluster.agents)}
         for descriptor in watchers:
             ready.register(descriptor, select.EPOLLIN)
-        events = []
-        for _ in range(scale.api_events):
-            time.sleep(PAUSE_SECONDS)
-            events.append([seconds * 1e3 for seconds in seconds_to_each(sender, watchers, ready)])
-    each, last = [moment for times in events for moment in times], [times[-1] for times in events]
-    return Row(f"POST to the watchers of {scale.agents} nodes, p99", percentile_99(each), None, "ms", limit=10,
-               note=f"median {statistics.median(each):.1f} ms; until the last watcher has it, median "
-                    f"{statistics.median(last):.1f} ms and p99 {percentile_99(last):.1f} ms")
+        idle, busy = [[milliseconds_to_each(sender, watchers, ready, pause) for _ in range(scale.api_events)]
+                      for pause in (IDLE_PAUSE_SECONDS, BUSY_PAUSE_SECONDS)]
+    each, last = list(chain(*idle)), [times[-1] for times in idle]
+    return Row(f"POST to the watchers of {scale.agents} nodes, idle: p99", percentile_99(each), None, "ms", limit=10,
+               note=f"median {statistics.median(each):.1f} ms; p99 of the last watcher {percentile_99(last):.1f} ms; "
+                    f"p99 of events {BUSY_PAUSE_SECONDS * 1e3:.0f} ms apart, which are batched, "
+                    f"{percentile_99(list(chain(*busy))):.1f} ms")
 
 
 def api_rows(bench: Any) -> Iterator[Row]:

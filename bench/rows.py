@@ -66,7 +66,7 @@ class Scale:
     event_seconds: int = 4
     event_drain: float = 12
     single_events: int = 20
-    api_events: int = 300
+    api_events: int = 100
     dns_queries: int = 10_000
     quiet_seconds: float = 20  # until no member catches up with others any more
 
@@ -76,7 +76,7 @@ QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, 
               form_reference=20, thousands=((30, 12),), form_cutoff=15, starts=2, reference_starts=1,
               start_cutoff=10, leaves=2, leave_cutoff=10, crashes=2, settle_cutoff=30,
               rpc_events=5_000, rpc_calls=100, queries=3, event_rates=(100, 200), event_seconds=2,
-              single_events=5, api_events=30, dns_queries=1_000, quiet_seconds=2)
+              single_events=5, api_events=10, dns_queries=1_000, quiet_seconds=2)
 
 
 def median_of_both(bench, runs, measure):
