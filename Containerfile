@@ -4,7 +4,7 @@
 #     podman build --tag cserf:0.3.0-minimal --target minimal .
 #
 # `make image` builds both from Debian's packages alone, without a registry. docs/containers.md
-# says what is inside.
+# lists their contents.
 
 FROM --platform=$BUILDPLATFORM debian:12-slim AS build
 ARG TARGETARCH
@@ -16,8 +16,8 @@ RUN if [ "${TARGETARCH:-native}" = "$(dpkg --print-architecture)" ]; then echo n
 COPY . .
 RUN tools/build-release "$(cat /target)" && image/lay-out "$(cat /target)" /image
 
-# Nothing but the program and the certificates of certification authorities: no shell, so no event
-# handlers and no `kubectl exec ... sh`.
+# Only the binary, the CA certificates and their licenses. There is no shell, so event handlers and
+# `kubectl exec ... sh` do not work.
 FROM scratch AS minimal
 COPY --from=build /image/minimal /
 ENV PATH=/app:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/home/serf \
@@ -33,7 +33,7 @@ LABEL org.opencontainers.image.title="cserf" \
       org.opencontainers.image.version="$VERSION" \
       org.opencontainers.image.revision="$REVISION"
 
-# The same with busybox. The last stage is what a build makes when none is named.
+# The same plus busybox. As the last stage, this is the default target.
 FROM minimal AS default
 COPY --from=build /image/busybox /
 LABEL org.opencontainers.image.description="A Serf agent in C, with busybox for event handlers"

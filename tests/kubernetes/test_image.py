@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import tarfile
 
 import pytest
 
@@ -43,8 +44,22 @@ def test_the_agent_runs_as_an_unprivileged_user(image):
     assert labels["org.opencontainers.image.licenses"] == "MPL-2.0"
 
 
+def test_the_archive_has_the_name_that_nodes_resolve_the_manifests_image_to():
+    with tarfile.open(REPOSITORY / f"dist/cserf-image-{version()}.tar") as archive:
+        (image,) = json.load(archive.extractfile("manifest.json"))
+    assert image["RepoTags"] == [f"docker.io/library/{DEFAULT}"]
+
+
+@pytest.mark.parametrize("image", [DEFAULT, MINIMAL])
+def test_an_image_has_licenses_and_a_bill_of_materials(image):
+    files = files_of(image)
+    assert {f"usr/share/doc/{name}" for name in ("cserf/LICENSE", "cserf/sbom.cdx.json", "libssl-dev/copyright")} <= set(files)
+    assert ("usr/share/doc/busybox-static/copyright" in files) == (image == DEFAULT)
+
+
 def test_the_minimal_one_has_a_program_and_certificates_and_no_more():
-    files = {path for path, entry in files_of(MINIMAL).items() if not entry.isdir()}
+    files = {path for path, entry in files_of(MINIMAL).items()
+             if not entry.isdir() and not path.startswith(("usr/share/doc/", "usr/share/common-licenses/"))}
     engine_s = {path for path in files if path.startswith(("dev/", "run/")) or path in
                 ("etc/hosts", "etc/resolv.conf", "etc/hostname", "etc/mtab")}
     assert files - engine_s == {"app/boot", "app/serf", "etc/group", "etc/passwd",

@@ -1,7 +1,9 @@
 """Tests the images' content without a container engine: it is unpacked into a directory and run by chroot, as PID 1 and
 as the image's user. This is the only image test on machines where podman cannot run containers."""
 
+import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -55,6 +57,25 @@ def test_every_tool_is_one_that_busybox_has(layers):
     listed = subprocess.run(["/bin/busybox", "--list"], capture_output=True, text=True, check=True)
     assert set(APPLETS) <= set(listed.stdout.split())
     assert sorted(os.listdir(layers / "busybox/bin")) == sorted([*APPLETS, "busybox"])
+
+
+@pytest.mark.parametrize("default", [False, True], ids=["minimal", "default"])
+def test_everything_in_an_image_is_listed_and_has_its_license(layers, default_root, default):
+    root = default_root if default else layers / "minimal"
+    cserf, *packages = json.loads((root / "usr/share/doc/cserf/sbom.cdx.json").read_text("utf-8"))["components"]
+    assert cserf["name"] == "cserf" and "Mozilla Public" in (root / "usr/share/doc/cserf/LICENSE").read_text("utf-8")
+    # The linker's command line is independent of the list that the bill of materials is made from.
+    link = re.search(r"(?m)^build serf: .*\n LINK_ARGS = (.*)", (REPOSITORY / "build-release/build.ninja").read_text("utf-8"))[1]
+    owners = subprocess.run(["dpkg-query", "--search", *re.findall(r"/usr/lib/\S+\.a\b", link)], capture_output=True,
+                            text=True, check=True).stdout
+    names = {package["name"] for package in packages}
+    assert {*re.findall(r"(?m)^[^:]+", owners), "libc6-dev", "ca-certificates"} <= names
+    assert ("busybox-static" in names) == default
+    for package in packages:
+        assert re.match(rf"pkg:deb/debian/{package['name']}@\d", package["purl"])
+        text = (root / f"usr/share/doc/{package['name']}/copyright").read_text("utf-8")
+        for path in re.findall(r"/usr/share/common-licenses/[\w.-]*\w", text):
+            assert (root / path[1:]).exists() or not os.path.exists(path), (package["name"], path)
 
 
 def test_the_agent_starts_runs_a_handler_and_leaves(default_root, tmp_path, private_network):
