@@ -1,7 +1,7 @@
 # The entry point for everything. Meson does the build (meson.build) and tools/ does the rest, so each
 # target is a few short commands. `make help` prints the "##" comments under the "##@" headings.
 .DEFAULT_GOAL := build
-.PHONY: help build check test up demo down install clean scale members logs release deb image manifests chart \
+.PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart \
     format lint test-asan test-all release-check bench fuzz soak sim-search bed-search mutate proof
 
 # Debian's programs come first, because another Python in the PATH would lack the modules.
@@ -88,11 +88,15 @@ image: ## the container images, built by podman without a registry; needs root; 
 	@tools/install-packages container
 	@tools/build-image $(ARCH)
 
+tutorial-image: ## the image of the application in docs/tutorial.md, in dist/; needs root
+	@tools/install-packages container
+	@tools/build-tutorial-image
+
 manifests: ## dist/serf.yaml for `kubectl apply -f`: make manifests IMAGE=registry.example/cserf:1.0
 	@command -v kubectl >/dev/null || tools/install-kubernetes-tools kubectl
 	@tools/build-manifests manifests "$(or $(IMAGE),cserf)" "$(OVERLAY)"
 
-chart: ## the packaged Helm chart, in dist/; also takes IMAGE=
+chart: ## the packaged Helm charts, in dist/; also takes IMAGE=
 	@tools/build-manifests chart "$(or $(IMAGE),cserf)"
 
 ##@ Development

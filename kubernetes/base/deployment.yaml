@@ -41,7 +41,7 @@ spec:
               app.kubernetes.io/component: member
           matchLabelKeys:
             - pod-template-hash
-        # Has no effect, because it selects no pods. It keeps older patches working that change a second constraint.
+        # A placeholder that selects no pods. It keeps existing patches of a second constraint working.
         - maxSkew: 1
           topologyKey: kubernetes.io/os
           whenUnsatisfiable: ScheduleAnyway
@@ -51,8 +51,7 @@ spec:
               app.kubernetes.io/component: none
           matchLabelKeys:
             - pod-template-hash
-      # Zones are only a preference: with a constraint, the scheduler would ignore all nodes without the
-      # label.
+      # Zones use anti-affinity, because a spread constraint makes the scheduler skip nodes without the label.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -83,14 +82,14 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            # Keeps two clusters apart, even if their pods get each other's addresses.
+            # Keeps two clusters from merging when a pod address is reused.
             - name: SERF_AGENT_LABEL
               value: $(SERF_AGENT_TAG_NAMESPACE)/serf
             - name: SERF_AGENT_TAG_NODE
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
-            # Empty on clusters whose nodes do not pass their zone on to pods. Then there is no such tag.
+            # Kubernetes 1.35 copies this label from the node. Without it, the tag is omitted.
             - name: SERF_AGENT_TAG_ZONE
               valueFrom:
                 fieldRef:
@@ -107,7 +106,7 @@ spec:
             - name: serf-http
               protocol: TCP
               containerPort: 7374
-          # Does not depend on other members: a restart would not bring them back.
+          # Independent of other members, because a restart would not bring them back.
           startupProbe:
             httpGet:
               path: /health/live
@@ -115,14 +114,14 @@ spec:
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 60
-          # The member has joined others, or is the first one.
+          # Ready once the member has joined the cluster, or found that it is the first.
           readinessProbe:
             httpGet:
               path: /health/ready
               port: serf-http
             periodSeconds: 5
             timeoutSeconds: 5
-          # Allows a long time, because a restart of a slow member would only add work for all others.
+          # Lenient, because restarting a slow member only adds work for all others.
           livenessProbe:
             httpGet:
               path: /health/live
@@ -135,7 +134,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: ["ALL"]
-          # No CPU limit: a throttled agent answers late, and the others suspect it.
+          # No CPU limit: a throttled agent answers probes late and gets suspected.
           resources:
             requests:
               cpu: 10m

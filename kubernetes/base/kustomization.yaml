@@ -1,5 +1,4 @@
-# A cluster of Serf members as pods of a Deployment. The overlays build on it. docs/kubernetes.md explains
-# how to use them.
+# A Serf cluster as a Deployment. The overlays build on it. docs/kubernetes.md is the manual.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -18,16 +17,16 @@ labels:
       app.kubernetes.io/part-of: serf
     includeSelectors: false
     includeTemplates: true
-# A change here replaces the pods one by one, because the map gets another name.
+# A change here triggers a rolling update, because the ConfigMap's name includes a hash of its content.
 configMapGenerator:
   - name: serf-settings
     literals:
-      # The Services in which members look for each other. They keep their names right if yours has a namePrefix.
+      # The Services for discovery. names.yaml keeps these two in step with a namePrefix or nameSuffix.
       - SERF_MEMBERS_SERVICE=serf-members
       - SERF_JOIN_SERVICE=serf-join
-      # For containers that do not set it from the two names.
+      # For containers that do not derive it from those two names.
       - SERF_DISCOVERY_ADDRESS=serf-members|serf-join
-      # Addresses here replace SERF_DISCOVERY_ADDRESS.
+      # Seed nodes listed here replace SERF_DISCOVERY_ADDRESS.
       - SERF_AGENT_RETRY_JOIN=
       - SERF_AGENT_RETRY_INTERVAL=30s
       # If you change it, set terminationGracePeriodSeconds to the same time plus 15 s.
@@ -36,7 +35,7 @@ configMapGenerator:
       - SERF_AGENT_HTTP_ADDR=:7374
       # Address for `serf health` in the pod.
       - SERF_HTTP_ADDR=:7374
-      # Names of pods never come back, so members that failed or left are forgotten early.
+      # Pod names are not reused, so failed and departed members are reaped early.
       - SERF_AGENT_RECONNECT_TIMEOUT=15m
       - SERF_AGENT_TOMBSTONE_TIMEOUT=1h
 images:

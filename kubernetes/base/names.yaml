@@ -1,4 +1,4 @@
-# Settings that name a Service. A namePrefix or nameSuffix changes them together with the Service.
+# Settings that name a Service, so that a namePrefix or nameSuffix is applied to them too.
 nameReference:
   - kind: Service
     fieldSpecs:

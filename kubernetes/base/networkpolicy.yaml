@@ -1,5 +1,5 @@
-# Allows gossip between members, the name service, and HTTP from the namespace `monitoring`. Everything else
-# is blocked. Probes come from the node, and always work.
+# Allows gossip between members, DNS, and HTTP from the `monitoring` namespace. Everything else is blocked.
+# Probes come from the node and are always allowed.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -8,7 +8,7 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: serf
-    # A Helm release in the same namespace has a policy of its own.
+    # A Helm release in the same namespace has its own policy.
     matchExpressions:
       - {key: helm.sh/chart, operator: DoesNotExist}
   policyTypes: ["Ingress", "Egress"]
@@ -45,7 +45,7 @@ spec:
           port: 53
         - protocol: UDP
           port: 53
-        # The name service of OpenShift uses port 5353.
+        # OpenShift's DNS uses port 5353.
         - protocol: TCP
           port: 5353
         - protocol: UDP

@@ -1,5 +1,5 @@
-# For clients: health, metrics and members over HTTP, at any member that is ready. RPC, which can change the
-# cluster, is only reachable inside the pod.
+# Read-only HTTP for clients: health, metrics and members, from any ready pod. RPC, which can change the cluster, is
+# reachable only inside the pod.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,4 @@
-# Leads a pod to any member while the name serf-members has no address. Name servers may remember for half a
-# minute that a name had none; this one always has an address.
+# Fallback for discovery. DNS can cache an empty answer for serf-members for 30 s, whereas this name always resolves.
 apiVersion: v1
 kind: Service
 metadata:

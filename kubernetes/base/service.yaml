@@ -1,5 +1,4 @@
-# Lists the addresses of all members under one name. It includes unready pods, so that members that start
-# together find each other.
+# Headless Service for discovery. It includes unready pods, so that pods that start together find each other.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +9,7 @@ spec:
   ipFamilyPolicy: PreferDualStack
   selector:
     app.kubernetes.io/name: serf
-  # By name, so that a change of containerPort is enough.
+  # The target ports are named, so that patching containerPort is enough.
   ports:
     - name: serf-tcp
       protocol: TCP

@@ -13,11 +13,11 @@ FAMILIES = ("10.0.0", "[fd00::1]")
 
 
 def series(name, value, pod, family, **labels):
-    """One sample a minute for half an hour, from one target."""
+    """One sample a minute from one target. `value` is constant for half an hour, or in promtool's notation."""
     labels = {"namespace": "default", "job": "serf", "pod": pod,
               "instance": f"{family}.{pod}:7374", **labels}
     text = ", ".join(f"{key}={json.dumps(text)}" for key, text in labels.items())
-    return {"series": f"{name}{{{text}}}", "values": f"{value}x30"}
+    return {"series": f"{name}{{{text}}}", "values": value if isinstance(value, str) else f"{value}x30"}
 
 
 def alerts_at_the_end(tmp_path, inputs, name, expected):
@@ -64,3 +64,17 @@ def test_a_finding_that_no_other_alert_reports_raises_one_for_its_kind(tmp_path)
               for pod in PODS for kind in ("name-taken", "failed")]
     complaint = alerts_at_the_end(tmp_path, inputs, "SerfFinding", [])
     assert complaint.count('alertname="SerfFinding"') == 1 and 'kind="name-taken"' in complaint, complaint
+
+
+@pytest.mark.parametrize("alive, failed, fires", [
+    ("3x10 2x5 3x15", "0x10 1x20", False),
+    ("6x10 4x5 5x15", "0x10 2x20", True),
+    ("3x10 2x20", "0x10 1x20", True),
+    ("9x5 3x4 2x5 3x15", "0x10 1x20", False),
+    ("2x30", "1x30", True),
+], ids=["replaced", "partly replaced", "not replaced", "replaced after a scale-down", "no history"])
+def test_failed_members_raise_an_alert_unless_they_were_replaced(tmp_path, alive, failed, fires):
+    inputs = [series("serf_members", values, "serf-0", FAMILIES[0], status=status)
+              for status, values in (("alive", alive), ("failed", failed))]
+    complaint = alerts_at_the_end(tmp_path, inputs, "SerfMembersFailed", [])
+    assert 'alertname="SerfMembersFailed"' in complaint if fires else not complaint, complaint

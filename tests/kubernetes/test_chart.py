@@ -282,7 +282,7 @@ def test_a_changed_setting_rolls_the_pods():
 @pytest.mark.parametrize("words, reason", [
     (["--set=kind=DaemonSet"], "keyringSecret"),
     (["--set=kind=Job"], "kind"),
-    (["--set=replicas=0"], "replicas"),
+    (["--set=replicas=-1"], "replicas"),
     (["--set=replica=3"], "replica"),
     (["--set=settings.encrypt_key=abc"], "encrypt_key"),
     (["--set=settings.http_addr=:80"], "http_addr"),
@@ -293,8 +293,8 @@ def test_a_changed_setting_rolls_the_pods():
     (["--set=encryption.rotation.wait=10m10m", f"--set={KEYRING}"], "wait"),
     (["--set=discovery=mdns"], "discovery"),
     (["--set=settings.bind=:7947"], "bind"),
-    (["--set=terminationGracePeriodSeconds=5"], "terminationGracePeriodSeconds"),
-    (["--set=settings.leave_timeout=500ms"], "leave_timeout"),
+    (["--set=terminationGracePeriodSeconds=-5"], "terminationGracePeriodSeconds"),
+    (["--set=settings.leave_timeout=soon"], "leave_timeout"),
     (["--set=kind=DaemonSet", f"--set={KEYRING}", "--set=application.containers[0].name=web",
       "--set=application.containers[0].image=web"], "containers"),
     (["--set=application.containers[0].name=serf", "--set=application.containers[0].image=web"], "name"),
@@ -373,7 +373,7 @@ def without(values, path):
 def test_a_null_value_means_the_default(tmp_path):
     values = parse((CHART / "values.yaml").read_text("utf-8"))[0]
     wanted, file = must("helm", "template", "my", CHART), tmp_path / "values.json"
-    meant = {("networkPolicy", "httpFrom"), ("resources",)}
+    meant = {("networkPolicy", "httpFrom"), ("resources",), ("replicas",)}
     for path in {*sections(values), ("settings", "log_level"), ("settings", "retry_join"), ("tags", "dc")} - meant:
         file.write_text(json.dumps(without(values, path)), "utf-8")
         assert must("helm", "template", "my", CHART, "-f", file) == wanted, path

@@ -144,7 +144,13 @@ def test_numbers_may_be_texts_and_amounts_have_any_form_of_kubernetes(tmp_path):
 
 
 @pytest.mark.parametrize("words, reason", [
-    (["--set-string=replicas=0"], "replicas"),
+    (["--set-string=replicas=-1"], "replicas"),
+    (["--set=livenessProbe.period=5"], "period"),
+    (["--set=initContainers[0].name=serf,initContainers[0].image=a"], "initContainers"),
+    (["--set=podDisruptionBudget.minAvailable=2,podDisruptionBudget.maxUnavailable=2"], "both set"),
+    (["--set=settings.log_level.a=b"], "log_level"),
+    (["--set=settings.mdns.interfaces=eth0"], "interfaces"),
+    (["--set=tagsFromLabels.version=it's"], "tagsFromLabels"),
     (["--set-string=gossip.port=80"], "gossip/port"),
     (["--set-string=http.port=70000"], "http/port"),
     (["--set=image.digest=sha256:12"], "digest"),

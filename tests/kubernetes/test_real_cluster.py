@@ -28,16 +28,9 @@ RELEASED_IMAGE = f"cserf:{version(RELEASE)}"
 def kubernetes(tmp_path_factory, private_network):
     cluster.require()
     released = podman("image", "exists", RELEASED_IMAGE).returncode == 0
-    made = cluster.KubernetesCluster(tmp_path_factory.mktemp("kubernetes"), [RELEASED_IMAGE] if released else [])
-    try:
-        made.start()
-        yield made
-    except AssertionError:
-        for title, text in made.logs():
-            print(f"===== {title}\n{text}")
-        raise
-    finally:
-        made.dispose()
+    images = [f"cserf:{version()}", *([RELEASED_IMAGE] if released else [])]
+    with cluster.running(tmp_path_factory.mktemp("kubernetes"), images) as started:
+        yield started
 
 
 @pytest.fixture(scope="module")

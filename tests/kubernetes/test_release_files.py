@@ -7,8 +7,9 @@ import pytest
 
 from agents import REPOSITORY
 from containers import version
-from manifests import DIRECTORY, containers_of, must, parse, problems, require_tools
-from test_manifests import check_spread
+from manifests import DIRECTORY, containers_of, must, parse, problems, require_tools, tool
+from test_manifests import agent_of, check_spread
+from test_sidecar import application_chart
 
 IMAGE = "registry.example:5000/team/cserf:9.1"
 DIGEST = f"sha256:{'0123456789abcdef' * 4}"
@@ -59,6 +60,25 @@ def test_the_packed_chart_is_the_chart_and_carries_the_image_s_name(tree):
         assert build(tree, "chart", given).returncode == 0
         for words in ([], ["--set=image=null"]):
             assert images(parse(must("helm", "template", "my", archive, *words))) == {image}
+
+
+@pytest.mark.parametrize("given, tag", [(BY_DIGEST, version()), (f"registry.example/cserf:2@{DIGEST}", "2")])
+def test_a_packaged_digest_never_silently_overrides_a_tag(tree, given, tag):
+    assert build(tree, "chart", given).returncode == 0
+    words = ["template", "my", tree / f"dist/serf-{version()}.tgz"]
+    refused = tool("helm", *words, "--set=image.tag=9.9")
+    assert refused.returncode != 0 and "--set image.digest=" in refused.stderr, refused.stderr
+    assert images(parse(must("helm", *words, "--set=image.tag=9.9,image.digest="))) == {"registry.example/cserf:9.9"}
+    assert images(parse(must("helm", *words, f"--set-string=image.tag={tag}"))) == {BY_DIGEST}
+
+
+@pytest.mark.parametrize("image", [IMAGE, BY_DIGEST])
+def test_the_packaged_library_chart_carries_the_image_s_name(tree, image):
+    assert build(tree, "chart", image).returncode == 0
+    chart = application_chart(tree, library=tree / f"dist/cserf-sidecar-{version()}.tgz")
+    assert agent_of(parse(must("helm", "template", "my", chart)))["image"] == image
+    done = tool("helm", "template", "my", chart, "--set=cserf-sidecar.image.tag=9.9")
+    assert ("would be ignored" in done.stderr) == (image == BY_DIGEST)
 
 
 def test_what_can_t_be_built_is_named(tree):

@@ -1,6 +1,7 @@
 """An installation of an earlier release keeps working with the current chart and base: old values render the same
 objects, and Services lead to the members before, during and after the upgrade."""
 
+import re
 import shutil
 
 import pytest
@@ -12,6 +13,8 @@ from test_manifests import check_target_ports, workload
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f")
+# Corrections since the last release: the budget ignores the pods of Jobs, and the alerts have tests of their own.
+CORRECTED = re.compile(r"PodDisruptionBudget/.*/matchExpressions/.*|PrometheusRule/.*/(annotations/\w+|rules/2/expr)")
 
 
 @pytest.fixture(scope="module")
@@ -45,7 +48,7 @@ def test_released_values_make_the_same_objects(released, present, flavor):
         words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVORS[flavor]]
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
         assert not {path: (then.get(path), now.get(path)) for path in {*then, *now}
-                    if then.get(path) != now.get(path)}
+                    if then.get(path) != now.get(path) and not CORRECTED.fullmatch(path)}
 
 
 @pytest.mark.parametrize("release", RELEASES)

@@ -10,7 +10,7 @@ import yaml
 
 from agents import OURS, REPOSITORY, environment
 from containers import version
-from manifests import DIRECTORY, TOOLS, require_tools
+from manifests import DIRECTORY, TOOLS, must, require_tools
 
 PAGES = ("docs/kubernetes.md", "docs/containers.md", "docs/encryption.md", "docs/from-serf.md", "kubernetes/README.md",
          "kubernetes/helm/serf/README.md")
@@ -83,3 +83,29 @@ def test_every_value_of_the_chart_is_in_the_table():
     table = re.search(r"(?m)^\| value \| default .*\n((?:\|.*\n)+)", TEXT)[1]
     shown = {name.split(".")[0] for row in table.splitlines() for name in re.findall(r"`([\w.]+)`", row.split("|")[1])}
     assert shown == set(yaml.safe_load((DIRECTORY / "helm/serf/values.yaml").read_text("utf-8")))
+
+
+def test_the_kubernetes_page_removes_each_deployment_before_the_next():
+    """The manifests and the chart use the same names, and Helm refuses objects that it does not own."""
+    installed = None
+    for command in re.findall(r"(?m)^\$ (.*)", (REPOSITORY / "docs/kubernetes.md").read_text("utf-8")):
+        if match := re.match(r"(?:kubectl apply -k|helm install) (\S+)", command):
+            assert installed is None or (installed, match[1]) == ("kubernetes/base", "my-serf"), command
+            installed = match[1]
+        elif match := re.match(r"(?:kubectl delete -k|helm uninstall) (\S+)", command):
+            assert installed == match[1], command
+            installed = None
+    assert installed is None
+
+
+def test_the_kustomization_on_the_kubernetes_page_builds_where_it_is_saved(directory):
+    path, content = re.search(r"(?s)```yaml\n# (\S+)\n(.*?)```", TEXT).groups()
+    (directory / path).parent.mkdir()
+    (directory / path).write_text(content, "utf-8")
+    assert "SERF_AGENT_LOG_LEVEL: debug" in must("kubectl", "kustomize", (directory / path).parent)
+
+
+def test_the_tutorial_quotes_the_application():
+    source = [line.strip() for line in (REPOSITORY / "examples/webapp/app.py").read_text("utf-8").splitlines()]
+    quotes = re.findall(r"(?s)```python\n(.*?)```", (REPOSITORY / "docs/tutorial.md").read_text("utf-8"))
+    assert quotes and all(line.strip() in source for quote in quotes for line in quote.splitlines())

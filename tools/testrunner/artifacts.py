@@ -49,7 +49,8 @@ def packages() -> Tally:
 
 
 def images() -> Tally:
-    return with_last_release("images", make("image", ["tools/build-image"], ("podman", "mmdebstrap"), root=True))
+    command = ["sh", "-c", "tools/build-image && tools/build-tutorial-image"]
+    return with_last_release("images", make("image", command, ("podman", "mmdebstrap"), root=True))
 
 
 @dataclass(frozen=True)
@@ -67,5 +68,6 @@ ARTIFACTS = {
     "armhf": Artifact(lambda: make("armhf", ["tools/build-release", "armhf"], ("arm-linux-gnueabihf-gcc", "mmdebstrap")),
                       ("test_release_armhf.py",)),
     "packages": Artifact(packages, ("test_packages.py",)),
-    "image": Artifact(images, ("test_compose.py", "test_image.py", "test_image_root.py", "test_real_cluster.py")),
+    "image": Artifact(images, ("test_compose.py", "test_image.py", "test_image_root.py", "test_real_applications.py",
+                               "test_real_cluster.py")),
 }

@@ -23,12 +23,13 @@ FILE_TIMEOUT_S = 20 * 60
 PART_S = 75  # A file that takes longer is split into shards of about this length.
 # These files are never sharded: their tests share an expensive fixture, or check what the others have covered.
 WHOLE = ("test_chart.py", "test_chart_values.py", "test_manifests.py", "test_packages.py", "test_real_cluster.py",
-         *(("test_command_table.py",) if ALL else ()))
+         "test_real_applications.py", *(("test_command_table.py",) if ALL else ()))
 # These files run no agent, or only one from an artifact.
 NO_AGENTS = ("test_chart.py", "test_compose.py", "test_dependencies.py", "test_image.py", "test_image_root.py",
              "test_library_install.py", "test_linters.py", "test_manifests.py", "test_manuals.py", "test_packages.py",
              "test_real_cluster.py", "test_release.py", "test_release_arm64.py", "test_release_check.py",
-             "test_source_rules.py", "test_release_armhf.py", "test_walkthrough.py")
+             "test_source_rules.py", "test_release_armhf.py", "test_walkthrough.py", "test_chart_upgrades.py",
+             "test_real_applications.py")
 # These files cannot use sanitizers, because they preload a library or measure something.
 PLAIN_AGENTS = ("test_clock.py", "test_documents.py", "test_persistent_files.py", "test_key_rotation.py", "test_pods.py")
 # These files mostly wait for protocol timers, and other tests cover the same code under sanitizers.

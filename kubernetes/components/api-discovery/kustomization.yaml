@@ -1,5 +1,5 @@
-# Members find each other through the API server, which lists their pods. Use it if the name service is slow or
-# caches for too long. The service account may only list pods, and only the agent's container has its token.
+# Members discover each other by listing pods through the API server. Use this if DNS is slow or caches for too
+# long. The service account may only list pods, and only the agent's container has its token.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

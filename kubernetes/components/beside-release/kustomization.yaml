@@ -1,6 +1,6 @@
-# For a cluster in the namespace of a Helm release: the Services lead only to pods with the label
-# app.kubernetes.io/part-of. The chart does not set it, and the base does. Set it on the pods of a workload of your
-# own. The base can't ask for it, because such workloads may lack the label.
+# For a cluster that shares a namespace with a Helm release. Restricts the Services to pods with the label
+# app.kubernetes.io/part-of, which the base sets and the chart does not. Set it on your own workloads too. The base
+# cannot require it, because existing workloads may lack it.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

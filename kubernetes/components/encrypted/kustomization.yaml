@@ -1,10 +1,10 @@
-# Encrypted gossip, with the keys of the Secret serf-keyring:
+# Encrypted gossip, with the keys in the Secret serf-keyring:
 #
 #     serf keygen | sed 's/.*/["&"]/' >keyring.json
 #     kubectl create secret generic serf-keyring --from-file=keyring.json
 #
-# A mounted Secret can't be written, but `serf keys` changes the keyring. So each agent copies the keys to a
-# volume in memory when it starts.
+# A mounted Secret is read-only, but `serf keys` changes the keyring, so each agent copies the keys to an in-memory
+# volume at startup.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
@@ -43,7 +43,7 @@ patches:
                 emptyDir:
                   medium: Memory
                   sizeLimit: 1Mi
-  # An agent next to an application, as in overlays/sidecar. The name is that of its workload.
+  # The same for the sidecar of overlays/sidecar. Change the name if you rename that workload.
   - target:
       kind: Deployment
       name: serf-example

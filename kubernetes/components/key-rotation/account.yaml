@@ -1,4 +1,4 @@
-# This account may read and change the Secret, and nothing else.
+# This service account can only read and patch the keyring Secret.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,5 +1,5 @@
-# The pod has a short-lived member, and next to it the command that rotates the key. When the command ends, the
-# member leaves. After a job that failed or was stopped, the next one continues.
+# Runs `serf rotate-key` with a short-lived member as its sidecar. If a job fails or is interrupted, the next one
+# resumes the rotation.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -37,7 +37,7 @@ spec:
             seccompProfile:
               type: RuntimeDefault
           initContainers:
-            # Runs next to the command, and ends after it (Kubernetes 1.29).
+            # A native sidecar (Kubernetes 1.29), which leaves the cluster when the command exits.
             - name: serf
               image: cserf
               imagePullPolicy: IfNotPresent
@@ -62,8 +62,8 @@ spec:
                   value: $(SERF_AGENT_TAG_NAMESPACE)/serf
                 - name: SERF_AGENT_TAG_PURPOSE
                   value: key-rotation
-                # The same for all deployments: this container has no token and no volumes, so it joins
-                # by name, without a snapshot and files.
+                # This container has no token and none of the members' volumes, so it always joins
+                # through DNS and runs without a snapshot or files.
                 - name: SERF_AGENT_RETRY_JOIN
                   value: $(SERF_MEMBERS_SERVICE)
                 - name: SERF_AGENT_SNAPSHOT_PATH
@@ -91,7 +91,7 @@ spec:
                 - name: serf-udp
                   protocol: UDP
                   containerPort: 7946
-              # The command starts when the member has joined others.
+              # Holds back the command until the member has joined the cluster.
               startupProbe:
                 exec:
                   command: ["/app/serf", "health"]
@@ -157,7 +157,7 @@ spec:
               emptyDir:
                 medium: Memory
                 sizeLimit: 1Mi
-            # The token, for the only container that needs it.
+            # Mounted only in the rotate container.
             - name: token
               projected:
                 defaultMode: 0440

@@ -1,5 +1,5 @@
-# A job that replaces the key in the Secret serf-keyring and on all members, once a month. It needs the component
-# `encrypted`. docs/kubernetes.md explains it, and how to start it by hand.
+# A CronJob that rotates the key in the Secret serf-keyring and on all members once a month. It requires the
+# `encrypted` component. See docs/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

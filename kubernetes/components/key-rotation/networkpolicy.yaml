@@ -1,4 +1,4 @@
-# Allows the job to reach members, which may be on node addresses, the name service and the API server. No
+# Lets the job reach DNS, the API server and the members, which may be on the host network. No
 # selector matches an API server. Nearly all use port 443 or 6443.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -28,7 +28,7 @@ spec:
           port: 53
         - protocol: UDP
           port: 53
-        # The name service of OpenShift uses port 5353.
+        # OpenShift's DNS uses port 5353.
         - protocol: TCP
           port: 5353
         - protocol: UDP

@@ -6,13 +6,13 @@ metadata:
     app.kubernetes.io/name: serf
     app.kubernetes.io/part-of: serf
 spec:
-  # One job name for the whole cluster. Rules and dashboard group by it.
+  # One job name for the whole cluster. The alerts and the dashboard group by it.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:
       app.kubernetes.io/name: serf
       app.kubernetes.io/component: http
-    # A Helm release in the same namespace has a monitor and a job name of its own.
+    # A Helm release in the same namespace has its own ServiceMonitor and job name.
     matchExpressions:
       - {key: helm.sh/chart, operator: DoesNotExist}
   endpoints:

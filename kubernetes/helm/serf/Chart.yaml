@@ -1,6 +1,6 @@
 apiVersion: v2
 name: serf
-description: A cluster of Serf members as pods
+description: A Serf cluster as a Deployment, StatefulSet or DaemonSet
 type: application
 version: 0.3.0
 appVersion: 0.3.0

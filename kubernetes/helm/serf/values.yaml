@@ -1,181 +1,233 @@
-# Deployment, StatefulSet or DaemonSet. Pods of a StatefulSet have stable names, and a snapshot on a volume.
-# A DaemonSet has one member on each node, on the node's network, and requires encryption.
+# Lets a parent chart switch this one off with `condition: serf.enabled`. The chart itself does not read it.
+enabled: true
+
+# Deployment, StatefulSet or DaemonSet. A StatefulSet gives its pods stable names and a snapshot on a volume.
+# A DaemonSet runs one member per node on the host network, and requires encryption.
 kind: Deployment
-# Number of members. Not for a DaemonSet.
+# Number of members, or null to leave it to an autoscaler. Ignored for a DaemonSet.
 replicas: 3
 
 image:
-  # Registry of the image, in place of the one in `repository`.
+  # Registry that replaces the one in `repository`.
   registry: ""
   # Image of the agent.
   repository: cserf
-  # Version of the image. Default: the version of the program that the chart belongs to.
+  # Image tag. Default: the chart's appVersion.
   tag: ""
-  # Digest of the image, such as sha256:..., in place of the tag.
+  # Image digest (sha256:...), which takes precedence over the tag.
   digest: ""
-  # When nodes pull the image.
+  # Image pull policy.
   pullPolicy: IfNotPresent
-# Secrets for your registry.
+# Pull secrets for your registry.
 imagePullSecrets: []
 
-# Values that a chart passes on to all charts in it.
+# Values that a parent chart shares with its subcharts.
 global:
-  # Registry of all images, in place of `image.registry`.
+  # Registry for all images, overriding `image.registry`.
   imageRegistry: ""
-  # Further secrets for registries, as names or as in a pod.
+  # Additional pull secrets, as names or in the form of a pod spec.
   imagePullSecrets: []
 
-# Settings of the agent. `serf agent -check-config` lists the keys. Each becomes the variable SERF_AGENT_<KEY>.
-# A list is one of YAML, or a text with one element a line. Use `extraEnv` for secrets.
-# Names of a Deployment's pods never come back, so its defaults for reconnect_timeout and
-# tombstone_timeout are 15m and 1h. For the other kinds they are 24h.
+# Agent settings, in the same form as in a configuration file. Each becomes the variable SERF_AGENT_<KEY>. Use
+# `extraEnv` for secrets. A Deployment never reuses pod names, so reconnect_timeout and tombstone_timeout default to
+# 15m and 1h for it, and to 24h for the other kinds.
 settings:
   retry_interval: 30s
-  # Maximum time for a graceful leave. It has whole seconds, such as 15s or 1m30s. The grace period of the
-  # pods is 15 s longer.
+  # Maximum time for a graceful leave.
   leave_timeout: 15s
 
-# Environment variables of the agent, as in a container. They can come from Secrets.
+# Additional environment variables for the agent, in the form of a container's `env`.
 extraEnv: []
-# Secrets and ConfigMaps whose keys become environment variables of the agent, as in `envFrom` of a container.
+# Secrets and ConfigMaps to load into the agent's environment, in the form of a container's `envFrom`.
 extraEnvFrom: []
 
-# How members find each other. With "dns" by the name of a Service; with "api" the API server lists the
-# pods. For "api", the chart creates a Role that may list pods, and mounts a token.
+# How members discover each other: "dns" uses a headless Service, "api" lists pods through the API server. For "api",
+# the chart creates a Role that can list pods, and mounts a token.
 discovery: dns
 
 gossip:
-  # Port for gossip, TCP and UDP. For a DaemonSet it is a port of the node.
+  # Gossip port, TCP and UDP. For a DaemonSet this is a host port.
   port: 7946
+  # The port that the running pods use, while you change `gossip.port`. New pods join the old ones there. Remove it
+  # once the rollout is complete.
+  previousPort: ""
 
 http:
-  # Port of the pods for HTTP. The Service always has port 7374. For a DaemonSet it is a port of the node, at
-  # the loopback address only.
+  # HTTP port of the pods. The Service always uses 7374. For a DaemonSet this is a host port, on loopback only.
   port: 7374
 
-# Cluster label. Only members with the same label can join. Default: NAMESPACE/NAME. Changing the
-# label of a running cluster splits it. To avoid that, change it in three rollouts, with
-# settings.label_mode "accept", "send" and "strict".
+# Cluster label, which members must share to join. Default: NAMESPACE/NAME. To change it on a running cluster, step
+# through settings.label_mode as the README describes.
 label: ""
 
-# Tags of all members, besides namespace, node and zone.
+# Tags for all members, in addition to namespace, node and zone.
 tags: {}
+# Tags copied from pod labels, as a map from tag name to label name. Example: {version: app.kubernetes.io/version}.
+tagsFromLabels: {}
 
-# The agent starts before the application and ends after it (Kubernetes 1.29 or newer).
+# Runs your application in the members' pods, with the agent as a native sidecar (Kubernetes 1.29 or later). To add the
+# agent to a workload in your own chart instead, use the cserf-sidecar library chart.
 application:
-  # Containers of your application, in the same pod as the agent. Not for a DaemonSet. They run as user
-  # 7946, unless their securityContext names another one. Allow their traffic with networkPolicy.ingress
-  # and networkPolicy.egress. To pass files from event handlers to the application, mount a volume in both.
+  # Your application's containers. Not available for a DaemonSet. They run as user 7946 unless their securityContext
+  # says otherwise. Allow their traffic with networkPolicy.ingress and networkPolicy.egress, and declare a health check
+  # in settings.services.
   containers: []
-  # Volumes for them.
+  # Volumes for these containers.
   volumes: []
-  # Mounts of these volumes in the agent's container.
+  # Mounts of these volumes in the agent's container. Use them to pass files from event handlers to the application.
   agentMounts: []
 
 encryption:
-  # Whether the chart makes a key when it is installed. Upgrades, rollbacks and `helm uninstall` keep the Secret
-  # NAME-keyring. Not for `helm template` and tools that use it, such as Argo CD: each run would make a new key.
+  # Generate a key at installation. Upgrades, rollbacks and `helm uninstall` keep the Secret NAME-keyring. Do not use
+  # this with `helm template` or tools built on it, such as Argo CD: every run would generate a new key.
   autoGenerate: false
-  # Name of a Secret with the keyring. Its key keyring.json has a list of keys, the first one primary. If it
-  # is empty, gossip is not encrypted.
+  # Name of an existing Secret with the keyring. Its entry keyring.json is a JSON list of keys, primary key first.
+  # Without a keyring, gossip is not encrypted.
   keyringSecret: ""
   rotation:
-    # Whether a job replaces the key in this Secret and on all members. It runs `serf rotate-key`.
+    # Rotate the key in the Secret and on all members with a CronJob. It runs `serf rotate-key`.
     enabled: false
-    # When the job runs.
+    # Schedule of the CronJob.
     schedule: "0 3 1 * *"
-    # Time to install the new key on pods that started from an older Secret, before it is used.
+    # Time to wait before using the new key, so that pods started from the old Secret can install it.
     settle: 2m
-    # Time until the old keys are removed.
+    # Time to wait before removing the old keys.
     wait: 10m
 
 persistence:
-  # Size of the volume for the snapshot of a StatefulSet.
+  # Size of a StatefulSet's snapshot volume.
   size: 64Mi
-  # Storage class of this volume. Default: the default class of the cluster.
+  # Storage class of that volume. Default: the cluster's default class.
   storageClass: ""
 
 service:
-  # Address families of the Services.
+  # IP family policy of the Services.
   ipFamilyPolicy: PreferDualStack
+  # Annotations for the HTTP Service.
+  annotations: {}
+  # Labels for the HTTP Service.
+  labels: {}
 
 networkPolicy:
-  # Whether a network policy limits who may reach what.
+  # Create a NetworkPolicy that isolates the members.
   enabled: true
-  # Ports of the API server. They are for `discovery: api` and the rotation of keys, and open to every address,
-  # because no selector matches an API server.
+  # API server ports, for `discovery: api` and key rotation. They are open to every address, because no selector
+  # matches an API server.
   apiServerPorts: [443, 6443]
-  # Ports of the name service.
+  # Cluster DNS ports.
   dnsPorts: [53, 5353]
-  # Clients that may use HTTP, as in `from` of a NetworkPolicy. Probes always work.
+  # Clients that may use HTTP, in the form of a NetworkPolicy's `from`. Probes are always allowed.
   httpFrom:
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: monitoring
-  # Additional rules, as in `ingress` of a NetworkPolicy. An application in the same pod needs them for all of
-  # its traffic.
+  # Additional ingress rules. An application in the same pod needs rules for all of its traffic.
   ingress: []
-  # The same for `egress`.
+  # Additional egress rules.
   egress: []
 
-# Set the labels by which your operator and your Grafana select objects. Not for a DaemonSet.
+# Set the labels that your Prometheus operator and Grafana select on. A DaemonSet cannot have a ServiceMonitor.
 monitoring:
   serviceMonitor:
-    # Whether the Prometheus operator scrapes the members.
+    # Create a ServiceMonitor for the Prometheus operator.
     enabled: false
-    # Time between scrapes.
+    # Scrape interval.
     interval: 30s
-    # Labels of the ServiceMonitor.
+    # Labels for the ServiceMonitor.
     labels: {}
   prometheusRule:
-    # Whether the Prometheus operator has the alerts.
+    # Create a PrometheusRule with the alerts.
     enabled: false
-    # Labels of the PrometheusRule.
+    # Labels for the PrometheusRule.
     labels: {}
   dashboard:
-    # Whether a ConfigMap has a dashboard for Grafana.
+    # Create a ConfigMap with the Grafana dashboard.
     enabled: false
-    # Labels of the ConfigMap.
+    # Labels for that ConfigMap.
     labels: {grafana_dashboard: "1"}
 
 podDisruptionBudget:
-  # Whether maintenance is limited to some members at a time.
+  # Create a PodDisruptionBudget.
   enabled: true
-  # Members that may be missing during maintenance.
+  # Number or percentage of members that may be unavailable during a drain.
   maxUnavailable: 1
+  # Number or percentage of members that must stay available, instead of `maxUnavailable`.
+  minAvailable: ""
 
 resources:
-  # Requests of the agent.
+  # Resource requests of the agent.
   requests: {cpu: 10m, memory: 16Mi}
-  # Limits of the agent. Do not limit the CPU: a throttled member answers late, and is suspected.
+  # Resource limits of the agent. Do not limit CPU: a throttled member answers probes late and gets suspected.
   limits: {memory: 64Mi}
 
-# Name of all objects, in place of one made from the name of the release. At most 50 characters.
+# Security context of all pods, merged over the chart's. A null removes a field, such as runAsUser on OpenShift.
+podSecurityContext: {}
+# Security context of the chart's containers, merged in the same way.
+securityContext: {}
+# Startup probe of the agent, merged over the chart's; `enabled: false` removes it.
+startupProbe: {}
+# Readiness probe of the agent, merged in the same way.
+readinessProbe: {}
+# Liveness probe of the agent, merged in the same way.
+livenessProbe: {}
+# Lifecycle hooks of the agent. With application.containers, a preStop hook here replaces the one that withdraws the pod.
+lifecycle: {}
+# Termination grace period of all pods. Default: settings.leave_timeout plus 15 s.
+terminationGracePeriodSeconds: ""
+
+# Init containers for the members' pods. They run before the agent, or after it has started if it is a sidecar.
+initContainers: []
+# Additional containers for the members' pods, such as a log shipper.
+extraContainers: []
+# Additional volumes for the members' pods.
+extraVolumes: []
+# Additional volume mounts for the agent.
+extraVolumeMounts: []
+
+# Update strategy of the workload, replacing the chart's.
+updateStrategy: {}
+# Time for which a new pod must be ready before a rollout continues.
+minReadySeconds: 10
+# Number of old revisions to keep for rollbacks. Default: that of Kubernetes.
+revisionHistoryLimit: ""
+
+# Replaces "serf" in object names and in the label app.kubernetes.io/name. Set it at installation only.
+nameOverride: ""
+# Replaces the whole name that is derived from the release. At most 50 characters.
 fullnameOverride: ""
-# Labels of all objects.
+# Labels for all objects and pods.
 commonLabels: {}
-# Labels of the members' pods.
+# Annotations for all objects and pods.
+commonAnnotations: {}
+# Labels for the members' pods.
 podLabels: {}
-# Annotations of the members' pods.
+# Annotations for the members' pods.
 podAnnotations: {}
 serviceAccount:
-  # Whether the chart makes the service account of the members.
+  # Create a service account for the members.
   create: true
-  # Name of the service account. Default: the name of all objects, or `default` if the chart does not make one.
+  # Name of the service account. Default: the name of the other objects, or `default` if `create` is false.
   name: ""
-  # Annotations of the service account.
+  # Annotations for the service account.
   annotations: {}
 
 # Priority class of all pods.
 priorityClassName: ""
+# Scheduler of all pods.
+schedulerName: ""
+# Runtime class of all pods.
+runtimeClassName: ""
+# DNS configuration of all pods.
+dnsConfig: {}
+# Additional /etc/hosts entries for all pods.
+hostAliases: []
 # Node selector of all pods.
 nodeSelector: {}
 # Tolerations of all pods.
 tolerations: []
-# Affinity of the members' pods. It adds to their preference for different zones; a
-# preferredDuringSchedulingIgnoredDuringExecution under podAntiAffinity replaces that. `nodeAffinity` applies to all
-# pods.
+# Affinity of the members' pods. It is added to their preference for different zones, unless it has its own
+# podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution. `nodeAffinity` applies to all pods.
 affinity: {}
-# Constraints in place of the one that spreads members over nodes. Not for a DaemonSet. A constraint without a
-# labelSelector counts the members.
+# Topology spread constraints, replacing the default spread across nodes. Ignored for a DaemonSet. A constraint without
+# a labelSelector selects the members.
 topologySpreadConstraints: []

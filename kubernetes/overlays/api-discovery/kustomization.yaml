@@ -1,4 +1,4 @@
-# The base, with members that find each other through the API server. See the component.
+# The base, with discovery through the API server. See the component.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

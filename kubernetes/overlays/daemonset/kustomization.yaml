@@ -1,6 +1,5 @@
-# One member on each node, on the node's own address. No network policy applies there. So gossip is encrypted
-# (see the component), commands use a Unix socket in the pod, and HTTP is only at the loopback address. Probes
-# run `serf health` in the pod.
+# One member per node, on the host network. Network policies do not apply there, so gossip is encrypted (see the
+# component), RPC uses a Unix socket in the pod, and HTTP listens on loopback only. Probes run `serf health` in the pod.
 #
 # If port 7374 of the node is in use, change the two settings that contain it. If 7946 is in use, set
 # SERF_AGENT_BIND=:7947 and both `containerPort` to 7947. With the component key-rotation, also change the two
@@ -19,7 +18,7 @@ configMapGenerator:
       - SERF_RPC_ADDR=unix:/run/serf/rpc.sock
       - SERF_AGENT_HTTP_ADDR=127.0.0.1:7374
       - SERF_HTTP_ADDR=127.0.0.1:7374
-      # Names of nodes come back, so members are remembered for a day.
+      # Node names are stable, so members are reaped only after a day.
       - SERF_AGENT_RECONNECT_TIMEOUT=24h
       - SERF_AGENT_TOMBSTONE_TIMEOUT=24h
 patches:
@@ -88,7 +87,7 @@ patches:
                   httpGet: null
                   exec:
                     command: ["/app/serf", "health", "-live"]
-                # Rarely, because a probe that runs a program needs much more CPU than one over HTTP.
+                # Less often, because an exec probe costs much more CPU than an HTTP probe.
                 readinessProbe:
                   periodSeconds: 15
                   httpGet: null

@@ -1,4 +1,4 @@
-# The base, with encrypted gossip and a job that replaces the key. See the components.
+# The base, with encrypted gossip and key rotation. See the components.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,12 +1,13 @@
-# An application with an agent in each pod, see workload.yaml. The NetworkPolicy of the base applies to the whole
-# pod, so your application needs a second policy for its own traffic. Policies add up.
+# The base with an example application in each pod; see workload.yaml. The base's NetworkPolicy applies to the whole
+# pod, so an application needs a second policy for its own traffic. To add the agent to an existing workload, use
+# components/sidecar instead.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - ../../base
   - workload.yaml
 patches:
-  # The pods of the application are the members, so the Deployment of the base is not needed.
+  # The application's pods are the members, so the base's Deployment is not needed.
   - target:
       kind: Deployment
       name: serf$
@@ -16,7 +17,7 @@ patches:
       kind: Deployment
       metadata:
         name: serf
-  # Numbers, because Kubernetes before 1.33 does not find named ports of an agent next to an application.
+  # Port numbers, because Kubernetes before 1.33 does not resolve the named ports of a sidecar.
   - target:
       kind: Service
       name: serf-members

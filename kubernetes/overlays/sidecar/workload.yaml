@@ -1,6 +1,5 @@
-# An example of an application with an agent in the same pod. The agent is an init container that keeps running:
-# it starts before the application, and ends after it. Its event handler writes the live members into a file,
-# which the application reads.
+# An example application with the agent as a native sidecar, which starts before the application and stops after it.
+# An event handler writes the live members to a file that the application reads.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -97,7 +96,7 @@ spec:
             - name: serf-http
               protocol: TCP
               containerPort: 7374
-          # Does not depend on other members: a restart would not bring them back.
+          # Independent of other members, because a restart would not bring them back.
           startupProbe:
             httpGet:
               path: /health/live
@@ -105,14 +104,14 @@ spec:
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: 60
-          # The member has joined others, or is the first one.
+          # Ready once the member has joined the cluster, or found that it is the first.
           readinessProbe:
             httpGet:
               path: /health/ready
               port: serf-http
             periodSeconds: 5
             timeoutSeconds: 5
-          # Allows a long time, because a restart of a slow member would only add work for all others.
+          # Lenient, because restarting a slow member only adds work for all others.
           livenessProbe:
             httpGet:
               path: /health/live
@@ -120,6 +119,11 @@ spec:
             periodSeconds: 30
             timeoutSeconds: 20
             failureThreshold: 4
+          # Withdraws the pod's services as soon as it starts terminating. SIGTERM comes only after the application exits.
+          lifecycle:
+            preStop:
+              exec:
+                command: [/app/serf, maint, -enable, -reason=terminating]
           volumeMounts:
             - name: members
               mountPath: /members

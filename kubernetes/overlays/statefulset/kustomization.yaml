@@ -1,5 +1,5 @@
-# Members that keep their names, and remember each other in a snapshot on a volume. A member that returns joins
-# the others again, even after it has left.
+# Members with stable names and a snapshot on a volume. A restarted member rejoins its known peers, even after a
+# graceful leave.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -10,7 +10,7 @@ configMapGenerator:
     literals:
       - SERF_AGENT_SNAPSHOT_PATH=/var/lib/serf/snapshot
       - SERF_AGENT_REJOIN_AFTER_LEAVE=true
-      # Names come back here, so members are remembered for a day.
+      # Pod names are stable, so members are reaped only after a day.
       - SERF_AGENT_RECONNECT_TIMEOUT=24h
       - SERF_AGENT_TOMBSTONE_TIMEOUT=24h
 patches:

@@ -1,5 +1,6 @@
 """Starts and stops the cluster: a control plane, and the nodes that it schedules pods on."""
 
+import contextlib
 import json
 import shutil
 import subprocess
@@ -33,11 +34,25 @@ def require():
     require_image(f"cserf:{version()}")
 
 
+@contextlib.contextmanager
+def running(directory, image_names):
+    """Yields a started cluster whose nodes have these images from podman's storage. Prints the logs if it fails."""
+    cluster = KubernetesCluster(directory, image_names)
+    try:
+        cluster.start()
+        yield cluster
+    except AssertionError:
+        for title, text in cluster.logs():
+            print(f"===== {title}\n{text}")
+        raise
+    finally:
+        cluster.dispose()
+
+
 class KubernetesCluster:
-    def __init__(self, directory, images=(), nodes=3):
-        """`images` are on the nodes beside that of this tree."""
+    def __init__(self, directory, image_names, nodes=3):
         self.directory = Path(directory)
-        self.images = [f"cserf:{version()}", *images]
+        self.images = list(image_names)
         self.nodes = [f"node-{number}" for number in range(1, nodes + 1)]
         self.environment = {
             "PATH": f"{PROGRAMS}/bin:{PROGRAMS}/debian/usr/bin:{TOOLS}/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -92,6 +107,23 @@ class KubernetesCluster:
         done = self.run(*enter_command(self._hosts[node].pid), *words)
         assert done.returncode == 0, done.stderr
         return done.stdout
+
+    def load(self, archive):
+        """Imports an image archive on every node, under the name that it has in the archive."""
+        for node in self.nodes:
+            self.run_on(node, "ctr", "--namespace=k8s.io", "images", "import", archive)
+
+    def set_connected(self, node, connected):
+        """Drops all packets from and to a node and its pods, or stops doing so."""
+        link = f"pod{self.nodes.index(node) + 1}"
+        rules = f"add table inet {link}\ndelete table inet {link}\n"
+        if not connected:
+            rules += f"""table inet {link} {{
+                chain incoming {{ type filter hook prerouting priority -300; iifname {link} drop; }}
+                chain outgoing {{ type filter hook postrouting priority -300; oifname {link} drop; }}
+            }}\n"""
+        done = self.run("nft", "--file", "-", input=rules)
+        assert done.returncode == 0, done.stderr
 
     def add_volumes(self):
         """One on each node, for the first claims that come."""

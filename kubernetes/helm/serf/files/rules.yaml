@@ -1,7 +1,7 @@
 groups:
   - name: serf
     rules:
-      # Counts pods and not targets, because a pod with an IPv4 and an IPv6 address has two targets.
+      # Counts pods rather than targets, because a dual-stack pod has two targets.
       - alert: SerfClusterSplit
         expr: >-
           min by (namespace, job) (serf_members{status="alive"})
@@ -10,10 +10,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A member of {{ $labels.namespace }}/{{ $labels.job }} sees {{ $value }} alive, fewer than there are.
+          summary: A member of {{ $labels.namespace }}/{{ $labels.job }} sees {{ $value }} alive, fewer than are running.
           description: >-
-            The members are more than one cluster, or one can't be reached. Compare `serf members` in
-            several pods; look for network policies, and for labels or keys that differ.
+            The cluster is partitioned, or a member is unreachable. Compare `serf members` in
+            several pods, and check network policies, cluster labels and keys.
       - alert: SerfViewsDiffer
         expr: >-
           max by (namespace, job) (serf_members{status="alive"})
@@ -22,33 +22,39 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Members of {{ $labels.namespace }}/{{ $labels.job }} see different numbers of members alive.
-          description: Views agree after a minute or two. When they don't, some members don't hear others.
+          summary: Members of {{ $labels.namespace }}/{{ $labels.job }} disagree on the number of live members.
+          description: Views normally converge within two minutes. Some members are not receiving gossip.
+      # Silent once the cluster is back to the size it had before the failure, because the pods have been replaced.
+      # The window covers the longest default reconnect_timeout, which is 24 hours.
       - alert: SerfMembersFailed
-        expr: max by (namespace, job) (serf_members{status="failed"}) > 0
+        expr: >-
+          max by (namespace, job) (serf_members{status="failed"}) > 0
+          unless max by (namespace, job) (serf_members{status="alive"}) >= last_over_time((
+          max by (namespace, job) (serf_members{status="alive"})
+          and max by (namespace, job) (serf_members{status="failed"}) == 0)[25h:1m])
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} members of {{ $labels.namespace }}/{{ $labels.job }} have failed."
+          summary: "{{ $value }} members of {{ $labels.namespace }}/{{ $labels.job }} have failed and were not replaced."
           description: >-
-            They were killed before they could leave, or can't be reached. `serf members -status=failed`
-            names them, `serf force-leave` ends the search for one that does not come back.
+            They were killed before they could leave, or are unreachable. `serf members -status=failed`
+            lists them, and `serf force-leave` removes one that will not return.
       - alert: SerfMembersFlap
         expr: max by (namespace, job) (increase(serf_member_flaps_total[30m])) > 3
         labels:
           severity: warning
         annotations:
-          summary: Members of {{ $labels.namespace }}/{{ $labels.job }} fail and come back within a minute.
-          description: The network loses packets, or members lack processor time.
+          summary: Members of {{ $labels.namespace }}/{{ $labels.job }} keep failing and rejoining within a minute.
+          description: Look for packet loss, or for members that are short of CPU.
       - alert: SerfMemberSlow
         expr: max by (namespace, job, pod) (serf_memberlist_health_score) > 2
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} is slow by its own measure: {{ $value }}."
-          description: It lacks processor time (a limit throttles it), or its network loses packets.
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has a degraded health score of {{ $value }}."
+          description: Look for CPU throttling, or for packet loss on its node.
       - alert: SerfQueueDeep
         expr: max by (namespace, job, pod, queue) (serf_queue_depth) > 1024
         for: 10m
@@ -56,14 +62,14 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} messages wait in the {{ $labels.queue }} queue of {{ $labels.namespace }}/{{ $labels.pod }}."
-          description: More is sent than gossip carries; from max_queue_depth on, the oldest are dropped.
+          description: Messages are queued faster than they are sent. At max_queue_depth, the oldest are dropped.
       - alert: SerfStrangers
         expr: max by (namespace, job, pod) (increase(serf_labels_refused_total[15m])) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} hears from another cluster, and refuses it."
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} is rejecting gossip from another cluster."
           description: >-
             Members of two clusters know each other's addresses, or a label was changed without the
             steps accept, send and strict.
@@ -75,8 +81,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} is encrypted and reads what is not."
-          description: The change to encryption is not at its end; see SERF_AGENT_ENCRYPT_VERIFY_INCOMING.
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has a key but is accepting unencrypted gossip."
+          description: The rollout of encryption is incomplete; see SERF_AGENT_ENCRYPT_VERIFY_INCOMING.
       - alert: SerfFileUnsaved
         expr: max by (namespace, job, pod, file) (serf_unsaved) == 1
         for: 5m
@@ -84,7 +90,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} can't write its {{ $labels.file }} file."
-          description: After a restart it would lack the latest changes; /health/ready and the log give the reason.
+          description: A restart would lose the latest changes. /health/ready and the log give the reason.
       - alert: SerfFinding
         expr: >-
           max by (namespace, job, kind)

@@ -1,13 +1,13 @@
-{{/* The defaults of values.yaml for what a user's file leaves empty. Helm deletes a key without a value,
-with all of its section, so that the templates would find nothing there. Each template begins with this.
-Resources without requests and limits, and an httpFrom without anybody, mean what they say. */}}
+{{/* Restores the defaults of values.yaml for missing keys. Helm deletes a key that is set to null, along with its whole
+section, and --reuse-values omits keys that are new. Every template starts with this. A null `replicas`, `resources` or
+`httpFrom` is meaningful, and stays null. */}}
 {{- define "serf.fillValues" -}}
 {{- include "serf.fill" (list .Values (include "serf.defaults" . | fromYaml)) }}
 {{- with .Values.encryption }}
 {{- if .autoGenerate }}
 {{- $name := printf "%s-keyring" (include "serf.name" $) }}
 {{- if not (has .keyringSecret (list "" $name)) }}
-{{- fail (printf "encryption.autoGenerate makes the Secret %s, but encryption.keyringSecret names %s; set only one of them" $name .keyringSecret) }}
+{{- fail (printf "encryption.autoGenerate creates the Secret %s, but encryption.keyringSecret names %s; set only one of them" $name .keyringSecret) }}
 {{- end }}
 {{- $_ := set . "keyringSecret" $name }}
 {{- end }}
@@ -26,7 +26,7 @@ Resources without requests and limits, and an httpFrom without anybody, mean wha
 {{- end }}
 {{- define "serf.defaults" -}}
 kind: Deployment
-replicas: 3
+minReadySeconds: 10
 image:
   repository: cserf
   tag: ""
@@ -81,21 +81,26 @@ podDisruptionBudget:
   maxUnavailable: 1
 {{- end }}
 
-{{/* The name of everything. Services require a DNS label that starts with a letter; a release may have dots,
-and start with a digit. */}}
+{{- define "serf.appName" -}}
+{{ .Values.nameOverride | default "serf" }}
+{{- end }}
+
+{{/* The base name of all objects. A Service name must be a DNS label that starts with a letter, whereas a release name
+can contain dots and start with a digit. */}}
 {{- define "serf.name" -}}
 {{- $name := replace "." "-" .Release.Name }}
-{{- if regexMatch "^[0-9]" $name }}{{ $name = printf "serf-%s" $name }}{{ end }}
-{{- if not (contains "serf" $name) }}{{ $name = printf "%s-serf" $name }}{{ end }}
+{{- $app := include "serf.appName" . }}
+{{- if regexMatch "^[0-9]" $name }}{{ $name = printf "%s-%s" $app $name }}{{ end }}
+{{- if not (contains $app $name) }}{{ $name = printf "%s-%s" $name $app }}{{ end }}
 {{- .Values.fullnameOverride | default (regexReplaceAll "-+$" (trunc 50 $name) "") }}
 {{- end }}
 
-{{/* The account of the members. */}}
+{{/* The members' service account. */}}
 {{- define "serf.accountName" -}}
 {{- .Values.serviceAccount.name | default (ternary (include "serf.name" .) "default" .Values.serviceAccount.create) }}
 {{- end }}
 
-{{/* A CronJob's name has 52 characters at most, to leave room for those of its jobs. */}}
+{{/* A CronJob name is limited to 52 characters, because its Jobs append a suffix. */}}
 {{- define "serf.cronJobName" -}}
 {{- $name := printf "%s-key-rotation" (include "serf.name" .) }}
 {{- if gt (len $name) 52 }}
@@ -104,23 +109,23 @@ and start with a digit. */}}
 {{- $name }}
 {{- end }}
 
-{{/* A version may have a plus sign, a label may not. */}}
+{{/* A version can contain a plus sign, but a label value cannot. */}}
 {{- define "serf.labelText" -}}
 {{ . | replace "+" "_" | trunc 63 | trimAll "-_." }}
 {{- end }}
 
-{{/* Two clusters never merge, even where their pods get each other's addresses. */}}
+{{/* Keeps two clusters from merging when a pod address is reused. */}}
 {{- define "serf.clusterLabel" -}}
 {{ .Values.label | default (printf "%s/%s" .Release.Namespace (include "serf.name" .)) }}
 {{- end }}
 
-{{/* What all pods have that are members, also that of `helm test`. */}}
+{{/* Selects every pod that gossips, including those of `helm test` and key rotation. */}}
 {{- define "serf.selector" -}}
-app.kubernetes.io/name: serf
+app.kubernetes.io/name: {{ include "serf.appName" . | toYaml }}
 app.kubernetes.io/instance: {{ toYaml .Release.Name }}
 {{- end }}
 
-{{/* What selects the pods of the workload: never changes in the life of a release. */}}
+{{/* Selects the workload's pods. Selectors are immutable, so this must never change. */}}
 {{- define "serf.workloadSelector" -}}
 {{ include "serf.selector" . }}
 app.kubernetes.io/component: member
@@ -130,7 +135,7 @@ app.kubernetes.io/component: member
 {{ include "serf.labelsAnd" (list . dict) }}
 {{- end }}
 
-{{/* The same and labels of one object, which replace commonLabels of the same names. */}}
+{{/* The standard labels plus those of one object, which override commonLabels. */}}
 {{- define "serf.labelsAnd" -}}
 {{- with index . 0 -}}
 {{ include "serf.selector" . }}
@@ -143,18 +148,56 @@ helm.sh/chart: {{ include "serf.labelText" (printf "%s-%s" .Chart.Name .Chart.Ve
 {{- end }}
 {{- end }}
 
-{{/* A setting as the agent reads it from a variable: a list has one element a line. */}}
+{{/* An `annotations` block, or nothing if it would be empty. Takes the root context, the object's own annotations, which
+override commonAnnotations, and the indentation. */}}
+{{- define "serf.annotations" -}}
+{{- $all := deepCopy ((index . 0).Values.commonAnnotations | default dict) }}
+{{- range $key, $value := index . 1 }}{{ $_ := set $all $key $value }}{{ end }}
+{{- if $all }}
+{{- dict "annotations" $all | toYaml | nindent (index . 2) }}
+{{- end }}
+{{- end }}
+
+{{/* Applies the second map to the first as a JSON merge patch. Unlike `merge`, it honors false, 0 and null. */}}
+{{- define "serf.mergePatch" -}}
+{{- $target := index . 0 }}
+{{- range $key, $value := index . 1 }}
+{{- if kindIs "invalid" $value }}
+{{- $_ := unset $target $key }}
+{{- else if and (kindIs "map" $value) (kindIs "map" (index $target $key)) }}
+{{- include "serf.mergePatch" (list (index $target $key) $value) }}
+{{- else }}
+{{- $_ := set $target $key $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Non-empty if an optional number is set, even to 0. */}}
+{{- define "serf.isSet" -}}
+{{- if not (or (kindIs "invalid" .) (eq (toString .) "")) }}true{{ end }}
+{{- end }}
+
+{{/* Formats a setting as an environment variable. A map becomes JSON. A list has one element per line, or becomes JSON
+if an element has several lines. */}}
 {{- define "serf.settingText" -}}
 {{- if kindIs "slice" . }}
 {{- $lines := list }}
 {{- range . }}{{ $lines = append $lines (include "serf.settingText" .) }}{{ end }}
-{{- join "\n" $lines }}
+{{- ternary (toJson $lines) (join "\n" $lines) (contains "\n" (join "" $lines)) }}
+{{- else if kindIs "map" . }}
+{{- $entries := dict }}
+{{- range $key, $value := . }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $_ := set $entries $key (kindIs "map" $value | ternary $value (include "serf.settingText" $value)) }}
+{{- end }}
+{{- end }}
+{{- toJson $entries }}
 {{- else }}
-{{- ternary (int64 .) . (kindIs "float64" .) | toString }}
+{{- ternary (toJson .) (toString .) (kindIs "float64" .) }}
 {{- end }}
 {{- end }}
 
-{{/* Values that need an agent which starts before the other containers and ends after them. */}}
+{{/* Fails if the cluster has no native sidecars. Takes the root context and the value that needs them. */}}
 {{- define "serf.requireSidecars" -}}
 {{- $version := (index . 0).Capabilities.KubeVersion.Version }}
 {{- if semverCompare "<1.29.0-0" $version }}
@@ -162,7 +205,7 @@ helm.sh/chart: {{ include "serf.labelText" (printf "%s-%s" .Chart.Name .Chart.Ve
 {{- end }}
 {{- end }}
 
-{{/* An agent listens on three addresses, unless RPC is at a socket. */}}
+{{/* Gossip, HTTP and RPC need distinct ports, unless RPC uses a Unix socket. */}}
 {{- define "serf.requireThreePorts" -}}
 {{- $rpc := .Values.settings.rpc_addr | default (ternary "unix:" "127.0.0.1:7373" (eq .Values.kind "DaemonSet")) }}
 {{- $ports := list (int .Values.gossip.port | toString) (int .Values.http.port | toString) }}
@@ -174,8 +217,8 @@ helm.sh/chart: {{ include "serf.labelText" (printf "%s-%s" .Chart.Name .Chart.Ve
 {{- end }}
 {{- end }}
 
-{{/* Zones are a preference and no second constraint: a constraint makes the scheduler pass over all
-nodes without its label, also for the constraint on host names. `affinity` adds to this or replaces it. */}}
+{{/* Zones use anti-affinity instead of a second spread constraint. The scheduler skips nodes that lack the label of any
+constraint, which would disable the spread across nodes on clusters without zones. */}}
 {{- define "serf.affinity" -}}
 {{- $affinity := deepCopy (.Values.affinity | default dict) }}
 {{- if ne .Values.kind "DaemonSet" }}
@@ -188,13 +231,25 @@ nodes without its label, also for the constraint on host names. `affinity` adds 
 
 {{- define "serf.retryJoin" -}}
 {{- if eq .Values.discovery "api" -}}
-provider=k8s label_selector="app.kubernetes.io/instance={{ .Release.Name }},app.kubernetes.io/component=member"
+provider=k8s label_selector="app.kubernetes.io/instance={{ .Release.Name }},app.kubernetes.io/component=member
+{{- with .Values.nameOverride }},app.kubernetes.io/name={{ . }}{{ end }}"
 {{- else -}}
 {{ include "serf.name" . }}-members|{{ include "serf.name" . }}-join
 {{- end }}
 {{- end }}
 
-{{/* Gossip's two ports of a container. */}}
+{{/* The gossip ports in a network policy rule. */}}
+{{- define "serf.gossipPolicyPorts" -}}
+ports:
+  {{- range compact (list .Values.gossip.port .Values.gossip.previousPort) }}
+  - protocol: TCP
+    port: {{ . }}
+  - protocol: UDP
+    port: {{ . }}
+  {{- end }}
+{{- end }}
+
+{{/* The gossip ports of a container. */}}
 {{- define "serf.gossipPorts" -}}
 - name: serf-tcp
   protocol: TCP
@@ -204,30 +259,29 @@ provider=k8s label_selector="app.kubernetes.io/instance={{ .Release.Name }},app.
   containerPort: {{ .Values.gossip.port }}
 {{- end }}
 
-{{/* The seconds of a duration such as 1h2m30s. */}}
+{{/* Converts a duration to whole seconds. Helm can parse a duration only by adding it to a date. */}}
 {{- define "serf.seconds" -}}
-{{- $hours := regexFind "[0-9]+h" . | trimSuffix "h" | atoi }}
-{{- $minutes := regexFind "[0-9]+m" . | trimSuffix "m" | atoi }}
-{{- $seconds := regexFind "[0-9]+s" . | trimSuffix "s" | atoi }}
-{{- add (mul 3600 $hours) (mul 60 $minutes) $seconds }}
+{{- $start := toDate "2006-01-02" "2000-01-01" }}
+{{- sub (mustDateModify . $start | unixEpoch | atoi) (unixEpoch $start | atoi) }}
 {{- end }}
 
-{{/* The seconds that a pod has to end: leave_timeout, and 15 s for what the node does around it. */}}
+{{/* The termination grace period. The default is leave_timeout plus a margin of 15 s for the kubelet. */}}
 {{- define "serf.graceSeconds" -}}
+{{- if include "serf.isSet" .Values.terminationGracePeriodSeconds }}
+{{- int .Values.terminationGracePeriodSeconds }}
+{{- else }}
 {{- add (include "serf.seconds" .Values.settings.leave_timeout) 15 }}
 {{- end }}
-
-{{/* What any pod of this chart may do; each mounts what it needs by itself. */}}
-{{- define "serf.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 7946
-runAsGroup: 7946
-fsGroup: 7946
-seccompProfile:
-  type: RuntimeDefault
 {{- end }}
 
-{{/* Mounts and volumes of the keyring: the Secret, and the copy that the agent makes of it. */}}
+{{/* The security context of every pod. The defaults meet the restricted Pod Security Standard. */}}
+{{- define "serf.podSecurity" -}}
+{{- $context := dict "runAsNonRoot" true "runAsUser" 7946 "runAsGroup" 7946 "fsGroup" 7946 "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- include "serf.mergePatch" (list $context .Values.podSecurityContext) }}
+{{- toYaml $context }}
+{{- end }}
+
+{{/* The keyring's mounts and volumes: the read-only Secret, and the agent's writable copy. */}}
 {{- define "serf.keyringMounts" -}}
 - name: keyring-secret
   mountPath: /secret
@@ -252,7 +306,7 @@ seccompProfile:
   value: /keyring/keyring.json
 {{- end }}
 
-{{/* The account's token, for the containers that mount it. */}}
+{{/* The service account token, mounted only in the containers that need it. */}}
 {{- define "serf.tokenMount" -}}
 - name: token
   mountPath: /var/run/secrets/kubernetes.io/serviceaccount
@@ -278,7 +332,7 @@ seccompProfile:
                 fieldPath: metadata.namespace
 {{- end }}
 
-{{/* A way out to the API server. */}}
+{{/* An egress rule for the API server. */}}
 {{- define "serf.apiServerEgress" -}}
 - ports:
     {{- range .Values.networkPolicy.apiServerPorts }}
@@ -287,12 +341,27 @@ seccompProfile:
     {{- end }}
 {{- end }}
 
-{{/* On the node's network it is for the pod alone. */}}
+{{/* On the host network, HTTP listens on loopback only. */}}
 {{- define "serf.httpAddress" -}}
 {{ ternary "127.0.0.1" "" (eq .Values.kind "DaemonSet") }}:{{ .Values.http.port }}
 {{- end }}
 
-{{/* A probe of one path; `serf health` asks the same from within the pod. */}}
+{{/* One of the agent's probes, with the user's changes. Takes the root context, the name of the probe, the health
+endpoint and the default timing. A probe has exactly one handler, so one of another type replaces the default. */}}
+{{- define "serf.probe" -}}
+{{- $values := (index . 0).Values }}
+{{- $changes := index $values (index . 1) | default dict }}
+{{- if ne (toString $changes.enabled) "false" }}
+{{- $probe := include "serf.healthProbe" (list $values.kind (index . 2)) | fromYaml }}
+{{- $handlers := pick $changes "exec" "httpGet" "tcpSocket" "grpc" }}
+{{- if and (compact (values $handlers)) (not (index $handlers (first (keys $probe)))) }}{{ $probe = dict }}{{ end }}
+{{- include "serf.mergePatch" (list $probe (index . 3)) }}
+{{- include "serf.mergePatch" (list $probe (omit $changes "enabled")) }}
+{{- dict (index . 1) $probe | toYaml | nindent 10 }}
+{{- end }}
+{{- end }}
+
+{{/* The handler of a probe. A DaemonSet runs `serf health` in the pod, because its HTTP port is on loopback. */}}
 {{- define "serf.healthProbe" -}}
 {{- if eq (index . 0) "DaemonSet" -}}
 exec:
@@ -304,8 +373,12 @@ httpGet:
 {{- end }}
 {{- end }}
 
-{{/* A registry replaces the one that the repository names. */}}
+{{/* The image reference. If the chart was packaged with a digest, the user does not know that it overrides their tag. */}}
 {{- define "serf.image" -}}
+{{- $packaged := (include "serf.defaults" . | fromYaml).image }}
+{{- if and $packaged.digest (eq $packaged.digest .Values.image.digest) (not (has .Values.image.tag (list "" ($packaged.tag | default .Chart.AppVersion)))) }}
+{{- fail (printf "image.tag (%s) would be ignored, because this chart was packaged with the digest %s; add --set image.digest= to use the tag" .Values.image.tag $packaged.digest) }}
+{{- end }}
 {{- $repository := .Values.image.repository }}
 {{- with (.Values.global).imageRegistry | default .Values.image.registry }}
 {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") }}
@@ -316,7 +389,7 @@ httpGet:
 {{- end }}
 {{- end }}
 
-{{/* What decides where a pod may run, and whether its image can be pulled. */}}
+{{/* The pod spec fields for scheduling, image pulls and DNS that all pods share. */}}
 {{- define "serf.placement" -}}
 {{- with concat (.Values.imagePullSecrets | default list) ((.Values.global).imagePullSecrets | default list) }}
 imagePullSecrets:
@@ -327,17 +400,14 @@ imagePullSecrets:
 {{- with .Values.priorityClassName }}
 priorityClassName: {{ . }}
 {{- end }}
-{{- with .Values.nodeSelector }}
-nodeSelector:
-  {{- toYaml . | nindent 2 }}
+{{- range $key, $value := pick .Values "schedulerName" "runtimeClassName" "dnsConfig" "hostAliases" "nodeSelector" "tolerations" }}
+{{- if $value }}
+{{ dict $key $value | toYaml }}
 {{- end }}
-{{- with .Values.tolerations }}
-tolerations:
-  {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
-{{/* The same for a pod that is no member of the workload, and need not be spread. */}}
+{{/* The same for the test and key rotation pods, which need no spreading. */}}
 {{- define "serf.helperPlacement" -}}
 {{- include "serf.placement" . }}
 {{- with (.Values.affinity).nodeAffinity }}
@@ -348,13 +418,12 @@ affinity:
 {{- end }}
 
 {{- define "serf.containerSecurity" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities:
-  drop: ["ALL"]
+{{- $context := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+{{- include "serf.mergePatch" (list $context .Values.securityContext) }}
+{{- toYaml $context }}
 {{- end }}
 
-{{/* A variable, and the field of the pod that gives its value. */}}
+{{/* An environment variable from the downward API. Takes its name and the field path. */}}
 {{- define "serf.fieldVariable" -}}
 - name: {{ index . 0 }}
   valueFrom:

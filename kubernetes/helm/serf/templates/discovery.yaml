@@ -1,12 +1,13 @@
 {{- include "serf.fillValues" . -}}
 {{- if eq .Values.discovery "api" }}
-# Members find each other through the list of their pods.
+# Lets members discover each other by listing pods.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "serf.name" . }}-discovery
   labels:
     {{- include "serf.labels" . | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 rules:
   - apiGroups: [""]
     resources: ["pods"]
@@ -18,6 +19,7 @@ metadata:
   name: {{ include "serf.name" . }}-discovery
   labels:
     {{- include "serf.labels" . | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

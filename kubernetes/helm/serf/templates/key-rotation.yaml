@@ -3,13 +3,14 @@
 {{- if .enabled }}
 {{- include "serf.requireSidecars" (list $ "encryption.rotation.enabled") }}
 {{- $name := printf "%s-key-rotation" (include "serf.name" $) }}
-# This account may read and change the Secret, and nothing else.
+# This service account can only read and patch the keyring Secret.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
   labels:
     {{- include "serf.labels" $ | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -18,6 +19,7 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "serf.labels" $ | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 rules:
   - apiGroups: [""]
     resources: ["secrets"]
@@ -30,6 +32,7 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "serf.labels" $ | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -39,14 +42,15 @@ subjects:
     name: {{ $name }}
     namespace: {{ toYaml $.Release.Namespace }}
 ---
-# The pod has a short-lived member, and next to it the command that rotates the key. When the command ends, the
-# member leaves. After a job that failed or was stopped, the next one continues.
+# Runs `serf rotate-key` with a short-lived member as its sidecar. If a job fails or is interrupted, the next one
+# resumes the rotation.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ include "serf.cronJobName" $ }}
   labels:
     {{- include "serf.labels" $ | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 spec:
   schedule: {{ .schedule | quote }}
   concurrencyPolicy: Forbid
@@ -63,6 +67,7 @@ spec:
           labels:
             {{- include "serf.labels" $ | nindent 12 }}
             app.kubernetes.io/component: key-rotation
+          {{- include "serf.annotations" (list $ dict 10) }}
         spec:
           restartPolicy: Never
           serviceAccountName: {{ $name }}
@@ -75,7 +80,7 @@ spec:
           securityContext:
             {{- include "serf.podSecurity" $ | nindent 12 }}
           initContainers:
-            # Runs next to the command, and ends after it (Kubernetes 1.29).
+            # A native sidecar (Kubernetes 1.29), which leaves the cluster when the command exits.
             - name: serf
               image: {{ include "serf.image" $ }}
               imagePullPolicy: {{ $.Values.image.pullPolicy }}
@@ -89,8 +94,8 @@ spec:
                 {{- include "serf.fieldVariable" (list "SERF_AGENT_TAG_NAMESPACE" "metadata.namespace") | nindent 16 }}
                 - name: SERF_AGENT_TAG_PURPOSE
                   value: key-rotation
-                # The same for all deployments: this container has no token and no volumes, so it joins
-                # by name, without a snapshot and files.
+                # This container has no token and none of the members' volumes, so it always joins
+                # through DNS and runs without a snapshot or files.
                 - name: SERF_AGENT_RETRY_JOIN
                   value: {{ include "serf.name" $ }}-members
                 - name: SERF_AGENT_SNAPSHOT_PATH
@@ -110,7 +115,7 @@ spec:
                 {{- include "serf.keyringVariables" $ | nindent 16 }}
               ports:
                 {{- include "serf.gossipPorts" $ | nindent 16 }}
-              # The command starts when the member has joined others.
+              # Holds back the command until the member has joined the cluster.
               startupProbe:
                 exec:
                   command: ["/app/serf", "health"]
@@ -150,17 +155,18 @@ spec:
               emptyDir:
                 medium: Memory
                 sizeLimit: 1Mi
-            # For the only container that needs it.
+            # Mounted only in the rotate container.
             {{- include "serf.tokenVolume" $ | nindent 12 }}
 {{- if and $.Values.networkPolicy.enabled (ne $.Values.kind "DaemonSet") }}
 ---
-# Traffic of the job besides gossip, which the policy of the members allows.
+# Lets the job reach the API server. The members' policy already allows its gossip.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}
   labels:
     {{- include "serf.labels" $ | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 spec:
   podSelector:
     matchLabels:

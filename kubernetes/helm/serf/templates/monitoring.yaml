@@ -7,8 +7,9 @@ metadata:
   name: {{ include "serf.name" $ }}
   labels:
     {{- include "serf.labelsAnd" (list $ .labels) | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 spec:
-  # One job name for each release. Rules and dashboard group by it.
+  # One job name per release. The alerts and the dashboard group by it.
   jobLabel: app.kubernetes.io/instance
   selector:
     matchLabels:
@@ -29,6 +30,7 @@ metadata:
   name: {{ include "serf.name" $ }}
   labels:
     {{- include "serf.labelsAnd" (list $ .labels) | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 spec:
   {{- $.Files.Get "files/rules.yaml" | nindent 2 }}
 {{- end }}
@@ -42,6 +44,7 @@ metadata:
   name: {{ include "serf.name" $ }}-dashboard
   labels:
     {{- include "serf.labelsAnd" (list $ .labels) | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 data:
   serf.json: |
     {{- $.Files.Get "files/dashboard.json" | nindent 4 }}

@@ -1,6 +1,6 @@
 {{- include "serf.fillValues" . -}}
 {{- if and .Values.networkPolicy.enabled (ne .Values.kind "DaemonSet") }}
-# Allows gossip between members, the name service, and HTTP from networkPolicy.httpFrom. Everything else is
+# Allows gossip between members, DNS, and HTTP from networkPolicy.httpFrom. Everything else is
 # blocked, except what networkPolicy.ingress and networkPolicy.egress add.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -8,6 +8,7 @@ metadata:
   name: {{ include "serf.name" . }}
   labels:
     {{- include "serf.labels" . | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 spec:
   podSelector:
     matchLabels:
@@ -18,11 +19,7 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "serf.selector" . | nindent 14 }}
-      ports:
-        - protocol: TCP
-          port: {{ .Values.gossip.port }}
-        - protocol: UDP
-          port: {{ .Values.gossip.port }}
+      {{- include "serf.gossipPolicyPorts" . | nindent 6 }}
     {{- with .Values.networkPolicy.httpFrom }}
     - from:
         {{- toYaml . | nindent 8 }}
@@ -38,11 +35,7 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "serf.selector" . | nindent 14 }}
-      ports:
-        - protocol: TCP
-          port: {{ .Values.gossip.port }}
-        - protocol: UDP
-          port: {{ .Values.gossip.port }}
+      {{- include "serf.gossipPolicyPorts" . | nindent 6 }}
     - ports:
         {{- range .Values.networkPolicy.dnsPorts }}
         - protocol: TCP

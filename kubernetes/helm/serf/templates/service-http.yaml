@@ -1,13 +1,14 @@
 {{- include "serf.fillValues" . -}}
 {{- if ne .Values.kind "DaemonSet" }}
-# For clients: health, metrics and members over HTTP, at any member that is ready.
+# Read-only HTTP for clients: health, metrics and members, from any ready pod.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "serf.name" . }}-http
   labels:
-    {{- include "serf.labels" . | nindent 4 }}
+    {{- include "serf.labelsAnd" (list . .Values.service.labels) | nindent 4 }}
     app.kubernetes.io/component: http
+  {{- include "serf.annotations" (list $ .Values.service.annotations 2) }}
 spec:
   type: ClusterIP
   ipFamilyPolicy: {{ .Values.service.ipFamilyPolicy }}

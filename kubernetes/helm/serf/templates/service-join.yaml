@@ -1,11 +1,12 @@
 {{- include "serf.fillValues" . -}}
-# Leads a pod to any member while the name of the members has no address.
+# Fallback for discovery while DNS has cached an empty answer for the headless Service.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "serf.name" . }}-join
   labels:
     {{- include "serf.labels" . | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 spec:
   type: ClusterIP
   publishNotReadyAddresses: true

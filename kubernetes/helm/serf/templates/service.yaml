@@ -1,11 +1,12 @@
 {{- include "serf.fillValues" . -}}
-# Lists the addresses of all members under one name, including unready pods.
+# Headless Service for discovery. It includes unready pods, so that pods that start together find each other.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "serf.name" . }}-members
   labels:
     {{- include "serf.labels" . | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

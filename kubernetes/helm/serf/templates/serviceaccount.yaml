@@ -6,9 +6,6 @@ metadata:
   name: {{ include "serf.accountName" . }}
   labels:
     {{- include "serf.labels" . | nindent 4 }}
-  {{- with .Values.serviceAccount.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "serf.annotations" (list $ .Values.serviceAccount.annotations 2) }}
 automountServiceAccountToken: false
 {{- end }}

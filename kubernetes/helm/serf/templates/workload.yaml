@@ -1,8 +1,11 @@
 {{- include "serf.fillValues" . -}}
 {{- include "serf.requireThreePorts" . }}
+{{- include "serf.requireCompatibleUpgrade" . }}
 {{- $node := eq .Values.kind "DaemonSet" }}
 {{- $api := eq .Values.discovery "api" }}
 {{- $application := .Values.application }}
+{{- $volumes := concat ($application.volumes | default list) (.Values.extraVolumes | default list) }}
+{{- $mounts := concat ($application.agentMounts | default list) (.Values.extraVolumeMounts | default list) }}
 {{- if $application.containers }}
 {{- include "serf.requireSidecars" (list . "application.containers") }}
 {{- end }}
@@ -12,15 +15,22 @@ metadata:
   name: {{ include "serf.name" . }}
   labels:
     {{- include "serf.labels" . | nindent 4 }}
+  {{- include "serf.annotations" (list $ dict 2) }}
 spec:
-  minReadySeconds: 10
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  {{- if include "serf.isSet" .Values.revisionHistoryLimit }}
+  revisionHistoryLimit: {{ .Values.revisionHistoryLimit }}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "serf.workloadSelector" . | nindent 6 }}
-  {{- if not $node }}
+  {{- if and (not $node) (include "serf.isSet" .Values.replicas) }}
   replicas: {{ .Values.replicas }}
   {{- end }}
-  {{- if eq .Values.kind "Deployment" }}
+  {{- if .Values.updateStrategy }}
+  {{ ternary "strategy" "updateStrategy" (eq .Values.kind "Deployment") }}:
+    {{- toYaml .Values.updateStrategy | nindent 4 }}
+  {{- else if eq .Values.kind "Deployment" }}
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -31,7 +41,8 @@ spec:
     type: RollingUpdate
     rollingUpdate:
       maxUnavailable: 1
-  {{- else }}
+  {{- end }}
+  {{- if eq .Values.kind "StatefulSet" }}
   serviceName: {{ include "serf.name" . }}-members
   podManagementPolicy: Parallel
   volumeClaimTemplates:
@@ -51,12 +62,9 @@ spec:
       labels:
         {{- include "serf.labelsAnd" (list . .Values.podLabels) | nindent 8 }}
         app.kubernetes.io/component: member
-      annotations:
-        # A change of the settings replaces the pods.
-        checksum/settings: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
-        {{- with .Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      {{- /* The checksum triggers a rollout when the settings change. */}}
+      {{- $checksum := dict "checksum/settings" (include (print $.Template.BasePath "/configmap.yaml") . | sha256sum) }}
+      {{- include "serf.annotations" (list . (merge $checksum (.Values.podAnnotations | default dict)) 6) }}
     spec:
       serviceAccountName: {{ include "serf.accountName" . }}
       automountServiceAccountToken: false
@@ -89,11 +97,15 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- if $application.containers }}
-      # An init container that keeps running: it starts before the application, and ends after it.
+      # A native sidecar: it starts before the application and stops after it.
       initContainers:
         - name: serf
           restartPolicy: Always
       {{- else }}
+      {{- with .Values.initContainers }}
+      initContainers:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: serf
       {{- end }}
@@ -108,9 +120,13 @@ spec:
           env:
             {{- include "serf.fieldVariable" (list "SERF_AGENT_NODE_NAME" (ternary "spec.nodeName" "metadata.name" $node)) | nindent 12 }}
             {{- include "serf.fieldVariable" (list "SERF_AGENT_ADVERTISE" (ternary "status.hostIP" "status.podIP" $node)) | nindent 12 }}
-            {{- include "serf.fieldVariable" (list "SERF_AGENT_TAG_NAMESPACE" "metadata.namespace") | nindent 12 }}
-            {{- include "serf.fieldVariable" (list "SERF_AGENT_TAG_NODE" "spec.nodeName") | nindent 12 }}
-            {{- include "serf.fieldVariable" (list "SERF_AGENT_TAG_ZONE" "metadata.labels['topology.kubernetes.io/zone']") | nindent 12 }}
+            {{- $fields := dict "namespace" "metadata.namespace" "node" "spec.nodeName" "zone" "metadata.labels['topology.kubernetes.io/zone']" }}
+            {{- range $tag, $label := .Values.tagsFromLabels }}
+            {{- $_ := set $fields $tag (printf "metadata.labels['%s']" $label) }}
+            {{- end }}
+            {{- range $tag, $field := $fields }}
+            {{- include "serf.fieldVariable" (list (printf "SERF_AGENT_TAG_%s" (upper $tag)) $field) | nindent 12 }}
+            {{- end }}
             {{- if .Values.encryption.keyringSecret }}
             {{- include "serf.keyringVariables" . | nindent 12 }}
             {{- end }}
@@ -124,25 +140,23 @@ spec:
               protocol: TCP
               containerPort: {{ .Values.http.port }}
           {{- end }}
-          startupProbe:
-            {{- include "serf.healthProbe" (list .Values.kind "live") | nindent 12 }}
-            periodSeconds: 1
-            timeoutSeconds: 5
-            failureThreshold: 60
-          readinessProbe:
-            {{- include "serf.healthProbe" (list .Values.kind "ready") | nindent 12 }}
-            periodSeconds: {{ ternary 15 5 $node }}
-            timeoutSeconds: 5
-          livenessProbe:
-            {{- include "serf.healthProbe" (list .Values.kind "live") | nindent 12 }}
-            periodSeconds: 30
-            timeoutSeconds: 20
-            failureThreshold: 4
+          {{- include "serf.probe" (list . "startupProbe" "live" (dict "periodSeconds" 1 "timeoutSeconds" 5 "failureThreshold" 60)) }}
+          {{- include "serf.probe" (list . "readinessProbe" "ready" (dict "periodSeconds" (ternary 15 5 $node) "timeoutSeconds" 5)) }}
+          {{- include "serf.probe" (list . "livenessProbe" "live" (dict "periodSeconds" 30 "timeoutSeconds" 20 "failureThreshold" 4)) }}
+          {{- $lifecycle := deepCopy (.Values.lifecycle | default dict) }}
+          {{- if and $application.containers (not $lifecycle.preStop) }}
+          {{- /* A sidecar gets SIGTERM only after the application has exited, but its preStop hook runs at once. */}}
+          {{- $_ := set $lifecycle "preStop" (dict "exec" (dict "command" (list "/app/serf" "maint" "-enable" "-reason=terminating"))) }}
+          {{- end }}
+          {{- with $lifecycle }}
+          lifecycle:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           securityContext:
             {{- include "serf.containerSecurity" . | nindent 12 }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          {{- if or $node $api (eq .Values.kind "StatefulSet") .Values.encryption.keyringSecret $application.agentMounts }}
+          {{- if or $node $api (eq .Values.kind "StatefulSet") .Values.encryption.keyringSecret $mounts }}
           volumeMounts:
             {{- if $node }}
             - name: run
@@ -158,15 +172,21 @@ spec:
             {{- if $api }}
             {{- include "serf.tokenMount" . | nindent 12 }}
             {{- end }}
-            {{- with $application.agentMounts }}
+            {{- with $mounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
           {{- end }}
-      {{- with $application.containers }}
-      containers:
+      {{- if $application.containers }}
+        {{- with .Values.initContainers }}
         {{- toYaml . | nindent 8 }}
+        {{- end }}
+      containers:
+        {{- toYaml $application.containers | nindent 8 }}
       {{- end }}
-      {{- if or $node $api .Values.encryption.keyringSecret $application.volumes }}
+        {{- with .Values.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- if or $node $api .Values.encryption.keyringSecret $volumes }}
       volumes:
         {{- if $node }}
         - name: run
@@ -180,7 +200,7 @@ spec:
         {{- if $api }}
         {{- include "serf.tokenVolume" . | nindent 8 }}
         {{- end }}
-        {{- with $application.volumes }}
+        {{- with $volumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       {{- end }}

@@ -1,5 +1,5 @@
 {{- include "serf.fillValues" . -}}
-# `helm test`: a short-lived member joins, finds others, and leaves.
+# `helm test`: a short-lived member joins, finds the others, and leaves.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -7,9 +7,7 @@ metadata:
   labels:
     {{- include "serf.labels" . | nindent 4 }}
     app.kubernetes.io/component: test
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- include "serf.annotations" (list $ (dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") 2) }}
 spec:
   restartPolicy: Never
   serviceAccountName: {{ include "serf.accountName" . }}
@@ -57,7 +55,7 @@ spec:
         {{- end }}
         - name: SERF_AGENT_RETRY_JOIN
           value: {{ include "serf.name" . }}-members
-        # This port is free, because this pod has no HTTP.
+        # HTTP is off in this pod, so RPC can use its port.
         - name: SERF_AGENT_HTTP_ADDR
           value: ""
         - name: SERF_AGENT_RPC_ADDR

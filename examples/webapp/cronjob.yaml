@@ -1,0 +1,21 @@
+# Invalidates a page every night. The agent starts before the command, and leaves the cluster when it exits.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: refresh
+  labels:
+    cserf/sidecar: "true"
+spec:
+  schedule: "0 4 * * *"
+  jobTemplate:
+    spec:
+      template:
+        spec:
+          restartPolicy: Never
+          containers:
+            - name: refresh
+              image: cserf:0.3.0
+              command:
+                - /bin/sh
+                - -c
+                - serf wait -service=web -alive=1 -timeout=1m && serf event -coalesce=false invalidate home

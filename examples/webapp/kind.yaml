@@ -1,0 +1,8 @@
+# Three workers, so that the tutorial can stop one.
+apiVersion: kind.x-k8s.io/v1alpha4
+kind: Cluster
+nodes:
+  - role: control-plane
+  - role: worker
+  - role: worker
+  - role: worker

@@ -1,0 +1,8 @@
+# The application of docs/tutorial.md.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - deployment.yaml
+  - cronjob.yaml
+components:
+  - ../../kubernetes/components/sidecar

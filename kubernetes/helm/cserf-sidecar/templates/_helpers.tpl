@@ -1,0 +1,150 @@
+{{/* This chart's values as JSON. Templates run in the parent's context, where the values are under the chart's name. The
+defaults are repeated because --reuse-values omits them when the dependency is new. */}}
+{{- define "cserf-sidecar.values" -}}
+{{- $values := deepCopy (index .Values "cserf-sidecar" | default dict) }}
+{{- $image := $values.image | default dict }}
+{{- range $key, $default := (include "cserf-sidecar.defaults" . | fromYaml).image }}
+{{- if kindIs "invalid" (index $image $key) }}{{ $_ := set $image $key $default }}{{ end }}
+{{- end }}
+{{- set $values "image" $image | toJson }}
+{{- end }}
+{{- define "cserf-sidecar.defaults" -}}
+image:
+  repository: cserf
+  tag: "0.3.0"
+  digest: ""
+  pullPolicy: IfNotPresent
+{{- end }}
+
+{{- define "cserf-sidecar.cluster" -}}
+{{ (include "cserf-sidecar.values" . | fromJson).cluster | default .Release.Name }}
+{{- end }}
+
+{{/* The base name of the Services, which must be a DNS label that starts with a letter. It differs from the names that
+the serf chart uses, so that one release can have both. */}}
+{{- define "cserf-sidecar.name" -}}
+{{- $name := replace "." "-" .Release.Name }}
+{{- if gt (len $name) 42 }}{{ $name = printf "%s-%s" (trunc 35 $name) (sha256sum .Release.Name | trunc 6) }}{{ end }}
+{{- printf "serf-sidecar-%s" $name }}
+{{- end }}
+
+{{/* Takes the image values and the global values. */}}
+{{- define "cserf-sidecar.image" -}}
+{{- $image := index . 0 }}
+{{- $defaultTag := (include "cserf-sidecar.defaults" . | fromYaml).image.tag }}
+{{- $repository := $image.repository }}
+{{- with (index . 1 | default dict).imageRegistry }}
+{{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") }}
+{{- end }}
+{{- if not $image.digest }}
+{{- printf "%s:%s" $repository ($image.tag | default $defaultTag) }}
+{{- else if has $image.tag (list "" $defaultTag) }}
+{{- printf "%s@%s" $repository $image.digest }}
+{{- else }}
+{{- fail (printf "cserf-sidecar.image.tag (%s) would be ignored, because image.digest is %s; set one of them to \"\"" $image.tag $image.digest) }}
+{{- end }}
+{{- end }}
+
+{{/* The agent's environment. Settings override the defaults, and extraEnv overrides both. */}}
+{{- define "cserf-sidecar.env" -}}
+{{- $values := include "cserf-sidecar.values" . | fromJson }}
+{{- $name := include "cserf-sidecar.name" . }}
+{{- $env := dict }}
+
+{{- $fields := dict "NODE_NAME" "metadata.name" "ADVERTISE" "status.podIP" "SERVICES" "metadata.annotations['cserf/services']" }}
+{{- $_ := merge $fields (dict "TAG_NAMESPACE" "metadata.namespace" "TAG_NODE" "spec.nodeName" "TAG_ZONE" "metadata.labels['topology.kubernetes.io/zone']") }}
+{{- range $tag, $label := $values.tagsFromLabels }}
+{{- $_ := set $fields (printf "TAG_%s" (upper $tag)) (printf "metadata.labels['%s']" $label) }}
+{{- end }}
+{{- range $key, $path := $fields }}
+{{- $_ := set $env (printf "SERF_AGENT_%s" $key) (dict "valueFrom" (dict "fieldRef" (dict "fieldPath" $path))) }}
+{{- end }}
+
+{{- $settings := dict "retry_join" (printf "%s-members|%s-join" $name $name) "label" (printf "%s/%s" .Release.Namespace (include "cserf-sidecar.cluster" .)) }}
+{{- $_ := merge $settings (dict "check_interval" "1s" "reconnect_timeout" "15m" "tombstone_timeout" "1h") }}
+{{- range $key, $value := $values.settings }}
+{{- if and (eq $key "mdns") (kindIs "map" $value) }}
+{{- range $inner, $value := $value }}{{ $_ := set $settings (printf "mdns_%s" $inner) $value }}{{ end }}
+{{- else if not (kindIs "invalid" $value) }}
+{{- $_ := set $settings $key $value }}
+{{- end }}
+{{- end }}
+{{- range $key, $value := $settings }}
+{{- /* Kubernetes expands $(NAME) and reduces $$ to $, which would change the command of an event handler. */}}
+{{- $text := include "cserf-sidecar.settingText" $value | replace "$" "$$" }}
+{{- $_ := set $env (printf "SERF_AGENT_%s" (upper $key)) (dict "value" $text) }}
+{{- end }}
+{{- with $env.SERF_AGENT_RPC_ADDR }}{{ $_ := set $env "SERF_RPC_ADDR" (deepCopy .) }}{{ end }}
+
+{{- range $values.extraEnv }}{{ $_ := unset $env .name }}{{ end }}
+{{- $list := list }}
+{{- range $variable, $entry := $env }}{{ $list = append $list (set $entry "name" $variable) }}{{ end }}
+{{- concat $list ($values.extraEnv | default list) | toYaml }}
+{{- end }}
+
+{{/* Formats a setting as an environment variable: lists and maps become JSON, with their scalars as strings. */}}
+{{- define "cserf-sidecar.settingText" -}}
+{{- if kindIs "slice" . }}
+{{- $elements := list }}
+{{- range . }}{{ $elements = append $elements (include "cserf-sidecar.settingText" .) }}{{ end }}
+{{- toJson $elements }}
+{{- else if kindIs "map" . }}
+{{- $entries := dict }}
+{{- range $key, $value := . }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $_ := set $entries $key (kindIs "map" $value | ternary $value (include "cserf-sidecar.settingText" $value)) }}
+{{- end }}
+{{- end }}
+{{- toJson $entries }}
+{{- else if not (kindIs "invalid" .) }}
+{{- ternary (toJson .) (toString .) (kindIs "float64" .) }}
+{{- end }}
+{{- end }}
+
+{{/* Applies the second map to the first as a JSON merge patch. Unlike `merge`, it honors false, 0 and null. */}}
+{{- define "cserf-sidecar.mergePatch" -}}
+{{- $target := index . 0 }}
+{{- range $key, $value := index . 1 }}
+{{- if kindIs "invalid" $value }}
+{{- $_ := unset $target $key }}
+{{- else if and (kindIs "map" $value) (kindIs "map" (index $target $key)) }}
+{{- include "cserf-sidecar.mergePatch" (list (index $target $key) $value) }}
+{{- else }}
+{{- $_ := set $target $key $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "cserf-sidecar.defaultContainer" -}}
+name: serf
+restartPolicy: Always
+ports:
+  - {name: serf-tcp, protocol: TCP, containerPort: 7946}
+  - {name: serf-udp, protocol: UDP, containerPort: 7946}
+  - {name: serf-http, protocol: TCP, containerPort: 7374}
+startupProbe:
+  httpGet: {path: /health/live, port: serf-http}
+  periodSeconds: 1
+  timeoutSeconds: 5
+  failureThreshold: 60
+livenessProbe:
+  httpGet: {path: /health/live, port: serf-http}
+  periodSeconds: 30
+  timeoutSeconds: 20
+  failureThreshold: 4
+lifecycle:
+  preStop:
+    exec:
+      command: [/app/serf, maint, -enable, -reason=terminating]
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 7946
+  runAsGroup: 7946
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+  seccompProfile: {type: RuntimeDefault}
+resources:
+  requests: {cpu: 10m, memory: 16Mi}
+  limits: {memory: 64Mi}
+{{- end }}

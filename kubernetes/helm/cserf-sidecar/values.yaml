@@ -1,0 +1,25 @@
+# Set these under the key `cserf-sidecar` in your chart's values.
+
+image:
+  # Image of the agent. global.imageRegistry replaces its registry.
+  repository: cserf
+  # Image tag.
+  tag: "0.3.0"
+  # Image digest (sha256:...), used instead of the tag.
+  digest: ""
+  # Image pull policy.
+  pullPolicy: IfNotPresent
+
+# Name of the Serf cluster. Releases in one namespace that use the same name form one cluster. Default: the release name.
+cluster: ""
+# Agent settings, in the same form as in a configuration file. Use `extraEnv` or `extraEnvFrom` for secrets.
+settings: {}
+# Tags copied from pod labels, as a map from tag name to label name. Example: {version: app.kubernetes.io/version}.
+tagsFromLabels: {}
+# Additional environment variables for the agent, in the form of a container's `env`.
+extraEnv: []
+# Secrets and ConfigMaps to load into the agent's environment, in the form of a container's `envFrom`.
+extraEnvFrom: []
+# Any other field of the agent's container, such as resources, securityContext or volumeMounts. It is merged over the
+# defaults, and a null removes a field.
+container: {}

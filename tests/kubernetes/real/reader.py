@@ -1,0 +1,36 @@
+"""Follows a page of the manual on the real cluster, as a reader would in one shell."""
+
+import re
+import subprocess
+
+from agents import OURS, REPOSITORY
+
+
+class Reader:
+    def __init__(self, namespace, page, directory):
+        """The commands run in `directory`, which stands in for the source tree, and use `namespace` by default."""
+        self.directory = directory
+        text = (REPOSITORY / page).read_text("utf-8")
+        self.commands = re.findall(r"(?m)^ *\$ (.*)$", text)
+        for name in ("kubernetes", "examples"):
+            (directory / name).symlink_to(REPOSITORY / name)
+        for path, content in re.findall(r"(?s)```yaml\n# (\S+)\n(.*?)```", text):
+            (directory / path).parent.mkdir(exist_ok=True)
+            (directory / path).write_text(content, "utf-8")
+        (directory / "bin").mkdir()
+        (directory / "bin/serf").symlink_to(OURS.path)
+        (directory / "shell-state").touch()
+        environment = namespace.cluster.environment
+        self.environment = {**environment, "PATH": f"{directory}/bin:{environment['PATH']}",
+                            "KUBECONFIG": f"{directory}/kubeconfig", "SERF_AGENT_ADVERTISE": "192.0.2.1"}
+        self.run(f"cp {environment['KUBECONFIG']} kubeconfig")
+        self.run(f"kubectl config set-context --current --namespace={namespace.name}")
+
+    def run(self, command):
+        """Returns the output of a command that must succeed. Its variables and functions carry over to the next one."""
+        script = f"set -a\n. ./shell-state\n{command}\n{{ export -p; declare -f; }} >shell-state"
+        done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], cwd=self.directory, env=self.environment,
+                              capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=300, check=False)
+        print(f"$ {command}\n{done.stdout[-1500:]}{done.stderr}", end="")
+        assert done.returncode == 0, f"{command}\n{done.stdout}{done.stderr}"
+        return done.stdout.strip()

@@ -1,0 +1,77 @@
+"""The chart refuses an upgrade whose pods could not gossip with the running ones, and allows the documented steps."""
+
+import pytest
+
+from manifests import must, parse, require_tools, tool
+from test_chart import CHART, KEYRING
+from test_manifests import members_policy, settings
+from tool_server import ToolServer, plural
+
+PLAIN_IN, PLAIN_OUT = (f"settings.encrypt_verify_{way}=false" for way in ("incoming", "outgoing"))
+
+
+@pytest.fixture(scope="module", autouse=True)
+def tools():
+    require_tools()
+
+
+class ServerWithRelease(ToolServer):
+    """Answers `lookup` with the objects of a release."""
+
+    running = ()
+
+    def answer(self, method, path, query, headers, sent):
+        for item in self.running:
+            if path.endswith(f"/{plural(item['kind'])}/{item['metadata']['name']}"):
+                return item
+        return super().answer(method, path, query, headers, sent)
+
+
+@pytest.fixture(scope="module")
+def upgrade(tmp_path_factory):
+    server = ServerWithRelease(tmp_path_factory.mktemp("server"))
+
+    def run(old, new):
+        server.running = parse(must("helm", "template", "my", CHART, "--namespace=default", f"--set={old}"))
+        return tool("helm", "template", "my", CHART, "--is-upgrade", f"--set={new}", *server.helm)
+    yield run
+    server.stop()
+
+
+@pytest.mark.parametrize("old, new, fix", [
+    ("", "gossip.port=8000", "gossip.previousPort=7946"),
+    (f"kind=DaemonSet,{KEYRING},gossip.port=8000", f"kind=DaemonSet,{KEYRING},gossip.previousPort=9000",
+     "gossip.previousPort=8000"),
+    ("", "label=other", "label_mode"),
+    ("", "settings.label_mode=accept", "label_mode"),
+    ("", KEYRING, "encrypt_verify_incoming"),
+    (KEYRING, f"{KEYRING},{PLAIN_IN},{PLAIN_OUT}", "encrypt_verify_incoming"),
+    (KEYRING, "", "encrypt_verify_incoming"),
+])
+def test_an_upgrade_that_would_stall_is_refused_with_the_fix(upgrade, old, new, fix):
+    done = upgrade(old, new)
+    assert done.returncode != 0 and fix in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("steps", [
+    ["", "gossip.port=8000,gossip.previousPort=7946", "gossip.port=8000"],
+    ["", "settings.label_mode=send", "settings.label_mode=accept", "settings.label_mode=accept,label=b",
+     "settings.label_mode=send,label=b", "label=b"],
+    ["", f"{KEYRING},{PLAIN_IN},{PLAIN_OUT}", f"{KEYRING},{PLAIN_IN}", KEYRING],
+    ["", "replicas=0", f"gossip.port=8000,label=b,{KEYRING}"],
+    ["", "updateStrategy.type=Recreate,gossip.port=8000"],
+], ids=["port", "label", "encryption", "scaled to zero", "recreate"])
+def test_the_documented_steps_are_allowed(upgrade, steps):
+    for old, new in zip(steps, steps[1:]):
+        done = upgrade(old, new)
+        assert done.returncode == 0, (old, new, done.stderr)
+
+
+@pytest.mark.parametrize("more", ["", "discovery=api", "settings.retry_join={a,b}", "settings.retry_join=a"])
+def test_the_previous_port_is_a_seed_and_is_allowed_by_the_policy(more):
+    def objects(*words):
+        return parse(must("helm", "template", "my", CHART, "--set=gossip.port=8000", f"--set={more}", *words))
+    during = objects("--set=gossip.previousPort=7946")
+    assert settings(during)["SERF_AGENT_RETRY_JOIN"] == settings(objects())["SERF_AGENT_RETRY_JOIN"] + "\nmy-serf-members:7946"
+    for direction in ("ingress", "egress"):
+        assert [entry["port"] for entry in members_policy(during)["spec"][direction][0]["ports"]] == [8000, 8000, 7946, 7946]

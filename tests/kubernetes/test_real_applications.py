@@ -1,0 +1,251 @@
+"""Applications with the sidecar on a real Kubernetes, and the commands of the tutorial and of docs/kubernetes.md.
+
+The nodes get the images only from the archives in dist/, as in a user's cluster."""
+
+import itertools
+import json
+import re
+import subprocess
+import threading
+import time
+import urllib.request
+
+import pytest
+
+from agents import REPOSITORY, wait_until
+from containers import version
+from real import cluster
+from real.namespace import Namespace
+from real.reader import Reader
+from test_sidecar import SELECTED, application_chart, write_kustomization
+
+IMAGE = f"cserf:{version()}"
+ARCHIVE = REPOSITORY / f"dist/cserf-image-{version()}.tar"
+WEBAPP_ARCHIVE = REPOSITORY / "dist/cserf-webapp.tar"
+
+
+@pytest.fixture(scope="module")
+def kubernetes(tmp_path_factory, private_network):
+    cluster.require()
+    if not ARCHIVE.exists() or not WEBAPP_ARCHIVE.exists():
+        pytest.skip("the image archives are missing: make image tutorial-image")
+    with cluster.running(tmp_path_factory.mktemp("kubernetes"), []) as started:
+        started.load(ARCHIVE)
+        started.load(WEBAPP_ARCHIVE)
+        yield started
+
+
+@pytest.fixture
+def namespace(kubernetes, request):
+    """Deleted afterward, so that its pods do not slow down the next test."""
+    made = Namespace(kubernetes, re.sub("_", "-", request.node.name)[5:45].strip("-"), "baseline")
+    yield made
+    print(made.kubectl("get", "pods,events", "--output=wide").stdout)
+    kubernetes.run("kubectl", "delete", "namespace", made.name, "--wait=false")
+
+
+# --- the sidecar ---
+
+# A web server that is ready while a file exists, and keeps running after SIGTERM until it is told to exit.
+SERVER = {"name": "web", "image": IMAGE, "command": [
+    "/bin/sh", "-c", "busybox httpd -p 8080 -h /tmp; until [ -e /tmp/exit ]; do sleep 0.2; done"]}
+
+
+def shop(replicas):
+    labels = {"app": "shop"}
+    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "shop", "labels": SELECTED}, "spec": {
+        "replicas": replicas, "selector": {"matchLabels": labels}, "template": {
+            "metadata": {"labels": labels, "annotations": {"cserf/services": "web=http://127.0.0.1:8080/ready"}},
+            "spec": {"containers": [SERVER]}}}}
+
+
+def member_seen_by(address, name):
+    with urllib.request.urlopen(f"http://{address}:7374/v1/members", timeout=5) as response:
+        return next((member for member in json.load(response)["members"] if member["name"] == name), {})
+
+
+def test_peers_follow_the_application(namespace, tmp_path, record_property):
+    namespace.must("apply", "-k", str(write_kustomization(tmp_path, [shop(2)])))
+    namespace.wait_rolled_out("deployment/shop")
+    pod, peer = namespace.pods("app=shop")
+    address = namespace.get("pod", peer)["status"]["podIP"]
+
+    def expect(what, condition):
+        began = time.monotonic()
+        wait_until(lambda: (condition(member := member_seen_by(address, pod)), member), 20, what)
+        record_property(f"seconds until {what}:", round(time.monotonic() - began, 1))
+
+    def has_state(state):
+        return lambda member: member.get("tags", {}).get("svc:web") == f"8080:{state}"
+    wait_until(lambda: has_state("failing")(member_seen_by(address, pod)), 20, "an application that is not ready is failing")
+    for command, state in (("touch", "passing"), ("rm", "failing"), ("touch", "passing")):
+        namespace.must("exec", pod, "--container=web", "--", command, "/tmp/ready")
+        expect(f"the peer sees {state}", has_state(state))
+
+    namespace.must("delete", "pod", pod, "--wait=false")
+    expect("a terminating pod is withdrawn", lambda member: member["status"] == "alive" and (
+        "serf:maint" in member["tags"] or has_state("maint")(member)))
+    namespace.kubectl("exec", pod, "--container=web", "--", "touch", "/tmp/exit")
+    expect("it has left", lambda member: member["status"] == "left")
+
+
+def test_jobs_finish_and_do_not_block_a_drain(namespace, tmp_path):
+    """With the component, and as a copy of the pod in overlays/sidecar, which has a disruption budget."""
+    def job(name, template, command, labels):
+        container = {"name": "work", "image": IMAGE, "command": ["/bin/sh", "-c", command]}
+        return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name, "labels": labels}, "spec": {"template": {
+            **template, "spec": {**template["spec"], "restartPolicy": "Never", "containers": [container],
+                                 "nodeSelector": {"kubernetes.io/hostname": "node-1"}}}}}
+    namespace.must("apply", "-k", "kubernetes/overlays/sidecar")
+    example = namespace.get("deployment", "serf-example")["spec"]["template"]
+    jobs = [job(f"{way}-{name}", template, command, labels)
+            for way, template, labels in (("component", {"spec": {}}, SELECTED), ("copy", example, {}))
+            for name, command in (("short", "/app/serf members"), ("long", "trap exit TERM; sleep 600 & wait"))]
+    namespace.must("apply", "-k", str(write_kustomization(tmp_path, jobs)))
+    namespace.must("wait", "--for=condition=complete", "job/component-short", "job/copy-short", "--timeout=150s")
+    namespace.must("wait", "--for=jsonpath={.status.ready}=1", "job/component-long", "job/copy-long", "--timeout=150s")
+    namespace.wait_rolled_out("deployment/serf-example")
+    try:
+        namespace.must("drain", "node-1", "--delete-emptydir-data", "--timeout=150s")
+    finally:
+        namespace.must("uncordon", "node-1")
+
+
+def helm(namespace, *words):
+    return namespace.cluster.run("helm", f"--namespace={namespace.name}", *words, "--wait", "--timeout=150s")
+
+
+def test_the_library_chart_forms_a_cluster(namespace, tmp_path):
+    chart = application_chart(tmp_path)
+    template = chart / "templates/deployment.yaml"
+    template.write_text(template.read_text("utf-8").replace("{name: shop, image: shop}", json.dumps(SERVER))
+                        .replace("\nspec:\n", "\nspec:\n  replicas: 2\n"), "utf-8")
+    done = helm(namespace, "install", "my", chart)
+    assert done.returncode == 0, done.stderr
+    pods = namespace.pods("app=shop")
+    wait_until(lambda: all(set(namespace.members(pod)) == set(pods) for pod in pods), 60, "the pods know each other")
+
+
+def test_the_gossip_port_of_a_release_can_change(namespace):
+    chart = ["my", "kubernetes/helm/serf", "--set=replicas=2,minReadySeconds=0"]
+    assert helm(namespace, "install", *chart).returncode == 0
+    assert "gossip.previousPort=7946" in helm(namespace, "upgrade", *chart, "--set=gossip.port=8000").stderr
+    done = helm(namespace, "upgrade", *chart, "--set=gossip.port=8000,gossip.previousPort=7946")
+    assert done.returncode == 0, done.stderr
+    namespace.wait_rolled_out("deployment/my-serf")
+    members = namespace.members(next(iter(namespace.wait_one_cluster()))).values()
+    assert {member["port"] for member in members if member["status"] == "alive"} == {8000}
+    assert not [member for member in members if member["status"] == "failed"]
+
+
+# --- the tutorial ---
+
+
+def follow_tutorial(reader, kubernetes):
+    """Returns {command: [output of each time]}. The fixture has done the work of make and kind, and cutting a node's
+    link stands in for pausing its container."""
+    outputs = {}
+    for command in reader.commands:
+        if command.startswith(("sudo make ", "kind ")):
+            assert all((REPOSITORY / path).exists() for path in re.findall(r"\S+/\S+", command)), command
+        elif command.startswith("docker "):
+            kubernetes.set_connected(reader.run("echo $NODE"), command.startswith("docker unpause"))
+        else:
+            outputs.setdefault(command, []).append(reader.run(command))
+        if command.startswith("kubectl rollout status"):
+            # A reader takes longer to type the next command than the checks take to pass.
+            wait_until(lambda: len(reader.run("kubectl exec deployment/webapp -c serf -- serf members -service=web")
+                                   .splitlines()) == 3, 30, "all replicas are healthy")
+    return outputs
+
+
+def test_the_tutorial_runs_as_written(kubernetes, namespace, tmp_path):
+    reader = Reader(namespace, "docs/tutorial.md", tmp_path)
+    try:
+        outputs = follow_tutorial(reader, kubernetes)
+    finally:
+        for node in kubernetes.nodes:
+            kubernetes.set_connected(node, True)
+    owner = reader.run("echo $OWNER")
+    first, cached, fresh = outputs["request $B /page/home"]
+    assert first == cached != fresh
+    assert outputs["kubectl logs $B -c webapp"][0].count("invalidated: home") == 2
+    assert [outputs[f"request ${pod} /report"][0].split()[0] for pod in "AB"] == [owner, owner]
+    assert " Ready " in outputs["kubectl get node $NODE"][0]
+    assert owner in outputs["kubectl exec $OTHER -c serf -- serf members -status=failed"][0]
+    assert re.match(rf"(?!{owner})webapp-\S+ ran the report", outputs["request $OTHER /report"][0])
+
+
+class Invalidator(threading.Thread):
+    """Invalidates the pages 0, 1, 2... on the ready pods in turn. Each is retried until it is accepted."""
+
+    def __init__(self, address):
+        super().__init__(daemon=True)
+        self.address, self.count, self.stopping = address, 0, threading.Event()
+
+    def run(self):
+        while not self.stopping.wait(0.1):
+            try:
+                urllib.request.urlopen(f"http://{self.address()}:8080/invalidate/{self.count}", b"", timeout=5).close()
+                self.count += 1
+            except OSError:
+                continue
+
+
+def test_a_rolling_update_loses_no_invalidation_without_a_reset(kubernetes, namespace, tmp_path, record_property):
+    namespace.must("apply", "-k", "examples/webapp")
+    namespace.wait_rolled_out("deployment/webapp")
+    followers, ready, turns = {}, [], itertools.count()
+
+    def observe():
+        """Starts following the log of each new pod, and updates the addresses that a load balancer would use."""
+        pods = {name: pod for name, pod in namespace.pods("app=webapp").items()
+                if any(status["ready"] for status in pod["status"].get("containerStatuses", []))}
+        ready[:] = [pod["status"]["podIP"] for pod in pods.values()]
+        for name in pods.keys() - followers.keys():
+            with open(tmp_path / name, "wb") as log:
+                followers[name] = subprocess.Popen(["kubectl", f"--namespace={namespace.name}", "logs", "--follow", name,
+                                                    "--container=webapp"], stdout=log, env=kubernetes.environment)
+        return pods
+
+    def runs_of(name):
+        """Returns the pages that a pod has invalidated, as one set per reset."""
+        parts = (tmp_path / name).read_text("utf-8").split("reset:")
+        return [set(map(int, re.findall(r"invalidated: (\d+)", part))) for part in parts]
+    old = observe()
+    sender = Invalidator(lambda: ready[next(turns) % len(ready)])
+    sender.start()
+    try:
+        namespace.must("rollout", "restart", "deployment/webapp")
+        wait_until(lambda: len(pods := observe()) == 3 and not pods.keys() & old.keys(), 150, "all pods are replaced")
+        final = sender.count + 10
+        wait_until(lambda: sender.count > final, 30, "more invalidations are sent")
+        sender.stopping.set()
+        sender.join()
+        for name in observe():
+            wait_until(lambda name=name: sender.count - 1 in runs_of(name)[-1], 30, f"{name} has the last invalidation")
+    finally:
+        sender.stopping.set()
+        for process in followers.values():
+            process.kill()
+            process.wait()
+    record_property("invalidations sent:", sender.count)
+    assert len(followers) == 6
+    for name in followers:
+        last = runs_of(name)[-1]
+        assert last and last == set(range(min(last), max(last) + 1)), name
+
+
+# --- docs/kubernetes.md ---
+
+# These need a registry or the Prometheus operator, or wait out a key rotation, which test_real_cluster.py covers.
+NOT_RUN = re.compile(r"sudo podman |make |.*/overlays/monitoring|kubectl (wait|logs) .*rotate-now")
+
+
+@pytest.mark.slow
+def test_the_kubernetes_page_runs_from_top_to_bottom(kubernetes, namespace, tmp_path):
+    kubernetes.add_volumes()
+    reader = Reader(namespace, "docs/kubernetes.md", tmp_path)
+    for command in itertools.filterfalse(NOT_RUN.match, reader.commands):
+        reader.run(command)
+    assert not namespace.get("deployments,statefulsets,cronjobs,services,secrets,persistentvolumeclaims")["items"]
