@@ -13,7 +13,7 @@ from containers import version
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools, tool
 from test_manifests import (HTTP_PORT, agent_of, check_discovery, check_exposure, check_grace,
                             check_policy, check_probes, check_replacing, check_rotation, check_spread,
-                            check_target_ports, check_timeouts, keys_of_the_agent, members_policy,
+                            check_target_ports, check_timeouts, filled_in, keys_of_the_agent, members_policy,
                             service_of, settings, workload)
 from test_pods import POD, for_this_machine
 
@@ -123,6 +123,7 @@ def test_a_custom_gossip_port_is_used_everywhere():
     for values in (settings(objects), settings(objects, "CronJob"),
                    {entry["name"]: entry.get("value") for entry in test["env"]}):
         assert values["SERF_AGENT_BIND"] == ":7947"
+        assert values["SERF_AGENT_ADVERTISE"] == "[$(SERF_POD_IP)]:7947"
 
 
 def test_the_times_of_a_rotation_can_be_chosen():
@@ -211,6 +212,7 @@ def check_settings(rendered, kind, tmp_path):
     for entry in agent_of(rendered, kind)["env"]:
         if "valueFrom" in entry:
             values[entry["name"]] = POD[entry["valueFrom"]["fieldRef"]["fieldPath"]]
+    values["SERF_AGENT_ADVERTISE"] = filled_in(values["SERF_AGENT_ADVERTISE"], values)
     values = for_this_machine(values, tmp_path)
     if "SERF_AGENT_RPC_ADDR" in values:
         values["SERF_AGENT_RPC_ADDR"] = f"unix:{tmp_path}/rpc.sock"

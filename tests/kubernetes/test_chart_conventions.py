@@ -59,6 +59,11 @@ def test_settings_mean_what_they_mean_in_a_configuration_file(tmp_path):
     check_same_as_a_file(settings(rendered(tmp_path, {"settings": SETTINGS})), tmp_path)
 
 
+def test_the_rotation_job_does_not_offer_the_members_services(tmp_path):
+    objects = rendered(tmp_path, {"settings": {"services": {"web": 8080}}}, *ROTATION)
+    assert [settings(objects, kind)["SERF_AGENT_SERVICES"] for kind in ("Deployment", "CronJob")] == ['{"web":"8080"}', ""]
+
+
 def test_pod_labels_become_tags(tmp_path):
     agent = agent_of(rendered(tmp_path, {"tagsFromLabels": {"version": "app.kubernetes.io/version", "zone": "rack"}}))
     fields = [(entry["name"], entry["valueFrom"]["fieldRef"]["fieldPath"]) for entry in agent["env"]]
@@ -113,7 +118,8 @@ def test_min_available_replaces_max_unavailable(tmp_path, minimum):
 
 def test_pod_values_apply_to_all_pods(tmp_path):
     values = {"terminationGracePeriodSeconds": 90, "schedulerName": "own", "runtimeClassName": "gvisor",
-              "dnsConfig": {"options": [{"name": "ndots", "value": "2"}]}, "hostAliases": [{"ip": "10.0.0.1", "hostnames": ["a"]}]}
+              "dnsConfig": {"options": [{"name": "ndots", "value": "2"}]},
+              "hostAliases": [{"ip": "10.0.0.1", "hostnames": ["a"]}]}
     pods = [pod_of(item)["spec"] for item in rendered(tmp_path, values, *ROTATION) if pod_of(item)]
     assert [{key: pod[key] for key in values} for pod in pods] == [values] * 3
 

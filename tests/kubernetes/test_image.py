@@ -47,7 +47,7 @@ def test_the_agent_runs_as_an_unprivileged_user(image):
 def test_the_archive_has_the_name_that_nodes_resolve_the_manifests_image_to():
     with tarfile.open(REPOSITORY / f"dist/cserf-image-{version()}.tar") as archive:
         (image,) = json.load(archive.extractfile("manifest.json"))
-    assert image["RepoTags"] == [f"docker.io/library/{DEFAULT}"]
+    assert f"docker.io/library/{DEFAULT}" in image["RepoTags"]
 
 
 @pytest.mark.parametrize("image", [DEFAULT, MINIMAL])

@@ -66,8 +66,8 @@ def test_everything_in_an_image_is_listed_and_has_its_license(layers, default_ro
     assert cserf["name"] == "cserf" and "Mozilla Public" in (root / "usr/share/doc/cserf/LICENSE").read_text("utf-8")
     # The linker's command line is independent of the list that the bill of materials is made from.
     link = re.search(r"(?m)^build serf: .*\n LINK_ARGS = (.*)", (REPOSITORY / "build-release/build.ninja").read_text("utf-8"))[1]
-    owners = subprocess.run(["dpkg-query", "--search", *re.findall(r"/usr/lib/\S+\.a\b", link)], capture_output=True,
-                            text=True, check=True).stdout
+    libraries = map(os.path.realpath, re.findall(r"/usr/lib/\S+\.a\b", link))
+    owners = subprocess.run(["dpkg-query", "--search", *libraries], capture_output=True, text=True, check=True).stdout
     names = {package["name"] for package in packages}
     assert {*re.findall(r"(?m)^[^:]+", owners), "libc6-dev", "ca-certificates"} <= names
     assert ("busybox-static" in names) == default

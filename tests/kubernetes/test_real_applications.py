@@ -40,7 +40,8 @@ def namespace(kubernetes, request):
     """Deleted afterward, so that its pods do not slow down the next test."""
     made = Namespace(kubernetes, re.sub("_", "-", request.node.name)[5:45].strip("-"), "baseline")
     yield made
-    print(made.kubectl("get", "pods,events", "--output=wide").stdout)
+    print(made.kubectl("get", "pods", "--output=wide").stdout)
+    print(made.kubectl("get", "events", "--field-selector=type=Warning").stdout)
     kubernetes.run("kubectl", "delete", "namespace", made.name, "--wait=false")
 
 
@@ -159,7 +160,7 @@ def follow_tutorial(reader, kubernetes):
     return outputs
 
 
-def test_the_tutorial_runs_as_written(kubernetes, namespace, tmp_path):
+def test_the_tutorial_runs_as_written(kubernetes, namespace, tmp_path, record_property):
     reader = Reader(namespace, "docs/tutorial.md", tmp_path)
     try:
         outputs = follow_tutorial(reader, kubernetes)
@@ -172,8 +173,9 @@ def test_the_tutorial_runs_as_written(kubernetes, namespace, tmp_path):
     assert outputs["kubectl logs $B -c webapp"][0].count("invalidated: home") == 2
     assert [outputs[f"request ${pod} /report"][0].split()[0] for pod in "AB"] == [owner, owner]
     assert " Ready " in outputs["kubectl get node $NODE"][0]
-    assert owner in outputs["kubectl exec $OTHER -c serf -- serf members -status=failed"][0]
-    assert re.match(rf"(?!{owner})webapp-\S+ ran the report", outputs["request $OTHER /report"][0])
+    record_property("seconds until the pod had failed:", next(
+        round(seconds, 1) for command, seconds in reader.seconds.items() if command.startswith("until ")))
+    assert re.match(rf"(?!{owner})webapp-\S+ ran the report", outputs["sleep 3; request $OTHER /report"][0])
 
 
 class Invalidator(threading.Thread):

@@ -13,8 +13,11 @@ from test_manifests import check_target_ports, workload
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f")
-# Corrections since the last release: the budget ignores the pods of Jobs, and the alerts have tests of their own.
-CORRECTED = re.compile(r"PodDisruptionBudget/.*/matchExpressions/.*|PrometheusRule/.*/(annotations/\w+|rules/2/expr)")
+# Changes since the last release: the budget ignores the pods of Jobs, the rotation job offers no services, a
+# custom gossip port is advertised, and the alerts have tests of their own.
+CORRECTED = re.compile(r"PodDisruptionBudget/.*/matchExpressions/.*|CronJob/.*/SERF_AGENT_SERVICES/.*|"
+                       r"PrometheusRule/.*/(annotations/\w+|rules/2/expr)")
+ADVERTISED = re.compile(r".*/env/SERF_(POD_IP|AGENT_ADVERTISE)/.*")
 
 
 @pytest.fixture(scope="module")
@@ -48,7 +51,8 @@ def test_released_values_make_the_same_objects(released, present, flavor):
         words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVORS[flavor]]
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
         assert not {path: (then.get(path), now.get(path)) for path in {*then, *now}
-                    if then.get(path) != now.get(path) and not CORRECTED.fullmatch(path)}
+                    if then.get(path) != now.get(path) and not CORRECTED.fullmatch(path)
+                    and not ("gossip.port" in " ".join(words) and ADVERTISED.fullmatch(path))}
 
 
 @pytest.mark.parametrize("release", RELEASES)

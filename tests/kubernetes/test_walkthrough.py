@@ -10,7 +10,8 @@ import yaml
 
 from agents import OURS, REPOSITORY, environment
 from containers import version
-from manifests import DIRECTORY, TOOLS, must, require_tools
+from manifests import DIRECTORY, TOOLS, must, parse, require_tools
+from test_manifests import agent_of
 
 PAGES = ("docs/kubernetes.md", "docs/containers.md", "docs/encryption.md", "docs/from-serf.md", "kubernetes/README.md",
          "kubernetes/helm/serf/README.md")
@@ -103,6 +104,17 @@ def test_the_kustomization_on_the_kubernetes_page_builds_where_it_is_saved(direc
     (directory / path).parent.mkdir()
     (directory / path).write_text(content, "utf-8")
     assert "SERF_AGENT_LOG_LEVEL: debug" in must("kubectl", "kustomize", (directory / path).parent)
+
+
+@pytest.mark.parametrize("resource, kind, field", [("base", "Deployment", "podIP"),
+                                                   ("overlays/daemonset", "DaemonSet", "hostIP")])
+def test_the_patch_for_another_gossip_port_advertises_it(directory, resource, kind, field):
+    patch = re.search(r"(?s)```yaml\n(patches:[^`]*SERF_POD_IP.*?)```", TEXT)[1].replace("Deployment", kind)
+    (directory / kind).mkdir()
+    (directory / kind / "kustomization.yaml").write_text(f"resources: [../kubernetes/{resource}]\n{patch}", "utf-8")
+    variables = agent_of(parse(must("kubectl", "kustomize", directory / kind)))["env"]
+    assert {"name": "SERF_POD_IP", "valueFrom": {"fieldRef": {"fieldPath": f"status.{field}"}}} in variables
+    assert [entry.get("value") for entry in variables if entry["name"] == "SERF_AGENT_ADVERTISE"] == ["[$(SERF_POD_IP)]:7947"]
 
 
 def test_the_tutorial_quotes_the_application():

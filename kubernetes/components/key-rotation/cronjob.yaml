@@ -84,6 +84,9 @@ spec:
                   value: /secret/keyring.json
                 - name: SERF_AGENT_KEYRING_FILE
                   value: /keyring/keyring.json
+                # The members' application does not run in this pod.
+                - name: SERF_AGENT_SERVICES
+                  value: ""
               ports:
                 - name: serf-tcp
                   protocol: TCP

@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import time
 
 from agents import OURS, REPOSITORY
 
@@ -10,6 +11,7 @@ class Reader:
     def __init__(self, namespace, page, directory):
         """The commands run in `directory`, which stands in for the source tree, and use `namespace` by default."""
         self.directory = directory
+        self.seconds = {}  # how long each command took
         text = (REPOSITORY / page).read_text("utf-8")
         self.commands = re.findall(r"(?m)^ *\$ (.*)$", text)
         for name in ("kubernetes", "examples"):
@@ -29,8 +31,10 @@ class Reader:
     def run(self, command):
         """Returns the output of a command that must succeed. Its variables and functions carry over to the next one."""
         script = f"set -a\n. ./shell-state\n{command}\n{{ export -p; declare -f; }} >shell-state"
+        began = time.monotonic()
         done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], cwd=self.directory, env=self.environment,
                               capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=300, check=False)
+        self.seconds[command] = time.monotonic() - began
         print(f"$ {command}\n{done.stdout[-1500:]}{done.stderr}", end="")
         assert done.returncode == 0, f"{command}\n{done.stdout}{done.stderr}"
         return done.stdout.strip()

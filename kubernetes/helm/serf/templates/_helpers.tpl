@@ -430,3 +430,16 @@ affinity:
     fieldRef:
       fieldPath: {{ index . 1 }}
 {{- end }}
+
+{{/* The advertised address. Takes the root context and the field with the IP address. Without a port, the agent
+advertises 7946 whatever it binds. The brackets are valid for both address families. */}}
+{{- define "serf.advertise" -}}
+{{- $port := int (index . 0).Values.gossip.port }}
+{{- if eq $port 7946 }}
+{{- include "serf.fieldVariable" (list "SERF_AGENT_ADVERTISE" (index . 1)) }}
+{{- else }}
+{{- include "serf.fieldVariable" (list "SERF_POD_IP" (index . 1)) }}
+- name: SERF_AGENT_ADVERTISE
+  value: "[$(SERF_POD_IP)]:{{ $port }}"
+{{- end }}
+{{- end }}

@@ -90,7 +90,7 @@ spec:
                     name: {{ include "serf.name" $ }}
               env:
                 {{- include "serf.fieldVariable" (list "SERF_AGENT_NODE_NAME" "metadata.name") | nindent 16 }}
-                {{- include "serf.fieldVariable" (list "SERF_AGENT_ADVERTISE" "status.podIP") | nindent 16 }}
+                {{- include "serf.advertise" (list $ "status.podIP") | nindent 16 }}
                 {{- include "serf.fieldVariable" (list "SERF_AGENT_TAG_NAMESPACE" "metadata.namespace") | nindent 16 }}
                 - name: SERF_AGENT_TAG_PURPOSE
                   value: key-rotation
@@ -113,6 +113,9 @@ spec:
                 - name: SERF_HTTP_ADDR
                   value: 127.0.0.1:{{ $.Values.http.port }}
                 {{- include "serf.keyringVariables" $ | nindent 16 }}
+                # The members' application does not run in this pod.
+                - name: SERF_AGENT_SERVICES
+                  value: ""
               ports:
                 {{- include "serf.gossipPorts" $ | nindent 16 }}
               # Holds back the command until the member has joined the cluster.

@@ -119,7 +119,7 @@ spec:
             {{- end }}
           env:
             {{- include "serf.fieldVariable" (list "SERF_AGENT_NODE_NAME" (ternary "spec.nodeName" "metadata.name" $node)) | nindent 12 }}
-            {{- include "serf.fieldVariable" (list "SERF_AGENT_ADVERTISE" (ternary "status.hostIP" "status.podIP" $node)) | nindent 12 }}
+            {{- include "serf.advertise" (list . (ternary "status.hostIP" "status.podIP" $node)) | nindent 12 }}
             {{- $fields := dict "namespace" "metadata.namespace" "node" "spec.nodeName" "zone" "metadata.labels['topology.kubernetes.io/zone']" }}
             {{- range $tag, $label := .Values.tagsFromLabels }}
             {{- $_ := set $fields $tag (printf "metadata.labels['%s']" $label) }}

@@ -41,7 +41,7 @@ spec:
           exit 1
       env:
         {{- include "serf.fieldVariable" (list "SERF_AGENT_NODE_NAME" "metadata.name") | nindent 8 }}
-        {{- include "serf.fieldVariable" (list "SERF_AGENT_ADVERTISE" "status.podIP") | nindent 8 }}
+        {{- include "serf.advertise" (list . "status.podIP") | nindent 8 }}
         - name: SERF_AGENT_LABEL
           value: {{ include "serf.clusterLabel" . | quote }}
         - name: SERF_AGENT_LABEL_MODE
