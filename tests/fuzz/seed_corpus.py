@@ -159,9 +159,9 @@ CORE["questions"] = core(bytes([14, 0, 0]) + chunk(b"deploy"), bytes([15 + 36, 0
                          bytes([17, 0, 0]) + chunk(b"fedcba9876543210"), WAIT, WAIT)
 # A second overlay member, to which events are forwarded immediately.
 CORE["overlay"] = core(packet(p.alive("friend", "10.0.0.3", versions=bytes([1, 69, 2, 2, 5, 5]))),
-                      bytes([14, 0, 0]) + chunk(b"deploy"), packet(DATAGRAMS["event"]),
-                      packet(DATAGRAMS["query"]), WAIT, packet(DATAGRAMS["dead"]),
-                      bytes([14, 0, 0]) + chunk(b"again"), WAIT)
+                       bytes([14, 0, 0]) + chunk(b"deploy"), packet(DATAGRAMS["event"]),
+                       packet(DATAGRAMS["query"]), WAIT, packet(DATAGRAMS["dead"]),
+                       bytes([14, 0, 0]) + chunk(b"again"), WAIT)
 CORE["keys"] = b"\x01\x01" + CORE["questions"][2:]
 # Eight commands before the driver takes the first effect, on a protocol without queries.
 CORE["crowd"] = b"\x75\x00" + (bytes([197, 0, 0]) + chunk(b"")) * 8

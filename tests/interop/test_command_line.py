@@ -380,6 +380,7 @@ def test_the_help_of_every_command_begins_with_its_usage(hashicorp_serf):
             continue
         ours, ref = (run(program, command, "-h") for program in BOTH)
         assert ours.stderr.splitlines()[0] == ref.stderr.splitlines()[0]
-    own = re.compile(r"(?m)^    (health|history|maint|render|rotate-key|status|wait|watch) +\S.*\n")  # commands that only cserf has
+    # The commands that only cserf has.
+    own = re.compile(r"(?m)^    (health|history|maint|render|rotate-key|status|wait|watch) +\S.*\n")
     assert own.findall(listed) == ["health", "history", "maint", "render", "rotate-key", "status", "wait", "watch"]
     assert run(SERF, "help").stderr == own.sub("", listed)

@@ -141,7 +141,7 @@ def test_both_kinds_record_the_same(mixed_cluster, tmp_path):
     paths = {program: tmp_path / program.kind for program in BOTH}
     savers = [mixed_cluster.grow(OURS, "saver-ours", f"-snapshot={paths[OURS]}")]
     savers.append(mixed_cluster.grow(SERF, "saver-ref", f"-snapshot={paths[SERF]}",
-                                      join=savers))
+                                     join=savers))
     leaver = mixed_cluster.grow(OURS, "leaver", join=savers[:1])
     killed = mixed_cluster.grow(OURS, "killed", join=savers[:1])
     assert leaver.interrupt() == 0
