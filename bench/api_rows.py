@@ -10,7 +10,8 @@ from typing import Any, Iterator
 
 from clusters import Agent, Cluster
 from row import Row
-from agents import listening, wait_until  # importing `clusters` has put tests/support on the path
+# This is in tests/support, which `clusters` has put on the path.
+from agents import listening, wait_until  # type: ignore
 
 PAYLOAD = b"x" * 32
 HEADERS = b" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer none\r\n"

@@ -7,6 +7,7 @@ import os
 import sys
 import threading
 import time
+from typing import Any
 
 cache: set[str] = set()
 peers: dict[str, str] = {}
@@ -21,7 +22,7 @@ def agent(method: str, path: str, body: str = "") -> http.client.HTTPResponse:
     return response
 
 
-def handle(record: dict) -> None:
+def handle(record: dict[str, Any]) -> None:
     match record:
         case {"event": "reset"}:  # invalidations may have been missed
             cache.clear()
