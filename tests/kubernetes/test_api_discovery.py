@@ -143,7 +143,7 @@ def test_lists_are_paginated_and_restart_when_the_continue_token_expires(pods):
     (api_server.endless(), "the answer is larger than the limit"),
     (api_server.hang(), "no answer within 10 s"),
     (api_server.redirect("https://127.0.0.1:1/"), "the API server says 307"),
-], ids=["500", "rubbish", "no list", "html", "cut", "endless", "hang", "redirect"])
+], ids=["500", "garbage", "no list", "html", "cut", "endless", "hang", "redirect"])
 def test_the_agent_outlives_a_server_that_fails(pods, fault, reason):
     pods.server.fault = fault
     first = pods.start("first")
