@@ -132,8 +132,9 @@ class Handler(BaseHTTPRequestHandler):
 
 def main() -> None:
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
-    for task in (watch, run_reports, ThreadingHTTPServer(ADDRESS, Handler).serve_forever):
-        threading.Thread(target=task, daemon=True).start()
+    threading.Thread(target=watch, daemon=True).start()
+    threading.Thread(target=run_reports, daemon=True).start()
+    threading.Thread(target=ThreadingHTTPServer(ADDRESS, Handler).serve_forever, daemon=True).start()
     signal.sigwait({signal.SIGTERM})
     time.sleep(2)  # Requests keep arriving until the Service has dropped this pod.
 

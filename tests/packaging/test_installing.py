@@ -6,6 +6,7 @@ import os
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import tempfile
 from pathlib import Path
@@ -120,7 +121,8 @@ def test_nothing_in_the_checkout_belongs_to_root_after_sudo_make(tree, place, ta
     add_tool(tree, tool, f"mkdir -p build/new dist && touch build/new/file && ln -s {outside} dist/link\n"
                          f"touch build/new/system && chown 42:42 build/new/system; {ending}")
     give_to_nobody(tree)
-    done = make(tree, target, start_new_session=True)
+    # A test run that was started in the background has SIGINT ignored, and make would inherit that.
+    done = make(tree, target, start_new_session=True, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
     assert (done.returncode == 0) == (ending == "exit 0"), done.stderr
     assert (tree / "build/new/file").exists() and not not_owned_by_nobody(tree)
     assert outside.stat().st_uid == 0
