@@ -18,7 +18,7 @@ from browser import CHROMIUM, Browser
 MARKUP = "<img src=x onerror=document.title=1>"
 HEADLINE = "document.querySelector('h1')?.textContent.replace(/ at [0-9:]+$/, '')"
 ROWS = "[...document.querySelectorAll('#rows tr:not(#details)')].map(row => row.cells[1].textContent)"
-LEVEL = "document.body.dataset.level"
+LEVEL = "document.body?.dataset.level"
 DIMMED = "getComputedStyle(document.querySelector('#data')).opacity < 1"
 FOCUS = "document.activeElement.textContent"
 VIEW = "document.querySelector('#view').selectedOptions[0].text"

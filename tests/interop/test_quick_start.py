@@ -31,8 +31,10 @@ def words(command):
 
 def output_of(command):
     """With standard error, as a terminal shows it."""
-    return subprocess.run(words(command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True,
-                          env=environment()).stdout
+    done = subprocess.run(words(command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
+                          env=environment())
+    assert done.returncode == ("did not report success" in done.stdout), done.stdout
+    return done.stdout
 
 
 def wait_for(command, wanted):
@@ -83,7 +85,8 @@ def test_the_samples_of_events_are_what_is_printed(start):
     text = (REPOSITORY / "docs/events.md").read_text("utf-8")
     for agent in AGENTS:
         start(agent + " -event-handler 'query:uptime=uptime -p' -event-handler 'query:check-disk="
-              '[ $SERF_SELF_NAME = db-1 ] && echo 41% used || { echo /data is full; exit 2; }' "'")
+              '[ $SERF_SELF_NAME = db-1 ] && echo 41% used || { echo /data is full; exit 2; }' "'"
+              " -event-handler 'user:deploy=[ $SERF_SELF_NAME = db-1 ] || exit 3'")
     samples = [step for block in re.findall(r"```console\n(.*?)```", text, re.DOTALL) for step in steps(block)]
     samples = [(command, output) for command, output in samples if output and command.startswith("serf ")]
     assert len(samples) >= 3
