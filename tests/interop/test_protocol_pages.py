@@ -93,12 +93,12 @@ def test_examples_of_compression_are_what_the_rules_give():
             assert p.compress(plain) == data, what
 
 
-def suspicion(multiplier, members, interval, accusers=0):
-    """memberlist.md, 7.6: shortest time, and time after more accusers, in seconds."""
+def suspicion(multiplier, members, interval, confirmations=0):
+    """memberlist.md, 7.6: shortest time, and time after more confirmations, in seconds."""
     wanted = multiplier - 2 if members - 2 >= multiplier - 2 else 0
     shortest = multiplier * math.floor(1000 * max(1, math.log10(members))) * interval / 1000
     longest = 6 * shortest
-    time = longest - (longest - shortest) * math.log(accusers + 1) / math.log(wanted + 1)
+    time = longest - (longest - shortest) * math.log(confirmations + 1) / math.log(wanted + 1)
     return shortest, max(shortest, math.floor(1000 * time) / 1000)
 
 
@@ -110,8 +110,8 @@ def test_formulas_give_the_values_of_the_page():
     assert shown == [[4 * math.ceil(math.log10(count + 1)) for count in counts],
                      [suspicion(4, count, 1)[0] for count in counts],
                      [30 * (math.ceil(math.log2(count) - 5) + 1 if count > 32 else 1) for count in counts]]
-    after = [f"{suspicion(4, 10, 1, accusers)[1]:g} s" for accusers in range(3)]
-    assert "it is {} at first, {} after one more accuser, and {} after two".format(*after) in text
+    after = [f"{suspicion(4, 10, 1, confirmations)[1]:g} s" for confirmations in range(3)]
+    assert "it is {} at first, {} after one confirmation, and {} after two".format(*after) in text
 
 
 class Coordinate:

@@ -27,8 +27,9 @@ def test_a_file_selects_only_itself():
 
 
 def test_a_module_includes_its_subdirectories_but_not_nested_modules():
+    assert set(select_sources("serf")[1]) >= set(sources("src/serf/events")) > set()
     paths = set(select_sources("agent")[1])
-    assert paths >= set(sources("src/agent/dns")) and not paths & set(sources("src/agent/config"))
+    assert "src/agent/agent.c" in paths and not paths & set(sources("src/agent/config"))
 
 
 @pytest.mark.parametrize("name, error", [("nothing", "is neither"), ("swim.h", "is neither"), ("meson.build", "ambiguous")])
