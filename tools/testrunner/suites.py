@@ -30,8 +30,9 @@ NO_AGENTS = ("test_chart.py", "test_compose.py", "test_dependencies.py", "test_i
              "test_real_cluster.py", "test_release.py", "test_release_arm64.py", "test_release_check.py",
              "test_source_rules.py", "test_release_armhf.py", "test_walkthrough.py", "test_chart_upgrades.py",
              "test_real_applications.py")
-# These files cannot use sanitizers, because they preload a library or measure something.
-PLAIN_AGENTS = ("test_clock.py", "test_documents.py", "test_persistent_files.py", "test_key_rotation.py", "test_pods.py")
+# These files cannot use sanitizers, because they preload a library, measure something, or would take ten minutes.
+PLAIN_AGENTS = ("test_clock.py", "test_documents.py", "test_persistent_files.py", "test_key_rotation.py", "test_pods.py",
+                "test_rpc_clients.py", "test_mechanisms.py")
 # These files mostly wait for protocol timers, and other tests cover the same code under sanitizers.
 SLOW = ("test_testcluster.py", "test_cluster_isolation.py", "test_cluster_reaping.py", "test_cluster_node_failures.py",
         "test_cluster_restarts.py", "test_cluster_rolling_update.py", "test_cluster_cold_start.py", "test_cluster_walkthrough.py",
