@@ -36,7 +36,7 @@ static struct span take_until(struct span *text, char delimiter)
 {
     const uint8_t *end = text->size > 0 ? memchr(text->data, delimiter, text->size) : NULL;
     struct span taken = end ? span_make(text->data, (size_t)(end - text->data)) : *text;
-    *text = span_from(*text, taken.size + 1);
+    *text = end ? span_from(*text, taken.size + 1) : SPAN_EMPTY;
     return taken;
 }
 
