@@ -7,7 +7,7 @@ from testcluster.flavors import API
 
 RECOVER_SECONDS = 120
 FAULTS = {"refuses": ("status", 403, "Forbidden", "no"),
-          "fails": ("status", 500), "hangs": ("hang",), "garbage": ("rubbish",),
+          "fails": ("status", 500), "hangs": ("hang",), "garbage": ("garbage",),
           "cut short": ("cut",)}
 
 
