@@ -34,7 +34,7 @@ check: ## quick tests that need no privileges: unit tests and simulations
 	@tools/install-packages build
 	@$(PYTHON) tools/run-tests unit sim
 
-test: ## the tests that CI runs, in about 15 minutes; installs what they need
+test: ## the tests that CI runs, in about 25 minutes; installs what they need
 	@tools/install-packages $(test_packages)
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests
