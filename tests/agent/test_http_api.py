@@ -222,8 +222,17 @@ def test_a_watcher_that_falls_behind_gets_a_reset_in_place_of_what_it_missed(age
         assert record["name"] == str(expected)
         expected += 1
     assert record == api.watch(last_id=absent.last_id).next() == {"event": "reset", "reason": "slow-client"}
-    api.ok("POST", "/v1/event/afterward")
-    assert slow.next()["name"] == "afterward"
+    # The kernel may have taken more of the stream during the flood. Then the reset came early, and further events
+    # follow it, but never with a gap that has no reset of its own.
+    while record.get("name") != "afterward":
+        if record["event"] == "reset":
+            expected = None
+            api.ok("POST", "/v1/event/afterward")
+        else:
+            assert expected in (None, int(record["name"]))
+            expected = int(record["name"]) + 1
+        record = slow.next()
+    assert expected in (None, 4000)
 
 
 def test_events_that_never_reached_the_agent_are_a_reset_whatever_the_filter(cluster, agent, tmp_path):
