@@ -81,7 +81,7 @@ static void find_foreign_seeds(const struct serf *serf, struct findings *finding
         findings_add(
             findings, FINDING_FOREIGN_SEED, false, unix_time_of(seed.since),
             (struct finding_members){0},
-            "An agent outside this cluster answers at the seed address %s, in place of %.*s",
+            "An agent outside this cluster answers at the seed address %s instead of %.*s",
             ENDPOINT_TEXT(&seed.address), SPAN_PRINT(seed.expected));
 }
 
