@@ -3,6 +3,7 @@
 
 #include "words.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -175,6 +176,7 @@ static enum api_parse_result read_chunk(struct api_parser *parser, struct span b
         parser->in_trailers = true;
         parser->offset += line_size;
     } else if (after.size >= size + 2) {
+        assert(after.data);
         if (!span_starts_with(span_from(after, size), "\r\n"))
             return refuse_malformed(request, "a chunk is longer than its size");
         if (!buffer_append(&parser->chunks, after.data, size))

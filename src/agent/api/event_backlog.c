@@ -6,6 +6,7 @@
 
 static void evict_oldest(struct event_backlog *backlog)
 {
+    assert(backlog->ring && backlog->oldest < backlog->next);
     struct backlog_record *record = backlog->ring[backlog->oldest++ % BACKLOG_RECORDS_MAX];
     backlog->bytes -= record->name.size + record->text.size;
     free(record);

@@ -6,6 +6,7 @@
 #include "network_check.h"
 #include "service_tags.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { TEXT_SIZE_MAX = 2048 };
@@ -265,6 +266,7 @@ static void take_over_check(struct checks *fresh, size_t index, struct checks *o
         return;
     }
     struct check *check = old->items[previous];
+    assert(check); /* Names are unique, so no check is taken over twice. */
     bool changed = !check_spec_equal(check->spec, &fresh->catalog.checks[index].spec);
     old->items[previous] = NULL;
     free_check(fresh->items[index]);

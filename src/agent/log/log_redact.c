@@ -21,6 +21,8 @@ static bool is_host_and_port(struct span authority)
 /* `rest` is the text after "://". Returns its userinfo with the "@", or an empty span. */
 static struct span userinfo_of(struct span rest)
 {
+    if (!rest.data)
+        return SPAN_EMPTY;
     struct span url = span_make(rest.data, length_before(rest, " \t\r\n\"'"));
     struct span authority = span_make(url.data, length_before(url, "/"));
     const uint8_t *at = authority.size > 0 ? memrchr(authority.data, '@', authority.size) : NULL;

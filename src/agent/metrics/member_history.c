@@ -5,6 +5,7 @@
 #include "array.h"
 #include "siphash.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
@@ -20,6 +21,7 @@ static bool has_key(const void *table, uint32_t item, const void *key)
 
 void member_history_fini(struct member_history *history)
 {
+    assert(history->entries || history->count == 0);
     if (history->entries)
         hash_index_fini(&history->index);
     for (uint32_t i = 0; i < history->count; i++)
