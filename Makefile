@@ -125,7 +125,7 @@ release-check: ## check versions and upgrade notes, then run the last release's 
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests released
 
-bench: ## benchmark against HashiCorp Serf, 20 minutes at most: make bench ROW=packets QUICK=1
+bench: ## benchmark against HashiCorp Serf, in about 20 minutes: make bench ROW=packets QUICK=1
 	@tools/install-packages build cluster bench
 	@bench/run $(if $(QUICK),--quick) $(if $(OUTPUT),--output $(OUTPUT)) $(ROW)
 

@@ -95,7 +95,7 @@ def percentile_99(values: list[float]) -> float:
 def latency_row(bench: Any) -> Row:
     scale = bench.scale
     with Cluster(bench.directory, bench.programs[0], scale.agents) as cluster, contextlib.ExitStack() as stack:
-        assert cluster.wait_agreement(bench.cutoff(scale.settle_cutoff)) is not None, "the cluster did not converge"
+        assert cluster.settle(bench.cutoff(scale.settle_cutoff)), "the cluster did not converge"
         wait_until(lambda: all(listening(agent.host, agent.rpc_port) for agent in cluster.agents),
                    scale.settle_cutoff, "all agents listen for clients")
         time.sleep(scale.quiet_seconds)

@@ -17,6 +17,7 @@ ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 
 import agents  # noqa: E402
+import rpc  # noqa: E402
 from processes import cpu_seconds  # noqa: E402
 
 EVENT = re.compile(rb"serf: EventMember(Join|Leave|Failed|Reap): (\S+)")
@@ -24,6 +25,7 @@ JOIN = b"EventMemberJoin"
 LOOK_SECONDS = 0.02      # between two looks at the logs
 LOOK_SHARE = 10          # and at least so many times the CPU time of a look
 READ_SIZE = 1 << 20
+REJOIN_SECONDS = 3       # how long settle() leaves convergence to gossip
 
 
 class Agent(agents.Agent):
@@ -161,6 +163,20 @@ class Cluster:
         waited = self.reader.wait(lambda reader: reader.all_know(len(self.agents)),
                                   max(0, seconds - spent))
         return None if waited is None else spent + waited
+
+    def settle(self, seconds):
+        """Waits for convergence where it is a precondition and not the measurement. Returns whether
+        the cluster converged in time. An agent that missed a join is made to join again, because
+        its next push/pull can be a minute away."""
+        count, deadline = len(self.agents), time.monotonic() + seconds
+        while self.reader.wait(lambda reader: reader.all_know(count), REJOIN_SECONDS) is None:
+            if time.monotonic() > deadline:
+                return False
+            for index, agent in enumerate(self.agents[1:], 1):
+                if self.reader.known(index) < count and agents.listening(agent.host, agent.rpc_port):
+                    with rpc.RpcClient(agent) as client:
+                        client.call("join", {"Existing": [self.agents[0].address], "Replay": False})
+        return True
 
     def cpu_seconds(self):
         return sum(agent.cpu_seconds for agent in self.agents)

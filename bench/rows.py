@@ -22,7 +22,7 @@ from traffic import (PEER_PORT, Traffic, address_of, exchange, exchange_of, exch
 
 SETTLE_SECONDS = 1
 START_SECONDS = 15
-JOIN_SECONDS = 60          # for an agent to log the members of one push/pull
+JOIN_SECONDS = 20          # for an agent to log the members of one push/pull
 CHUNK = 10_000             # members in one push/pull
 SOURCES = 10
 RATE = 5_000
@@ -390,7 +390,7 @@ def idle_rows(bench):
     def idle(program):
         bench.progress(program.kind)
         with Cluster(bench.directory, program, scale.agents) as cluster:
-            agreed = cluster.wait_agreement(bench.cutoff(scale.settle_cutoff)) is not None
+            agreed = cluster.settle(bench.cutoff(scale.settle_cutoff))
             time.sleep(scale.idle_pause)
             before, sent, start = cluster.cpu_seconds(), loopback_bytes(), time.monotonic()
             time.sleep(scale.idle_seconds)
@@ -497,7 +497,7 @@ def departure_times(bench, program, profile, count, cutoff, how):
     signal_number, event = how
     bench.progress(f"{program.kind} {profile}")
     with Cluster(bench.directory, program, scale.agents + count - 1, profile) as cluster:
-        agreed = cluster.wait_agreement(bench.cutoff(scale.settle_cutoff)) is not None
+        agreed = cluster.settle(bench.cutoff(scale.settle_cutoff))
         time.sleep(SETTLE_SECONDS)
         stay = list(range(len(cluster.agents)))
         while len(times) < count:

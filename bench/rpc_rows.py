@@ -173,7 +173,7 @@ def fifty(bench, program):
     scale = bench.scale
     bench.progress(program.kind)
     with Cluster(bench.directory, program, scale.agents) as cluster:
-        cluster.wait_agreement(bench.cutoff(scale.settle_cutoff))
+        cluster.settle(bench.cutoff(scale.settle_cutoff))
         time.sleep(SETTLE_SECONDS)
         with rpc.RpcClient(cluster.agents[0]) as client:
             asked = [seconds_to_last_ack(client, scale.agents, scale.query_seconds)
@@ -264,7 +264,7 @@ def singles(bench, program):
     scale = bench.scale
     bench.progress(program.kind)
     with Cluster(bench.directory, program, scale.agents) as cluster:
-        cluster.wait_agreement(bench.cutoff(scale.settle_cutoff))
+        cluster.settle(bench.cutoff(scale.settle_cutoff))
         for agent in cluster.agents:
             wait_until(partial(listening, agent.host, agent.rpc_port), scale.settle_cutoff,
                        f"{agent} listens for clients")
