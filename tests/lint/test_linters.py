@@ -1,25 +1,14 @@
 """Source files pass the usual linters, but for the older ones that not_linted.txt names."""
 
-import concurrent.futures
 import glob
 import os
 import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
+from linters import NOT_LINTED, ROOT, clang_tidy_findings, linted, run
 
-ROOT = Path(__file__).resolve().parents[2]
-PLACES = ("bench/**/*",  "examples/**/*", "src/**/*", "tests/**/*", "tools/*", "tools/sim/*",
-          "tools/testrunner/*")
-NOT_LINTED = {line for line in Path(__file__).with_name("not_linted.txt").read_text(encoding="utf-8").splitlines()
-              if not line.startswith("#")}
-PARTS = 4  # of the C files: all of them would keep the analyzer for a quarter of an hour on a busy machine
-
-
-def linted(is_language):
-    found = {path for place in PLACES for path in glob.glob(place, root_dir=ROOT, recursive=True)}
-    return sorted(path for path in found - NOT_LINTED if os.path.isfile(ROOT / path) and is_language(path))
+PARTS = 4  # of the C files, so that the test runner can shard this file
 
 
 def is_python(path):
@@ -28,14 +17,6 @@ def is_python(path):
     with open(ROOT / path, "rb") as file:
         first = file.readline(80)
     return first.startswith(b"#!") and b"python" in first
-
-
-def run(tool, *arguments):
-    program = shutil.which(tool, path="/usr/bin")
-    if not program:
-        pytest.skip(f"{tool} is not installed: tools/install-packages lint")
-    return subprocess.run([program, *arguments], cwd=ROOT, capture_output=True, text=True, check=False,
-                          env={**os.environ, "MYPYPATH": "tools"})
 
 
 def test_the_list_of_older_files_names_only_files_that_exist():
@@ -71,18 +52,7 @@ def test_workflows_pass_actionlint():
 
 
 @pytest.mark.parametrize("part", range(PARTS))
-@pytest.mark.parametrize("without", [
-    pytest.param("-clang-analyzer-*", id="quick"),
-    pytest.param("-bugprone-*", id="analyzer", marks=pytest.mark.slow)])  # seconds for each file
-def test_c_files_pass_clang_tidy(tmp_path, without, part):
-    if not (ROOT / "build/compile_commands.json").is_file():
-        pytest.skip("clang-tidy needs to know how files are compiled: make")
-    shutil.copy(ROOT / "build/compile_commands.json", tmp_path)  # `make install` writes it anew
-    files = linted(lambda path: path.endswith(".c") and not path.startswith("tests/fuzz/"))
-    assert "src/base/address_text.c" in files
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = list(pool.map(
-            lambda path: run("clang-tidy", f"--checks={without}", "-p", tmp_path, "--quiet", path),
-            files[part::PARTS]))
-    findings = [result.stdout for result in results if result.returncode != 0]
-    assert not findings, "".join(findings)
+def test_c_files_pass_clang_tidy(tmp_path, part):
+    """test_static_analyzer.py runs the slow checks."""
+    findings = clang_tidy_findings(tmp_path, "-clang-analyzer-*", part, PARTS)
+    assert not findings, findings

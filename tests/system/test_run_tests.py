@@ -212,3 +212,12 @@ def test_slow_tests_run_only_in_test_all(tree, monkeypatch):
 def test_a_stage_that_builds_nothing_ends_with_its_count(tree):
     add_tool(tree, "mutate")
     assert run(tree, "mutate").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
+
+
+def test_the_static_analyzer_runs_only_in_its_own_stage(tree):
+    write(tree, "test_other.py", "def test_a():\n    pass\n")
+    (tree / "tests/lint").mkdir()
+    (tree / "tests/lint/test_static_analyzer.py").write_text(
+        "import pytest\n\n@pytest.mark.parametrize('part', range(10))\ndef test_a(part):\n    pass\n")
+    assert run(tree, "suites").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
+    assert run(tree, "analyzer").stdout.endswith("\n10 passed, 0 failed, 0 skipped\n")

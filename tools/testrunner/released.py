@@ -21,7 +21,7 @@ NOT_OF_THE_PROGRAM = (
     "test_library_install.py", "test_linters.py", "test_manifests.py", "test_manuals.py", "test_packages.py",
     "test_protocol_pages.py", "test_quick_start.py", "test_real_cluster.py", "test_release.py", "test_release_arm64.py",
     "test_run_tests.py", "test_scenarios.py", "test_simulator.py", "test_source_rules.py", "test_walkthrough.py",
-    "test_written_settings.py")
+    "test_static_analyzer.py", "test_written_settings.py")
 # The tests of 0.2.0 assume that all of these are in build/kubernetes-tools if the first one is.
 KUBERNETES_TOOLS = ("bin/kubectl", "bin/helm", "node_modules")
 

@@ -1,0 +1,41 @@
+"""Selects the files that the linters check, and runs a linter on them."""
+
+import concurrent.futures
+import glob
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+PLACES = ("bench/**/*", "examples/**/*", "src/**/*", "tests/**/*", "tools/*", "tools/sim/*", "tools/testrunner/*")
+NOT_LINTED = {line for line in Path(__file__).with_name("not_linted.txt").read_text(encoding="utf-8").splitlines()
+              if not line.startswith("#")}
+
+
+def linted(is_language):
+    found = {path for place in PLACES for path in glob.glob(place, root_dir=ROOT, recursive=True)}
+    return sorted(path for path in found - NOT_LINTED if os.path.isfile(ROOT / path) and is_language(path))
+
+
+def run(tool, *arguments):
+    program = shutil.which(tool, path="/usr/bin")
+    if not program:
+        pytest.skip(f"{tool} is not installed: tools/install-packages lint")
+    return subprocess.run([program, *arguments], cwd=ROOT, capture_output=True, text=True, check=False,
+                          env={**os.environ, "MYPYPATH": "tools"})
+
+
+def clang_tidy_findings(directory, checks, part, parts):
+    """Returns what clang-tidy reports for one of `parts` shares of the C files. `checks` modifies .clang-tidy."""
+    if not (ROOT / "build/compile_commands.json").is_file():
+        pytest.skip("clang-tidy needs to know how files are compiled: make")
+    shutil.copy(ROOT / "build/compile_commands.json", directory)  # `make install` rewrites the original.
+    files = linted(lambda path: path.endswith(".c") and not path.startswith("tests/fuzz/"))
+    assert "src/base/address_text.c" in files
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        results = pool.map(lambda path: run("clang-tidy", f"--checks={checks}", "-p", directory, "--quiet", path),
+                           files[part::parts])
+        return "".join(result.stdout + result.stderr for result in results if result.returncode != 0)
