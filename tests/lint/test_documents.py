@@ -211,29 +211,21 @@ def test_a_limit_of_the_source_is_the_one_that_its_page_gives():
     assert shown == {name: value_of(name, text) if name.isupper() else int(settings[name]) for name in shown}
 
 
-FIGURES = {"binary size, stripped": "binary, stripped",
-           "memory after startup": "PSS of a fresh agent, alone, its file just written",
-           "CPU per minute, idle, 50 members": "CPU per minute of an agent in an idle 50-node cluster",
-           "cold start until 100 agents converge": "100 agents until all know all",
-           "time to detect a crash (50 members)": "killed agent until 50 nodes know, median of 7",
-           "time to deliver an event (50 members)": "event to 50 nodes, idle: last",
-           "time to spread a leave (50 members, worst of ten)": "worst of 10 leaves in 50 nodes, lan"}
-
-
-def figures(page, row):
-    """Of cserf and of Serf, with the number of their digits; of a range, the last one counts."""
-    cells = read(page).partition(f"\n| {row} ")[2].split("|")[1:3]
-    found = [re.search(r"([\d.]+) (MB|m?s) *$", cell) for cell in cells]
-    return [(float(match[1]) / (1000 if match[2] == "ms" else 1), len(match[1].replace(".", "").lstrip("0"))) for match in found]
+def figures(text):
+    """Returns the rows that have a figure for cserf and for Serf, as {label: [(number, unit), (number, unit)]}."""
+    rows = re.findall(r"(?m)^\| ([^|]+) \| (\d[\d.,]*) ?(\S*) \| (\d[\d.,]*) ?(\S*) \|$", text)
+    return {label: [(ours, our_unit), (serf, serf_unit)] for label, ours, our_unit, serf, serf_unit in rows}
 
 
 def test_the_figures_of_the_first_page_are_the_measured_ones():
-    rows = re.findall(r"(?m)^\| (\w.*?) \|", read("README.md").partition("\n## Figures\n")[2].partition("\n## ")[0])
-    assert rows == list(FIGURES)
-    for row in rows:
-        measured = figures("docs/performance.md", FIGURES[row])
-        assert [f"{number:.{digits}g}" for number, digits in figures("README.md", row)] == \
-            [f"{number:.{digits}g}" for (number, _), (_, digits) in zip(measured, figures("README.md", row))], row
+    """The README may round them."""
+    section = read("README.md").partition("\n## Figures\n")[2].partition("\n## ")[0]
+    headlines, measured = figures(section), figures(read("docs/performance.md"))
+    assert len(headlines) == section.count("\n|") - 2 > 0
+    for label, shown in headlines.items():
+        rounded = [(f"{float(number.replace(',', '')):,.{len(short.partition('.')[2])}f}", unit)
+                   for (number, unit), (short, _) in zip(measured[label], shown)]
+        assert shown == rounded, label
 
 
 def literals():
