@@ -255,6 +255,23 @@ TEST(old_failures_do_not_hide_the_other_side_of_a_partition)
     }
 }
 
+TEST(partition_probe_is_logged_as_a_reconnect_only_when_it_is_answered)
+{
+    struct serf_config config = network_config();
+    config.reconnect_interval = SECONDS(800); /* The test ends before the first periodic one. */
+    struct network *network = network_new(1);
+    struct host *host = start(network, 0, &config);
+    host_join(network, start(network, 1, &config), "10.0.0.1");
+    network_run(network, SECONDS(10));
+    network_kill(network, &network->hosts[1]);
+    network_run(network, SECONDS(300));
+    assert_false(host_logged(host, "attempting reconnect"));
+    start(network, 1, &config);
+    assert_true(network_run_until(network, SECONDS(110), network_agrees));
+    assert_int_equal(host_logged_times(host, "attempting reconnect to m2 10.0.0.2:7946"), 1);
+    network_free(network);
+}
+
 static void count_datagrams_to_first(void *context, const struct host *from,
                                      const struct effect *effect)
 {

@@ -29,7 +29,7 @@ enum {
 enum probe_purpose {
     PROBE_FOR_RECONNECT,
     PROBE_FOR_REJOIN,    /* it belongs to the sweep */
-    PROBE_FOR_PARTITION, /* a single ping, which is not logged */
+    PROBE_FOR_PARTITION, /* a single ping, which is logged only if it is answered */
 };
 
 struct reconnect_probe {
@@ -213,11 +213,16 @@ static bool is_failed(const void *context, uint32_t member)
     return record->in_serf && record->status == STATUS_FAILED;
 }
 
-static void reconnect_to(struct serf *serf, struct span name, const struct endpoint *to)
+static void log_reconnect(struct serf *serf, struct span name, const struct endpoint *to)
 {
     char text[ENDPOINT_TEXT_SIZE];
     serf_log(serf, LOG_LEVEL_INFO, "serf: attempting reconnect to %.*s %s", SPAN_PRINT(name),
              endpoint_text(to, text));
+}
+
+static void reconnect_to(struct serf *serf, struct span name, const struct endpoint *to)
+{
+    log_reconnect(serf, name, to);
     if (serf_uses(serf, SERF_MECHANISM_IDENTITY_PROBE))
         start_probe(serf, name, to, PROBE_FOR_RECONNECT);
     else
@@ -357,6 +362,8 @@ void reconnect_probe_done(struct serf *serf, uint32_t id, bool answered)
     } else if (probe->purpose == PROBE_FOR_REJOIN) {
         rejoin_peer(serf, probe);
     } else {
+        if (probe->purpose == PROBE_FOR_PARTITION)
+            log_reconnect(serf, atom_span(probe->name), &probe->address);
         uint64_t timeout = serf->config.swim.tcp_timeout;
         swim_join(serf->swim, &probe->address, timeout, timeout);
     }
