@@ -223,6 +223,24 @@ TEST(other_cluster_at_a_seed_address_is_reported_and_not_joined)
     network_free(network);
 }
 
+/* With these intervals, a probe can still be in progress when the next round begins. */
+TEST(other_cluster_at_a_seed_address_is_reported_with_a_short_reconnect_interval)
+{
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        struct serf_config config = network_config();
+        config.reconnect_interval = SECONDS(1 + seed / 2);
+        struct network *network = network_new(seed);
+        form(network, &config, literal_seeds, BY_RETRY_JOIN);
+        stop_seed_nodes(network);
+        network_start(network, 0, "x1", NULL);
+        network_start(network, 1, "x2", NULL);
+        network_run(network, SECONDS(60));
+        for (uint32_t i = SEEDS; i < MEMBERS; i++)
+            assert_int_equal(count_foreign_seeds(&network->hosts[i]), SEEDS);
+        network_free(network);
+    }
+}
+
 TEST(seed_node_that_has_left_but_keeps_running_is_joined_rarely)
 {
     struct network *network = network_new(5);

@@ -7,7 +7,7 @@
 #include <assert.h>
 
 enum {
-    THOROUGH_ROUNDS = 4, /* every so many probes use TCP too, and look for a foreign node */
+    THOROUGH_PROBES = 4, /* every so many probes use TCP too, and look for a foreign node */
     LOOKUP_ROUNDS = 8,   /* host names are resolved again once per reconnect_interval */
     FOREIGN_PAUSE = 15,  /* rounds; each probe by name is a warning in the foreign node's log */
     ANSWERS_MAX = 7,     /* doublings of the pause after a join that did not bring the member */
@@ -235,16 +235,16 @@ void seed_members_round(struct serf *serf)
         any_missing |= is_missing(serf, entry);
     if (!any_missing || serf->retry_join.watch || !serf_uses(serf, SERF_MECHANISM_SEED_PROBE))
         return;
-    uint32_t round = ++serf->seed_members.rounds;
-    if (round % LOOKUP_ROUNDS == 0)
+    if (++serf->seed_members.rounds % LOOKUP_ROUNDS == 0)
         retry_join_look_up(serf);
     struct atom *displaced = pick_displaced(serf);
     struct seed_member *entry = pick_entry(serf, displaced != NULL);
     if (!entry)
         return;
     entry->wanted = intern_retain(entry->known.name ? entry->known.name : displaced);
-    bool thorough =
-        serf->config.swim.tcp_pings && (entry->foreign_since > 0 || round % THOROUGH_ROUNDS == 0);
+    /* Probes are counted, not rounds: one that lasts two rounds could miss every fourth round. */
+    bool is_due = ++entry->probes % THOROUGH_PROBES == 0;
+    bool thorough = serf->config.swim.tcp_pings && (entry->foreign_since > 0 || is_due);
     start_probe(serf, entry, thorough ? SEED_PROBE_ANYBODY : SEED_PROBE_QUICK);
 }
 

@@ -33,6 +33,7 @@ struct seed_member {
     bool listed;                /* the configured seed nodes include this address */
     uint64_t foreign_since;     /* when another agent first answered there, or 0 */
     uint32_t answers;           /* since the member was last live, each followed by a join */
+    uint32_t probes;            /* since the member was last live */
     uint32_t pause;             /* rounds to skip */
 
     /* The probe in progress. */
