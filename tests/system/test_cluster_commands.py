@@ -106,11 +106,11 @@ def test_boot_prints_the_walk_through(cluster):
     assert any("serf: EventMemberJoin: " + name in line for line in lines)
 
 
-def test_the_first_replica_is_refused_at_first_and_still_found_by_the_second(cluster):
+def test_the_first_replica_finds_nobody_and_is_still_found_by_the_second(cluster):
     cluster.up("--replicas", "1")
     name = cluster.replicas()[0]
-    # The service leads nowhere until half a second after a replica's start.
-    assert "connection refused" in cluster.log(name)
+    # The service refuses connections for half a second after the replica's start, and then leads to the replica itself.
+    wait_for(lambda: "all join addresses lead to this node" in cluster.log(name), "it has reached only itself")
     cluster.must("scale", "2")
     assert cluster.look()["one_cluster"]
 
@@ -252,4 +252,4 @@ def test_wrong_words_are_refused_with_a_reason(cluster):
     assert many.returncode == 1 and "0 to 100" in many.stderr
     mistyped = cluster.command("scael", "3")
     assert mistyped.returncode == 2
-    assert "'scale'" in mistyped.stderr and "supervise" not in mistyped.stderr
+    assert re.search("choose from .*scale", mistyped.stderr) and "supervise" not in mistyped.stderr
