@@ -2,11 +2,14 @@
 
 import json
 import re
+import resource
 import selectors
 import socket
 import stat
 import threading
 import time
+
+import pytest
 
 import protocol
 from agents import AGREE_SECONDS, OURS, environment, run, wait_until
@@ -18,6 +21,18 @@ BATCH = 250
 DESCRIPTORS = 1024  # the usual default of RLIMIT_NOFILE
 EVENTS_MAX = 20000
 DROPPING = r"\[WARN\] agent\.ipc: Dropping (event|logs) to ipc\.client: "
+
+
+@pytest.fixture
+def many_descriptors():
+    """Raises the soft limit of this process, which for an ordinary user is too low for the clients' sockets."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    needed = 4 * DESCRIPTORS
+    if hard < needed:
+        pytest.skip(f"the hard limit of open files is below {needed}")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, needed), hard))
+    yield
+    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 class Listener:
@@ -119,6 +134,7 @@ def test_clients_that_never_read_use_bounded_memory_and_do_not_affect_others(clu
     assert cluster.failures_logged() == []
 
 
+@pytest.mark.usefixtures("many_descriptors")
 def test_leaked_connections_do_not_lock_out_new_clients(cluster):
     agent = cluster.prepare(OURS, "leaked", log_level="info")
     agent.launcher = ["prlimit", f"--nofile={DESCRIPTORS}"]
@@ -147,6 +163,7 @@ def test_leaked_connections_do_not_lock_out_new_clients(cluster):
         connection.close()
 
 
+@pytest.mark.usefixtures("many_descriptors")
 def test_an_agent_serves_more_clients_than_its_soft_limit_of_descriptors(cluster):
     limit = cluster.directory / "limit"
     agent = cluster.prepare(OURS, "busy", f"-event-handler=user=ulimit -n > {limit}")
