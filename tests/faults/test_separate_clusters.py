@@ -94,4 +94,5 @@ def test_labeled_traffic_is_rejected_by_a_cluster_without_a_label(cluster, progr
         assert agent.log_lines('discarding packet with unacceptable label "blue"')
         assert agent.log_lines('discarding stream with unacceptable label "blue"')
     else:
-        agent.wait_log(r"\[ERR\] memberlist: .*244")  # Serf buffers its log until its startup is complete
+        # Serf buffers its log until its startup is complete. 0.9.4 takes a label for the unknown message type 244.
+        agent.wait_log(r"\[ERR\] memberlist: .*(244|unacceptable label)")
