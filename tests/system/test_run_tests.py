@@ -61,6 +61,13 @@ def test_failures_are_reported_at_once_and_can_be_rerun_alone(tree):
     assert run(tree, "failed").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
 
 
+def test_a_file_that_cannot_be_imported_is_rerun_as_a_whole(tree):
+    write(tree, "test_one.py", "import no_such_module\n")
+    assert run(tree, "suites").returncode == 1
+    write(tree, "test_one.py", "def test_first():\n    pass\n\ndef test_second():\n    pass\n")
+    assert run(tree, "failed").stdout.endswith("\n2 passed, 0 failed, 0 skipped\n")
+
+
 def test_a_failure_is_not_retried_without_a_stall(tree):
     write(tree, "test_once.py", """
 from pathlib import Path

@@ -117,7 +117,9 @@ def read_junit(report: str, path: str, rerun: str, tally: Tally, output: str) ->
         skipped = case.find("skipped")
         failed = next((found for kind in ("failure", "error") if (found := case.find(kind)) is not None), None)
         if failed is not None:
-            tally.fail(f"{path}: {name}", f"{rerun}::{name}", "" if tally.failures else output)
+            # Collection errors and pytest's internal errors are reported as cases too, but cannot be selected by name.
+            is_test = case.get("classname") not in ("", "pytest")
+            tally.fail(f"{path}: {name}", f"{rerun}::{name}" if is_test else rerun, "" if tally.failures else output)
             tally.failures[-1].reason = " ".join(failed.get("message", "").split())
         elif skipped is not None:
             tally.skips.append((f"{path}: {name}", skipped.get("message") or "no reason given"))
