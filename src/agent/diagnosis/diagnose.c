@@ -299,7 +299,7 @@ static void find_failures(struct survey *survey)
     if (isolated || partition.lost > 0)
         findings_set_fix(survey->findings, FINDING_FAILED,
                          "Check the network of this agent first: a member that it cannot reach may "
-                         "be healthy. Otherwise start the agent there again.");
+                         "be healthy. Otherwise restart the failed agent.");
 }
 
 static void find_member_problems(const struct survey *survey)
@@ -613,7 +613,7 @@ static void find_local_problems(const struct survey *survey)
                      "This agent is not getting enough CPU time");
     if (is_recent(node->last_stall, RECENT_NS))
         findings_add(findings, FINDING_PAUSED, false, unix_time_of(node->last_stall), no_members,
-                     "This agent stood still for %.1f s",
+                     "This agent stalled for %.1f s",
                      (double)node->stalls.recent[(node->stalls.count - 1) % MEASUREMENTS_KEPT] /
                          (double)NANOSECONDS_PER_S);
     if (waiting > LONG_QUEUE)

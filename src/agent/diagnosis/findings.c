@@ -56,8 +56,8 @@ static const char *const fixes[FINDING_KINDS] = {
                         "between the two sides.",
     [FINDING_FAILED_TOGETHER] = "Look for what they share, such as power, a switch or a rollout. "
                                 "Agents that are still running rejoin once they are reachable.",
-    [FINDING_FAILED] = "Start the agent there again, or check its network. To remove a member for "
-                       "good: `serf force-leave -prune NAME`.",
+    [FINDING_FAILED] = "Restart the failed agent, or check its network. To remove it permanently, "
+                       "run `serf force-leave -prune NAME`.",
     [FINDING_FLAPPING] = "Look for CPU throttling, high load or packet loss on that machine.",
     [FINDING_UDP_BLOCKED] = "Check that firewalls and port mappings pass the gossip port for UDP "
                             "as well as TCP, in both directions.",
@@ -112,7 +112,7 @@ static const char *const fixes[FINDING_KINDS] = {
         "Check the seed addresses, and that their agents run and can be reached over TCP. To "
         "join another one: `serf join ADDRESS`.",
     [FINDING_CHECK_FAILING] =
-        "Repair what the check tests, or correct the check and reload the agent.",
+        "Fix the reported problem, or correct the check and reload the agent.",
     [FINDING_SERVICE_FAILING] = "`serf status -all` shows why each check fails.",
     [FINDING_MAINTENANCE] = "When the work is done, run `serf maint -disable` there, with "
                             "`-service=NAME` for a service.",

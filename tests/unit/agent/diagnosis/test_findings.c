@@ -18,7 +18,7 @@ TEST(urgent_findings_are_written_first_with_copies_of_their_names)
     assert_starts_with(
         buffer_text(&out),
         "[{\"kind\":\"failed\",\"urgent\":true,\"since\":\"1970-01-01T00:01:00Z\","
-        "\"what\":\"2 failed\",\"members\":[\"web-1\"],\"count\":2,\"remedy\":\"Start ");
+        "\"what\":\"2 failed\",\"members\":[\"web-1\"],\"count\":2,\"remedy\":\"Restart ");
     assert_contains(buffer_text(&out), "},{\"kind\":\"slow\",\"urgent\":false,\"since\":null,"
                                        "\"what\":\"slow\",\"members\":[],\"count\":0,");
     assert_int_equal(findings.counts[FINDING_SLOW], 1);
