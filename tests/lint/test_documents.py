@@ -219,7 +219,7 @@ def figures(text):
 
 def test_the_figures_of_the_first_page_are_the_measured_ones():
     """The README may round them."""
-    section = read("README.md").partition("\n## Figures\n")[2].partition("\n## ")[0]
+    section = read("README.md").partition("\n## Performance\n")[2].partition("\n## ")[0]
     headlines, measured = figures(section), figures(read("docs/performance.md"))
     assert len(headlines) == section.count("\n|") - 2 > 0
     for label, shown in headlines.items():
