@@ -38,8 +38,12 @@ class Restarts:
         path = self.directory / "runs"
         return path.read_text().splitlines() if path.exists() else []
 
-    def wait_for(self, run):
-        wait_until(lambda: (run in self.runs(), self.runs()), 30, f"the run {run}")
+    def runs_by_event(self):
+        """Keeps only the order of each event's handlers, because a live event can overtake those that are fetched."""
+        return sorted(self.runs(), key=lambda run: run.split()[1])
+
+    def wait_for(self, *runs):
+        wait_until(lambda: (set(runs) <= set(self.runs()), self.runs()), 30, f"the runs {runs}")
 
 
 @pytest.fixture
@@ -59,8 +63,8 @@ def test_after_a_kill_only_the_interrupted_handler_runs_again(restarts):
     # Neither the order of the handlers nor their filters are part of their identity.
     restarts.start(restarts.blocking_handler("slow"), restarts.handler("first", "user:deploy"),
                    restarts.handler("last"))
-    restarts.wait_for("last 2")
-    assert restarts.runs() == ["first 1", "slow 1", "slow 1", "last 1", "slow 2", "first 2", "last 2"]
+    restarts.wait_for("last 1", "last 2")
+    assert restarts.runs_by_event() == ["first 1", "slow 1", "slow 1", "last 1", "slow 2", "first 2", "last 2"]
 
 
 def test_a_script_that_is_configured_twice_runs_twice_across_a_kill(restarts):
@@ -86,6 +90,6 @@ def test_a_graceful_restart_repeats_no_handler_and_misses_no_event(restarts, sto
     restarts.unblock()
     restarts.send("3")
     restarts.start(*handlers)
-    restarts.wait_for("last 3")
-    assert restarts.runs() == ["slow 1", "last 1", "slow 2", "last 2", "slow 3", "last 3"]
+    restarts.wait_for("last 1", "last 2", "last 3")
+    assert restarts.runs_by_event() == ["slow 1", "last 1", "slow 2", "last 2", "slow 3", "last 3"]
     assert not restarts.agent.log_lines("Missed at least")
