@@ -51,6 +51,14 @@ uint32_t local_next_sequence(struct swim *swim)
     return local->sequence;
 }
 
+void local_randomize_sequence(struct swim *swim)
+{
+    struct local_member *local = &swim->local_member;
+    if (!local->sequence_is_randomized)
+        local->sequence += (uint32_t)random_below(&swim->core->random, UINT32_MAX / 2);
+    local->sequence_is_randomized = true;
+}
+
 uint32_t local_health(const struct swim *swim)
 {
     return swim->local_member.health;

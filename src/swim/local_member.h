@@ -14,6 +14,7 @@ enum local_leave_stage {
 struct local_member {
     uint32_t sequence; /* the last sequence number used in a ping */
     uint32_t health;   /* 0 is healthy; probes take (health + 1) probe intervals */
+    bool sequence_is_randomized;
     enum local_leave_stage leave_stage;
 };
 
@@ -34,6 +35,12 @@ void local_raise_incarnation(struct swim *swim, uint32_t above);
 
 /* Returns a new sequence number for a ping. It is never 0. */
 uint32_t local_next_sequence(struct swim *swim);
+
+/* Moves the sequence numbers to a random range. Call it when another member advertises our address:
+ * we then receive its acks, which carry only a number, and both of us have counted from 1. Later
+ * calls do nothing, so that no number in use can come up again. Starting at a random number would
+ * instead make every ping and ack larger. */
+void local_randomize_sequence(struct swim *swim);
 
 uint32_t local_health(const struct swim *swim);
 

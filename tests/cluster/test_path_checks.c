@@ -255,6 +255,25 @@ TEST(an_unreachable_advertised_address_is_named_with_the_real_source)
     }
 }
 
+/* n0 receives the acks for n1's pings, and must not take them for answers to its own. */
+TEST(a_member_that_advertises_the_address_of_another_is_unreachable)
+{
+    for (uint64_t seed = 0; seed < 4 * SEEDS; seed++) {
+        struct network *network = network_new(seed);
+        struct serf_config config = network_config();
+        config.swim.path_checks = true;
+        start(network, 0, true);
+        network_kill(network, network_start(network, 1, "n1", &config));
+        start(network, 2, true);
+        network_move(network, &network->hosts[1], "10.0.0.1");
+        put_behind_nat(network);
+        host_join(network, network_start(network, 1, "n1", &config), "10.0.0.3");
+        run_allowing(network, 45, PATH_UNREACHABLE);
+        assert_int_equal(count_reporters(network), 3);
+        network_free(network);
+    }
+}
+
 TEST(a_problem_ends_when_its_member_leaves)
 {
     struct network *network = form(1, 4);
