@@ -13,7 +13,7 @@ import pytest
 
 import protocol
 from agents import AGREE_SECONDS, OURS, environment, run, wait_until
-from rpc import RpcClient
+from rpc import RpcClient, RpcError
 
 CLIENTS = 200
 UNREAD_MIB = 1  # buffered by the agent per client (RPC_UNREAD_SIZE_MAX)
@@ -101,6 +101,19 @@ class Readers:
         assert self.problem is None, self.problem
 
 
+def send_event(client, name):
+    """Retries while the send queue is full, because a fast machine can exceed event_bandwidth."""
+    def accepted():
+        try:
+            client.call("event", {"Name": name, "Payload": b"x" * 440, "Coalesce": False})
+        except RpcError as error:
+            if "event_bandwidth" not in str(error):
+                raise
+            return False
+        return True
+    wait_until(accepted, AGREE_SECONDS, f"the event {name} is accepted")
+
+
 def test_clients_that_never_read_use_bounded_memory_and_do_not_affect_others(cluster):
     agent = cluster.grow(OURS, "asked", log_level="info")
     cluster.grow(OURS, "other", join=[agent])
@@ -114,8 +127,7 @@ def test_clients_that_never_read_use_bounded_memory_and_do_not_affect_others(clu
     with RpcClient(agent, AGREE_SECONDS) as sender:
         while sent < EVENTS_MAX and dropping < 3:
             for _ in range(BATCH):
-                sender.call("event", {"Name": f"load-{sent:06}", "Payload": b"x" * 440,
-                                      "Coalesce": False})
+                send_event(sender, f"load-{sent:06}")
                 sent += 1
             readers.wait(sent)
             dropping = len(agent.log_lines(DROPPING))
