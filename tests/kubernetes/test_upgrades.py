@@ -3,6 +3,7 @@ objects, no immutable field changes, and Services lead to the members before, du
 
 test_real_cluster.py performs upgrades and rollbacks on a real cluster."""
 
+import json
 import re
 import shutil
 
@@ -43,8 +44,15 @@ def flattened(text):
     return found
 
 
+def without_captions(item):
+    return {key: value for key, value in item.items() if key not in ("title", "description", "legendFormat")}
+
+
 def rendered(chart, *words):
-    return flattened(must("helm", "template", "my", chart, "--namespace=prod", *words))
+    """The dashboard's captions may be reworded, but its UID, panels and queries are compared."""
+    objects = flattened(must("helm", "template", "my", chart, "--namespace=prod", *words))
+    return {path: json.loads(value, object_hook=without_captions) if path.endswith("-dashboard/data/serf.json") else value
+            for path, value in objects.items()}
 
 
 @pytest.fixture(scope="module")
