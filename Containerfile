@@ -1,7 +1,7 @@
 # The container images, for `podman build` and `docker build`:
 #
-#     podman build --tag cserf:0.3.0 .
-#     podman build --tag cserf:0.3.0-minimal --target minimal .
+#     podman build --tag cserf:0.4.0 .
+#     podman build --tag cserf:0.4.0-minimal --target minimal .
 #
 # `make image` builds both from Debian's packages alone, without a registry. docs/containers.md
 # lists their contents.
