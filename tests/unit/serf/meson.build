@@ -6,6 +6,7 @@ foreach name : [
     'test_members',
     'test_name_conflict',
     'test_push_pull_state',
+    'test_queues',
     'test_serf_calls',
     'test_serf_effects',
   ]
@@ -20,5 +21,6 @@ test('test_out_of_memory', executable('test_out_of_memory', 'test_out_of_memory.
 
 subdir('events')
 subdir('join')
+subdir('overlay')
 subdir('queries')
 subdir('snapshot')

@@ -1,8 +1,5 @@
 foreach name : [
     'test_evicted_events',
-    'test_overlay',
-    'test_overlay_repair',
-    'test_queues',
     'test_user_events_awaited',
     'test_user_events_gaps',
   ]

@@ -1,0 +1,7 @@
+foreach name : [
+    'test_overlay',
+    'test_overlay_repair',
+  ]
+  test(name, executable(name, name + '.c', dependencies: core_fixtures),
+    suite: 'serf', timeout: 300)
+endforeach
