@@ -355,6 +355,7 @@ static bool open_http(struct agent *agent, const struct endpoint *address, struc
         .event_payloads = &agent->config.http_event_payloads,
         .context = agent,
         .unready_reason = unready_reason,
+        .member_list = member_list_for_api,
         .local_health = agent_local_health,
         .stats = agent_stats,
         .metric_sources = agent_metric_sources,

@@ -15,6 +15,7 @@ import pytest
 
 import protocol
 from agents import AGREE_SECONDS, OURS, listening, next_host, next_port, process_state, run, wait_until
+from http_api import Api
 from prometheus import parse_page
 
 
@@ -66,8 +67,7 @@ def test_members_and_stats_match_the_command_line(cluster):
     cluster.wait_all_alive()
     listed = {member["name"]: member for member in web.json("/v1/members")["members"]}
     for member in listed.values():
-        assert {"since", "failures"} <= member.keys()
-        del member["since"], member["failures"]
+        del member["since"], member["failures"], member["ip"], member["healthy"], member["services"]
     assert listed == agent.members()
     stats, info = web.json("/v1/stats"), agent.info()
     assert stats["agent"] == info["agent"] and stats["serf"]["members"] == "2"
@@ -77,6 +77,17 @@ def test_members_and_stats_match_the_command_line(cluster):
     assert web.ask("/v1/members", "HEAD")[1] == ""
     assert web.ask("/nowhere")[0] == 404
     assert web.ask("/metrics", "POST")[0] == 405
+
+
+def test_both_addresses_describe_a_member_alike(cluster):
+    agent, web = start(cluster, "-tag=svc:web=8080:passing:2", "-tag=health=failing")
+    agent.wait_log("Received event: member-join")  # fixes the time in "since"
+    listed = web.json("/v1/members")
+    assert listed == Api(agent).ok("GET", "/v1/members")
+    assert (listed["self"], listed["member_list"]) == (agent.name, "usable")
+    member, = listed["members"]
+    assert member["since"] and (member["failures"], member["healthy"]) == (0, False)
+    assert member["services"] == {"web": {"port": 8080, "weight": 2, "state": "failing"}}
 
 
 def announce_members(agent, count):

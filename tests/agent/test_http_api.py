@@ -6,6 +6,7 @@ import json
 import re
 import socket
 import subprocess
+import unittest.mock
 import urllib.parse
 
 import pytest
@@ -98,6 +99,7 @@ def test_members_are_selected_by_service_and_tag(cluster, agent, api):
     everybody = api.ok("GET", "/v1/members")
     assert (everybody["self"], everybody["member_list"], names(everybody["members"])) == ("a", "usable", list("abc"))
     assert api.ok("GET", "/v1/members?service=WEB")["members"] == [{
+        "protocol": agent.members()["b"]["protocol"], "since": unittest.mock.ANY, "failures": 0,
         "name": "b", "addr": b.address, "port": b.port, "ip": b.host, "status": "alive", "healthy": True,
         "tags": {"role": "web-2", "svc:web": "8080:passing:3"},
         "services": {"web": {"port": 8080, "weight": 3, "state": "passing"}}}]

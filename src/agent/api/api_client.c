@@ -103,9 +103,8 @@ void api_respond_empty(struct api_client *client)
     write_head(client, 204, NULL, "");
 }
 
-void api_respond_json(struct api_client *client, struct buffer *body)
+void api_respond_json(struct api_client *client, const struct buffer *body)
 {
-    buffer_append_u8(body, '\n');
     if (body->failed)
         api_respond_error(client, API_ERROR_UNAVAILABLE, "out of memory");
     else

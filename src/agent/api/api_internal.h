@@ -121,8 +121,8 @@ void api_client_resume(struct api_client *client);
 
 /* Sends a 204 response. */
 void api_respond_empty(struct api_client *client);
-/* Sends a 200 response with a newline after `body`, or an error if the buffer has failed. */
-void api_respond_json(struct api_client *client, struct buffer *body);
+/* Sends a 200 response with `body`, or an error if the buffer has failed. */
+void api_respond_json(struct api_client *client, const struct buffer *body);
 void api_respond_error(struct api_client *client, enum api_error error, const char *message);
 void api_respond_wrong_method(struct api_client *client, const char *allowed);
 /* Sends the head of a 200 response that lasts until the connection is closed. */
@@ -141,8 +141,6 @@ void api_route(struct api_client *client, const struct api_request *request);
 /* Responds with the reason why the core has refused to send a message. `limit` names the setting
  * that limits its size. */
 void api_respond_not_sent(struct api_client *client, struct buffer *error, const char *limit);
-/* Writes the fields "self" and "member_list". */
-void api_write_view(struct api_server *server, struct json_writer *json);
 
 /* --- api_watch.c --- */
 

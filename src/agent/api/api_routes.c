@@ -12,6 +12,7 @@
 #include "host_check.h"
 #include "json_reader.h"
 #include "list.h"
+#include "member_lists.h"
 #include "peer_selection.h"
 #include "rendezvous.h"
 #include "words.h"
@@ -69,15 +70,6 @@ bool api_admit(struct api_client *client, const struct api_request *request)
 
 /* --- members and owners --- */
 
-void api_write_view(struct api_server *server, struct json_writer *json)
-{
-    struct member_view self;
-    serf_local_member(node_serf(server->config.node), &self);
-    json_field_string(json, "self", self.name);
-    json_field_text(json, "member_list",
-                    member_list_state_name(server->config.member_list(server->config.context)));
-}
-
 /* Returns false after responding with an error. */
 static bool select_peers(struct api_call *call, struct peer_selection *selection)
 {
@@ -88,24 +80,26 @@ static bool select_peers(struct api_call *call, struct peer_selection *selection
     return false;
 }
 
+static bool selects_peer(const void *selection, const struct member_view *member)
+{
+    return peer_is_selected(selection, member);
+}
+
 static void run_members(struct api_call *call)
 {
-    struct api_server *server = call->client->server;
+    const struct api_server_config *config = &call->client->server->config;
     SCOPED(peer_selection_fini) struct peer_selection selection = {0};
     BUFFER(body, RPC_RESPONSE_SIZE_MAX);
-    struct json_writer json = json_writer_make(&body, JSON_STYLE_COMPACT);
-    struct member_view member;
     if (!select_peers(call, &selection))
         return;
-    json_begin_object(&json);
-    api_write_view(server, &json);
-    json_key(&json, "members");
-    json_begin_array(&json);
-    for (uint32_t at = 0; serf_next_member(node_serf(server->config.node), &at, &member);)
-        if (peer_is_selected(&selection, &member))
-            peer_write(&json, &member);
-    json_end_array(&json);
-    json_end_object(&json);
+    struct member_list list = {.kind = MEMBER_LIST_STATUS,
+                               .serf = node_serf(config->node),
+                               .metrics = config->metrics,
+                               .state = config->member_list(config->context),
+                               .selects = selects_peer,
+                               .selection = &selection};
+    while (member_list_write_chunk(&list, &body))
+        continue;
     api_respond_json(call->client, &body);
 }
 
@@ -141,11 +135,12 @@ static void run_owner(struct api_call *call)
     json_field_text(&json, "member_list", member_list_state_name(state));
     json_key(&json, "owner");
     if (found)
-        peer_write(&json, &owner);
+        member_write(&json, &owner);
     else
         json_write_null(&json);
     json_field_bool(&json, "is_self", found && span_equal(owner.name, self.name));
     json_end_object(&json);
+    buffer_append_u8(&body, '\n');
     api_respond_json(call->client, &body);
 }
 

@@ -15,6 +15,7 @@
 
 #include "http_streams.h"
 #include "list.h"
+#include "member_lists.h"
 #include "peer_selection.h"
 
 #include <stdlib.h>
@@ -195,7 +196,7 @@ static bool write_peer(struct api_watcher *watcher, struct json_writer *json, ui
 {
     BUFFER(text, RECORD_SIZE_MAX);
     struct json_writer object = json_writer_make(&text, JSON_STYLE_COMPACT);
-    peer_write(&object, member);
+    member_write(&object, member);
     uint64_t digest = siphash(&watcher->client->server->digest_key, buffer_span(&text));
     struct known_peer *peer = number_map_find(&watcher->peers, slot);
     if (peer && peer->digest == digest)
@@ -265,7 +266,7 @@ static void send_members(struct api_watcher *watcher)
     uint32_t slot;
     struct json_writer json = begin_record(&out, "members");
     watcher->member_list = server->config.member_list(server->config.context);
-    api_write_view(server, &json);
+    member_list_write_view(&json, node_serf(server->config.node), watcher->member_list);
     json_key(&json, "members");
     json_begin_array(&json);
     while (serf_next_change(node_serf(server->config.node), &watcher->changes, &slot, &member))

@@ -1,7 +1,6 @@
 /* Tags are matched by the RPC server's filter, and services by wire/service_tags.h. */
 #include "peer_selection.h"
 
-#include "member_lists.h"
 #include "service_tags.h"
 
 bool tag_parameters_read(const struct api_arguments *arguments,
@@ -58,26 +57,4 @@ bool peer_is_selected(const struct peer_selection *selection, const struct membe
         return true;
     struct member_health health = member_health_of_meta(true, member->meta);
     return member_health_serves(&health, selection->service);
-}
-
-void peer_write(struct json_writer *json, const struct member_view *member)
-{
-    struct member_health health =
-        member_health_of_meta(member->status == STATUS_ALIVE, member->meta);
-    json_begin_object(json);
-    member_write_fields(json, member);
-    json_field_text(json, "ip", ADDRESS_TEXT(&member->endpoint));
-    json_field_bool(json, "healthy", health.healthy);
-    json_key(json, "services");
-    json_begin_object(json);
-    for (struct service service; member_health_next_service(&health, &service);) {
-        json_key_span(json, service.name);
-        json_begin_object(json);
-        json_field_uint(json, "port", service.port);
-        json_field_uint(json, "weight", service.weight);
-        json_field_text(json, "state", health_state_name(service.state));
-        json_end_object(json);
-    }
-    json_end_object(json);
-    json_end_object(json);
 }

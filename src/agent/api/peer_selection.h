@@ -1,4 +1,4 @@
-/* Selects a client's peers by the parameters `service` and `tag`, and writes them as JSON.
+/* Selects a client's peers by the parameters `service` and `tag`.
  *
  * A peer is a live member that matches both. The rules are those of the -service and -tag flags, so
  * that an application and `serf watch -first -key` choose the same owner for a key. */
@@ -6,7 +6,6 @@
 #define API_PEER_SELECTION_H
 
 #include "api_request.h"
-#include "json_writer.h"
 #include "members_filter.h"
 
 struct peer_selection {
@@ -27,9 +26,5 @@ bool peer_selection_init(struct peer_selection *selection, const struct api_argu
 void peer_selection_fini(struct peer_selection *selection);
 
 bool peer_is_selected(const struct peer_selection *selection, const struct member_view *member);
-
-/* Writes a member as an object: the fields of `serf members -format=json`, its IP address, its
- * health and its services. */
-void peer_write(struct json_writer *json, const struct member_view *member);
 
 #endif

@@ -152,18 +152,21 @@ static void get_stats(struct http_api *api, struct http_exchange *exchange, stru
 static void respond_list(struct http_api *api, struct http_exchange *exchange,
                          enum member_list_kind kind)
 {
-    struct member_list *list =
-        member_list_new(kind, api->config.serf, &api->config.metrics->members);
-    if (list)
-        http_respond_chunked(exchange, JSON_TYPE, member_list_write_chunk, list);
-    else
+    struct member_list *list = malloc(sizeof *list);
+    if (!list) {
         respond_text(exchange, 500, "out of memory");
+        return;
+    }
+    *list = (struct member_list){.kind = kind,
+                                 .serf = api->config.serf,
+                                 .metrics = api->config.metrics,
+                                 .state = api->config.member_list(api->config.context)};
+    http_respond_chunked(exchange, JSON_TYPE, member_list_write_chunk, list);
 }
 
 static void get_members(struct http_api *api, struct http_exchange *exchange, struct span query)
 {
     (void)query;
-    agent_metrics_time(api->config.metrics); /* adjusts the history if the wall clock was set */
     respond_list(api, exchange, MEMBER_LIST_STATUS);
 }
 

@@ -16,6 +16,7 @@
 #include "diagnosis.h"
 #include "flags.h"
 #include "log.h"
+#include "member_list_state.h"
 #include "metric_page.h"
 #include "text_map.h"
 
@@ -38,6 +39,7 @@ struct http_api_config {
     void *context;
     /* Returns NULL if the agent is ready. */
     const char *(*unready_reason)(void *context);
+    enum member_list_state (*member_list)(void *context);
     void (*local_health)(void *context, struct local_health *health);
     /* Appends the sections of `serf info`, as a msgpack map of maps of strings. */
     void (*stats)(void *context, struct buffer *out);

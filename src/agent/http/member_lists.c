@@ -4,18 +4,9 @@
 #include "coordinate.h"
 #include "protocol_version.h"
 #include "serf_message.h"
-
-#include <stdlib.h>
+#include "service_tags.h"
 
 enum { CHUNK_SIZE = 16 * 1024 }; /* a chunk ends with the member that reaches this size */
-
-struct member_list {
-    enum member_list_kind kind;
-    const struct serf *serf;
-    const struct member_history *history;
-    struct json_writer json; /* keeps the nesting from one chunk to the next */
-    uint32_t position;       /* for serf_next_member */
-};
 
 static void write_tags(struct json_writer *json, struct span meta)
 {
@@ -30,6 +21,20 @@ static void write_tags(struct json_writer *json, struct span meta)
     json_end_object(json);
 }
 
+static void write_services(struct json_writer *json, struct member_health health)
+{
+    json_begin_object(json);
+    for (struct service service; member_health_next_service(&health, &service);) {
+        json_key_span(json, service.name);
+        json_begin_object(json);
+        json_field_uint(json, "port", service.port);
+        json_field_uint(json, "weight", service.weight);
+        json_field_text(json, "state", health_state_name(service.state));
+        json_end_object(json);
+    }
+    json_end_object(json);
+}
+
 void member_write_fields(struct json_writer *json, const struct member_view *member)
 {
     json_field_string(json, "name", member->name);
@@ -40,13 +45,32 @@ void member_write_fields(struct json_writer *json, const struct member_view *mem
     json_field_text(json, "status", member_status_name(member->status));
 }
 
+static void write_fields_and_health(struct json_writer *json, const struct member_view *member)
+{
+    struct member_health health =
+        member_health_of_meta(member->status == STATUS_ALIVE, member->meta);
+    member_write_fields(json, member);
+    json_field_text(json, "ip", ADDRESS_TEXT(&member->endpoint));
+    json_field_bool(json, "healthy", health.healthy);
+    json_key(json, "services");
+    write_services(json, health);
+}
+
+void member_write(struct json_writer *json, const struct member_view *member)
+{
+    json_begin_object(json);
+    write_fields_and_health(json, member);
+    json_end_object(json);
+}
+
 static void write_status(struct member_list *list, const struct member_view *member)
 {
     struct member_history_entry copy;
-    const struct member_history_entry *entry = member_history_current(list->history, member, &copy);
+    const struct member_history_entry *entry =
+        member_history_current(&list->metrics->members, member, &copy);
     struct json_writer *json = &list->json;
     json_begin_object(json);
-    member_write_fields(json, member);
+    write_fields_and_health(json, member);
     json_key(json, "protocol");
     json_begin_object(json);
     json_field_uint(json, "max", member->versions[VSN_DELEGATE_MAX]);
@@ -81,16 +105,25 @@ static void write_coordinate(struct member_list *list, const struct member_view 
     json_end_object(json);
 }
 
-struct member_list *member_list_new(enum member_list_kind kind, const struct serf *serf,
-                                    const struct member_history *history)
+void member_list_write_view(struct json_writer *json, const struct serf *serf,
+                            enum member_list_state state)
 {
-    struct member_list *list = malloc(sizeof *list);
-    if (list)
-        *list = (struct member_list){.kind = kind,
-                                     .serf = serf,
-                                     .history = history,
-                                     .json = json_writer_make(NULL, JSON_STYLE_COMPACT)};
-    return list;
+    struct member_view self;
+    serf_local_member(serf, &self);
+    json_field_string(json, "self", self.name);
+    json_field_text(json, "member_list", member_list_state_name(state));
+}
+
+static void begin_list(struct member_list *list, struct buffer *out)
+{
+    list->json = json_writer_make(out, JSON_STYLE_COMPACT);
+    json_begin_object(&list->json);
+    if (list->kind == MEMBER_LIST_STATUS) {
+        agent_metrics_time(list->metrics); /* adjusts the history if the wall clock was set */
+        member_list_write_view(&list->json, list->serf, list->state);
+    }
+    json_key(&list->json, list->kind == MEMBER_LIST_STATUS ? "members" : "coordinates");
+    json_begin_array(&list->json);
 }
 
 bool member_list_write_chunk(void *state, struct buffer *out)
@@ -99,12 +132,11 @@ bool member_list_write_chunk(void *state, struct buffer *out)
     struct json_writer *json = &list->json;
     struct member_view member;
     json->out = out;
-    if (json->depth == 0) {
-        json_begin_object(json);
-        json_key(json, list->kind == MEMBER_LIST_STATUS ? "members" : "coordinates");
-        json_begin_array(json);
-    }
+    if (json->depth == 0)
+        begin_list(list, out);
     while (serf_next_member(list->serf, &list->position, &member)) {
+        if (list->selects && !list->selects(list->selection, &member))
+            continue;
         if (list->kind == MEMBER_LIST_STATUS)
             write_status(list, &member);
         else
