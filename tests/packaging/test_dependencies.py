@@ -150,13 +150,13 @@ def test_the_installation_waits_for_the_lock_of_another_apt(programs, tmp_path):
     assert done.stdout.count("another apt, which has the lock /var/lib/apt/lists/lock. It is held by process 7") == 1
 
 
-def install_servers(programs, calls):
-    """Installs the test group with `programs` as /usr/sbin. Returns the process, and the calls of update-rc.d."""
+def install_servers(programs, calls, group="test", init_scripts=True):
+    """Installs a group with `programs` as /usr/sbin. Returns the process, and the calls of update-rc.d."""
     if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode != 0:
         pytest.skip("this machine cannot create mount namespaces")
-    programs("update-rc.d", f'echo "$@" >>{calls}')
+    programs("update-rc.d", f'echo "$@" >>{calls}' if init_scripts else "exit 1")
     calls.touch()
-    script = 'mount --bind "$1" /usr/sbin && PATH=$1 exec "$0" test'
+    script = f'mount --bind "$1" /usr/sbin && PATH=$1 exec "$0" {group}'
     done = subprocess.run(["unshare", "--mount", "sh", "-c", script, ROOT / "tools/install-packages", programs.path],
                           capture_output=True, text=True, check=False)
     assert not os.path.exists(f"{programs.path}/policy-rc.d")
@@ -172,6 +172,14 @@ def test_new_servers_never_start_and_existing_ones_are_left_alone(programs, tmp_
     done, calls = install_servers(programs, tmp_path / "calls")
     assert done.returncode == 0, done.stderr
     assert calls == [f"{name} disable" for name in disabled]
+
+
+def test_a_server_without_an_init_script_is_disabled_in_systemd(programs, tmp_path):
+    programs("dpkg-query", '[ "$4" != nats-server ] && echo installed')
+    programs("apt-get", "/usr/sbin/policy-rc.d; [ $? = 101 ]")
+    programs("systemctl", f'echo "$@" >>{tmp_path}/calls')
+    done, calls = install_servers(programs, tmp_path / "calls", "bench", init_scripts=False)
+    assert (done.returncode, done.stderr, calls) == (0, "", ["disable nats-server"])
 
 
 def test_a_server_that_was_installed_before_apt_failed_is_disabled(programs, tmp_path):
