@@ -103,24 +103,28 @@ static void write_tags(struct buffer *out, const struct text_map *tags)
         write_text(out, tags->pairs[i].key, tags->pairs[i].value);
 }
 
+static struct unsaved_files unsaved_files(const struct agent *agent)
+{
+    return (struct unsaved_files){{
+        [STATE_FILE_KEYRING] = state_file_problem(agent->keyring.file),
+        [STATE_FILE_TAGS] = state_file_problem(agent->tags.file),
+        [STATE_FILE_SNAPSHOT] = node_snapshot_problem(agent->node),
+        [STATE_FILE_MAINTENANCE] = state_file_problem(agent->maintenance.file),
+    }};
+}
+
 /* Writes the agent's name and any local problems, which `serf status` shows: handler runs blocked
  * by a stuck script, state files that could not be saved, and an unusable member list. */
 static void write_agent(struct buffer *out, struct agent *agent)
 {
-    const struct {
-        const char *key, *problem;
-    } files[] = {
-        {"unsaved_keyring", state_file_problem(agent->keyring.file)},
-        {"unsaved_snapshot", node_snapshot_problem(agent->node)},
-        {"unsaved_tags", state_file_problem(agent->tags.file)},
-    };
+    const struct unsaved_files unsaved = unsaved_files(agent);
     size_t blocked = event_handlers_blocked(agent->handlers);
     enum member_list_state list =
         readiness_member_list(&agent->readiness, &agent->lifecycle, agent->mdns);
     uint32_t problems = blocked > 0;
     problems += list != MEMBER_LIST_USABLE;
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
-        problems += files[i].problem != NULL;
+    for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++)
+        problems += unsaved.reasons[kind] != NULL;
     msgpack_write_string_text(out, "agent");
     msgpack_write_map(out, 1 + problems);
     if (blocked > 0)
@@ -128,9 +132,9 @@ static void write_agent(struct buffer *out, struct agent *agent)
     if (list != MEMBER_LIST_USABLE)
         write_text(out, MEMBER_LIST_STATE_KEY, member_list_state_name(list));
     write_text(out, "name", agent->config.node_name);
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
-        if (files[i].problem)
-            write_text(out, files[i].key, files[i].problem);
+    for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++)
+        if (unsaved.reasons[kind])
+            write_text(out, state_file_kind_info(kind)->stats_key, unsaved.reasons[kind]);
 }
 
 void agent_stats(void *context, struct buffer *out)
@@ -163,9 +167,7 @@ void agent_metric_sources(void *context, struct metric_sources *sources)
         .accepts_plaintext = agent->keyring.keys && !config->encrypt_verify_incoming,
         .sends_unlabelled = label_mode == LABEL_ACCEPT,
         .accepts_unlabelled = label_mode != LABEL_STRICT,
-        .keyring_unsaved = state_file_problem(agent->keyring.file),
-        .tags_unsaved = state_file_problem(agent->tags.file),
-        .snapshot_unsaved = node_snapshot_problem(agent->node),
+        .unsaved = unsaved_files(agent),
         .services = agent_local_services(agent),
         .peers = config->metrics_per_peer ? serf : NULL,
     };
@@ -176,10 +178,7 @@ void agent_local_health(void *context, struct local_health *health)
 {
     struct agent *agent = context;
     *health = (struct local_health){
-        .unsaved_keyring = state_file_problem(agent->keyring.file),
-        .unsaved_tags = state_file_problem(agent->tags.file),
-        .unsaved_snapshot = node_snapshot_problem(agent->node),
-        .unsaved_maintenance = state_file_problem(agent->maintenance.file),
+        .unsaved = unsaved_files(agent),
         .services = agent_local_services(agent),
         .blocked_handler_runs = event_handlers_blocked(agent->handlers),
         .accepts_plaintext = agent->keyring.keys && !agent->config.encrypt_verify_incoming,

@@ -83,12 +83,12 @@ def test_unsaved_changes_are_reported_and_saved_when_the_directory_returns(clust
     refused = peer.run("keys", f"-install={NEW}")
     assert refused.returncode == 1 and "Failed to write keyring file: " in refused.stdout
     wait_until(lambda: (unsaved(web) == set(disk.paths), unsaved(web)), AGREE_SECONDS,
-               "all three files lack changes")
+               "all three files are unsaved")
     status, text, _ = web.ask("/health/ready")
-    assert status == 200 and text.startswith("ready\nthe keyring file lacks changes: open ")
+    assert status == 200 and text.startswith("ready\nthe keyring file could not be saved: open ")
     assert len(text.splitlines()) == 4
     findings = [found["what"] for found in web.json("/v1/findings")["findings"] if found["kind"] == "file-unsaved"]
-    assert [what.partition(" lacks ")[0] for what in findings] == ["The keyring file", "The tags file", "The snapshot"]
+    assert [what.partition(" could not ")[0] for what in findings] == ["The keyring file", "The tags file", "The snapshot"]
     agent.wait_log(r"\[ERR\] agent: The keyring file lacks the latest keys: .*Do not restart")
 
     disk.bring_back()
@@ -99,6 +99,19 @@ def test_unsaved_changes_are_reported_and_saved_when_the_directory_returns(clust
                   "Snapshot is being kept again"):
         assert len(agent.log_lines(words)) == 1
     assert web.ask("/health/ready")[:2] == (200, "ready\n")
+
+
+def test_an_unsaved_maintenance_file_is_reported_wherever_the_others_are(cluster, disk):
+    agent, web, _ = start_two(cluster, disk)
+    disk.lose()
+    agent.run("maint", "-enable")
+    wait_until(lambda: ("maintenance" in unsaved(web), unsaved(web)), AGREE_SECONDS, "the metric has the file")
+    assert "\nthe maintenance file could not be saved: " in web.ask("/health/ready")[1]
+    assert " the maintenance file could not be saved: " in agent.cli("status").partition("\nFiles")[2]
+    status = json.loads(agent.cli("status", "-format=json"))
+    assert "maintenance" in status["unsaved"]
+    assert ("maintenance", status["unsaved"]["maintenance"]) in [
+        (finding.get("file"), finding.get("reason")) for finding in status["findings"]]
 
 
 def test_a_hung_disk_does_not_block_gossip(

@@ -91,7 +91,7 @@ def test_an_unsaved_file_is_shown_with_its_reason(cluster, tmp_path):
     agent = cluster.agent(OURS, "web-1", f"-tags-file={directory}/tags.json", profile="local")
     directory.rmdir()
     assert agent.run("tags", "-set=a=b").returncode == 1
-    wait_until(lambda: "the tags file lacks changes: " in agent.cli("status"), 10,
+    wait_until(lambda: "the tags file could not be saved: " in agent.cli("status"), 10,
                "serf status shows the unsaved tags file")
     assert list(json.loads(agent.cli("status", "-format=json"))["unsaved"]) == ["tags"]
 

@@ -10,12 +10,12 @@
 #include "member_history.h"
 #include "node.h"
 #include "serf_metrics.h"
+#include "state_file_kinds.h"
 #include "time_units.h"
 
 /* The problems of the agent itself that the protocol core cannot know about. */
 struct local_health {
-    /* Why each state file could not be saved, or NULL. Valid until the event loop continues. */
-    const char *unsaved_keyring, *unsaved_tags, *unsaved_snapshot, *unsaved_maintenance;
+    struct unsaved_files unsaved;
     struct local_services services;
     size_t blocked_handler_runs; /* runs that are queued behind a stuck event handler */
     bool accepts_plaintext;      /* encryption is on, but encrypt_verify_incoming is off */
@@ -46,17 +46,22 @@ struct diagnose_input {
 /* Adds `count` events that were lost at `now`. */
 void event_loss_add(struct event_loss *loss, uint64_t count, uint64_t now);
 
-/* Applies every rule and appends the results to `findings`, likely causes before their effects. */
+/* Applies every rule and appends the results to `findings`, likely causes before their effects.
+ * A finding is urgent if the cluster is losing members, data or a whole service. */
 void diagnose(const struct diagnose_input *input, struct findings *findings);
 
-/* Stores the addresses of the live members whose clocks seem to differ from ours, so that the caller
- * can sample them again, and returns their number. Unless `is_watcher`, there are none as long as
- * the local clock agrees with the majority. */
-size_t diagnose_doubtful_clocks(const struct serf *serf, bool is_watcher,
-                                struct endpoint members[PEER_CLOCKS]);
+/* --- for the rules --- */
 
 /* Converts a loop_now time to Unix time. It computes in nanoseconds, so that the result does not
  * vary by a second from one request to the next. */
 int64_t unix_time_of(uint64_t time);
+
+/* Returns whether a loop_now time is set, and at most `period` nanoseconds ago. */
+bool is_recent(uint64_t time, uint64_t period);
+
+/* Looks up the member at `at`, where port 0 matches any port. Addresses are reused, so a live
+ * member is preferred, and then the one that departed last. Its status is STATUS_NONE if there is
+ * none. */
+struct member_view member_at_address(const struct serf *serf, const struct endpoint *at);
 
 #endif

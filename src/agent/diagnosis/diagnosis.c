@@ -1,10 +1,10 @@
 /* Evaluates the findings, records the history, and writes the reports as JSON. */
 #include "diagnosis.h"
 
+#include "clock_findings.h"
 #include "duration.h"
 #include "finding_changes.h"
 #include "json_writer.h"
-#include "process_findings.h"
 #include "service_findings.h"
 #include "tag_changes.h"
 #include "utf8.h"
@@ -92,7 +92,7 @@ static void record(struct diagnosis *diagnosis, struct history_entry entry)
 static void record_finding(void *diagnosis, enum history_kind change, const struct finding *finding)
 {
     record(diagnosis, (struct history_entry){.kind = change,
-                                             .name = span_text(finding_names[finding->kind]),
+                                             .name = span_text(finding_kinds[finding->kind].name),
                                              .detail = finding_public_text(finding),
                                              .subject = finding_subject(finding),
                                              .urgent = finding->urgent,
@@ -130,10 +130,7 @@ static void apply_rules(struct diagnosis *diagnosis, struct findings *findings)
     };
     config->local_health(config->context, &input.local);
     *findings = (struct findings){0};
-    find_descriptor_limit(findings); /* first, because it causes all kinds of other problems */
-    find_restart_loops(&input, findings);
     diagnose(&input, findings);
-    blame_descriptor_limit(findings);
 }
 
 /* Makes `findings`, which it takes over, the current ones. */
@@ -339,7 +336,7 @@ static void write_finding_kinds(const struct findings *findings, struct json_wri
     json_begin_array(json);
     for (int kind = 0; kind < FINDING_KINDS; kind++)
         if (findings->counts[kind] > 0)
-            json_write_text(json, finding_names[kind]);
+            json_write_text(json, finding_kinds[kind].name);
     json_end_array(json);
 }
 

@@ -6,16 +6,15 @@
 
 enum match { MATCH_SAME_TEXT, MATCH_SHARED_MEMBER, MATCH_UNLISTED_MEMBER, MATCHES };
 
-/* Failed members move between these two kinds as more of them fail. */
 static bool is_failure(const struct finding *finding)
 {
-    return finding->kind == FINDING_FAILED || finding->kind == FINDING_FAILED_TOGETHER;
+    return finding_kind_has(finding->kind, FINDING_IS_FAILURE);
 }
 
 static bool has_same_topic(const struct finding *a, const struct finding *b)
 {
     return (a->kind == b->kind || (is_failure(a) && is_failure(b))) &&
-           strcmp(a->service, b->service) == 0 && strcmp(a->check, b->check) == 0;
+           strcmp(a->subject, b->subject) == 0 && strcmp(a->check, b->check) == 0;
 }
 
 /* Two findings that name no member are both about this agent. */
@@ -111,21 +110,11 @@ void finding_changes_set_since(struct findings *findings, int64_t offset)
 
 struct span finding_subject(const struct finding *finding)
 {
-    if (finding->service[0])
-        return span_text(finding->service);
+    if (finding->subject[0])
+        return span_text(finding->subject);
     return finding->members.count == 1 && finding->members.name_count == 1
                ? finding->members.names[0]
                : SPAN_EMPTY;
-}
-
-/* Returns whether a problem of this kind can get a member declared failed. */
-static bool can_cause_failure(enum finding_kind kind)
-{
-    return kind == FINDING_KEY_DIFFERS || kind == FINDING_LABEL_DIFFERS ||
-           kind == FINDING_NAME_TAKEN || kind == FINDING_ADDRESS_TAKEN ||
-           kind == FINDING_RESTARTING || kind == FINDING_UDP_BLOCKED ||
-           kind == FINDING_PACKET_LOSS || kind == FINDING_ADVERTISE_UNREACHABLE ||
-           kind == FINDING_ADDRESS_FAMILY;
 }
 
 const struct finding *finding_cause_of_failure(const struct findings *findings, struct span member)
@@ -133,7 +122,8 @@ const struct finding *finding_cause_of_failure(const struct findings *findings, 
     const struct finding *isolation = NULL;
     for (size_t i = 0; i < findings->count; i++) {
         const struct finding *finding = &findings->items[i];
-        if (can_cause_failure(finding->kind) && finding_names_member(finding, member))
+        if (finding_kind_has(finding->kind, FINDING_CAUSES_FAILURE) &&
+            finding_names_member(finding, member))
             return finding;
         if (finding->kind == FINDING_CUT_OFF && finding->members.count == 0)
             isolation = finding; /* no member answers this agent's probes */

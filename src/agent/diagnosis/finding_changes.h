@@ -23,7 +23,7 @@ void finding_changes_compare(const struct findings *before, struct findings *aft
  * converts that to Unix time. Failures that are spread over time keep none. */
 void finding_changes_set_since(struct findings *findings, int64_t offset);
 
-/* Returns the service or the single member that a finding is about, or an empty span. */
+/* Returns the subject or the single member that a finding is about, or an empty span. */
 struct span finding_subject(const struct finding *finding);
 
 /* Returns a finding that explains why the member was declared failed, or NULL. */

@@ -1,4 +1,4 @@
-/* The list of findings, with the name and the suggested fix of each kind. */
+/* The list of findings, and its two JSON forms. */
 #include "findings.h"
 
 #include "array.h"
@@ -11,111 +11,9 @@
 enum {
     WHAT_SIZE_MAX = 1024,
     BRIEF_WHAT_SIZE_MAX = 240,
+    BRIEF_REASON_SIZE_MAX = 120,
     BRIEF_NAMES_MAX = 5,
     BRIEF_FINDINGS_MAX = 32
-};
-
-const char *const finding_names[FINDING_KINDS] = {
-    [FINDING_CUT_OFF] = "cut-off",
-    [FINDING_FAILED_TOGETHER] = "failed-together",
-    [FINDING_FAILED] = "failed",
-    [FINDING_FLAPPING] = "flapping",
-    [FINDING_RESTARTING] = "restarting",
-    [FINDING_DESCRIPTOR_LIMIT] = "descriptor-limit",
-    [FINDING_UDP_BLOCKED] = "udp-blocked",
-    [FINDING_TCP_BLOCKED] = "tcp-blocked",
-    [FINDING_MTU_BLACK_HOLE] = "mtu-black-hole",
-    [FINDING_INDIRECT_ONLY] = "indirect-only",
-    [FINDING_PACKET_LOSS] = "packet-loss",
-    [FINDING_ADVERTISE_UNREACHABLE] = "advertise-unreachable",
-    [FINDING_ADDRESS_FAMILY] = "address-family",
-    [FINDING_NOT_LISTED] = "not-listed",
-    [FINDING_KEY_DIFFERS] = "key-differs",
-    [FINDING_LABEL_DIFFERS] = "label-differs",
-    [FINDING_NAME_TAKEN] = "name-taken",
-    [FINDING_ADDRESS_TAKEN] = "address-taken",
-    [FINDING_FOREIGN_SEED] = "foreign-seed",
-    [FINDING_FILE_UNSAVED] = "file-unsaved",
-    [FINDING_HANDLER_HANGS] = "handler-hangs",
-    [FINDING_EVENTS_MISSED] = "events-missed",
-    [FINDING_EVENTS_DROPPED] = "events-dropped",
-    [FINDING_SLOW] = "slow",
-    [FINDING_PAUSED] = "paused",
-    [FINDING_QUEUE_LONG] = "queue-long",
-    [FINDING_CLOCK_OFF] = "clock-off",
-    [FINDING_VERSIONS_MIXED] = "versions-mixed",
-    [FINDING_PLAINTEXT_ACCEPTED] = "plaintext-accepted",
-    [FINDING_ALONE] = "alone",
-    [FINDING_CHECK_FAILING] = "check-failing",
-    [FINDING_SERVICE_FAILING] = "service-failing",
-    [FINDING_MAINTENANCE] = "maintenance",
-};
-
-static const char *const fixes[FINDING_KINDS] = {
-    [FINDING_CUT_OFF] = "Run `serf status` on one of the lost members, and check the network "
-                        "between the two sides.",
-    [FINDING_FAILED_TOGETHER] = "Look for what they share, such as power, a switch or a rollout. "
-                                "Agents that are still running rejoin once they are reachable.",
-    [FINDING_FAILED] = "Restart the failed agent, or check its network. To remove it permanently, "
-                       "run `serf force-leave -prune NAME`.",
-    [FINDING_FLAPPING] = "Look for CPU throttling, high load or packet loss on that machine.",
-    [FINDING_UDP_BLOCKED] = "Check that firewalls and port mappings pass the gossip port for UDP "
-                            "as well as TCP, in both directions.",
-    [FINDING_TCP_BLOCKED] =
-        "Allow the gossip port for TCP as well as UDP, in both directions. Until then, push/pull "
-        "fails, and the member cannot rejoin after a restart.",
-    [FINDING_MTU_BLACK_HOLE] =
-        "Compare the MTU of its interface with that of the path, including tunnels, and allow ICMP "
-        "and IP fragments. Until then, large events and gossip are lost.",
-    [FINDING_INDIRECT_ONLY] =
-        "Check the firewall rules and routes between the two members, in both directions.",
-    [FINDING_PACKET_LOSS] = "Look for dropped packets on its link (`ip -s link`), in its UDP "
-                            "receive buffer and in the connection tracking table.",
-    [FINDING_ADVERTISE_UNREACHABLE] =
-        "Set `advertise` there to an address that the other members can reach, and restart the "
-        "agent. If the address is correct, check its port mapping and firewall.",
-    [FINDING_ADDRESS_FAMILY] = "Use one address family for `bind` and `advertise` on all members, "
-                               "or give every machine both and bind to `[::]`.",
-    [FINDING_NOT_LISTED] = "Look for the reason in the log of that peer. Programs that embed Serf, "
-                           "such as Nomad and Consul, can refuse members that are not their own.",
-    [FINDING_KEY_DIFFERS] =
-        "Compare `serf keys -list` on both sides. On the smaller side, run `serf keys -install "
-        "KEY` and `serf keys -use KEY` with the other side's key, and ignore the members that do "
-        "not answer. If one side has no keys, set `keyring_file` there, and restart it.",
-    [FINDING_RESTARTING] = "Check the agent's log there, and look for out-of-memory kills or a "
-                           "failing liveness probe.",
-    [FINDING_DESCRIPTOR_LIMIT] = "Raise the limit (`LimitNOFILE` in the systemd unit, or `ulimit "
-                                 "-n`), and look for clients that leave connections open.",
-    [FINDING_LABEL_DIFFERS] = "If it belongs to this cluster, give it the same `label`.",
-    [FINDING_NAME_TAKEN] = "Give one of them another `node_name`, and restart it.",
-    [FINDING_ADDRESS_TAKEN] =
-        "Correct `advertise` on the member that does not own the address, and restart it.",
-    [FINDING_FOREIGN_SEED] =
-        "If that agent belongs to this cluster, run `serf join ADDRESS`. Otherwise remove the "
-        "address from `retry_join` or `start_join`, before a restart joins its cluster.",
-    [FINDING_FILE_UNSAVED] = "Free disk space or correct the permissions. Do not restart the agent "
-                             "until the file has been saved.",
-    [FINDING_HANDLER_HANGS] = "The log shows the command that kills it. Set `handler_timeout` to "
-                              "kill stuck handlers automatically.",
-    [FINDING_EVENTS_MISSED] = "They cannot be recovered. Send the events that matter again, or "
-                              "bring this machine up to date by hand.",
-    [FINDING_EVENTS_DROPPED] =
-        "Send the events that matter again. Make the handlers faster, or set "
-        "`handler_timeout` or `handler_concurrency`.",
-    [FINDING_SLOW] = "Remove its CPU limit, and check the load of its machine.",
-    [FINDING_PAUSED] = "Remove its CPU limit, and check the load of its machine.",
-    [FINDING_QUEUE_LONG] = "Send fewer user events and queries, or raise `event_bandwidth`.",
-    [FINDING_CLOCK_OFF] = "Synchronize it, for example with chrony or systemd-timesyncd.",
-    [FINDING_VERSIONS_MIXED] = "Finish the upgrade, then set the same `protocol` everywhere.",
-    [FINDING_PLAINTEXT_ACCEPTED] = "Set `encrypt_verify_incoming` when all members encrypt.",
-    [FINDING_ALONE] =
-        "Check the seed addresses, and that their agents run and can be reached over TCP. To "
-        "join another one: `serf join ADDRESS`.",
-    [FINDING_CHECK_FAILING] =
-        "Fix the reported problem, or correct the check and reload the agent.",
-    [FINDING_SERVICE_FAILING] = "`serf status -all` shows why each check fails.",
-    [FINDING_MAINTENANCE] = "When the work is done, run `serf maint -disable` there, with "
-                            "`-service=NAME` for a service.",
 };
 
 /* Copies the spans and their bytes into one allocation. Returns NULL if memory runs out. */
@@ -153,7 +51,7 @@ struct finding *findings_add(struct findings *findings, enum finding_kind kind, 
                                     .what = strdup(what),
                                     .members = members,
                                     .name_storage = names,
-                                    .fix = fixes[kind]};
+                                    .fix = finding_kinds[kind].fix};
     findings->counts[kind]++;
     if (names && finding.what &&
         array_append(&findings->items, &findings->count, &finding, sizeof finding))
@@ -162,6 +60,24 @@ struct finding *findings_add(struct findings *findings, enum finding_kind kind, 
     free(names);
     findings->incomplete = true;
     return NULL;
+}
+
+static void copy_text(char *field, size_t size, struct span text)
+{
+    text = utf8_prefix(text, size - 1);
+    snprintf(field, size, "%.*s", SPAN_PRINT(text));
+}
+
+void finding_set_subject(struct finding *finding, struct span subject)
+{
+    if (finding)
+        copy_text(finding->subject, sizeof finding->subject, subject);
+}
+
+void finding_set_reason(struct finding *finding, struct span reason)
+{
+    if (finding)
+        copy_text(finding->reason, sizeof finding->reason, reason);
 }
 
 void findings_set_fix(struct findings *findings, enum finding_kind kind, const char *fix)
@@ -181,10 +97,17 @@ void findings_fini(struct findings *findings)
     *findings = (struct findings){0};
 }
 
+static void write_subject(const struct finding *finding, struct json_writer *json)
+{
+    const char *key = finding_kinds[finding->kind].subject_key;
+    if (key && finding->subject[0])
+        json_field_text(json, key, finding->subject);
+}
+
 static void write_finding(const struct finding *finding, struct json_writer *json)
 {
     json_begin_object(json);
-    json_field_text(json, "kind", finding_names[finding->kind]);
+    json_field_text(json, "kind", finding_kinds[finding->kind].name);
     json_field_bool(json, "urgent", finding->urgent);
     if (finding->since > 0)
         json_field_time(json, "since", finding->since);
@@ -198,6 +121,9 @@ static void write_finding(const struct finding *finding, struct json_writer *jso
     json_end_array(json);
     json_field_uint(json, "count", finding->members.count);
     json_field_text(json, "remedy", finding->fix);
+    write_subject(finding, json);
+    if (finding->reason[0])
+        json_field_text(json, "reason", finding->reason);
     json_end_object(json);
 }
 
@@ -214,17 +140,21 @@ void findings_write_json(const struct findings *findings, struct json_writer *js
     json->out->failed |= findings->incomplete;
 }
 
+/* Space is scarce, so the reason is repeated only if the finding names members. `serf status -all`
+ * combines those with the findings of other members. */
 static void write_brief_finding(const struct finding *finding, bool with_fix,
                                 struct json_writer *json)
 {
     json_begin_object(json);
-    json_field_text(json, "kind", finding_names[finding->kind]);
+    json_field_text(json, "kind", finding_kinds[finding->kind].name);
     json_field_bool(json, "urgent", finding->urgent);
     if (finding->since > 0)
         json_field_time(json, "since", finding->since);
     json_field_string(json, "what", utf8_prefix(finding_public_text(finding), BRIEF_WHAT_SIZE_MAX));
-    if (finding->service[0])
-        json_field_text(json, "service", finding->service);
+    write_subject(finding, json);
+    if (finding->reason[0] && finding->members.name_count > 0)
+        json_field_string(json, "reason",
+                          utf8_prefix(span_text(finding->reason), BRIEF_REASON_SIZE_MAX));
     if (finding->members.name_count > 0 && !finding->check[0]) {
         json_key(json, "members");
         json_begin_array(json);
@@ -272,11 +202,10 @@ static void select_finding(struct brief *brief, const struct finding *finding)
         brief->items[brief->count++].finding = finding;
 }
 
-/* Returns whether the finding is about the reporter and unknown to others. A failing service is not,
- * because every member sees it in the tags. */
+/* Returns whether the finding is about the reporter and unknown to others. */
 static bool is_own(const struct finding *finding, struct span reporter)
 {
-    if (finding->kind == FINDING_SERVICE_FAILING)
+    if (finding_kind_has(finding->kind, FINDING_IS_FROM_TAGS))
         return false;
     return finding->members.name_count == 0 ||
            (finding->members.count == 1 && finding_names_member(finding, reporter));

@@ -4,47 +4,8 @@
 #ifndef DIAGNOSIS_FINDINGS_H
 #define DIAGNOSIS_FINDINGS_H
 
+#include "finding_kinds.h"
 #include "json_writer.h"
-
-enum finding_kind {
-    FINDING_CUT_OFF, /* this agent is on the smaller side of a network partition, or isolated */
-    FINDING_FAILED_TOGETHER,
-    FINDING_FAILED,
-    FINDING_FLAPPING,
-    FINDING_RESTARTING,
-    FINDING_DESCRIPTOR_LIMIT,
-    FINDING_UDP_BLOCKED,
-    FINDING_KEY_DIFFERS,
-    FINDING_LABEL_DIFFERS,
-    FINDING_NAME_TAKEN,
-    FINDING_ADDRESS_TAKEN,
-    FINDING_FOREIGN_SEED,
-    FINDING_FILE_UNSAVED,
-    FINDING_HANDLER_HANGS,
-    FINDING_EVENTS_MISSED,
-    FINDING_EVENTS_DROPPED,
-    FINDING_SLOW,
-    FINDING_PAUSED,
-    FINDING_QUEUE_LONG,
-    FINDING_CLOCK_OFF,
-    FINDING_VERSIONS_MIXED,
-    FINDING_PLAINTEXT_ACCEPTED,
-    FINDING_ALONE,
-    FINDING_CHECK_FAILING,
-    FINDING_SERVICE_FAILING,
-    FINDING_MAINTENANCE,
-    FINDING_TCP_BLOCKED,
-    FINDING_MTU_BLACK_HOLE,
-    FINDING_INDIRECT_ONLY,
-    FINDING_PACKET_LOSS,
-    FINDING_ADVERTISE_UNREACHABLE,
-    FINDING_ADDRESS_FAMILY,
-    FINDING_NOT_LISTED,
-    FINDING_KINDS
-};
-
-/* The released name of each kind, such as "cut-off". Scripts and alerts depend on them. */
-extern const char *const finding_names[FINDING_KINDS];
 
 /* The members that a finding is about. */
 struct finding_members {
@@ -53,7 +14,9 @@ struct finding_members {
     uint32_t count; /* may exceed name_count, because only the first few are named */
 };
 
-enum { FINDING_TOPIC_SIZE = 64 };
+#define NO_MEMBERS ((struct finding_members){0})
+
+enum { FINDING_SUBJECT_SIZE = 128, FINDING_REASON_SIZE = 256 };
 
 struct finding {
     enum finding_kind kind;
@@ -63,11 +26,11 @@ struct finding {
     struct finding_members members; /* the names point into `name_storage` */
     void *name_storage;             /* owned */
     const char *fix;                /* static */
-    /* The service, and the local check, that it is about. Either may be empty. They tell findings
-     * apart that have the same kind and members. */
-    char service[FINDING_TOPIC_SIZE], check[FINDING_TOPIC_SIZE];
-    size_t
-        private_size; /* bytes at the end of `what` that are neither sent to peers nor recorded */
+    /* What it is about besides members (see `subject_key` of its kind), and the local check. Either
+     * may be empty. They tell findings apart that have the same kind and members. */
+    char subject[FINDING_SUBJECT_SIZE], check[FINDING_SUBJECT_SIZE];
+    char reason[FINDING_REASON_SIZE]; /* the cause that `what` quotes, or empty; sent to peers */
+    size_t private_size; /* bytes at the end of `what` that are neither sent to peers nor kept */
     uint32_t first_seen; /* monotonic seconds; set by finding_changes_compare */
 };
 
@@ -86,6 +49,10 @@ void findings_fini(struct findings *findings);
 struct finding *findings_add(struct findings *findings, enum finding_kind kind, bool urgent,
                              int64_t since, struct finding_members members, const char *format, ...)
     __attribute__((format(printf, 6, 7)));
+
+/* Set a field, shortened if necessary. They accept a NULL finding, as findings_add may return. */
+void finding_set_subject(struct finding *finding, struct span subject);
+void finding_set_reason(struct finding *finding, struct span reason);
 
 /* Replaces the usual fix of the findings of this kind that have been added. `fix` is static. */
 void findings_set_fix(struct findings *findings, enum finding_kind kind, const char *fix);

@@ -1,13 +1,18 @@
 diagnosis_sources = files(
+  'clock_findings.c',
   'diagnose.c',
   'diagnosis.c',
+  'failure_findings.c',
   'failure_groups.c',
   'finding_changes.c',
   'findings.c',
   'history.c',
+  'local_findings.c',
+  'member_findings.c',
   'network_findings.c',
   'path_findings.c',
   'process_findings.c',
+  'rejection_findings.c',
   'service_findings.c',
   'tag_changes.c',
 )

@@ -57,15 +57,14 @@ void find_restart_loops(const struct diagnose_input *input, struct findings *fin
 
 void find_descriptor_limit(struct findings *findings)
 {
-    const struct finding_members no_members = {0};
     int reason = descriptor_limit_check();
     if (reason == EMFILE)
-        findings_add(findings, FINDING_DESCRIPTOR_LIMIT, true, 0, no_members,
+        findings_add(findings, FINDING_DESCRIPTOR_LIMIT, true, 0, NO_MEMBERS,
                      "This agent has reached its limit of %" PRIu64 " open file descriptors",
                      descriptor_limit());
     if (reason != ENFILE)
         return;
-    findings_add(findings, FINDING_DESCRIPTOR_LIMIT, true, 0, no_members,
+    findings_add(findings, FINDING_DESCRIPTOR_LIMIT, true, 0, NO_MEMBERS,
                  "This machine has reached its limit of open files");
     findings_set_fix(findings, FINDING_DESCRIPTOR_LIMIT,
                      "Find the process that holds them, or raise the sysctl `fs.file-max`.");
@@ -73,9 +72,11 @@ void find_descriptor_limit(struct findings *findings)
 
 void blame_descriptor_limit(struct findings *findings)
 {
+    const char *fix = NULL;
     for (size_t i = 0; i < findings->count; i++)
-        if (findings->items[i].kind == FINDING_DESCRIPTOR_LIMIT) {
-            findings_set_fix(findings, FINDING_FILE_UNSAVED, findings->items[i].fix);
-            findings_set_fix(findings, FINDING_ALONE, findings->items[i].fix);
-        }
+        if (findings->items[i].kind == FINDING_DESCRIPTOR_LIMIT)
+            fix = findings->items[i].fix;
+    for (size_t i = 0; fix && i < findings->count; i++)
+        if (finding_kind_has(findings->items[i].kind, FINDING_NEEDS_DESCRIPTORS))
+            findings->items[i].fix = fix;
 }

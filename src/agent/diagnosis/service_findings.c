@@ -24,12 +24,6 @@ static bool has_failed(const struct check_status *check)
     return !check->passing && *check->reason;
 }
 
-static void set_service(struct finding *finding, struct span service)
-{
-    if (finding)
-        snprintf(finding->service, sizeof finding->service, "%.*s", SPAN_PRINT(service));
-}
-
 static void find_failing_check(const struct diagnose_input *input, const struct check_status *check,
                                struct findings *findings)
 {
@@ -42,7 +36,8 @@ static void find_failing_check(const struct diagnose_input *input, const struct 
     size_t size = strlen(finding->what);
     size_t shared = strlen(check->title) + strlen(" is failing: ") + strlen(check->reason);
     finding->private_size = size > shared ? size - shared : 0; /* the check's output */
-    set_service(finding, span_text(check->service ? check->service : ""));
+    finding_set_subject(finding, span_text(check->service ? check->service : ""));
+    finding_set_reason(finding, span_text(check->reason));
     snprintf(finding->check, sizeof finding->check, "%s", check->title);
 }
 
@@ -203,16 +198,18 @@ static void find_service_state(const struct diagnose_input *input,
             members_of(&service->failing), "Service %.*s is failing on %s; %u of %u %s healthy",
             SPAN_PRINT(service->name), buffer_text(&text), service->healthy, service->instances,
             plural(service->instances, "instance is", "instances are"));
-        set_service(finding, service->name);
+        finding_set_subject(finding, service->name);
     }
     if (service->in_maintenance.count > 0) {
         buffer_reset(&text);
         append_members(&text, &service->in_maintenance);
-        append_reason(&text, local_reason(input, &service->in_maintenance, service->name));
+        struct span reason = local_reason(input, &service->in_maintenance, service->name);
+        append_reason(&text, reason);
         struct finding *finding = findings_add(
             findings, FINDING_MAINTENANCE, false, 0, members_of(&service->in_maintenance),
             "Service %.*s is in maintenance on %s", SPAN_PRINT(service->name), buffer_text(&text));
-        set_service(finding, service->name);
+        finding_set_subject(finding, service->name);
+        finding_set_reason(finding, reason);
     }
 }
 
@@ -237,8 +234,9 @@ static void find_machine_state(const struct diagnose_input *input, const struct 
     append_members(&text, paused);
     buffer_printf(&text, " %s in maintenance", plural(paused->count, "is", "are"));
     append_reason(&text, reason);
-    findings_add(findings, FINDING_MAINTENANCE, false, 0, members_of(paused), "%s",
-                 buffer_text(&text));
+    struct finding *finding = findings_add(findings, FINDING_MAINTENANCE, false, 0,
+                                           members_of(paused), "%s", buffer_text(&text));
+    finding_set_reason(finding, reason);
 }
 
 void find_service_problems(const struct diagnose_input *input, struct findings *findings)

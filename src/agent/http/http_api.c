@@ -59,12 +59,6 @@ static void get_live(struct http_api *api, struct http_exchange *exchange, struc
     respond_text(exchange, 200, "live");
 }
 
-static void append_unsaved(struct buffer *out, const char *file, const char *problem)
-{
-    if (problem)
-        buffer_printf(out, "\nthe %s lacks changes: %s", file, problem);
-}
-
 /* A state file that could not be saved is mentioned but does not make the agent unready: it works
  * until its next restart. */
 static void get_ready(struct http_api *api, struct http_exchange *exchange, struct span query)
@@ -75,9 +69,10 @@ static void get_ready(struct http_api *api, struct http_exchange *exchange, stru
     (void)query;
     api->config.local_health(api->config.context, &health);
     buffer_append_text(&text, reason ? reason : "ready");
-    append_unsaved(&text, "keyring file", health.unsaved_keyring);
-    append_unsaved(&text, "tags file", health.unsaved_tags);
-    append_unsaved(&text, "snapshot", health.unsaved_snapshot);
+    for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++)
+        if (health.unsaved.reasons[kind])
+            buffer_printf(&text, "\nthe %s could not be saved: %s",
+                          state_file_kind_info(kind)->title, health.unsaved.reasons[kind]);
     respond_text(exchange, reason ? 503 : 200, buffer_text(&text));
 }
 
@@ -88,9 +83,7 @@ static void get_metrics(struct http_api *api, struct http_exchange *exchange, st
     BUFFER(page, METRIC_PAGE_SIZE_MAX);
     (void)query;
     api->config.metric_sources(api->config.context, &sources);
-    sources.finding_kinds = finding_names;
     sources.finding_counts = findings->counts;
-    sources.finding_count = FINDING_KINDS;
     metric_page_write(&sources, &page);
     respond_buffer(exchange, METRIC_PAGE_TYPE, &page);
 }

@@ -4,6 +4,7 @@
 
 #include "coordinate.h"
 #include "files.h"
+#include "finding_kinds.h"
 #include "utf8.h"
 
 #include <dirent.h>
@@ -137,10 +138,20 @@ static void write_round_trips(struct page *page, const struct swim_metrics *swim
 /* Kinds without a finding are exported as 0, so that an alert sees the first one as a change. */
 static void write_findings(struct page *page, const struct metric_sources *sources)
 {
-    for (size_t i = 0; i < sources->finding_count; i++) {
+    for (size_t i = 0; sources->finding_counts && i < FINDING_KINDS; i++) {
         write_metadata(page, "serf_findings", "Current findings, as in /v1/findings.", "gauge");
-        buffer_printf(page->out, "serf_findings{kind=\"%s\"} %" PRIu32 "\n",
-                      sources->finding_kinds[i], sources->finding_counts[i]);
+        buffer_printf(page->out, "serf_findings{kind=\"%s\"} %" PRIu32 "\n", finding_kinds[i].name,
+                      sources->finding_counts[i]);
+    }
+}
+
+static void write_unsaved_files(struct page *page, const struct unsaved_files *unsaved)
+{
+    for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++) {
+        write_metadata(page, "serf_unsaved",
+                       "1 if the latest changes could not be saved to this file, else 0.", "gauge");
+        buffer_printf(page->out, "serf_unsaved{file=\"%s\"} %d\n", state_file_kind_info(kind)->name,
+                      unsaved->reasons[kind] != NULL);
     }
 }
 
@@ -388,6 +399,7 @@ void metric_page_write(const struct metric_sources *sources, struct buffer *out)
     write_check_states(&page, &sources->services);
     write_check_failures(&page, &sources->services);
     write_maintenance(&page, &sources->services);
+    write_unsaved_files(&page, &sources->unsaved);
     write_findings(&page, sources);
     write_process(&page);
     write_metadata(&page, "serf_build_info", "Version of the agent.", "gauge");

@@ -11,6 +11,7 @@
 #include "member_history.h"
 #include "node.h"
 #include "serf_metrics.h"
+#include "state_file_kinds.h"
 
 enum {
     NAMED_METRICS = 3,        /* families with one value per event, query or handler name */
@@ -54,18 +55,15 @@ struct metric_sources {
     struct serf_stats stats;
     uint64_t dropped_log_lines;
     uint64_t handler_runs_waiting;
-    const struct keyring *keyring;                        /* NULL without encryption */
-    bool sends_plaintext, accepts_plaintext;              /* although there is a keyring */
-    bool sends_unlabelled, accepts_unlabelled;            /* although there is a label */
-    bool keyring_unsaved, tags_unsaved, snapshot_unsaved; /* the file could not be saved */
+    const struct keyring *keyring;             /* NULL without encryption */
+    bool sends_plaintext, accepts_plaintext;   /* although there is a keyring */
+    bool sends_unlabelled, accepts_unlabelled; /* although there is a label */
     /* Filled in by metrics_visit. */
     uint64_t live_members, threads, allocated_bytes, system_bytes;
     struct local_services services; /* Prometheus only */
     const struct serf *peers;       /* source of the per-peer series; NULL to omit them */
-    /* The number of current findings of each kind (Prometheus only). */
-    const char *const *finding_kinds;
-    const uint32_t *finding_counts;
-    size_t finding_count;
+    struct unsaved_files unsaved;   /* Prometheus only */
+    const uint32_t *finding_counts; /* by enum finding_kind; NULL to omit them */
 };
 
 enum metric_kind {

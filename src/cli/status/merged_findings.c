@@ -1,5 +1,5 @@
 /* Observers word the same problem differently: one has counted 9 restarts and another 10. Problems
- * are therefore identified by their kind, service and members, and by their text only if they name
+ * are therefore identified by their kind, subject and members, and by their text only if they name
  * no member. The reports come from other machines, so any field may be missing or have the wrong
  * type.
  *
@@ -11,6 +11,7 @@
  *     urgent      true if any of the problems is */
 #include "merged_findings.h"
 
+#include "finding_kinds.h"
 #include "status_findings.h"
 
 #include <stdlib.h>
@@ -21,6 +22,17 @@ static const char *string_of(const json_t *object, const char *key)
 {
     const char *text = json_string_value(json_object_get(object, key));
     return text ? text : "";
+}
+
+static bool is_kind(const char *name, enum finding_kind kind)
+{
+    return strcmp(name, finding_kinds[kind].name) == 0;
+}
+
+static const char *subject_of(const json_t *finding)
+{
+    const char *key = finding_kind_named(string_of(finding, "kind"))->subject_key;
+    return key ? string_of(finding, key) : "";
 }
 
 static bool is_urgent(const json_t *object)
@@ -51,8 +63,7 @@ static size_t count_reporters(const json_t *object)
 /* Only the member that runs a service's check knows why it fails. */
 static bool is_service_check(const json_t *finding)
 {
-    return strcmp(string_of(finding, "kind"), "check-failing") == 0 &&
-           string_of(finding, "service")[0];
+    return is_kind(string_of(finding, "kind"), FINDING_CHECK_FAILING) && subject_of(finding)[0];
 }
 
 static int compare_names(const void *a, const void *b)
@@ -75,7 +86,7 @@ static void append_identity(struct buffer *out, const json_t *finding)
         names[i] = name ? name : "";
     }
     qsort((void *)names, count, sizeof *names, compare_names);
-    buffer_append_text(out, string_of(finding, "service"));
+    buffer_append_text(out, subject_of(finding));
     for (size_t i = 0; i < count; i++)
         buffer_printf(out, "\n%s", names[i]);
 }
@@ -125,15 +136,15 @@ static void merge_report(json_t *merged, const char *member, const json_t *repor
         if (!string_of(item, "kind")[0] || !string_of(item, "what")[0])
             continue;
         bool is_reason = is_service_check(item);
-        json_t *kind =
-            child_object(merged, is_reason ? "service-failing" : string_of(item, "kind"));
+        json_t *kind = child_object(merged, is_reason ? finding_kinds[FINDING_SERVICE_FAILING].name
+                                                      : string_of(item, "kind"));
         merge_problem(kind, member, item);
         count_fix(child_object(kind, is_reason ? "check_fixes" : "fixes"), item);
         has_service_check |= is_reason;
     }
     json_array_foreach (json_object_get(report, "findings"), i, item) {
         const char *name = json_string_value(item);
-        if (name && !(has_service_check && strcmp(name, "check-failing") == 0))
+        if (name && !(has_service_check && is_kind(name, FINDING_CHECK_FAILING)))
             add_reporter(child_object(merged, name), member);
     }
 }
@@ -177,10 +188,9 @@ json_t *merged_findings_new(json_t *members)
     const char *name;
     json_object_foreach (members, name, report)
         merge_report(merged, name, report);
-    static const char *const path_kinds[] = {"indirect-only", "udp-blocked", "tcp-blocked",
-                                             "mtu-black-hole", "packet-loss"};
-    for (size_t i = 0; i < sizeof path_kinds / sizeof *path_kinds; i++)
-        drop_mirrored_problems(json_object_get(merged, path_kinds[i]));
+    for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++)
+        if (finding_kind_has(kind, FINDING_IS_MUTUAL))
+            drop_mirrored_problems(json_object_get(merged, finding_kinds[kind].name));
     return merged;
 }
 
@@ -290,19 +300,18 @@ static bool is_worse(const json_t *problem, const json_t *other)
     return count_reporters(problem) > count_reporters(other);
 }
 
-/* Returns ": REASON" from the check of a failing service that most members report, or "". */
+/* Returns the reason that most members give for a failing check of the service, or "". Agents before
+ * 0.4.0 send it only as part of their sentence, which is then quoted whole. */
 static const char *reason_of(json_t *merged, const json_t *failing)
 {
     const json_t *kind = json_object_get(merged, string_of(failing, "kind")), *problem,
                  *best = NULL;
     const char *identity;
     json_object_foreach (json_object_get(kind, "problems"), identity, problem)
-        if (is_service_check(problem) &&
-            strcmp(string_of(problem, "service"), string_of(failing, "service")) == 0 &&
+        if (is_service_check(problem) && strcmp(subject_of(problem), subject_of(failing)) == 0 &&
             (!best || is_worse(problem, best)))
             best = problem;
-    const char *reason = strstr(string_of(best, "what"), " is failing: ");
-    return reason ? reason + strlen(" is failing") : "";
+    return string_of(best, json_object_get(best, "reason") ? "reason" : "what");
 }
 
 bool merged_findings_write_worst(json_t *merged, struct styled_text *text)
@@ -318,7 +327,9 @@ bool merged_findings_write_worst(json_t *merged, struct styled_text *text)
     write_reporters(worst, 2, text);
     styled_put(text, STYLE_PLAIN, span_text(": "));
     status_write_what(worst, text);
-    styled_put(text, STYLE_PLAIN, span_text(reason_of(merged, worst)));
+    const char *reason = reason_of(merged, worst);
+    styled_put(text, STYLE_PLAIN, span_text(reason[0] ? ": " : ""));
+    styled_put(text, STYLE_PLAIN, span_text(reason));
     styled_end_line(text);
     return true;
 }

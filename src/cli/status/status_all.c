@@ -183,15 +183,14 @@ static size_t write_clocks(json_t *members, struct styled_text *text)
     return write_groups(groups, "Clock", true, " on ", text);
 }
 
-/* Returns whether one of the member's findings ends with the reason in this sentence. */
+/* Returns whether one of the member's findings has the reason that this sentence gives. */
 static bool is_reason_shown(const json_t *report, const char *sentence)
 {
-    const char *reason = strstr(sentence, ": ");
     const json_t *finding;
     size_t i;
     json_array_foreach (json_object_get(report, "details"), i, finding) {
-        const char *what = json_string_value(json_object_get(finding, "what"));
-        if (reason && what && span_ends_with(span_text(what), reason))
+        const char *reason = json_string_value(json_object_get(finding, "reason"));
+        if (reason && span_ends_with(span_text(sentence), reason))
             return true;
     }
     return false;

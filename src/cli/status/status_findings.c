@@ -1,6 +1,7 @@
 /* Formats findings. They are JSON from an agent of any version, so missing fields read as empty. */
 #include "status_findings.h"
 
+#include "finding_kinds.h"
 #include "plural.h"
 
 #include <time.h>
@@ -24,10 +25,7 @@ static const char *text_of(const json_t *finding, const char *key)
 static void write_time(const json_t *finding, struct styled_text *text)
 {
     struct tm then = {0}, today;
-    const char *kind = text_of(finding, "kind");
-    bool is_ongoing = !span_starts_with(span_text(kind), "failed") &&
-                      !span_starts_with(span_text(kind), "events-") &&
-                      strcmp(kind, "cut-off") != 0 && strcmp(kind, "paused") != 0;
+    unsigned properties = finding_kind_named(text_of(finding, "kind"))->properties;
     time_t now = time(NULL);
     char moment[48];
     if (!strptime(text_of(finding, "since"), "%Y-%m-%dT%H:%M:%SZ", &then))
@@ -36,9 +34,9 @@ static void write_time(const json_t *finding, struct styled_text *text)
     if (!localtime_r(&time, &then) || !localtime_r(&now, &today))
         return;
     strftime(moment, sizeof moment, then.tm_yday == today.tm_yday ? "%T" : "%T on %F", &then);
-    if (strcmp(kind, "flapping") == 0)
+    if (properties & FINDING_IS_RECURRING)
         styled_printf(text, STYLE_PLAIN, ", last at %s", moment);
-    else if (is_ongoing)
+    else if (!(properties & FINDING_IS_INCIDENT))
         styled_printf(text, STYLE_PLAIN, " (since %s)", moment);
     else
         styled_printf(text, STYLE_PLAIN, " at %s", moment);
@@ -124,7 +122,7 @@ bool status_is_flapping(const struct status_report *report, const struct rpc_mem
     size_t i, j;
     json_array_foreach (report->findings, i, finding)
         json_array_foreach (json_object_get(finding, "members"), j, name)
-            if (strcmp(text_of(finding, "kind"), "flapping") == 0 &&
+            if (strcmp(text_of(finding, "kind"), finding_kinds[FINDING_FLAPPING].name) == 0 &&
                 span_equal_text(member->name, json_string_value(name)))
                 return true;
     return false;

@@ -86,10 +86,11 @@ static void write_unsaved_files(struct json_writer *json, const struct status_re
         return;
     }
     json_begin_object(json);
-    for (size_t i = 0; i < STATUS_FILES; i++) {
-        struct span problem = section_find(&report->agent, status_files[i].key);
+    for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++) {
+        const struct state_file_kind_info *file = state_file_kind_info(kind);
+        struct span problem = section_find(&report->agent, file->stats_key);
         if (problem.size > 0)
-            json_field_string(json, status_files[i].word, problem);
+            json_field_string(json, file->name, problem);
     }
     json_end_object(json);
 }

@@ -6,12 +6,6 @@
 #include "json_tree.h"
 #include "pair_list.h"
 
-const struct status_file status_files[STATUS_FILES] = {
-    {"unsaved_keyring", "keyring", "keyring file"},
-    {"unsaved_tags", "tags", "tags file"},
-    {"unsaved_snapshot", "snapshot", "snapshot"},
-};
-
 const struct status_label status_labels[STATUS_KINDS] = {{"alive", STYLE_GOOD},
                                                          {"leaving", STYLE_WARNING},
                                                          {"left", STYLE_FAINT},

@@ -7,28 +7,19 @@
 
 #include "client_requests.h"
 #include "pair_list.h"
+#include "state_file_kinds.h"
 #include "styled_text.h"
 
 #include <jansson.h>
 
 enum status_kind { KIND_ALIVE, KIND_LEAVING, KIND_LEFT, KIND_FAILED, KIND_OTHER, STATUS_KINDS };
-enum {
-    STATUS_FILES = 3,     /* the number of state files that an agent writes */
-    STATUS_ROWS_MAX = 10, /* the rows of a member list; the rest is only counted */
-};
+enum { STATUS_ROWS_MAX = 10 }; /* the rows of a member list; the rest is only counted */
 
 /* The name and color of each status, indexed by status_kind. */
 extern const struct status_label {
     const char *word;
     enum text_style style;
 } status_labels[STATUS_KINDS];
-
-/* A state file. If it could not be saved, the "agent" section of the report has the reason under
- * `key`. `word` names the file in JSON and `name` in text. */
-struct status_file {
-    const char *key, *word, *name;
-};
-extern const struct status_file status_files[STATUS_FILES];
 
 struct status_report {
     struct member_list members;

@@ -104,14 +104,15 @@ static void write_files(const struct status_report *report, struct styled_text *
 {
     bool good = true;
     begin_line(text, "Files");
-    for (size_t i = 0; i < STATUS_FILES; i++) {
-        struct span problem = section_find(&report->agent, status_files[i].key);
+    for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++) {
+        const struct state_file_kind_info *file = state_file_kind_info(kind);
+        struct span problem = section_find(&report->agent, file->stats_key);
         if (problem.size == 0)
             continue;
         if (!good)
             styled_column(text, LABEL_COLUMN);
         good = false;
-        styled_printf(text, STYLE_BAD, "the %s lacks changes: ", status_files[i].name);
+        styled_printf(text, STYLE_BAD, "the %s could not be saved: ", file->title);
         styled_put(text, STYLE_BAD, problem);
         styled_end_line(text);
     }

@@ -1,6 +1,7 @@
 /* Tests the diagnosis rules against a fake core, whose member list and counters the tests set. */
 #include "unit_test.h"
 
+#include "clock_findings.h"
 #include "diagnose.h"
 #include "protocol_version.h"
 #include "serf_metrics.h"
@@ -27,6 +28,8 @@ void serf_stats(const struct serf *serf, struct serf_stats *stats)
 {
     (void)serf;
     *stats = (struct serf_stats){.members = member_count};
+    for (uint32_t i = 0; i < member_count; i++)
+        stats->failed += members[i].status == STATUS_FAILED;
 }
 
 bool serf_next_member(const struct serf *serf, uint32_t *position, struct member_view *member)
@@ -228,12 +231,17 @@ TEST_F(a_key_mismatch_comes_before_the_failure_that_it_causes, NULL, tear_down)
 TEST_F(each_unsaved_state_file_is_an_urgent_finding, NULL, tear_down)
 {
     make_cluster(3, 0);
-    local = (struct local_health){.unsaved_keyring = "disk full"};
-    assert_finding(FINDING_FILE_UNSAVED, true, "The keyring file lacks changes: disk full");
-    local = (struct local_health){.unsaved_tags = "disk full"};
-    assert_finding(FINDING_FILE_UNSAVED, true, "The tags file lacks changes: disk full");
-    local = (struct local_health){.unsaved_snapshot = "disk full"};
-    assert_finding(FINDING_FILE_UNSAVED, true, "The snapshot lacks changes: disk full");
+    static const char *const files[] = {"keyring file", "tags file", "snapshot",
+                                        "maintenance file"};
+    for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++) {
+        char what[64];
+        local = (struct local_health){0};
+        local.unsaved.reasons[kind] = "disk full";
+        snprintf(what, sizeof what, "The %s could not be saved: disk full", files[kind]);
+        assert_finding(FINDING_FILE_UNSAVED, true, what);
+        assert_string_equal(find(FINDING_FILE_UNSAVED)->subject, state_file_kind_info(kind)->name);
+        assert_string_equal(find(FINDING_FILE_UNSAVED)->reason, "disk full");
+    }
 }
 
 TEST(missed_events_are_reported_until_the_last_loss_is_ten_minutes_old)

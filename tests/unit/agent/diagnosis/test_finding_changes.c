@@ -63,9 +63,9 @@ TEST_F(failures_that_merge_into_a_group_have_not_ended, NULL, tear_down)
 
 TEST_F(services_on_one_member_are_followed_separately, NULL, tear_down)
 {
-    memcpy(add(FINDING_SERVICE_FAILING, "a", "db")->service, "db", 3);
+    finding_set_subject(add(FINDING_SERVICE_FAILING, "a", "db"), span_text("db"));
     assert_changes(1, "+db@1;");
-    memcpy(add(FINDING_SERVICE_FAILING, "a", "web")->service, "web", 4);
+    finding_set_subject(add(FINDING_SERVICE_FAILING, "a", "web"), span_text("web"));
     assert_changes(2, "-db@1;+web@2;");
 }
 

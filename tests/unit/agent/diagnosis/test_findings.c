@@ -85,3 +85,31 @@ TEST(the_reason_of_a_failing_check_outranks_the_service_states_that_all_members_
     findings_write_brief_json(&findings, self, 700, &json);
     assert_contains(buffer_text(&out), "connection refused");
 }
+
+TEST(every_kind_has_a_unique_name_and_a_fix)
+{
+    for (int kind = 0; kind < FINDING_KINDS; kind++) {
+        assert_non_null(finding_kinds[kind].name);
+        assert_non_null(finding_kinds[kind].fix);
+        assert_ptr_equal(finding_kind_named(finding_kinds[kind].name), &finding_kinds[kind]);
+    }
+    assert_int_equal(finding_kind_named("of-a-later-version")->properties, 0);
+}
+
+TEST(the_subject_and_the_reason_are_fields_in_both_forms)
+{
+    SCOPED(findings_fini) struct findings findings = {0};
+    BUFFER(full, 4096);
+    BUFFER(brief, 4096);
+    const struct span self = span_text("a");
+    struct finding *finding = findings_add(&findings, FINDING_CHECK_FAILING, false, 0,
+                                           (struct finding_members){&self, 1, 1}, "failing");
+    finding_set_subject(finding, span_text("db"));
+    finding_set_reason(finding, span_text("refused"));
+    struct json_writer json = json_writer_make(&full, JSON_STYLE_COMPACT);
+    findings_write_json(&findings, &json);
+    json = json_writer_make(&brief, JSON_STYLE_COMPACT);
+    findings_write_brief_json(&findings, self, 700, &json);
+    assert_contains(buffer_text(&full), "\"service\":\"db\",\"reason\":\"refused\"");
+    assert_contains(buffer_text(&brief), "\"service\":\"db\",\"reason\":\"refused\"");
+}

@@ -1,0 +1,78 @@
+/* Each rule here makes at most one pass over the member list. */
+#include "member_findings.h"
+
+#include "name_list.h"
+#include "protocol_version.h"
+
+/* The failures, each within FLAP_PERIOD_S of the last, that make a member flap. */
+enum { FLAPS_MIN = 3 };
+
+/* How long joins must fail to be reported. Members that start together fail at first. */
+#define JOIN_GRACE_NS (5 * NANOSECONDS_PER_S)
+
+static uint64_t local_age(const struct diagnose_input *input)
+{
+    struct member_view member;
+    for (uint32_t position = 0; serf_next_member(input->serf, &position, &member);)
+        if (span_equal(member.name, input->node_name))
+            return member.age;
+    return 0;
+}
+
+void find_failed_join(const struct diagnose_input *input, struct findings *findings)
+{
+    if (!input->local.not_joined)
+        return;
+    uint64_t since;
+    const char *failure = serf_join_failure(input->serf, &since);
+    if (failure && !is_recent(since, JOIN_GRACE_NS))
+        findings_add(findings, FINDING_ALONE, true, unix_time_of(since), NO_MEMBERS,
+                     "This agent cannot join its cluster: %s", failure);
+    else if (serf_is_rejoining(input->serf) && local_age(input) >= JOIN_GRACE_NS)
+        findings_add(findings, FINDING_ALONE, false, 0, NO_MEMBERS,
+                     "This agent has not found any member that its snapshot lists");
+}
+
+void find_flapping_members(const struct diagnose_input *input, struct findings *findings)
+{
+    struct name_list flapping = {0};
+    struct member_view member;
+    uint32_t latest = 0;
+    char text[64];
+    for (uint32_t position = 0; serf_next_member(input->serf, &position, &member);) {
+        const struct member_history_entry *history =
+            member_history_find(input->member_history, member.name);
+        if (member.status == STATUS_LEFT || !history || history->flaps < FLAPS_MIN ||
+            input->now - history->failed >= FLAP_PERIOD_S)
+            continue;
+        add_name(&flapping, member.name);
+        latest = history->failed > latest ? history->failed : latest;
+    }
+    if (flapping.total > 0)
+        findings_add(findings, FINDING_FLAPPING, false, latest, members_of(&flapping),
+                     "%s failed and returned several times", describe_names(&flapping, text));
+}
+
+/* Programs that embed the Serf library, such as Consul and Nomad, speak version 4 for good. It has
+ * every feature, so there is no upgrade to finish. */
+static bool embeds_serf(const struct member_view *member)
+{
+    uint8_t version = member->versions[VSN_DELEGATE_CURRENT];
+    return !member->in_overlay && version >= SERF_SINCE_QUERIES && version < SERF_VERSION_MAX;
+}
+
+void find_mixed_versions(const struct diagnose_input *input, struct findings *findings)
+{
+    struct member_view member;
+    uint8_t lowest = 0, highest = 0;
+    for (uint32_t position = 0; serf_next_member(input->serf, &position, &member);) {
+        uint8_t version = member.versions[VSN_DELEGATE_CURRENT];
+        if (member.status == STATUS_LEFT || member.status == STATUS_FAILED || embeds_serf(&member))
+            continue;
+        lowest = lowest == 0 || version < lowest ? version : lowest;
+        highest = version > highest ? version : highest;
+    }
+    if (lowest < highest)
+        findings_add(findings, FINDING_VERSIONS_MIXED, false, 0, NO_MEMBERS,
+                     "Members speak different protocol versions: %u to %u", lowest, highest);
+}

@@ -1,0 +1,13 @@
+/* The findings about membership other than failures: joining, flapping and protocol versions. */
+#ifndef DIAGNOSIS_MEMBER_FINDINGS_H
+#define DIAGNOSIS_MEMBER_FINDINGS_H
+
+#include "diagnose.h"
+
+/* Appends a finding if this agent is meant to be part of a cluster, but has not joined. */
+void find_failed_join(const struct diagnose_input *input, struct findings *findings);
+
+void find_flapping_members(const struct diagnose_input *input, struct findings *findings);
+void find_mixed_versions(const struct diagnose_input *input, struct findings *findings);
+
+#endif

@@ -1,0 +1,129 @@
+/* The table of finding kinds. */
+#include "finding_kinds.h"
+
+#include <string.h>
+
+/* clang-format off */
+const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
+    [FINDING_CUT_OFF] = {.name = "cut-off", .fix =
+        "Run `serf status` on one of the lost members, and check the network between the two "
+        "sides.",
+        .properties = FINDING_IS_INCIDENT},
+    [FINDING_FAILED_TOGETHER] = {.name = "failed-together", .fix =
+        "Look for what they share, such as power, a switch or a rollout. Agents that are still "
+        "running rejoin once they are reachable.",
+        .properties = FINDING_IS_FAILURE | FINDING_IS_INCIDENT},
+    [FINDING_FAILED] = {.name = "failed", .fix =
+        "Restart the failed agent, or check its network. To remove it permanently, run `serf "
+        "force-leave -prune NAME`.",
+        .properties = FINDING_IS_FAILURE | FINDING_IS_INCIDENT},
+    [FINDING_FLAPPING] = {.name = "flapping", .fix =
+        "Look for CPU throttling, high load or packet loss on that machine.",
+        .properties = FINDING_IS_RECURRING},
+    [FINDING_RESTARTING] = {.name = "restarting", .fix =
+        "Check the agent's log there, and look for out-of-memory kills or a failing liveness "
+        "probe.",
+        .properties = FINDING_CAUSES_FAILURE},
+    [FINDING_DESCRIPTOR_LIMIT] = {.name = "descriptor-limit", .fix =
+        "Raise the limit (`LimitNOFILE` in the systemd unit, or `ulimit -n`), and look for "
+        "clients that leave connections open."},
+    [FINDING_UDP_BLOCKED] = {.name = "udp-blocked", .fix =
+        "Check that firewalls and port mappings pass the gossip port for UDP as well as TCP, in "
+        "both directions.",
+        .properties = FINDING_CAUSES_FAILURE | FINDING_IS_MUTUAL},
+    [FINDING_KEY_DIFFERS] = {.name = "key-differs", .fix =
+        "Compare `serf keys -list` on both sides. On the smaller side, run `serf keys -install "
+        "KEY` and `serf keys -use KEY` with the other side's key, and ignore the members that "
+        "do not answer. If one side has no keys, set `keyring_file` there, and restart it.",
+        .properties = FINDING_CAUSES_FAILURE},
+    [FINDING_LABEL_DIFFERS] = {.name = "label-differs", .fix =
+        "If it belongs to this cluster, give it the same `label`.",
+        .properties = FINDING_CAUSES_FAILURE},
+    [FINDING_NAME_TAKEN] = {.name = "name-taken", .fix =
+        "Give one of them another `node_name`, and restart it.",
+        .properties = FINDING_CAUSES_FAILURE},
+    [FINDING_ADDRESS_TAKEN] = {.name = "address-taken", .fix =
+        "Correct `advertise` on the member that does not own the address, and restart it.",
+        .properties = FINDING_CAUSES_FAILURE},
+    [FINDING_FOREIGN_SEED] = {.name = "foreign-seed", .fix =
+        "If that agent belongs to this cluster, run `serf join ADDRESS`. Otherwise remove the "
+        "address from `retry_join` or `start_join`, before a restart joins its cluster."},
+    [FINDING_FILE_UNSAVED] = {.name = "file-unsaved", .fix =
+        "Free disk space or correct the permissions. Do not restart the agent until the file "
+        "has been saved.",
+        .properties = FINDING_NEEDS_DESCRIPTORS, .subject_key = "file"},
+    [FINDING_HANDLER_HANGS] = {.name = "handler-hangs", .fix =
+        "The log shows the command that kills it. Set `handler_timeout` to kill stuck handlers "
+        "automatically."},
+    [FINDING_EVENTS_MISSED] = {.name = "events-missed", .fix =
+        "They cannot be recovered. Send the events that matter again, or bring this machine up "
+        "to date by hand.",
+        .properties = FINDING_IS_INCIDENT},
+    [FINDING_EVENTS_DROPPED] = {.name = "events-dropped", .fix =
+        "Send the events that matter again. Make the handlers faster, or set `handler_timeout` "
+        "or `handler_concurrency`.",
+        .properties = FINDING_IS_INCIDENT},
+    [FINDING_SLOW] = {.name = "slow", .fix =
+        "Remove its CPU limit, and check the load of its machine."},
+    [FINDING_PAUSED] = {.name = "paused", .fix =
+        "Remove its CPU limit, and check the load of its machine.",
+        .properties = FINDING_IS_INCIDENT},
+    [FINDING_QUEUE_LONG] = {.name = "queue-long", .fix =
+        "Send fewer user events and queries, or raise `event_bandwidth`."},
+    [FINDING_CLOCK_OFF] = {.name = "clock-off", .fix =
+        "Synchronize it, for example with chrony or systemd-timesyncd."},
+    [FINDING_VERSIONS_MIXED] = {.name = "versions-mixed", .fix =
+        "Finish the upgrade, then set the same `protocol` everywhere."},
+    [FINDING_PLAINTEXT_ACCEPTED] = {.name = "plaintext-accepted", .fix =
+        "Set `encrypt_verify_incoming` when all members encrypt."},
+    [FINDING_ALONE] = {.name = "alone", .fix =
+        "Check the seed addresses, and that their agents run and can be reached over TCP. To "
+        "join another one: `serf join ADDRESS`.",
+        .properties = FINDING_NEEDS_DESCRIPTORS},
+    [FINDING_CHECK_FAILING] = {.name = "check-failing", .fix =
+        "Fix the reported problem, or correct the check and reload the agent.",
+        .subject_key = "service"},
+    [FINDING_SERVICE_FAILING] = {.name = "service-failing", .fix =
+        "`serf status -all` shows why each check fails.",
+        .properties = FINDING_IS_FROM_TAGS, .subject_key = "service"},
+    [FINDING_MAINTENANCE] = {.name = "maintenance", .fix =
+        "When the work is done, run `serf maint -disable` there, with `-service=NAME` for a "
+        "service.",
+        .subject_key = "service"},
+    [FINDING_TCP_BLOCKED] = {.name = "tcp-blocked", .fix =
+        "Allow the gossip port for TCP as well as UDP, in both directions. Until then, "
+        "push/pull fails, and the member cannot rejoin after a restart.",
+        .properties = FINDING_IS_MUTUAL},
+    [FINDING_MTU_BLACK_HOLE] = {.name = "mtu-black-hole", .fix =
+        "Compare the MTU of its interface with that of the path, including tunnels, and allow "
+        "ICMP and IP fragments. Until then, large events and gossip are lost.",
+        .properties = FINDING_IS_MUTUAL},
+    [FINDING_INDIRECT_ONLY] = {.name = "indirect-only", .fix =
+        "Check the firewall rules and routes between the two members, in both directions.",
+        .properties = FINDING_IS_MUTUAL},
+    [FINDING_PACKET_LOSS] = {.name = "packet-loss", .fix =
+        "Look for dropped packets on its link (`ip -s link`), in its UDP receive buffer and in "
+        "the connection tracking table.",
+        .properties = FINDING_CAUSES_FAILURE | FINDING_IS_MUTUAL},
+    [FINDING_ADVERTISE_UNREACHABLE] = {.name = "advertise-unreachable", .fix =
+        "Set `advertise` there to an address that the other members can reach, and restart the "
+        "agent. If the address is correct, check its port mapping and firewall.",
+        .properties = FINDING_CAUSES_FAILURE},
+    [FINDING_ADDRESS_FAMILY] = {.name = "address-family", .fix =
+        "Use one address family for `bind` and `advertise` on all members, or give every "
+        "machine both and bind to `[::]`.",
+        .properties = FINDING_CAUSES_FAILURE},
+    [FINDING_NOT_LISTED] = {.name = "not-listed", .fix =
+        "Look for the reason in the log of that peer. Programs that embed Serf, such as Nomad "
+        "and Consul, can refuse members that are not their own."},
+};
+/* clang-format on */
+
+const struct finding_kind_info *finding_kind_named(const char *name)
+{
+    static const struct finding_kind_info unknown = {.name = "", .fix = ""};
+    for (int kind = 0; kind < FINDING_KINDS; kind++)
+        if (strcmp(finding_kinds[kind].name, name) == 0)
+            return &finding_kinds[kind];
+    return &unknown;
+}
