@@ -2,6 +2,7 @@
 
 import http.server
 import json
+import os
 import shutil
 import signal
 import socket
@@ -226,6 +227,7 @@ def test_https_checks_verify_the_certificate_of_nginx(cluster, tmp_path):
                   "headers": {"Host": "shop.localhost"}},
         "unverified": {"url": by_address, "tls_skip_verify": True},
         "untrusted": {"url": by_name, "tls_ca_file": f"{tmp_path}/other.pem"},
+        "other-name": {"url": by_address, "tls_ca_file": f"{tmp_path}/other.pem", "tls_server_name": "third.localhost"},
         "misnamed": {"url": by_address, "tls_ca_file": f"{tmp_path}/other.pem"}}
     with subprocess.Popen(["nginx", "-p", tmp_path, "-c", "nginx.conf"]) as nginx:
         try:
@@ -238,6 +240,19 @@ def test_https_checks_verify_the_certificate_of_nginx(cluster, tmp_path):
     assert [results[name] for name in ("ca", "system", "named")] == ["passing"] * 3
     assert results["unverified"].startswith("HTTP 404 Not Found")
     assert "self-signed certificate" in results["untrusted"] and "IP address mismatch" in results["misnamed"]
+    assert "hostname mismatch" in results["other-name"].lower()
+
+
+def test_a_command_does_not_find_itself_in_the_process_list(cluster):
+    name = f"worker-{os.getpid()}"
+    checks = {"absent": f"pgrep -f {name}-a > /dev/null || exit 2", "present": f"pgrep -f {name}-b",
+              "quoting": "test \"$(printf '%s' 'a  $b')\" = 'a  $b' &&\ntest -z \"$SERF_CHECK$1\" # comment"}
+    with subprocess.Popen([f"{name}-b", "60"], executable="sleep") as worker:
+        try:
+            results = first_results(cluster.agent(OURS, "web", config={"checks": checks}), checks)
+        finally:
+            worker.kill()
+    assert results == {"absent": "exit status 2", "present": "passing", "quoting": "passing"}
 
 
 def test_a_late_command_fails_even_if_it_exits_with_0(cluster):

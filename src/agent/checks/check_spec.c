@@ -14,6 +14,8 @@
 
 enum {
     SECRET_SIZE_MIN = 4, /* masking shorter values, such as "1", would garble the output */
+    COMMON_WORD_SIZE_MAX = sizeof "production" - 1,
+    COMMON_NUMBER_SIZE_MAX = sizeof "65535" - 1,
     CA_FILE_SIZE_MAX = 16 * 1024 * 1024,
 };
 
@@ -57,13 +59,52 @@ static void add_secret(struct check_spec *spec, struct span secret)
         spec->request.failed = true;
 }
 
-/* Adds the value of each "key=value" in a query or a header, and any part without a key. */
-static void add_secret_values(struct check_spec *spec, struct span text, const char *separators)
+/* Returns whether the name contains one of the `parts`, which are separated by spaces. */
+static bool name_has(struct span name, const char *parts)
+{
+    for (struct span rest = span_text(parts), part; (part = take_word(&rest)).size > 0;)
+        for (size_t i = 0; i + part.size <= name.size; i++)
+            if (same_letters(name.data + i, part.data, part.size))
+                return true;
+    return false;
+}
+
+/* A name of one or two letters, such as "t" or "pw", could stand for anything. */
+static bool may_name_a_secret(struct span name)
+{
+    return name.size <= 2 ||
+           name_has(name, "api auth code cookie cred jwt key pass pin pwd secret sess sig token");
+}
+
+/* Masking a value such as "true" or "json" would garble the output, and hide nothing. */
+static bool is_common_value(struct span value, bool may_be_secret)
+{
+    for (struct span rest = span_text("true false null none Basic Bearer"), word;
+         (word = take_word(&rest)).size > 0;)
+        if (same_name(word, value))
+            return true;
+    if (may_be_secret)
+        return false;
+    if (span_trim(value, "0123456789").size == 0)
+        return value.size <= COMMON_NUMBER_SIZE_MAX;
+    return value.size <= COMMON_WORD_SIZE_MAX &&
+           (span_trim(span_from(value, 1), "abcdefghijklmnopqrstuvwxyz").size == 0 ||
+            span_trim(value, "ABCDEFGHIJKLMNOPQRSTUVWXYZ").size == 0);
+}
+
+/* Adds the value of each "key=value", and any part without a key. `header` is the name of the
+ * header that `text` belongs to, or empty for a query. */
+static void add_secret_values(struct check_spec *spec, struct span header, struct span text,
+                              const char *separators)
 {
     while ((text = span_trim_start(text, separators)).size > 0) {
         struct span part = cut_comment(text, separators);
-        struct span value = span_from(part, cut_comment(part, "=").size + 1);
-        add_secret(spec, span_trim(value, "=").size > 0 ? value : part);
+        struct span key = cut_comment(part, "="), value = span_from(part, key.size + 1);
+        bool has_key = span_trim(value, "=").size > 0;
+        bool may_be_secret =
+            (header.size > 0 && may_name_a_secret(header)) || (has_key && may_name_a_secret(key));
+        if (!is_common_value(has_key ? value : part, may_be_secret))
+            add_secret(spec, has_key ? value : part);
         text = span_from(text, part.size);
     }
 }
@@ -97,8 +138,9 @@ static bool append_header(struct check_spec *spec, const struct json_value *head
         return buffer_refuse(error, "the header %.*s is derived from 'body'; remove it",
                              SPAN_PRINT(header->name));
     buffer_printf(&spec->request, "%.*s: %.*s\r\n", SPAN_PRINT(header->name), SPAN_PRINT(value));
-    if (!same_name(header->name, span_text("Host")))
-        add_secret_values(spec, value, " ;,");
+    if (may_name_a_secret(header->name) ||
+        !name_has(header->name, "Accept Cache-Control Content-Type Forwarded Host User-Agent"))
+        add_secret_values(spec, header->name, value, " ;,");
     return true;
 }
 
@@ -143,7 +185,7 @@ static bool build_request(struct check_spec *spec, const struct check_url *url,
     buffer_printf(&spec->request, "%s ", method);
     check_url_append_target(url, &spec->request);
     buffer_append_text(&spec->request, " HTTP/1.1\r\n");
-    add_secret_values(spec, url->query, "?&");
+    add_secret_values(spec, SPAN_EMPTY, url->query, "?&");
     if (!append_headers(spec, url, headers ? headers : &no_headers, error))
         return false;
     if (body || strcmp(method, "POST") == 0 || strcmp(method, "PUT") == 0)
@@ -276,8 +318,9 @@ bool check_spec_parse(struct check_spec *spec, const struct json_value *definiti
             (const char *)definition->text.data;
     else if (definition->kind != JSON_IS_OBJECT)
         return buffer_refuse(error, "expected a URL or a command in double quotes, or an object");
-    if (!spec_check_names(definition, known_keys, error) ||
-        !spec_read_text(definition, "url", &url, error) ||
+    if (!spec_check_names(definition, known_keys, error))
+        return buffer_refuse(error, ", as in {\"url\": \"http://127.0.0.1:8080/ready\"}");
+    if (!spec_read_text(definition, "url", &url, error) ||
         !spec_read_text(definition, "command", &command, error) ||
         !parse_schedule(spec, definition, error))
         return false;

@@ -76,14 +76,37 @@ static void on_stuck(void *context)
     report(run, "", SPAN_EMPTY);
 }
 
+/* The shell reads the command from a variable, because `pgrep -f NAME` would find NAME in the
+ * shell's own arguments, and always pass. */
+#define COMMAND_VARIABLE "SERF_CHECK"
+
+/* Returns the agent's environment with the command, as one block that borrows from `inherited`, or
+ * NULL if memory runs out. */
+static char **add_command(char *const *inherited, const char *command)
+{
+    static const char prefix[] = COMMAND_VARIABLE "=unset " COMMAND_VARIABLE "; ";
+    size_t count = 0, size = sizeof prefix + strlen(command);
+    while (inherited[count])
+        count++;
+    char **environment = malloc((count + 2) * sizeof *environment + size);
+    if (!environment)
+        return NULL;
+    memcpy(environment, inherited, count * sizeof *environment);
+    environment[count] = (char *)(environment + count + 2);
+    environment[count + 1] = NULL;
+    snprintf(environment[count], size, "%s%s", prefix, command);
+    return environment;
+}
+
 static bool invoke(struct command_check *run, const struct command_runner *runner,
                    struct buffer *error)
 {
+    char **inherited = handler_environment(NULL, NULL, NULL, IGNORED_ERROR);
     const struct invocation_config config = {
         .loop = runner->loop,
         .reaper = runner->reaper,
-        .script = run->command,
-        .environment = handler_environment(NULL, NULL, NULL, error),
+        .script = "eval \"$" COMMAND_VARIABLE "\"",
+        .environment = inherited ? add_command(inherited, run->command) : NULL,
         .slow_after = run->timeout,
         .time_limit = run->timeout,
         .grace = GRACE_NS,
@@ -94,7 +117,10 @@ static bool invoke(struct command_check *run, const struct command_runner *runne
     };
     if (config.environment)
         run->invocation = invocation_start(&config, error);
+    else
+        buffer_append_text(error, "out of memory");
     free(config.environment);
+    free(inherited);
     return run->invocation != NULL;
 }
 

@@ -26,6 +26,23 @@ TEST(secrets_that_the_service_echoes_are_masked)
                    "curl: http://********@a/b?******** failed");
 }
 
+TEST(common_values_are_not_masked)
+{
+    static const char output[] = "{\"db\":true,\"via\":\"https\",\"probe\":\"readiness\"} "
+                                 "application/json in Production after 5000 ms; Bearer expected";
+    assert_excerpt("{'url': 'http://a/?verbose=true&auth=true&probe=readiness&timeout=5000', "
+                   "'headers': {'X-Forwarded-Proto': 'https', 'Accept': 'application/json', "
+                   "'X-Env': 'Production', 'Authorization': 'Bearer s3cr3t'}}",
+                   output, output);
+}
+
+TEST(a_short_value_is_masked_if_its_name_or_its_form_suggests_a_secret)
+{
+    assert_excerpt("{'url': 'http://a/?t=hush&pin=1234&who=x7Kq', 'headers': "
+                   "{'Authorization': 'Bearer word', 'X-Forwarded-Access-Token': 'open'}}",
+                   "hush 1234 x7Kq word open", "******** ******** ******** ******** ********");
+}
+
 TEST(long_output_keeps_the_end_of_a_command_and_the_start_of_a_body)
 {
     char output[512], end[512], start[512];
