@@ -2,6 +2,7 @@
 #include "agent_internal.h"
 
 #include "protocol_version.h"
+#include "service_notices.h"
 #include "service_tags.h"
 
 /* --- startup --- */
@@ -28,6 +29,7 @@ struct checks *agent_new_checks(void *context, const struct agent_config *settin
                                          .context = agent,
                                          .changed = on_check_results_changed};
     SCOPED(service_catalog_fini) struct service_catalog catalog = {0};
+    service_notices(settings, config_notice_to_log, agent->log);
     if (!service_catalog_load(&catalog, settings, error))
         return NULL;
     struct checks *checks = checks_new(&config, &catalog);
@@ -96,10 +98,14 @@ void agent_set_maintenance(void *context, struct span service, bool enable, stru
 {
     struct agent *agent = context;
     BUFFER(error, 4096);
-    if (check_maintenance_request(agent, service, enable, &error))
-        maintenance_set(&agent->maintenance, service, enable, reason, done, done_context);
-    else
+    if (!check_maintenance_request(agent, service, enable, &error)) {
         done(done_context, false, 0, buffer_span(&error));
+        return;
+    }
+    /* The service was probably restarted, so its last results say nothing about it. */
+    if (!enable && maintenance_find(&agent->maintenance, service))
+        checks_restart(agent->checks, service);
+    maintenance_set(&agent->maintenance, service, enable, reason, done, done_context);
 }
 
 /* --- reports --- */

@@ -1,7 +1,9 @@
 """Services in the configuration, their tags through reloads, and `serf maint`."""
 
 import json
+import re
 import signal
+import socket
 
 import pytest
 
@@ -68,6 +70,103 @@ def test_check_config_reveals_no_header_or_query(tmp_path, header, status):
     services = '{"web": {"check": {"url": "http://u:hush@a.invalid/?t=hush", "headers": {"Authorization": %s}}}}' % header
     for done in (check_config(tmp_path, '{"services": %s}' % services), check_config(tmp_path, SERF_AGENT_SERVICES=services)):
         assert done.returncode == status and "hush" not in done.stdout + done.stderr
+
+
+def service(**fields):
+    return {"services": {"web": {"port": 8080, **fields}}}
+
+
+URL = "http://127.0.0.1:8080/"
+
+
+@pytest.mark.parametrize("settings, warning", [
+    ({"services": {"invoice": "tcp://10.71.0.5:8000"}}, "checked at 10.71.0.5, but published at this member's address"),
+    ({"services": {"invoice": "http://[fd00::5]:8000/up"}}, "checked at fd00::5"),
+    (service(check={"url": "http://app:8080/"}), "checked at app"),
+    (service(checks={"up": "tcp://10.71.0.5:8080"}), "checked at 10.71.0.5"),
+    (service(checks={"url": URL, "interval": "5s"}), '"interval" is taken for a shell command; for one check with'),
+    (service(checks={"http": URL, "method": "HEAD"}), '"method" is taken for a shell command'),
+    (service(checks={"up": URL, "every": "5s"}), '"every" is taken for a shell command'),
+    ({"checks": {"name": "disk", "command": "test -w ."}}, 'check "name": each key of "checks" names a check'),
+    ({"services": {"port": 8080, "check": URL}}, 'service "port": each key of "services" names a service'),
+    ({**service(), "checks": {"web": URL}}, "it always passes"),
+    ({"checks": {"role": "true"}, "tags": {"role": "web"}}, "replaces the tag"),
+    (service(weight=1.5), "the fraction of 'weight' is ignored"),
+    (service(check="/healthz"), "runs as a shell command"),
+    (service(check="tcp://127.0.0.1:8080/ready"), "ignores the path"),
+    (service(check={"url": URL, "headers": {"Authorization": "Bearer ${TOKEN}"}}), "placeholder"),
+    (service(check={"url": "http://a:b@localhost/", "headers": {"Authorization": "c"}}), "replaces the credentials"),
+    ('{"services": {"web": 8080, "web": 8081}}', '"web" is defined more than once'),
+    ('{"checks": {"disk": "true", "disk": "false"}}', '"disk" is defined more than once'),
+    ('{"services": {"web": 8080}, "services": {"db": 5432}}', '"services" is defined more than once'),
+    ('{"services": {"web": {"check": "true", "check": "false"}}}', "'check' is given more than once")])
+def test_a_definition_that_cannot_mean_what_it_says_gets_a_warning(tmp_path, settings, warning):
+    done = check_config(tmp_path, settings if isinstance(settings, str) else json.dumps(settings))
+    (line,) = (line for line in done.stdout.splitlines() if warning in line)
+    assert done.returncode == 0 and line.startswith("==> Warning: ") and f"{tmp_path}/a.json" in line
+
+
+def test_ordinary_definitions_get_no_warning(tmp_path):
+    hosts = ("localhost", "127.0.0.9", "[::1]", "0.0.0.0", socket.gethostname(), "203.0.113.7", "web-1.example.com")
+    services = {f"s{number}": f"tcp://{host}:80" for number, host in enumerate(hosts)}
+    services["web"] = {"port": 80, "weight": 2.0, "checks": {
+        "http": "http://127.0.0.1/", "tcp": "tcp://127.0.0.1:80/", "upstream": "http://10.71.0.5/", "body": URL,
+        "db": "tcp://10.71.0.6:5432", "timeout": {"command": "/usr/local/bin/not-installed-yet"}}}
+    settings = {"node_name": "web-1", "advertise": "203.0.113.7", "services": services,
+                "checks": {"health": "true", "status": "true", "web": "true"}}
+    done = check_config(tmp_path, json.dumps(settings), SERF_AGENT_SERVICES="s0=81")
+    assert done.returncode == 0 and "Warning" not in done.stdout
+
+
+def test_a_start_and_a_reload_warn_too(cluster, tmp_path):
+    path = tmp_path / "agent.json"
+    path.write_text(json.dumps({"services": {"invoice": "tcp://10.71.0.5:8000"}}))
+    agent = cluster.agent(OURS, "a", f"-config-file={path}")
+    agent.wait_log("checked at 10.71.0.5")
+    reload(agent, path, service(checks={"url": URL, "interval": "5s"}))
+    agent.wait_log("is taken for a shell command")
+
+
+CONSUL = {"name": "web", "port": 8080, "check": {"http": URL, "interval": "10s"}}
+
+
+@pytest.mark.parametrize("settings", [{"service": CONSUL}, {"services": [CONSUL]}, {"services": {"web": CONSUL}}, CONSUL,
+                                      {"check": CONSUL["check"]}, {"checks": [CONSUL["check"]]}])
+def test_the_error_for_a_consul_file_shows_a_form_that_works(tmp_path, settings):
+    done = check_config(tmp_path, json.dumps(settings))
+    assert done.returncode == 1
+    example = check_config(tmp_path, re.search(r'\{"services": .*\}', done.stdout)[0])
+    assert example.returncode == 0 and "Warning" not in example.stdout
+
+
+@pytest.mark.parametrize("scope", [["-service=web"], []], ids=["service", "machine"])
+def test_after_maintenance_a_service_is_listed_only_once_it_passes_again(cluster, tmp_path, scope):
+    up = tmp_path / "up"
+    up.touch()
+    check = {"command": f"cat {up}", "interval": "200ms", "failure_threshold": 100, "success_threshold": 100}
+    agent = cluster.agent(OURS, "a", config={"services": {"web": {"port": 80, "check": check}, "db": 81},
+                                             "checks": {"leader": "false"}})
+    agent.cli("wait", "-service=web")
+    up.unlink()
+    agent.cli("maint", "-disable", *scope)
+    assert agent.members("-service=web"), "there was no maintenance to end"
+    agent.cli("maint", "-enable", *scope)
+    agent.cli("maint", "-disable", *scope)
+    assert not agent.members("-service=web") and agent.members("-service=db")
+    done = agent.run("maint", "-disable", "-wait=1s", *scope)
+    assert done.returncode == 1 and 'not healthy after 1s: check "default" of service web: ' in done.stdout
+    up.touch()
+    agent.cli("maint", "-disable", "-wait=30s", *scope)
+    assert agent.members("-service=web")
+
+
+def test_waiting_for_a_service_fails_while_its_machine_is_in_maintenance(cluster):
+    agent = cluster.agent(OURS, "a", config={"services": {"web": 80, "db": {"check": "false"}}})
+    agent.cli("maint", "-enable")
+    agent.cli("maint", "-enable", "-service=db")
+    done = agent.run("maint", "-disable", "-service=web", "-wait=100ms")
+    assert done.returncode == 1 and "the machine is in maintenance" in done.stdout
+    agent.cli("maint", "-disable", "-wait=30s")
 
 
 def test_maintenance_of_a_service_or_the_machine_reaches_other_members(cluster):

@@ -122,7 +122,7 @@ def test_an_empty_secret_in_quotes_counts_as_unset(tmp_path):
                                             (["-rejoin", "true", "-node=x"], "true"),
                                             (["\u2013join=a.example"], "\u2013join=a.example"), (["", "-node=x"], "")])
 def test_a_stray_argument_causes_a_warning(words, ignored):
-    assert f"Warning: '{ignored}' is no flag, so it is ignored with all that follows it" in check(*words).stdout
+    assert f"Warning: '{ignored}' is not a flag, so it is ignored with all that follows it" in check(*words).stdout
 
 
 def test_a_flag_and_its_value_in_one_argument_are_recognized():

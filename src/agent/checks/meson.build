@@ -6,6 +6,7 @@ checks_sources = files(
   'network_check.c',
   'service_catalog.c',
   'service_checks.c',
+  'service_notices.c',
   'spec_fields.c',
 )
 checks_includes = include_directories('.')

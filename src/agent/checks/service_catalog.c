@@ -123,8 +123,9 @@ static bool add_service(const struct loader *loader, const char *name,
     struct declared_service *service = &catalog->services[catalog->service_count - 1];
     if (definition->kind != JSON_IS_OBJECT)
         return parse_short_form(loader, service, definition);
-    return spec_check_names(definition, service_keys, error) &&
-           spec_read_number(definition, "port", UINT16_MAX, &service->port, error) &&
+    if (!spec_check_names(definition, service_keys, error))
+        return buffer_refuse(error, ", as in " SERVICES_EXAMPLE);
+    return spec_read_number(definition, "port", UINT16_MAX, &service->port, error) &&
            spec_read_number(definition, "weight", UINT16_MAX, &service->weight, error) &&
            add_service_checks(loader, name, definition);
 }

@@ -291,6 +291,27 @@ void checks_take_over(struct checks *fresh, struct checks *old)
     checks_free(old);
 }
 
+/* --- restarting --- */
+
+static void restart_check(struct check *check)
+{
+    struct check_status *status = check->status;
+    cancel_run(check);
+    check->has_passed = check->untagged = false;
+    status->passing = status->has_result = false;
+    status->since = loop_now();
+    status->reason = status->output = "";
+    loop_timer_set(&check->timer, loop_now());
+}
+
+void checks_restart(struct checks *checks, struct span service)
+{
+    for (size_t i = 0; i < checks->catalog.check_count; i++)
+        if (service.size == 0 ||
+            service_name_equal(span_text(checks->statuses[i].service), service))
+            restart_check(checks->items[i]);
+}
+
 /* --- state --- */
 
 const struct service_catalog *checks_catalog(const struct checks *checks)

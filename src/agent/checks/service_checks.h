@@ -37,6 +37,10 @@ void checks_free(struct checks *checks);
  * until that result nothing that was in rotation is taken out. */
 void checks_take_over(struct checks *fresh, struct checks *old);
 
+/* Discards the results of a service's checks, or of all checks if `service` is empty, and runs them
+ * now. As after a start, each is failing until it passes once. Does not call `changed` for that. */
+void checks_restart(struct checks *checks, struct span service);
+
 const struct service_catalog *checks_catalog(const struct checks *checks);
 
 /* Returns the status of each check, in the order of the catalog. */

@@ -110,10 +110,15 @@ struct agent_config {
     bool check_only;                /* -check-config: validate, and start nothing */
     const char *ignored;            /* borrowed: the first argument that is not a flag, or NULL */
     char *trailing_text;            /* owned: location of text after a file's object, or NULL */
+    struct text_list repeats;       /* warnings about services and checks that one source repeats */
     const char *origin;             /* borrowed: the source being loaded, or NULL for defaults */
     size_t line;                    /* the current line if `origin` is a file, otherwise 0 */
     struct config_sources *sources; /* owned, one for each key */
 };
+
+/* For messages about a service that is written in another form, such as Consul's. */
+#define SERVICES_EXAMPLE                                                                           \
+    "{\"services\": {\"web\": {\"port\": 8080, \"check\": \"http://127.0.0.1:8080/ready\"}}}"
 
 enum config_type {
     CONFIG_STRING,

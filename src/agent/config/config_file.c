@@ -36,6 +36,8 @@ static bool refuse(struct buffer *error, const struct config_key *key,
         buffer_append_text(error, key->secret ? "another type of value" : "a string");
     else
         json_describe(error, value);
+    if (key->objects)
+        buffer_append_text(error, "; write a service and its check as " SERVICES_EXAMPLE);
     return false;
 }
 
@@ -252,6 +254,10 @@ static bool refuse_unknown(struct unknown *unknown, size_t count, struct buffer 
     }
     if (count > UNKNOWN_KEYS_NAMED_MAX)
         buffer_printf(error, " and %zu more", count - UNKNOWN_KEYS_NAMED_MAX);
+    for (size_t i = 0; i < count; i++)
+        if (are_alike(unknown[i].value->name, "service") ||
+            are_alike(unknown[i].value->name, "check"))
+            return buffer_refuse(error, "; write a service and its check as " SERVICES_EXAMPLE);
     return buffer_refuse(error, "; correct or remove them");
 }
 
@@ -303,8 +309,13 @@ static bool decode_object(struct agent_config *config, const struct config_key *
 {
     for (const struct json_value *v = object->first; v; v = v->next) {
         const struct config_key *key = find_key(section, v->name);
-        if (v->kind == JSON_IS_NULL || is_replaced(v))
+        if (v->kind == JSON_IS_NULL)
             continue;
+        if (is_replaced(v)) {
+            if (key->objects && v->first)
+                config_note_repeat(config, v->name);
+            continue;
+        }
         if (!decode_value(config, key, v, error) ||
             (key->type == CONFIG_SECTION && !decode_object(config, key, v, error)))
             return false;

@@ -13,6 +13,9 @@
 /* Records that the value, or `element` of it, comes from config->origin. */
 void config_note_source(struct agent_config *config, const struct config_key *key,
                         struct span element);
+/* Returns whether config->origin has already set this element. */
+bool config_source_has_set(const struct agent_config *config, const struct config_key *key,
+                           const char *element);
 void config_forget_sources(struct agent_config *config, const struct config_key *key);
 /* Appends the origin of the value: "default", a path or "flag -node". A list can have several. */
 void agent_config_append_source(const struct config_key *key, const struct agent_config *config,
@@ -61,6 +64,8 @@ void agent_config_init(struct agent_config *config); /* sets all defaults except
 /* Sets the entry that `entry` names, or removes it if the value is null. */
 bool config_set_object(struct agent_config *config, const struct config_key *key,
                        const struct json_value *entry);
+/* Records a warning that config->origin has `name` twice, so that the first one is lost. */
+void config_note_repeat(struct agent_config *config, struct span name);
 /* Sets all entries of a JSON object. Returns false with the reason in `error`. */
 bool config_read_objects(struct agent_config *config, const struct config_key *key,
                          struct span text, struct buffer *error);

@@ -212,7 +212,7 @@ void agent_config_notices(struct agent_config *config, config_notice *notice, vo
     struct notices to = {config, notice, context};
     if (config->ignored)
         warn(&to, NULL, NULL,
-             "Warning: '%s' is no flag, so it is ignored with all that follows it; write "
+             "Warning: '%s' is not a flag, so it is ignored with all that follows it; write "
              "-flag=value, and repeat the flag for each value",
              agent_config_quotable_argument(config->ignored));
     if (config->trailing_text) /* caused by an extra closing brace */
@@ -220,6 +220,8 @@ void agent_config_notices(struct agent_config *config, config_notice *notice, vo
              "Warning: text follows the closing brace of the configuration, and is ignored: write "
              "one object, and remove a brace that is too many; from: %s",
              config->trailing_text);
+    for (size_t i = 0; i < config->repeats.count; i++)
+        notice(context, config->repeats.values[i]);
     if (config->role)
         warn(&to, "role", NULL, "Deprecation warning: 'Role' has been replaced with 'Tags'");
     if (strchr(config->node_name, '/'))

@@ -7,7 +7,12 @@
 #include "log_redact.h"
 #include "words.h"
 
-enum { ENTRY_SIZE_MAX = 6 * CONFIG_FILE_SIZE_MAX }; /* every byte may need an escape */
+enum {
+    ENTRY_SIZE_MAX = 6 * CONFIG_FILE_SIZE_MAX, /* every byte may need an escape */
+    REPEAT_SIZE_MAX = 8192,
+    REPEATS_MAX = 16,
+    REPEAT_SEARCH_MAX = 256, /* an agent rejects more entries than that anyway */
+};
 
 enum masking { MASK_NOTHING, MASK_QUERIES, MASK_STRINGS };
 
@@ -49,6 +54,32 @@ static void write_value(struct json_writer *json, const struct json_value *value
     }
 }
 
+void config_note_repeat(struct agent_config *config, struct span name)
+{
+    BUFFER(line, REPEAT_SIZE_MAX);
+    buffer_append_text(&line, "Warning: ");
+    buffer_append_quoted(&line, name);
+    buffer_printf(&line,
+                  " is defined more than once, and only the last definition counts; merge them, or "
+                  "give each service and check its own name; from: %s",
+                  text_or_empty(config->origin));
+    if (config->repeats.count < REPEATS_MAX)
+        text_list_append(&config->repeats, buffer_span(&line));
+}
+
+/* A later source may override an entry on purpose, and a file may be read twice, through its own
+ * name and its directory. Within one source, a second definition is a mistake. */
+static bool is_repeated(const struct agent_config *config, const struct config_key *key,
+                        struct span name, struct span definition)
+{
+    const struct text_map *map = agent_config_value(key, config);
+    for (size_t i = 0; i < map->count && i < REPEAT_SEARCH_MAX; i++)
+        if (span_equal_text(name, map->pairs[i].key))
+            return !span_equal_text(definition, map->pairs[i].value) &&
+                   config_source_has_set(config, key, map->pairs[i].key);
+    return false;
+}
+
 bool config_set_object(struct agent_config *config, const struct config_key *key,
                        const struct json_value *entry)
 {
@@ -60,6 +91,8 @@ bool config_set_object(struct agent_config *config, const struct config_key *key
         return true;
     }
     write_value(&json, entry, MASK_NOTHING);
+    if (is_repeated(config, key, entry->name, buffer_span(&text)))
+        config_note_repeat(config, entry->name);
     config_note_source(config, key, entry->name);
     return !text.failed && text_map_set(map, entry->name, buffer_span(&text));
 }

@@ -142,6 +142,13 @@ static const struct config_source *find_source(const struct agent_config *config
     return i > 0 ? &sources->items[i - 1] : NULL;
 }
 
+bool config_source_has_set(const struct agent_config *config, const struct config_key *key,
+                           const char *element)
+{
+    const struct config_source *source = find_source(config, key, element);
+    return source && config->origin && strcmp(source->origin, config->origin) == 0;
+}
+
 enum origin { FROM_FILE, FROM_VARIABLE, FROM_FLAG }; /* in order of precedence */
 
 static enum origin origin_of(const struct config_source *source)

@@ -172,6 +172,7 @@ void agent_config_fini(struct agent_config *config)
     }
     free(config->sources);
     free(config->trailing_text);
+    text_list_fini(&config->repeats);
     memset(config, 0, sizeof(*config));
 }
 

@@ -1,11 +1,15 @@
 /* `serf maint`: switches maintenance mode of the machine or of one service, or lists it. */
 #include "client_options.h"
 
+#include "duration.h"
 #include "json_output.h"
 #include "json_tree.h"
+#include "loop.h"
 #include "readable_text.h"
 #include "service_tags.h"
 
+#include <poll.h>
+#include <strings.h>
 #include <time.h>
 
 static const char help[] =
@@ -18,22 +22,27 @@ static const char help[] =
     "Examples:\n"
     "\n"
     "  serf maint -enable -service=web -reason=\"kernel upgrade\"\n"
-    "  serf maint -disable -service=web\n"
+    "  serf maint -disable -service=web -wait=1m\n"
     "\n"
     "Options:\n"
     "\n"
     "  -enable                   Enable maintenance mode.\n"
-    "  -disable                  Disable maintenance mode.\n"
+    "  -disable                  Disable maintenance mode. Health checks run again,\n"
+    "                            and count as failing until they pass.\n"
+    "  -wait=0s                  With -disable, wait up to this long until the\n"
+    "                            service, or every service, is healthy. Exits with\n"
+    "                            status 1 if it is not.\n"
     "  -service=NAME             Apply to this service only. Default: the whole\n"
     "                            machine.\n"
     "  -reason=TEXT              With -enable, a note for other operators.\n"
     "  -format=text              Output format: text or json.\n" CLIENT_OPTIONS_HELP;
 
-enum { TEXT_SIZE_MAX = 1024 * 1024 };
+enum { TEXT_SIZE_MAX = 1024 * 1024, POLL_INTERVAL_MS = 200 };
 
 struct maint_options {
     struct client_options client;
     bool enable, disable;
+    int64_t wait;
     const char *service, *reason, *format; /* the first two are NULL if not given */
 };
 
@@ -116,6 +125,50 @@ static void append_outcome(struct buffer *out, const struct maint_options *optio
             "restarting the agent ends maintenance; to persist it, set snapshot_path or tags_file");
 }
 
+/* Appends why `service` is out of rotation, if it is. With NULL, looks at every service that is not
+ * in a maintenance of its own. */
+static void append_obstacle(struct buffer *out, const json_t *report, const char *service)
+{
+    const json_t *entries = json_object_get(report, "maintenance"), *entry, *check;
+    size_t i, j;
+    json_array_foreach (entries, i, entry) {
+        const char *name = text_of(entry, "service");
+        if (out->size == 0 && (!*name || service_name_equal(span_text(name), span_text(service))))
+            buffer_printf(out, "%s is in maintenance", *name ? "the service" : "the machine");
+    }
+    json_array_foreach (json_object_get(report, "checks"), i, check) {
+        struct span owner = span_text(text_of(check, "service"));
+        bool counts = owner.size > 0 ? !service || service_name_equal(owner, span_text(service))
+                                     : strcasecmp(text_of(check, "name"), HEALTH_TAG) == 0;
+        json_array_foreach (entries, j, entry)
+            counts &= !service_name_equal(owner, span_text(text_of(entry, "service")));
+        if (!counts || out->size > 0 || strcmp(text_of(check, "state"), "passing") == 0)
+            continue;
+        buffer_printf(out, "check \"%s\"%s%.*s: %s%s%s", text_of(check, "name"),
+                      owner.size > 0 ? " of service " : "", SPAN_PRINT(owner),
+                      *text_of(check, "reason") ? text_of(check, "reason") : "no result yet",
+                      *text_of(check, "output") ? ": " : "", text_of(check, "output"));
+    }
+}
+
+static bool wait_until_healthy(const struct maint_options *options, struct rpc_client *client,
+                               struct buffer *error)
+{
+    for (uint64_t deadline = loop_now() + (uint64_t)options->wait;;) {
+        SCOPED(json_decrefp) json_t *report = fetch_report(client, error);
+        if (!report)
+            return false;
+        append_obstacle(error, report, options->service);
+        if (error->size == 0)
+            return true;
+        if (loop_now() >= deadline)
+            return buffer_introduce(error, 0,
+                                    "not healthy after %s: ", DURATION_TEXT(options->wait));
+        buffer_reset(error);
+        poll(NULL, 0, POLL_INTERVAL_MS);
+    }
+}
+
 static int run_connected(const struct maint_options *options, struct rpc_client *client)
 {
     const struct rpc_maintenance request = {.enable = options->enable,
@@ -129,6 +182,8 @@ static int run_connected(const struct maint_options *options, struct rpc_client 
     if (report && change &&
         !rpc_client_call(client, RPC_MAINTENANCE, &request, RPC_WAIT, NULL, &error))
         return client_error(&options->client, "Error changing maintenance", &error);
+    if (report && options->wait > 0 && !wait_until_healthy(options, client, &error))
+        return client_error(&options->client, "Error waiting after maintenance", &error);
     if (report && change) {
         json_decref(report);
         report = fetch_report(client, &error);
@@ -159,6 +214,8 @@ static const char *usage_problem(const struct maint_options *options, bool has_a
         return "Only one of -enable and -disable can be used.";
     if (options->reason && !options->enable)
         return "-reason requires -enable.";
+    if (options->wait < 0 || (options->wait > 0 && !options->disable))
+        return "-wait requires -disable, and must not be negative.";
     if (options->service && !service_name_is_valid(span_text(options->service)))
         return "Invalid -service: " SERVICE_NAME_RULE ".";
     return NULL;
@@ -173,6 +230,7 @@ static int run(int argc, char **argv)
         {"format", FLAG_STRING, &options.format, NULL},
         {"reason", FLAG_STRING, &options.reason, NULL},
         {"service", FLAG_STRING, &options.service, NULL},
+        {"wait", FLAG_DURATION, &options.wait, NULL},
     };
     int first = client_options_parse(&options.client, &command_maint, flags,
                                      sizeof flags / sizeof flags[0], argc, argv);

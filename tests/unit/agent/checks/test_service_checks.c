@@ -181,3 +181,37 @@ TEST_F(changes_are_reported_at_once_until_a_check_flaps, set_up, tear_down)
                         immediate + (loop_now() - start) / CHECK_CHANGE_INTERVAL_NS);
     }
 }
+
+TEST_F(a_check_that_a_reload_adds_leaves_a_failing_service_failing, set_up, tear_down)
+{
+    configure("{'checks': {'old': " CHECK("") "}}", NULL);
+    fail_once();
+    configure("{'checks': {'new': 'sleep 60'}}", NULL);
+    assert_tags("svc:web=0:failing");
+}
+
+TEST_F(a_restarted_check_is_failing_until_it_passes_once, set_up, tear_down)
+{
+    configure("{'check': {'command': 'exit $STATUS', 'interval': '1h', 'success_threshold': 9}}",
+              NULL);
+    pass();
+    checks_restart(checks, span_text("other"));
+    assert_tags("svc:web=0:passing");
+    checks_restart(checks, span_text("WEB"));
+    assert_tags("svc:web=0:failing");
+    fail_once();
+    checks_restart(checks, SPAN_EMPTY);
+    assert_string_equal(status()->reason, "");
+    pass();
+    assert_tags("svc:web=0:passing");
+}
+
+TEST_F(only_a_restart_of_all_checks_includes_those_of_the_machine, set_up, tear_down)
+{
+    configure("80", CHECK(""));
+    pass();
+    checks_restart(checks, span_text("web"));
+    assert_tags("health=passing svc:web=80:passing");
+    checks_restart(checks, SPAN_EMPTY);
+    assert_tags("health=failing svc:web=80:passing");
+}
