@@ -206,7 +206,6 @@ static bool open_node(struct agent *agent, struct span meta, struct buffer *erro
         endpoint_address_text(&agent->addresses.bind, bind_address);
     node_settings_apply(&config.serf, settings);
     config.serf.driver_finishes_events = true;
-    config.serf.hands_off_events = true;
     config.serf.swim.meta = meta;
     config.serf.swim.advertise = agent->addresses.advertise;
     config.serf.swim.keyring = agent->keyring.keys;

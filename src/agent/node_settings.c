@@ -8,8 +8,7 @@ void node_settings_apply(struct serf_config *serf, const struct agent_config *co
 {
     static void (*const profiles[])(struct swim_config *) = {
         swim_config_lan, swim_config_wan, swim_config_local}; /* in the order of config.c */
-    serf_config_init(serf, profiles[agent_config_word(config, "profile")]);
-    serf->swim.path_checks = true;
+    serf_config_init_agent(serf, profiles[agent_config_word(config, "profile")]);
     struct swim_config *swim = &serf->swim;
     swim->name = span_text(config->node_name);
     swim->verify_incoming = config->encrypt_verify_incoming;
@@ -37,7 +36,5 @@ void node_settings_apply(struct serf_config *serf, const struct agent_config *co
     serf->min_queue_depth = (uint32_t)config->min_queue_depth;
     serf->coordinates = !config->disable_coordinates;
     serf->resolve_name_conflicts = !config->disable_name_resolution;
-    serf->reports_status = true;
-    serf->reports_restarts = true;
     serf->expression_matches = expression_matches;
 }

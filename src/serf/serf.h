@@ -120,6 +120,11 @@ struct serf_config {
 /* Sets the defaults of HashiCorp Serf's agent, and lets `profile` set the membership timing. */
 void serf_config_init(struct serf_config *config, void (*profile)(struct swim_config *config));
 
+/* Like serf_config_init, and turns on what every agent has beyond the library. The simulator starts
+ * from here too, so that it runs what the agent runs. The driver must call serf_send_events. */
+void serf_config_init_agent(struct serf_config *config,
+                            void (*profile)(struct swim_config *config));
+
 /* Returns whether serf_new would accept the configuration. If not, `error` has the reason. */
 bool serf_config_is_valid(const struct serf_config *config, struct buffer *error);
 

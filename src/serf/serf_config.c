@@ -38,6 +38,15 @@ void serf_config_init(struct serf_config *config, void (*profile)(struct swim_co
     profile(&config->swim);
 }
 
+void serf_config_init_agent(struct serf_config *config, void (*profile)(struct swim_config *config))
+{
+    serf_config_init(config, profile);
+    config->swim.path_checks = true;
+    config->reports_status = true;
+    config->reports_restarts = true;
+    config->hands_off_events = true;
+}
+
 static bool name_is_valid(const struct serf_config *config, struct buffer *error)
 {
     struct span name = config->swim.name;

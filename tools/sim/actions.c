@@ -1,11 +1,7 @@
 /* Actions that call the core's API on a member: events, queries, tags, force-leave and joins. */
 #include "simulation_internal.h"
 
-#include "serf_message.h"
-
 static const uint64_t retry_interval = 30 * NANOSECONDS_PER_S; /* the agent's default */
-
-enum { EVENT_DATAGRAM_SIZE = 128 };
 
 void simulation_change_tags(struct simulation *simulation, uint32_t member)
 {
@@ -30,25 +26,17 @@ void simulation_user_event(struct simulation *simulation, uint32_t member)
     uint32_t event = deliveries_add_event(&simulation->checker->deliveries, simulation->now);
     if (event == UINT32_MAX)
         return;
+    sim_trace_line(simulation, member, "sends user event %u", event);
+    uint64_t now = machine_now(simulation, machine);
     if (simulation->guarantee) {
-        sim_trace_line(simulation, member, "sends user event %u", event);
         guarantee_send(simulation, machine, event);
-        machine_drain(simulation, machine);
-        return;
+    } else {
+        BUFFER(number, 4);
+        buffer_append_u32(&number, event);
+        serf_user_event(machine->serf, now, span_text("simulated"), buffer_span(&number), false,
+                        IGNORED_ERROR);
     }
-    struct serf_stats stats;
-    serf_stats(machine->serf, &stats);
-    BUFFER(number, 4);
-    buffer_append_u32(&number, event);
-    struct user_event_message message = {
-        .ltime = stats.event_time, .name = span_text("simulated"), .payload = buffer_span(&number)};
-    struct endpoint outsider;
-    endpoint_from_text(&outsider, "10.255.0.1", MEMBER_PORT);
-    BUFFER(datagram, EVENT_DATAGRAM_SIZE);
-    buffer_append_u8(&datagram, MESSAGE_USER);
-    serf_message_write(&datagram, SERF_USER_EVENT, &user_event_structure, &message);
-    sim_trace_line(simulation, member, "is handed user event %u", event);
-    serf_packet(machine->serf, machine_now(simulation, machine), &outsider, buffer_span(&datagram));
+    serf_send_events(machine->serf, now);
     machine_drain(simulation, machine);
 }
 

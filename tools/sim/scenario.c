@@ -182,7 +182,9 @@ static void profile_init(struct serf_config *config, enum profile profile, uint3
         [PROFILE_LOCAL] = swim_config_local,
         [PROFILE_SERF] = swim_config_lan,
     };
-    serf_config_init(config, profiles[profile]);
+    /* HashiCorp Serf has none of the agent's additions. */
+    (profile == PROFILE_SERF ? serf_config_init : serf_config_init_agent)(config,
+                                                                          profiles[profile]);
     config->coalesce_period = config->quiescent_period = 0;
     config->swim.compress = false;
     config->swim.members_expected = members;
