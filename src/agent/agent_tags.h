@@ -56,7 +56,8 @@ void agent_tags_replace(struct agent_tags *tags, struct text_map *map, node_done
                         void *context);
 
 /* Deletes some tags and then sets others, on top of any changes that are still being saved. `done`
- * is as for agent_tags_replace. Fails if it would change a tag that the agent maintains. */
+ * is as for agent_tags_replace. Fails if it would change a tag that the agent maintains, or set one
+ * that is held. */
 void agent_tags_update(struct agent_tags *tags, const struct tag *set, size_t set_count,
                        const struct span *deleted, size_t deleted_count, node_done *done,
                        void *context);
