@@ -35,6 +35,16 @@ static enum member_list_state parse_state(struct span name)
                : MEMBER_LIST_NOT_JOINED;
 }
 
+bool client_read_list_state(struct rpc_client *client, enum member_list_state *state,
+                            struct buffer *error)
+{
+    SCOPED(pair_list_fini) struct pair_list agent = {0};
+    if (!client_read_section(client, "agent", &agent, error))
+        return false;
+    *state = parse_state(section_find(&agent, MEMBER_LIST_STATE_KEY));
+    return true;
+}
+
 static uint64_t fingerprint_of(const struct pair_list *counters)
 {
     static const char *const keys[] = {"members", "failed", "left", "member_time"};
@@ -75,9 +85,12 @@ bool agent_view_refresh(struct agent_view *view, struct rpc_client *client, uint
                         struct buffer *error)
 {
     struct span answer;
+    uint64_t deadline = loop_now() + timeout;
     if (!read_state(view, client, timeout, error))
         return false;
     if (view->stale) {
+        uint64_t now = loop_now();
+        timeout = now < deadline ? deadline - now : 1;
         view->stale = false;
         member_list_fini(&view->list);
         if (!rpc_client_call(client, RPC_MEMBERS, NULL, timeout, &answer, error) ||

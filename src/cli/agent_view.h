@@ -1,9 +1,9 @@
 /* An agent's view of the cluster, for the commands that act on it: its member list, and whether that
  * list can be trusted.
  *
- * The agent reports that itself (member_list_state.h). Two more rules apply here, which also cover
- * agents that report nothing: an agent whose peers have all failed is isolated, and one that had
- * peers and comes back from a restart knowing none has not joined yet, even if it has no seeds. */
+ * The agent decides that (member_list_state.h). The same rule is applied here only where the agent
+ * lacks the facts or the rule: an agent without a snapshot does not know that it was in a cluster
+ * before its restart, and a HashiCorp Serf agent reports no state at all. */
 #ifndef CLI_AGENT_VIEW_H
 #define CLI_AGENT_VIEW_H
 
@@ -33,8 +33,8 @@ struct agent_view {
 void agent_view_fini(struct agent_view *view);
 
 /* Subscribes a new connection to member events. Each of them, and each gap in the stream, marks the
- * view as stale. The functions that take a `timeout` apply it to each request, and return false with
- * the reason in `error`. */
+ * view as stale. The functions that take a `timeout` apply it to all their requests together, and
+ * return false with the reason in `error`. */
 bool agent_view_subscribe(struct agent_view *view, struct rpc_client *client, uint64_t timeout,
                           struct buffer *error);
 
@@ -45,6 +45,10 @@ bool agent_view_refresh(struct agent_view *view, struct rpc_client *client, uint
 
 /* Derives `state` and `alive` from `list` and `reported`. agent_view_refresh calls this. */
 void agent_view_assess(struct agent_view *view, uint64_t now);
+
+/* Fetches only the state that the agent reports. Call it before fetching the list. */
+bool client_read_list_state(struct rpc_client *client, enum member_list_state *state,
+                            struct buffer *error);
 
 /* Waits for a record, a signal or `deadline`. Returns false if the connection is lost. */
 bool client_wait(struct rpc_client *client, uint64_t deadline, struct buffer *error);

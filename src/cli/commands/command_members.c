@@ -1,5 +1,6 @@
 /* `serf members`: lists the members. The agent applies the filters, and the command sorts and
  * formats the result. */
+#include "agent_view.h"
 #include "member_selection.h"
 #include "member_template.h"
 #include "members_output.h"
@@ -22,6 +23,8 @@ static const char help[] =
     "                            failure count.\n"
     "  -first                    Show only the first live member by name. Members\n"
     "                            with the same member list choose the same one.\n"
+    "                            Exits with 1 if there is none, or if the agent has\n"
+    "                            not joined its cluster yet.\n"
     "  -format=text              Output format: text, json, or a template applied to\n"
     "                            each member, such as '{{name}}{{tab}}{{ip}}'.\n"
     "  -key=JOB                  With -first, show the owner of this key instead.\n"
@@ -128,12 +131,18 @@ static int list_members(const struct members_options *options, struct span filte
     SCOPED(member_list_fini) struct member_list list = {0};
     BUFFER(out, TABLE_SIZE_MAX);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
-    if (!rpc_client_call(client, RPC_MEMBERS_FILTERED, &body, RPC_ANSWER_TIMEOUT_NS, &answer,
+    enum member_list_state state = MEMBER_LIST_USABLE;
+    if ((options->first && !client_read_list_state(client, &state, &error)) ||
+        !rpc_client_call(client, RPC_MEMBERS_FILTERED, &body, RPC_ANSWER_TIMEOUT_NS, &answer,
                          &error) ||
         !member_list_read(&list, answer, &error))
         return client_error(client_options, "Error retrieving members", &error);
     member_selection_apply(&(struct member_selection){.service = options->service}, &list);
     member_list_order_alive_first(&list);
+    if (state == MEMBER_LIST_NOT_JOINED) {
+        advise("no member is first until the agent has joined its cluster");
+        list.count = 0;
+    }
     if (options->first)
         keep_leader(&list, options->key);
     if (strstr(options->format, "{{")) {
@@ -148,7 +157,7 @@ static int list_members(const struct members_options *options, struct span filte
     if (!good)
         buffer_append_text(&error, "out of memory, or malformed tags");
     int status = client_print(client_options, options->format, &out, &error);
-    if (status == 0 && list.count == 0 && stderr_is_terminal())
+    if (status == 0 && list.count == 0 && state != MEMBER_LIST_NOT_JOINED && stderr_is_terminal())
         advise_about_empty_list(options);
     return options->first && list.count == 0 ? 1 : status;
 }
