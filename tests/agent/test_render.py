@@ -274,19 +274,22 @@ def test_the_file_is_kept_until_a_restarted_agent_has_joined(cluster, agent, nam
     assert render.stop() == 0
 
 
-def test_the_file_is_kept_while_the_agent_is_isolated(cluster, agent, names, tmp_path):
+def test_an_isolated_agent_keeps_only_a_file_that_would_have_no_servers(cluster, agent, names, tmp_path):
     balancer = cluster.agent(OURS, "lb", profile="local", join=[agent])
-    render = Render(balancer, names, tmp_path / "names")
-    render.wait("lb\nweb-1\n")
+    hosts = Render(balancer, names, tmp_path / "hosts")
+    backends = Render(balancer, names, tmp_path / "backends", "-service=web")
+    hosts.wait("lb\nweb-1\n")
+    backends.wait("web-1\n")
     agent.kill()
-    cluster.wait_status("web-1", "failed")
-    render.wait_log("the agent is isolated")
+    hosts.wait("lb\n")
+    backends.wait_log("the agent is isolated")
     assert balancer.info()["agent"]["member_list"] == "isolated"
-    assert render.path.read_text() == "lb\nweb-1\n"
-    assert once(balancer, names, tmp_path / "new").returncode == 0
+    assert backends.path.read_text() == "web-1\n"
+    assert once(balancer, names, tmp_path / "new", "-service=web").returncode == 0
     balancer.cli("force-leave", "web-1")
-    render.wait("lb\n")
-    render.stop()
+    backends.wait("")
+    hosts.stop()
+    backends.stop()
 
 
 @pytest.mark.slow

@@ -2,7 +2,8 @@
  *
  * A member event only triggers a new fetch of the whole list, so no state can drift. The list is
  * also fetched once a minute, because an agent drops records that a client does not read in time.
- * While the agent is unreachable, has not joined or is isolated, the file is left unchanged. */
+ * The file is left unchanged while the agent is unreachable or has not joined, and while it is
+ * isolated and the file would have no servers. */
 #include "agent_outage.h"
 #include "agent_view.h"
 #include "files.h"
@@ -142,12 +143,28 @@ static void reload_if_requested(struct rendering *rendering)
 
 /* --- the file --- */
 
+/* Returns whether the template selects the agent's own member. That is the only server that an
+ * isolated agent can be sure of: it is about to declare all others failed, one by one. */
+static bool selects_own_member(const struct rendering *rendering)
+{
+    const struct member_list *list = &rendering->view.list;
+    size_t self = member_list_find(list, span_text(rendering->view.name));
+    if (self == list->count)
+        return false;
+    const struct member_list alone = {.members = &list->members[self], .count = 1}, empty = {0};
+    BUFFER(with, RENDERED_SIZE_MAX);
+    BUFFER(without, RENDERED_SIZE_MAX);
+    return member_template_render(rendering->template, &alone, ESCAPE_TEXT, &with, NULL) &&
+           member_template_render(rendering->template, &empty, ESCAPE_TEXT, &without, NULL) &&
+           !span_equal(buffer_span(&with), buffer_span(&without));
+}
+
 /* Returns whether the list is too unreliable to write. An isolated agent's list is still better
  * than no file, and `-once` to a terminal or pipe replaces nothing. */
 static bool must_keep_file(const struct rendering *rendering)
 {
     if (rendering->view.state == MEMBER_LIST_ISOLATED)
-        return rendered_file_exists(&rendering->file);
+        return rendered_file_exists(&rendering->file) && !selects_own_member(rendering);
     return rendering->view.state == MEMBER_LIST_NOT_JOINED &&
            !(rendering->options->once && rendered_file_is_device(&rendering->file));
 }
@@ -184,8 +201,9 @@ static bool update_file(struct rendering *rendering, struct buffer *error)
     if (rendering->kept_for == MEMBER_LIST_NOT_JOINED)
         return buffer_refuse(error, "the file stays as it is: the agent has not joined yet");
     if (rendering->kept_for == MEMBER_LIST_ISOLATED)
-        return buffer_refuse(error, "the file stays as it is: the agent is isolated; if its peers "
-                                    "are gone for good, remove them with serf force-leave");
+        return buffer_refuse(error, "the file stays as it is: the agent is isolated, and the new "
+                                    "file would have no servers; if its peers are gone for good, "
+                                    "remove them with serf force-leave");
     return write_file(rendering, error);
 }
 
