@@ -94,14 +94,42 @@ def install_packages(programs, *groups):
                           check=False, env={"PATH": programs.path})
 
 
-def test_a_system_without_dpkg_needs_only_the_programs_and_libraries(programs):
-    for name in ("make", "cc", "meson", "ninja"):
+@pytest.mark.parametrize("others", [("cc",), ("clang",), ("cc", "dpkg-query")])
+def test_a_system_without_apt_needs_only_the_programs_and_libraries(programs, others):
+    for name in ("make", "meson", "ninja", *others):
         programs(name)
     programs("pkg-config", 'test "$2" != libcares')
     done = install_packages(programs, "build")
     assert done.returncode == 1 and "make again: libcares (Debian's libc-ares-dev)\n" in done.stderr
     programs("pkg-config")
     assert install_packages(programs, "build").returncode == 0
+
+
+def test_the_local_cluster_needs_no_namespace_tools_on_a_system_without_apt(programs):
+    assert "make again: python3 (Debian's python3)\n" in install_packages(programs, "cluster").stderr
+    programs("python3")
+    assert install_packages(programs, "cluster").returncode == 0
+
+
+def test_a_user_who_cannot_become_root_continues_without_optional_packages(programs):
+    programs("id", "echo 1000")
+    programs("apt-get", "exit 100")
+    programs("dpkg-query", '[ "$4" = nftables ] || echo installed')
+    done = install_packages(programs, "build", "cluster")
+    assert done.returncode == 0 and "without the optional packages nftables," in done.stdout
+
+
+@pytest.mark.parametrize("machine, group, compilers", [
+    ("arm64", "cross-amd64", ["x86-64"]), ("amd64", "cross-arm64", ["aarch64"]), ("arm64", "cross-arm64", []),
+    ("amd64", "cross", ["aarch64", "arm"]), ("arm64", "cross", ["x86-64", "arm"])])
+def test_only_cross_compilers_for_other_architectures_are_installed(programs, machine, group, compilers):
+    programs("dpkg", f"echo {machine}")
+    programs("dpkg-query")
+    programs("apt-get")
+    done = install_packages(programs, group)
+    assert done.returncode == 0, done.stderr
+    assert re.findall(r" gcc-(\S+)-linux", done.stdout) == compilers
+    assert ("mmdebstrap" in done.stdout) == bool(compilers)
 
 
 def test_the_packages_and_their_size_are_announced_before_an_unattended_installation(programs, tmp_path):
@@ -127,6 +155,7 @@ def test_the_packages_and_their_size_are_announced_before_an_unattended_installa
 def test_a_user_who_cannot_become_root_gets_the_command_instead_of_a_prompt(programs, tmp_path, has_sudo, reason):
     programs("id", "echo 1000")
     programs("dpkg-query")
+    programs("apt-get")
     if has_sudo:
         programs("sudo", f'[ "$1" = -n ] || : >{tmp_path}/prompted; exit 1')
     done = install_packages(programs, "package")
@@ -136,6 +165,7 @@ def test_a_user_who_cannot_become_root_gets_the_command_instead_of_a_prompt(prog
 
 def test_an_installed_alternative_is_enough(programs):
     programs("dpkg-query", '[ "$4" = chromium-headless-shell ] || echo installed')
+    programs("apt-get")
     done = install_packages(programs, "test")
     assert (done.returncode, done.stdout) == (0, "")
 
