@@ -150,11 +150,11 @@ def test_the_gossip_port_of_a_release_can_change(namespace):
 
 
 def follow_tutorial(reader, kubernetes):
-    """Returns {command: [output of each time]}. The fixture has done the work of make and kind, and cutting a node's
+    """Returns {command: [output of each time]}. The fixture has built and loaded the images, and cutting a node's
     link stands in for pausing its container."""
     outputs = {}
     for command in reader.commands:
-        if command.startswith(("sudo make ", "kind ")):
+        if command.startswith(("docker build ", "kind ")):
             assert all((REPOSITORY / path).exists() for path in re.findall(r"\S+/\S+", command)), command
         elif command.startswith("docker "):
             kubernetes.set_connected(reader.run("echo $NODE"), command.startswith("docker unpause"))
