@@ -33,9 +33,13 @@ async function watch() {
   }
 }
 
-createInterface(process.stdin).on("close", process.exit).on("line", async (line) => {
+(async () => {
+  for (; ; await sleep(1000)) await watch().catch(() => {}); // it fails while the agent restarts
+})();
+for await (const line of createInterface(process.stdin)) {
   const [, command, key] = line.match(/^(\S*) ?(.*)/s);
   if (command === "store") cache.add(key);
-  else if (command === "invalidate") await agent("POST", "event/invalidate", key);
-});
-for (; ; await sleep(1000)) await watch().catch(() => {}); // it fails while the agent restarts
+  else if (command === "invalidate")
+    await agent("POST", "event/invalidate", key).catch((error) => console.log("not sent, try again:", error.message));
+}
+process.exit();

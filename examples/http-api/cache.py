@@ -18,7 +18,7 @@ def agent(method: str, path: str, body: str = "") -> http.client.HTTPResponse:
     connection = http.client.HTTPConnection(os.environ.get("SERF_RPC_ADDR", "127.0.0.1:7373"), timeout=45)
     connection.request(method, "/v1/" + path, body.encode(), headers)
     if (response := connection.getresponse()).status >= 400:
-        print("refused:", json.load(response)["error"])
+        print("refused:", json.load(response)["error"], flush=True)
     return response
 
 
@@ -52,8 +52,11 @@ def watch() -> None:
 
 
 threading.Thread(target=watch, daemon=True).start()
-for command, _, key in (line.strip().partition(" ") for line in sys.stdin):
+for command, _, key in (line.rstrip("\r\n").partition(" ") for line in sys.stdin):
     if command == "store":
         cache.add(key)
     elif command == "invalidate":
-        agent("POST", "event/invalidate", key)
+        try:
+            agent("POST", "event/invalidate", key)
+        except (OSError, http.client.HTTPException) as error:  # the agent is restarting
+            print("not sent, try again:", error, flush=True)

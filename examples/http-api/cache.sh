@@ -33,6 +33,6 @@ trap 'kill -- -$!; rm -r "$cache"' EXIT
 while read -r command key; do
     case $command in
     store) touch "$(file_of "$key")" ;;
-    invalidate) agent event/invalidate --data-raw "$key" ;;
+    invalidate) agent event/invalidate --data-raw "$key" || echo "not sent, try again" ;;
     esac
 done

@@ -8,10 +8,11 @@ import sys
 
 import pytest
 
-from agents import OURS, REPOSITORY, TIMEOUT_S, environment, wait_until
+from agents import OURS, REPOSITORY, TIMEOUT_S, environment, next_host, next_port, wait_until
 from http_api import Api
 
-KEY = 'a "b" <c> \\ $(d) ../e'
+KEY = 'a "b" <c> \\ $(d) ../e é 鍵'
+EXAMPLES = [(sys.executable, "cache.py"), ("node", "cache.mjs"), ("bash", "cache.sh")]
 
 
 class Example:
@@ -40,7 +41,7 @@ class Example:
             self.process.kill()
 
 
-@pytest.mark.parametrize("interpreter, name", [(sys.executable, "cache.py"), ("node", "cache.mjs"), ("bash", "cache.sh")])
+@pytest.mark.parametrize("interpreter, name", EXAMPLES)
 def test_an_example_tracks_peers_invalidates_answers_and_survives_a_restart(cluster, interpreter, name):
     if not shutil.which(interpreter):
         pytest.skip(f"there is no {interpreter}")
@@ -55,18 +56,30 @@ def test_an_example_tracks_peers_invalidates_answers_and_survives_a_restart(clus
         example.type(f"store {KEY}", "store two", "store three", "invalidate two")
         example.expect("user: 2 peers, 2 keys")
         assert watcher.next("user")["payload"] == "two"
-        Api(peer).ok("POST", "/v1/event/invalidate", KEY)
+        Api(peer).ok("POST", "/v1/event/invalidate", KEY.encode())
         example.expect("user: 2 peers, 1 keys")
         assert Api(peer).start_query("/v1/query/size?node=a&timeout=1m")() == {"a": {"payload": "1"}}
 
         peer.leave()
         example.expect("member-down: 1 peers, 1 keys")
         agent.kill()
+        example.type("invalidate three")
+        example.expect("not sent, try again.*")
         cluster.agent(OURS, "a", host=agent.host, config=agent.config)
         example.expect("members: 1 peers, 0 keys")
     finally:
         status = example.close()
     assert status == 0
+
+
+@pytest.mark.parametrize("interpreter, name", EXAMPLES)
+def test_an_example_survives_without_an_agent(interpreter, name):
+    if not shutil.which(interpreter):
+        pytest.skip(f"there is no {interpreter}")
+    done = subprocess.run([interpreter, REPOSITORY / "examples/http-api" / name], input="invalidate a\ninvalidate b\n",
+                          capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
+                          env=environment(SERF_RPC_ADDR=f"{next_host()}:{next_port()}"))
+    assert (done.returncode, done.stdout.count("not sent")) == (0, 2), done
 
 
 def test_the_commands_of_the_manual_work(cluster):
@@ -80,4 +93,4 @@ def test_the_commands_of_the_manual_work(cluster):
         printed = subprocess.run(["bash", "-c", f"{helper}\n{command}"], capture_output=True, text=True, check=True,
                                  timeout=TIMEOUT_S, env=environment()).stdout
         assert [list(json.loads(line)) for line in printed.splitlines()[:1]] == [
-            list(json.loads(line)) for line in shown.splitlines()[:1]], command
+            list(json.loads(line.replace(",...", ""))) for line in shown.splitlines()[:1]], command
