@@ -38,8 +38,6 @@ static void server_accepted(void *context, struct connection *connection)
     snprintf(reason, sizeof reason, "%u %s connected, which is the limit", server->sessions_max,
              plural(server->sessions_max, "client is", "clients are"));
     if (!is_full(server) || close_idle_client(server, reason)) {
-        agent_log_printf(server->config.log, LOG_LEVEL_INFO, "agent.ipc: Accepted client: %s",
-                         text);
         rpc_session_new(server, connection);
         return;
     }

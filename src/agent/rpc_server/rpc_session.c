@@ -375,11 +375,14 @@ static void rpc_session_continue(void *context)
 
 /* --- the connection --- */
 
-/* Ends a session that has received nothing before, and passes its connection to the HTTP API. */
+/* Ends a session that has received nothing before, and passes its connection to the HTTP API.
+ * Many HTTP clients connect once per request, so they are not logged at the default level. */
 static void hand_over(struct rpc_session *session, struct span bytes)
 {
     const struct rpc_http_handler *http = &session->server->config.http;
     struct connection *connection = session->connection;
+    agent_log_printf(session->server->config.log, LOG_LEVEL_DEBUG,
+                     "agent.ipc: Accepted HTTP client: %s", session->remote);
     session->connection = NULL;
     rpc_session_end(session);
     http->adopt(http->context, connection, bytes);
@@ -393,6 +396,9 @@ static void session_received(void *context, struct span bytes)
         hand_over(session, bytes);
         return;
     }
+    if (!session->has_received)
+        agent_log_printf(server->config.log, LOG_LEVEL_INFO, "agent.ipc: Accepted client: %s",
+                         session->remote);
     session->has_received = true;
     if (server->input_bytes + bytes.size > RPC_INPUT_BYTES_MAX ||
         !buffer_append_span(&session->input, bytes)) {
