@@ -65,7 +65,7 @@ def watch(agent: Agent) -> socket.socket:
     client = connect(agent)
     client.sendall(b"GET /v1/watch" + HEADERS + b"\r\n")
     received = b""
-    while not received.endswith(b"]}\n\n"):
+    while not received.endswith(b"]}\n\n\r\n"):
         more = client.recv(1 << 20)
         assert more, f"{agent} has closed a watcher: {received!r}"
         received += more

@@ -12,21 +12,15 @@ struct expression {
     struct nfa storage;
 };
 
-struct expression *expression_new(struct span pattern, enum expression_anchoring anchoring,
-                                  struct buffer *error)
+void expression_append_grouped(struct buffer *out, struct span pattern)
 {
-    if (pattern.size > EXPRESSION_SIZE_MAX) {
-        buffer_printf(error, "longer than %d bytes", EXPRESSION_SIZE_MAX);
-        return NULL;
-    }
-    uint8_t anchored[EXPRESSION_SIZE_MAX + 2];
-    if (anchoring == EXPRESSION_WHOLE) {
-        anchored[0] = '^';
-        if (pattern.size > 0)
-            memcpy(anchored + 1, pattern.data, pattern.size);
-        anchored[pattern.size + 1] = '$';
-        pattern = span_make(anchored, pattern.size + 2);
-    }
+    buffer_append_text(out, "^(?:");
+    buffer_append_span(out, pattern);
+    buffer_append_text(out, ")$");
+}
+
+static struct expression *compile(struct span pattern, struct buffer *error)
+{
     struct expression *expression = allocate_or_refuse(sizeof *expression, error);
     if (!expression)
         return NULL;
@@ -36,6 +30,40 @@ struct expression *expression_new(struct span pattern, enum expression_anchoring
         return expression;
     buffer_printf(error, "error parsing regexp: %s: `%.*s`", reason, SPAN_PRINT(pattern));
     expression_free(expression);
+    return NULL;
+}
+
+/* "a)|(b" would break out of a group, so a pattern has to compile by itself first. */
+static bool is_valid(struct span pattern, struct buffer *error)
+{
+    struct expression *expression = compile(pattern, error);
+    bool valid = expression != NULL;
+    expression_free(expression);
+    return valid;
+}
+
+struct expression *expression_new(struct span pattern, enum expression_anchoring anchoring,
+                                  struct buffer *error)
+{
+    BUFFER(anchored, EXPRESSION_SIZE_MAX + sizeof "^(?:)$");
+    if (pattern.size > EXPRESSION_SIZE_MAX) {
+        buffer_printf(error, "longer than %d bytes", EXPRESSION_SIZE_MAX);
+        return NULL;
+    }
+    if (anchoring == EXPRESSION_ANYWHERE)
+        return compile(pattern, error);
+    if (anchoring == EXPRESSION_WHOLE) {
+        buffer_append_u8(&anchored, '^');
+        buffer_append_span(&anchored, pattern);
+        buffer_append_u8(&anchored, '$');
+    } else if (is_valid(pattern, error)) {
+        expression_append_grouped(&anchored, pattern);
+    } else {
+        return NULL;
+    }
+    if (!anchored.failed)
+        return compile(buffer_span(&anchored), error);
+    buffer_append_text(error, "out of memory");
     return NULL;
 }
 

@@ -25,7 +25,12 @@ enum expression_anchoring {
     /* Puts "^" before the pattern and "$" after it. As in Serf, no group is added, so "a|b" becomes
      * "^a|b$". */
     EXPRESSION_WHOLE,
+    EXPRESSION_GROUPED, /* matches the whole text: "a|b" becomes "^(?:a|b)$" */
 };
+
+/* Appends the pattern that EXPRESSION_GROUPED stands for. It is only equivalent if `pattern` is
+ * valid by itself. */
+void expression_append_grouped(struct buffer *out, struct span pattern);
 
 /* Compiles a pattern. On failure, returns NULL and appends the reason to `error`, such as "error
  * parsing regexp: missing closing parenthesis: `(a`". */

@@ -12,6 +12,7 @@ import urllib.parse
 import pytest
 
 import http_api
+import protocol
 from agents import OURS, REPOSITORY, TIMEOUT_S, next_host, wait_until
 from http_api import OPENAPI, Api
 
@@ -106,6 +107,19 @@ def test_members_are_selected_by_service_and_tag(cluster, agent, api):
     assert names(api.ok("GET", "/v1/members?tag=role=web")["members"]) == ["a"]
     assert names(api.ok("GET", "/v1/members?tag=role%3Dweb.*")["members"]) == ["a", "b"]
     assert names(api.ok("GET", "/v1/members?tag=role=web.*&tag=svc:web=.%2B")["members"]) == ["b"]
+
+
+def test_every_alternative_of_a_tag_filter_must_match_the_whole_value(cluster, agent, api):
+    others = {role: join(cluster, agent, role, f"-tag=role={role}", "-event-handler=query=echo ran")
+              for role in ("db", "web-canary", "mongodb")}
+    selection = "tag=role=web%7Cdb"
+    assert names(api.ok("GET", f"/v1/members?{selection}")["members"]) == ["a", "db"]
+    assert names(api.watch(f"?{selection}").next("members")["members"]) == ["a", "db"]
+    assert {api.ok("GET", f"/v1/owner/{key}?{selection}")["owner"]["name"] for key in range(40)} == {"a", "db"}
+    assert sorted(api.start_query(f"/v1/query/q?timeout=1s&{selection}")()) == ["a", "db"]
+    assert not others["web-canary"].log_lines("Received event: query")
+    assert api.call("GET", "/v1/members?tag=role=w)%7C(b").error == (400, "invalid-parameter")
+    assert len(agent.members("-tag=role=web|db")) == 4  # as in Serf
 
 
 def test_the_owner_of_a_key_is_that_of_the_published_formula_and_the_commands(cluster, agent, api):
@@ -260,12 +274,23 @@ def test_a_watcher_that_reads_nothing_is_disconnected(agent, api):
     watcher.close()
 
 
-@pytest.mark.slow
 def test_a_heartbeat_moves_the_id_past_the_events_that_a_filter_has_left_out(api):
     narrow, wide = open_watch(api, "?event=rare"), open_watch(api)
     api.ok("POST", "/v1/event/common")
     wide.next()
-    assert narrow.next_block() == {"": "heartbeat", "id": wide.last_id}
+    wait_until(lambda: narrow.next_block() == {"": "heartbeat", "id": wide.last_id}, 10, "a heartbeat has the new ID")
+
+
+@pytest.mark.parametrize("version, chunked", [("1.1", True), ("1.0", False)])
+def test_the_stream_is_chunked_and_never_ends_normally_except_in_http_1_0(agent, version, chunked):
+    with socket.create_connection((agent.host, agent.rpc_port), TIMEOUT_S) as client:
+        client.sendall(f"GET /v1/watch HTTP/{version}\r\nHost: localhost\r\nAuthorization: Bearer x\r\n"
+                       "Connection: close\r\n\r\n".encode())
+        client.recv(1, socket.MSG_PEEK)
+        agent.interrupt()
+        head, _, body = client.makefile("rb").read().partition(b"\r\n\r\n")
+    assert (b"Transfer-Encoding: chunked" in head, b"Connection: close" in head) == (chunked, not chunked)
+    assert body.startswith(b"data: ") != chunked and body.endswith(b"\n\n\r\n" if chunked else b"\n\n")
 
 
 # --- queries ---
@@ -284,6 +309,34 @@ def test_a_query_ends_when_the_selected_members_have_answered(cluster, agent, ap
         assert {name: line["payload"].strip() for name, line in result().items()} == {name: name for name in answers}
     assert api.ok("POST", f"/v1/query/size?{LONG}&tag=role=none") == []
     assert api.ok("POST", f"/v1/query/size?{LONG}&node=typo") == [{"from": "typo", "error": "gone"}]
+
+
+def test_a_query_for_a_service_runs_only_on_its_healthy_instances(cluster, agent, api):
+    """The member `a` never answers, and the answer of any other member that ran its handler would be listed."""
+    b, c = (join(cluster, agent, name, "-tag=svc:web=80:passing", "-event-handler=query=echo ran") for name in "bc")
+    b_watcher = open_watch(Api(b), "?event=q&event=end")
+    for tags, asked in (({}, "bc"), ({"svc:web": "80:failing"}, "c"), ({"svc:web": "80:passing:2", "health": "failing"}, "c"),
+                        ({"health": "ok"}, "bc"), ({"health": "fine"}, "bc"), ({"health": None, "HEALTH": "failing"}, "c"),
+                        ({"HEALTH": None, "svc:web": None, "svc:Web": "80:passing"}, "bc"), ("maint", "c")):
+        if tags == "maint":
+            b.cli("tags", "-delete=svc:Web", "-set=svc:web=80:passing")
+            b.cli("maint", "-enable")
+        else:
+            Api(b).ok("PATCH", "/v1/tags", json.dumps(tags))
+        wait_until(lambda: agent.members()["b"]["tags"] == b.members()["b"]["tags"], 10, "a has the tags of b")
+        assert sorted(api.start_query(f"/v1/query/q?{LONG}&service=WEB")()) == list(asked), tags
+        api.ok("POST", f"/v1/query/end?{LONG}&node=b")
+        assert list(iter(lambda: b_watcher.next("query")["name"], "end")) == ["q"] * asked.count("b"), tags
+    assert list(api.start_query(f"/v1/query/q?{LONG}&service=web&node=a&node=c")()) == [c.name]
+    assert api.ok("POST", f"/v1/query/q?{LONG}&service=none") == []
+
+
+def test_a_query_for_a_service_fits_however_many_instances_it_has(agent, api):
+    meta = protocol.EMPTY_TAGS[:1] + protocol.pack({"svc:web": "80:passing"})
+    protocol.exchange(agent, protocol.push_pull(
+        [protocol.node_state(f"instance-{number}", "127.9.9.9", meta=meta) for number in range(200)]))
+    wait_until(lambda: len(agent.statuses()) == 201, 10, "the agent lists the instances")
+    assert len(api.ok("POST", "/v1/query/q?timeout=1ms&service=web")) == 200
 
 
 def test_a_query_names_the_members_that_did_not_answer(cluster, agent, api):
@@ -334,6 +387,31 @@ def test_pipelined_requests_are_answered_in_order(agent):
                       b"GET /v1/members" + common + b"Connection: close\r\n\r\n" + event_request("ignored"))
     assert re.findall(rb"^HTTP/1.1 (\d+)", answer, re.M) == [b"204", b"405", b"413", b"200"]
     assert b'"new":"1"' in answer and b"method-not-allowed" not in answer
+
+
+def test_a_client_that_reads_no_responses_gets_no_further_request_run(cluster):
+    path = cluster.new_path("rpc", ".sock")
+    api = Api(cluster.agent(OURS, "a", f"-rpc-addr=unix:{path}", f"-tag=padding={'x' * 400}"), path=path)
+    watcher = open_watch(api)
+    with socket.socket(socket.AF_UNIX) as client:  # its buffers are small, and do not grow as those of TCP do
+        client.settimeout(TIMEOUT_S)
+        client.connect(str(path))
+        client.sendall(b"GET /v1/members HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer x\r\n\r\n" * 1500 + event_request("last"))
+        client.shutdown(socket.SHUT_WR)
+        for _ in range(50):
+            api.ok("GET", "/v1/members")  # gives the agent a turn in which to read on
+        api.ok("POST", "/v1/event/other")
+        assert watcher.next("user")["name"] == "other"
+        assert client.makefile("rb").read().count(b"HTTP/1.1 200") == 1500
+    assert watcher.next("user")["name"] == "last"
+
+
+def test_http_clients_are_logged_only_at_debug_level(cluster):
+    agent = cluster.agent(OURS, "a", log_level="debug")
+    mark = agent.log_mark()
+    Api(agent).ok("GET", "/v1/owner/report")
+    agent.wait_log(r"\[DEBUG\] agent.ipc: Accepted HTTP client: ")
+    assert not agent.log_lines(r"\[INFO\] agent.ipc", since=mark)
 
 
 def test_a_request_may_arrive_byte_by_byte_and_wait_for_continue(agent, api):

@@ -49,9 +49,9 @@ def documented_response(method, target, status):
     return OPENAPI["components"]["responses"]["Error"]
 
 
-def checked(text, documented, media_type):
+def checked(text, documented, media_type, schema="schema"):
     value = json.loads(text)
-    assert conforms(value, documented["content"][media_type]["schema"]), f"not as documented: {value}"
+    assert conforms(value, documented["content"][media_type][schema]), f"not as documented: {value}"
     return value
 
 
@@ -98,7 +98,7 @@ class Watcher:
         """Returns the next record, or the next one of these kinds."""
         while True:
             if data := self.next_block().get("data"):
-                record = checked(data, self.documented, self.response.headers["Content-Type"])
+                record = checked(data, self.documented, self.response.headers.get_content_type())
                 if not events or record["event"] in events:
                     return record
 
@@ -129,7 +129,8 @@ class Api:
         text, media_type = response.read(), response.headers["Content-Type"]
         documented = documented_response(method, target, response.status)
         if media_type == "application/x-ndjson":
-            body = [checked(line, documented, media_type) for line in text.splitlines()]
+            assert conforms(text.decode(), documented["content"][media_type]["schema"]), "the whole body is not JSON"
+            body = [checked(line, documented, media_type, "x-itemSchema") for line in text.splitlines()]
         else:
             body = checked(text, documented, media_type) if "content" in documented else text or None
         return Reply(response.status, response.headers, body)

@@ -23,7 +23,8 @@ void api_client_abort(struct api_client *client)
     loop_defer(&client->resume);
 }
 
-void api_client_write(struct api_client *client, struct span bytes)
+/* Queues bytes. If that fails, the connection is closed soon. */
+static void write_bytes(struct api_client *client, struct span bytes)
 {
     if (client->broken)
         return;
@@ -53,7 +54,7 @@ static void write_head(struct api_client *client, unsigned status, const char *t
                  type ? "\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n" : "",
                  lines, client->closing ? "Connection: close\r\n" : "");
     assert(size > 0 && (size_t)size < sizeof head);
-    api_client_write(client, span_make(head, (size_t)size));
+    write_bytes(client, span_make(head, (size_t)size));
 }
 
 static void write_json(struct api_client *client, unsigned status, const char *line,
@@ -63,7 +64,7 @@ static void write_json(struct api_client *client, unsigned status, const char *l
     snprintf(lines, sizeof lines, "%sContent-Length: %zu\r\n", line, body.size);
     write_head(client, status, "application/json", lines);
     if (!client->head_only)
-        api_client_write(client, body);
+        write_bytes(client, body);
 }
 
 static void write_error(struct api_client *client, enum api_error error, const char *line,
@@ -112,31 +113,25 @@ void api_respond_json(struct api_client *client, const struct buffer *body)
 }
 
 /* Without X-Accel-Buffering, nginx holds the records back. */
-void api_begin_stream(struct api_client *client, const char *type)
-{
-    client->closing = true;
-    write_head(client, 200, type, "X-Accel-Buffering: no\r\n");
-}
-
 void api_begin_chunked(struct api_client *client, const char *type)
 {
-    if (client->http_1_0)
-        api_begin_stream(client, type);
-    else
-        write_head(client, 200, type, "X-Accel-Buffering: no\r\nTransfer-Encoding: chunked\r\n");
+    client->closing = client->closing || client->http_1_0;
+    write_head(client, 200, type,
+               client->http_1_0 ? "X-Accel-Buffering: no\r\n"
+                                : "X-Accel-Buffering: no\r\nTransfer-Encoding: chunked\r\n");
 }
 
 void api_write_chunk(struct api_client *client, struct span bytes)
 {
     char size[32];
     if (client->http_1_0) {
-        api_client_write(client, bytes);
+        write_bytes(client, bytes);
         return;
     }
     snprintf(size, sizeof size, "%zx\r\n", bytes.size);
-    api_client_write(client, span_text(size));
-    api_client_write(client, bytes);
-    api_client_write(client, span_text("\r\n"));
+    write_bytes(client, span_text(size));
+    write_bytes(client, bytes);
+    write_bytes(client, span_text("\r\n"));
 }
 
 /* --- requests --- */
@@ -173,7 +168,7 @@ static size_t run_request(struct api_client *client, struct span input)
         if (!api_admit(client, &request))
             return 0;
         if (result == API_PARSE_NEEDS_BODY && request.expects_continue)
-            api_client_write(client, span_text("HTTP/1.1 100 Continue\r\n\r\n"));
+            write_bytes(client, span_text("HTTP/1.1 100 Continue\r\n\r\n"));
     }
     client->admitted = result == API_PARSE_NEEDS_BODY;
     if (result == API_PARSE_NEEDS_BODY)
@@ -354,7 +349,7 @@ void api_client_tick(struct api_client *client, uint64_t now)
                         (int)(RPC_WRITE_TIMEOUT_NS / NANOSECONDS_PER_S));
         api_client_end(client);
     } else if (client->watcher) {
-        api_watcher_tick(client->watcher, now);
+        api_watcher_send_heartbeat(client->watcher);
     } else if (client->input.size > 0 && api_client_is_idle(client) &&
                now >= client->idle_from + HTTP_TIMEOUT_NS) {
         refuse(client, API_ERROR_REQUEST_TIMEOUT, "the request was not complete after 10 seconds");

@@ -3,7 +3,7 @@
  * - api_client.c handles one connection: pipelining, backpressure, timeouts and responses;
  * - api_routes.c has the guards, the routing table and the simple routes;
  * - api_watch.c implements /v1/watch;
- * - api_queries.c implements /v1/query and /v1/response. */
+ * - api_queries.c implements /v1/query and /v1/response, with query_plan.h. */
 #ifndef API_API_INTERNAL_H
 #define API_API_INTERNAL_H
 
@@ -21,7 +21,9 @@ enum {
     API_ID_SIZE = sizeof "0123456789abcdef-18446744073709551615",
 };
 
-#define API_TICK_NS (5 * NANOSECONDS_PER_S) /* the resolution of timeouts and heartbeats */
+/* The interval between heartbeats, and the resolution of timeouts. By default, httpx gives up on a
+ * read after 5 seconds. */
+#define API_TICK_NS (2 * NANOSECONDS_PER_S)
 
 /* A change of tags in progress. It can outlive the client that requested it. */
 struct api_tag_change {
@@ -105,15 +107,13 @@ bool api_id_parse(const struct api_server *server, struct span id, uint64_t *num
 void api_client_new(struct api_server *server, struct connection *connection, struct span bytes);
 /* Frees the client. Data already queued is still sent. */
 void api_client_end(struct api_client *client);
-/* Enforces the timeouts, and sends a heartbeat if one is due. */
+/* Enforces the timeouts, and sends a heartbeat to a watcher. */
 void api_client_tick(struct api_client *client, uint64_t now);
 
 /* Returns whether closing the connection would lose nothing. */
 bool api_client_is_idle(const struct api_client *client);
 /* Returns whether the client is keeping up with what it is sent. */
 bool api_client_is_writable(const struct api_client *client);
-/* Queues bytes. If that fails, the connection is closed soon. */
-void api_client_write(struct api_client *client, struct span bytes);
 /* Closes the connection soon, and sends nothing more. For a response that cannot be completed. */
 void api_client_abort(struct api_client *client);
 /* Continues with the next request, after an asynchronous one has been answered. */
@@ -125,9 +125,8 @@ void api_respond_empty(struct api_client *client);
 void api_respond_json(struct api_client *client, const struct buffer *body);
 void api_respond_error(struct api_client *client, enum api_error error, const char *message);
 void api_respond_wrong_method(struct api_client *client, const char *allowed);
-/* Sends the head of a 200 response that lasts until the connection is closed. */
-void api_begin_stream(struct api_client *client, const char *type);
-/* Send a 200 response in pieces. An empty piece ends it. */
+/* Send a 200 response in pieces. An empty piece ends it. HTTP/1.0 has no chunks, so there the end of
+ * the connection does. */
 void api_begin_chunked(struct api_client *client, const char *type);
 void api_write_chunk(struct api_client *client, struct span bytes);
 
@@ -148,7 +147,7 @@ void api_run_watch(struct api_call *call);
 void api_watcher_free(struct api_watcher *watcher);
 /* Sends what the watcher has not seen yet, for as long as it keeps up. */
 void api_watcher_catch_up(struct api_watcher *watcher);
-void api_watcher_tick(struct api_watcher *watcher, uint64_t now);
+void api_watcher_send_heartbeat(struct api_watcher *watcher);
 /* Adds a user event, a query or EFFECT_EVENTS_MISSED to the backlog. */
 void api_watch_record(struct api_server *server, const struct effect *event);
 /* Brings all watchers up to date. */

@@ -7,14 +7,11 @@
 #include "api_internal.h"
 
 #include "array.h"
-#include "duration.h"
-#include "peer_selection.h"
+#include "query_plan.h"
 
 #include <stdlib.h>
 
 enum { LINE_SIZE_MAX = 1024 * 1024 };
-
-#define API_QUERY_TIMEOUT_MAX_NS NANOSECONDS_PER_HOUR /* the longest that members keep a query */
 
 struct responder {
     struct span name; /* owned */
@@ -28,15 +25,6 @@ struct api_query {
     uint32_t id;                  /* the core's; 0 until the query has been sent */
     struct responder *responders; /* sorted by name */
     size_t count, unsettled;
-};
-
-/* The parameters of a query, which borrow from the request. */
-struct query_plan {
-    struct serf_query_parameters parameters;
-    struct span nodes[API_PARAMETERS_MAX];
-    struct tag tags[MEMBERS_FILTER_TAGS_MAX];
-    struct buffer expressions; /* the values of `tags` */
-    struct peer_selection selection;
 };
 
 /* --- responders --- */
@@ -77,11 +65,11 @@ static bool list_responders(struct api_query *query, const struct query_plan *pl
     const struct serf *serf = node_serf(query->client->server->config.node);
     struct member_view member;
     bool ok = true;
-    for (size_t i = 0; ok && i < plan->parameters.node_count; i++)
+    for (size_t i = 0; ok && i < plan->node_count; i++)
         if (!serf_find_member(serf, plan->nodes[i], &member) || member.status != STATUS_ALIVE ||
             peer_is_selected(&plan->selection, &member))
             ok = add_responder(query, plan->nodes[i]);
-    if (plan->parameters.node_count == 0)
+    if (plan->node_count == 0)
         for (uint32_t at = 0; ok && serf_next_member(serf, &at, &member);)
             ok = !peer_is_selected(&plan->selection, &member) || add_responder(query, member.name);
     if (query->count > 0)
@@ -201,88 +189,13 @@ void api_queries_refresh(struct api_server *server)
 
 /* --- sending a query --- */
 
-static bool read_timeout(const struct api_arguments *arguments, uint64_t *timeout,
-                         struct buffer *error)
-{
-    struct span text;
-    int64_t nanoseconds;
-    if (!api_arguments_single(arguments, "timeout", &text, error))
-        return false;
-    if (!text.data)
-        return true;
-    if (!duration_parse((const char *)text.data, &nanoseconds) || nanoseconds <= 0 ||
-        (uint64_t)nanoseconds > API_QUERY_TIMEOUT_MAX_NS) {
-        buffer_append_text(error, "invalid timeout ");
-        buffer_append_quoted(error, text);
-        return buffer_refuse(error, ": expected a duration of up to 1h, such as 500ms or 2s");
-    }
-    *timeout = (uint64_t)nanoseconds;
-    return true;
-}
-
-static bool read_nodes(struct query_plan *plan, const struct api_arguments *arguments,
-                       struct buffer *error)
-{
-    size_t *count = &plan->parameters.node_count;
-    struct span name;
-    for (size_t at = 0; api_arguments_next(arguments, "node", &at, &name);) {
-        if (name.size == 0)
-            return buffer_refuse(error, "the parameter \"node\" needs the name of a member");
-        size_t same = 0;
-        while (same < *count && !span_equal(plan->nodes[same], name))
-            same++;
-        if (same == *count)
-            plan->nodes[(*count)++] = name;
-    }
-    return true;
-}
-
-/* Members search a tag for the expression of a query. Anchors make it match the whole value, as it
- * does on every other route. */
-static bool anchor_expressions(struct query_plan *plan, struct buffer *error)
-{
-    size_t offset = 0;
-    for (size_t i = 0; i < plan->parameters.tag_count; i++)
-        buffer_printf(&plan->expressions, "^%.*s$", SPAN_PRINT(plan->tags[i].value));
-    if (plan->expressions.failed)
-        return buffer_refuse(error, "out of memory");
-    for (size_t i = 0; i < plan->parameters.tag_count; i++) {
-        plan->tags[i].value =
-            span_make(plan->expressions.data + offset, plan->tags[i].value.size + 2);
-        offset += plan->tags[i].value.size;
-    }
-    return true;
-}
-
-static bool plan_init(struct query_plan *plan, const struct api_call *call, struct buffer *error)
-{
-    const struct api_arguments *arguments = &call->arguments;
-    buffer_init(&plan->expressions, API_REQUEST_SIZE_MAX);
-    plan->parameters = (struct serf_query_parameters){
-        .name = arguments->name,
-        .payload = call->request->body,
-        .nodes = plan->nodes,
-        .tags = plan->tags,
-        .acknowledge = true, /* lets the core retry with the members that missed the query */
-        .statuses = true,
-    };
-    return peer_selection_init(&plan->selection, arguments, error) &&
-           tag_parameters_read(arguments, plan->tags, &plan->parameters.tag_count, error) &&
-           anchor_expressions(plan, error) && read_nodes(plan, arguments, error) &&
-           read_timeout(arguments, &plan->parameters.timeout, error);
-}
-
-static void plan_fini(struct query_plan *plan)
-{
-    peer_selection_fini(&plan->selection);
-    buffer_fini(&plan->expressions);
-}
-
 static bool send_query(struct api_query *query, const struct query_plan *plan, struct buffer *error)
 {
     struct api_server *server = query->client->server;
     if (!list_responders(query, plan))
         return buffer_refuse(error, "out of memory");
+    if (plan->selects_no_member)
+        return true;
     query->id = serf_query(node_core(server->config.node), loop_now(), &plan->parameters, error);
     if (query->id == 0)
         return false;
@@ -307,7 +220,7 @@ static void start_query(struct api_client *client, const struct query_plan *plan
     }
     client->query = query;
     api_begin_chunked(client, "application/x-ndjson");
-    for (size_t i = 0; plan->parameters.node_count > 0 && i < query->count; i++)
+    for (size_t i = 0; plan->node_count > 0 && i < query->count; i++)
         if (is_gone(serf, query->responders[i].name))
             give_up_on(query, &query->responders[i], "gone");
     finish_if_settled(query);
@@ -316,13 +229,14 @@ static void start_query(struct api_client *client, const struct query_plan *plan
 void api_run_query(struct api_call *call)
 {
     struct api_client *client = call->client;
-    SCOPED(plan_fini) struct query_plan plan = {0};
+    SCOPED(query_plan_fini) struct query_plan plan = {0};
     BUFFER(error, API_ERROR_SIZE_MAX);
     /* Internal queries can install and remove encryption keys. */
     if (span_starts_with(call->arguments.name, "_serf_")) {
         api_respond_error(client, API_ERROR_RESERVED_NAME,
                           "names that begin with _serf_ are reserved for internal queries");
-    } else if (!plan_init(&plan, call, &error)) {
+    } else if (!query_plan_init(&plan, node_serf(client->server->config.node), &call->arguments,
+                                call->request->body, &error)) {
         api_respond_error(client, API_ERROR_INVALID_PARAMETER, buffer_text(&error));
     } else if (client->server->queries.count == API_QUERIES_MAX) {
         buffer_printf(&error, "%d queries are in progress, which is the limit", API_QUERIES_MAX);

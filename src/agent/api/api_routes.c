@@ -274,7 +274,7 @@ static const struct route {
     {"GET", "/v1/members", NULL, "service tag", run_members},
     {"GET", "/v1/owner/", "KEY", "service tag", run_owner},
     {"POST", "/v1/event/", "NAME", "", run_event},
-    {"POST", "/v1/query/", "NAME", "node tag timeout", api_run_query},
+    {"POST", "/v1/query/", "NAME", "node service tag timeout", api_run_query},
     {"POST", "/v1/response/", "ID", "", api_run_response},
     {"PATCH", "/v1/tags", NULL, "", run_tags},
 };

@@ -13,7 +13,6 @@
  * after a record that it has not received. */
 #include "api_internal.h"
 
-#include "http_streams.h"
 #include "list.h"
 #include "member_lists.h"
 #include "peer_selection.h"
@@ -41,7 +40,6 @@ struct api_watcher {
     struct number_map peers; /* struct known_peer, by slot in the member table */
     enum member_list_state member_list;
     uint64_t position; /* the number of the next record in the backlog */
-    uint64_t heartbeat_at;
 };
 
 /* --- records --- */
@@ -82,7 +80,7 @@ static void send_buffer(struct api_watcher *watcher, const struct buffer *out)
     if (out->failed)
         api_client_abort(watcher->client);
     else
-        api_client_write(watcher->client, buffer_span(out));
+        api_write_chunk(watcher->client, buffer_span(out));
 }
 
 /* --- the backlog --- */
@@ -178,7 +176,7 @@ static void send_backlog(struct api_watcher *watcher)
         }
         const struct backlog_record *record = event_backlog_at(backlog, watcher->position++);
         if (wants_record(watcher, record))
-            api_client_write(watcher->client, record->text);
+            api_write_chunk(watcher->client, record->text);
     }
 }
 
@@ -331,13 +329,12 @@ void api_watch_refresh(struct api_server *server)
 
 /* The heartbeat carries the position, so that a client whose filter selects few records can still
  * resume after the backlog has turned over. */
-void api_watcher_tick(struct api_watcher *watcher, uint64_t now)
+void api_watcher_send_heartbeat(struct api_watcher *watcher)
 {
     BUFFER(out, RECORD_SIZE_MAX);
     char id[API_ID_SIZE];
-    if (now + API_TICK_NS / 2 < watcher->heartbeat_at || !api_client_is_writable(watcher->client))
+    if (!api_client_is_writable(watcher->client))
         return;
-    watcher->heartbeat_at = now + HTTP_HEARTBEAT_NS;
     buffer_printf(&out, ": heartbeat\nid: %s\n\n",
                   api_id_text(watcher->client->server, watcher->position, id));
     send_buffer(watcher, &out);
@@ -359,6 +356,16 @@ void api_watcher_free(struct api_watcher *watcher)
     discard(watcher);
 }
 
+/* Python's requests buffers a body that is not chunked, and decodes text as Latin-1 unless told
+ * otherwise. The stream has no final chunk, so that its end is an error to a client and makes it
+ * reconnect. After "Connection: close", Node's fetch would take it for a normal end anyway. */
+static void begin_stream(struct api_client *client)
+{
+    client->closing = false;
+    api_begin_chunked(client, "text/event-stream; charset=utf-8");
+    client->closing = true;
+}
+
 static void start(struct api_watcher *watcher, struct span last_event_id)
 {
     struct api_client *client = watcher->client;
@@ -369,9 +376,8 @@ static void start(struct api_watcher *watcher, struct span last_event_id)
     client->watcher = watcher;
     LIST_ADD(server->watchers, watcher);
     server->watcher_count++;
-    watcher->heartbeat_at = loop_now() + HTTP_HEARTBEAT_NS - API_TICK_NS / 2;
     connection_set_kernel_limit(client->connection, SEND_BUFFER_SIZE);
-    api_begin_stream(client, "text/event-stream");
+    begin_stream(client);
     if (last_event_id.size == 0)
         send_reset(watcher, "start");
     else if (!api_id_parse(server, last_event_id, &watcher->position) ||

@@ -8,6 +8,7 @@ api_sources = files(
   'api_watch.c',
   'event_backlog.c',
   'peer_selection.c',
+  'query_plan.c',
 )
 api_includes = include_directories('.')
 api_library = static_library('api', api_sources, include_directories: api_includes,

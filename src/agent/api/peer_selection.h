@@ -1,7 +1,7 @@
 /* Selects a client's peers by the parameters `service` and `tag`.
  *
- * A peer is a live member that matches both. The rules are those of the -service and -tag flags, so
- * that an application and `serf watch -first -key` choose the same owner for a key. */
+ * A peer is a live member that matches both. The rules are those of the -service and -tag flags,
+ * except that a tag's whole value must match even if the expression has alternatives. */
 #ifndef API_PEER_SELECTION_H
 #define API_PEER_SELECTION_H
 
@@ -10,20 +10,23 @@
 
 struct peer_selection {
     struct span service; /* empty selects members whatever their health */
-    struct members_filter *tags;
+    size_t tag_count;
+    struct tag_selector {
+        struct span key, pattern;
+        struct expression *expression; /* owned */
+    } * tags;                          /* owned */
 };
-
-/* Splits each `tag` parameter into a key and an expression, which borrow from `arguments`. Returns
- * false with the reason in `error`. */
-bool tag_parameters_read(const struct api_arguments *arguments,
-                         struct tag tags[MEMBERS_FILTER_TAGS_MAX], size_t *count,
-                         struct buffer *error);
 
 /* Borrows from `arguments`. Returns false with the reason in `error`. Call peer_selection_fini in
  * either case. */
 bool peer_selection_init(struct peer_selection *selection, const struct api_arguments *arguments,
                          struct buffer *error);
 void peer_selection_fini(struct peer_selection *selection);
+
+/* Also requires the tag `key` to match `pattern`. Both are borrowed, and a missing tag counts as
+ * empty. Returns false with the reason in `error`. */
+bool peer_selection_add_tag(struct peer_selection *selection, struct span key, struct span pattern,
+                            struct buffer *error);
 
 bool peer_is_selected(const struct peer_selection *selection, const struct member_view *member);
 
