@@ -1,29 +1,34 @@
 """Runs the tests of the last release against the current program, to show that nothing released has changed.
 
-The tests come from git, in the layout that they had then. tests/accepted_differences.txt names the commit and the
-tests that may fail."""
+The tests come from git, in the layout that they had then, and only their sentences for people are brought up to date
+(rewording.py). tests/accepted_differences.txt names the commit and the tests that may fail."""
 
 import dataclasses
+import fnmatch
 import os
 import re
 import shutil
 from collections.abc import Iterator, Sequence
 from functools import partial
+from pathlib import Path
 
 from testrunner import suites
+from testrunner.rewording import with_current_sentences
 from testrunner.schedule import Job
-from testrunner.tally import ROOT, Tally, run
+from testrunner.tally import ROOT, Tally, log, run
 
 ACCEPTED = os.path.join(ROOT, "tests", "accepted_differences.txt")
 # These files test that release's source tree, developer tools or artifacts, and not the program.
 NOT_OF_THE_PROGRAM = (
-    "test_chart.py", "test_compose.py", "test_documents.py", "test_image.py", "test_image_root.py", "test_installing.py",
-    "test_library_install.py", "test_linters.py", "test_manifests.py", "test_manuals.py", "test_packages.py",
-    "test_protocol_pages.py", "test_quick_start.py", "test_real_cluster.py", "test_release.py", "test_release_arm64.py",
-    "test_run_tests.py", "test_scenarios.py", "test_simulator.py", "test_source_rules.py", "test_walkthrough.py",
-    "test_static_analyzer.py", "test_written_settings.py")
-# The tests of 0.2.0 assume that all of these are in build/kubernetes-tools if the first one is.
-KUBERNETES_TOOLS = ("bin/kubectl", "bin/helm", "node_modules")
+    "tests/lint/*", "tests/system/test_mechanisms.py", "tests/system/test_mutate.py", "tests/system/test_run_tests.py",
+    "tests/system/test_s*.py", "*/test_alerts.py", "*/test_base_and_chart.py", "*/test_chart*.py", "*/test_compose.py",
+    "*/test_dependencies.py", "*/test_image*.py", "*/test_install*.py", "*/test_manifests.py", "*/test_packages.py",
+    "*/test_protocol_pages.py", "*/test_real_*.py", "*/test_release*.py", "*/test_upgrades.py", "*/test_walkthrough.py",
+    "*/test_written_settings.py")
+# These tests fail for any later version, because they compare its number or its complete list of symbols.
+OF_THAT_VERSION = ("test_what_is_installed_is_what_pkg_config_says", "test_the_library_shows_its_own_names_only",
+                   "test_a_meson_subproject_provides_the_library_and_nothing_else")
+LIBRARY = "tests/packaging/test_released_library.py"  # builds that release's C tests against the current libcserf
 
 
 def accepted() -> tuple[str, dict[str, str]]:
@@ -34,15 +39,23 @@ def accepted() -> tuple[str, dict[str, str]]:
     return release.split()[-1], {test: "".join(reason) for test, *reason in entries}
 
 
-def skipped(name: str, reason: str) -> Job:
-    return Job(name, lambda: Tally(skips=[(name, reason)]))
+def reword(tree: str) -> None:
+    """Lets the tests in `tree` expect the current wording of messages for people, and prints each change."""
+    frozen = Path(tree, "tests/lint/log_lines.txt").read_text("utf-8").splitlines()[1:]
+    for path in sorted(Path(tree).glob("tests/**/*.py")):
+        name = path.relative_to(tree)
+        moved = list(Path(ROOT).glob(f"tests/**/{path.name}"))
+        current = moved[0] if len(moved) == 1 else Path(ROOT, name)
+        if not current.exists() or is_left_out(str(name)):
+            continue
+        text, changes = with_current_sentences(path.read_text("utf-8"), current.read_text("utf-8"), frozen)
+        path.write_text(text, "utf-8")
+        for old, new in changes:
+            log(f"reworded in {name}: {old!r} is now {new!r}")
 
 
-def lacks_kubernetes_tools(path: str) -> bool:
-    with open(path, encoding="utf-8") as file:
-        uses_them = "require_tools" in file.read()
-    return uses_them and not all(os.path.exists(os.path.join(ROOT, "build", "kubernetes-tools", name))
-                                 for name in KUBERNETES_TOOLS)
+def is_left_out(path: str) -> bool:
+    return any(fnmatch.fnmatch(path, pattern) for pattern in NOT_OF_THE_PROGRAM)
 
 
 def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
@@ -53,23 +66,21 @@ def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
     os.makedirs(tree)
     unpacked = run(["sh", "-c", 'git archive "$0" | tar -x --no-same-owner -C "$1"', commit, tree])
     if not os.path.isdir(os.path.join(tree, "tests")):
-        yield skipped("tests of the last release", f"this clone does not have the commit {commit}: {unpacked.stdout}")
+        name, reason = "tests of the last release", f"this clone does not have the commit {commit}: {unpacked.stdout}"
+        yield Job(name, lambda: Tally(skips=[(name, reason)]))
         return
     # They use the current build, and some read earlier releases from the history.
     for name in ("build", ".git"):
         os.symlink(os.path.join(ROOT, name), os.path.join(tree, name))
-    # They know only the full browser, but `make test` installs its headless shell.
-    if not shutil.which("chromium") and (browser := shutil.which("chromium-headless-shell")):
-        os.environ.setdefault("CHROMIUM", browser)
+    reword(tree)
+    if not only:
+        yield suites.job(LIBRARY, "build")
     for path in suites.files(tree):
         chosen = [test for test in only if test.startswith(f"{path}::")]
-        if only and not chosen or os.path.basename(path) in NOT_OF_THE_PROGRAM:
-            continue
-        if lacks_kubernetes_tools(os.path.join(tree, path)):
-            yield skipped(f"{path} of the last release", "a tool is missing; run: tools/install-kubernetes-tools")
+        if only and not chosen or is_left_out(path):
             continue
         for job in [suites.job(path, "build", tests=chosen, tree=tree)] if only else \
-                suites.jobs([path], sanitized=False, tree=tree):
+                suites.jobs([path], tree=tree):
             yield dataclasses.replace(job, name=f"{job.name} of the last release", run=partial(without_accepted, job, reasons))
 
 
@@ -80,6 +91,8 @@ def without_accepted(job: Job, reasons: dict[str, str]) -> Tally:
     kept = []
     for failure in tally.failures:
         test = failure.name.replace(": ", "::", 1)
+        if test.endswith(OF_THAT_VERSION):
+            continue
         if reason := reasons.get(test) or reasons.get(test.split("[")[0]):
             tally.skips.append((f"last release: {failure.name}", f"accepted {reason}"))
         else:
