@@ -2,7 +2,7 @@
 # target is a few short commands. `make help` prints the "##" comments under the "##@" headings.
 .DEFAULT_GOAL := build
 .PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart \
-    format lint test-asan test-all release-check bench fuzz soak sim-search bed-search mutate proof screenshot
+    format lint test-packaging test-asan test-all release-check bench fuzz soak sim-search bed-search mutate proof screenshot
 
 # Debian's programs come first, because another Python in the PATH would lack the modules.
 MESON := $(or $(wildcard /usr/bin/meson),meson)
@@ -12,7 +12,7 @@ T ?= 60
 ARCH ?= native
 c_files = $(shell git ls-files '*.c' '*.h')
 search_seconds = $(if $(filter command line,$(origin T)),$(T),600)
-test_packages = build cluster test fuzz lint
+test_packages = build cluster test
 
 # When root works in another user's checkout, as in `sudo make image`, that user gets the new files.
 ifeq ($(shell [ "$$(id -u)" -eq 0 ] && [ "$$(stat -c %u .)" -ne 0 ] && echo yes),yes)
@@ -34,9 +34,8 @@ check: ## quick tests that need no privileges: unit tests and simulations
 	@tools/install-packages build
 	@$(PYTHON) tools/run-tests unit sim
 
-test: ## the tests that CI runs, in about 25 minutes; installs what they need
+test: ## unit tests, simulations and every feature with real agents, in about ten minutes
 	@tools/install-packages $(test_packages)
-	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests
 
 up: ## start a local cluster of five replicas behind one service address
@@ -105,22 +104,29 @@ format: ## format the C files with clang-format
 	@tools/install-packages lint
 	@clang-format -i $(c_files)
 
-lint: build ## check formatting, run the linters and check the project's own rules
-	@tools/install-packages lint
-	@$(PYTHON) -m pytest -q tests/lint/test_source_rules.py tests/lint/test_linters.py
+lint: ## check formatting, the project's own rules and the documentation, and run the linters
+	@tools/install-packages build cluster lint
+	@tools/install-kubernetes-tools --optional actionlint
+	@$(PYTHON) tools/run-tests lint
 
-test-asan: ## the unit tests under AddressSanitizer and UndefinedBehaviorSanitizer
-	@tools/install-packages build cluster
-	@$(PYTHON) tools/run-tests asan
+test-packaging: ## test the static release, `make install`, the manifests, the charts and the project's tools
+	@tools/install-packages $(test_packages) install-test
+	@tools/install-kubernetes-tools --optional
+	@$(PYTHON) tools/run-tests packaging
+
+test-asan: ## the unit tests and real agents under the address, undefined behavior and thread sanitizers
+	@tools/install-packages $(test_packages)
+	@tools/install-kubernetes-tools --optional
+	@$(PYTHON) tools/run-tests sanitizers
 
 test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; up to 90 minutes
-	@tools/install-packages $(test_packages) slow-test package package-test image container cross
+	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross
 	@tools/install-kubernetes-tools --optional
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."
 	@TEST_ALL=1 $(PYTHON) tools/run-tests all
 
 release-check: ## check versions and upgrade notes, then run the last release's tests on this build
-	@tools/install-packages build cluster test
+	@tools/install-packages $(test_packages) install-test
 	@tools/release-check
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests released

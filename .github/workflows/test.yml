@@ -1,4 +1,4 @@
-# Runs `make test` on a GitHub-hosted runner.
+# Runs .ci/run on a GitHub-hosted runner.
 #
 # The tests need Debian's packages, so they run in a Debian container. The job starts that container itself instead of
 # using `container:`, because the host's kernel has to be prepared first.
@@ -27,7 +27,7 @@ jobs:
           fetch-depth: 0 # The upgrade tests extract earlier releases from the history.
           persist-credentials: false
 
-      # `make test` uses it to install helm, kubectl and actionlint. Without it, their tests are skipped.
+      # The make targets use it to install helm, kubectl and actionlint. Without it, their tests are skipped.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: ${{ runner.temp }}/micromamba-bin/micromamba
@@ -45,7 +45,7 @@ jobs:
 
       # --privileged allows network namespaces, nftables and mounts, and --init reaps orphaned processes. The tests run
       # in a copy that root owns, because git refuses a repository of another user (safe.directory).
-      - name: make test
+      - name: .ci/run
         run: |
           docker run --rm --privileged --init --shm-size=1g --ulimit nofile=65536:65536 \
             --sysctl net.ipv6.conf.all.disable_ipv6=0 --env LANG=C.UTF-8 \
@@ -56,4 +56,4 @@ jobs:
               DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends make ca-certificates
               cp -R /checkout /cserf
               cd /cserf
-              make test'
+              .ci/run'

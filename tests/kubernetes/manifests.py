@@ -19,8 +19,8 @@ NODE = shutil.which("node", path=f"{TOOLS}/node/bin:{os.environ['PATH']}")
 CHECK = Path(__file__).with_name("check_manifests.mjs")
 TOOL_SECONDS = 150
 MISSING = {
-    "kubectl": "the manifest tests need kubectl 1.27 or later; install it or micromamba, then run make test again",
-    "helm": "the chart tests need helm, which Debian does not package; install it or micromamba, then run make test again",
+    "kubectl": "the manifest tests need kubectl 1.27 or later; install it or micromamba, then run make test-packaging",
+    "helm": "the chart tests need helm, which Debian does not package; install it or micromamba, then run make test-packaging",
     "promtool": "the alert tests need promtool; run: tools/install-kubernetes-tools promtool",
     "schemas": "the Kubernetes schemas are not installed; run: tools/install-kubernetes-tools schemas",
 }

@@ -110,7 +110,7 @@ def pages(tmp_path):
 def test_mandoc_has_no_complaint(pages):
     tool = shutil.which("mandoc")
     if not tool:
-        pytest.skip("mandoc is not installed: tools/install-packages test")
+        pytest.skip("mandoc is not installed: tools/install-packages lint")
     result = subprocess.run([tool, "-T", "lint", "-W", "warning", *pages], capture_output=True,
                             text=True, check=False)
     assert result.stdout + result.stderr == ""
@@ -119,7 +119,7 @@ def test_mandoc_has_no_complaint(pages):
 def test_man_has_no_warning(pages):
     tool = shutil.which("man")
     if not tool or not shutil.which("groff"):
-        pytest.skip("man-db is not installed: tools/install-packages test")
+        pytest.skip("man-db is not installed: tools/install-packages lint")
     for page in pages:
         result = subprocess.run(
             [tool, "--warnings", "-E", "UTF-8", "-l", "-Tutf8", "-Z", page], text=True,
@@ -168,7 +168,7 @@ def bash_completes(path, *words):
 
 def fish_completes(path, *words):
     if not shutil.which("fish"):
-        pytest.skip("fish is not installed: tools/install-packages test")
+        pytest.skip("fish is not installed: tools/install-packages lint")
     line = " ".join(["serf", *words])
     result = subprocess.run(
         ["fish", "--no-config", "-c", f"source {COMPLETION}/serf.fish; complete -C '{line}'"],
@@ -180,7 +180,7 @@ def fish_completes(path, *words):
 def zsh_completes(path, *words):
     """What _arguments and _describe are given: the matching is zsh's own."""
     if not shutil.which("zsh"):
-        pytest.skip("zsh is not installed: tools/install-packages test")
+        pytest.skip("zsh is not installed: tools/install-packages lint")
     script = ('_arguments() { print -rl -- "$@" }; _describe() { print -rl -- "${(@P)2}" }; '
               'service=serf; words=(serf "$@"); CURRENT=$#words; . "$0"')
     result = subprocess.run(["zsh", "-f", "-c", script, os.path.join(COMPLETION, "_serf"), *words],
@@ -263,7 +263,7 @@ def test_fish_completes_after_the_equals_sign(path):
 def test_zsh_takes_the_specifications(path):
     """A zsh on a terminal, since nothing else runs the completion system as a whole."""
     if not shutil.which("zsh"):
-        pytest.skip("zsh is not installed: tools/install-packages test")
+        pytest.skip("zsh is not installed: tools/install-packages lint")
     pid, terminal = pty.fork()
     if pid == 0:
         os.execvpe("zsh", ["zsh", "-f", "-i"], {**path, "TERM": "dumb", "PS1": "> "})

@@ -25,35 +25,48 @@ After this operation, 48.0 MB of additional disk space will be used."""
 # --- The list of packages ---
 
 
-def packages_of_make_test():
+def commands_of(target):
+    return subprocess.run(["make", "--dry-run", target], cwd=ROOT, capture_output=True, text=True, check=True).stdout
+
+
+def packages_of(target):
     """Returns {package: what it provides}."""
-    commands = subprocess.run(["make", "--dry-run", "test"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
-    groups = re.search(r"tools/install-packages (.*)", commands)[1].split()
+    groups = re.search(r"tools/install-packages (.*)", commands_of(target))[1].split()
     return {name.partition("|")[0]: provides for name, group, provides in PACKAGES if group in groups}
 
 
-def test_ci_runs_make_test_and_nothing_else():
-    commands = [line for line in (ROOT / ".ci/run").read_text("utf-8").splitlines() if not line.startswith("#")]
-    assert commands == ['cd "$(dirname "$0")/.." && exec make test']
+@pytest.mark.parametrize("failing", ["none", "test", "fuzz"])
+def test_ci_runs_make_test_first_and_fails_if_any_target_does(programs, tmp_path, failing):
+    programs("make", f'echo "$1" >>{tmp_path}/targets; [ "$1" != {failing} ]')
+    done = subprocess.run([ROOT / ".ci/run"], capture_output=True, check=False, env={"PATH": programs.path})
+    assert (tmp_path / "targets").read_text("utf-8").split() == ["test", "lint", "test-packaging", "test-asan", "fuzz"]
+    assert (done.returncode == 0) == (failing == "none")
 
 
-def test_the_workflow_runs_make_test_with_the_whole_history_and_a_read_only_token():
+def test_the_workflow_runs_ci_with_the_whole_history_and_a_read_only_token():
     """With a shallow clone, the upgrade tests would be skipped and the job would still pass."""
     workflow = yaml.safe_load((ROOT / ".github/workflows/test.yml").read_text("utf-8"))
     checkout, *_, last = workflow["jobs"]["test"]["steps"]
     assert workflow["permissions"] == {"contents": "read"}
     assert checkout["with"]["fetch-depth"] == 0
-    assert re.findall(r"(?m)^ *make (.*?)'?$", last["run"]) == ["test"]
+    assert last["run"].split()[-1] == ".ci/run'"
 
 
-def test_make_test_installs_every_listed_program_that_its_tests_look_for():
-    installed = set(packages_of_make_test().values())
-    not_installed = {provides for _, _, provides in PACKAGES} - installed
+@pytest.mark.parametrize("target, group", [("test", "features"), ("lint", "lint"), ("test-packaging", "packaging")])
+def test_a_target_installs_every_listed_program_that_its_tests_look_for(target, group):
+    not_installed = {provides for _, _, provides in PACKAGES} - set(packages_of(target).values())
     of_test_all = {test for name, artifact in ARTIFACTS.items() if name != "release" for test in artifact.tests}
-    files = [path for path in suites.files() if os.path.basename(path) not in of_test_all]
+    files = [path for path in suites.files() if suites.group(path) == group and os.path.basename(path) not in of_test_all]
     wanted = {(path, name) for path in files for name in re.findall(r'which\("([\w-]+)"', (ROOT / path).read_text("utf-8"))}
-    assert len(wanted) > 5 and {"clang-tidy", "clang-format", "flake8", "mypy", "shellcheck"} <= installed
+    assert wanted
     assert not [(path, name) for path, name in wanted if name in not_installed]
+
+
+def test_make_lint_installs_the_linters_and_make_test_does_not():
+    linters = {"clang-tidy", "clang-format", "flake8", "mypy", "shellcheck"}
+    assert linters <= set(packages_of("lint"))
+    assert not {"clang", *linters} & set(packages_of("test"))
+    assert "install-kubernetes" not in commands_of("test")
 
 
 def test_make_test_pulls_in_no_init_system_desktop_or_packaging_tool():
@@ -61,7 +74,7 @@ def test_make_test_pulls_in_no_init_system_desktop_or_packaging_tool():
     if not shutil.which("apt-get"):
         pytest.skip("this machine has no apt")
     plan = subprocess.run(["apt-get", "--simulate", "-o", "Dir::State::status=/dev/null", "-o", "Dir::Cache::pkgcache=",
-                           "install", "--no-install-recommends", *packages_of_make_test()],
+                           "install", "--no-install-recommends", *packages_of("test")],
                           capture_output=True, text=True, check=False, env={**os.environ, "LC_ALL": "C"})
     if "Unable to locate package" in plan.stderr:
         pytest.skip("apt has no package lists; run: apt-get update")

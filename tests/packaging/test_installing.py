@@ -151,7 +151,7 @@ def test_make_help_lists_every_target_with_the_everyday_ones_first(tree):
 def test_the_program_compiles_with_musl(tmp_path):
     """It is not linked, because Debian has none of the dependencies for musl. Their headers are copied."""
     if not shutil.which("musl-gcc") or not (ROOT / "build/compile_commands.json").is_file():
-        pytest.skip("it needs musl-gcc (tools/install-packages test) and a build (make)")
+        pytest.skip("it needs musl-gcc (tools/install-packages install-test) and a build (make)")
     here = Path("/usr/include")
     machine = here / subprocess.run(["gcc", "-print-multiarch"], capture_output=True, text=True, check=True).stdout.strip()
     for pattern in ("event2", "ares*", "openssl", "libdeflate.h", "jansson*", "pcre2.h", "linux", "asm*"):

@@ -160,7 +160,7 @@ def new_project(directory, build_file, text):
 
 def configure_with_cmake(root, directory, text):
     if not shutil.which("cmake"):
-        pytest.skip("cmake is not installed: tools/install-packages test")
+        pytest.skip("cmake is not installed: tools/install-packages install-test")
     prefix = next(root.rglob("include/cserf")).parent.parent
     new_project(directory, "CMakeLists.txt", text)
     return subprocess.run(["cmake", "-S", directory, "-B", directory / "build", f"-DCMAKE_PREFIX_PATH={prefix}"],

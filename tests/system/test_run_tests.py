@@ -91,7 +91,7 @@ def test_a_failure_during_a_stall_is_retried(tree):
 
 
 def test_every_file_that_the_runner_treats_specially_exists():
-    listed = {*suites.WHOLE, *suites.NO_AGENTS, *suites.PLAIN_AGENTS, *suites.SLOW,
+    listed = {*suites.WHOLE, *suites.SIMULATOR, *suites.NO_AGENTS, *suites.PLAIN_AGENTS, *suites.SLOW,
               *(name for artifact in ARTIFACTS.values() for name in artifact.tests + artifact.users)}
     assert not listed - {Path(path).name for path in suites.files()}
 
@@ -184,22 +184,52 @@ def add_tool(tree, name, script=""):
 
 
 @pytest.mark.parametrize("link_status", [0, 1])
-def test_the_default_run_always_builds_and_tests_the_release_but_no_other_artifact(tree, link_status):
+def test_the_packaging_stage_always_builds_and_tests_the_release_but_no_other_artifact(tree, link_status):
     add_tool(tree, "build-release", f"touch release-was-built; exit {link_status}")
-    for name in ("sim-digests", "run-fuzzers"):
-        add_tool(tree, name)
-    (tree / "tools/testrunner/threads.py").write_text("from testrunner.tally import Tally as threaded_tests\n")
-    with open(tree / "meson.build", "a") as rules:
-        rules.write("test('unit', find_program('true'))\n"
-                    "configure_file(input: 'tools/sim-digests', output: 'serf-sim', copy: true)\n")
     write(tree, "test_release.py", "import os\n\ndef test_it_runs():\n    os.remove('release-was-built')\n")
     for name in ("test_packages.py", "test_compose.py", "test_real_cluster.py", "test_release_arm64.py"):
         write(tree, name, "def test_belongs_to_test_all():\n    assert False\n")
     for _ in range(2):  # The second run has no changed file.
-        done = run(tree)
+        done = run(tree, "packaging")
         assert done.returncode == link_status, done.stdout + done.stderr
         assert re.findall(r"(?m)^failed: (.*)", done.stdout) == ["release"] * link_status
         assert ("tests/system/test_release.py: 1 passed" in done.stdout) == (link_status == 0)
+
+
+@pytest.fixture
+def whole_tree(tree):
+    """A tree with a unit test, a simulator and a test file of each kind. Each file notes which build it was given."""
+    add_tool(tree, "sim-digests")
+    add_tool(tree, "build-release")
+    with open(tree / "meson.build", "a") as rules:
+        rules.write("test('unit', find_program('true'))\n"
+                    "configure_file(input: 'tools/sim-digests', output: 'serf-sim', copy: true)\n")
+    for path in ("agent/test_feature.py", "lint/test_rule.py", "packaging/test_install.py"):
+        (tree / "tests" / path).parent.mkdir()
+        (tree / "tests" / path).write_text("import os\n\ndef test_a():\n    with open('ran', 'a') as file:\n"
+                                           "        print(__name__, os.environ['CSERF_BINARY'].split('/')[-2], file=file)\n")
+    return tree
+
+
+def test_the_default_run_tests_the_features_with_a_single_build(whole_tree):
+    done = run(whole_tree)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert [path.name for path in whole_tree.glob("build*")] == ["build"]
+    assert (whole_tree / "ran").read_text() == "test_feature build\n"
+    assert "unit tests of build: 1 passed" in done.stdout and "] simulated clusters: 1 passed" in done.stdout
+
+
+def test_the_other_stages_of_ci_run_the_remaining_files_and_real_agents_under_sanitizers(whole_tree):
+    (whole_tree / "tools/testrunner/threads.py").write_text("from testrunner.tally import Tally as threaded_tests\n")
+    done = run(whole_tree, "lint", "packaging", "sanitizers")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert (whole_tree / "ran").read_text() == "test_rule build\ntest_install build\ntest_feature build-asan\n"
+    assert "unit tests of build-asan: 1 passed" in done.stdout and "] ThreadSanitizer: " in done.stdout
+
+
+def test_a_machine_without_unshare_runs_the_tests_in_its_own_network(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert suites.own_network.__wrapped__() == []
 
 
 def test_tests_find_programs_in_sbin_with_the_path_of_an_ordinary_user(tree, monkeypatch):

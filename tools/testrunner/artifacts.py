@@ -1,6 +1,6 @@
 """The artifacts that the project ships, and the test files that need each one.
 
-`make test` builds and tests the static release. The others take minutes each, and most need root or Debian's
+`make test-packaging` builds and tests the static release. The others take minutes each, and most need root or Debian's
 archive, so they belong to `make test-all`."""
 
 import os

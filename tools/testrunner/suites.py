@@ -1,11 +1,12 @@
 """Turns the pytest files into jobs: one per file, or one per shard of a long file.
 
-Agents run under the sanitizers wherever that is possible and useful. Each job has its own network namespace, so
-parallel tests can use the same addresses."""
+Each file belongs to one make target (see group), and those that run agents also run under the sanitizers wherever that
+is possible and useful. Each job has its own network namespace, so parallel tests can use the same addresses."""
 
 import functools
 import glob
 import os
+import shutil
 import subprocess
 import sys
 import xml.etree.ElementTree
@@ -24,14 +25,14 @@ PART_S = 75  # A file that takes longer is split into shards of about this lengt
 # These files are never sharded: their tests share an expensive fixture, or check what the others have covered.
 WHOLE = ("test_chart.py", "test_chart_values.py", "test_manifests.py", "test_packages.py", "test_real_cluster.py",
          "test_real_applications.py", *(("test_command_table.py",) if ALL else ()))
+# These files of the project's own tools test the simulator, which is part of `make test`.
+SIMULATOR = ("test_mechanisms.py", "test_scenarios.py", "test_simulator.py")
 # These files run no agent, or only one from an artifact.
-NO_AGENTS = ("test_chart.py", "test_compose.py", "test_dependencies.py", "test_image.py", "test_image_root.py",
-             "test_library_install.py", "test_linters.py", "test_manifests.py", "test_manuals.py", "test_packages.py",
-             "test_real_cluster.py", "test_release.py", "test_release_arm64.py", "test_release_check.py",
-             "test_source_rules.py", "test_release_armhf.py", "test_walkthrough.py", "test_chart_upgrades.py",
-             "test_real_applications.py")
+NO_AGENTS = ("test_alerts.py", "test_base_and_chart.py", "test_chart.py", "test_chart_conventions.py",
+             "test_chart_upgrades.py", "test_chart_values.py", "test_manifests.py", "test_mutate.py", "test_rewording.py",
+             "test_run_tests.py", "test_walkthrough.py")
 # These files cannot use sanitizers, because they preload a library, measure something, or would take ten minutes.
-PLAIN_AGENTS = ("test_clock.py", "test_documents.py", "test_persistent_files.py", "test_key_rotation.py", "test_pods.py",
+PLAIN_AGENTS = ("test_clock.py", "test_persistent_files.py", "test_key_rotation.py", "test_pods.py",
                 "test_rpc_clients.py", "test_mechanisms.py")
 # These files mostly wait for protocol timers, and other tests cover the same code under sanitizers.
 SLOW = ("test_testcluster.py", "test_cluster_isolation.py", "test_cluster_reaping.py", "test_cluster_node_failures.py",
@@ -46,14 +47,27 @@ def files(tree: str = ROOT) -> list[str]:
 
 def is_plain(path: str) -> bool:
     """Whether a file runs without sanitizers. The situations compare timings with Serf, which sanitizers would skew."""
-    return os.path.basename(path) in NO_AGENTS + PLAIN_AGENTS + SLOW or path.startswith("tests/situations/")
+    return os.path.basename(path) in NO_AGENTS + PLAIN_AGENTS + SLOW or \
+        path.startswith(("tests/situations/", "tests/lint/", "tests/packaging/"))
 
 
-def jobs(paths: Sequence[str], sanitized: bool | None = None, tree: str = ROOT) -> Iterator[Job]:
-    """If `sanitized` is None, is_plain() decides for each file."""
+def group(path: str) -> str:
+    """Returns "features" for the files of `make test`, "lint" for `make lint`, and "packaging" for `make test-packaging`.
+
+    The last includes the project's own tools, and every file that needs the tools of install-kubernetes-tools."""
+    if path.startswith("tests/lint/"):
+        return "lint"
+    if os.path.basename(path) in SIMULATOR:
+        return "features"
+    with open(os.path.join(ROOT, path), encoding="utf-8") as file:
+        needs_kubernetes_tools = "require_tools" in file.read()
+    return "packaging" if needs_kubernetes_tools or path.startswith(("tests/packaging/", "tests/system/")) else "features"
+
+
+def jobs(paths: Sequence[str], sanitized: bool = False, tree: str = ROOT) -> Iterator[Job]:
     durations = known_durations()
+    build = SANITIZED if sanitized else "build"
     for path in paths:
-        build = "build" if (is_plain(path) if sanitized is None else not sanitized) else SANITIZED
         name = os.path.basename(path)
         # A file of the last release may have moved since.
         seconds = durations.get(path, max((durations[key] for key in durations if key.endswith(f"/{name}")), default=0.0))
@@ -75,7 +89,7 @@ def own_network() -> list[str]:
     """Returns the command prefix that creates a network namespace, or an empty list if none can be created."""
     shell = ["sh", "-c", 'ip link set lo up && exec "$0" "$@"']
     for launcher in (["unshare", "--net"], ["unshare", "--user", "--map-root-user", "--net"]):
-        if run([*launcher, *shell, "true"]).returncode == 0:
+        if shutil.which("unshare") and run([*launcher, *shell, "true"]).returncode == 0:
             return [*launcher, *shell]
     return []
 
