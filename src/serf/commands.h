@@ -35,7 +35,7 @@ struct command {
     struct atom *message; /* the broadcast that the command waits for (reference held), or NULL */
     uint64_t linger;      /* nanoseconds between the end of that broadcast and the timer */
 
-    struct awaited_event *event; /* for COMMAND_USER_EVENT; awaited_events.c owns it */
+    struct polled_event *event; /* for COMMAND_USER_EVENT; receipt_polling.c owns it */
 };
 
 struct commands {

@@ -172,7 +172,7 @@ static void member_joined(struct serf *serf, uint32_t member)
     seed_members_member_joined(serf, member);
     members_handle_join(serf, member);
     collectors_member_joined(serf, member);
-    withheld_events_member_joined(serf);
+    unsent_events_member_joined(serf);
 }
 
 static void member_departed(struct serf *serf, uint32_t member)
@@ -254,7 +254,7 @@ static void command_timer(struct serf *serf, struct timer *timer)
     assert(timer->kind == TIMER_COMMAND);
     struct command *command = (struct command *)(void *)timer;
     if (command->kind == COMMAND_USER_EVENT)
-        awaited_event_timer(serf, command);
+        receipt_polling_timer(serf, command);
     else if (command->kind == COMMAND_FORCE_LEAVE)
         force_leave_timer(serf, command);
     else
@@ -303,7 +303,7 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         break;
     case TIMER_EVENT_QUANTUM:
     case TIMER_EVENT_QUIESCENT:
-        events_flush(serf);
+        event_coalescing_flush(serf);
         break;
     case TIMER_PARTITION_PROBE:
         reconnect_partition_timer(serf);
@@ -322,7 +322,7 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         break;
     case TIMER_OVERLAY:
         overlay_round(serf, now - timer->deadline);
-        awaited_events_check(serf);
+        receipt_polling_check(serf);
         break;
     case TIMER_OVERLAY_REPAIR:
         overlay_repair_timer(serf);

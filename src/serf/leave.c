@@ -112,7 +112,7 @@ uint32_t leave_start(struct serf *serf)
         return command_refuse_new(serf);
     id = command->id;
     /* Flush first: nothing is recorded as delivered once the state has changed. */
-    events_flush(serf);
+    event_coalescing_flush(serf);
     serf->state = SERF_LEAVING;
     record_leave(serf);
     retry_join_fini(serf);
@@ -138,9 +138,9 @@ uint32_t leave_start(struct serf *serf)
 void leave_flush_events(struct serf *serf)
 {
     coalesce_flush(serf);
-    events_flush(serf);
+    event_coalescing_flush(serf);
     overlay_flush(serf);
-    awaited_events_check(serf);
+    receipt_polling_check(serf);
     queues_flush(serf);
 }
 

@@ -61,11 +61,11 @@ static void check_delivery(const struct serf *serf)
 {
     assert(serf->coalescer.count == 0 || timer_armed(&serf->coalescer.quiescent));
     assert(serf->coalescer.by_member.count <= serf->coalescer.count);
-    assert(serf->held.count == 0 || timer_armed(&serf->held.quiescent));
-    assert(serf->held.count <= HELD_EVENTS_MAX);
+    assert(serf->event_coalescer.count == 0 || timer_armed(&serf->event_coalescer.quiescent));
+    assert(serf->event_coalescer.count <= COALESCED_EVENTS_MAX);
     assert(serf->window.bytes <= EVENT_WINDOW_BYTES_MAX);
-    assert(serf->progress.awaited <= serf->progress.count);
-    assert((serf->gaps.missed == 0 && serf->progress.awaited == 0) ||
+    assert(serf->progress.interrupted <= serf->progress.count);
+    assert((serf->gaps.missed == 0 && serf->progress.interrupted == 0) ||
            timer_armed(&serf->gaps.audit_timer));
 }
 

@@ -199,7 +199,7 @@ void guarantee_run_handlers(struct simulation *simulation, struct machine *machi
 static void find_held(const struct serf *serf, uint64_t ltimes[USER_EVENTS_MAX])
 {
     for (uint64_t ltime = serf->window.floor; ltime < serf->clocks.event; ltime++)
-        for (const struct window_entry *entry = event_window_first(serf, ltime); entry;
+        for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
              entry = event_window_next(entry)) {
             uint32_t number =
                 entry->body ? number_in(event_window_event(entry).payload) : UINT32_MAX;

@@ -1,4 +1,4 @@
-/* Decides whether a user event is old, which means that it is not delivered here.
+/* The cutoff decides whether a user event is old, which means that it is not delivered here.
  *
  * An event is old if it was sent before this member joined the cluster in which it was sent. Its
  * Lamport time cannot tell: members that have been apart use the same times for different events.
@@ -9,15 +9,14 @@
  * A member can join more than one cluster in its life. It is in a new one when a push/pull state
  * has another cluster id and lists no member that it knows. The event clock in that state then
  * bounds the events that had been sent there. The same bound stands in for the age of events that
- * come from HashiCorp Serf agents, whose states have no ages. */
+ * come from HashiCorp Serf agents, whose states have no ages.
+ *
+ * event_membership.h feeds the cutoff with the snapshot and with push/pull states. */
 #ifndef SERF_EVENT_CUTOFF_H
 #define SERF_EVENT_CUTOFF_H
 
-#include "event_window.h"
-#include "serf_message.h"
-#include "snapshot.h"
-
-struct serf;
+#include "event_message.h"
+#include "snapshot_events.h"
 
 /* A cluster id is the start time of its oldest founder, followed by random bits. The lowest id wins
  * in every push/pull, so a cluster keeps its id when newcomers arrive that have met each other first.
@@ -38,25 +37,54 @@ struct event_cutoff {
     bool found_known_peer;    /* a peer from the snapshot has appeared since the last state */
 };
 
-/* Starts as a newcomer, with a proposed cluster id that is derived from the member's seed. */
-void event_cutoff_init(struct serf *serf, const uint8_t *seed);
+/* One moment on both clocks. */
+struct clock_reading {
+    uint64_t now;     /* the core's clock */
+    uint64_t seconds; /* Unix time, or 0 if it is unknown */
+};
 
-/* Continues the membership of the previous instance, if the snapshot is this member's own and is
- * recent enough. */
-void event_cutoff_restore(struct serf *serf, const struct snapshot *restored);
+/* What the StatusLTimes of a state say about the peer's cluster. A member counts as known if its
+ * last join is known. An alive message is not enough, because it can spread a name from one cluster
+ * to another before any push/pull has. */
+struct listed_members {
+    uint32_t others; /* all but the local member */
+    bool some_known, some_unknown, lists_us;
+};
 
-/* Returns what the snapshot must keep of a member that has joined. */
-struct snapshot_membership event_cutoff_membership(const struct serf *serf);
+/* A push/pull state from another member, and the circumstances in which it arrived. */
+struct cluster_meeting {
+    uint64_t now;
+    uint64_t cluster;             /* the peer's id, or 0 if it sends none */
+    uint64_t event_ltime;         /* its event clock */
+    struct listed_members listed; /* needed only if the ids differ */
+    bool reply;                   /* this member started the push/pull */
+    bool replay;                  /* a join in progress has asked for old events too */
+    uint64_t waiting_since;       /* since when this member has been trying to find a first peer */
+    uint64_t settling_time;       /* how long members that start together need to find each other */
+};
 
-/* Updates the cutoff for a state from another member, before anything else in it is merged. `reply`
- * is set if this member started the push/pull. `summary` is zero if the state has none. */
-void event_cutoff_meet(struct serf *serf, const struct serf_push_pull *state,
-                       const struct event_summary *summary, bool reply);
+enum meeting_result {
+    MET_OWN_CLUSTER,
+    MET_FIRST_CLUSTER,
+    MET_NEW_CLUSTER,
+};
 
-/* Returns whether a join in progress has asked for old events too. */
-bool event_cutoff_is_lifted(const struct serf *serf);
+/* Starts as a newcomer, with a proposed cluster id that includes `random`. */
+void event_cutoff_init(struct event_cutoff *cutoff, struct clock_reading clock, uint32_t random);
+
+/* Continues the membership of a previous instance. One that is all zero makes no event old. */
+void event_cutoff_restore(struct event_cutoff *cutoff, const struct snapshot_membership *membership,
+                          struct clock_reading clock);
+
+/* Returns what the snapshot must keep of a member that has joined, except for its name. */
+struct snapshot_membership event_cutoff_save(const struct event_cutoff *cutoff,
+                                             struct clock_reading clock);
+
+/* Updates the cutoff for a state from another member, before anything else in it is merged. */
+enum meeting_result event_cutoff_meet(struct event_cutoff *cutoff,
+                                      const struct cluster_meeting *meeting);
 
 /* Returns whether an event that did not come straight from its sender's broadcast is old. */
-bool event_is_old(const struct serf *serf, const struct user_event *event);
+bool event_cutoff_excludes(const struct event_cutoff *cutoff, const struct user_event *event);
 
 #endif

@@ -36,7 +36,7 @@ static uint32_t local_checksum(const struct serf *serf, struct ltime_range times
 {
     uint32_t sum = 0;
     for (uint64_t ltime = times.from; serf->window.slots && ltime < times.to; ltime++)
-        for (const struct window_entry *entry = event_window_first(serf, ltime); entry;
+        for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
              entry = event_window_next(entry))
             sum += entry->body ? event_id_checksum((struct event_id){ltime, entry->mark}) : 0;
     return sum;
@@ -104,7 +104,7 @@ static struct ltime_range legacy_times(const struct serf *serf)
     uint64_t clock = serf->clocks.event;
     uint64_t from = clock > SERF_EVENT_TIMES ? clock - SERF_EVENT_TIMES : 0;
     for (uint64_t ltime = serf->window.floor; overlay_includes_all(serf) && ltime < from; ltime++) {
-        const struct window_entry *entry = event_window_first(serf, ltime);
+        const struct window_entry *entry = event_window_first(&serf->window, ltime);
         if (entry && entry->sent_at != EVENT_UNDATED &&
             entry->sent_at > (int64_t)serf->core.now - legacy_recent_age)
             from = ltime;
@@ -115,7 +115,7 @@ static struct ltime_range legacy_times(const struct serf *serf)
 static uint32_t count_bodies(const struct serf *serf, uint64_t ltime)
 {
     uint32_t count = 0;
-    for (const struct window_entry *entry = event_window_first(serf, ltime); entry;
+    for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
          entry = event_window_next(entry))
         count += entry->body != NULL;
     return count;
@@ -126,12 +126,12 @@ static void write_slot(const struct serf *serf, uint64_t ltime, bool with_ages, 
     msgpack_write_map(out, 2);
     msgpack_write_raw_text(out, "Events");
     msgpack_write_array(out, count_bodies(serf, ltime));
-    for (const struct window_entry *entry = event_window_first(serf, ltime); entry;
+    for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
          entry = event_window_next(entry)) {
         if (!entry->body)
             continue;
         struct user_event event = event_window_event(entry);
-        uint64_t age = with_ages ? user_event_age(serf, &event) : 0;
+        uint64_t age = with_ages ? event_age(&event, serf->core.now) : 0;
         struct event_slot_entry listed = {.name = event.name,
                                           .payload =
                                               event.payload.size ? event.payload : SPAN_EMPTY,
@@ -186,13 +186,12 @@ void event_exchange_write(struct serf *serf, const struct swim_state_request *re
         times = legacy_times(serf);
     }
     msgpack_write_raw_text(out, "EventLTime");
-    msgpack_write_unsigned(out,
-                           request->is_reply ? serf->clocks.event : withheld_events_clock(serf));
+    msgpack_write_unsigned(out, request->is_reply ? serf->clocks.event : unsent_events_clock(serf));
     msgpack_write_raw_text(out, "EventSummary");
     write_summary(serf, id_times, out);
     msgpack_write_raw_text(out, "Events");
-    if (write_events(serf, times, with_ages, out) > 0 && serf->withheld.count > 0)
-        serf->withheld.keep_times = true;
+    if (write_events(serf, times, with_ages, out) > 0 && serf->unsent.count > 0)
+        serf->unsent.keep_times = true;
 }
 
 /* --- reading events --- */
@@ -220,7 +219,7 @@ static bool visit_slot(struct serf *serf, struct span encoded, event_visitor *vi
                         .id = {slot.ltime, event_mark(entry.name, entry.payload)},
                         .name = entry.name,
                         .payload = entry.payload,
-                        .sent_at = dated ? user_event_sent_at(serf, entry.age) : EVENT_UNDATED,
+                        .sent_at = dated ? event_sent_at(entry.age, serf->core.now) : EVENT_UNDATED,
                         .coalesce = dated && entry.coalesce,
                     });
     }
@@ -277,7 +276,7 @@ static uint64_t skipped_times(const struct serf *serf, const struct serf_push_pu
 void event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, bool reply)
 {
     struct event_summary summary;
-    serf->exchange.replaying = event_cutoff_is_lifted(serf);
+    serf->exchange.replaying = event_membership_replays(serf);
     if (!read_summary(state, &summary) || !is_from_peer(serf, &summary))
         return;
     uint64_t skipped_to = skipped_times(serf, state, &summary, reply);
@@ -287,8 +286,8 @@ void event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, 
     }
     /* The first member of a cluster has nobody to broadcast its past to. */
     if (!reply && !serf->cutoff.joined)
-        serf->withheld = (struct withheld_events){0};
-    event_cutoff_meet(serf, state, &summary, reply);
+        serf->unsent = (struct unsent_events){0};
+    event_membership_meet(serf, state, &summary, reply);
 }
 
 static void accept_listed(struct serf *serf, const struct user_event *event)
@@ -297,7 +296,7 @@ static void accept_listed(struct serf *serf, const struct user_event *event)
      * rebroadcast, because it would look new. */
     if (user_event_accept(serf, event, EVENT_FROM_STATE) == EVENT_ACCEPTED &&
         serf->exchange.has_met && event->sent_at != EVENT_UNDATED)
-        user_event_rebroadcast(serf, event);
+        event_history_rebroadcast(serf, event);
 }
 
 /* Returns the times that a legacy responder should have got in the request, if it did not. */
@@ -332,13 +331,13 @@ void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state,
     bool from_peer = is_from_peer(serf, &summary);
     uint64_t clock = serf->clocks.event;
     bool is_legacy = summary.cluster == 0;
-    if (from_peer && serf->withheld.count > 0) {
-        visit_events(serf, state->events, withheld_events_compare);
-        withheld_events_release(serf, state->event_ltime);
+    if (from_peer && serf->unsent.count > 0) {
+        visit_events(serf, state->events, unsent_events_compare);
+        unsent_events_release(serf, state->event_ltime);
     }
     struct ltime_range unsent = is_legacy ? unsent_legacy_times(serf) : (struct ltime_range){0, 0};
     if (state->event_ltime > 0)
-        event_window_witness(serf, state->event_ltime - 1);
+        event_history_witness(serf, state->event_ltime - 1);
     visit_events(serf, state->events, accept_listed);
     if (!from_peer)
         return;

@@ -12,20 +12,16 @@
 #define SERF_EVENT_EXCHANGE_H
 
 #include "endpoint.h"
-#include "serf_message.h"
+#include "event_message.h"
 
 struct serf;
 struct swim_state_request;
 
 enum { SUMMARY_BUCKET_TIMES = 128 };
 
-struct ltime_range {
-    uint64_t from, to; /* `to` is excluded */
-};
-
 struct event_exchange {
     bool has_met;          /* this instance has merged a state from another member */
-    bool replaying;        /* the state being merged is wanted whole (event_cutoff_is_lifted) */
+    bool replaying;        /* the state being merged is wanted whole (event_membership_replays) */
     uint64_t legacy_until; /* requests carry events until then */
 
     /* The latest follow-up. There is only one at a time, and it causes no further one. */

@@ -28,7 +28,7 @@ static uint64_t later(uint64_t a, uint64_t b)
 static uint64_t find_gap(const struct serf *serf, uint64_t from, uint64_t to)
 {
     uint64_t ltime = later(from, later(serf->gaps.cursor, serf->window.floor));
-    while (ltime < to && event_window_first(serf, ltime))
+    while (ltime < to && event_window_first(&serf->window, ltime))
         ltime++;
     return ltime < to ? ltime : to;
 }
@@ -52,11 +52,28 @@ void event_gaps_give_up(struct serf *serf, uint64_t to)
     if (!serf->cutoff.joined)
         gaps->cursor = later(gaps->cursor, to);
     for (; gaps->cursor < to && gaps->cursor < serf->clocks.event; gaps->cursor++)
-        if (!event_window_first(serf, gaps->cursor))
+        if (!event_window_first(&serf->window, gaps->cursor))
             event_gaps_add_missed(serf, gaps->cursor, 1);
     if (gaps->cursor < to) { /* the clock is about to jump over these */
         event_gaps_add_missed(serf, gaps->cursor, to - gaps->cursor);
         gaps->cursor = to;
+    }
+}
+
+void event_gaps_give_up_interrupted(struct serf *serf, uint64_t to)
+{
+    for (uint32_t item = serf->progress.count; item-- > 0;) {
+        const struct unfinished_event event = serf->progress.events[item];
+        if (event.state == EVENT_DUE || event.id.ltime >= to)
+            continue;
+        if (event.state == EVENT_INTERRUPTED) {
+            const struct event_record missed = {.kind = EVENT_RECORD_MISSED, .id = event.id};
+            event_gaps_add_missed(serf, event.id.ltime, 1);
+            event_progress_apply(&serf->progress, &missed);
+            record_event(serf, &missed, false);
+        }
+        if (event.id.ltime < serf->window.floor)
+            event_finish(serf, event.id, false);
     }
 }
 
@@ -92,7 +109,7 @@ void event_gaps_notice(struct serf *serf, uint64_t from)
 {
     struct event_gaps *gaps = &serf->gaps;
     uint64_t clock = serf->clocks.event;
-    bool is_missing = find_gap(serf, from, clock) < clock || serf->progress.awaited > 0;
+    bool is_missing = find_gap(serf, from, clock) < clock || serf->progress.interrupted > 0;
     if (!is_missing && gaps->missed == 0)
         return;
     if (serf->cutoff.joined && !timer_armed(&gaps->audit_timer)) {
@@ -114,7 +131,7 @@ void event_gaps_fetch_timer(struct serf *serf)
 {
     struct event_gaps *gaps = &serf->gaps;
     bool is_missing = find_gap(serf, gaps->fetch_from, gaps->fetch_to) < gaps->fetch_to ||
-                      serf->progress.awaited > 0;
+                      serf->progress.interrupted > 0;
     if (serf->config.swim.push_pull_interval == 0 || gaps->fetches == FETCHES_MAX || !is_missing)
         return;
     uint64_t earliest = gaps->fetched_at > 0 ? gaps->fetched_at + fetch_spacing : 0;
@@ -166,11 +183,11 @@ void event_gaps_audit_timer(struct serf *serf)
     bool hopeless = is_hopeless(serf);
     if (hopeless)
         event_gaps_give_up(serf, gaps->audit_to);
-    event_progress_give_up(serf, later(hopeless ? gaps->audit_to : 0, serf->window.floor));
+    event_gaps_give_up_interrupted(serf, later(hopeless ? gaps->audit_to : 0, serf->window.floor));
     if (gaps->missed > 0)
         report(serf);
     gaps->cursor = later(gaps->cursor, find_gap(serf, 0, serf->clocks.event));
-    if (gaps->cursor >= gaps->audit_to && serf->progress.awaited == 0) {
+    if (gaps->cursor >= gaps->audit_to && serf->progress.interrupted == 0) {
         if (gaps->cursor >= serf->clocks.event && gaps->missed == 0)
             return;
         begin_audit(serf);

@@ -43,15 +43,18 @@ struct event_gaps {
 /* Continues from the snapshot's cursor. */
 void event_gaps_restore(struct serf *serf, const struct snapshot *restored);
 
-/* Starts watching if there is a gap at `from` or later, or an event is awaited (event_progress.h).
+/* Starts watching if there is a gap at `from` or later, or an event is interrupted (event_progress.h).
  * Call it with the previous value of the event clock after a message has been handled. */
 void event_gaps_notice(struct serf *serf, uint64_t from);
 
 /* Declares that no event with a time before `ltime` is owed to this member. */
 void event_gaps_excuse(struct serf *serf, uint64_t ltime);
 
-/* Counts the gaps before `to` as missed. The window calls this before it evicts those times. */
+/* Counts the gaps before `to` as missed. Call it before the window evicts those times. */
 void event_gaps_give_up(struct serf *serf, uint64_t to);
+
+/* Counts the interrupted events with a time before `to` as missed, once each. */
+void event_gaps_give_up_interrupted(struct serf *serf, uint64_t to);
 
 /* Adds `count` consecutive times, starting at `ltime`, to the next report. */
 void event_gaps_add_missed(struct serf *serf, uint64_t ltime, uint64_t count);

@@ -66,7 +66,7 @@ void event_handoff_flush(struct serf *serf)
     if (timer_armed(round) && round->deadline <= serf->core.now) {
         timer_cancel(&serf->core.timers, round);
         overlay_round(serf, 0);
-        awaited_events_check(serf);
+        receipt_polling_check(serf);
         if (serf->overlay.count == 0 && serf->overlay.topology.member_count > 0) {
             compound_reset(&serf->handoff);
             return;

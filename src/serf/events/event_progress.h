@@ -1,18 +1,18 @@
-/* Tracks the user events that are due here but not finished, and keeps that across restarts.
+/* The progress record: the user events that are due here but not finished, each with the handlers
+ * that have run for it.
  *
- * An event in the window (event_window.h) is finished unless it is listed here. The snapshot gets a
- * line when an event becomes due, when one of its handlers has run and when it is finished. It gets
- * no payloads, which may be secret. So after a restart an unfinished event is awaited: it is
- * delivered when a peer sends it again, or reported as missed if none does (event_gaps.h).
+ * An event in the window (event_window.h) is finished unless it is listed here. The two are separate
+ * because a slow handler can outlast an event's time in the window.
  *
- * This is separate from the window because a slow handler can outlast an event's time there. */
+ * The snapshot keeps this record but no payloads. So after a restart an unfinished event is
+ * interrupted: it is delivered when a peer sends it again, or reported as missed if none does
+ * (event_gaps.h). */
 #ifndef SERF_EVENT_PROGRESS_H
 #define SERF_EVENT_PROGRESS_H
 
-#include "event_window.h"
-#include "snapshot.h"
-
-struct serf;
+#include "hash_index.h"
+#include "siphash.h"
+#include "snapshot_events.h"
 
 enum {
     UNFINISHED_EVENTS_MAX = 65536, /* further events count as finished when they become due */
@@ -20,9 +20,9 @@ enum {
 };
 
 enum unfinished_state {
-    EVENT_DUE,              /* held or delivered by this instance */
-    EVENT_AWAITED,          /* left by a previous instance */
-    EVENT_AWAITED_REPORTED, /* and reported as missed, although it may still arrive */
+    EVENT_DUE,         /* being coalesced or delivered by this instance */
+    EVENT_INTERRUPTED, /* left by a previous instance */
+    EVENT_REPORTED,    /* interrupted and reported as missed, although it may still arrive */
 };
 
 struct unfinished_event {
@@ -33,40 +33,44 @@ struct unfinished_event {
 };
 
 struct event_progress {
-    struct unfinished_event *events; /* owned */
+    struct siphash_key key;
+    struct unfinished_event *events; /* owned; the last one takes the place of a finished one */
     uint32_t count;
-    uint32_t awaited; /* how many are in state EVENT_AWAITED */
+    uint32_t interrupted; /* how many are in state EVENT_INTERRUPTED */
     struct hash_index index;
     /* Every event with an earlier time is finished, unless it is listed. That is all that a
      * snapshot from HashiCorp Serf or an earlier release says. */
     uint64_t done_below;
 };
 
-void event_progress_init(struct serf *serf);
-void event_progress_fini(struct serf *serf);
+/* `key` must be secret from peers. The record must not be moved afterward. */
+void event_progress_init(struct event_progress *progress, const struct siphash_key *key);
+void event_progress_fini(struct event_progress *progress);
 
-/* Loads the event clock, the ids in the window and the unfinished events. Call it after
- * event_cutoff_restore. Returns false when out of memory. */
-bool event_progress_restore(struct serf *serf, const struct snapshot *restored);
-
-/* Appends the lines of a compact snapshot that event_progress_restore needs. Returns the time of the
- * newest finished event, or 0. */
-uint64_t event_progress_write(const struct serf *serf, struct buffer *out);
-
-/* Returns whether an event is due or awaited. */
-bool event_is_unfinished(const struct serf *serf, struct event_id id);
+/* Returns an unfinished event, valid until the record changes, or NULL. */
+const struct unfinished_event *event_progress_find(const struct event_progress *progress,
+                                                   struct event_id id);
 
 /* Returns whether a previous instance left the event unfinished, and it has not come again yet. */
-bool event_is_awaited(const struct serf *serf, struct event_id id);
+bool event_progress_is_interrupted(const struct event_progress *progress, struct event_id id);
 
-/* Lists a new or awaited event as due. */
-void event_progress_begin(struct serf *serf, struct event_id id);
+/* Lists a new or interrupted event as due. Returns false at the limit or when out of memory. */
+bool event_progress_begin(struct event_progress *progress, struct event_id id);
 
-/* Records that an event is finished, whether it was listed or not. `delivered` makes the record
- * urgent, because losing it in a crash would run handlers twice. */
-void event_progress_finish(struct serf *serf, struct event_id id, bool delivered);
+/* Removes an event, if it is listed. */
+void event_progress_finish(struct event_progress *progress, struct event_id id);
 
-/* Passes the awaited events with a time before `ltime` to event_gaps_add_missed, once each. */
-void event_progress_give_up(struct serf *serf, uint64_t ltime);
+/* Notes that a handler has run. Returns false if the event is not listed, or if the handler is
+ * listed already or cannot be. */
+bool event_progress_add_handler(struct event_progress *progress, struct event_id id,
+                                uint32_t handler);
+bool event_progress_has_handler(const struct event_progress *progress, struct event_id id,
+                                uint32_t handler);
+
+/* Applies a line of the snapshot. An event that the line calls due becomes interrupted. */
+void event_progress_apply(struct event_progress *progress, const struct event_record *record);
+
+/* Appends the lines from which event_progress_apply rebuilds the unfinished events. */
+void event_progress_write(const struct event_progress *progress, struct buffer *out);
 
 #endif

@@ -23,6 +23,15 @@ void event_receipts_record(struct serf *serf, struct event_id event, struct even
             event.ltime, event.mark, (uint8_t)receipt.result, receipt.status};
 }
 
+/* Returns what can be said about an event without a recorded result. */
+static enum event_result infer_result(const struct serf *serf, struct event_id id)
+{
+    const struct unfinished_event *event = event_progress_find(&serf->progress, id);
+    if (event)
+        return event->state == EVENT_DUE ? EVENT_RESULT_RUNNING : EVENT_RESULT_ABSENT;
+    return event_window_find(&serf->window, id) ? EVENT_RESULT_SKIPPED : EVENT_RESULT_ABSENT;
+}
+
 /* Questions are about recent events, so the search starts with the newest result. */
 struct event_receipt event_receipts_find(const struct serf *serf, struct event_id event)
 {
@@ -33,7 +42,7 @@ struct event_receipt event_receipts_find(const struct serf *serf, struct event_i
         if (entry->ltime == event.ltime && entry->mark == event.mark)
             return (struct event_receipt){(enum event_result)entry->result, entry->status};
     }
-    return (struct event_receipt){.result = user_event_progress(serf, event)};
+    return (struct event_receipt){.result = infer_result(serf, event)};
 }
 
 void event_receipts_write_question(struct event_id event, struct buffer *out)

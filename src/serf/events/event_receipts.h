@@ -5,7 +5,7 @@
  * would not do: it takes a Lamport time that only the members asked would witness, and Serf agents
  * log unknown internal queries.
  *
- * The results of the latest events are kept in memory only. awaited_events.h is the asking side. */
+ * The results of the latest events are kept in memory only. receipt_polling.h is the asking side. */
 #ifndef SERF_EVENT_RECEIPTS_H
 #define SERF_EVENT_RECEIPTS_H
 

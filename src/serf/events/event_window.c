@@ -2,7 +2,7 @@
 #include "event_window.h"
 
 #include "array.h"
-#include "serf_internal.h"
+#include "lamport.h"
 #include "siphash.h"
 
 #include <assert.h>
@@ -12,59 +12,38 @@ struct window_topic {
     uint64_t topic, ltime;
 };
 
-uint32_t event_mark(struct span name, struct span payload)
-{
-    return crc32_ieee(name) * 31 + crc32_ieee(payload);
-}
-
-/* The finalizer of SplitMix64. */
-uint32_t event_id_checksum(struct event_id id)
-{
-    uint64_t bits = id.ltime * UINT64_C(0x9e3779b97f4a7c15) + id.mark;
-    bits = (bits ^ bits >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    bits = (bits ^ bits >> 27) * UINT64_C(0x94d049bb133111eb);
-    return (uint32_t)(bits ^ bits >> 31);
-}
-
-uint64_t event_topic(struct span name)
-{
-    static const struct siphash_key fixed_key = {0, 0}; /* topics are stored in the snapshot */
-    return siphash(&fixed_key, name) | 1;
-}
-
 /* --- topics --- */
 
 /* A peer can compute topics, so the index hashes them again with a secret key. */
-static uint64_t hash_topic(const struct serf *serf, uint64_t topic)
+static uint64_t hash_topic(const struct event_window *window, uint64_t topic)
 {
-    return siphash(&serf->core.pool->key, span_make((const uint8_t *)&topic, sizeof topic));
+    return siphash(&window->pool->key, span_make((const uint8_t *)&topic, sizeof topic));
 }
 
 static uint64_t topic_hash_of(const void *context, uint32_t item)
 {
-    const struct serf *serf = context;
-    return hash_topic(serf, serf->window.topics[item].topic);
+    const struct event_window *window = context;
+    return hash_topic(window, window->topics[item].topic);
 }
 
 static bool topic_has_key(const void *context, uint32_t item, const void *topic)
 {
-    const struct serf *serf = context;
-    return serf->window.topics[item].topic == *(const uint64_t *)topic;
+    const struct event_window *window = context;
+    return window->topics[item].topic == *(const uint64_t *)topic;
 }
 
-static uint32_t find_topic(const struct serf *serf, uint64_t topic)
+static uint32_t find_topic(const struct event_window *window, uint64_t topic)
 {
-    return hash_index_find(&serf->window.topic_index, hash_topic(serf, topic), &topic);
+    return hash_index_find(&window->topic_index, hash_topic(window, topic), &topic);
 }
 
 /* If memory runs out, the event merely supersedes nothing. */
-static void set_topic(struct serf *serf, struct window_entry *entry, uint64_t topic)
+static void set_topic(struct event_window *window, struct window_entry *entry, uint64_t topic)
 {
-    struct event_window *window = &serf->window;
     if (topic == 0 || entry->topic != 0)
         return;
     entry->topic = topic;
-    uint32_t item = find_topic(serf, topic);
+    uint32_t item = find_topic(window, topic);
     if (item != HASH_INDEX_NONE) {
         if (window->topics[item].ltime < entry->ltime)
             window->topics[item].ltime = entry->ltime;
@@ -77,20 +56,19 @@ static void set_topic(struct serf *serf, struct window_entry *entry, uint64_t to
     if (!hash_index_reserve(&window->topic_index))
         return;
     topics[window->topic_count] = (struct window_topic){topic, entry->ltime};
-    hash_index_insert(&window->topic_index, hash_topic(serf, topic), window->topic_count++);
+    hash_index_insert(&window->topic_index, hash_topic(window, topic), window->topic_count++);
 }
 
 /* Removes the topic of an entry that is being evicted, unless a newer event has it. */
-static void evict_topic(struct serf *serf, const struct window_entry *entry)
+static void evict_topic(struct event_window *window, const struct window_entry *entry)
 {
-    struct event_window *window = &serf->window;
-    uint32_t item = entry->topic ? find_topic(serf, entry->topic) : HASH_INDEX_NONE;
+    uint32_t item = entry->topic ? find_topic(window, entry->topic) : HASH_INDEX_NONE;
     if (item == HASH_INDEX_NONE || window->topics[item].ltime > entry->ltime)
         return;
     uint32_t last = window->topic_count - 1;
-    hash_index_remove(&window->topic_index, topic_hash_of(serf, item), item);
+    hash_index_remove(&window->topic_index, topic_hash_of(window, item), item);
     if (item != last) {
-        uint64_t hash = topic_hash_of(serf, last);
+        uint64_t hash = topic_hash_of(window, last);
         hash_index_remove(&window->topic_index, hash, last);
         window->topics[item] = window->topics[last];
         hash_index_insert(&window->topic_index, hash, item);
@@ -98,18 +76,18 @@ static void evict_topic(struct serf *serf, const struct window_entry *entry)
     window->topic_count = last;
 }
 
-uint64_t event_window_newest(const struct serf *serf, uint64_t topic)
+uint64_t event_window_newest(const struct event_window *window, uint64_t topic)
 {
-    uint32_t item = find_topic(serf, topic);
-    return item == HASH_INDEX_NONE ? 0 : serf->window.topics[item].ltime;
+    uint32_t item = find_topic(window, topic);
+    return item == HASH_INDEX_NONE ? 0 : window->topics[item].ltime;
 }
 
 /* --- lookup --- */
 
-static struct window_entry **slot_of(const struct serf *serf, uint64_t ltime)
+static struct window_entry **slot_of(const struct event_window *window, uint64_t ltime)
 {
-    assert(serf->window.slots);
-    return &serf->window.slots[ltime % serf->config.event_buffer];
+    assert(window->slots);
+    return &window->slots[ltime % window->size];
 }
 
 /* A slot holds several times only once the clock has stopped at LTIME_MAX. */
@@ -120,9 +98,9 @@ static struct window_entry *skip_to_time(struct window_entry *entry, uint64_t lt
     return entry;
 }
 
-struct window_entry *event_window_first(const struct serf *serf, uint64_t ltime)
+struct window_entry *event_window_first(const struct event_window *window, uint64_t ltime)
 {
-    return serf->window.slots ? skip_to_time(*slot_of(serf, ltime), ltime) : NULL;
+    return window->slots ? skip_to_time(*slot_of(window, ltime), ltime) : NULL;
 }
 
 struct window_entry *event_window_next(const struct window_entry *entry)
@@ -130,9 +108,9 @@ struct window_entry *event_window_next(const struct window_entry *entry)
     return skip_to_time(entry->next, entry->ltime);
 }
 
-struct window_entry *event_window_find(const struct serf *serf, struct event_id id)
+struct window_entry *event_window_find(const struct event_window *window, struct event_id id)
 {
-    struct window_entry *entry = event_window_first(serf, id.ltime);
+    struct window_entry *entry = event_window_first(window, id.ltime);
     while (entry && entry->mark != id.mark)
         entry = event_window_next(entry);
     return entry;
@@ -149,36 +127,27 @@ struct user_event event_window_event(const struct window_entry *entry)
                                .coalesce = entry->topic != 0};
 }
 
-/* --- the sum for state digests --- */
-
-uint64_t event_window_sum(void *context)
-{
-    const struct serf *serf = context;
-    return serf->window.sum;
-}
+/* --- eviction --- */
 
 /* Counts an entry that has gained its body, or is about to lose it. */
-static void update_sum(struct serf *serf, const struct window_entry *entry, bool gained)
+static void update_sum(struct event_window *window, const struct window_entry *entry, bool gained)
 {
     const struct siphash_key key = {entry->ltime, entry->mark};
     uint64_t hash = siphash(&key, span_text(""));
-    serf->window.sum += gained ? hash : 0 - hash;
-    swim_note_user_state_change(serf->swim);
+    window->sum += gained ? hash : 0 - hash;
 }
 
-/* --- eviction --- */
-
-void event_window_drop_body(struct serf *serf, struct window_entry *entry)
+void event_window_drop_body(struct event_window *window, struct window_entry *entry)
 {
     if (!entry->body)
         return;
-    update_sum(serf, entry, false);
-    serf->window.bytes -= entry->body->size;
-    intern_release(serf->core.pool, entry->body);
+    update_sum(window, entry, false);
+    window->bytes -= entry->body->size;
+    intern_release(window->pool, entry->body);
     entry->body = NULL;
 }
 
-static void evict_from_slot(struct serf *serf, struct window_entry **link, uint64_t up_to)
+static void evict_from_slot(struct event_window *window, struct window_entry **link, uint64_t up_to)
 {
     while (*link) {
         struct window_entry *entry = *link;
@@ -187,52 +156,27 @@ static void evict_from_slot(struct serf *serf, struct window_entry **link, uint6
             continue;
         }
         *link = entry->next;
-        evict_topic(serf, entry);
-        event_window_drop_body(serf, entry);
-        serf->window.bytes -= EVENT_OVERHEAD;
+        evict_topic(window, entry);
+        event_window_drop_body(window, entry);
+        window->bytes -= EVENT_OVERHEAD;
         free(entry);
     }
 }
 
-static void raise_floor(struct serf *serf, uint64_t floor)
+void event_window_evict(struct event_window *window, uint64_t floor)
 {
-    struct event_window *window = &serf->window;
     assert(floor > window->floor);
-    event_gaps_give_up(serf, floor);
-    uint64_t count = floor - window->floor, size = serf->config.event_buffer;
-    for (uint64_t i = 0; window->slots && i < count && i < size; i++) {
-        struct window_entry **slot = slot_of(serf, window->floor + i);
-        for (const struct window_entry *entry = *slot; entry; entry = entry->next)
-            if (entry->ltime < floor)
-                evicted_events_add(serf, entry);
-        evict_from_slot(serf, slot, floor - 1);
-    }
+    for (uint64_t i = 0; window->slots && i < floor - window->floor && i < window->size; i++)
+        evict_from_slot(window, slot_of(window, window->floor + i), floor - 1);
     window->floor = floor;
-}
-
-void event_window_witness(struct serf *serf, uint64_t ltime)
-{
-    uint64_t clock = serf->clocks.event, size = serf->config.event_buffer;
-    lamport_witness(&clock, ltime);
-    if (clock > size && serf->window.floor < clock - size)
-        raise_floor(serf, clock - size);
-    serf->clocks.event = clock;
-}
-
-/* Evicts the oldest events to make space, but keeps as many times as HashiCorp Serf does. */
-static void make_space(struct serf *serf, size_t wanted)
-{
-    while (serf->window.bytes + wanted > EVENT_WINDOW_BYTES_MAX &&
-           serf->window.floor + SERF_EVENT_TIMES < serf->clocks.event)
-        raise_floor(serf, serf->window.floor + 1);
 }
 
 /* --- adding --- */
 
-static uint32_t count_at(const struct serf *serf, uint64_t ltime)
+uint32_t event_window_count(const struct event_window *window, uint64_t ltime)
 {
     uint32_t count = 0;
-    for (const struct window_entry *entry = event_window_first(serf, ltime); entry;
+    for (const struct window_entry *entry = event_window_first(window, ltime); entry;
          entry = event_window_next(entry))
         count++;
     return count;
@@ -240,17 +184,16 @@ static uint32_t count_at(const struct serf *serf, uint64_t ltime)
 
 /* Appends an entry without a body, so that concurrent events stay in their order of arrival.
  * Returns NULL when out of memory. */
-static struct window_entry *append_entry(struct serf *serf, struct event_id id)
+static struct window_entry *append_entry(struct event_window *window, struct event_id id)
 {
-    struct event_window *window = &serf->window;
     assert(id.ltime >= window->floor);
     if (!window->slots)
-        window->slots = calloc(serf->config.event_buffer, sizeof(struct window_entry *));
+        window->slots = calloc(window->size, sizeof(struct window_entry *));
     struct window_entry *entry = window->slots ? malloc(sizeof *entry) : NULL;
     if (!entry)
         return NULL;
     *entry = (struct window_entry){.ltime = id.ltime, .mark = id.mark, .sent_at = EVENT_UNDATED};
-    struct window_entry **link = slot_of(serf, id.ltime);
+    struct window_entry **link = slot_of(window, id.ltime);
     while (*link)
         link = &(*link)->next;
     *link = entry;
@@ -258,29 +201,26 @@ static struct window_entry *append_entry(struct serf *serf, struct event_id id)
     return entry;
 }
 
-bool event_window_add_id(struct serf *serf, struct event_id id, uint64_t topic)
+bool event_window_add_id(struct event_window *window, struct event_id id, uint64_t topic)
 {
-    if (id.ltime < serf->window.floor) {
-        evicted_events_add(serf, &(struct window_entry){.ltime = id.ltime, .mark = id.mark});
-        return true;
-    }
-    struct window_entry *entry = event_window_find(serf, id);
+    struct window_entry *entry = event_window_find(window, id);
     if (!entry) {
-        if (count_at(serf, id.ltime) >= RING_IDS_MAX ||
-            serf->window.bytes + EVENT_OVERHEAD > EVENT_WINDOW_BYTES_MAX)
+        if (event_window_count(window, id.ltime) >= RING_IDS_MAX ||
+            window->bytes + EVENT_OVERHEAD > EVENT_WINDOW_BYTES_MAX)
             return true;
-        if (!(entry = append_entry(serf, id)))
+        if (!(entry = append_entry(window, id)))
             return false;
     }
-    set_topic(serf, entry, topic);
+    set_topic(window, entry, topic);
     return true;
 }
 
 /* Returns the entry with the same content, or else one with the same id and no body, or NULL. */
-static struct window_entry *find_event(const struct serf *serf, const struct user_event *event)
+static struct window_entry *find_event(const struct event_window *window,
+                                       const struct user_event *event)
 {
     struct window_entry *without_body = NULL;
-    for (struct window_entry *entry = event_window_first(serf, event->id.ltime); entry;
+    for (struct window_entry *entry = event_window_first(window, event->id.ltime); entry;
          entry = event_window_next(entry)) {
         if (entry->mark != event->id.mark)
             continue;
@@ -295,81 +235,78 @@ static struct window_entry *find_event(const struct serf *serf, const struct use
     return without_body;
 }
 
-/* Returns whether the event is within the limits after evicting what may be evicted. */
-static bool admit(struct serf *serf, const struct user_event *event)
+static bool fits(const struct event_window *window, const struct user_event *event)
 {
-    size_t size = EVENT_OVERHEAD + event->name.size + event->payload.size;
-    if (event->id.ltime >= serf->window.floor)
-        make_space(serf, size);
-    if (event->id.ltime < serf->window.floor) {
-        serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_WARN,
-                         "serf: received old event %.*s from time %llu (current: %llu)",
-                         SPAN_PRINT(event->name), (unsigned long long)event->id.ltime,
-                         (unsigned long long)serf->clocks.event);
-        return false;
-    }
-    uint32_t count = count_at(serf, event->id.ltime);
-    if (count < RING_IDS_MAX && serf->window.bytes + size <= EVENT_WINDOW_BYTES_MAX)
-        return true;
-    serf_log_limited(serf, LIMITED_LIMIT, LOG_LEVEL_WARN,
-                     "serf: Dropping user event '%.*s': %u events of one Lamport time and %zu "
-                     "bytes of recent events are remembered, the limits are %u and %u",
-                     SPAN_PRINT(event->name), count, serf->window.bytes, (unsigned)RING_IDS_MAX,
-                     (unsigned)EVENT_WINDOW_BYTES_MAX);
-    return false;
+    return window->bytes + EVENT_OVERHEAD + event->name.size + event->payload.size <=
+           EVENT_WINDOW_BYTES_MAX;
 }
 
-static struct atom *intern_body(struct serf *serf, const struct user_event *event)
+bool event_window_lacks_space(const struct event_window *window, const struct user_event *event)
 {
-    buffer_reset(&serf->scratch);
-    buffer_append_span(&serf->scratch, event->name);
-    buffer_append_span(&serf->scratch, event->payload);
-    return serf->scratch.failed ? NULL : intern(serf->core.pool, buffer_span(&serf->scratch));
+    if (event->id.ltime < window->floor || fits(window, event))
+        return false;
+    const struct window_entry *entry = find_event(window, event);
+    return !entry || !entry->body;
+}
+
+static struct atom *intern_body(struct event_window *window, const struct user_event *event)
+{
+    buffer_reset(&window->scratch);
+    buffer_append_span(&window->scratch, event->name);
+    buffer_append_span(&window->scratch, event->payload);
+    return window->scratch.failed ? NULL : intern(window->pool, buffer_span(&window->scratch));
 }
 
 /* An undated entry gets its send time and flag from the first copy that has them. */
-static void complete_entry(struct serf *serf, struct window_entry *entry,
+static void complete_entry(struct event_window *window, struct window_entry *entry,
                            const struct user_event *event)
 {
     if (entry->sent_at != EVENT_UNDATED)
         return;
     entry->sent_at = event->sent_at;
     if (event->coalesce)
-        set_topic(serf, entry, event_topic(event->name));
+        set_topic(window, entry, event_topic(event->name));
 }
 
-enum window_result event_window_add(struct serf *serf, const struct user_event *event)
+enum window_result event_window_add(struct event_window *window, const struct user_event *event)
 {
-    struct window_entry *entry = find_event(serf, event);
+    struct window_entry *entry = find_event(window, event);
     if (entry && entry->body) {
-        complete_entry(serf, entry, event);
+        complete_entry(window, entry, event);
         return WINDOW_DUPLICATE;
     }
+    if (event->id.ltime < window->floor)
+        return WINDOW_TOO_OLD;
+    if (!fits(window, event) || event_window_count(window, event->id.ltime) >= RING_IDS_MAX)
+        return WINDOW_FULL;
     enum window_result result = entry ? WINDOW_RELEARNED : WINDOW_NEW;
-    struct atom *body = admit(serf, event) ? intern_body(serf, event) : NULL;
-    if (!body || (!entry && !(entry = append_entry(serf, event->id)))) {
-        intern_release(serf->core.pool, body);
-        return WINDOW_REFUSED;
+    struct atom *body = intern_body(window, event);
+    if (!body || (!entry && !(entry = append_entry(window, event->id)))) {
+        intern_release(window->pool, body);
+        return WINDOW_NO_MEMORY;
     }
     entry->body = body;
     entry->name_size = (uint32_t)event->name.size;
-    serf->window.bytes += body->size;
-    update_sum(serf, entry, true);
-    complete_entry(serf, entry, event);
+    window->bytes += body->size;
+    update_sum(window, entry, true);
+    complete_entry(window, entry, event);
     return result;
 }
 
-void event_window_init(struct serf *serf)
+void event_window_init(struct event_window *window, struct intern_pool *pool, uint32_t size)
 {
-    hash_index_init(&serf->window.topic_index, serf, topic_hash_of, topic_has_key);
+    *window = (struct event_window){.pool = pool, .size = size};
+    buffer_init(&window->scratch, EVENT_WINDOW_BYTES_MAX);
+    hash_index_init(&window->topic_index, window, topic_hash_of, topic_has_key);
 }
 
-void event_window_fini(struct serf *serf)
+void event_window_fini(struct event_window *window)
 {
-    for (uint32_t i = 0; serf->window.slots && i < serf->config.event_buffer; i++)
-        evict_from_slot(serf, &serf->window.slots[i], UINT64_MAX);
-    assert(serf->window.bytes == 0);
-    free(serf->window.slots);
-    free(serf->window.topics);
-    hash_index_fini(&serf->window.topic_index);
+    for (uint32_t i = 0; window->slots && i < window->size; i++)
+        evict_from_slot(window, &window->slots[i], UINT64_MAX);
+    assert(window->bytes == 0);
+    free(window->slots);
+    free(window->topics);
+    buffer_fini(&window->scratch);
+    hash_index_fini(&window->topic_index);
 }

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 /* The markers in evicted_event.sent_at. An id without a body comes from the snapshot, or is one that
- * a withheld event has given up. Other members may never have been owed such an event. */
+ * an unsent event has given up. Other members may never have been owed such an event. */
 enum { NOT_PASSED_ON = INT32_MIN, UNDATED = INT32_MAX };
 
 /* How long after an outage the ids get to spread by push/pull. */
@@ -327,7 +327,7 @@ static bool learn(struct serf *serf, uint32_t known, const struct user_event *ev
     if (!append(evicted, learned))
         return false;
     evicted->unsorted = true;
-    return left_no_gap && !event_is_old(serf, event);
+    return left_no_gap && !event_cutoff_excludes(&serf->cutoff, event);
 }
 
 bool evicted_events_merge(struct serf *serf, const struct event_summary *summary)
@@ -340,8 +340,8 @@ bool evicted_events_merge(struct serf *serf, const struct event_summary *summary
     for (struct listed_id id = {0, 0, 0}; read_id(&reader, &id) && id.ltime < serf->window.floor;) {
         uint64_t age = id.age * (NANOSECONDS_PER_MS / NANOSECONDS_PER_US);
         const struct user_event event = {.id = {id.ltime, (uint32_t)id.mark},
-                                         .sent_at =
-                                             age ? user_event_sent_at(serf, age) : EVENT_UNDATED};
+                                         .sent_at = age ? event_sent_at(age, serf->core.now)
+                                                        : EVENT_UNDATED};
         if (id.ltime >= evicted->from && learn(serf, known, &event)) {
             count_missed(serf, event.id);
             some_missed = true;

@@ -14,9 +14,10 @@
 #ifndef SERF_EVICTED_EVENTS_H
 #define SERF_EVICTED_EVENTS_H
 
-#include "event_exchange.h"
 #include "event_window.h"
 #include "snapshot.h"
+
+struct serf;
 
 enum {
     EVICTED_BUCKET_TIMES = 2048,
@@ -40,7 +41,7 @@ struct evicted_events {
 
 void evicted_events_fini(struct serf *serf);
 
-/* Prepares for the ids in a snapshot. Call it after event_cutoff_restore. */
+/* Prepares for the ids in a snapshot. Call it after event_membership_restore. */
 void evicted_events_restore(struct serf *serf, const struct snapshot *restored);
 
 /* Adds an entry that the window evicts. Only the ids of entries with a body are passed on. */

@@ -5,17 +5,30 @@
  * 1. The window (event_window.h) drops it if it has arrived before, and otherwise keeps it.
  * 2. The cutoff (event_cutoff.h) skips it if it was sent before this member joined.
  * 3. A coalescible event is skipped if there is a newer one with its name, and otherwise held
- *    briefly in case one follows (held_events.h).
- * 4. It is delivered, and stays unfinished until its handlers have run (event_progress.h).
+ *    briefly in case one follows (event_coalescing.h).
+ * 4. It is delivered, and stays unfinished until its handlers have run (event_delivery.h).
  *
- * Events that do not arrive are fetched (event_exchange.h) or reported (event_gaps.h). */
+ * Events that do not arrive are fetched (event_exchange.h) or reported (event_gaps.h).
+ *
+ * Calls in this directory go downward:
+ *
+ *     event_exchange                      push/pull
+ *     user_events                         the steps above, and sending
+ *     unsent_events, event_handoff        local events on their way out
+ *     receipt_polling, event_coalescing
+ *     event_history, event_membership     keep the window and the cutoff up to date
+ *     evicted_events, event_gaps          detect losses
+ *     event_delivery, event_receipts
+ *     event_window, event_cutoff, event_progress, event_message
+ *
+ * The modules in the last line know nothing of struct serf. */
 #ifndef SERF_USER_EVENTS_H
 #define SERF_USER_EVENTS_H
 
-#include "event_window.h"
-#include "serf_message.h"
+#include "event_message.h"
 
 struct command;
+struct serf;
 
 enum event_source {
     EVENT_FRESH,       /* local, or broadcast by its sender just now */
@@ -36,29 +49,14 @@ enum event_outcome user_event_accept(struct serf *serf, const struct user_event 
 /* Accepts a local or broadcast event. Returns true if it should be forwarded. */
 bool handle_user_event(struct serf *serf, const struct user_event_message *message);
 
-/* Delivers an event that is due, unless it has been superseded meanwhile. */
-void user_event_deliver(struct serf *serf, const struct user_event *event);
-
-/* Finishes an event without delivering it, because there is a newer one with its name. */
-void user_event_supersede(struct serf *serf, struct event_id id);
-
-/* Appends the message for a dated event, with its age unless it is fresh. */
-void user_event_write(const struct serf *serf, const struct user_event *event, struct buffer *out);
-
-/* Broadcasts a dated event with its age, unless the send queue is half full. */
-void user_event_rebroadcast(struct serf *serf, const struct user_event *event);
-
-/* Convert between an event's send time and its age on the wire, in microseconds. Only an undated
- * event has the age 0. */
-uint64_t user_event_age(const struct serf *serf, const struct user_event *event);
-int64_t user_event_sent_at(const struct serf *serf, uint64_t age);
-
 /* Implements serf_user_event. If `command` is not NULL and some members depend on gossip, the
  * command is made to wait for that broadcast. */
 bool user_event_send(struct serf *serf, struct span name, struct span payload, bool coalesce,
                      struct command *command, struct buffer *error);
 
-/* Returns EVENT_RESULT_ABSENT, _RUNNING or _SKIPPED, for an event without a recorded result. */
-enum event_result user_event_progress(const struct serf *serf, struct event_id id);
+/* Implements serf_user_event_awaited or, if `tracked`, serf_user_event_tracked. Returns the
+ * command's id. */
+uint32_t user_event_send_polled(struct serf *serf, struct span name, struct span payload,
+                                bool coalesce, bool tracked, uint64_t timeout);
 
 #endif

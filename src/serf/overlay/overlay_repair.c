@@ -194,16 +194,9 @@ static uint64_t retransmit(struct serf *serf, const struct forwarded_message *fo
     struct user_event_message message;
     if (!message_read(span_from(atom_span(forwarded->message), 1), &user_event_structure, &message))
         return 0;
-    struct user_event event = {
-        .id.ltime = message.ltime,
-        .name = message.name,
-        .payload = message.payload,
-        .sent_at =
-            user_event_sent_at(serf, message.age) - (int64_t)(serf->core.now - forwarded->sent),
-        .coalesce = message.coalesce,
-    };
+    const struct user_event event = event_from_message(&message, forwarded->sent);
     BUFFER(encoded, USER_MESSAGE_MAX);
-    user_event_write(serf, &event, &encoded);
+    event_write(&event, serf->core.now, &encoded);
     if (encoded.size > OVERLAY_MESSAGE_MAX) /* a peer's message may leave no space for the age */
         return send_message(serf, atom_span(forwarded->message), member);
     return encoded.failed ? 0 : send_message(serf, buffer_span(&encoded), member);

@@ -25,6 +25,12 @@ uint64_t wall_clock_seconds(const struct serf *serf)
     return time > 0 ? time : 1;
 }
 
+struct clock_reading read_clocks(const struct serf *serf)
+{
+    return (struct clock_reading){serf->core.now,
+                                  serf->config.time_of_day > 0 ? wall_clock_seconds(serf) : 0};
+}
+
 /* Starts an EFFECT_RECORD, and returns the buffer for its lines. */
 static struct buffer *begin_record(struct serf *serf, bool urgent)
 {
@@ -164,11 +170,23 @@ void record_event_cursor(struct serf *serf)
     end_with_event_clock(serf, out, serf->gaps.cursor - 1);
 }
 
+uint32_t record_name_checksum(const struct serf *serf)
+{
+    return crc32_ieee(member_name(&serf->core.table, serf->core.self));
+}
+
+struct snapshot_membership recorded_membership(const struct serf *serf)
+{
+    struct snapshot_membership membership = event_cutoff_save(&serf->cutoff, read_clocks(serf));
+    membership.name_checksum = record_name_checksum(serf);
+    return membership;
+}
+
 void record_membership(struct serf *serf)
 {
     if (!serf->config.record)
         return;
-    struct snapshot_membership membership = event_cutoff_membership(serf);
+    struct snapshot_membership membership = recorded_membership(serf);
     snapshot_write_membership(begin_record(serf, false), &membership);
     end_record(serf);
 }

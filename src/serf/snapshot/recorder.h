@@ -4,7 +4,7 @@
  * A membership change is recorded when it happens, before it is coalesced. Departures that the
  * coalescer holds are recorded too, so that a restart does not keep them from the application.
  *
- * User events are recorded one by one (event_progress.h). A finished event is written urgently,
+ * User events are recorded one by one (event_delivery.h). A finished event is written urgently,
  * because a crash would otherwise run its handlers again.
  *
  * After the "leave" line no members or queries are recorded, because the next instance forgets them
@@ -12,6 +12,7 @@
 #ifndef SERF_RECORDER_H
 #define SERF_RECORDER_H
 
+#include "event_cutoff.h"
 #include "snapshot.h"
 #include "timer_heap.h"
 
@@ -32,6 +33,15 @@ void recorder_init(struct serf *serf, uint64_t now, const struct snapshot *resto
 /* Returns the current Unix time in seconds, extrapolated from config.time_of_day. It is at least 1,
  * because 0 means "never" in the snapshot. */
 uint64_t wall_clock_seconds(const struct serf *serf);
+
+/* Returns the current time on the core's clock and on the wall clock. */
+struct clock_reading read_clocks(const struct serf *serf);
+
+/* Returns the checksum by which a snapshot shows that it is the local member's own. */
+uint32_t record_name_checksum(const struct serf *serf);
+
+/* Returns the fields of the "# membership" line, for a member that has joined. */
+struct snapshot_membership recorded_membership(const struct serf *serf);
 
 /* Returns whether a name can be written to the snapshot. One with a newline cannot, and is
  * skipped. */

@@ -28,6 +28,7 @@
 #define SERF_SNAPSHOT_H
 
 #include "effect.h"
+#include "event_message.h"
 #include "intern.h"
 #include "snapshot_events.h"
 
@@ -46,9 +47,6 @@ struct snapshot_peer {
     struct endpoint endpoint; /* port 0 means the local member's port */
     uint64_t failed_at;       /* Unix seconds; 0 if it was alive when the snapshot ended */
 };
-
-/* Returns a checksum that distinguishes an event from others with the same Lamport time. */
-uint32_t event_mark(struct span name, struct span payload);
 
 /* The member that was last seen at a seed address. */
 struct snapshot_seed {

@@ -33,12 +33,12 @@ static void write_member(const struct serf *serf, uint32_t member, struct buffer
 static void write_events(const struct serf *serf, struct buffer *out)
 {
     if (serf->cutoff.joined) {
-        struct snapshot_membership membership = event_cutoff_membership(serf);
+        struct snapshot_membership membership = recorded_membership(serf);
         snapshot_write_membership(out, &membership);
     } else if (serf->recorder.newcomer) {
         buffer_append_text(out, SNAPSHOT_NEWCOMER);
     }
-    uint64_t highest = event_progress_write(serf, out);
+    uint64_t highest = event_history_write(serf, out);
     if (serf->gaps.cursor > 1)
         snapshot_write_event_cursor(out, serf->gaps.cursor);
     /* A clock beyond what the lines above account for would mark unfinished events as done. */

@@ -6,33 +6,33 @@
  * Before its first push/pull, as at boot, a member does not know the cluster's event clock either.
  * An event with a time from the past could fall out of the others' windows, count as superseded, or
  * be dropped by HashiCorp Serf agents. So it waits for that push/pull, and gets a current time. */
-#ifndef SERF_WITHHELD_EVENTS_H
-#define SERF_WITHHELD_EVENTS_H
+#ifndef SERF_UNSENT_EVENTS_H
+#define SERF_UNSENT_EVENTS_H
 
 #include "event_window.h"
 
 struct serf;
 
 /* The events are in the window, one at each of `count` times from `first` on. */
-struct withheld_events {
+struct unsent_events {
     uint64_t first, count;
     bool keep_times; /* they must not get new times, for instance because a peer has seen them */
 };
 
-/* Withholds a local event if there is no live peer. Returns whether it did. */
-bool withheld_events_add(struct serf *serf, uint64_t ltime);
+/* Keeps a local event back if there is no live peer. Returns whether it did. */
+bool unsent_events_add(struct serf *serf, uint64_t ltime);
 
 /* Returns the event clock without the times that the events may give up. A peer that learned of
  * those times would take them for a gap. */
-uint64_t withheld_events_clock(const struct serf *serf);
+uint64_t unsent_events_clock(const struct serf *serf);
 
 /* Makes the events keep their times if `event`, from the first state, should supersede one. */
-void withheld_events_compare(struct serf *serf, const struct user_event *event);
+void unsent_events_compare(struct serf *serf, const struct user_event *event);
 
 /* Broadcasts the events, after moving them to the times from `clock` on if they have earlier ones. */
-void withheld_events_release(struct serf *serf, uint64_t clock);
+void unsent_events_release(struct serf *serf, uint64_t clock);
 
 /* Broadcasts the events, unless they are waiting for the first push/pull. */
-void withheld_events_member_joined(struct serf *serf);
+void unsent_events_member_joined(struct serf *serf);
 
 #endif

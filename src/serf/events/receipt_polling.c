@@ -1,5 +1,5 @@
-/* Commands that wait for the receipts of a local user event (see awaited_events.h). */
-#include "awaited_events.h"
+/* Commands that wait for the receipts of a local user event (see receipt_polling.h). */
+#include "receipt_polling.h"
 
 #include "duration.h"
 #include "plural.h"
@@ -11,7 +11,6 @@
 enum {
     WITNESSES = 3,   /* members that one attempt of an awaited event asks */
     BATCH_MAX = 128, /* questions sent at once, so that the acks fit into the socket buffer */
-    ERROR_SIZE_MAX = 1024,
 };
 
 /* The interval between polls doubles from the first to the second of these. */
@@ -27,7 +26,7 @@ struct question {
     bool reported;
 };
 
-struct awaited_event {
+struct polled_event {
     struct user_event copy; /* its spans point into `body` */
     struct buffer body;
     bool tracked;
@@ -42,10 +41,10 @@ struct awaited_event {
 
 /* --- lifetime --- */
 
-static void free_awaited(struct serf *serf, struct awaited_event *event)
+static void free_polled(struct serf *serf, struct polled_event *event)
 {
     for (uint32_t i = 0; event && i < event->count; i++) {
-        number_map_remove(&serf->awaited.questions, event->questions[i].sequence);
+        number_map_remove(&serf->polling.questions, event->questions[i].sequence);
         intern_release(serf->core.pool, event->questions[i].member);
     }
     if (event)
@@ -55,15 +54,15 @@ static void free_awaited(struct serf *serf, struct awaited_event *event)
 
 static void finish(struct serf *serf, struct command *command, const char *error)
 {
-    free_awaited(serf, command->event);
+    free_polled(serf, command->event);
     command_end(serf, command, error == NULL, error);
 }
 
-void awaited_events_fini(struct serf *serf)
+void receipt_polling_fini(struct serf *serf)
 {
     EACH_NUMBERED (struct command, command, &serf->commands.by_id)
-        free_awaited(serf, command->event);
-    number_map_fini(&serf->awaited.questions);
+        free_polled(serf, command->event);
+    number_map_fini(&serf->polling.questions);
 }
 
 /* `member` is MEMBER_NONE for a question to any member. Returns false when out of memory. */
@@ -73,7 +72,7 @@ static bool add_question(struct serf *serf, struct command *command, uint32_t me
     struct question *question = &command->event->questions[command->event->count];
     *question = (struct question){
         .command = command, .sequence = swim_next_sequence(serf->swim), .receipt.result = result};
-    if (!number_map_insert(&serf->awaited.questions, question->sequence, question))
+    if (!number_map_insert(&serf->polling.questions, question->sequence, question))
         return false;
     command->event->count++;
     command->event->unreported++;
@@ -103,21 +102,21 @@ static bool prepare(struct serf *serf, struct command *command, struct user_even
                     bool tracked, uint64_t timeout)
 {
     size_t capacity = tracked ? serf->core.table.serf_count : 1;
-    struct awaited_event *awaited = calloc(1, sizeof *awaited + capacity * sizeof(struct question));
-    if (!awaited)
+    struct polled_event *polled = calloc(1, sizeof *polled + capacity * sizeof(struct question));
+    if (!polled)
         return false;
-    command->event = awaited;
-    awaited->tracked = tracked;
-    awaited->timeout = timeout;
-    awaited->deadline = serf->core.now + timeout;
-    buffer_init(&awaited->body, event.name.size + event.payload.size + 1);
-    if (!buffer_append_span(&awaited->body, event.name) ||
-        !buffer_append_span(&awaited->body, event.payload))
+    command->event = polled;
+    polled->tracked = tracked;
+    polled->timeout = timeout;
+    polled->deadline = serf->core.now + timeout;
+    buffer_init(&polled->body, event.name.size + event.payload.size + 1);
+    if (!buffer_append_span(&polled->body, event.name) ||
+        !buffer_append_span(&polled->body, event.payload))
         return false;
-    awaited->copy = event;
-    awaited->copy.name = span_make(awaited->body.data, event.name.size);
+    polled->copy = event;
+    polled->copy.name = span_make(polled->body.data, event.name.size);
     if (event.payload.size > 0)
-        awaited->copy.payload = span_from(buffer_span(&awaited->body), event.name.size);
+        polled->copy.payload = span_from(buffer_span(&polled->body), event.name.size);
     return add_questions(serf, command);
 }
 
@@ -125,12 +124,12 @@ static bool prepare(struct serf *serf, struct command *command, struct user_even
 
 static void ask(struct serf *serf, const struct question *question, uint32_t member)
 {
-    const struct awaited_event *event = question->command->event;
+    const struct polled_event *event = question->command->event;
     BUFFER(text, RECEIPT_QUESTION_SIZE);
     BUFFER(message, USER_MESSAGE_MAX);
     event_receipts_write_question(event->copy.id, &text);
     if (question->receipt.result == EVENT_RESULT_ABSENT)
-        user_event_write(serf, &event->copy, &message);
+        event_write(&event->copy, serf->core.now, &message);
     if (!text.failed && !message.failed)
         swim_ask(serf->swim, member, question->sequence, buffer_span(&text), buffer_span(&message));
 }
@@ -143,7 +142,7 @@ static void wake_at(struct serf *serf, struct command *command, uint64_t time)
 
 static void schedule_poll(struct serf *serf, struct command *command)
 {
-    struct awaited_event *event = command->event;
+    struct polled_event *event = command->event;
     event->interval = event->interval == 0 ? first_interval : 2 * event->interval;
     if (event->interval > last_interval)
         event->interval = last_interval;
@@ -188,7 +187,7 @@ static void time_out(struct serf *serf, struct command *command)
 {
     char waited[DURATION_TEXT_SIZE];
     uint32_t waiting = queues_event_depth(serf) + queues_query_depth(serf);
-    BUFFER(error, ERROR_SIZE_MAX);
+    BUFFER(error, POLLING_ERROR_SIZE_MAX);
     duration_text((int64_t)command->event->timeout, waited);
     if (has_left(serf, command) || core_other_live_count(&serf->core) == 0)
         buffer_printf(&error,
@@ -207,13 +206,13 @@ static void time_out(struct serf *serf, struct command *command)
 
 static void poll_awaited(struct serf *serf, struct command *command)
 {
-    const struct awaited_event *event = command->event;
+    const struct polled_event *event = command->event;
     if (event->questions[0].receipt.result != EVENT_RESULT_ABSENT || has_always_been_alone(serf)) {
         finish(serf, command, NULL);
     } else if (serf->core.now >= event->deadline) {
         time_out(serf, command);
     } else if (has_left(serf, command)) {
-        if (serf->withheld.count == 0) /* or its Lamport time may yet change */
+        if (serf->unsent.count == 0) /* or its Lamport time may yet change */
             ask_witnesses(serf, &event->questions[0]);
         schedule_poll(serf, command);
     } else {
@@ -221,7 +220,7 @@ static void poll_awaited(struct serf *serf, struct command *command)
     }
 }
 
-void awaited_events_check(struct serf *serf)
+void receipt_polling_check(struct serf *serf)
 {
     if (serf->commands.by_id.count == 0)
         return;
@@ -230,10 +229,10 @@ void awaited_events_check(struct serf *serf)
             wake_at(serf, command, serf->core.now);
 }
 
-void awaited_events_moved(struct serf *serf, struct event_id id, uint64_t ltime)
+void receipt_polling_moved(struct serf *serf, struct event_id id, uint64_t ltime)
 {
     EACH_NUMBERED (struct command, command, &serf->commands.by_id) {
-        struct awaited_event *event = command->event;
+        struct polled_event *event = command->event;
         if (event && !event->tracked && event->copy.id.ltime == id.ltime &&
             event->copy.id.mark == id.mark)
             event->copy.id.ltime = ltime;
@@ -281,7 +280,7 @@ static bool poll_member(struct serf *serf, struct question *question, bool is_ov
 
 static void poll_tracked(struct serf *serf, struct command *command)
 {
-    struct awaited_event *event = command->event;
+    struct polled_event *event = command->event;
     bool is_over = serf->core.now >= event->deadline;
     if (is_over)
         event->next = 0;
@@ -300,7 +299,7 @@ static void poll_tracked(struct serf *serf, struct command *command)
 
 /* --- entry points --- */
 
-void awaited_event_timer(struct serf *serf, struct command *command)
+void receipt_polling_timer(struct serf *serf, struct command *command)
 {
     assert(command->kind == COMMAND_USER_EVENT && command->event);
     if (command->event->tracked)
@@ -309,42 +308,41 @@ void awaited_event_timer(struct serf *serf, struct command *command)
         poll_awaited(serf, command);
 }
 
-uint32_t awaited_event_start(struct serf *serf, struct span name, struct span payload,
-                             bool coalesce, bool tracked, uint64_t timeout)
+struct command *receipt_polling_prepare(struct serf *serf, const struct user_event *event,
+                                        bool tracked, uint64_t timeout, uint32_t *id)
 {
-    if (tracked && expects_a_cluster(serf))
-        return command_refuse(serf, "user event not sent: this member has not joined its cluster "
-                                    "yet, so it cannot collect results; see `serf wait`");
-    struct command *command = command_new(serf, COMMAND_USER_EVENT);
-    if (!command)
-        return command_refuse_new(serf);
-    uint32_t id = command->id;
-    const struct user_event event = {.id = {serf->clocks.event, event_mark(name, payload)},
-                                     .name = name,
-                                     .payload = payload,
-                                     .sent_at = (int64_t)serf->core.now,
-                                     .coalesce = coalesce};
-    BUFFER(error, ERROR_SIZE_MAX);
-    if (!prepare(serf, command, event, tracked, timeout)) {
-        finish(serf, command, "out of memory");
-    } else if (!user_event_send(serf, name, payload, coalesce, command, &error)) {
-        finish(serf, command, buffer_text(&error));
-    } else {
-        command->event->overlay_position = serf->overlay.events_queued;
-        awaited_event_timer(serf, command);
+    if (tracked && expects_a_cluster(serf)) {
+        *id = command_refuse(serf, "user event not sent: this member has not joined its cluster "
+                                   "yet, so it cannot collect results; see `serf wait`");
+        return NULL;
     }
-    return id;
+    struct command *command = command_new(serf, COMMAND_USER_EVENT);
+    *id = command ? command->id : command_refuse_new(serf);
+    if (!command || prepare(serf, command, *event, tracked, timeout))
+        return command;
+    finish(serf, command, "out of memory");
+    return NULL;
+}
+
+void receipt_polling_start(struct serf *serf, struct command *command, const char *error)
+{
+    if (error) {
+        finish(serf, command, error);
+        return;
+    }
+    command->event->overlay_position = serf->overlay.events_queued;
+    receipt_polling_timer(serf, command);
 }
 
 /* The command goes on from its timer, because a hook must not call into the SWIM layer. */
-bool awaited_events_answered(void *context, uint32_t sequence, struct span answer)
+bool receipt_polling_answered(void *context, uint32_t sequence, struct span answer)
 {
     struct serf *serf = context;
-    struct question *question = number_map_find(&serf->awaited.questions, sequence);
+    struct question *question = number_map_find(&serf->polling.questions, sequence);
     if (!question)
         return false;
     struct event_receipt receipt = event_receipts_read(answer);
-    const struct awaited_event *event = question->command->event;
+    const struct polled_event *event = question->command->event;
     /* A member that has restarted may lack the event again, and then gets another copy. */
     if (is_final(question->receipt.result) ||
         (!event->tracked && receipt.result == EVENT_RESULT_ABSENT))

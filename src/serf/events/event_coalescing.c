@@ -1,0 +1,88 @@
+/* The user events that wait to be coalesced (see event_coalescing.h). */
+#include "event_coalescing.h"
+
+#include "array.h"
+#include "serf_internal.h"
+
+#include <stdlib.h>
+
+struct held_event {
+    struct atom *name, *payload; /* references held */
+    struct event_id id;
+};
+
+static void release(struct serf *serf, const struct held_event *event)
+{
+    intern_release(serf->core.pool, event->name);
+    intern_release(serf->core.pool, event->payload);
+}
+
+static void drop_older(struct serf *serf, const struct held_event *newer)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < serf->event_coalescer.count; i++) {
+        const struct held_event *event = &serf->event_coalescer.events[i];
+        if (event->name != newer->name || event->id.ltime >= newer->id.ltime) {
+            serf->event_coalescer.events[kept++] = *event;
+            continue;
+        }
+        event_supersede(serf, event->id);
+        release(serf, event);
+    }
+    serf->event_coalescer.count = kept;
+}
+
+bool event_coalescing_add(struct serf *serf, const struct user_event *event)
+{
+    const struct serf_config *config = &serf->config;
+    if (!event->coalesce || serf->state != SERF_ALIVE || config->user_coalesce_period == 0 ||
+        config->user_quiescent_period == 0)
+        return false;
+    /* At the limit the wait ends for all, so that this event does not overtake them. */
+    if (serf->event_coalescer.count >= COALESCED_EVENTS_MAX)
+        event_coalescing_flush(serf);
+    struct held_event *events =
+        array_extend(serf->event_coalescer.events, serf->event_coalescer.count, sizeof *events);
+    if (!events)
+        return false;
+    serf->event_coalescer.events = events;
+    struct held_event held = {.name = intern(serf->core.pool, event->name),
+                              .payload = intern(serf->core.pool, event->payload),
+                              .id = event->id};
+    if (!held.name || !held.payload) {
+        release(serf, &held);
+        return false;
+    }
+    struct timer_heap *timers = &serf->core.timers;
+    if (!timer_armed(&serf->event_coalescer.quantum))
+        timer_set(timers, &serf->event_coalescer.quantum,
+                  serf->core.now + config->user_coalesce_period);
+    timer_set(timers, &serf->event_coalescer.quiescent,
+              serf->core.now + config->user_quiescent_period);
+    event_begin(serf, event->id);
+    drop_older(serf, &held);
+    events[serf->event_coalescer.count++] = held;
+    return true;
+}
+
+void event_coalescing_flush(struct serf *serf)
+{
+    timer_cancel(&serf->core.timers, &serf->event_coalescer.quantum);
+    timer_cancel(&serf->core.timers, &serf->event_coalescer.quiescent);
+    for (uint32_t i = 0; i < serf->event_coalescer.count; i++) {
+        const struct held_event *held = &serf->event_coalescer.events[i];
+        event_deliver(serf, &(struct user_event){.id = held->id,
+                                                 .name = atom_span(held->name),
+                                                 .payload = atom_span(held->payload),
+                                                 .coalesce = true});
+        release(serf, held);
+    }
+    serf->event_coalescer.count = 0;
+}
+
+void event_coalescing_fini(struct serf *serf)
+{
+    for (uint32_t i = 0; i < serf->event_coalescer.count; i++)
+        release(serf, &serf->event_coalescer.events[i]);
+    free(serf->event_coalescer.events);
+}

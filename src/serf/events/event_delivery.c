@@ -1,0 +1,79 @@
+/* The delivery of user events (see event_delivery.h), and the functions of serf.h with which the
+ * driver reports on its handlers. */
+#include "event_delivery.h"
+
+#include "serf_internal.h"
+
+/* --- progress --- */
+
+void event_begin(struct serf *serf, struct event_id id)
+{
+    bool was_listed = event_progress_find(&serf->progress, id) != NULL;
+    if (!event_progress_begin(&serf->progress, id))
+        event_finish(serf, id, true);
+    else if (!was_listed)
+        record_event(serf, &(struct event_record){.kind = EVENT_RECORD_DUE, .id = id}, false);
+}
+
+void event_finish(struct serf *serf, struct event_id id, bool delivered)
+{
+    event_progress_finish(&serf->progress, id);
+    if (!serf->config.record)
+        return;
+    const struct window_entry *entry = event_window_find(&serf->window, id);
+    struct event_record record = {EVENT_RECORD_DONE, id, entry ? entry->topic : 0};
+    record_event(serf, &record, delivered);
+}
+
+void serf_event_finished(struct serf *serf, struct event_id event)
+{
+    if (event_progress_find(&serf->progress, event))
+        event_finish(serf, event, true);
+}
+
+void serf_event_handler_finished(struct serf *serf, struct event_id event, uint32_t handler)
+{
+    if (event_progress_add_handler(&serf->progress, event, handler))
+        record_event(serf, &(struct event_record){EVENT_RECORD_HANDLER, event, handler}, true);
+}
+
+bool serf_event_handler_has_run(const struct serf *serf, struct event_id event, uint32_t handler)
+{
+    return event_progress_has_handler(&serf->progress, event, handler);
+}
+
+/* --- delivery --- */
+
+/* An undated event has lost its flag on the way. If its name is used for coalescible events, it
+ * most likely was one. */
+bool event_is_superseded(const struct serf *serf, const struct user_event *event)
+{
+    return (event->coalesce || event->sent_at == EVENT_UNDATED) &&
+           event_window_newest(&serf->window, event_topic(event->name)) > event->id.ltime;
+}
+
+void event_supersede(struct serf *serf, struct event_id id)
+{
+    event_receipts_record(serf, id, (struct event_receipt){.result = EVENT_RESULT_SUPERSEDED});
+    event_finish(serf, id, false);
+}
+
+void event_deliver(struct serf *serf, const struct user_event *event)
+{
+    if (event_is_superseded(serf, event)) {
+        event_supersede(serf, event->id);
+        return;
+    }
+    /* After serf_flush_events, the application may not see the event before it exits. */
+    bool stays_due = serf->config.driver_finishes_events || serf->recorder.ended;
+    outbox_add(&serf->core.outbox, (struct effect){.kind = EFFECT_USER_EVENT,
+                                                   .user = {.ltime = event->id.ltime,
+                                                            .name = event->name,
+                                                            .payload = event->payload,
+                                                            .coalesce = event->coalesce,
+                                                            .mark = event->id.mark}});
+    if (stays_due)
+        event_begin(serf, event->id);
+    else
+        event_finish(serf, event->id, true);
+}

@@ -1,0 +1,38 @@
+/* Maintains the member's history of user events: it advances the event clock, moves the window
+ * (event_window.h) along with it, and carries both across restarts.
+ *
+ * Before a time leaves the window, a missing event is counted (event_gaps.h) and the ids of the
+ * others are kept (evicted_events.h). */
+#ifndef SERF_EVENT_HISTORY_H
+#define SERF_EVENT_HISTORY_H
+
+#include "event_window.h"
+#include "snapshot.h"
+
+struct serf;
+
+/* Advances the event clock past `ltime`, and evicts what falls out of the window. */
+void event_history_witness(struct serf *serf, uint64_t ltime);
+
+/* Witnesses an event's time and adds it to the window, evicting older ones if it needs space. Logs
+ * why if it is too old or beyond a limit. */
+enum window_result event_history_add(struct serf *serf, const struct user_event *event);
+
+/* Stops passing on the event of an entry, and keeps only its id. */
+void event_history_withdraw(struct serf *serf, struct window_entry *entry);
+
+/* Broadcasts a dated event with its age, unless the send queue is half full. */
+void event_history_rebroadcast(struct serf *serf, const struct user_event *event);
+
+/* The user_state_sum hook (swim.h): members that can pass on the same events get the same sum. */
+uint64_t event_history_sum(void *context);
+
+/* Loads the event clock, the ids in the window and the unfinished events. Call it after
+ * event_membership_restore. Returns false when out of memory. */
+bool event_history_restore(struct serf *serf, const struct snapshot *restored);
+
+/* Appends the lines of a compact snapshot that event_history_restore needs. Returns the time of the
+ * newest finished event, or 0. */
+uint64_t event_history_write(const struct serf *serf, struct buffer *out);
+
+#endif

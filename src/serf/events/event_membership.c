@@ -1,0 +1,127 @@
+/* Feeds the cutoff (see event_membership.h). */
+#include "event_membership.h"
+
+#include "serf_internal.h"
+#include "siphash.h"
+
+#include <assert.h>
+
+bool event_membership_replays(const struct serf *serf)
+{
+    for (const struct join *join = serf->joins.first; join; join = join->next)
+        if (join->replay)
+            return true;
+    return !serf->cutoff.joined && serf->retry_join.replay;
+}
+
+/* --- starting --- */
+
+void event_membership_init(struct serf *serf, const uint8_t *seed)
+{
+    struct siphash_key key;
+    static_assert(sizeof key <= RANDOM_SEED_SIZE, "the seed is long enough for a key");
+    memcpy(&key, seed, sizeof key);
+    uint32_t random = (uint32_t)siphash(&key, member_name(&serf->core.table, serf->core.self));
+    event_cutoff_init(&serf->cutoff, read_clocks(serf), random);
+}
+
+/* Returns whether the snapshot shows that this member was in a cluster. One that was copied with a
+ * machine image has another name in it. HashiCorp Serf and earlier releases record no membership,
+ * but every snapshot lists its own member. */
+static bool was_member(const struct serf *serf, const struct snapshot *snapshot)
+{
+    if (snapshot->newcomer)
+        return false;
+    if (snapshot->membership.cluster != 0)
+        return snapshot->membership.name_checksum == record_name_checksum(serf);
+    struct span own = member_name(&serf->core.table, serf->core.self);
+    for (uint32_t i = 0; i < snapshot->peer_count; i++)
+        if (span_equal(atom_span(snapshot->peers[i].name), own))
+            return snapshot->peer_count > 1 || snapshot->events_done_below > 1;
+    return false;
+}
+
+void event_membership_restore(struct serf *serf, const struct snapshot *restored)
+{
+    if (!was_member(serf, restored)) {
+        if (restored->peer_count > 1)
+            record_newcomer(serf);
+        return;
+    }
+    /* The cluster has reaped a member that was away for longer than reconnect_timeout. It returns
+     * as a newcomer, and does not run last week's events. */
+    if (known_peers_timed_out(serf, restored->ended_by)) {
+        serf_log(
+            serf, LOG_LEVEL_INFO,
+            "serf: Offline for longer than reconnect_timeout: missed user events will not run");
+        record_newcomer(serf);
+        return;
+    }
+    event_cutoff_restore(&serf->cutoff, &restored->membership, read_clocks(serf));
+    if (restored->membership.cluster == 0)
+        record_membership(serf);
+}
+
+/* --- meeting a cluster --- */
+
+static struct listed_members classify_members(const struct serf *serf, struct span status_ltimes)
+{
+    const struct member_table *table = &serf->core.table;
+    struct msgpack_reader reader = msgpack_reader_of(status_ltimes);
+    struct listed_members listed = {0};
+    struct span name;
+    uint64_t ltime;
+    uint32_t count = 0;
+    msgpack_read_map(&reader, &count);
+    for (; count > 0 && msgpack_read_bytes(&reader, &name) == MSGPACK_OK &&
+           msgpack_read_unsigned(&reader, UINT64_MAX, &ltime) == MSGPACK_OK;
+         count--) {
+        uint32_t member = member_table_find(table, name);
+        if (member == serf->core.self) {
+            listed.lists_us |= ltime > 0;
+            continue;
+        }
+        listed.others++;
+        if (member == MEMBER_NONE)
+            continue;
+        bool known = member_at(table, member)->status_ltime > 0;
+        listed.some_known |= known;
+        listed.some_unknown |= !known && ltime > 0;
+    }
+    return listed;
+}
+
+/* A member that has been trying its seed nodes, or waiting for its first newcomer, was part of the
+ * cluster all along: the network was just not up yet. */
+static uint64_t waiting_since(const struct serf *serf, const struct event_summary *summary,
+                              bool reply)
+{
+    if (!reply && (summary->cluster & CLUSTER_ID_PROPOSED))
+        return serf->core.epoch;
+    return serf->retry_join.phase == RETRY_JOIN_JOINING ? serf->retry_join.started : serf->core.now;
+}
+
+void event_membership_meet(struct serf *serf, const struct serf_push_pull *state,
+                           const struct event_summary *summary, bool reply)
+{
+    struct event_cutoff *cutoff = &serf->cutoff;
+    const struct event_cutoff before = *cutoff;
+    struct cluster_meeting meeting = {.now = serf->core.now,
+                                      .cluster = summary->cluster,
+                                      .event_ltime = state->event_ltime,
+                                      .reply = reply,
+                                      .replay = event_membership_replays(serf),
+                                      .waiting_since = waiting_since(serf, summary, reply),
+                                      .settling_time = serf->config.swim.push_pull_interval};
+    if (summary->cluster != cutoff->cluster)
+        meeting.listed = classify_members(serf, state->status_ltimes);
+    enum meeting_result result = event_cutoff_meet(cutoff, &meeting);
+    if (result == MET_FIRST_CLUSTER ||
+        (result == MET_NEW_CLUSTER && state->event_ltime > serf->clocks.event))
+        event_gaps_excuse(serf, state->event_ltime);
+    /* A replay asks for the window, and is not owed what came before. */
+    if (result == MET_FIRST_CLUSTER && meeting.replay)
+        evicted_events_forget(serf, summary->floor);
+    if (cutoff->cluster != before.cluster || cutoff->met_ltime != before.met_ltime)
+        record_membership(serf);
+}

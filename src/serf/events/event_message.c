@@ -1,0 +1,70 @@
+/* The id, age and encoding of a user event (see event_message.h). */
+#include "event_message.h"
+
+#include "packet.h"
+#include "siphash.h"
+#include "time_units.h"
+
+#include <assert.h>
+
+/* A rebroadcast of a younger event has no age, like the copies that may still be traveling on the
+ * overlay. */
+static const uint64_t fresh_age = 1 * NANOSECONDS_PER_S / NANOSECONDS_PER_US;
+/* Ten years. It keeps the arithmetic on a peer's value from overflowing. */
+static const uint64_t age_max = UINT64_C(315360000) * NANOSECONDS_PER_S / NANOSECONDS_PER_US;
+
+uint32_t event_mark(struct span name, struct span payload)
+{
+    return crc32_ieee(name) * 31 + crc32_ieee(payload);
+}
+
+/* The finalizer of SplitMix64. */
+uint32_t event_id_checksum(struct event_id id)
+{
+    uint64_t bits = id.ltime * UINT64_C(0x9e3779b97f4a7c15) + id.mark;
+    bits = (bits ^ bits >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+    bits = (bits ^ bits >> 27) * UINT64_C(0x94d049bb133111eb);
+    return (uint32_t)(bits ^ bits >> 31);
+}
+
+uint64_t event_topic(struct span name)
+{
+    static const struct siphash_key fixed_key = {0, 0}; /* topics are stored in the snapshot */
+    return siphash(&fixed_key, name) | 1;
+}
+
+uint64_t event_age(const struct user_event *event, uint64_t now)
+{
+    if (event->sent_at == EVENT_UNDATED)
+        return 0;
+    assert(event->sent_at <= (int64_t)now);
+    uint64_t age = (now - (uint64_t)event->sent_at) / NANOSECONDS_PER_US;
+    return age > 0 ? age : 1;
+}
+
+int64_t event_sent_at(uint64_t age, uint64_t now)
+{
+    return (int64_t)now - (int64_t)((age < age_max ? age : age_max) * NANOSECONDS_PER_US);
+}
+
+struct user_event event_from_message(const struct user_event_message *message, uint64_t now)
+{
+    return (struct user_event){
+        .id = {message->ltime, event_mark(message->name, message->payload)},
+        .name = message->name,
+        .payload = message->payload,
+        .sent_at = event_sent_at(message->age, now),
+        .coalesce = message->coalesce,
+    };
+}
+
+void event_write(const struct user_event *event, uint64_t now, struct buffer *out)
+{
+    uint64_t age = event_age(event, now);
+    struct user_event_message message = {.ltime = event->id.ltime,
+                                         .name = event->name,
+                                         .payload = event->payload,
+                                         .coalesce = event->coalesce,
+                                         .age = age < fresh_age ? 0 : age};
+    serf_message_write(out, SERF_USER_EVENT, &user_event_structure, &message);
+}

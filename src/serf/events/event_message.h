@@ -1,0 +1,46 @@
+/* A user event as a value: its id, its age and its encoding. Everything else in this directory
+ * builds on it, and so does the overlay when it retransmits an event. */
+#ifndef SERF_EVENT_MESSAGE_H
+#define SERF_EVENT_MESSAGE_H
+
+#include "effect.h"
+#include "serf_message.h"
+
+/* The send time of an event that came in the push/pull state of an agent that knows no ages. */
+#define EVENT_UNDATED INT64_MAX
+
+/* A user event, from any source. The spans are borrowed. */
+struct user_event {
+    struct event_id id;
+    struct span name, payload;
+    /* When it was sent, on the core's clock, or EVENT_UNDATED. It is negative if that was before the
+     * clock started. Time in transit is not known, so the estimate is never too early. */
+    int64_t sent_at;
+    bool coalesce; /* false if it is undated, because those states omit the flag too */
+};
+
+struct ltime_range {
+    uint64_t from, to; /* `to` is excluded */
+};
+
+/* Returns a checksum that distinguishes an event from others with the same Lamport time. */
+uint32_t event_mark(struct span name, struct span payload);
+
+/* Mixes the bits of an id, so that the sums of different sets of ids do not collide. */
+uint32_t event_id_checksum(struct event_id id);
+
+/* Returns a hash of an event name that is not 0, and the same in every process. */
+uint64_t event_topic(struct span name);
+
+/* Convert between an event's send time and its age on the wire, in microseconds. Only an undated
+ * event has the age 0. */
+uint64_t event_age(const struct user_event *event, uint64_t now);
+int64_t event_sent_at(uint64_t age, uint64_t now);
+
+/* Returns the event in a message that arrived at `now`. The spans are those of the message. */
+struct user_event event_from_message(const struct user_event_message *message, uint64_t now);
+
+/* Appends the message for a dated event, with its age unless it is fresh. */
+void event_write(const struct user_event *event, uint64_t now, struct buffer *out);
+
+#endif
