@@ -9,6 +9,7 @@
 struct held_event {
     struct atom *name, *payload; /* references held */
     struct event_id id;
+    int64_t sent_at;
 };
 
 static void release(struct serf *serf, const struct held_event *event)
@@ -48,7 +49,8 @@ bool event_coalescing_add(struct serf *serf, const struct user_event *event)
     serf->event_coalescer.events = events;
     struct held_event held = {.name = intern(serf->core.pool, event->name),
                               .payload = intern(serf->core.pool, event->payload),
-                              .id = event->id};
+                              .id = event->id,
+                              .sent_at = event->sent_at};
     if (!held.name || !held.payload) {
         release(serf, &held);
         return false;
@@ -74,6 +76,7 @@ void event_coalescing_flush(struct serf *serf)
         event_deliver(serf, &(struct user_event){.id = held->id,
                                                  .name = atom_span(held->name),
                                                  .payload = atom_span(held->payload),
+                                                 .sent_at = held->sent_at,
                                                  .coalesce = true});
         release(serf, held);
     }

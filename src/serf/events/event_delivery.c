@@ -66,12 +66,15 @@ void event_deliver(struct serf *serf, const struct user_event *event)
     }
     /* After serf_flush_events, the application may not see the event before it exits. */
     bool stays_due = serf->config.driver_finishes_events || serf->recorder.ended;
+    uint64_t age = event->sent_at == EVENT_UNDATED ? EVENT_AGE_UNKNOWN
+                                                   : serf->core.now - (uint64_t)event->sent_at;
     outbox_add(&serf->core.outbox, (struct effect){.kind = EFFECT_USER_EVENT,
                                                    .user = {.ltime = event->id.ltime,
                                                             .name = event->name,
                                                             .payload = event->payload,
                                                             .coalesce = event->coalesce,
-                                                            .mark = event->id.mark}});
+                                                            .mark = event->id.mark,
+                                                            .age = age}});
     if (stays_due)
         event_begin(serf, event->id);
     else

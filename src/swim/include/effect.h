@@ -116,6 +116,9 @@ enum resolve_kind {
 
 struct key_report; /* see serf.h */
 
+/* The age of a user event that came in the push/pull state of a HashiCorp Serf agent. */
+#define EVENT_AGE_UNKNOWN UINT64_MAX
+
 /* Identifies a user event. Concurrent events can share a Lamport time. */
 struct event_id {
     uint64_t ltime;
@@ -190,6 +193,7 @@ struct effect {
             struct span payload;
             bool coalesce;
             uint32_t mark; /* with `ltime`, the event's id (struct event_id) */
+            uint64_t age;  /* nanoseconds since it was sent, or EVENT_AGE_UNKNOWN */
         } user;
         struct {
             uint64_t count; /* at least this many; concurrent events count as one */
