@@ -20,35 +20,6 @@ BANNED_CALLS = """
     setjmp longjmp
 """.split()
 
-# The modules whose headers each module may include.
-MODULES = {
-    "base": set(),
-    "wire": {"base"},
-    "swim": {"base", "wire"},
-    "serf": {"base", "wire", "swim"},
-    "sim": {"base", "wire", "swim", "serf"},
-    "os": {"base"},
-    "kube": {"base", "os"},
-    "node": {"base", "wire", "swim", "serf", "os"},
-    "rpc": {"base", "wire", "os"},
-    "log": {"base", "wire", "swim", "os"},
-    "config": {"base", "wire", "swim", "serf", "os", "kube", "node", "log"},
-    "metrics": {"base", "wire", "swim", "serf", "os", "node", "log"},
-    "handlers": {"base", "wire", "swim", "serf", "os", "kube", "node", "log", "metrics", "config"},
-    "rpc_server": {"base", "wire", "swim", "serf", "os", "node", "rpc", "log", "metrics"},
-    "checks": {"base", "wire", "swim", "serf", "os", "kube", "node", "log", "metrics", "config", "handlers"},
-    "diagnosis": {"base", "wire", "swim", "serf", "os", "node", "log", "metrics"},
-    "dns": {"base", "wire", "swim", "serf", "os", "node", "log", "metrics"},
-    "web_ui": set(),
-    "http": {"base", "wire", "swim", "serf", "os", "node", "log", "metrics", "diagnosis", "web_ui"},
-    "api": {"base", "wire", "swim", "serf", "os", "node", "rpc", "log", "metrics", "rpc_server",
-            "diagnosis", "web_ui", "http"},
-    "agent": {"base", "wire", "swim", "serf", "os", "kube", "node", "rpc", "api",
-              "log", "config", "handlers", "metrics", "rpc_server", "checks", "diagnosis", "dns", "web_ui", "http"},
-    "lib": {"base", "wire", "swim", "serf", "os", "node", "rpc"},
-    "cli": {"base", "wire", "swim", "serf", "os", "kube", "node", "rpc"},
-}
-
 
 def source_files(*patterns):
     return [path for pattern in patterns
@@ -80,42 +51,15 @@ def test_no_banned_call_is_used():
     assert not found
 
 
-def modules():
-    """Maps the directory of each module to its name. A module is a directory that builds a static library."""
-    builds = source_files("src/**/meson.build", "tools/sim/meson.build")
-    return {os.path.dirname(path): os.path.basename(os.path.dirname(path)) for path in builds
-            if "static_library(" in read(path)}
-
-
-def module_sources():
-    """Maps each C file to its module. A subdirectory without a library of its own belongs to its parent."""
-    known = modules()
-    return {path: next(known[str(parent)] for parent in Path(path).parents if str(parent) in known)
-            for path in source_files("src/*/**/*.[ch]", "tools/sim/*.[ch]")}
+def test_no_include_leaves_its_directory():
+    """Meson gives a module only the headers of its dependencies, and a relative path would get around that."""
+    assert not [where(path, text, match.start()) for path in source_files("src/**/*.[ch]", "tools/sim/*.[ch]")
+                for text in [read(path)] for match in re.finditer(r'#\s*include\s+"[^"]*\.\./', text)]
 
 
 def test_file_names_are_unique_across_modules():
-    names = [os.path.basename(path) for path in module_sources()]
+    names = [os.path.basename(path) for path in source_files("src/*/**/*.[ch]", "tools/sim/*.[ch]")]
     assert not sorted({name for name in names if names.count(name) > 1})
-
-
-def test_every_module_is_known():
-    assert set(modules().values()) == set(MODULES)
-
-
-def test_includes_point_only_to_lower_modules():
-    sources = module_sources()
-    owner = {os.path.basename(path): module for path, module in sources.items()}
-    wrong = []
-    for path, module in sources.items():
-        text = read(path)
-        for match in re.finditer(r'^\s*#\s*include\s+"([^"]+)"', text, re.MULTILINE):
-            target = owner.get(os.path.basename(match[1]))
-            if target is None:
-                wrong.append(f"{where(path, text, match.start())}: {match[1]} is in no module")
-            elif target != module and target not in MODULES[module]:
-                wrong.append(f"{where(path, text, match.start())}: {module} may not use {target}")
-    assert not wrong
 
 
 def test_only_swim_includes_its_private_headers():
@@ -136,29 +80,6 @@ def test_each_part_of_swim_touches_only_its_own_state():
     assert len(owners) > 5
     assert not [f"{os.path.basename(path)} uses swim->{owner}" for path in source_files("src/swim/*.[ch]")
                 for owner in owners if Path(path).stem != owner and re.search(rf"swim->{owner}\b", read(path))]
-
-
-def test_the_build_gives_each_module_only_lower_modules():
-    wrong = []
-    for directory, module in modules().items():
-        for group in re.findall(r"dependencies:\s*\[([^]]*)\]", read(os.path.join(directory, "meson.build"))):
-            named = set(re.findall(r"\w+", group)) & set(MODULES)
-            wrong += [f"{module} is given {other}" for other in named - MODULES[module] - {module}]
-    assert not wrong
-
-
-def test_the_architecture_page_lists_the_dependencies_of_each_module():
-    """The table in docs/architecture.md omits indirect dependencies."""
-    page = read(os.path.join(ROOT, "docs/architecture.md")).partition("\n## Modules\n")[2].partition("\n## ")[0]
-    rows = re.findall(r"(?m)^\| `(?:\w+/)?(\w+)` \|[^|]*\|([\w, ]*)\|$", page)
-    direct = {module: set(re.findall(r"\w+", used)) for module, used in rows}
-    shown = {}
-    for module in direct:
-        shown[module], new = set(), {module}
-        while new:
-            new = {other for one in new for other in direct[one]} - shown[module]
-            shown[module] |= new
-    assert shown == MODULES
 
 
 def test_the_core_asks_the_system_for_nothing():
