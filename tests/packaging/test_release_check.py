@@ -52,7 +52,7 @@ def check(tmp_path):
     return run
 
 
-@pytest.mark.parametrize("kind", ["correction", "security"])
+@pytest.mark.parametrize("kind", ["correction", "security", "addition"])
 def test_a_difference_that_quotes_the_upgrade_notes_is_accepted(check, kind):
     done = check(f"tests/a/test_b.py::test_c[d e]  {kind}: is now 0 after an interrupt")
     assert done.returncode == 0, done.stderr

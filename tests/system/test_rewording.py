@@ -4,6 +4,7 @@ import ast
 
 import pytest
 
+from testrunner.released import without_statements
 from testrunner.rewording import with_current_sentences
 
 RELEASED = '''
@@ -47,3 +48,8 @@ def test_what_programs_rely_on_stays_as_released(old, new):
 def test_a_rewording_does_not_excuse_the_rest_of_its_test():
     reworded = RELEASED.replace("Finding failed, says", "A member failed, reports")
     assert checked_as(reworded.replace("== 1", "== 0")) == ast.dump(ast.parse(reworded))
+
+
+def test_an_accepted_difference_excuses_only_its_statement():
+    source = "def test_a():\n    assert a == [\n        1]\n    with b:\n        assert c\n    assert d\n"
+    assert without_statements(source, [2, 5]) == "def test_a():\n    pass\n\n    with b:\n        pass\n    assert d\n"

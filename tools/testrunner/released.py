@@ -3,12 +3,13 @@
 The tests come from git, in the layout that they had then, and only their sentences for people are brought up to date
 (rewording.py). tests/accepted_differences.txt names the commit and the tests that may fail."""
 
+import ast
 import dataclasses
 import fnmatch
 import os
 import re
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -32,23 +33,35 @@ LIBRARY = "tests/packaging/test_released_library.py"  # builds that release's C 
 
 
 def accepted() -> tuple[str, dict[str, str]]:
-    """Returns the commit of the last release, and its accepted differences as {PATH::TEST: reason}."""
+    """Returns the commit of the last release, and its accepted differences as {PATH:LINE or PATH::TEST: reason}."""
     with open(ACCEPTED, encoding="utf-8") as file:
         release, *lines = [line.strip() for line in file if line.strip() and not line.startswith("#")]
     entries = [re.split(r"\s{2,}", line, maxsplit=1) for line in lines]
     return release.split()[-1], {test: "".join(reason) for test, *reason in entries}
 
 
-def reword(tree: str) -> None:
-    """Lets the tests in `tree` expect the current wording of messages for people, and prints each change."""
+def without_statements(source: str, lines: Collection[int]) -> str:
+    """Replaces the statements that begin on these lines with `pass`. Every other statement keeps its line."""
+    text = source.splitlines(keepends=True)
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.stmt) and node.lineno in lines:
+            end = node.end_lineno or node.lineno
+            text[node.lineno - 1:end] = [" " * node.col_offset + "pass\n"] + ["\n"] * (end - node.lineno)
+    return "".join(text)
+
+
+def bring_up_to_date(tree: str, differences: Collection[str]) -> None:
+    """Removes the excused statements from the tests in `tree`, and lets them expect the current wording of messages."""
     frozen = Path(tree, "tests/lint/log_lines.txt").read_text("utf-8").splitlines()[1:]
     for path in sorted(Path(tree).glob("tests/**/*.py")):
         name = path.relative_to(tree)
         moved = list(Path(ROOT).glob(f"tests/**/{path.name}"))
         current = moved[0] if len(moved) == 1 else Path(ROOT, name)
-        if not current.exists() or is_left_out(str(name)):
+        if is_left_out(str(name)):
             continue
-        text, changes = with_current_sentences(path.read_text("utf-8"), current.read_text("utf-8"), frozen)
+        excused = [int(found[1]) for place in differences if (found := re.fullmatch(rf"{name}:(\d+)", place))]
+        text, changes = with_current_sentences(without_statements(path.read_text("utf-8"), excused),
+                                               current.read_text("utf-8") if current.exists() else "", frozen)
         path.write_text(text, "utf-8")
         for old, new in changes:
             log(f"reworded in {name}: {old!r} is now {new!r}")
@@ -72,7 +85,7 @@ def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
     # They use the current build, and some read earlier releases from the history.
     for name in ("build", ".git"):
         os.symlink(os.path.join(ROOT, name), os.path.join(tree, name))
-    reword(tree)
+    bring_up_to_date(tree, reasons)
     if not only:
         yield suites.job(LIBRARY, "build")
     for path in suites.files(tree):
