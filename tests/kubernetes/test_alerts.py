@@ -1,4 +1,6 @@
-"""The alert rules, evaluated by promtool over synthetic time series."""
+"""The alert rules and the dashboard's queries, evaluated by promtool over synthetic time series.
+
+tests/faults/test_prometheus_alerts.py runs the rules in Prometheus, against real agents."""
 
 import json
 import subprocess
@@ -14,7 +16,7 @@ PODS = ("serf-0", "serf-1", "serf-2")
 FAMILIES = ("10.0.0", "[fd00::1]")
 
 
-def series(name, value, pod, family, **labels):
+def series(name, value, pod, family, /, **labels):
     """One sample a minute from one target. `value` is constant for half an hour, or in promtool's notation."""
     labels = {"namespace": "default", "job": "serf", "pod": pod,
               "instance": f"{family}.{pod}:7374", **labels}
@@ -22,19 +24,38 @@ def series(name, value, pod, family, **labels):
     return {"series": f"{name}{{{text}}}", "values": value if isinstance(value, str) else f"{value}x30"}
 
 
-def alerts_at_the_end(tmp_path, inputs, name, expected, rules=RULES):
-    """Returns promtool's error if the firing alerts do not have the expected labels, and nothing otherwise."""
+def complaint_of_promtool(tmp_path, inputs, rules, **checks):
     require_tools("promtool")
-    promtool = TOOLS / "bin/promtool"
     path = tmp_path / "alerts.json"
-    path.write_text(json.dumps({
-        "rule_files": [str(rules)], "evaluation_interval": "1m",
-        "tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": [],
-                   "alert_rule_test": [{"eval_time": "25m", "alertname": name,
-                                        "exp_alerts": expected}]}]}), "utf-8")
-    done = subprocess.run([promtool, "test", "rules", path], capture_output=True, text=True,
+    path.write_text(json.dumps({"rule_files": list(map(str, rules)), "evaluation_interval": "1m",
+                                "tests": [{"interval": "1m", "input_series": inputs, **checks}]}), "utf-8")
+    done = subprocess.run([TOOLS / "bin/promtool", "test", "rules", path], capture_output=True, text=True,
                           timeout=150, check=False)
     return "" if done.returncode == 0 else done.stdout + done.stderr
+
+
+def alerts_at_the_end(tmp_path, inputs, name, expected, rules=RULES):
+    """Returns promtool's error if the firing alerts do not have the expected labels, and nothing otherwise."""
+    return complaint_of_promtool(tmp_path, inputs, [rules],
+                                 alert_rule_test=[{"eval_time": "25m", "alertname": name, "exp_alerts": expected}])
+
+
+def check_query(tmp_path, inputs, query, expected, rules=(), minute=25):
+    """`expected` is {the labels of a sample, without braces: its value}."""
+    samples = [{"labels": f"{{{labels}}}", "value": value} for labels, value in expected.items()]
+    complaint = complaint_of_promtool(
+        tmp_path, inputs, rules, promql_expr_test=[{"expr": query, "eval_time": f"{minute}m", "exp_samples": samples}])
+    assert not complaint, complaint
+
+
+def check_alerts(tmp_path, inputs, expected, minute=25, during="25m"):
+    """Checks which alerts fired in the period before `minute`, by their names and subjects."""
+    query = f'group by (alertname, kind, service, name) (last_over_time(ALERTS{{alertstate="firing"}}[{during}]))'
+    check_query(tmp_path, inputs, query, dict.fromkeys(expected, 1), [RULES], minute)
+
+
+def on_all_pods(name, value, /, **labels):
+    return [series(name, value, pod, FAMILIES[0], **labels) for pod in PODS]
 
 
 def cluster(seen, families=FAMILIES):
@@ -62,10 +83,61 @@ def test_a_dual_stack_pod_raises_an_alert_once(tmp_path):
 
 
 def test_a_finding_that_no_other_alert_reports_raises_one_for_its_kind(tmp_path):
-    inputs = [series("serf_findings", 1, pod, FAMILIES[0], kind=kind)
-              for pod in PODS for kind in ("name-taken", "failed")]
-    complaint = alerts_at_the_end(tmp_path, inputs, "SerfFinding", [])
-    assert complaint.count('alertname="SerfFinding"') == 1 and 'kind="name-taken"' in complaint, complaint
+    reported = ("name-taken", "alone", "service-failing", "check-failing", "of-a-later-release")
+    inputs = [sample for kind in (*reported, "failed", "service-down", "maintenance")
+              for sample in on_all_pods("serf_findings", 1, kind=kind)]
+    check_alerts(tmp_path, inputs, [f'alertname="SerfFinding", kind="{kind}"' for kind in reported])
+
+
+@pytest.mark.parametrize("labels", [{"service": "db"}, {"service": "serf-http", "exported_service": "db"}],
+                         ids=["plain", "through a ServiceMonitor"])
+def test_a_service_without_a_healthy_instance_raises_an_alert_with_its_name(tmp_path, labels):
+    other = {name: value.replace("db", "web") for name, value in labels.items()}
+    inputs = [*on_all_pods("serf_service_instances", 2, **labels), *on_all_pods("serf_service_instances", 2, **other),
+              *on_all_pods("serf_service_healthy_instances", "2x23 0x5", **labels),
+              *on_all_pods("serf_service_healthy_instances", 1, **other)]
+    check_alerts(tmp_path, inputs, ['alertname="SerfServiceDown", service="db"'])
+
+
+@pytest.mark.parametrize("instances, healthy", [(0, [0, 0, 0]), (1, ["1x9 0 1x20"] * 3), (2, [0, 2, 2])],
+                         ids=["in maintenance", "restarted", "one isolated observer"])
+def test_a_service_that_is_not_down_raises_no_alert(tmp_path, instances, healthy):
+    inputs = [series("serf_service_healthy_instances", value, pod, FAMILIES[0], service="db")
+              for pod, value in zip(PODS, healthy)]
+    check_alerts(tmp_path, inputs + on_all_pods("serf_service_instances", instances, service="db"), [])
+
+
+def test_a_job_that_keeps_failing_raises_an_alert(tmp_path):
+    inputs = [series("serf_job_failing", value, "serf-0", FAMILIES[0], name=name)
+              for name, value in (("backup", 1), ("recovered", "0x9 1 0x20"), ("report", 0))]
+    check_alerts(tmp_path, inputs, ['alertname="SerfJobFailing", name="backup"'])
+
+
+@pytest.mark.parametrize("kind", ["events-missed", "events-dropped"])
+def test_lost_events_raise_an_alert_before_their_finding_clears(tmp_path, kind):
+    inputs = [series("serf_findings", "0x5 1x9 0x15", "serf-0", FAMILIES[0], kind=kind)]
+    check_alerts(tmp_path, inputs, [f'alertname="SerfEventsMissed", kind="{kind}"'])
+
+
+@pytest.mark.parametrize("flapping, expected", [(0, []), ("0x9 1x20", ['alertname="SerfMembersFlap"'])],
+                         ids=["one partition", "one member, repeatedly"])
+def test_flapping_takes_repeated_failures_of_one_member(tmp_path, flapping, expected):
+    inputs = on_all_pods("serf_member_flaps_total", "0x9 5x20") + on_all_pods("serf_findings", flapping, kind="flapping")
+    check_alerts(tmp_path, inputs, expected)
+
+
+@pytest.mark.parametrize("job, up, agent, minute, fires", [
+    ("shop", "1x9 0x90", "1x9 stale", 20, True),
+    ("shop", "1x9 0x90", "1x9 stale", 90, True),
+    ("shop", "1x9 stale", "1x9 stale", 20, True),
+    ("shop", "1x9 stale", "1x9 stale", 90, False),
+    ("shop", "1x16 0 0 0 1x9", "1x16 stale _ _ 1x9", 19, False),
+    ("serf", "0x90", "_", 20, True),
+    ("nginx", "0x90", "_", 20, False),
+], ids=["down", "still down", "targets gone", "removed long ago", "restarted", "never up", "another program"])
+def test_a_cluster_without_any_agent_raises_an_alert(tmp_path, job, up, agent, minute, fires):
+    inputs = on_all_pods("up", up, job=job) + on_all_pods("serf_build_info", agent, job=job, version="1")
+    check_alerts(tmp_path, inputs, ['alertname="SerfAgentsDown"'] * fires, minute, "30s")
 
 
 @pytest.mark.parametrize("alive, failed, fires", [
@@ -99,3 +171,12 @@ def test_the_rules_for_plain_prometheus_need_only_job_and_instance(tmp_path, see
               for name, labels, value in (("serf_build_info", "", 1), ("serf_members", ', status="alive"', alive))]
     complaint = alerts_at_the_end(tmp_path, inputs, "SerfClusterSplit", [], PLAIN_RULES)
     assert "A member of serf sees 1 alive" in complaint if fires else not complaint, complaint
+
+
+def test_the_dashboard_counts_each_pod_once(tmp_path):
+    panels = json.loads(RULES.with_name("dashboard.json").read_text("utf-8"))["panels"]
+    queries = {panel["title"]: panel["targets"][0]["expr"].replace("$namespace", "default").replace("$job", "serf")
+               for panel in panels}
+    check_query(tmp_path, cluster((3, 3, 3)), queries["Agents scraped"], {"": 3})
+    check_query(tmp_path, cluster((3, 3, 3)), queries["Live members seen by each agent"],
+                {f'agent="{pod}"': 3 for pod in PODS})

@@ -15,12 +15,10 @@ from test_chart import CHART, FLAVORS
 from test_manifests import check_target_ports, workload
 from tool_server import ToolServer
 
-RELEASES = ("d6be942", "a73f681", "650be7f")
-# Changes since the last release: the budget ignores the pods of Jobs, the rotation job offers no services, a
-# custom gossip port is advertised, and the alerts have tests of their own.
-CORRECTED = re.compile(r"PodDisruptionBudget/.*/matchExpressions/.*|CronJob/.*/SERF_AGENT_SERVICES/.*|"
-                       r"PrometheusRule/.*/(annotations/\w+|rules/[29]/expr)")
-ADVERTISED = re.compile(r".*/env/SERF_(POD_IP|AGENT_ADVERTISE)/.*")
+RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1")
+# Changes since the last release: the agent has a CPU limit, and two alerts are corrected. New alerts follow the old
+# ones, so that a patch can still address those by index.
+CORRECTED = re.compile(r".*/resources/limits/cpu|PrometheusRule/.*/rules/([39]/(expr|annotations/\w+)|1\d/.*)")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
@@ -44,15 +42,19 @@ def flattened(text):
     return found
 
 
-def without_captions(item):
-    return {key: value for key, value in item.items() if key not in ("title", "description", "legendFormat")}
-
-
 def rendered(chart, *words):
-    """The dashboard's captions may be reworded, but its UID, panels and queries are compared."""
+    """Of the dashboard, only the UID is compared."""
     objects = flattened(must("helm", "template", "my", chart, "--namespace=prod", *words))
-    return {path: json.loads(value, object_hook=without_captions) if path.endswith("-dashboard/data/serf.json") else value
+    return {path: json.loads(value)["uid"] if path.endswith("-dashboard/data/serf.json") else value
             for path, value in objects.items()}
+
+
+def test_links_to_the_dashboard_keep_their_panels_and_variables(released):
+    def targets_of_links(directory):
+        dashboard = json.loads((directory / "helm/serf/files/dashboard.json").read_text("utf-8"))
+        return {*((panel["id"], panel["title"]) for panel in dashboard["panels"]),
+                *(variable["name"] for variable in dashboard["templating"]["list"])}
+    assert targets_of_links(released[RELEASES[-1]]) <= targets_of_links(DIRECTORY)
 
 
 @pytest.fixture(scope="module")
@@ -70,8 +72,7 @@ def test_released_values_make_the_same_objects(released, present, flavor):
         words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVORS[flavor]]
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
         assert not {path: (then.get(path), now.get(path)) for path in {*then, *now}
-                    if then.get(path) != now.get(path) and not CORRECTED.fullmatch(path)
-                    and not ("gossip.port" in " ".join(words) and ADVERTISED.fullmatch(path))}
+                    if then.get(path) != now.get(path) and not CORRECTED.fullmatch(path)}
 
 
 def check_that_each_can_replace_the_other(old, new):

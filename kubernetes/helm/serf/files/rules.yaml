@@ -40,13 +40,14 @@ groups:
           description: >-
             They were killed before they could leave, or are unreachable. `serf members -status=failed`
             lists them, and `serf force-leave` removes one that will not return.
+      # serf_member_flaps_total counts all members together, so a single partition would look like many flaps.
       - alert: SerfMembersFlap
-        expr: max by (namespace, job) (increase(serf_member_flaps_total[30m])) > 3
+        expr: max by (namespace, job) (serf_findings{kind="flapping"}) > 0
         labels:
           severity: warning
         annotations:
-          summary: Members of {{ $labels.namespace }}/{{ $labels.job }} keep failing and rejoining within a minute.
-          description: Look for packet loss, or for members that are short of CPU.
+          summary: A member of {{ $labels.namespace }}/{{ $labels.job }} has failed and rejoined several times.
+          description: "`serf status -all` names it. Look for crashes, a shortage of CPU, or an unreliable network."
       - alert: SerfMemberSlow
         expr: max by (namespace, job, pod) (serf_memberlist_health_score) > 2
         for: 10m
@@ -91,15 +92,56 @@ groups:
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} can't write its {{ $labels.file }} file."
           description: A restart would lose the latest changes. /health/ready and the log give the reason.
+      # Every kind of finding, except maintenance and those that have an alert of their own.
       - alert: SerfFinding
         expr: >-
-          max by (namespace, job, kind)
-          (serf_findings{kind=~"name-taken|address-taken|key-differs|udp-blocked|handler-hangs|clock-off"}
-          or serf_findings{kind=~"tcp-blocked|mtu-black-hole|indirect-only|packet-loss"}
-          or serf_findings{kind=~"advertise-unreachable|address-family|not-listed|restarting|descriptor-limit"}) > 0
+          max by (namespace, job, kind) (serf_findings{kind!="maintenance",
+          kind!~"cut-off|failed|failed-together|flapping|queue-long|label-differs|plaintext-accepted|file-unsaved",
+          kind!~"service-down|job-failing|events-missed|events-dropped"}) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: An agent of {{ $labels.namespace }}/{{ $labels.job }} reports a problem of the kind {{ $labels.kind }}.
           description: "`serf status -all` says what is wrong, where, and how to correct it."
+      # Instances in maintenance are not counted. If the target has a label `service` too, as with a ServiceMonitor,
+      # Prometheus renames the agent's to exported_service.
+      - alert: SerfServiceDown
+        expr: >-
+          max by (namespace, job, service) (label_replace(
+          serf_service_healthy_instances and serf_service_instances > 0,
+          "service", "$1", "exported_service", "(.+)")) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: Service {{ $labels.service }} of {{ $labels.namespace }}/{{ $labels.job }} has no healthy instance.
+          description: Its instances fail their checks, or their members are gone. `serf status -all` says which.
+      - alert: SerfJobFailing
+        expr: max by (namespace, job, name) (serf_job_failing) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Job {{ $labels.name }} of {{ $labels.namespace }}/{{ $labels.job }} keeps failing.
+          description: "`serf status -all` says on which members. The output of their `serf watch` has the reason."
+      - alert: SerfEventsMissed
+        expr: max by (namespace, job, kind) (serf_findings{kind=~"events-missed|events-dropped"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A member of {{ $labels.namespace }}/{{ $labels.job }} has lost user events ({{ $labels.kind }}).
+          description: "`serf status -all` names it. Send the events again, or repeat their work on that member."
+      # A cluster is a scrape job that has had an agent, or that is named serf. If its targets are gone too, it may have
+      # been removed on purpose, so the alert ends after an hour.
+      - alert: SerfAgentsDown
+        expr: >-
+          group by (namespace, job) (up{job="serf"} or last_over_time(serf_build_info[1h])
+          or up and on (namespace, job) last_over_time(serf_build_info[1d]))
+          unless group by (namespace, job) (serf_build_info)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: No agent of {{ $labels.namespace }}/{{ $labels.job }} is up.
+          description: The agents are down, or Prometheus cannot reach them. No other alert of this cluster can fire.
