@@ -1,0 +1,47 @@
+# Publishes a release when a version tag, such as v1.2.3, is pushed. `make dist` builds everything, and fails if the tag
+# is not the version in meson.build. The image goes to ghcr.io/OWNER/REPOSITORY, and the files to a GitHub release.
+name: release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+
+permissions:
+  contents: write # to create the release
+  packages: write # to push the image
+
+jobs:
+  release:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+
+      - name: Name the image
+        run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"
+
+      # Packages built on Debian 12 also install on 13. It has no kubectl, so the container gets the runner's.
+      # --privileged lets podman assemble the image. The copy belongs to root, because git refuses another user's.
+      - name: make dist
+        run: |
+          docker run --rm --privileged --init --env IMAGE --env LANG=C.UTF-8 \
+            --volume "$GITHUB_WORKSPACE:/checkout" --volume "$(command -v kubectl):/usr/local/bin/kubectl:ro" \
+            debian:12 sh -ec '
+              apt-get update -qq
+              DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends make git
+              cp -R /checkout /cserf
+              cd /cserf
+              make dist
+              cp -R dist /checkout/'
+
+      # The image comes first, so that published manifests never refer to a missing image.
+      - name: Upload
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          skopeo login --username "$GITHUB_ACTOR" --password-stdin "${IMAGE%%/*}" <<<"$GH_TOKEN"
+          skopeo copy --all "oci-archive:dist/release/cserf-image-${IMAGE##*:}.oci.tar" "docker://$IMAGE"
+          gh release create "$GITHUB_REF_NAME" --verify-tag --title "cserf ${IMAGE##*:}" \
+            --notes-file dist/release-notes.md dist/release/*
