@@ -1,18 +1,24 @@
 # The entry point for everything. Meson does the build (meson.build) and tools/ does the rest, so each
 # target is a few short commands. `make help` prints the "##" comments under the "##@" headings.
 .DEFAULT_GOAL := build
-.PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart \
+.PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart dist \
     format lint test-packaging test-asan test-all release-check bench fuzz soak sim-search bed-search mutate proof screenshot
 
-# Debian's programs come first, because another Python in the PATH would lack the modules.
-MESON := $(or $(wildcard /usr/bin/meson),meson)
-PYTHON := $(or $(wildcard /usr/bin/python3),python3)
+# On Debian, its own programs come first, because another Python in the PATH would lack the modules.
+debian_bin := $(shell grep -qsx ID=debian /etc/os-release && command -v apt-get >/dev/null && echo /usr/bin)
+export MESON := $(or $(wildcard $(debian_bin:=/meson)),meson)
+PYTHON := $(or $(wildcard $(debian_bin:=/python3)),python3)
 N ?= 5
 T ?= 60
 ARCH ?= native
 c_files = $(shell git ls-files '*.c' '*.h')
 search_seconds = $(if $(filter command line,$(origin T)),$(T),600)
 test_packages = build cluster test
+
+impossible := $(shell ARCH='$(ARCH)' tools/check-system $(or $(MAKECMDGOALS),build))
+ifneq ($(impossible),)
+$(error cannot make $(impossible) on this system)
+endif
 
 # When root works in another user's checkout, as in `sudo make image`, that user gets the new files.
 ifeq ($(shell [ "$$(id -u)" -eq 0 ] && [ "$$(stat -c %u .)" -ne 0 ] && echo yes),yes)
@@ -41,21 +47,21 @@ test: ## unit tests, simulations and every feature with real agents, in about te
 up: ## start a local cluster of five replicas behind one service address
 	@tools/install-packages build cluster
 	@$(MAKE) --no-print-directory build
-	@tools/cluster up
+	@$(PYTHON) tools/cluster up
 
 demo: ## tour the local cluster: a join, an event, a crash and a network partition
 	@tools/install-packages build cluster
 	@$(MAKE) --no-print-directory build
-	@tools/cluster demo
+	@$(PYTHON) tools/cluster demo
 
 down: ## stop the local cluster
-	@tools/cluster down
+	@$(PYTHON) tools/cluster down
 
 install: build ## install under PREFIX (/usr/local), staged in DESTDIR
 	@PREFIX="$(PREFIX)" SYSCONFDIR="$(SYSCONFDIR)" DESTDIR="$(DESTDIR)" tools/install-built
 
 clean: ## stop the local cluster and remove everything that was built
-	@if command -v python3 >/dev/null; then tools/cluster down; fi
+	@if [ -d build/cluster ]; then $(PYTHON) tools/cluster down; fi
 	@rm -rf build build-asan build-tsan build-fuzz build-release build-release-* build-deb dist
 
 help: ## show this list
@@ -65,25 +71,25 @@ help: ## show this list
 ##@ Local cluster
 
 scale: ## change the number of replicas: make scale N=8
-	@tools/cluster scale $(N)
+	@$(PYTHON) tools/cluster scale $(N)
 
 members: ## list the members, as one replica sees them
-	@tools/cluster members
+	@$(PYTHON) tools/cluster members
 
 logs: ## print the logs of all replicas, and follow them on a terminal
-	@tools/cluster logs
+	@$(PYTHON) tools/cluster logs
 
 ##@ Release artifacts
 
-release: ## the static, stripped binary, dist/serf; cross-compile with ARCH=arm64 or ARCH=armhf
-	@tools/install-packages build $(if $(filter-out native,$(ARCH)),cross)
+release: ## the static, stripped binary, dist/serf; cross-compile with ARCH=amd64, arm64 or armhf
+	@tools/install-packages build $(addprefix cross-,$(filter-out native,$(ARCH)))
 	@tools/build-release $(ARCH)
 
 deb: ## the Debian packages, in dist/
 	@tools/install-packages build package
 	@tools/build-deb
 
-image: ## the container images, built by podman without a registry; needs root; also ARCH=arm64
+image: ## the container images, built by podman without a registry; needs root; also ARCH=amd64 or arm64
 	@tools/install-packages container
 	@tools/build-image $(ARCH)
 
@@ -97,6 +103,11 @@ manifests: ## dist/serf.yaml for `kubectl apply -f`: make manifests IMAGE=regist
 
 chart: ## the packaged Helm charts, in dist/; also takes IMAGE=
 	@tools/build-manifests chart "$(or $(IMAGE),cserf)"
+
+dist: ## everything that a release publishes, in dist/release: make dist IMAGE=registry.example/cserf
+	@tools/install-packages build cross image container package
+	@command -v kubectl >/dev/null || tools/install-kubernetes-tools kubectl
+	@tools/build-dist "$(or $(IMAGE),cserf)"
 
 ##@ Development
 
@@ -120,7 +131,7 @@ test-asan: ## the unit tests and real agents under the address, undefined behavi
 	@$(PYTHON) tools/run-tests sanitizers
 
 test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; up to 90 minutes
-	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross
+	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
 	@tools/install-kubernetes-tools --optional
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."
 	@TEST_ALL=1 $(PYTHON) tools/run-tests all

@@ -47,6 +47,7 @@ def tree(place):
     (path / "tools").mkdir(parents=True)
     for name in ("Makefile", "tools/install-built", "tools/restore-owner"):
         shutil.copy(ROOT / name, path / name)
+    add_tool(path, "check-system")
     add_tool(path, "install-packages")
     (path / "meson.build").write_text(MESON, "utf-8")
     (path / "small.c").write_text("int main(void)\n{\n    return 0;\n}\n", "utf-8")
