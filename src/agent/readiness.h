@@ -1,8 +1,9 @@
 /* Decides whether the agent is ready, for /health/ready (docs/monitoring.md).
  *
- * An agent becomes ready when it has met another member, or when discovery has shown that it is the
- * first one. It then stays ready until it leaves, even if it loses the others, so that a network
- * partition does not remove every pod from its Service. */
+ * An agent becomes ready when it has met another member, when discovery has shown that it is the
+ * first one, or when it is a seed node whose other seeds are down. It then stays ready until it
+ * leaves, even if it loses the others, so that a network partition does not remove every pod from
+ * its Service. */
 #ifndef AGENT_READINESS_H
 #define AGENT_READINESS_H
 
@@ -25,9 +26,8 @@ void readiness_on_members(struct readiness *readiness, const char *node_name,
 const char *readiness_check(struct readiness *readiness, const struct lifecycle *lifecycle,
                             const struct mdns *mdns);
 
-/* Returns the current state, in constant time. Unlike readiness, it does not latch. The list of an
- * agent that is rightly alone is usable: it has no seed nodes, they lead only to itself, or all
- * other members have left. */
+/* Returns serf_member_list_state, once the discovery that the core does not see has ended: the joins
+ * at startup, and mDNS. */
 enum member_list_state readiness_member_list(struct readiness *readiness,
                                              const struct lifecycle *lifecycle,
                                              const struct mdns *mdns);

@@ -168,6 +168,7 @@ static void shrink_received(struct serf *serf)
 
 static void member_joined(struct serf *serf, uint32_t member)
 {
+    serf->list_trust.has_met |= member != serf->core.self;
     reconnect_member_joined(serf, member);
     seed_members_member_joined(serf, member);
     members_handle_join(serf, member);
@@ -326,6 +327,9 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         break;
     case TIMER_OVERLAY_REPAIR:
         overlay_repair_timer(serf);
+        break;
+    case TIMER_LEASE:
+        leases_timer(serf, timer);
         break;
     default:
         swim_fire(serf->swim, timer);

@@ -119,6 +119,7 @@ uint32_t leave_start(struct serf *serf)
     name_conflict_stop(serf);
     reconnect_stop(serf);
     joins_stop(serf);
+    leases_leave(serf);
     swim_prepare_leave(serf->swim);
     serf->commands.leave = command;
     /* The departure follows the intent after a gossip interval, so that no peer receives them in

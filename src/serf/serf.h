@@ -20,6 +20,8 @@
 #define SERF_SERF_H
 
 #include "intern.h"
+#include "lease_request.h"
+#include "member_list_state.h"
 #include "swim_config.h"
 
 enum {
@@ -227,6 +229,11 @@ uint32_t serf_set_tags(struct serf *serf, uint64_t now, const struct tag *tags, 
 /* Changes the advertised address. It has no effect once the member is leaving. */
 void serf_set_address(struct serf *serf, uint64_t now, const struct endpoint *address);
 
+/* Asks the live members for their votes on a lease (leases.h). The command ends within
+ * LEASE_ROUND_NS, and its count is an enum lease_result. It fails if the request is invalid, or if
+ * the member is leaving and the request is not a release. */
+uint32_t serf_lease(struct serf *serf, uint64_t now, const struct lease_request *request);
+
 /* --- user events and queries (Serf specification, sections 4 and 5) --- */
 
 enum { USER_EVENT_SIZE_MAX = 9216 }; /* the highest allowed user_event_size_limit */
@@ -377,6 +384,9 @@ void serf_retry_join(struct serf *serf, uint64_t now, const struct span *address
 /* Returns whether, in several attempts in a row, every seed address has led back to the local
  * member. It is then probably the first member of its cluster. */
 bool serf_found_only_self(const struct serf *serf);
+
+/* Returns whether the member list may be trusted (list_trust.h), in constant time. */
+enum member_list_state serf_member_list_state(const struct serf *serf);
 
 /* A seed address at which an agent answers that is not in this cluster (seed_members.h). */
 struct foreign_seed {

@@ -173,6 +173,7 @@ void stream_report_join(struct swim *swim, const struct swim_stream *stream, con
                  .ok = !error,
                  .self = stream->push_pull.reached_self,
                  .refused = error && stream->stage != STREAM_STAGE_CONNECTING,
+                 .silent = error && !timer_armed(&stream->timer) && stream->reader.raw.size == 0,
                  .new_members = stream->push_pull.new_members,
                  .first_member = error ? MEMBER_NONE : first_listed_member(swim, stream),
                  .error = span_text(error),

@@ -1,14 +1,14 @@
 /* Whether the absence of a member from an agent's list means anything.
  *
- * The agent decides this (readiness.h) and reports it to RPC clients, so that DNS, `serf render` and
- * `serf watch -first` distrust the same lists. */
+ * The core decides this (list_trust.h), and the agent reports it to its clients, so that DNS,
+ * templates, owners and jobs distrust the same lists. */
 #ifndef WIRE_MEMBER_LIST_STATE_H
 #define WIRE_MEMBER_LIST_STATE_H
 
 enum member_list_state {
     MEMBER_LIST_USABLE,
     MEMBER_LIST_NOT_JOINED, /* it is still looking for its seed nodes or its former peers */
-    MEMBER_LIST_ISOLATED,   /* it has lost contact with all other members */
+    MEMBER_LIST_ISOLATED,   /* it has lost all other members, or has stopped waiting for them */
 };
 
 /* The key in the "agent" section of the RPC statistics. It is absent while the list is usable. */

@@ -77,6 +77,7 @@ struct join {
     uint32_t new_members; /* live members that they introduced */
     uint32_t skipped;     /* addresses not contacted because they belong to known members */
     bool refused;         /* a peer accepted the connection, but the push/pull failed */
+    bool rejected;        /* the same, other than by a timeout without any response */
 };
 
 struct joins {

@@ -374,6 +374,7 @@ static void attempt_ended(struct serf *serf, const struct join *join)
                      join->reached == join->contact_count && !join_has_unresolved(join);
     record_failure(serf, join);
     state->self_only_attempts = only_self ? state->self_only_attempts + 1 : 0;
+    list_trust_attempt_ended(serf, join);
     if (join->peers > 0 || join->reached == 0)
         state->quiet_until = 0;
     if (join->reached > 0) {

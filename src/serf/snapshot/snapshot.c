@@ -169,6 +169,7 @@ static enum line_verdict set_peer(struct snapshot *snapshot, struct span name,
     }
     snapshot->peers[snapshot->peer_count] = (struct snapshot_peer){atom, *endpoint, failed_at};
     hash_index_insert(&snapshot->index, atom->hash, snapshot->peer_count++);
+    snapshot->left_a_cluster &= snapshot->peer_count == 1; /* the first is the local member */
     return LINE_TAKEN;
 }
 
@@ -350,6 +351,7 @@ static enum line_verdict read_line(struct snapshot *snapshot, struct span line, 
             return LINE_TAKEN;
         }
         snapshot->peers_forgotten = snapshot->peer_count;
+        snapshot->left_a_cluster |= snapshot->peer_count > 1;
         forget_all(snapshot);
         return LINE_TAKEN;
     }

@@ -87,6 +87,7 @@ struct snapshot {
     uint32_t seed_count;
     uint32_t leaves_ignored;            /* "leave" lines skipped because of rejoin_after_leave */
     uint32_t peers_forgotten;           /* by the last "leave" line, including the local member */
+    bool left_a_cluster;                /* a "leave" line forgot peers, and none came after it */
     uint32_t bad_lines, first_bad_line; /* skipped as malformed; lines count from 1 */
     size_t complete_bytes;              /* anything after this offset is a torn write */
     bool newline_missing;               /* a newline must be added there before appending */

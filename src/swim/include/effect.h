@@ -259,6 +259,7 @@ struct effect {
             bool ok;
             bool self;            /* the address led back to the local member */
             bool refused;         /* it failed after the connection was established */
+            bool silent;          /* it timed out without any response */
             uint32_t new_members; /* members that joined, returned or moved through it */
             /* The first member in the reply, or MEMBER_NONE. A cserf member lists itself first. */
             uint32_t first_member;

@@ -436,6 +436,12 @@ bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct 
     return false;
 }
 
+enum member_list_state serf_member_list_state(const struct serf *serf)
+{
+    (void)serf;
+    return MEMBER_LIST_USABLE;
+}
+
 bool serf_found_only_self(const struct serf *serf)
 {
     (void)serf;

@@ -1,0 +1,64 @@
+/* The state of the member list (see list_trust.h). */
+#include "list_trust.h"
+
+#include "serf_internal.h"
+
+#include <assert.h>
+
+void list_trust_attempt_ended(struct serf *serf, const struct join *join)
+{
+    assert(join->purpose == JOIN_ATTEMPT);
+    struct list_trust *trust = &serf->list_trust;
+    if (join->peers > 0 || join->rejected) {
+        trust->is_silent = trust->reached_self = false;
+        return;
+    }
+    if (!trust->is_silent)
+        trust->silent_since = serf->core.now;
+    trust->is_silent = true;
+    trust->reached_self |= join->reached > 0;
+    if (trust->is_first || trust->seeds_are_down)
+        return;
+    trust->is_first = serf_found_only_self(serf);
+    trust->seeds_are_down = !trust->is_first && trust->reached_self &&
+                            serf->core.now - trust->silent_since >= LIST_TRUST_WAIT_NS;
+}
+
+/* An isolated member declares the others failed one by one, which takes minutes in a large cluster.
+ * Its list is wrong from the first of them, so isolation has to be recognized before that. */
+static bool is_losing_contact(const struct serf *serf)
+{
+    const struct member_table *table = &serf->core.table;
+    return swim_metrics(serf->swim)->probes_unanswered >= PROBES_UNANSWERED_ISOLATED ||
+           (table->state_count[NODE_SUSPECT] > 0 && table->state_count[NODE_ALIVE] <= 1);
+}
+
+static bool lists_other_members_as_present(const struct serf *serf)
+{
+    const struct member_table *table = &serf->core.table;
+    uint32_t gone = table->status_count[STATUS_FAILED] + table->status_count[STATUS_LEFT];
+    bool has_left = member_at(table, serf->core.self)->status == STATUS_LEFT;
+    return table->serf_count - gone > (has_left ? 0U : 1U);
+}
+
+static enum member_list_state state_before_meeting(const struct serf *serf)
+{
+    const struct list_trust *trust = &serf->list_trust;
+    if (trust->seeds_are_down)
+        return MEMBER_LIST_ISOLATED;
+    if (serf->retry_join.seeds.count > 0 && !trust->is_first)
+        return MEMBER_LIST_NOT_JOINED;
+    if (!trust->left_a_cluster && !serf_is_rejoining(serf))
+        return MEMBER_LIST_USABLE;
+    return serf->core.now - serf->started < LIST_TRUST_WAIT_NS ? MEMBER_LIST_NOT_JOINED
+                                                               : MEMBER_LIST_ISOLATED;
+}
+
+enum member_list_state serf_member_list_state(const struct serf *serf)
+{
+    if (lists_other_members_as_present(serf))
+        return is_losing_contact(serf) ? MEMBER_LIST_ISOLATED : MEMBER_LIST_USABLE;
+    if (serf->core.table.status_count[STATUS_FAILED] > 0)
+        return MEMBER_LIST_ISOLATED;
+    return serf->list_trust.has_met ? MEMBER_LIST_USABLE : state_before_meeting(serf);
+}

@@ -1,0 +1,42 @@
+/* Decides whether the member list may be trusted (enum member_list_state). DNS, templates, owners
+ * and jobs all follow this one rule.
+ *
+ * A member that has met another one is isolated while it is losing contact with all of them, or
+ * lists only failed ones. A member that has met none since it started may act alone only if it has
+ * no reason to expect others. It has such a reason if it has seed addresses that lead elsewhere, or
+ * if its snapshot shows that it was in a cluster.
+ *
+ * Waiting for the others forever would turn the loss of one machine into an outage. So after
+ * LIST_TRUST_WAIT_NS, a member that the others would come to, because it is a seed node or has no
+ * seeds, counts as isolated. Any other keeps waiting, and so does one that a seed node refuses: its
+ * cluster may well be running without it. */
+#ifndef SERF_LIST_TRUST_H
+#define SERF_LIST_TRUST_H
+
+#include "member_list_state.h"
+#include "time_units.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct join;
+struct serf;
+
+/* Twice the default reconnect interval, in which the peers of a restarted member find it. */
+#define LIST_TRUST_WAIT_NS NANOSECONDS_PER_MINUTE
+
+struct list_trust {
+    bool left_a_cluster; /* a previous instance did, and has met no member since */
+    bool has_met;        /* another member, since the start */
+    bool is_first;       /* the seed addresses have led only to this member */
+    bool seeds_are_down; /* this is a seed node, and the others have stayed silent */
+
+    /* The current series of join attempts that no other agent has answered or refused. */
+    bool is_silent, reached_self;
+    uint64_t silent_since;
+};
+
+/* Takes the result of a JOIN_ATTEMPT, after retry_join has counted it. */
+void list_trust_attempt_ended(struct serf *serf, const struct join *join);
+
+#endif

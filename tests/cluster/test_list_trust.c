@@ -1,0 +1,153 @@
+/* When a member that has met no other may act on its member list. */
+#include "list_trust.h"
+#include "virtual_network.h"
+
+#include "unit_test.h"
+
+static struct network *network;
+
+static int begin(void **state)
+{
+    (void)state;
+    network = network_new(7);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    network_free(network);
+    return 0;
+}
+
+static void search(struct host *host, const char *first, const char *second)
+{
+    const struct span addresses[] = {span_text(first), span_text(second)};
+    const struct retry_join options = {.interval = SECONDS(30)};
+    serf_retry_join(host->serf, network->now, addresses, second ? 2 : 1, &options);
+    host_drain(network, host);
+}
+
+static enum member_list_state state_after(const struct host *host, uint64_t seconds)
+{
+    network_run(network, SECONDS(seconds));
+    return serf_member_list_state(host->serf);
+}
+
+static struct host *start_with_snapshot(uint32_t number, const char *name)
+{
+    struct serf_config config = network_config();
+    config.record = true;
+    return network_start(network, number, name, &config);
+}
+
+static struct host *reboot(struct host *host, bool graceful)
+{
+    if (graceful) {
+        host_leave(network, host);
+        network_run(network, SECONDS(5));
+    }
+    network_kill(network, host);
+    return start_with_snapshot(0, "a");
+}
+
+TEST_F(a_member_that_expects_no_others_trusts_its_list, begin, end)
+{
+    struct host *standalone = start_with_snapshot(0, "a");
+    struct host *first = network_start(network, 1, "b", NULL);
+    search(first, "10.0.0.2", NULL);
+    assert_int_equal(state_after(standalone, 0), MEMBER_LIST_USABLE);
+    assert_int_equal(state_after(first, 0), MEMBER_LIST_NOT_JOINED);
+    assert_int_equal(state_after(first, 3), MEMBER_LIST_USABLE);
+    assert_int_equal(state_after(first, 300), MEMBER_LIST_USABLE);
+    assert_int_equal(state_after(reboot(standalone, true), 0), MEMBER_LIST_USABLE);
+}
+
+TEST_F(a_seed_node_whose_other_seeds_are_down_is_isolated_until_it_meets_a_member, begin, end)
+{
+    struct host *host = network_start(network, 0, "a", NULL);
+    search(host, "10.0.0.1", "10.0.0.2");
+    assert_int_equal(state_after(host, 55), MEMBER_LIST_NOT_JOINED);
+    assert_int_equal(state_after(host, 15), MEMBER_LIST_ISOLATED);
+    search(host, "nobody.example", NULL);
+    assert_int_equal(state_after(host, 300), MEMBER_LIST_ISOLATED);
+    search(host, "10.0.0.1", NULL);
+    assert_int_equal(state_after(host, 300), MEMBER_LIST_ISOLATED);
+    struct host *peer = network_start(network, 1, "b", NULL);
+    search(peer, "10.0.0.1", NULL);
+    assert_int_equal(state_after(host, 5), MEMBER_LIST_USABLE);
+    host_leave(network, peer);
+    assert_int_equal(state_after(host, 100), MEMBER_LIST_USABLE);
+}
+
+TEST_F(a_seed_node_that_hangs_or_does_not_resolve_counts_as_down, begin, end)
+{
+    struct host *beside_hung = network_start(network, 0, "a", NULL);
+    network_start(network, 1, "b", NULL)->paused = true;
+    struct host *beside_unknown = network_start(network, 2, "c", NULL);
+    search(beside_hung, "10.0.0.1", "10.0.0.2");
+    search(beside_unknown, "10.0.0.3", "nobody.example");
+    assert_int_equal(state_after(beside_hung, 80), MEMBER_LIST_ISOLATED);
+    assert_int_equal(state_after(beside_unknown, 0), MEMBER_LIST_ISOLATED);
+}
+
+TEST_F(a_member_that_is_not_a_seed_node_keeps_waiting, begin, end)
+{
+    struct host *host = start_with_snapshot(0, "a");
+    struct host *seed = network_start(network, 1, "b", NULL);
+    search(host, "10.0.0.2", NULL);
+    assert_int_equal(state_after(host, 5), MEMBER_LIST_USABLE);
+    network_kill(network, seed);
+    search(reboot(host, false), "10.0.0.2", NULL);
+    assert_int_equal(state_after(host, 600), MEMBER_LIST_NOT_JOINED);
+}
+
+TEST_F(a_seed_node_that_another_one_refuses_keeps_waiting, begin, end)
+{
+    struct serf_config labeled = network_config();
+    labeled.swim.label = span_text("other");
+    struct host *host = network_start(network, 0, "a", NULL);
+    network_start(network, 1, "b", &labeled);
+    search(host, "10.0.0.1", "10.0.0.2");
+    assert_int_equal(state_after(host, 600), MEMBER_LIST_NOT_JOINED);
+}
+
+static struct host *start_pair(void)
+{
+    struct host *host = start_with_snapshot(0, "a");
+    host_join(network, network_start(network, 1, "b", NULL), "10.0.0.1");
+    network_run(network, SECONDS(5));
+    return host;
+}
+
+TEST_F(a_member_that_was_in_a_cluster_waits_for_it_after_each_restart, begin, end)
+{
+    for (int graceful = 0; graceful < 2; graceful++) {
+        struct host *host = start_pair();
+        network_kill(network, &network->hosts[1]);
+        for (int reboots = 0; reboots < 3; reboots++)
+            assert_int_equal(state_after(reboot(host, graceful), 50), MEMBER_LIST_NOT_JOINED);
+        assert_int_equal(state_after(host, 15), MEMBER_LIST_ISOLATED);
+        assert_int_equal(state_after(host, 600), MEMBER_LIST_ISOLATED);
+        network_kill(network, host);
+    }
+}
+
+TEST_F(leading_only_to_itself_does_not_end_the_wait_for_the_former_cluster, begin, end)
+{
+    struct host *host = reboot(start_pair(), true);
+    search(host, "10.0.0.1", NULL);
+    assert_int_equal(state_after(host, 10), MEMBER_LIST_NOT_JOINED);
+    host_join(network, &network->hosts[1], "10.0.0.1");
+    assert_int_equal(state_after(host, 1), MEMBER_LIST_USABLE);
+}
+
+TEST_F(the_last_member_to_leave_does_not_wait_after_its_restart, begin, end)
+{
+    struct host *host = reboot(start_pair(), true);
+    host_join(network, host, "10.0.0.2");
+    network_run(network, SECONDS(5));
+    host_leave(network, &network->hosts[1]);
+    network_run(network, SECONDS(10));
+    assert_int_equal(state_after(reboot(host, true), 0), MEMBER_LIST_USABLE);
+}
