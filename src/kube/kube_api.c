@@ -3,38 +3,30 @@
  * Connections are not reused: requests are about half a minute apart, and an idle connection would
  * have to be monitored and replaced when the token changes.
  *
- * A request goes through these steps: read the files, resolve the name, connect, TLS handshake,
- * send, receive. Any step can end it by calling finish() or fail(), which must be the last thing it
- * does, because the callback may free the whole client. */
+ * A request waits for any Retry-After delay, reads the files, and then becomes an HTTP exchange.
+ * finish() must be the last thing that a step does, because the callback may free the whole client. */
 #include "kube_api.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
-#include "endpoint.h"
 #include "files.h"
-#include "http_response.h"
+#include "http_exchange.h"
 #include "list.h"
 #include "resolver.h"
-#include "connection.h"
 #include "time_units.h"
-#include "tls_client.h"
 
 #define DEFAULT_TIMEOUT_NS (10 * NANOSECONDS_PER_S)
-/* How long a closed connection lingers to deliver the TLS close_notify. */
-#define LINGER_NS (2 * NANOSECONDS_PER_S)
 
 enum {
-    ADDRESSES_MAX = 8,    /* addresses of the server that are tried */
     HEAD_SIZE_MAX = 1024, /* of the request headers, excluding path and token */
 };
 
 struct request {
     struct request *next, **link;
     struct kube_api *api;
-    struct loop_timer timer; /* first starts the request, then enforces the timeout */
-    bool started;
+    struct loop_timer timer; /* starts the request */
     kube_done *done;
     void *context;
     struct buffer text; /* the serialized request, which contains the token */
@@ -43,13 +35,7 @@ struct request {
     struct buffer body;
 
     struct kube_server server;
-    struct resolver *resolver; /* owned; NULL for a numeric address */
-    struct endpoint addresses[ADDRESSES_MAX];
-    size_t address_count, address_next;
-    struct connection *connection;
-    struct tls_client *tls;
-    bool opened, sent;
-    struct http_response response;
+    struct http_exchange *exchange;
 };
 
 struct kube_api {
@@ -67,12 +53,9 @@ static void request_free(struct request *request)
     LIST_REMOVE(request);
     request->api->request_count--;
     loop_timer_fini(&request->timer);
-    resolver_free(request->resolver);
-    connection_free(request->connection);
-    tls_client_free(request->tls);
+    http_exchange_cancel(request->exchange);
     buffer_wipe(&request->text);
     buffer_wipe(&request->body);
-    http_response_fini(&request->response);
     free(request->path);
     free(request->type);
     free(request);
@@ -98,26 +81,26 @@ bool kube_api_is_backing_off(const struct kube_api *api)
 }
 
 /* Frees the request and calls its callback. The client may no longer exist afterward. */
-static void finish(struct request *request, const char *error)
+static void finish(struct request *request, unsigned status, struct span body, const char *error)
 {
     kube_done *done = request->done;
     void *context = request->context;
-    struct http_response response = request->response;
-    unsigned status = error ? 0 : response.status;
-    note_retry_after(request->api, &response);
-    http_response_init(&request->response, 0);
     request_free(request);
-    done(context, status, error ? SPAN_EMPTY : buffer_span(&response.body), error);
-    http_response_fini(&response);
+    done(context, status, body, error);
 }
 
-/* Ends the request with an error that is prefixed with the server's URL. */
-static void fail(struct request *request, const char *reason)
+static void on_done(void *context, const struct http_response *response, const char *reason)
 {
+    struct request *request = context;
+    request->exchange = NULL;
+    note_retry_after(request->api, response);
+    if (!reason) {
+        finish(request, response->status, buffer_span(&response->body), NULL);
+        return;
+    }
     BUFFER(error, 4096);
-    buffer_printf(&error, "%s%s%s", request->server.text, request->server.text[0] ? ": " : "",
-                  reason);
-    finish(request, error.failed ? "out of memory" : buffer_text(&error));
+    buffer_printf(&error, "%s: %s", request->server.text, reason);
+    finish(request, 0, SPAN_EMPTY, error.failed ? "out of memory" : buffer_text(&error));
 }
 
 /* --- building the request --- */
@@ -178,8 +161,9 @@ static void serialize_request(struct request *request, struct span token)
     buffer_append_span(text, buffer_span(&request->body));
 }
 
-/* Reads the current token and certificates. Returns false with the reason in `error`. */
-static bool prepare(struct request *request, struct buffer *error)
+/* Reads the current token and certificates, and starts the exchange. Returns false with the reason
+ * in `error`. */
+static bool start_exchange(struct request *request, struct buffer *error)
 {
     const struct kube_config *config = &request->api->config;
     SECRET_BUFFER(token, KUBE_TOKEN_SIZE_MAX);
@@ -189,169 +173,36 @@ static bool prepare(struct request *request, struct buffer *error)
                 read_file(config, "ca.crt", &certificates, error);
     if (good && !is_token(buffer_span(&token)))
         good = buffer_refuse(error, "the service account's token contains invalid characters");
-    if (good) {
-        serialize_request(request, buffer_span(&token));
-        request->tls = tls_client_new(buffer_span(&certificates), request->server.host, &wrong);
-        good = request->tls != NULL;
-        if (!good)
-            buffer_printf(error, "%s/ca.crt: %s", directory_of(config), buffer_text(&wrong));
-    }
-    if (good && request->text.failed)
-        good = buffer_refuse(error, "out of memory");
-    return good;
-}
-
-/* --- the connection --- */
-
-/* Tries the next address. Each but the last gets only a share of the timeout, because it may be
- * unreachable without ever refusing. */
-static void connect_next(struct request *request);
-
-/* Feeds received bytes through TLS into the response parser and sends whatever is due. Ends the
- * request when the response is complete or anything fails. */
-static void step(struct request *request, struct span received)
-{
-    SECRET_BUFFER(plain, CONNECTION_READ_SIZE * 2);
-    BUFFER(outgoing, CONNECTION_WRITE_MAX);
-    BUFFER(error, 1024);
-    enum tls_progress progress = tls_client_step(request->tls, received, &plain, &outgoing, &error);
-    if (progress == TLS_OK && tls_client_is_open(request->tls) && !request->sent) {
-        request->sent = true;
-        if (!tls_client_write(request->tls, buffer_span(&request->text), &error))
-            progress = TLS_FAILED;
-        buffer_wipe(&request->text);
-        if (progress == TLS_OK)
-            progress = tls_client_step(request->tls, SPAN_EMPTY, &plain, &outgoing, &error);
-    }
-    bool open = http_response_feed(&request->response, buffer_span(&plain));
-    if (open && progress == TLS_ENDED)
-        http_response_end(&request->response);
-    bool done = request->response.state == HTTP_RESPONSE_DONE;
-    bool wrong = request->response.state == HTTP_RESPONSE_INVALID;
-    if (done)
-        tls_client_end(request->tls, &outgoing);
-    if (outgoing.size > 0 && !connection_write(request->connection, buffer_span(&outgoing)) &&
-        !done && !wrong) {
-        wrong = true;
-        request->response.error = "out of memory";
-    }
-    if (done || wrong || progress == TLS_FAILED) {
-        connection_close(request->connection, LINGER_NS);
-        request->connection = NULL;
-    }
-    if (done)
-        finish(request, NULL);
-    else if (wrong)
-        fail(request, request->response.error);
-    else if (progress == TLS_FAILED)
-        fail(request, buffer_text(&error));
-}
-
-static void on_opened(void *context)
-{
-    struct request *request = context;
-    request->opened = true;
-    step(request, SPAN_EMPTY);
-}
-
-static void on_received(void *context, struct span bytes)
-{
-    step(context, bytes);
-}
-
-static void on_ended(void *context)
-{
-    struct request *request = context;
-    fail(request, tls_client_is_open(request->tls)
-                      ? "the connection ended before the answer did"
-                      : "the connection was closed during the TLS handshake");
-}
-
-static void on_failed(void *context, const char *reason)
-{
-    struct request *request = context;
-    if (request->opened || request->address_next == request->address_count) {
-        fail(request, reason);
-        return;
-    }
-    connection_free(request->connection);
-    request->connection = NULL;
-    connect_next(request);
-}
-
-static void connect_next(struct request *request)
-{
-    struct connection_callbacks callbacks = {
-        .context = request,
-        .opened = on_opened,
-        .received = on_received,
-        .ended = on_ended,
-        .failed = on_failed,
-    };
-    const struct endpoint *address = &request->addresses[request->address_next++];
-    bool last = request->address_next == request->address_count;
-    uint64_t deadline =
-        last ? TIMER_NEVER : loop_now() + request->api->config.timeout / request->address_count;
-    request->connection = connection_open(request->api->loop, address, deadline, &callbacks);
-    if (!request->connection)
-        fail(request, "out of memory");
-}
-
-static void on_resolved(void *context, const struct endpoint *endpoints, size_t count,
-                        const char *error)
-{
-    struct request *request = context;
-    if (count == 0) {
-        fail(request, error);
-        return;
-    }
-    request->address_count = count < ADDRESSES_MAX ? count : ADDRESSES_MAX;
-    for (size_t i = 0; i < request->address_count; i++)
-        request->addresses[i] = endpoints[i];
-    connect_next(request);
-}
-
-static void find_address(struct request *request)
-{
-    if (endpoint_from_text(&request->addresses[0], request->server.host, request->server.port)) {
-        request->address_count = 1;
-        connect_next(request);
-        return;
-    }
-    struct resolver_config config = {.timeout = request->api->config.timeout};
-    request->resolver = resolver_new(request->api->loop, &config);
-    if (!request->resolver || !resolver_lookup(request->resolver, span_text(request->server.host),
-                                               request->server.port, on_resolved, request))
-        fail(request, "out of memory");
-}
-
-static void begin(struct request *request)
-{
-    BUFFER(error, 4096);
-    if (kube_server_find(&request->server, request->api->config.server, &error) &&
-        prepare(request, &error))
-        find_address(request);
-    else
-        finish(request, error.size > 0 ? buffer_text(&error) : "out of memory");
+    if (!good)
+        return false;
+    serialize_request(request, buffer_span(&token));
+    if (request->text.failed)
+        return buffer_refuse(error, "out of memory");
+    const struct http_exchange_config exchange = {
+        .host = request->server.host,
+        .port = request->server.port,
+        .timeout = config->timeout,
+        .tls = tls_client_new(buffer_span(&certificates), request->server.host, &wrong),
+        .request = buffer_span(&request->text),
+        .body_max = config->answer_size_max};
+    if (!exchange.tls)
+        return buffer_refuse(error, "%s/ca.crt: %s", directory_of(config), buffer_text(&wrong));
+    request->exchange = http_exchange_start(request->api->loop, &exchange, on_done, request);
+    buffer_wipe(&request->text);
+    return request->exchange || buffer_refuse(error, "out of memory");
 }
 
 static void on_timer(void *context)
 {
     struct request *request = context;
-    uint64_t timeout = request->api->config.timeout;
-    if (!request->started && kube_api_is_backing_off(request->api)) {
+    if (kube_api_is_backing_off(request->api)) {
         loop_timer_set(&request->timer, request->api->retry_at);
         return;
     }
-    if (!request->started) {
-        request->started = true;
-        loop_timer_set(&request->timer, loop_now() + timeout);
-        begin(request);
-        return;
-    }
-    char reason[64];
-    snprintf(reason, sizeof reason, "no answer within %.3g s", (double)timeout / NANOSECONDS_PER_S);
-    fail(request, reason);
+    BUFFER(error, 4096);
+    if (!kube_server_find(&request->server, request->api->config.server, &error) ||
+        !start_exchange(request, &error))
+        finish(request, 0, SPAN_EMPTY, error.size > 0 ? buffer_text(&error) : "out of memory");
 }
 
 /* --- the client --- */
@@ -383,7 +234,6 @@ bool kube_api_request(struct kube_api *api, enum kube_method method, const char 
     buffer_init(&request->text,
                 KUBE_PATH_SIZE_MAX + KUBE_TOKEN_SIZE_MAX + KUBE_BODY_SIZE_MAX + HEAD_SIZE_MAX);
     buffer_init(&request->body, KUBE_BODY_SIZE_MAX);
-    http_response_init(&request->response, api->config.answer_size_max);
     LIST_ADD(api->requests, request);
     api->request_count++;
     if (!copy_request(request, path, type, body)) {

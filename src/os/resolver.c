@@ -496,14 +496,17 @@ static void on_host(void *context, const struct endpoint *address)
     add_endpoint(lookup, &endpoint);
 }
 
-/* Resolves numeric addresses and names in the hosts file. Returns whether it found any address. */
+/* Resolves numeric addresses and names in the hosts file. Returns false if DNS has to be asked. */
 static bool resolve_without_dns(struct lookup *lookup, struct span name)
 {
     struct endpoint endpoint;
-    if (address_numeric(name, lookup->port, &endpoint) && endpoint.address_size > 0)
+    if (address_numeric(name, lookup->port, &endpoint) && endpoint.address_size > 0) {
         add_endpoint(lookup, &endpoint);
-    else
-        hosts_file_find(lookup->resolver->channel.config.hosts_file, name, on_host, lookup);
+        if (lookup->count == 0)
+            complete(lookup, ARES_ENOMEM);
+        return true;
+    }
+    hosts_file_find(lookup->resolver->channel.config.hosts_file, name, on_host, lookup);
     return lookup->count > 0;
 }
 

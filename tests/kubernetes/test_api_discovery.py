@@ -141,7 +141,7 @@ def test_lists_are_paginated_and_restart_when_the_continue_token_expires(pods):
     (api_server.body(b"<html>", 200, "text/html"), "is no JSON"),
     (api_server.cut(), "the connection ended before the answer did"),
     (api_server.endless(), "the answer is larger than the limit"),
-    (api_server.hang(), "no answer within 10 s"),
+    (api_server.hang(), "timed out after 10s waiting for the response"),
     (api_server.redirect("https://127.0.0.1:1/"), "the API server says 307"),
 ], ids=["500", "garbage", "no list", "html", "cut", "endless", "hang", "redirect"])
 def test_the_agent_outlives_a_server_that_fails(pods, fault, reason):

@@ -308,7 +308,7 @@ TEST_F(waiting_has_an_end, set_up, tear_down)
     config.timeout = 200000000;
     use_config(*state);
     get(*state, "/");
-    assert_failed("no answer within 0.2 s");
+    assert_failed("timed out after 200ms waiting for the response");
 }
 
 TEST_F(freeing_the_client_silences_its_requests, set_up, tear_down)

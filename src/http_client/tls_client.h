@@ -3,8 +3,8 @@
  *
  * The server's certificate must match the host and chain to one of the given certificates. The
  * system's trust store is not used. */
-#ifndef KUBE_TLS_CLIENT_H
-#define KUBE_TLS_CLIENT_H
+#ifndef HTTP_CLIENT_TLS_CLIENT_H
+#define HTTP_CLIENT_TLS_CLIENT_H
 
 #include "buffer.h"
 
