@@ -1,0 +1,126 @@
+/* Tests the cutoff for old user events on its own. tests/cluster/test_event_cutoff.c has the same
+ * rules in running clusters. */
+#include "unit_test.h"
+
+#include "event_cutoff.h"
+#include "time_units.h"
+
+#define SECONDS(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
+
+enum { WALL_CLOCK = 1800000000, OWN = 50, OTHER = 60 };
+
+static struct event_cutoff newcomer(void)
+{
+    struct event_cutoff cutoff;
+    event_cutoff_init(&cutoff, (struct clock_reading){SECONDS(100), WALL_CLOCK}, 42);
+    return cutoff;
+}
+
+/* Returns the reply to a join, from a peer that lists no known member. */
+static struct cluster_meeting reply_at(uint64_t seconds, uint64_t cluster, uint64_t event_ltime)
+{
+    return (struct cluster_meeting){.now = SECONDS(seconds),
+                                    .cluster = cluster,
+                                    .event_ltime = event_ltime,
+                                    .listed = {.others = 3, .some_unknown = true},
+                                    .reply = true,
+                                    .waiting_since = SECONDS(seconds),
+                                    .settling_time = SECONDS(30)};
+}
+
+static enum meeting_result meet(struct event_cutoff *cutoff, struct cluster_meeting meeting)
+{
+    return event_cutoff_meet(cutoff, &meeting);
+}
+
+/* Returns a member that joined at 200 s, when the event clock was 10. */
+static struct event_cutoff member(void)
+{
+    struct event_cutoff cutoff = newcomer();
+    assert_int_equal(meet(&cutoff, reply_at(200, OWN, 10)), MET_FIRST_CLUSTER);
+    return cutoff;
+}
+
+static bool is_old(const struct event_cutoff *cutoff, uint64_t ltime, int64_t seconds)
+{
+    int64_t sent_at = seconds == EVENT_UNDATED ? seconds : seconds * (int64_t)NANOSECONDS_PER_S;
+    return event_cutoff_excludes(cutoff,
+                                 &(struct user_event){.id.ltime = ltime, .sent_at = sent_at});
+}
+
+TEST(dated_event_is_judged_by_its_age_and_an_undated_one_by_its_lamport_time)
+{
+    struct event_cutoff cutoff = member();
+    assert_true(is_old(&cutoff, 99, 199));
+    assert_false(is_old(&cutoff, 1, 201));
+    assert_true(is_old(&cutoff, 9, EVENT_UNDATED));
+    assert_false(is_old(&cutoff, 10, EVENT_UNDATED));
+}
+
+TEST(member_that_had_to_wait_for_its_cluster_joins_when_it_began_to_wait)
+{
+    struct event_cutoff cutoff = newcomer();
+    struct cluster_meeting meeting = reply_at(200, OWN, 10);
+    meeting.waiting_since = SECONDS(100);
+    meet(&cutoff, meeting);
+    assert_true(is_old(&cutoff, 1, 100));
+    assert_false(is_old(&cutoff, 1, 102));
+}
+
+TEST(replay_makes_no_event_old)
+{
+    struct event_cutoff cutoff = newcomer();
+    struct cluster_meeting meeting = reply_at(200, OWN, 10);
+    meeting.replay = true;
+    meet(&cutoff, meeting);
+    assert_false(is_old(&cutoff, 1, -5000));
+    assert_false(is_old(&cutoff, 1, EVENT_UNDATED));
+}
+
+TEST(past_of_a_new_cluster_is_old)
+{
+    struct event_cutoff cutoff = member();
+    assert_int_equal(meet(&cutoff, reply_at(300, OTHER, 20)), MET_NEW_CLUSTER);
+    assert_true(is_old(&cutoff, 19, 250));
+    assert_false(is_old(&cutoff, 20, 250));
+    assert_false(is_old(&cutoff, 19, 301));
+}
+
+TEST(any_sign_of_a_common_past_makes_it_the_own_cluster)
+{
+    for (int sign = 0; sign < 4; sign++) {
+        struct event_cutoff cutoff = member();
+        struct cluster_meeting meeting = reply_at(300, sign == 0 ? OWN : OTHER, 20);
+        meeting.listed.some_known = sign == 1;
+        meeting.listed.lists_us = sign == 2;
+        cutoff.found_known_peer = sign == 3;
+        assert_int_equal(meet(&cutoff, meeting), MET_OWN_CLUSTER);
+        assert_false(is_old(&cutoff, 19, 250));
+    }
+}
+
+TEST(lowest_cluster_id_wins_and_a_proposed_one_loses_to_any_other)
+{
+    struct event_cutoff cutoff = newcomer();
+    assert_true(cutoff.cluster & CLUSTER_ID_PROPOSED);
+    meet(&cutoff, reply_at(200, OTHER, 1));
+    meet(&cutoff, reply_at(201, CLUSTER_ID_PROPOSED | 1, 1));
+    meet(&cutoff, reply_at(202, 0, 1));
+    assert_int_equal(cutoff.cluster, OTHER);
+    meet(&cutoff, reply_at(203, OWN, 1));
+    assert_int_equal(cutoff.cluster, OWN);
+}
+
+TEST(cutoff_survives_a_reboot_unless_the_wall_clock_has_gone_back)
+{
+    struct event_cutoff cutoff = member(), next = newcomer();
+    struct snapshot_membership saved =
+        event_cutoff_save(&cutoff, (struct clock_reading){SECONDS(260), WALL_CLOCK});
+    /* An hour later, and 5 s after the boot. The join was at -3655 s on the new clock. */
+    event_cutoff_restore(&next, &saved, (struct clock_reading){SECONDS(5), WALL_CLOCK + 3600});
+    assert_int_equal(next.cluster, OWN);
+    assert_true(is_old(&next, 1, -3658));
+    assert_false(is_old(&next, 1, -3655));
+    event_cutoff_restore(&next, &saved, (struct clock_reading){SECONDS(5), WALL_CLOCK - 3600});
+    assert_false(is_old(&next, 1, -9999));
+}
