@@ -177,6 +177,7 @@ static bool explain_node_error(const struct agent_config *config, struct buffer 
         return agent_config_append_origin(error, config, "bind", NULL);
     case ERROR_ADDRESS_IN_USE:
     case ERROR_ADDRESS_NOT_LOCAL:
+    case ERROR_PRIVILEGED_PORT:
     case ERROR_LISTEN_FAILED:
         return agent_config_explain_address_error(error, config, "bind");
     default:

@@ -18,6 +18,7 @@ enum error_code {
     /* Binding TCP and UDP sockets. Unix sockets set no code: their messages include the fix. */
     ERROR_ADDRESS_IN_USE,
     ERROR_ADDRESS_NOT_LOCAL,
+    ERROR_PRIVILEGED_PORT,
     ERROR_LISTEN_FAILED, /* for any other reason */
 
     /* Starting a member. */

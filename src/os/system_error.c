@@ -4,6 +4,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <netinet/in.h>
 #include <stdio.h>
 
 const char *system_error_text(int error_number)
@@ -28,8 +29,10 @@ static void append_reason(struct buffer *error, const char *step, int error_numb
 void listen_error_text(struct buffer *error, const char *network, const struct endpoint *address,
                        const char *step, int error_number)
 {
+    bool privileged = error_number == EACCES && address->port < IPPORT_RESERVED;
     error->code = error_number == EADDRINUSE      ? ERROR_ADDRESS_IN_USE
                   : error_number == EADDRNOTAVAIL ? ERROR_ADDRESS_NOT_LOCAL
+                  : privileged                    ? ERROR_PRIVILEGED_PORT
                                                   : ERROR_LISTEN_FAILED;
     buffer_printf(error, "listen %s %s", network, ENDPOINT_TEXT(address));
     append_reason(error, step, error_number);

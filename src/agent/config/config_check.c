@@ -60,6 +60,9 @@ static const char *address_fix(enum error_code code)
         return "; for all addresses of this machine write 0.0.0.0";
     case ERROR_ADDRESS_NOT_LOCAL:
         return "; use an address of this machine (see `ip address`)";
+    case ERROR_PRIVILEGED_PORT:
+        return "; use a port from 1024 up, or under systemd, add "
+               "AmbientCapabilities=CAP_NET_BIND_SERVICE with `systemctl edit serf`";
     case ERROR_MISSING_PORT:
         return "; write host:port";
     case ERROR_HOST_NOT_FOUND:

@@ -31,6 +31,8 @@ TEST(the_code_survives_added_context_until_the_buffer_is_reset)
     buffer_reset(&error);
     assert_int_equal(error.code, ERROR_UNSPECIFIED);
     listen_error_text(&error, "tcp", &(struct endpoint){.port = 1}, "bind", EACCES);
+    assert_int_equal(error.code, ERROR_PRIVILEGED_PORT);
+    listen_error_text(&error, "tcp", &(struct endpoint){.port = 1024}, "bind", EACCES);
     assert_int_equal(error.code, ERROR_LISTEN_FAILED);
 }
 
