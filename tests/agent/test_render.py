@@ -172,11 +172,29 @@ def test_an_error_in_a_template_names_its_line(agent, tmp_path):
     template.write_text("{{each}}\n{{nmae}}\n{{end}}\n", encoding="ascii")
     done = run(OURS, "render", f"-rpc-addr={agent.rpc_address}", template, tmp_path / "bad")
     assert done.returncode == 1 and not (tmp_path / "bad").exists()
-    assert f'{template}, line 2: "nmae" is no word of templates; did you mean name' in done.stdout
+    assert f'{template}, line 2: "nmae" is not a placeholder or directive; did you mean name' in done.stdout
 
 
 def once(agent, template, path, *flags):
     return run(OURS, "render", f"-rpc-addr={agent.rpc_address}", "-once", *flags, template, path)
+
+
+@pytest.mark.parametrize("text, flags, warns", [
+    ("{{each service=web}}{{host}}:{{port}}{{end}}", [], True), ("{{each}}{{address}}{{end}}", ["-service=web"], True),
+    ("{{each}}{{address}}:8080{{end}}", [], True), ("{{each}}{{address}}: {{port}}{{end}}", [], False),
+    ("{{each service=web}}{{host}}:{{service.port}}{{end}}{{each}}{{port}}{{end}}", [], False)])
+def test_the_gossip_port_in_place_of_a_service_port_gets_a_warning(agent, tmp_path, text, flags, warns):
+    template = tmp_path / "ports.tmpl"
+    template.write_text(f"\n{text}", encoding="ascii")
+    done = once(agent, template, tmp_path / "ports", *flags)
+    assert done.returncode == 0
+    assert (f"{template}, line 2: " in done.stderr and "{{service.port}}" in done.stderr) if warns else not done.stderr
+
+
+def test_braces_next_to_a_directive_are_text(agent, tmp_path):
+    template = tmp_path / "map.tmpl"
+    template.write_text('{{{each}}"{{name}}":{"n":{{number}}}{{between}},{{end}}} {{each}}{{{{name}}}}{{end}}', "ascii")
+    assert once(agent, template, "/dev/stdout").stdout == '{"web-1":{"n":1}} {{web-1}}'
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
@@ -212,7 +230,7 @@ def test_the_output_may_not_overwrite_the_template(agent, names, tmp_path):
 
 @pytest.mark.parametrize("condition, reason", [
     ('tag.role="web"', "has quotes"), ("tag.role==web", "has one = too many"),
-    ("status=dead", "is no status of members")])
+    ("status=dead", "is not a member status")])
 def test_a_condition_that_no_member_can_meet_is_an_error(agent, tmp_path, condition, reason):
     template = tmp_path / "bad.tmpl"
     template.write_text(f"{{{{each {condition}}}}}{{{{name}}}}{{{{end}}}}", encoding="ascii")

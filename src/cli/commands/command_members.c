@@ -84,6 +84,8 @@ static bool render_format(const struct members_options *options, const struct me
     buffer_printf(&text, "{{each status!=none}}%s\n{{end}}", options->format);
     struct member_template *template =
         member_template_new(buffer_span(&text), options->service, error);
+    if (template)
+        member_template_advise(template, "-format");
     bool good = template && member_template_render(template, list, ESCAPE_TEXT, out, NULL);
     member_template_free(template);
     return good;

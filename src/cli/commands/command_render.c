@@ -105,6 +105,8 @@ static struct member_template *parse_template(const struct render_options *optio
         member_template_new(buffer_span(text), options->service, error);
     if (!template)
         buffer_introduce(error, 0, "%s, ", path);
+    else
+        member_template_advise(template, path);
     return template;
 }
 

@@ -5,6 +5,7 @@
  * the current member of the one open block. */
 #include "member_template.h"
 
+#include "advice.h"
 #include "array.h"
 #include "client_requests.h"
 #include "json_output.h"
@@ -45,6 +46,7 @@ struct member_template {
     size_t count;
     struct member_condition *conditions; /* owned; those of all blocks */
     size_t condition_count;
+    size_t gossip_port_line; /* of the first gossip port where another was probably meant, or 0 */
 };
 
 /* --- parsing --- */
@@ -124,7 +126,7 @@ static const char *validate_value(enum member_field field, struct span value)
     for (size_t i = 0; i < sizeof statuses / sizeof statuses[0]; i++)
         if (span_equal_text(value, statuses[i]))
             return NULL;
-    return "is no status of members; expected alive, leaving, left or failed";
+    return "is not a member status; expected alive, leaving, left or failed";
 }
 
 static bool add_condition(struct template_reader *reader, struct member_condition condition)
@@ -171,6 +173,26 @@ static bool read_conditions(struct template_reader *reader, struct part *each)
     return true;
 }
 
+/* Returns the counterpart of a word of consul-template, or an empty span. The closest spelling
+ * would be wrong for these: its .Address has no port, and its .Port is that of the service. */
+static struct span translate_consul_word(struct span word)
+{
+    static const char *const words[][2] = {{"Address", "host"},
+                                           {"NodeAddress", "host"},
+                                           {"ServiceAddress", "host"},
+                                           {"Port", "service.port"},
+                                           {"ServicePort", "service.port"},
+                                           {"Node", "name"},
+                                           {"ID", "name"},
+                                           {"range", "each"},
+                                           {"Weights", "service.weight"},
+                                           {"service.address", "host"}};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        if (same_name(span_trim_start(word, "$."), span_text(words[i][0])))
+            return span_text(words[i][1]);
+    return SPAN_EMPTY;
+}
+
 static bool refuse_placeholder(const struct template_reader *reader, struct span word)
 {
     static const char *const words[] = {
@@ -181,12 +203,17 @@ static bool refuse_placeholder(const struct template_reader *reader, struct span
     nearest_word_init(&nearest, word);
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
         nearest_word_try(&nearest, span_text(words[i]));
-    if (nearest.found.size > 0) {
-        refuse(reader, word, "is no word of templates; did you mean ");
-        return buffer_printf(reader->error, "%.*s", SPAN_PRINT(nearest.found)) && false;
+    struct span meant = translate_consul_word(word);
+    if (meant.size == 0 && reader->block_line > 0 && reader->block_service.size > 0)
+        meant = translate_consul_word(nearest.found);
+    if (meant.size == 0)
+        meant = nearest.found;
+    if (meant.size > 0) {
+        refuse(reader, word, "is not a placeholder or directive; did you mean ");
+        return buffer_refuse(reader->error, "%.*s?", SPAN_PRINT(meant));
     }
     return refuse(reader, word,
-                  "is no word of templates; valid placeholders and directives are name, ip, host, "
+                  "is not a placeholder or directive; the valid ones are name, ip, host, "
                   "port, address, status, number, tag.KEY, service.port, service.weight, tab, "
                   "newline, each, between, else and end");
 }
@@ -199,7 +226,9 @@ static enum part_kind find_placeholder(struct span word)
                                                      : PART_VALUE;
 }
 
-static bool read_placeholder(struct template_reader *reader, struct span word, struct span rest)
+/* `after` is the text that follows the placeholder. */
+static bool read_placeholder(struct template_reader *reader, struct span word, struct span rest,
+                             struct span after)
 {
     struct part part = {.kind = find_placeholder(word)};
     bool is_tab = span_equal_text(word, "tab");
@@ -217,6 +246,13 @@ static bool read_placeholder(struct template_reader *reader, struct span word, s
             return refuse(reader, word,
                           "needs a service; select one with {{each service=NAME}} or -service");
     }
+    bool is_address = span_equal_text(word, "address");
+    bool is_suspect = reader->block_service.size > 0
+                          ? is_address || span_equal_text(word, "port")
+                          : is_address && span_starts_with(after, ":") && after.size > 1 &&
+                                byte_is_one_of(after.data[1], "0123456789{");
+    if (is_suspect && reader->template->gossip_port_line == 0)
+        reader->template->gossip_port_line = reader->line;
     bool has_fallback = part.field == FIELD_TAG || part.kind == PART_SERVICE_PORT;
     if (rest.size > 0 && has_fallback && span_equal_text(take_word(&rest), "or"))
         part.fallback = span_trim_start(rest, whitespace);
@@ -280,10 +316,19 @@ static size_t line_end(struct span after)
     return size < after.size ? size + 1 : size;
 }
 
+/* Returns the next "{{", or NULL. In a longer run of braces, all but the last two are text. */
+static const uint8_t *find_opening(struct span text)
+{
+    const uint8_t *open = memmem(text.data, text.size, "{{", 2);
+    while (open && open + 2 < text.data + text.size && open[2] == '{')
+        open++;
+    return open;
+}
+
 /* Parses the literal text up to the next "{{", and the placeholder or directive that follows it. */
 static bool read_part(struct template_reader *reader)
 {
-    const uint8_t *open = memmem(reader->text.data, reader->text.size, "{{", 2);
+    const uint8_t *open = find_opening(reader->text);
     struct span text =
         open ? span_make(reader->text.data, (size_t)(open - reader->text.data)) : reader->text;
     struct span after = open ? span_from(reader->text, text.size + 2) : SPAN_EMPTY;
@@ -313,7 +358,7 @@ static bool read_part(struct template_reader *reader)
     if (text.size > 0 && !add(reader, (struct part){.text = text}))
         return false;
     reader->line += count_lines(text);
-    if (!(kind == PART_VALUE ? read_placeholder(reader, word, rest)
+    if (!(kind == PART_VALUE ? read_placeholder(reader, word, rest, after)
                              : read_directive(reader, kind, word, rest)))
         return false;
     reader->line += lines - count_lines(text);
@@ -343,6 +388,14 @@ struct member_template *member_template_new(struct span text, const char *servic
         return reader.template;
     member_template_free(reader.template);
     return NULL;
+}
+
+void member_template_advise(const struct member_template *template, const char *name)
+{
+    if (template->gossip_port_line > 0)
+        advise("%s, line %zu: {{port}} and {{address}} have the member's gossip port; for a "
+               "service, write {{host}}:{{service.port}}",
+               name, template->gossip_port_line);
 }
 
 void member_template_free(struct member_template *template)

@@ -36,6 +36,10 @@ struct member_template *member_template_new(struct span text, const char *servic
                                             struct buffer *error);
 void member_template_free(struct member_template *template);
 
+/* Prints a warning if the template uses the gossip port where a service's port was probably meant.
+ * `name` says where the template comes from. */
+void member_template_advise(const struct member_template *template, const char *name);
+
 /* Appends the output for the members, in the order of the list. Returns false if memory runs out or
  * the output exceeds the maximum size of `out`.
  *

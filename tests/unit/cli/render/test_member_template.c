@@ -101,8 +101,7 @@ static void assert_rejected(const char *text, const char *wanted)
 TEST(syntax_error_names_the_line_and_the_fix)
 {
     assert_rejected("{{each}}\n\n{{nmae}}{{end}}",
-                    "line 3: \"nmae\" is no word of templates; did you mean "
-                    "name");
+                    "line 3: \"nmae\" is not a placeholder or directive; did you mean name?");
     assert_rejected("a\n{{each}}\n{{name}}", "line 2: \"each\" has no {{end}}");
     assert_rejected("a\n{{name}}", "line 2: \"name\" refers to a member");
     assert_rejected("a\n\n{{name", "line 3: \"{{\" has no closing }}");
@@ -114,6 +113,16 @@ TEST(syntax_error_names_the_line_and_the_fix)
                     "\"role=web\" is not a valid condition; expected status=alive");
     assert_rejected("{{each}}{{name or x}}{{end}}", "\"or x\" is unexpected");
     assert_rejected("{{each}}{{end x}}", "\"x\" is unexpected");
+}
+
+TEST(hints_do_not_lead_to_the_gossip_port)
+{
+    assert_rejected("{{each service=web}}{{.Address}}{{end}}", "did you mean host?");
+    assert_rejected("{{each service=web}}{{ .NodeAddress }}{{end}}", "did you mean host?");
+    assert_rejected("{{each}}{{.Port}}{{end}}", "did you mean service.port?");
+    assert_rejected("{{each service=web}}{{prot}}{{end}}", "did you mean service.port?");
+    assert_rejected("{{each}}{{prot}}{{end}}", "did you mean port?");
+    assert_rejected("{{range service \"web\"}}", "did you mean each?");
 }
 
 TEST(service_placeholders_need_a_valid_service)
