@@ -199,7 +199,7 @@ static void expect_the_name_to_stay(struct network *network)
         assert_false(host_logged(&network->hosts[i], "EventMemberFailed"));
     }
     assert_true(host_logged(thief, "Node name conflicts with another node at 10.0.0.3:7946"));
-    assert_false(host_logged(thief, "no other member answers to that name"));
+    assert_true(host_logged(thief, "minority in name conflict resolution"));
     network_free(network);
 }
 
@@ -290,7 +290,8 @@ TEST(a_name_stays_where_it_is_answered_to_and_nobody_asks_again_at_once)
     assert_true(network->trace.size - asked < 10 * asked); /* what runs anyway */
     assert_int_equal(place(told, "n3"), 3);
     assert_true(network_agrees(network));
-    assert_false(host_logged(told, "it has moved"));
+    assert_false(host_logged(told, "Updating address"));
+    assert_false(host_logged(told, "EventMemberFailed"));
     network_free(network);
 }
 
