@@ -47,9 +47,8 @@ struct rpc_client *agent_outage_connect(const struct agent_outage *outage,
     struct rpc_open_failure failure;
     uint64_t deadline = outage->active ? outage->deadline : RPC_WAIT;
     uint64_t earliest = loop_now() + ATTEMPT_MIN_NS;
-    struct rpc_client *client = rpc_client_open_until(options->address, options->auth_key,
-                                                      deadline > earliest ? deadline : earliest,
-                                                      &failure, error, IGNORED_ERROR);
+    struct rpc_client *client = client_open(options, deadline > earliest ? deadline : earliest,
+                                            &failure, error, IGNORED_ERROR);
     if (may_recover)
         *may_recover = !client && failure.may_recover;
     return client;

@@ -16,7 +16,12 @@
  * members` works. */
 #define STARTUP_GRACE_NS NANOSECONDS_PER_S
 
+#define PACKAGE_SOCKET RPC_ADDRESS_UNIX "/var/lib/serf/rpc.sock"
+
 enum { REDIAL_INTERVAL_MS = 20 };
+
+/* What options->address points to if none was given. Messages name the address that is in use. */
+static char default_address[sizeof PACKAGE_SOCKET] = RPC_ADDRESS_DEFAULT;
 
 static const char *getenv_or(const char *name, const char *otherwise)
 {
@@ -30,7 +35,7 @@ int client_options_parse(struct client_options *options, const struct command *c
     struct flag all[CLI_FLAGS_MAX];
     assert(flag_count + 2 <= CLI_FLAGS_MAX);
     *options = (struct client_options){
-        .address = getenv_or("SERF_RPC_ADDR", RPC_ADDRESS_DEFAULT),
+        .address = getenv_or("SERF_RPC_ADDR", default_address),
         .auth_key = getenv_or("SERF_RPC_AUTH", ""),
     };
     for (size_t i = 0; i < flag_count; i++)
@@ -81,17 +86,15 @@ void client_exit_on_interrupt(int status, const char *words)
 
 static void advise_about_late(const char *option)
 {
-    advise("\"%s\" is no option here: options come before the other arguments", option);
+    advise("\"%s\" has no effect there: options come before the other arguments", option);
 }
 
 static void advise_about_arguments(const struct client_options *options)
 {
-    if (!stderr_is_terminal())
-        return;
-    if (options->ignored)
-        advise("\"%s\" is ignored: this command accepts only options", options->ignored);
-    else if (options->late)
+    if (options->late)
         advise_about_late(options->late);
+    else if (options->ignored && stderr_is_terminal())
+        advise("\"%s\" is ignored: this command accepts only options", options->ignored);
 }
 
 /* `advice` is the RPC client's own diagnosis of a wrong port. It takes precedence over the hint for
@@ -122,6 +125,44 @@ static bool may_be_starting(const struct rpc_open_failure *failure)
            (failure->code == RPC_OPEN_CONNECTION_REFUSED || failure->code == RPC_OPEN_NO_SOCKET);
 }
 
+/* Replaces the failure of the default port, unless there is no agent at the socket either. */
+static struct rpc_client *open_package_socket(const char *auth_key, uint64_t deadline,
+                                              struct rpc_open_failure *failure,
+                                              struct buffer *error, struct buffer *advice)
+{
+    struct rpc_open_failure second;
+    BUFFER(reason, CLI_ERROR_SIZE_MAX);
+    struct rpc_client *client =
+        rpc_client_open_until(PACKAGE_SOCKET, auth_key, deadline, &second, &reason, advice);
+    if (!client && second.code == RPC_OPEN_CONNECT_FAILED)
+        buffer_printf(advice, "%s; if the agent listens there, run this command with sudo",
+                      buffer_text(&reason));
+    if (!client && (second.code == RPC_OPEN_NO_SOCKET || second.code == RPC_OPEN_CONNECT_FAILED))
+        return NULL;
+    snprintf(default_address, sizeof default_address, PACKAGE_SOCKET);
+    *failure = second;
+    buffer_reset(error);
+    buffer_append_span(error, buffer_span(&reason));
+    error->code = reason.code;
+    return client;
+}
+
+struct rpc_client *client_open(const struct client_options *options, uint64_t deadline,
+                               struct rpc_open_failure *failure, struct buffer *error,
+                               struct buffer *advice)
+{
+    bool given = options->address != default_address;
+    struct rpc_client *client =
+        rpc_client_open_until(given ? options->address : RPC_ADDRESS_DEFAULT, options->auth_key,
+                              deadline, failure, error, advice);
+    if (given)
+        return client;
+    if (!client && failure->code == RPC_OPEN_CONNECTION_REFUSED)
+        return open_package_socket(options->auth_key, deadline, failure, error, advice);
+    snprintf(default_address, sizeof default_address, RPC_ADDRESS_DEFAULT);
+    return client;
+}
+
 struct rpc_client *client_options_connect(const struct client_options *options)
 {
     struct rpc_open_failure failure;
@@ -130,13 +171,13 @@ struct rpc_client *client_options_connect(const struct client_options *options)
     BUFFER(advice, CLI_ERROR_SIZE_MAX);
     advise_about_arguments(options);
     for (;;) {
-        struct rpc_client *client = rpc_client_open_until(options->address, options->auth_key,
-                                                          RPC_WAIT, &failure, &error, &advice);
+        struct rpc_client *client = client_open(options, RPC_WAIT, &failure, &error, &advice);
         if (client)
             return client;
         if (!may_be_starting(&failure) || loop_now() >= deadline)
             break;
         buffer_reset(&error);
+        buffer_reset(&advice);
         poll(NULL, 0, REDIAL_INTERVAL_MS);
     }
     if (failure.code == RPC_OPEN_CONNECTION_REFUSED)
@@ -185,6 +226,30 @@ int client_usage_error(const struct client_options *options, const struct comman
     else
         advise("%s", message);
     return 1;
+}
+
+bool client_read_payload(struct client_options *options, const struct command *command,
+                         char **arguments, int count, struct name_and_payload *result)
+{
+    int used = count == 3 && strcmp(arguments[1], "--") == 0 ? 3 : 2;
+    if (count > used) {
+        client_usage_error(
+            options, command,
+            "Too many command line arguments. Only a name and payload must be specified.");
+        return false;
+    }
+    if (options->late) {
+        BUFFER(error, CLI_ERROR_SIZE_MAX);
+        buffer_append_quoted(&error, span_text(options->late));
+        buffer_append_text(&error, " is an option, so it must come before the name; to send it as "
+                                   "the payload, put -- before it");
+        print_error(options, "Error", &error);
+        return false;
+    }
+    options->ignored = NULL;
+    *result = (struct name_and_payload){arguments[0],
+                                        count > 1 ? span_text(arguments[count - 1]) : SPAN_EMPTY};
+    return true;
 }
 
 /* Splits "KEY=VALUE". Prints an error and returns false if the "=" or the key is missing. */

@@ -24,12 +24,10 @@ enum {
     "                            Overrides SERF_RPC_ADDR.\n"                                       \
     "  -rpc-auth=\"\"              RPC auth token. Overrides SERF_RPC_AUTH."
 
-/* The usage error that `serf event` and `serf query` share. */
-#define CLIENT_TOO_MANY_ARGUMENTS                                                                  \
-    "Too many command line arguments. Only a name and payload must be specified."
-
 struct client_options {
-    const char *address; /* borrowed from argv or the environment */
+    /* Borrowed from argv or the environment. If neither has one, it is the default address at which
+     * client_open last found the agent. */
+    const char *address;
     const char *auth_key;
     bool json_output; /* -format=json: errors go to standard error */
     /* The next two point into argv and are used for hints. Each is NULL if there is none. */
@@ -51,6 +49,13 @@ bool client_options_format(struct client_options *options, const char *format);
 /* Makes SIGINT print `words` to standard output and exit with `status`. `words` must stay valid. */
 void client_exit_on_interrupt(int status, const char *words);
 
+/* Makes one attempt to connect and authenticate, like rpc_client_open_until, and prints nothing. If
+ * no address was given and nothing listens on the default port, it tries the Unix socket that
+ * docs/install.md recommends. */
+struct rpc_client *client_open(const struct client_options *options, uint64_t deadline,
+                               struct rpc_open_failure *failure, struct buffer *error,
+                               struct buffer *advice);
+
 /* Connects and authenticates. A local agent gets one second to start listening. On failure, prints
  * an error and returns NULL. */
 struct rpc_client *client_options_connect(const struct client_options *options);
@@ -70,6 +75,17 @@ int client_print(const struct client_options *options, const char *format,
  * `options` may be NULL. */
 int client_usage_error(const struct client_options *options, const struct command *command,
                        const char *message);
+
+struct name_and_payload {
+    const char *name;
+    struct span payload; /* empty if there is none */
+};
+
+/* Reads the positional arguments of `serf event` and `serf query`, of which there is at least one.
+ * Prints an error and returns false if there are too many, or if the payload is one of the
+ * command's options and does not follow "--". */
+bool client_read_payload(struct client_options *options, const struct command *command,
+                         char **arguments, int count, struct name_and_payload *result);
 
 /* Encodes a list of "KEY=VALUE" arguments as a msgpack map. If a key is repeated, the last value
  * wins. Prints an error and returns false if an argument is malformed or there are more than

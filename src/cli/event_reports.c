@@ -78,6 +78,15 @@ size_t event_reports_count_problems(const struct event_reports *reports)
     return 2 * down >= reports->count ? count + down : count;
 }
 
+bool event_reports_lack_handlers(const struct event_reports *reports)
+{
+    for (size_t i = 0; i < reports->count; i++)
+        if (!span_equal_text(reports->items[i].result, "no-handler") &&
+            !span_equal_text(reports->items[i].result, "down"))
+            return false;
+    return true;
+}
+
 void event_reports_append_text(const struct event_reports *reports, struct buffer *out)
 {
     for (size_t i = 0; i < reports->count; i++) {

@@ -21,6 +21,9 @@ void event_reports_fini(struct event_reports *reports);
  * the cluster, because it is then probably the sender that is cut off. */
 size_t event_reports_count_problems(const struct event_reports *reports);
 
+/* Returns whether every member that was up has reported that it has no handler for the event. */
+bool event_reports_lack_handlers(const struct event_reports *reports);
+
 /* Appends one line for each member, such as "web-1: failed (exit status 3)". */
 void event_reports_append_text(const struct event_reports *reports, struct buffer *out);
 

@@ -152,7 +152,6 @@ def test_valid_commands_print_no_hint(agent):
     (["tags", "-delete=nosuch"], 'no tag "nosuch"'),
     (["members", "web-1"], '"web-1" is ignored: -name'),
     (["info", "web-1"], '"web-1" is ignored'),
-    (["event", "deploy", "-coalesce=false"], '"-coalesce=false" is no option here'),
 ], ids=lambda value: " ".join(value) if isinstance(value, list) else "")
 def test_a_command_that_succeeds_gives_advice_on_a_terminal_only(agent, words, part):
     assert agent.run(*words).stderr == ""
@@ -162,6 +161,48 @@ def test_a_command_that_succeeds_gives_advice_on_a_terminal_only(agent, words, p
     assert part in os.read(reader, 4096).decode()
     os.close(reader)
     os.close(writer)
+
+
+@pytest.mark.parametrize("command", ["event", "query"])
+def test_an_option_is_sent_as_a_payload_only_after_two_dashes(cluster, tmp_path, command):
+    sent = tmp_path / "sent"
+    sent.touch()
+    agent = cluster.agent(OURS, "web-1", f"-event-handler=user,query=cat >>{sent}", profile="local")
+    for option in ("-until-complete", "--timeout=1s", "-rpc-addr=127.0.0.1:1"):
+        done = agent.run(command, "deploy", option)
+        assert done.returncode == 1 and f'"{option}" is an option, so it must come before the name' in done.stdout
+    for words in (["--", "a", "-timeout=1s"], ["b", "--", "-timeout=2s"], ["c", "-other"], ["d", "--"]):
+        done = agent.run(command, "-until-complete", *words)
+        assert done.returncode == 0 and "serf: " not in done.stderr
+    assert sent.read_text().split() == ["-timeout=1s", "-timeout=2s", "-other", "--"]
+
+
+def test_an_option_that_has_no_effect_is_named_even_in_a_script(agent):
+    assert '"-detailed" has no effect there' in agent.run("members", "web-1", "-detailed").stderr
+
+
+def test_an_event_that_no_member_handles_gets_a_warning_even_in_a_script(cluster):
+    agent = cluster.agent(OURS, "web-1", profile="local")
+    cluster.agent(OURS, "web-2", "-event-handler=user:deploy=true", profile="local", join=[agent])
+    cluster.wait_all_alive()
+    assert agent.run("event", "-until-complete", "deploy").stderr == ""
+    for form in ("text", "json"):
+        done = agent.run("event", "-until-complete", f"-format={form}", "depoly")
+        assert done.returncode == 0 and "no member has a handler" in done.stderr
+
+
+@pytest.mark.parametrize("own_name", ["web-1", "web-1.example.com"])
+def test_leave_refuses_the_name_of_another_member(cluster, own_name):
+    agent = cluster.agent(OURS, "web-1", profile="local")
+    other = cluster.agent(OURS, "web-2.example.com", profile="local", join=[agent])
+    cluster.wait_all_alive()
+    for words in ([other.name], ["WEB-2"], [other.host], [other.address], ["web-1", other.name]):
+        done = agent.run("leave", *words)
+        assert done.returncode == 1 and "serf force-leave web-2.example.com" in done.stdout
+    assert agent.run("leave", "now", f"-rpc-addr={other.rpc_address}").returncode == 1
+    assert set(agent.statuses().values()) == {"alive"}
+    agent.cli("leave", own_name)
+    assert agent.wait_exit() == 0
 
 
 def on_a_terminal(agent, *words):

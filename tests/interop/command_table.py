@@ -66,6 +66,7 @@ VERSION_HELP = "`serf version -h` prints an empty line"
 BAD_FILTER = "a bad filter of `members` closes the connection"
 BAD_TAG_FILTER = "a query whose tag filter is an invalid regular expression matches no member"
 UNTIL = "`serf query` lasts until the deadline"
+LATE_OPTION = "an option after the name of an event or query is sent as its payload"
 REAL_PORT = "a port of 0 is shown as 0"
 OWN_NAME = "a local node name with a control character"
 SLASH = "a node name with a slash is accepted silently"
@@ -319,8 +320,9 @@ ROWS_OF_THE_TABLE = [
     same("event ''", PAIR),
     same("event 'a b'", PAIR),
     same("event grüße '世界'", PAIR),
-    same("event deploy -coalesce=false", PAIR),
-    same("event x -rpc-addr=y", PAIR),
+    differs(LATE_OPTION, "event deploy -coalesce=false", PAIR, same_status=False),
+    differs(LATE_OPTION, "event x -rpc-addr=y", PAIR, same_status=False),
+    same("event x -other", PAIR),
     same(f"event x {'p' * 481}", PAIR),
     same(f"event x {'p' * 482}", PAIR),
     same(f"event x {'p' * 511}", PAIR),
@@ -359,7 +361,7 @@ ROWS_OF_THE_TABLE = [
     same("query -timeout={timeout} -relay-factor=0x1 load", PAIR, ROWS, slow=True),
     same("query -timeout=-1s load", PAIR, slow=True),
     same("query -timeout=0 -node=nobody load", PAIR, slow=True),
-    same("query load -timeout={timeout}", PAIR, ROWS, slow=True),
+    differs(LATE_OPTION, "query load -timeout={timeout}", PAIR, ROWS, same_status=False, slow=True),
     same(f"query -timeout={{timeout}} x {'p' * 915}", PAIR, NAMES, ROWS, slow=True),
     same(f"query -timeout={{timeout}} x {'p' * 916}", PAIR),
     same("query -timeout=1h load", PAIR, ANSWERS, until="dispatched"),

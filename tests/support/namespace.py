@@ -12,6 +12,10 @@ import subprocess
 
 import pytest
 
+STATE_DIRECTORY = "/var/lib/serf"
+MS_REC = 0x4000
+MS_PRIVATE = 0x40000
+CLONE_NEWNS = 0x20000
 CLONE_NEWUSER = 0x10000000
 CLONE_NEWNET = 0x40000000
 SIOCGIFFLAGS = 0x8913
@@ -41,6 +45,17 @@ def _bring_loopback_up():
         fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sh14x", b"lo", flags | IFF_UP))
 
 
+def _hide_installed_agent():
+    """A command without an address falls back on the socket of the machine's own agent, which no test may reach."""
+    if not os.path.isdir(STATE_DIRECTORY):
+        return
+    _unshare(CLONE_NEWNS)
+    if (_libc.mount(None, b"/", None, ctypes.c_ulong(MS_REC | MS_PRIVATE), None) != 0 or
+            _libc.mount(b"tmpfs", STATE_DIRECTORY.encode(), b"tmpfs", ctypes.c_ulong(0), None) != 0):
+        code = ctypes.get_errno()
+        raise OSError(code, os.strerror(code), STATE_DIRECTORY)
+
+
 def enter():
     """Moves this process (and all that it starts from now on) into a new namespace. Returns None,
     or the reason why that is not possible here."""
@@ -54,6 +69,7 @@ def enter():
             _write("/proc/self/uid_map", f"0 {uid} 1")
             _write("/proc/self/gid_map", f"0 {gid} 1")
         _bring_loopback_up()
+        _hide_installed_agent()
     except OSError as error:
         return f"no private network namespace can be made here: {error}"
     return None

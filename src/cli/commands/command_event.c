@@ -67,6 +67,8 @@ static int print_result(const struct client_options *options, const struct rpc_e
     if (problems > 0)
         advise("%zu of %zu %s did not report success", problems, reports->count,
                plural(reports->count, "member", "members"));
+    else if (reports && event_reports_lack_handlers(reports))
+        advise("no member has a handler for this event; check its name");
     return problems > 0;
 }
 
@@ -103,8 +105,6 @@ static const char *validate(int arguments, int64_t wait, int64_t timeout, bool u
 {
     if (arguments == 0)
         return "An event name must be specified.";
-    if (arguments > 2)
-        return CLIENT_TOO_MANY_ARGUMENTS;
     if (wait < 0)
         return "-wait must not be negative.";
     if (timeout < 0)
@@ -134,10 +134,13 @@ static int run(int argc, char **argv)
     const char *problem = validate(argc - first, wait, timeout, until_complete);
     if (problem)
         return client_usage_error(&options, &command_event, problem);
+    struct name_and_payload given;
+    if (!client_read_payload(&options, &command_event, argv + first, argc - first, &given))
+        return 1;
     struct rpc_event event = {
         .coalesce = coalesce,
-        .name = span_text(argv[first]),
-        .payload = first + 1 < argc ? span_text(argv[first + 1]) : SPAN_EMPTY,
+        .name = span_text(given.name),
+        .payload = given.payload,
         .wait = timeout > wait ? timeout : wait,
     };
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options);

@@ -275,7 +275,7 @@ static int run_connected(const struct query_options *options, struct rpc_client 
     return status;
 }
 
-static int run_query(const struct query_options *options, char **arguments, int count)
+static int run_query(const struct query_options *options, struct name_and_payload given)
 {
     BUFFER(nodes, RPC_REQUEST_SIZE_MAX);
     BUFFER(tags, RPC_REQUEST_SIZE_MAX);
@@ -286,14 +286,14 @@ static int run_query(const struct query_options *options, char **arguments, int 
     const struct rpc_query query = {
         .filter_nodes = options->nodes.count > 0 ? buffer_span(&nodes) : SPAN_EMPTY,
         .filter_tags = buffer_span(&tags),
-        .name = span_text(arguments[0]),
-        .payload = count > 1 ? span_text(arguments[1]) : SPAN_EMPTY,
+        .name = span_text(given.name),
+        .payload = given.payload,
         .relay_factor = (uint8_t)options->relay_factor,
         .request_ack = !options->no_ack,
         .timeout = options->timeout,
         .statuses = true,
     };
-    return client ? run_connected(options, &client, arguments[0], &query) : 1;
+    return client ? run_connected(options, &client, given.name, &query) : 1;
 }
 
 /* Validates the options that need no agent. Returns an error message, or NULL. */
@@ -314,11 +314,12 @@ static int run_parsed(struct query_options *options, char **arguments, int count
     if (count == 0)
         return client_usage_error(&options->client, &command_query,
                                   "A query name must be specified.");
-    if (count > 2)
-        return client_usage_error(&options->client, &command_query, CLIENT_TOO_MANY_ARGUMENTS);
+    struct name_and_payload given;
+    if (!client_read_payload(&options->client, &command_query, arguments, count, &given))
+        return 1;
     const char *reason = validate(options);
     if (!reason)
-        return run_query(options, arguments, count);
+        return run_query(options, given);
     printf("%s\n", reason);
     return 1;
 }

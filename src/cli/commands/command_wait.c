@@ -64,8 +64,7 @@ static bool connect_agent(struct waiting *waiting, struct buffer *error, struct 
 {
     const struct client_options *options = &waiting->options->client;
     struct rpc_open_failure failure;
-    waiting->client = rpc_client_open_until(options->address, options->auth_key,
-                                            attempt_end(waiting), &failure, error, advice);
+    waiting->client = client_open(options, attempt_end(waiting), &failure, error, advice);
     return waiting->client || failure.may_recover;
 }
 

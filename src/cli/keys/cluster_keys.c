@@ -19,8 +19,8 @@ static struct rpc_client *connect_agent(const struct client_options *options, st
 {
     BUFFER(reason, 4096);
     BUFFER(advice, 4096);
-    struct rpc_client *client =
-        rpc_client_open(options->address, options->auth_key, &reason, &advice);
+    struct rpc_open_failure failure;
+    struct rpc_client *client = client_open(options, RPC_WAIT, &failure, &reason, &advice);
     if (!client)
         buffer_printf(error, "the agent at %s: %s%s%s", options->address, buffer_text(&reason),
                       advice.size > 0 ? ": " : "", buffer_text(&advice));

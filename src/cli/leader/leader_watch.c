@@ -250,9 +250,8 @@ static bool reconnect(struct watch *watch, struct buffer *error)
         agent_outage_pause(&watch->outage, RECONNECT_INTERVAL_MS);
         leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
         buffer_reset(error);
-        watch->client =
-            rpc_client_open_until(watch->options->address, watch->options->auth_key,
-                                  loop_now() + AGENT_SILENCE_NS, &failure, error, IGNORED_ERROR);
+        watch->client = client_open(watch->options, loop_now() + AGENT_SILENCE_NS, &failure, error,
+                                    IGNORED_ERROR);
         if (!watch->client && !failure.may_recover)
             return client_error(watch->options, "Error connecting to Serf agent", error) == 0;
     }
