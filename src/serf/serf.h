@@ -281,6 +281,10 @@ void serf_event_handler_finished(struct serf *serf, struct event_id event, uint3
 /* Returns whether this or a previous instance has reported that handler for an unfinished event. */
 bool serf_event_handler_has_run(const struct serf *serf, struct event_id event, uint32_t handler);
 
+/* From now on, queues an EFFECT_USER_EVENT_ARRIVED for each user event that is due here, before it
+ * waits to be coalesced, and even if it is superseded. */
+void serf_report_arrivals(struct serf *serf);
+
 struct serf_query_parameters {
     struct span name, payload;
     const struct span *nodes; /* the members to ask; if there are none, all are asked */

@@ -23,6 +23,10 @@ struct serf_metrics {
     struct measurements intent_queue, event_queue, query_queue; /* depth at each queue check */
     uint64_t events, queries; /* accepted as new, before any filter applies */
     uint64_t events_missed;   /* the sum of the counts in EFFECT_EVENTS_MISSED */
+    /* How often user events up to the present may have been skipped as a cluster's past: on joining
+     * a cluster, and for each skipped event whose age is unknown. */
+    uint64_t history_skips;
+    uint64_t leaves_refuted; /* leave intents about the local member, which peers had believed */
     struct name_counts events_by_name, queries_by_name;
     uint64_t query_acks, query_responses; /* the first from each sender */
     uint64_t query_duplicate_acks, query_duplicate_responses;

@@ -12,12 +12,23 @@ bool process_stall_delayed(const struct swim *swim, const struct timer *timer)
     return swim->core->now > timer->deadline + stall_threshold;
 }
 
+/* The socket's buffer may have overflowed, so the dead message is not sure to arrive. Peers need one
+ * probe and the shortest suspicion timeout. */
+static void note_possible_death(struct swim *swim, uint64_t pause)
+{
+    uint64_t detection = swim->config.probe_interval + swim->config.suspicion_time;
+    if (pause > detection && swim->config.probe_interval > 0 &&
+        core_other_live_count(swim->core) > 0)
+        swim->metrics.own_deaths++;
+}
+
 /* If we spread our stale list, we would resurrect members that the cluster has reaped. So every
  * live member becomes unconfirmed, which is represented by incarnation 0. We pass on nothing about
  * such a member until a peer's alive message confirms it, and we ask for the peers' lists soon. */
 void swim_report_pause(struct swim *swim, uint64_t duration)
 {
     uint64_t pause_threshold = swim->config.gossip_to_the_dead_time;
+    note_possible_death(swim, duration);
     if (duration <= pause_threshold || swim->config.push_pull_interval == 0 ||
         !swim_rule_enabled(swim, SWIM_RULE_PAUSE_RECOVERY))
         return;

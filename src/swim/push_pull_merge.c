@@ -1,6 +1,7 @@
 /* Merges a peer's state into the member table. */
 #include "push_pull_merge.h"
 
+#include "refutation.h"
 #include "state.h"
 #include "stream_failure.h"
 #include "swim_internal.h"
@@ -130,6 +131,8 @@ static void apply_suspect_or_dead(struct swim *swim, const struct push_node_stat
     if (local_name_is(swim, node->name))
         address_conflict_on_own_name(swim, node->address, swim_port_or_default(swim, node->port),
                                      node->incarnation);
+    if (node->state == NODE_DEAD && local_name_is(swim, node->name))
+        refutation_note_death(swim, node->incarnation);
     struct suspect_message suspect = {
         .incarnation = node->incarnation, .node = node->name, .from = local_name(swim)};
     state_apply_suspect(swim, &suspect);

@@ -116,6 +116,7 @@ void event_membership_meet(struct serf *serf, const struct serf_push_pull *state
     if (summary->cluster != cutoff->cluster)
         meeting.listed = classify_members(serf, state->status_ltimes);
     enum meeting_result result = event_cutoff_meet(cutoff, &meeting);
+    serf->metrics.history_skips += result != MET_OWN_CLUSTER;
     if (result == MET_FIRST_CLUSTER ||
         (result == MET_NEW_CLUSTER && state->event_ltime > serf->clocks.event))
         event_gaps_excuse(serf, state->event_ltime);

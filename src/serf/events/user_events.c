@@ -5,10 +5,20 @@
 
 /* --- delivery --- */
 
+void serf_report_arrivals(struct serf *serf)
+{
+    serf->reports_arrivals = true;
+}
+
 static void hold_or_deliver(struct serf *serf, const struct user_event *event)
 {
     serf->metrics.events++;
     name_counts_add(&serf->metrics.events_by_name, event->name);
+    if (serf->reports_arrivals)
+        outbox_add(&serf->core.outbox, (struct effect){.kind = EFFECT_USER_EVENT_ARRIVED,
+                                                       .user = {.ltime = event->id.ltime,
+                                                                .name = event->name,
+                                                                .payload = event->payload}});
     if (event_is_superseded(serf, event) || !event_coalescing_add(serf, event))
         event_deliver(serf, event);
 }
@@ -26,6 +36,7 @@ static void consider(struct serf *serf, const struct user_event *event, enum eve
         hold_or_deliver(serf, event);
         return;
     }
+    serf->metrics.history_skips += event->sent_at == EVENT_UNDATED;
     event_gaps_excuse(serf, event->id.ltime); /* what came before it is old too */
     event_finish(serf, event->id, false);
 }

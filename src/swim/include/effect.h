@@ -77,6 +77,8 @@ enum effect_kind {
     EFFECT_COMMAND_DONE,    /* a join, leave, force-leave or tag change has finished */
     EFFECT_RECORD,          /* append lines to the snapshot */
     EFFECT_STOP,            /* shut the member down without leaving */
+    /* A user event is new, whether or not it will be coalesced away. See serf_report_arrivals. */
+    EFFECT_USER_EVENT_ARRIVED,
     /* Reports from the SWIM layer to the Serf layer. A driver never sees them. */
     EFFECT_SWIM_JOIN,         /* a member is new, or alive again after it died or left */
     EFFECT_SWIM_LEAVE,        /* a member has died or left */
@@ -194,7 +196,7 @@ struct effect {
             bool coalesce;
             uint32_t mark; /* with `ltime`, the event's id (struct event_id) */
             uint64_t age;  /* nanoseconds since it was sent, or EVENT_AGE_UNKNOWN */
-        } user;
+        } user;            /* EFFECT_USER_EVENT_ARRIVED has only `ltime`, `name` and `payload` */
         struct {
             uint64_t count; /* at least this many; concurrent events count as one */
             uint64_t first_ltime, last_ltime;
