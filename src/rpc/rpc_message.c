@@ -91,6 +91,16 @@ STRUCTURE(rpc_maintenance,
     FIELD(rpc_maintenance, 1, "Reason", STRING, reason),
     FIELD(rpc_maintenance, 2, "Service", STRING, service));
 
+STRUCTURE(rpc_lease,
+    FIELD(rpc_lease, 0, "Action", U8, action),
+    FIELD(rpc_lease, 1, "Duration", U64, duration),
+    FIELD(rpc_lease, 2, "Name", U64, name),
+    FIELD(rpc_lease, 3, "Quorum", U64, quorum),
+    FIELD(rpc_lease, 4, "StopTime", U64, stop_time),
+    FIELD(rpc_lease, 5, "Token", U64, token));
+
+STRUCTURE(rpc_lease_response, FIELD(rpc_lease_response, 0, "Result", U8, result));
+
 STRUCTURE(rpc_report_response, FIELD(rpc_report_response, 0, "Report", STRING, report));
 
 STRUCTURE(rpc_tracked_event_response,
@@ -194,6 +204,7 @@ const struct rpc_command_info rpc_commands[RPC_COMMAND_COUNT] = {
     [RPC_GET_COORDINATE] = {"get-coordinate", &rpc_get_coordinate_structure,
                             &rpc_coordinate_response_structure},
     [RPC_MAINTENANCE] = {"maintenance", &rpc_maintenance_structure, NULL},
+    [RPC_LEASE] = {"lease", &rpc_lease_structure, &rpc_lease_response_structure},
     [RPC_REPORT] = {"report", &rpc_report_structure, &rpc_report_response_structure},
     [RPC_TRACKED_EVENT] = {"tracked-event", &rpc_event_structure,
                            &rpc_tracked_event_response_structure},

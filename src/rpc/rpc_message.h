@@ -47,6 +47,7 @@ enum rpc_command {
     RPC_REPORT,        /* cserf only: the findings or the history, as JSON */
     RPC_TRACKED_EVENT, /* cserf only: sends a user event, and returns each member's result */
     RPC_MAINTENANCE,   /* cserf only */
+    RPC_LEASE,         /* cserf only */
     RPC_COMMAND_COUNT, /* also stands for an unknown command */
 };
 
@@ -167,7 +168,17 @@ struct rpc_maintenance {
     struct span service; /* empty for the whole machine */
 };
 
+/* See struct lease_request. */
+struct rpc_lease {
+    uint8_t action;
+    uint64_t duration, name, quorum, stop_time, token;
+};
+
 /* --- response bodies --- */
+
+struct rpc_lease_response {
+    uint8_t result; /* see enum lease_result */
+};
 
 struct rpc_report_response {
     struct span report; /* JSON */
@@ -274,7 +285,7 @@ extern const struct msgpack_structure rpc_request_header_structure, rpc_response
     rpc_coordinate_response_structure, rpc_coordinate_structure, rpc_member_event_record_structure,
     rpc_user_event_record_structure, rpc_query_event_record_structure, rpc_log_record_structure,
     rpc_gap_record_structure, rpc_tracked_event_response_structure, rpc_event_report_structure,
-    rpc_query_record_structure;
+    rpc_query_record_structure, rpc_lease_structure, rpc_lease_response_structure;
 
 /* Decodes the first value in `bytes` into `message`. Returns false if it is malformed. */
 bool rpc_read(struct span bytes, const struct msgpack_structure *structure, void *message);

@@ -52,6 +52,7 @@ struct rpc_request {
         struct rpc_get_coordinate get_coordinate;
         struct rpc_report report;
         struct rpc_maintenance maintenance;
+        struct rpc_lease lease;
     };
 };
 

@@ -397,6 +397,34 @@ static void run_maintenance(struct rpc_session *session, const struct rpc_reques
                                 command_done, pending);
 }
 
+/* --- leases --- */
+
+static void lease_done(void *context, bool ok, uint32_t result, struct span error)
+{
+    struct rpc_pending *pending = context;
+    struct buffer *body = &pending->server->body;
+    const struct rpc_lease_response response = {ok ? (uint8_t)result : LEASE_DENIED};
+    buffer_reset(body);
+    msgpack_write_structure(body, &rpc_lease_response_structure, MSGPACK_RPC, &response);
+    end_waiting(pending, error, buffer_span(body));
+}
+
+static void run_lease(struct rpc_session *session, const struct rpc_request *request)
+{
+    const struct rpc_lease *body = &request->lease;
+    const struct lease_request lease = {
+        .action = (enum lease_action)body->action,
+        .name = body->name,
+        .token = body->token,
+        .quorum = body->quorum < UINT32_MAX ? (uint32_t)body->quorum : UINT32_MAX,
+        .duration = body->duration,
+        .stop_time = body->stop_time,
+    };
+    struct rpc_pending *pending = begin_waiting(session, request);
+    if (pending)
+        node_lease(session->server->config.node, &lease, lease_done, pending);
+}
+
 /* --- statistics, reports and authentication --- */
 
 static void run_stats(struct rpc_session *session, const struct rpc_request *request)
@@ -500,6 +528,7 @@ static run_command *const commands[RPC_COMMAND_COUNT + 1] = {
     [RPC_REPORT] = run_report,
     [RPC_TRACKED_EVENT] = run_tracked_event,
     [RPC_MAINTENANCE] = run_maintenance,
+    [RPC_LEASE] = run_lease,
     [RPC_COMMAND_COUNT] = refuse_unknown,
 };
 

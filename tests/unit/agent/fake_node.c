@@ -175,6 +175,13 @@ void node_force_leave(struct node *node, struct span name, bool prune, node_done
     answer(node, true, 0, "", done, context);
 }
 
+void node_lease(struct node *node, const struct lease_request *request, node_done *done,
+                void *context)
+{
+    (void)request;
+    answer(node, true, LEASE_GRANTED, "", done, context);
+}
+
 void node_set_tags(struct node *node, const struct tag *tags, size_t count, node_done *done,
                    void *context)
 {

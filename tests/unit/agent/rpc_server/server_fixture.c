@@ -91,6 +91,14 @@ void node_force_leave(struct node *node, struct span name, bool prune, node_done
     begin(done, context);
 }
 
+void node_lease(struct node *node, const struct lease_request *request, node_done *done,
+                void *context)
+{
+    (void)node;
+    (void)request;
+    begin(done, context);
+}
+
 struct serf *node_core(struct node *node)
 {
     (void)node;

@@ -1,0 +1,74 @@
+/* Reads and writes the value of a job's tag (see job_tags.h). */
+#include "job_tags.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+#define RUNNING "running"
+#define STOPPED "stopped"
+
+static const char *const conditions[] = {
+    [JOB_READY] = "standby", [JOB_DRAINED] = "drained", [JOB_FAILING] = "failing"};
+
+/* Removes the first field and its colon from `rest`, and returns the field. */
+static struct span take_field(struct span *rest)
+{
+    size_t size = 0;
+    while (size < rest->size && rest->data[size] != ':')
+        size++;
+    struct span field = span_make(rest->data, size);
+    *rest = size < rest->size ? span_from(*rest, size + 1) : SPAN_EMPTY;
+    return field;
+}
+
+static bool find_condition(struct span word, enum job_condition *condition)
+{
+    for (size_t i = 0; i < sizeof conditions / sizeof conditions[0]; i++)
+        if (span_equal_text(word, conditions[i])) {
+            *condition = (enum job_condition)i;
+            return true;
+        }
+    return false;
+}
+
+static uint32_t read_seconds(struct span digits)
+{
+    uint32_t seconds = 0;
+    for (size_t i = 0; i < digits.size && digits.data[i] >= '0' && digits.data[i] <= '9'; i++) {
+        seconds = 10 * seconds + (uint32_t)(digits.data[i] - '0');
+        if (seconds >= STOP_TIMEOUT_MAX_S)
+            return STOP_TIMEOUT_MAX_S;
+    }
+    return seconds;
+}
+
+struct job_state job_state_parse(struct span value)
+{
+    struct span word = take_field(&value), digits = take_field(&value);
+    struct job_state state = {.stop_seconds = read_seconds(digits)};
+    if (span_equal_text(word, STOPPED)) {
+        state.role = JOB_ROLE_STOPPED;
+    } else if (digits.size > 0 && span_equal_text(word, RUNNING)) {
+        state.role = JOB_ROLE_RUNNER;
+        find_condition(take_field(&value), &state.condition);
+    } else if (digits.size > 0 && find_condition(word, &state.condition)) {
+        state.role = JOB_ROLE_CANDIDATE;
+    }
+    return state;
+}
+
+const char *job_state_text(struct job_state state, char text[JOB_TAG_VALUE_SIZE])
+{
+    assert(state.role != JOB_ROLE_NONE && state.stop_seconds <= STOP_TIMEOUT_MAX_S);
+    const char *condition = conditions[state.condition];
+    unsigned seconds = state.stop_seconds % (STOP_TIMEOUT_MAX_S + 1); /* a bound for the compiler */
+    if (state.role == JOB_ROLE_STOPPED)
+        snprintf(text, JOB_TAG_VALUE_SIZE, STOPPED);
+    else if (state.role == JOB_ROLE_CANDIDATE)
+        snprintf(text, JOB_TAG_VALUE_SIZE, "%.7s:%u", condition, seconds);
+    else if (state.condition == JOB_READY)
+        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u", seconds);
+    else
+        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u:%.7s", seconds, condition);
+    return text;
+}

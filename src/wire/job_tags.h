@@ -1,0 +1,46 @@
+/* How the candidates for a job (`serf watch -first -run`) publish their state in a tag.
+ *
+ *     job:KEY=standby:5          a candidate, which needs at most 5 seconds to stop the job
+ *     job:KEY=drained:5          one whose machine is in maintenance
+ *     job:KEY=failing:5          one on which the job keeps failing
+ *     job:KEY=running:5          it has claimed the job
+ *     job:KEY=running:5:failing  the same for a candidate that is failing, or "drained"
+ *     job:KEY=stopped            it has stopped the job, and is no candidate for now
+ *
+ * A reader that knows only "standby" and "running" takes the other words for "stopped", and ignores
+ * further fields. It therefore agrees on the runner as long as it is a candidate itself. */
+#ifndef WIRE_JOB_TAGS_H
+#define WIRE_JOB_TAGS_H
+
+#include "span.h"
+
+#define JOB_TAG_PREFIX "job:"
+
+enum {
+    STOP_TIMEOUT_MAX_S = 3600,
+    JOB_TAG_VALUE_SIZE = sizeof "running:3600:failing",
+};
+
+enum job_role {
+    JOB_ROLE_NONE, /* the value is not that of a job */
+    JOB_ROLE_STOPPED,
+    JOB_ROLE_CANDIDATE,
+    JOB_ROLE_RUNNER, /* a candidate that has claimed the job */
+};
+
+/* Ordered from best to worst. A candidate runs the job only if no other is in a better condition. */
+enum job_condition { JOB_READY, JOB_DRAINED, JOB_FAILING };
+
+struct job_state {
+    enum job_role role;
+    enum job_condition condition;
+    uint32_t stop_seconds; /* at most STOP_TIMEOUT_MAX_S */
+};
+
+struct job_state job_state_parse(struct span value);
+
+/* Writes the value of the tag, and returns `text`. The role must not be JOB_ROLE_NONE. A claim in
+ * the condition JOB_READY is as long as the value of any candidate, so there is always space. */
+const char *job_state_text(struct job_state state, char text[JOB_TAG_VALUE_SIZE]);
+
+#endif
