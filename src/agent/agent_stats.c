@@ -182,6 +182,7 @@ void agent_local_health(void *context, struct local_health *health)
         .services = agent_local_services(agent),
         .blocked_handler_runs = event_handlers_blocked(agent->handlers),
         .accepts_plaintext = agent->keyring.keys && !agent->config.encrypt_verify_incoming,
+        .joined_at_start = agent->config.start_join.count > 0,
         .not_joined = readiness_member_list(&agent->readiness, &agent->lifecycle, agent->mdns) ==
                       MEMBER_LIST_NOT_JOINED,
     };

@@ -116,6 +116,10 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
     [FINDING_NOT_LISTED] = {.name = "not-listed", .fix =
         "Look for the reason in the log of that peer. Programs that embed Serf, such as Nomad "
         "and Consul, can refuse members that are not their own."},
+    [FINDING_SERVICE_DOWN] = {.name = "service-down", .fix =
+        "Start an instance. If the service is meant to be gone, run `serf force-leave -prune NAME` "
+        "for each member that had it.",
+        .properties = FINDING_IS_FROM_TAGS, .subject_key = "service"},
 };
 /* clang-format on */
 

@@ -5,8 +5,10 @@
 
 const char *health_state_name(enum health_state state)
 {
-    static const char *const names[] = {
-        [HEALTH_PASSING] = "passing", [HEALTH_FAILING] = "failing", [HEALTH_MAINTENANCE] = "maint"};
+    static const char *const names[] = {[HEALTH_PASSING] = "passing",
+                                        [HEALTH_STANDBY] = "standby",
+                                        [HEALTH_FAILING] = "failing",
+                                        [HEALTH_MAINTENANCE] = "maint"};
     return names[state];
 }
 
@@ -71,10 +73,10 @@ static bool parse_u16(struct span text, uint16_t *number)
 
 static enum health_state parse_state(struct span text)
 {
-    if (span_equal_text(text, health_state_name(HEALTH_PASSING)))
-        return HEALTH_PASSING;
-    return span_equal_text(text, health_state_name(HEALTH_MAINTENANCE)) ? HEALTH_MAINTENANCE
-                                                                        : HEALTH_FAILING;
+    for (enum health_state state = HEALTH_PASSING; state <= HEALTH_MAINTENANCE; state++)
+        if (span_equal_text(text, health_state_name(state)))
+            return state;
+    return HEALTH_FAILING;
 }
 
 bool service_tag_parse(struct span key, struct span value, struct service *service)

@@ -1,7 +1,7 @@
 /* How services, their health and maintenance are carried in a member's tags, and the one definition
  * of "healthy" that DNS, the commands and the HTTP API share.
  *
- *     svc:web=8080:passing      the service "web" on port 8080; also "failing" or "maint"
+ *     svc:web=8080:passing      the service "web" on port 8080; or "standby", "failing", "maint"
  *     svc:api=9000:failing:5    the same with a weight
  *     serf:maint=disk swap      the whole machine is in maintenance; the value is the reason
  *     health=failing            the whole machine fails its health check
@@ -26,10 +26,15 @@ enum {
 };
 
 /* Ordered from best to worst. */
-enum health_state { HEALTH_PASSING, HEALTH_FAILING, HEALTH_MAINTENANCE };
+enum health_state {
+    HEALTH_PASSING,
+    HEALTH_STANDBY, /* of a service: only checks fail whose failure is normal, as on a replica */
+    HEALTH_FAILING,
+    HEALTH_MAINTENANCE
+};
 
-/* Returns "passing", "failing" or "maint". No name is longer than "passing", so a change of state
- * never needs more space in the tags. */
+/* Returns "passing", "standby", "failing" or "maint". No name is longer than "passing", so a change
+ * of state never needs more space in the tags. */
 const char *health_state_name(enum health_state state);
 
 struct service {

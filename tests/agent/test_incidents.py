@@ -126,7 +126,7 @@ def test_a_member_without_file_descriptors_is_named_by_another(cluster):
     with ExitStack() as clients:
         for _ in range(limit):
             clients.enter_context(socket.create_connection((full.host, full.port), 10))
-        shown = wait_output(first, "descriptor-limit, says web-2\n", "status", "-all")
+        shown = wait_output(first, "descriptor-limit, reported by web-2\n", "status", "-all")
         assert f"limit of {limit} open file descriptors (since " in shown and "LimitNOFILE" in shown
         assert first.run("status", "-all", "-check").returncode == 2
 

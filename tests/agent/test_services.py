@@ -177,7 +177,7 @@ def test_maintenance_of_a_service_or_the_machine_reaches_other_members(cluster):
     agent.cli("maint", "-enable", "-reason=new\x1b[2Jkernel")
     wait_tags(other, "a", {"svc:web": "80:passing", "svc:db": "5432:maint", "serf:maint": "new\x1b[2Jkernel"})
     assert "a is in maintenance: new\\x1b[2Jkernel" in other.cli("status")
-    assert "Service DB is in maintenance: vacuum, says a" in other.cli("status", "-all")
+    assert "Service DB is in maintenance: vacuum, on a" in other.cli("status", "-all")
     assert agent.cli("maint").endswith(": new\\x1b[2Jkernel\n")
     assert agent.run("tags", "-delete=serf:maint").returncode == 1
     assert "Service DB is in maintenance since" in agent.cli("maint", "-disable")

@@ -149,7 +149,7 @@ def test_a_failing_service_is_the_headline_and_its_reason_is_shown(cluster, star
     page.wait(LEVEL, "bad")
     page.wait(f"/db is failing/.test({HEADLINE})", True)
     page.wait("/connection refused/i.test(document.querySelector('main').innerText)", True)
-    page.wait_texts("#service-list span", ["db", "0 of 1 healthy", "1 failing"])
+    page.wait_texts("#service-list span", ["db", "0 of 1 healthy", "1 unhealthy"])
 
 
 def test_the_headline_has_the_severity_of_the_worst_finding(start):
@@ -168,17 +168,26 @@ def test_the_headline_has_the_severity_of_the_worst_finding(start):
     page.wait(HEADLINE, "2 of 3 members are alive")
 
 
-def test_services_are_counted_by_the_rules_of_their_tags(start):
-    _, _, page = start()
-    web = {"svc:web": "80:passing"}
-    page.show([
-        member("ok", **web), member("weighted", **{"svc:WEB": "80:passing:5:later"}),
-        member("dead", "failed", **web), member("gone", "left", **web),
-        member("sick", health="failing", **web), member("unknown-state", **{"svc:web": "80:later"}),
-        member("drained", **web, **{"serf:maint": "on"}),
-        member("other", **{"svc:web2": "0:passing", "svc:web": "99999:passing", "svc:-": "80:passing", "svc:x": "80"})])
-    page.wait_texts("#service-list span", ["web", "2 of 6 healthy", "1 failed, 2 failing, 1 in maintenance",
+def test_services_are_counted_by_the_rules_of_their_tags(cluster, start):
+    first, _, page = start()
+
+    def join(name, *tags):
+        return cluster.agent(OURS, name, *(f"-tag={tag}" for tag in tags), join=[first], profile="local")
+
+    web = "svc:web=80:passing"
+    join("other", "svc:web2=0:passing", "svc:web=99999:passing", "svc:x=80")
+    join("weighted", "svc:WEB=80:passing:5:later")
+    join("replica", "svc:web=80:standby")
+    join("drained", web, "serf:maint=on")
+    sick, dead, gone = join("sick", web), join("dead", web), join("gone", web, "svc:db=5432:passing")
+    page.wait("document.querySelector('#service-list').innerText.includes('4 of 5 healthy')", True)
+    sick.cli("tags", "-set=health=failing")
+    dead.kill()
+    gone.leave()
+    page.wait_texts("#service-list span", ["db", "0 of 1 healthy", "1 left the cluster",
+                                           "web", "1 of 4 healthy", "1 down, 1 unhealthy, 1 on standby, 1 in maintenance",
                                            "web2", "1 of 1 healthy", ""])
+    page.wait_texts("#service-list [data-card=failed] b", ["db"])
     page.click("#service-list [data-filter='svc:web2=*']")
     page.wait(ROWS, ["other"])
     page.wait("""new Set([...document.querySelectorAll('#counts .mark')].map(mark => {
@@ -195,7 +204,7 @@ def test_tags_match_exactly_and_a_dead_rack_stays_visible(start):
     page.wait(ROWS, ["a"])
     page.click("#tags button:has(em)")
     page.wait(ROWS, ["d"])
-    page.wait_texts("#groups [data-card=failed] button > *", ['the "old" one', "0 of 1 alive", "1 failed"])
+    page.wait_texts("#groups [data-card=failed] button > *", ['the "old" one', "0 of 1 alive", "1 down"])
     page.browser.press("Escape")
     page.browser.press("/")
     page.browser.type("rack=iad*")

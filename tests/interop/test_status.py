@@ -125,7 +125,7 @@ def test_all_members_are_asked_and_only_what_differs_is_shown(mixed_cluster, tmp
         "All 2 others agree, and find nothing wrong\n")
     directory.rmdir()
     full.run("tags", "-set=a=b")
-    wait_until(lambda: "file-unsaved, says web-2\n" in first.cli("status", "-all"), 10, "the full disk of another member")
+    wait_until(lambda: "file-unsaved, reported by web-2\n" in first.cli("status", "-all"), 10, "the full disk of another member")
     told = json.loads(first.cli("status", "-all", "-format=json"))
     assert told["old"] is None and told["web-2"]["findings"] == ["file-unsaved"]
 

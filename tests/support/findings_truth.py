@@ -194,6 +194,16 @@ def cannot_join(window, _):
                    for run in window.running())
 
 
+def was_absent(window, name):
+    """The member did not run throughout the window, or the observer could not hear it."""
+    return bool(window.silences(name)) or not any(
+        run.name == name and run.began <= window.begin and run.ended >= window.end for run in window.running())
+
+
+def cannot_serve(window, name):
+    return was_absent(window, name) or window.holds(NOT_READY, name) or window.holds(TERMINATING, name)
+
+
 def restarted_often(window, name):
     starts = [run.began for run in window.truth.instances if run.name == name and run.began <= window.end]
     return len(starts) > RESTARTS and max(starts) >= window.begin
@@ -220,6 +230,7 @@ RULES = {
     "foreign-seed": Rule(seed_address_is_foreign, RECONNECT_SECONDS),
     "alone": Rule(cannot_join, 35),
     "service-failing": Rule(on_members(NOT_READY, TERMINATING), 10),
+    "service-down": Rule(each_member(cannot_serve), RECONNECT_SECONDS),
     "check-failing": Rule(on_members(NOT_READY, TERMINATING), 10),
     "maintenance": Rule(on_members(TERMINATING), 10),
     "queue-long": Rule(on_observer(FLOODED), 30),

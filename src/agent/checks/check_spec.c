@@ -19,10 +19,20 @@ enum {
     CA_FILE_SIZE_MAX = 16 * 1024 * 1024,
 };
 
-static const char *const known_keys[] = {
-    "url",    "command", "interval", "timeout",     "failure_threshold", "success_threshold",
-    "method", "headers", "body",     "tls_ca_file", "tls_server_name",   "tls_skip_verify",
-    NULL};
+static const char *const known_keys[] = {"url",
+                                         "command",
+                                         "interval",
+                                         "timeout",
+                                         "failure_threshold",
+                                         "success_threshold",
+                                         "method",
+                                         "headers",
+                                         "body",
+                                         "tls_ca_file",
+                                         "tls_server_name",
+                                         "tls_skip_verify",
+                                         "discovery_only",
+                                         NULL};
 static const char *const http_keys[] = {"method", "headers", "body", NULL};
 static const char *const tls_keys[] = {"tls_ca_file", "tls_server_name", "tls_skip_verify", NULL};
 
@@ -322,6 +332,7 @@ bool check_spec_parse(struct check_spec *spec, const struct json_value *definiti
         return buffer_refuse(error, ", as in {\"url\": \"http://127.0.0.1:8080/ready\"}");
     if (!spec_read_text(definition, "url", &url, error) ||
         !spec_read_text(definition, "command", &command, error) ||
+        !spec_read_bool(definition, "discovery_only", &spec->discovery_only, error) ||
         !parse_schedule(spec, definition, error))
         return false;
     if (!url == !command)

@@ -57,7 +57,15 @@ static bool add_machine_check(const struct loader *loader, const char *name,
     if (span_starts_with(span_text(name), SERVICE_TAG_PREFIX) || strcmp(name, MAINTENANCE_TAG) == 0)
         return buffer_refuse(loader->error,
                              "this tag is reserved by the agent; choose another name");
-    return add_check(loader, NULL, name, definition);
+    if (!add_check(loader, NULL, name, definition))
+        return false;
+    const struct service_catalog *catalog = loader->catalog;
+    if (catalog->checks[catalog->check_count - 1].spec.discovery_only &&
+        service_name_equal(span_text(name), span_text(HEALTH_TAG)))
+        return buffer_refuse(
+            loader->error, "'discovery_only' does not apply here, because every member reports "
+                           "health=failing; give the check another name, or move it to a service");
+    return true;
 }
 
 /* --- services --- */

@@ -111,7 +111,7 @@ static void on_result(void *context, const struct check_result *result)
         agent_log_printf(check->checks->config.log, LOG_LEVEL_INFO, "agent: %s is passing",
                          status->title);
     else
-        log_failure(check, LOG_LEVEL_WARN, "is failing");
+        log_failure(check, spec->discovery_only ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "is failing");
     schedule_change(check->checks, !first);
 }
 
@@ -153,6 +153,7 @@ static void attach(struct checks *checks, size_t index, struct check *check)
     check->status = &checks->statuses[index];
     check->status->service = declared->service;
     check->status->name = declared->name;
+    check->status->discovery_only = declared->spec.discovery_only;
     check->status->title = buffer_text(&check->title);
 }
 
@@ -262,7 +263,7 @@ static void take_over_check(struct checks *fresh, size_t index, struct checks *o
         fresh->items[index]->untagged = !status->service;
         status->passing = status->service &&
                           service_catalog_find(&old->catalog, span_text(status->service)) &&
-                          checks_service_is_passing(old, status->service);
+                          checks_service_state(old, status->service) == HEALTH_PASSING;
         return;
     }
     struct check *check = old->items[previous];
@@ -325,12 +326,18 @@ const struct check_status *checks_status(const struct checks *checks, size_t *co
     return checks->statuses;
 }
 
-bool checks_service_is_passing(const struct checks *checks, const char *service)
+enum health_state checks_service_state(const struct checks *checks, const char *service)
 {
-    for (size_t i = 0; i < checks->catalog.check_count; i++)
-        if (belongs_to(&checks->statuses[i], service) && !checks->statuses[i].passing)
-            return false;
-    return true;
+    enum health_state state = HEALTH_PASSING;
+    for (size_t i = 0; i < checks->catalog.check_count; i++) {
+        const struct check_status *status = &checks->statuses[i];
+        if (!belongs_to(status, service) || status->passing)
+            continue;
+        if (!status->discovery_only)
+            return HEALTH_FAILING;
+        state = HEALTH_STANDBY;
+    }
+    return state;
 }
 
 static bool add_service_tag(const struct checks *checks, const struct declared_service *declared,
@@ -338,9 +345,7 @@ static bool add_service_tag(const struct checks *checks, const struct declared_s
 {
     const struct service service = {.port = declared->port,
                                     .weight = declared->weight,
-                                    .state = checks_service_is_passing(checks, declared->name)
-                                                 ? HEALTH_PASSING
-                                                 : HEALTH_FAILING};
+                                    .state = checks_service_state(checks, declared->name)};
     char value[SERVICE_TAG_VALUE_SIZE];
     BUFFER(key, TEXT_SIZE_MAX);
     return buffer_printf(&key, SERVICE_TAG_PREFIX "%s", declared->name) &&

@@ -7,6 +7,7 @@
 #include "log.h"
 #include "reaper.h"
 #include "service_catalog.h"
+#include "service_tags.h"
 #include "time_units.h"
 
 /* The rate limit for `changed`, so that a flapping service cannot flood the cluster with tag
@@ -46,8 +47,8 @@ const struct service_catalog *checks_catalog(const struct checks *checks);
 /* Returns the status of each check, in the order of the catalog. */
 const struct check_status *checks_status(const struct checks *checks, size_t *count);
 
-/* Returns whether all checks of a service pass. */
-bool checks_service_is_passing(const struct checks *checks, const char *service);
+/* Returns the state that a service's checks give it, which is never HEALTH_MAINTENANCE. */
+enum health_state checks_service_state(const struct checks *checks, const char *service);
 
 /* Sets the tag of each service and of each check of the machine. With `all`, this includes checks
  * that a reload has added and that have no result yet, to reserve their space. Returns false if

@@ -10,6 +10,7 @@
 #include "member_history.h"
 #include "node.h"
 #include "serf_metrics.h"
+#include "service_census.h"
 #include "state_file_kinds.h"
 #include "time_units.h"
 
@@ -19,6 +20,7 @@ struct local_health {
     struct local_services services;
     size_t blocked_handler_runs; /* runs that are queued behind a stuck event handler */
     bool accepts_plaintext;      /* encryption is on, but encrypt_verify_incoming is off */
+    bool joined_at_start;        /* see struct census_input */
     bool not_joined;             /* it is meant to join a cluster, and has met no member yet */
 };
 
@@ -35,6 +37,7 @@ struct diagnose_input {
     const struct serf *serf;
     const struct node_metrics *node_metrics;
     const struct member_history *member_history;
+    const struct service_census *census;
     struct span node_name;
     uint32_t now;            /* Unix time */
     uint64_t probe_interval; /* nanoseconds */

@@ -6,6 +6,7 @@
 #include "finding_changes.h"
 #include "json_writer.h"
 #include "service_findings.h"
+#include "service_report.h"
 #include "tag_changes.h"
 #include "utf8.h"
 #include "siphash.h"
@@ -115,6 +116,21 @@ static uint64_t evaluation_interval(const struct diagnosis *diagnosis)
            diagnosis->config.metrics->members.count * EVALUATION_PER_MEMBER_NS;
 }
 
+static bool take_census(struct diagnosis *diagnosis, const struct diagnose_input *input)
+{
+    uint64_t now = loop_now();
+    return service_census_take(
+        &diagnosis->census,
+        &(struct census_input){.serf = input->serf,
+                               .history = input->member_history,
+                               .node_name = input->node_name,
+                               .local = input->local.services,
+                               .now = now,
+                               .uptime = now - diagnosis->started,
+                               .unix_now = input->now,
+                               .joined_at_start = input->local.joined_at_start});
+}
+
 static void apply_rules(struct diagnosis *diagnosis, struct findings *findings)
 {
     const struct diagnosis_config *config = &diagnosis->config;
@@ -122,6 +138,7 @@ static void apply_rules(struct diagnosis *diagnosis, struct findings *findings)
         .serf = node_serf(config->node),
         .node_metrics = node_metrics(config->node),
         .member_history = &config->metrics->members,
+        .census = &diagnosis->census,
         .node_name = span_text(config->node_name),
         .now = agent_metrics_time(config->metrics),
         .probe_interval = node_probe_interval(config->node),
@@ -129,7 +146,7 @@ static void apply_rules(struct diagnosis *diagnosis, struct findings *findings)
         .dropped = diagnosis->dropped,
     };
     config->local_health(config->context, &input.local);
-    *findings = (struct findings){0};
+    *findings = (struct findings){.incomplete = !take_census(diagnosis, &input)};
     diagnose(&input, findings);
 }
 
@@ -269,6 +286,7 @@ bool diagnosis_init(struct diagnosis *diagnosis, const struct diagnosis_config *
 {
     *diagnosis = (struct diagnosis){.config = *config,
                                     .history = history_new(),
+                                    .started = loop_now(),
                                     .response_size_max = settings->query_response_size_limit};
     diagnosis->history_start = monotonic_seconds(diagnosis);
     buffer_init(&diagnosis->settings, STATUS_SIZE_MAX);
@@ -286,6 +304,7 @@ void diagnosis_fini(struct diagnosis *diagnosis)
     loop_timer_fini(&diagnosis->clock_check);
     loop_timer_fini(&diagnosis->evaluation);
     findings_fini(&diagnosis->findings);
+    service_census_fini(&diagnosis->census);
     buffer_fini(&diagnosis->settings);
     history_free(diagnosis->history);
 }
@@ -310,6 +329,8 @@ static void write_findings(struct diagnosis *diagnosis, struct json_writer *json
     json_field_time(json, "since", unix_time(diagnosis, diagnosis->history_start));
     json_key(json, "findings");
     findings_write_json(findings, json);
+    json_key(json, "services");
+    service_report_write(&diagnosis->census, json);
     json_field_text(json, "name", diagnosis->config.node_name);
     json_field_uint(json, "revision", stats.revision + diagnosis->recorded);
 }

@@ -140,8 +140,8 @@ void findings_write_json(const struct findings *findings, struct json_writer *js
     json->out->failed |= findings->incomplete;
 }
 
-/* Space is scarce, so the reason is repeated only if the finding names members. `serf status -all`
- * combines those with the findings of other members. */
+/* Space is scarce, so the reason is repeated only where `serf status -all` combines it with what
+ * other members report: for a check, and for maintenance. */
 static void write_brief_finding(const struct finding *finding, bool with_fix,
                                 struct json_writer *json)
 {
@@ -152,7 +152,8 @@ static void write_brief_finding(const struct finding *finding, bool with_fix,
         json_field_time(json, "since", finding->since);
     json_field_string(json, "what", utf8_prefix(finding_public_text(finding), BRIEF_WHAT_SIZE_MAX));
     write_subject(finding, json);
-    if (finding->reason[0] && finding->members.name_count > 0)
+    if (finding->reason[0] && finding->members.name_count > 0 &&
+        !finding_kind_has(finding->kind, FINDING_IS_FROM_TAGS))
         json_field_string(json, "reason",
                           utf8_prefix(span_text(finding->reason), BRIEF_REASON_SIZE_MAX));
     if (finding->members.name_count > 0 && !finding->check[0]) {

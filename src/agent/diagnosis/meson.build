@@ -14,6 +14,7 @@ diagnosis_sources = files(
   'process_findings.c',
   'rejection_findings.c',
   'service_findings.c',
+  'service_report.c',
   'tag_changes.c',
 )
 diagnosis_includes = include_directories('.')

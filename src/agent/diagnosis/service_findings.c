@@ -2,27 +2,21 @@
  * tags, and reports it per service, so that an outage of fifty instances is one finding. */
 #include "service_findings.h"
 
+#include "name_list.h"
 #include "plural.h"
 #include "readable_text.h"
 #include "service_tags.h"
 #include "utf8.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
-    NAMES_MAX = 64,    /* members that one finding lists by name */
     SERVICES_MAX = 64, /* services that get findings; tags come from peers and can name any */
     TEXT_SIZE_MAX = 2048,
     REMOTE_TEXT_SIZE_MAX = 200,
 };
 
 /* --- this agent's checks --- */
-
-static bool has_failed(const struct check_status *check)
-{
-    return !check->passing && *check->reason;
-}
 
 static void find_failing_check(const struct diagnose_input *input, const struct check_status *check,
                                struct findings *findings)
@@ -73,192 +67,148 @@ void write_maintenance_reasons(const struct local_services *local, size_t size_m
 
 /* --- the tags of all members --- */
 
-struct group {
-    struct span names[NAMES_MAX];
-    uint32_t count;
-};
-
-struct service_tally {
-    struct span name;
-    struct group failing, in_maintenance;
-    uint32_t instances, healthy;
-};
-
-struct tally {
-    struct group failing_machines, machines_in_maintenance;
-    struct span machine_reason; /* of the last machine in maintenance */
-    struct service_tally services[SERVICES_MAX];
-    size_t service_count;
-};
-
-static void add_member(struct group *group, struct span name)
+static struct name_list members_in(const struct service_count *service, enum instance_state state)
 {
-    if (group->count < NAMES_MAX)
-        group->names[group->count] = name;
-    group->count++;
-}
-
-static struct finding_members members_of(const struct group *group)
-{
-    return (struct finding_members){
-        group->names, group->count < NAMES_MAX ? group->count : NAMES_MAX, group->count};
-}
-
-static struct service_tally *find_service(struct tally *tally, struct span name, bool create)
-{
-    for (size_t i = 0; i < tally->service_count; i++)
-        if (service_name_equal(tally->services[i].name, name))
-            return &tally->services[i];
-    if (!create || tally->service_count == SERVICES_MAX)
-        return NULL;
-    tally->services[tally->service_count].name = name;
-    return &tally->services[tally->service_count++];
-}
-
-static bool has_local_failure(const struct diagnose_input *input, struct span member)
-{
-    const struct local_services *local = &input->local.services;
-    for (size_t i = 0; span_equal(member, input->node_name) && i < local->check_count; i++)
-        if (!local->checks[i].service && strcmp(local->checks[i].name, HEALTH_TAG) == 0)
-            return has_failed(&local->checks[i]);
-    return false;
-}
-
-/* The first pass over the members, which finds those that are out of rotation. */
-static void count_unhealthy(struct tally *tally, const struct diagnose_input *input,
-                            const struct member_view *member)
-{
-    struct member_health health = member_health_of_meta(true, member->meta);
-    struct service service;
-    if (health.state == HEALTH_MAINTENANCE) {
-        add_member(&tally->machines_in_maintenance, member->name);
-        tally->machine_reason = health.maintenance_reason;
-        return;
-    }
-    if (health.state == HEALTH_FAILING && !has_local_failure(input, member->name))
-        add_member(&tally->failing_machines, member->name);
-    while (member_health_next_service(&health, &service)) {
-        struct service_tally *counts =
-            service.healthy ? NULL : find_service(tally, service.name, true);
-        if (counts)
-            add_member(service.state == HEALTH_FAILING ? &counts->failing : &counts->in_maintenance,
-                       member->name);
-    }
-}
-
-/* The second pass, which counts all instances of the services that the first one found. */
-static void count_instances(struct tally *tally, const struct member_view *member)
-{
-    struct member_health health = member_health_of_meta(true, member->meta);
-    struct service service;
-    while (member_health_next_service(&health, &service)) {
-        struct service_tally *counts = find_service(tally, service.name, false);
-        if (counts) {
-            counts->instances++;
-            counts->healthy += service.healthy;
-        }
-    }
+    struct name_list list = {0};
+    for (size_t i = 0; service->counts[state] > 0 && i < service->instance_count; i++)
+        if (service->instances[i].state == state)
+            add_name(&list, service->instances[i].member);
+    return list;
 }
 
 /* Appends "web-1" or "3 members". */
-static void append_members(struct buffer *text, const struct group *group)
+static void append_members(struct buffer *text, const struct name_list *list)
 {
-    if (group->count == 1)
-        buffer_append_span(text, group->names[0]);
+    if (list->total == 1)
+        buffer_append_span(text, list->names[0]);
     else
-        buffer_printf(text, "%u members", group->count);
+        buffer_printf(text, "%u members", list->total);
 }
 
-static void append_reason(struct buffer *text, struct span reason)
+static void find_failing_service(const struct diagnose_input *input,
+                                 const struct service_count *service, struct findings *findings)
 {
-    buffer_append_text(text, reason.size > 0 ? ": " : "");
-    buffer_append_readable(text, reason);
+    const struct name_list failing = members_in(service, INSTANCE_UNHEALTHY);
+    const struct check_status *check = failed_check_of(&input->local.services, service->name);
+    uint32_t healthy = service->counts[INSTANCE_HEALTHY];
+    BUFFER(text, TEXT_SIZE_MAX);
+    append_members(&text, &failing);
+    struct finding *finding =
+        findings_add(findings, FINDING_SERVICE_FAILING, healthy == 0, 0, members_of(&failing),
+                     "Service %.*s is failing on %s; %u of %u %s healthy",
+                     SPAN_PRINT(service->name), buffer_text(&text), healthy, service->total,
+                     plural(service->total, "instance is", "instances are"));
+    finding_set_subject(finding, service->name);
+    if (check && check->service && finding && finding_names_member(finding, input->node_name))
+        finding_set_reason(finding, span_text(check->reason));
 }
 
-/* Returns the reason if the group is just this agent, which is the only one that knows it. */
-static struct span local_reason(const struct diagnose_input *input, const struct group *group,
-                                struct span service)
+/* No instance is healthy, although no check is known to fail. */
+static void find_missing_service(const struct service_count *service, struct findings *findings)
+{
+    static const char *const verbs[INSTANCE_STATES][2] = {
+        [INSTANCE_DOWN] = {"failed", "failed"},
+        [INSTANCE_LEFT] = {"left the cluster", "left the cluster"},
+        [INSTANCE_STARTING] = {"is still starting", "are still starting"},
+        [INSTANCE_STANDBY] = {"is on standby", "are on standby"},
+    };
+    struct name_list all = {0};
+    BUFFER(text, TEXT_SIZE_MAX);
+    for (enum instance_state state = 0; state < INSTANCE_STATES; state++) {
+        if (!verbs[state][0] || service->counts[state] == 0)
+            continue;
+        const struct name_list list = members_in(service, state);
+        buffer_append_text(&text, text.size > 0 ? ", " : "");
+        append_members(&text, &list);
+        buffer_printf(&text, " %s", verbs[state][list.total > 1]);
+        for (size_t i = 0; i < list.count; i++)
+            add_name(&all, list.names[i]);
+    }
+    all.total = service->total;
+    struct finding *finding = findings_add(
+        findings, FINDING_SERVICE_DOWN, true, unix_time_of(service->down_since), members_of(&all),
+        "Service %.*s has no healthy instance: %s", SPAN_PRINT(service->name), buffer_text(&text));
+    finding_set_subject(finding, service->name);
+    if (finding && service->counts[INSTANCE_STANDBY] + service->counts[INSTANCE_STARTING] > 0)
+        finding->fix = "No instance passes its checks. The log of each member has the results.";
+}
+
+/* Only this agent knows the reason for one of its services. A machine's is also in its tags. */
+static struct span maintenance_reason(const struct diagnose_input *input, struct span member,
+                                      struct span service)
 {
     const struct local_services *local = &input->local.services;
-    bool is_local = group->count == 1 && span_equal(group->names[0], input->node_name);
-    for (size_t i = 0; is_local && i < local->maintenance_count; i++)
+    struct member_view view;
+    for (size_t i = 0; span_equal(member, input->node_name) && i < local->maintenance_count; i++)
         if (service_name_equal(span_text(local->maintenance[i].service), service))
             return span_text(local->maintenance[i].reason);
-    return SPAN_EMPTY;
+    if (service.size > 0 || !serf_find_member(input->serf, member, &view))
+        return SPAN_EMPTY;
+    struct span reason = member_health_of_meta(true, view.meta).maintenance_reason;
+    return span_equal_text(reason, MAINTENANCE_NO_REASON) ? SPAN_EMPTY : reason;
 }
 
-static void find_service_state(const struct diagnose_input *input,
-                               const struct service_tally *service, struct findings *findings)
+/* `service` may be the machines. A machine in maintenance is not reported again for each service. */
+static void find_maintenance(const struct diagnose_input *input,
+                             const struct service_count *service, struct findings *findings)
 {
+    struct name_list paused = {0};
     BUFFER(text, TEXT_SIZE_MAX);
-    if (service->failing.count > 0) {
-        append_members(&text, &service->failing);
-        struct finding *finding = findings_add(
-            findings, FINDING_SERVICE_FAILING, service->healthy == 0, 0,
-            members_of(&service->failing), "Service %.*s is failing on %s; %u of %u %s healthy",
-            SPAN_PRINT(service->name), buffer_text(&text), service->healthy, service->instances,
-            plural(service->instances, "instance is", "instances are"));
-        finding_set_subject(finding, service->name);
-    }
-    if (service->in_maintenance.count > 0) {
-        buffer_reset(&text);
-        append_members(&text, &service->in_maintenance);
-        struct span reason = local_reason(input, &service->in_maintenance, service->name);
-        append_reason(&text, reason);
-        struct finding *finding = findings_add(
-            findings, FINDING_MAINTENANCE, false, 0, members_of(&service->in_maintenance),
-            "Service %.*s is in maintenance on %s", SPAN_PRINT(service->name), buffer_text(&text));
-        finding_set_subject(finding, service->name);
-        finding_set_reason(finding, reason);
-    }
-}
-
-static void find_machine_state(const struct diagnose_input *input, const struct tally *tally,
-                               struct findings *findings)
-{
-    const struct group *failing = &tally->failing_machines;
-    const struct group *paused = &tally->machines_in_maintenance;
-    BUFFER(text, TEXT_SIZE_MAX);
-    if (failing->count > 0) {
-        append_members(&text, failing);
-        findings_add(findings, FINDING_CHECK_FAILING, false, 0, members_of(failing),
-                     "The health check is failing on %s", buffer_text(&text));
-    }
-    if (paused->count == 0)
+    for (size_t i = 0; i < service->instance_count; i++)
+        if (service->instances[i].state == INSTANCE_MAINTENANCE &&
+            (service->name.size == 0 || !service->instances[i].machine_in_maintenance))
+            add_name(&paused, service->instances[i].member);
+    if (paused.total == 0)
         return;
-    struct span reason = local_reason(input, paused, SPAN_EMPTY);
-    if (reason.size == 0 && paused->count == 1 &&
-        !span_equal_text(tally->machine_reason, MAINTENANCE_NO_REASON))
-        reason = tally->machine_reason;
-    buffer_reset(&text);
-    append_members(&text, paused);
-    buffer_printf(&text, " %s in maintenance", plural(paused->count, "is", "are"));
-    append_reason(&text, reason);
+    struct span reason =
+        paused.total == 1 ? maintenance_reason(input, paused.names[0], service->name) : SPAN_EMPTY;
+    if (service->name.size > 0)
+        buffer_printf(&text, "Service %.*s is in maintenance on ", SPAN_PRINT(service->name));
+    append_members(&text, &paused);
+    if (service->name.size == 0)
+        buffer_printf(&text, " %s in maintenance", plural(paused.total, "is", "are"));
+    buffer_append_text(&text, reason.size > 0 ? ": " : "");
+    buffer_append_readable(&text, reason);
     struct finding *finding = findings_add(findings, FINDING_MAINTENANCE, false, 0,
-                                           members_of(paused), "%s", buffer_text(&text));
+                                           members_of(&paused), "%s", buffer_text(&text));
+    finding_set_subject(finding, service->name);
     finding_set_reason(finding, reason);
+}
+
+/* This agent's own `health` check has a finding of its own, with the reason. */
+static void find_failing_machines(const struct diagnose_input *input, struct findings *findings)
+{
+    const struct service_count *machines = &input->census->machines;
+    bool has_own = failed_check_of(&input->local.services, SPAN_EMPTY) != NULL;
+    struct name_list failing = {0};
+    BUFFER(text, TEXT_SIZE_MAX);
+    for (size_t i = 0; i < machines->instance_count; i++)
+        if (machines->instances[i].state == INSTANCE_UNHEALTHY &&
+            !(has_own && span_equal(machines->instances[i].member, input->node_name)))
+            add_name(&failing, machines->instances[i].member);
+    append_members(&text, &failing);
+    if (failing.total > 0)
+        findings_add(findings, FINDING_CHECK_FAILING, false, 0, members_of(&failing),
+                     "The health check is failing on %s", buffer_text(&text));
 }
 
 void find_service_problems(const struct diagnose_input *input, struct findings *findings)
 {
-    struct member_view member;
+    const struct service_census *census = input->census;
     for (size_t i = 0; i < input->local.services.check_count; i++)
-        if (has_failed(&input->local.services.checks[i]))
+        if (check_is_a_problem(&input->local.services.checks[i]))
             find_failing_check(input, &input->local.services.checks[i], findings);
-    struct tally *tally = calloc(1, sizeof *tally);
-    if (!tally) {
-        findings->incomplete = true;
-        return;
+    for (size_t i = 0, reported = 0; i < census->service_count && reported < SERVICES_MAX; i++) {
+        const struct service_count *service = &census->services[i];
+        size_t before = findings->count;
+        if (service->counts[INSTANCE_UNHEALTHY] > 0)
+            find_failing_service(input, service, findings);
+        else if (service->condition == SERVICE_DOWN &&
+                 census->taken - service->down_since >= SERVICE_DOWN_NS)
+            find_missing_service(service, findings);
+        find_maintenance(input, service, findings);
+        reported += findings->count > before;
     }
-    for (uint32_t position = 0; serf_next_member(input->serf, &position, &member);)
-        if (member.status == STATUS_ALIVE)
-            count_unhealthy(tally, input, &member);
-    for (uint32_t position = 0;
-         tally->service_count > 0 && serf_next_member(input->serf, &position, &member);)
-        if (member.status == STATUS_ALIVE)
-            count_instances(tally, &member);
-    for (size_t i = 0; i < tally->service_count; i++)
-        find_service_state(input, &tally->services[i], findings);
-    find_machine_state(input, tally, findings);
-    free(tally);
+    find_failing_machines(input, findings);
+    find_maintenance(input, &census->machines, findings);
 }

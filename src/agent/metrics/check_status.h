@@ -12,13 +12,20 @@ struct check_status {
     const char *name;
     const char *title; /* for messages: `Check "disk"`, `Check of service web` */
     bool passing;
-    bool has_result;   /* false until the first run has ended */
-    uint64_t since;    /* loop_now time of the last change of `passing` */
-    uint64_t failures; /* failed runs, including those below the threshold */
+    bool discovery_only; /* its failure is normal, such as that of a "primary" check on a replica */
+    bool has_result;     /* false until the first run has ended */
+    uint64_t since;      /* loop_now time of the last change of `passing` */
+    uint64_t failures;   /* failed runs, including those below the threshold */
     /* Why the last failed run failed, and an excerpt of its output. Both may be empty, have no
      * secrets of the check's definition, and are safe to print. */
     const char *reason, *output;
 };
+
+/* Returns whether the check has run and failed, and that is a problem. */
+static inline bool check_is_a_problem(const struct check_status *check)
+{
+    return !check->passing && *check->reason && !check->discovery_only;
+}
 
 struct maintenance_entry {
     char *service; /* NULL for the whole machine */

@@ -4,6 +4,7 @@ metrics_sources = files(
   'metric_page.c',
   'metric_sinks.c',
   'metrics.c',
+  'service_census.c',
 )
 metrics_includes = include_directories('.')
 metrics_library = static_library('metrics', metrics_sources, include_directories: metrics_includes,

@@ -199,6 +199,30 @@ static void write_maintenance(struct page *page, const struct local_services *lo
     }
 }
 
+/* --- the services of the cluster --- */
+
+static void write_service_gauge(struct page *page, const struct service_census *census,
+                                const char *name, const char *help, bool only_healthy)
+{
+    for (size_t i = 0; census && i < census->service_count && i < SERVICES_REPORTED_MAX; i++) {
+        const struct service_count *service = &census->services[i];
+        write_metadata(page, name, help, "gauge");
+        buffer_printf(page->out, "%s{service=", name);
+        write_label(page->out, service->name);
+        buffer_printf(page->out, "} %" PRIu32 "\n",
+                      only_healthy ? service->counts[INSTANCE_HEALTHY] : service->total);
+    }
+}
+
+static void write_services(struct page *page, const struct service_census *census)
+{
+    write_service_gauge(page, census, "serf_service_instances",
+                        "Instances of each service in the cluster, except those in maintenance.",
+                        false);
+    write_service_gauge(page, census, "serf_service_healthy_instances",
+                        "Healthy instances of each service in the cluster.", true);
+}
+
 /* --- keys and members --- */
 
 static void write_keys(struct page *page, const struct keyring *keyring)
@@ -399,6 +423,7 @@ void metric_page_write(const struct metric_sources *sources, struct buffer *out)
     write_check_states(&page, &sources->services);
     write_check_failures(&page, &sources->services);
     write_maintenance(&page, &sources->services);
+    write_services(&page, sources->census);
     write_unsaved_files(&page, &sources->unsaved);
     write_findings(&page, sources);
     write_process(&page);

@@ -11,6 +11,7 @@
 #include "member_history.h"
 #include "node.h"
 #include "serf_metrics.h"
+#include "service_census.h"
 #include "state_file_kinds.h"
 
 enum {
@@ -60,10 +61,11 @@ struct metric_sources {
     bool sends_unlabelled, accepts_unlabelled; /* although there is a label */
     /* Filled in by metrics_visit. */
     uint64_t live_members, threads, allocated_bytes, system_bytes;
-    struct local_services services; /* Prometheus only */
-    const struct serf *peers;       /* source of the per-peer series; NULL to omit them */
-    struct unsaved_files unsaved;   /* Prometheus only */
-    const uint32_t *finding_counts; /* by enum finding_kind; NULL to omit them */
+    struct local_services services;      /* Prometheus only */
+    const struct serf *peers;            /* source of the per-peer series; NULL to omit them */
+    struct unsaved_files unsaved;        /* Prometheus only */
+    const struct service_census *census; /* NULL to omit the services of the cluster */
+    const uint32_t *finding_counts;      /* by enum finding_kind; NULL to omit them */
 };
 
 enum metric_kind {

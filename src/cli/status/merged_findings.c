@@ -15,6 +15,7 @@
 #include "status_findings.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 enum { NAMES_SHOWN = 5, PROBLEMS_SHOWN = 8, NAMES_COMPARED_MAX = 16, IDENTITY_SIZE_MAX = 8192 };
 
@@ -269,7 +270,7 @@ static void write_kind(const char *name, const json_t *kind, struct styled_text 
     styled_put(text, STYLE_TITLE, span_text("Finding"));
     styled_column(text, STATUS_ALL_VALUE_COLUMN);
     styled_put(text, is_urgent(kind) ? STYLE_BAD : STYLE_WARNING, span_text(name));
-    styled_put(text, STYLE_PLAIN, span_text(", says "));
+    styled_put(text, STYLE_PLAIN, span_text(", reported by "));
     write_reporters(kind, NAMES_SHOWN, text);
     styled_end_line(text);
     write_problems(kind, false, text);
@@ -291,12 +292,24 @@ size_t merged_findings_write(json_t *merged, struct styled_text *text)
     return json_object_size(merged);
 }
 
+static bool names_members(const json_t *problem)
+{
+    return json_array_size(json_object_get(problem, "members")) > 0;
+}
+
+/* Of two equally severe problems, the one that names members says more: "db-1 failed" rather than
+ * "This agent lost the only other member". Maintenance is the least of all. */
 static bool is_worse(const json_t *problem, const json_t *other)
 {
     if (is_urgent(problem) != is_urgent(other))
         return is_urgent(problem);
     if (is_service_check(problem) != is_service_check(other))
         return !is_service_check(problem);
+    bool is_planned = is_kind(string_of(problem, "kind"), FINDING_MAINTENANCE);
+    if (is_planned != is_kind(string_of(other, "kind"), FINDING_MAINTENANCE))
+        return !is_planned;
+    if (names_members(problem) != names_members(other))
+        return names_members(problem);
     return count_reporters(problem) > count_reporters(other);
 }
 
@@ -308,7 +321,8 @@ static const char *reason_of(json_t *merged, const json_t *failing)
                  *best = NULL;
     const char *identity;
     json_object_foreach (json_object_get(kind, "problems"), identity, problem)
-        if (is_service_check(problem) && strcmp(subject_of(problem), subject_of(failing)) == 0 &&
+        if (is_service_check(problem) &&
+            strcasecmp(subject_of(problem), subject_of(failing)) == 0 &&
             (!best || is_worse(problem, best)))
             best = problem;
     return string_of(best, json_object_get(best, "reason") ? "reason" : "what");
@@ -324,10 +338,13 @@ bool merged_findings_write_worst(json_t *merged, struct styled_text *text)
                 worst = problem;
     if (!worst)
         return false;
-    write_reporters(worst, 2, text);
-    styled_put(text, STYLE_PLAIN, span_text(": "));
+    if (!names_members(worst)) { /* it is about the reporters themselves */
+        write_reporters(worst, 2, text);
+        styled_put(text, STYLE_PLAIN, span_text(": "));
+    }
     status_write_what(worst, text);
-    const char *reason = reason_of(merged, worst);
+    status_write_culprits(worst, 2, text);
+    const char *reason = is_service_check(worst) ? "" : reason_of(merged, worst);
     styled_put(text, STYLE_PLAIN, span_text(reason[0] ? ": " : ""));
     styled_put(text, STYLE_PLAIN, span_text(reason));
     styled_end_line(text);

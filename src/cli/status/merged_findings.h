@@ -16,8 +16,8 @@ json_t *merged_findings_new(json_t *members);
  * number of kinds. */
 size_t merged_findings_write(json_t *merged, struct styled_text *text);
 
-/* Writes one line about the problem that most members report, an urgent one if there is any. Returns
- * false if no member has described one. */
+/* Writes one line about the worst problem, which names the members that have it. Returns false if no
+ * member has described one. */
 bool merged_findings_write_worst(json_t *merged, struct styled_text *text);
 
 /* Writes a line of advice under the values. */

@@ -206,7 +206,7 @@ static size_t write_maintenance_reasons(json_t *members, struct styled_text *tex
         json_array_foreach (json_object_get(report, "services"), i, sentence)
             if (json_is_string(sentence) && !is_reason_shown(report, json_string_value(sentence)))
                 add_to_group(groups, json_string_value(sentence), name);
-    return write_groups(groups, "Service", true, ", says ", text);
+    return write_groups(groups, "Service", true, ", on ", text);
 }
 
 /* --- settings --- */

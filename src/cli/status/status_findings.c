@@ -6,7 +6,7 @@
 
 #include <time.h>
 
-enum { NAMES_SHOWN = 8 }; /* per finding */
+enum { NAMES_SHOWN = 8, NAMES_PER_LINE = 5 }; /* per finding, and in the line of -check */
 
 static bool is_urgent(const json_t *finding)
 {
@@ -83,12 +83,41 @@ static void write_counts(const struct status_report *report, struct styled_text 
     styled_end_line(text);
 }
 
+void status_write_culprits(const json_t *finding, size_t fewest, struct styled_text *text)
+{
+    const json_t *names = json_object_get(finding, "members");
+    size_t count = (size_t)json_integer_value(json_object_get(finding, "count"));
+    if (json_array_size(names) == 0 || count < fewest)
+        return;
+    styled_put(text, STYLE_PLAIN, span_text(": "));
+    status_write_names(names, NAMES_PER_LINE, count, text);
+}
+
+/* A partition names no members, but the finding about its failures does. */
+static const json_t *failures_of_partition(const json_t *findings)
+{
+    const json_t *finding;
+    size_t i;
+    if (finding_kind_named(text_of(json_array_get(findings, 0), "kind")) !=
+        &finding_kinds[FINDING_CUT_OFF])
+        return NULL;
+    json_array_foreach (findings, i, finding)
+        if (finding_kind_named(text_of(finding, "kind"))->properties & FINDING_IS_FAILURE)
+            return finding;
+    return NULL;
+}
+
 void status_write_headline(const struct status_report *report, struct styled_text *text)
 {
-    if (json_array_size(report->findings) > 0)
-        status_write_title(json_array_get(report->findings, 0), text);
-    else
+    const json_t *worst = json_array_get(report->findings, 0);
+    if (!worst) {
         write_counts(report, text);
+        return;
+    }
+    status_write_what(worst, text);
+    status_write_culprits(worst, 2, text);
+    status_write_culprits(failures_of_partition(report->findings), 1, text);
+    styled_end_line(text);
 }
 
 void status_write_findings(const struct status_report *report, struct styled_text *text)

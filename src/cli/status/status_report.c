@@ -56,6 +56,7 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
         return false;
     json_t *root = json_tree_parse(response.report, NULL);
     report->findings = json_incref(json_object_get(root, "findings"));
+    report->services = json_incref(json_object_get(root, "services"));
     json_decref(root);
     return report->findings || buffer_refuse(error, "malformed response");
 }
@@ -90,6 +91,7 @@ void status_report_fini(struct status_report *report)
     pair_list_fini(&report->serf);
     buffer_fini(&report->stats);
     json_decref(report->findings);
+    json_decref(report->services);
 }
 
 bool status_keys_fetch(struct status_keys *keys, struct rpc_client *client, struct buffer *error)

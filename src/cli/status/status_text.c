@@ -176,6 +176,41 @@ static void write_list(const struct status_report *report, uint64_t now, const c
     }
 }
 
+static void write_service(const json_t *service, struct styled_text *text)
+{
+    struct span state = span_text(json_string_value(json_object_get(service, "state")));
+    struct span detail = span_text(json_string_value(json_object_get(service, "detail")));
+    json_int_t healthy = json_integer_value(json_object_get(service, "healthy"));
+    json_int_t instances = json_integer_value(json_object_get(service, "instances"));
+    enum text_style style = span_equal_text(state, "healthy") ? STYLE_GOOD
+                            : span_equal_text(state, "down")  ? STYLE_BAD
+                                                              : STYLE_WARNING;
+    styled_column(text, 2);
+    styled_put(text, STYLE_PLAIN, span_text(json_string_value(json_object_get(service, "name"))));
+    styled_column(text, ADDRESS_COLUMN);
+    if (instances > 0)
+        styled_printf(text, style, "%lld of %lld healthy", (long long)healthy,
+                      (long long)instances);
+    styled_put(text, STYLE_PLAIN, span_text(healthy > 0 ? ": " : ""));
+    status_write_names(json_object_get(service, "members"), SIZE_MAX, (size_t)healthy, text);
+    styled_put(text, STYLE_PLAIN, span_text(instances > 0 && detail.size > 0 ? "; " : ""));
+    styled_put(text, instances > 0 ? STYLE_PLAIN : style, detail);
+    styled_end_line(text);
+}
+
+static void write_services(const struct status_report *report, struct styled_text *text)
+{
+    const json_t *service;
+    size_t i;
+    if (json_array_size(report->services) == 0)
+        return;
+    styled_end_line(text);
+    styled_put(text, STYLE_TITLE, span_text("Services"));
+    styled_end_line(text);
+    json_array_foreach (report->services, i, service)
+        write_service(service, text);
+}
+
 struct steps {
     struct styled_text *text;
     bool has_heading;
@@ -198,6 +233,7 @@ void status_write_problems(const struct status_report *report, const struct stat
                            struct styled_text *text)
 {
     struct steps steps = {.text = text};
+    write_services(report, text);
     write_list(report, context->now, "Failed members", status_has_failed, text);
     write_list(report, context->now, "Flapping members", status_is_flapping, text);
     status_next_steps(report, context, write_step, &steps);

@@ -15,7 +15,7 @@ const VERBS = {"member-join": "joined", "member-return": "returned", "member-lea
 const members = new Map();  // name -> entry of v1/members
 const places = new Map();   // name -> entry of v1/coordinates
 let history = [], began;    // entries of v1/history, oldest first, and its start time
-let self = "", stats = null, findings = [], revision = "";
+let self = "", stats = null, findings = [], services = [], revision = "";
 let lastResponse = 0, problem = "";  // when the findings last arrived, and why they did not since
 let status = "", terms = [], shown = ROWS, sort = "status", backwards = false, chosen = "";
 
@@ -65,22 +65,16 @@ const plural = (count, word) => `${number(count)} ${word}${count === 1 ? "" : "s
 
 // --- members ---
 
-// Derives `state` and `services` from the tags, by the rules of wire/service_tags.h.
+// The agent decides what is healthy. This only picks the mark for the member and each service.
+const MARKS = {passing: "alive", standby: "standby", failing: "unhealthy", maint: "maintenance"};
+
 function readHealth(member) {
-  const tags = Object.entries(member.tags);
-  const machine = tags.some(([key]) => key === "serf:maint") ? "maintenance"
-    : tags.some(([key, value]) => /^health$/i.test(key) && value === "failing") ? "unhealthy" : "alive";
-  member.services = [];
-  for (const [key, value] of tags) {
-    const [, name] = /^svc:([A-Za-z\d](?:[\w-]{0,60}[A-Za-z\d])?)$/.exec(key) || [];
-    const [, port, own, weight] = /^(\d+):([^:]+)(?::(\d*)(?::.*)?)?$/s.exec(value) || [];
-    if (!name || !own || port > 65535 || weight > 65535) continue;
-    const state = member.status !== "alive" ? member.status
-      : own === "maint" || machine === "maintenance" ? "maintenance" : own === "passing" ? machine : "unhealthy";
-    member.services.push({key, name, port: Number(port), state});
-  }
-  const states = [machine, ...member.services.map(service => service.state)];
-  member.state = member.status !== "alive" ? member.status : states.sort((a, b) => ORDER[a] - ORDER[b])[0];
+  const isAlive = member.status === "alive";
+  const machine = member.healthy !== false ? "alive" : "serf:maint" in member.tags ? "maintenance" : "unhealthy";
+  member.services = Object.entries(member.services || {}).map(([name, {port, state}]) =>
+    ({key: "svc:" + name, name, port, state: isAlive ? MARKS[state] : member.status}));
+  const states = [machine, ...member.services.map(service => service.state)].filter(state => state in ORDER);
+  member.state = isAlive ? states.sort((a, b) => ORDER[a] - ORDER[b])[0] : member.status;
   return member;
 }
 
@@ -224,7 +218,7 @@ function makeRow(name) {
   return row;
 }
 
-const STATE_TEXTS = {unhealthy: "failing", maintenance: "in maintenance"};
+const STATE_TEXTS = {unhealthy: "failing", standby: "on standby", maintenance: "in maintenance"};
 const stateText = ({status, state}) => state === status ? status : `${status}, ${state}`;
 const serviceText = ({state}) => state === "alive" ? "passing" : STATE_TEXTS[state] || "unavailable";
 
@@ -367,7 +361,7 @@ function drawFacts() {
     "Local health": score === 0 ? "probes are answered" : `probes go unanswered (score ${score})`,
     Gossip: serf.encrypted === "true" ? "encrypted" : "not encrypted",
     "Queued messages": number(Number(serf.intent_queue) + Number(serf.event_queue) + Number(serf.query_queue)),
-    Files: findings.some(finding => finding.kind === "file-unsaved") ? "unsaved changes" : "saved",
+    Files: findings.some(finding => finding.kind === "file-unsaved") ? "could not be saved" : "saved",
     Version: runtime.version,
   };
   update($("facts"), pairs(Object.entries(facts)));
@@ -375,22 +369,15 @@ function drawFacts() {
 
 // --- services ---
 
-// Describes what is wrong with some members or service instances, such as "2 failed, 1 failing".
-const troubles = (list, texts) => ["failed", "unhealthy", "maintenance", "leaving"]
-  .map(state => [countOf(state, list), texts[state] || state]).filter(([count]) => count)
-  .map(([count, text]) => `${number(count)} ${text}`).join(", ");
+const CARDS = {down: "failed", degraded: "unhealthy", maintenance: "maintenance", healthy: "alive"};
 
 function drawServices() {
-  const services = [...groupBy(present().flatMap(member => member.services), ({name}) => name.toLowerCase())].map(([name, instances]) => {
-    const healthy = countOf("alive", instances), broken = countOf("failed", instances) + countOf("unhealthy", instances);
-    return {name, instances, healthy, state: broken ? healthy ? "unhealthy" : "failed" : healthy ? "alive" : "maintenance"};
-  }).sort((a, b) => ORDER[a.state] - ORDER[b.state] || names.compare(a.name, b.name));
   $("services").hidden = services.length === 0;
   setText($("services-note"), services.length > SERVICES ? `${SERVICES} of ${number(services.length)}, the least healthy first` : "");
-  update($("service-list"), services.slice(0, SERVICES).map(({name, instances, healthy, state}) =>
-    data(filterButton(`svc:${name}=*`, "card", mark(state, make("b", "name", name)),
-      make("span", "", `${number(healthy)} of ${number(instances.length)} healthy`),
-      make("span", "quiet", troubles(instances, STATE_TEXTS))), {card: state})));
+  update($("service-list"), services.slice(0, SERVICES).map(({name, state, instances, healthy, detail}) =>
+    data(filterButton(`svc:${name}=*`, "card", mark(CARDS[state], make("b", "name", name)),
+      make("span", "", instances ? `${number(healthy)} of ${number(instances)} healthy` : detail),
+      make("span", "quiet", instances ? detail : "")), {card: CARDS[state]})));
 }
 
 // --- history ---
@@ -582,9 +569,13 @@ function defaultView(tags) {
   return hasTopology ? MAP_VIEW : useful.length ? "=" + useful[0] : ALL_VIEW;
 }
 
+// Describes what is wrong with some members, such as "8 down, 3 unhealthy".
+const troubles = list => Object.entries({failed: "down", unhealthy: "unhealthy", maintenance: "in maintenance", leaving: "leaving"})
+  .filter(([state]) => countOf(state, list)).map(([state, text]) => `${number(countOf(state, list))} ${text}`).join(", ");
+
 function makeGroup(title, filter, list) {
   const label = [make("b", "name", title), make("span", "", `${number(countOf("alive", list))} of ${number(list.length)} alive`),
-                 make("span", "quiet", troubles(list, {maintenance: "in maintenance"}))];
+                 make("span", "quiet", troubles(list))];
   const marks = list.sort((a, b) => ORDER[a.state] - ORDER[b.state] || names.compare(a.name, b.name)).slice(0, GROUP_MARKS).map(member => {
     const element = data(mark(member.state), {member: member.name});
     element.title = `${clean(member.name)}: ${stateText(member)}`;
@@ -886,7 +877,7 @@ async function readFindings() {
   try {
     const answer = await fetchJson("v1/findings"), latest = `${answer.since} ${answer.revision}`;
     if (latest !== revision) await readMembers();
-    [findings, revision, self] = [answer.findings, latest, answer.name];
+    [findings, services, revision, self] = [answer.findings, answer.services || [], latest, answer.name];
     [lastResponse, problem] = [Date.now(), ""];
   } catch (error) {
     revision = "";

@@ -41,6 +41,14 @@ bool serf_next_member(const struct serf *serf, uint32_t *position, struct member
     return true;
 }
 
+bool serf_find_member(const struct serf *serf, struct span name, struct member_view *member)
+{
+    for (uint32_t position = 0; serf_next_member(serf, &position, member);)
+        if (span_equal(member->name, name))
+            return true;
+    return false;
+}
+
 bool serf_coordinate(const struct serf *serf, struct span name, struct coordinate *coordinate)
 {
     (void)serf;
@@ -144,6 +152,7 @@ static const struct finding *find(enum finding_kind kind)
     findings_fini(&findings);
     diagnose(&(struct diagnose_input){.node_metrics = &node_counters,
                                       .member_history = &history,
+                                      .census = &(struct service_census){0},
                                       .node_name = span_text("a"),
                                       .now = 100000,
                                       .probe_interval = NANOSECONDS_PER_S,

@@ -15,7 +15,7 @@ TEST(finding_that_is_not_a_string_is_skipped)
     json_t *members = json_pack("{s:{s:[i, s]}}", "web-1", "findings", 7, "slow");
     status_all_write(members, SPAN_EMPTY, &text);
     assert_string_equal(buffer_text(&out),
-                        "Finding         slow, says web-1\n"
+                        "Finding         slow, reported by web-1\n"
                         "                Run `serf status` there for the details and the fix.\n");
     json_decref(members);
     buffer_fini(&out);
@@ -71,11 +71,11 @@ TEST(each_finding_is_shown_once_with_its_subject_and_fix)
                                 "b", report_with("failed", true, "db-7 failed"), "c",
                                 report_with("failed", true, "db-7 failed"), "d",
                                 report_with("failed", true, "db-8 failed")),
-                      "Finding         failed, says b, c, d\n"
+                      "Finding         failed, reported by b, c, d\n"
                       "                b, c: db-7 failed\n"
                       "                d: db-8 failed\n"
                       "                Fix it.\n"
-                      "Finding         slow, says a\n"
+                      "Finding         slow, reported by a\n"
                       "                No CPU\n"
                       "                Fix it.\n");
 }
@@ -124,7 +124,7 @@ TEST(observers_of_one_member_are_merged_with_its_own_wording_and_the_earliest_st
               "  'count': 1, 'since': '2020-02-29T03:00:01Z'}]},"
               " 'c': {'details': [{'kind': 'packet-loss', 'what': 'c loses 31%', 'members': ['c'],"
               "  'count': 1, 'since': '2020-02-29T03:00:09Z'}]}}"),
-        "Finding         packet-loss, says a, b, c\n"
+        "Finding         packet-loss, reported by a, b, c\n"
         "                c loses 31% (since 03:00:01 on 2020-02-29)\n"
         "                Fix it.\n");
 }
@@ -138,7 +138,7 @@ TEST(equal_words_about_different_members_are_different_problems)
               "  'count': 2}]},"
               " 'c': {'details': [{'kind': 'failed', 'what': '2 failed', 'members': ['v', 'w'],"
               "  'count': 2}]}}"),
-        "Finding         failed, says a, b, c\n"
+        "Finding         failed, reported by a, b, c\n"
         "                a, b: 2 failed\n"
         "                  x, y\n"
         "                c: 2 failed\n"
@@ -159,10 +159,29 @@ TEST(settings_are_compared_among_the_members_that_report_them)
                       "All 2 members agree, and find nothing wrong\n");
 }
 
+TEST(check_names_the_members_that_have_the_problem_and_not_its_reporters)
+{
+    assert_check(parse("{'a': {'urgent': true, 'details': ["
+                       "  {'kind': 'cut-off', 'urgent': true, 'what': 'This agent lost 2 of 3'},"
+                       "  {'kind': 'failed', 'urgent': true, 'what': '2 members failed',"
+                       "   'members': ['x', 'y'], 'count': 2}]}}"),
+                 "", 2, "2 members failed: x, y\n");
+}
+
+TEST(check_gives_the_reason_of_a_failing_service_from_its_field)
+{
+    assert_check(parse("{'a': {'urgent': true, 'details': ["
+                       "  {'kind': 'service-failing', 'urgent': true, 'what': 'db is failing on a',"
+                       "   'service': 'db', 'members': ['a'], 'count': 1},"
+                       "  {'kind': 'check-failing', 'what': 'Any wording', 'service': 'DB',"
+                       "   'reason': 'refused'}]}}"),
+                 "", 2, "db is failing on a: refused\n");
+}
+
 TEST(failure_that_only_an_older_agent_reports_is_urgent)
 {
     assert_check(parse("{'old': {'failed': 1, 'findings': ['failed']}}"), "", 2,
-                 "Finding         failed, says old\n");
+                 "Finding         failed, reported by old\n");
 }
 
 /* A report with an indirect-only finding about each of one or two members. */
@@ -182,12 +201,12 @@ TEST(both_ends_of_a_broken_path_report_one_problem)
 {
     assert_comparison(
         json_pack("{s:o, s:o}", "a", cannot_reach("b", NULL), "b", cannot_reach("a", NULL)),
-        "Finding         indirect-only, says a, b\n"
+        "Finding         indirect-only, reported by a, b\n"
         "                a: b is cut\n"
         "                Fix it.\n");
     assert_comparison(json_pack("{s:o, s:o, s:o}", "a", cannot_reach("b", "c"), "b",
                                 cannot_reach("a", NULL), "c", cannot_reach("a", NULL)),
-                      "Finding         indirect-only, says a, b, c\n"
+                      "Finding         indirect-only, reported by a, b, c\n"
                       "                b, c: a is cut\n"
                       "                Fix it.\n");
 }

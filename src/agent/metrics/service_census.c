@@ -1,0 +1,256 @@
+/* Collects all instances in one array and sorts it by service. What the next census needs to know
+ * is kept as records under a hash of the names, because the names themselves are borrowed. */
+#include "service_census.h"
+
+#include "array.h"
+#include "service_tags.h"
+#include "siphash.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+/* A restart and its tags are gossiped separately, and may arrive this far apart. */
+enum { RESTART_SKEW_S = 3 };
+
+/* For a failing instance, `time` is the end of its grace period. For a service that is down, it is
+ * the start of the outage. Otherwise it is 0. */
+struct census_record {
+    uint64_t key, time;
+};
+
+struct builder {
+    const struct census_input *input;
+    const struct service_census *previous;
+    struct service_census next;
+    bool failed; /* memory ran out */
+};
+
+/* --- records --- */
+
+/* `member` is empty for the record of a whole service. */
+static uint64_t record_key(struct span service, struct span member)
+{
+    static const struct siphash_key key;
+    uint8_t name[SERVICE_NAME_SIZE_MAX];
+    for (size_t i = 0; i < service.size; i++)
+        name[i] = (uint8_t)tolower(service.data[i]);
+    return 3 * siphash(&key, span_make(name, service.size)) + siphash(&key, member);
+}
+
+static int by_key(const void *left, const void *right)
+{
+    const struct census_record *a = left, *b = right;
+    return (a->key > b->key) - (a->key < b->key);
+}
+
+static const struct census_record *recall(const struct builder *builder, uint64_t key)
+{
+    const struct service_census *previous = builder->previous;
+    if (previous->record_count == 0)
+        return NULL;
+    return bsearch(&(struct census_record){.key = key}, previous->records, previous->record_count,
+                   sizeof *previous->records, by_key);
+}
+
+static void remember(struct builder *builder, uint64_t key, uint64_t time)
+{
+    const struct census_record record = {key, time};
+    builder->failed |=
+        !array_append(&builder->next.records, &builder->next.record_count, &record, sizeof record);
+}
+
+/* --- instances --- */
+
+static bool applies_to(const struct check_status *check, struct span service)
+{
+    return check->service ? service_name_equal(span_text(check->service), service)
+                          : service_name_equal(span_text(check->name), span_text(HEALTH_TAG));
+}
+
+const struct check_status *failed_check_of(const struct local_services *local, struct span service)
+{
+    for (size_t i = 0; i < local->check_count; i++)
+        if (applies_to(&local->checks[i], service) && check_is_a_problem(&local->checks[i]))
+            return &local->checks[i];
+    return NULL;
+}
+
+/* This agent knows whether its own checks have failed yet. A tag that was set by hand has none. */
+static bool is_starting_here(const struct local_services *local, struct span service)
+{
+    for (size_t i = 0; i < local->check_count; i++) {
+        const struct check_status *check = &local->checks[i];
+        if (applies_to(check, service) && (check->service || !check->passing || !service.size))
+            return !failed_check_of(local, service);
+    }
+    return false;
+}
+
+static bool has_just_restarted(const struct census_input *input, struct span member)
+{
+    const struct member_history_entry *entry = member_history_find(input->history, member);
+    return entry && entry->restarts > 0 && input->unix_now - entry->last_restart <= RESTART_SKEW_S;
+}
+
+/* Returns when the grace period of a failing instance ends. One that has passed before gets none. */
+static uint64_t grace_end(const struct builder *builder, const struct member_view *member,
+                          uint64_t key)
+{
+    const struct census_input *input = builder->input;
+    const struct census_record *record = recall(builder, key);
+    if (input->joined_at_start && builder->previous->machines.instance_count <= 1 &&
+        input->uptime < SERVICE_FOUND_GRACE_NS)
+        return input->now;
+    if (!record && input->uptime < SERVICE_FOUND_GRACE_NS)
+        return input->now + SERVICE_FOUND_GRACE_NS - input->uptime;
+    bool has_rejoined = member->age < input->now - builder->previous->taken;
+    if (!record || (record->time == 0 && (has_rejoined || has_just_restarted(input, member->name))))
+        return input->now + SERVICE_START_GRACE_NS;
+    return record->time > 0 ? record->time : input->now;
+}
+
+static enum instance_state live_state(struct builder *builder, const struct member_view *member,
+                                      struct span service, enum health_state health)
+{
+    const struct census_input *input = builder->input;
+    if (health == HEALTH_MAINTENANCE)
+        return INSTANCE_MAINTENANCE; /* it gets no record, so it counts as new afterward */
+    uint64_t key = record_key(service, member->name);
+    uint64_t grace = health == HEALTH_FAILING ? grace_end(builder, member, key) : 0;
+    remember(builder, key, grace);
+    if (health != HEALTH_FAILING)
+        return health == HEALTH_STANDBY ? INSTANCE_STANDBY : INSTANCE_HEALTHY;
+    bool is_starting = span_equal(member->name, input->node_name)
+                           ? is_starting_here(&input->local, service)
+                           : input->now < grace;
+    return is_starting ? INSTANCE_STARTING : INSTANCE_UNHEALTHY;
+}
+
+static void add_instance(struct builder *builder, const struct member_view *member,
+                         struct service_instance instance, enum health_state health)
+{
+    if (member->status == STATUS_ALIVE)
+        instance.state = live_state(builder, member, instance.service, health);
+    else if (health == HEALTH_MAINTENANCE || instance.service.size == 0)
+        return;
+    else
+        instance.state = member->status == STATUS_FAILED ? INSTANCE_DOWN : INSTANCE_LEFT;
+    builder->failed |= !array_append(&builder->next.instances, &builder->next.instance_count,
+                                     &instance, sizeof instance);
+}
+
+static void add_member(struct builder *builder, const struct member_view *member)
+{
+    struct member_health health = member_health_of_meta(true, member->meta);
+    struct service_instance instance = {
+        .member = member->name, .machine_in_maintenance = health.state == HEALTH_MAINTENANCE};
+    add_instance(builder, member, instance, health.state);
+    for (struct service service; member_health_next_service(&health, &service);) {
+        instance.service = service.name;
+        add_instance(builder, member, instance, service.state);
+    }
+}
+
+/* --- services --- */
+
+static int compare_service_names(struct span a, struct span b)
+{
+    for (size_t i = 0; i < a.size && i < b.size; i++)
+        if (tolower(a.data[i]) != tolower(b.data[i]))
+            return tolower(a.data[i]) - tolower(b.data[i]);
+    return (a.size > b.size) - (a.size < b.size);
+}
+
+static int by_service_and_member(const void *left, const void *right)
+{
+    const struct service_instance *a = left, *b = right;
+    int order = compare_service_names(a->service, b->service);
+    return order != 0 ? order : span_compare(a->member, b->member);
+}
+
+static int by_condition_and_name(const void *left, const void *right)
+{
+    const struct service_count *a = left, *b = right;
+    int order = (int)a->condition - (int)b->condition;
+    return order != 0 ? order : compare_service_names(a->name, b->name);
+}
+
+static enum service_condition condition_of(const struct service_count *service)
+{
+    const uint32_t *counts = service->counts;
+    if (counts[INSTANCE_HEALTHY] == 0)
+        return service->total > 0 ? SERVICE_DOWN : SERVICE_IN_MAINTENANCE;
+    return counts[INSTANCE_DOWN] + counts[INSTANCE_UNHEALTHY] > 0 ? SERVICE_DEGRADED
+                                                                  : SERVICE_HEALTHY;
+}
+
+/* Counts the service that begins at `first`, and ends no later than `end`. */
+static struct service_count count_service(const struct service_instance *first,
+                                          const struct service_instance *end)
+{
+    struct service_count service = {.name = first->service, .instances = first};
+    uint32_t *counts = service.counts;
+    for (; first < end && service_name_equal(first->service, service.name); first++) {
+        counts[first->state]++;
+        service.instance_count++;
+    }
+    uint32_t running = counts[INSTANCE_HEALTHY] + counts[INSTANCE_UNHEALTHY] +
+                       counts[INSTANCE_STARTING] + counts[INSTANCE_STANDBY];
+    if (running > 0)
+        counts[INSTANCE_LEFT] = 0;
+    service.total = running + counts[INSTANCE_DOWN] + counts[INSTANCE_LEFT];
+    service.condition = condition_of(&service);
+    return service;
+}
+
+static void add_service(struct builder *builder, struct service_count *service)
+{
+    if (service->condition == SERVICE_DOWN) {
+        uint64_t key = record_key(service->name, SPAN_EMPTY);
+        const struct census_record *record = recall(builder, key);
+        service->down_since = record ? record->time : builder->input->now;
+        remember(builder, key, service->down_since);
+    }
+    builder->failed |= !array_append(&builder->next.services, &builder->next.service_count, service,
+                                     sizeof *service);
+}
+
+static void sort(void *items, size_t count, size_t size, int (*compare)(const void *, const void *))
+{
+    if (count > 1)
+        qsort(items, count, size, compare);
+}
+
+bool service_census_take(struct service_census *census, const struct census_input *input)
+{
+    struct builder builder = {.input = input, .previous = census, .next = {.taken = input->now}};
+    struct service_census *next = &builder.next;
+    struct member_view member;
+    for (uint32_t position = 0; serf_next_member(input->serf, &position, &member);)
+        add_member(&builder, &member);
+    sort(next->instances, next->instance_count, sizeof *next->instances, by_service_and_member);
+    for (size_t i = 0; i < next->instance_count;) {
+        struct service_count service =
+            count_service(next->instances + i, next->instances + next->instance_count);
+        i += service.instance_count;
+        if (service.name.size == 0)
+            next->machines = service;
+        else
+            add_service(&builder, &service);
+    }
+    sort(next->services, next->service_count, sizeof *next->services, by_condition_and_name);
+    sort(next->records, next->record_count, sizeof *next->records, by_key);
+    service_census_fini(census);
+    *census = *next;
+    if (builder.failed)
+        service_census_fini(census);
+    return !builder.failed;
+}
+
+void service_census_fini(struct service_census *census)
+{
+    free(census->services);
+    free(census->instances);
+    free(census->records);
+    *census = (struct service_census){0};
+}

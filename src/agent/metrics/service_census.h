@@ -1,0 +1,100 @@
+/* Counts the instances of every service in the cluster. The findings, `serf status`, the web UI and
+ * the metrics all show these counts, so they always agree.
+ *
+ * An instance is a service on a live or failed member. Maintenance marks an absence as intended, so
+ * such instances are not part of the total. Members that have left count only once no instance is
+ * running any more: a rollout leaves many of them behind, but they are also the only evidence of a
+ * service that has been shut down completely.
+ *
+ * A check counts as failing until it first passes, and the tags do not tell that from a real
+ * failure. The census therefore remembers which instances it has seen before, and gives a new one a
+ * grace period. */
+#ifndef AGENT_SERVICE_CENSUS_H
+#define AGENT_SERVICE_CENSUS_H
+
+#include "check_status.h"
+#include "member_history.h"
+#include "time_units.h"
+
+/* How long an instance may take to pass its checks after its member has joined or restarted, it has
+ * been added, or its maintenance has ended. */
+#define SERVICE_START_GRACE_NS (30 * NANOSECONDS_PER_S)
+/* The same for the instances that this agent finds within this time of its own start. Most of them
+ * are not new, so a long grace period would hide an outage. */
+#define SERVICE_FOUND_GRACE_NS (5 * NANOSECONDS_PER_S)
+
+/* Tags come from peers and can name any number of services. Reports and metrics have this many. */
+enum { SERVICES_REPORTED_MAX = 2000 };
+
+enum instance_state {
+    INSTANCE_HEALTHY,
+    INSTANCE_DOWN,      /* its member has failed */
+    INSTANCE_UNHEALTHY, /* a check of the service, or the machine's `health` check, fails */
+    INSTANCE_LEFT,      /* its member has left, or is leaving */
+    INSTANCE_STARTING,  /* it has not passed its checks yet, and its grace period is running */
+    INSTANCE_STANDBY,   /* see HEALTH_STANDBY */
+    INSTANCE_MAINTENANCE,
+    INSTANCE_STATES
+};
+
+struct service_instance {
+    struct span service, member;
+    enum instance_state state;
+    bool machine_in_maintenance; /* as opposed to the service alone */
+};
+
+/* Ordered from worst to best. */
+enum service_condition {
+    SERVICE_DOWN,           /* it has instances, but no healthy one */
+    SERVICE_DEGRADED,       /* some instances are down or unhealthy */
+    SERVICE_IN_MAINTENANCE, /* all instances are */
+    SERVICE_HEALTHY,
+};
+
+struct service_count {
+    struct span name; /* as the first member in alphabetical order spells it */
+    enum service_condition condition;
+    uint32_t counts[INSTANCE_STATES];
+    uint32_t total;      /* all but those in maintenance */
+    uint64_t down_since; /* when it was first seen as SERVICE_DOWN; otherwise 0 */
+    /* Sorted by member. Those that have left are included even if they are not counted. */
+    const struct service_instance *instances;
+    size_t instance_count;
+};
+
+/* Zero-initialize before use. The spans are valid until the next call into the core. */
+struct service_census {
+    struct service_count *services; /* owned; the worst first, and then by name */
+    size_t service_count;
+    /* The live members' machines, counted like the instances of a service without a name. */
+    struct service_count machines;
+
+    struct service_instance *instances; /* owned */
+    size_t instance_count;
+    struct census_record *records; /* owned: what the next census needs to know of this one */
+    size_t record_count;
+    uint64_t taken; /* the time of this census */
+};
+
+struct census_input {
+    const struct serf *serf;
+    const struct member_history *history;
+    struct span node_name;
+    struct local_services local;
+    uint64_t now, uptime; /* nanoseconds: loop_now, and the time since this agent started */
+    uint32_t unix_now;
+    /* The agent could only start by joining a running cluster (`start_join`), so the instances that
+     * it finds there get no grace period. */
+    bool joined_at_start;
+};
+
+/* Replaces the census with a current one. That takes a sort of all members and instances. Returns
+ * false if memory runs out, and the census is then empty. */
+bool service_census_take(struct service_census *census, const struct census_input *input);
+void service_census_fini(struct service_census *census);
+
+/* Returns the local check that explains why an instance on this member is unhealthy, or NULL. An
+ * empty `service` stands for the machine. */
+const struct check_status *failed_check_of(const struct local_services *local, struct span service);
+
+#endif

@@ -1,0 +1,290 @@
+/* Tests the service census, and the findings and the report that follow from it, against a fake
+ * core and a clock that the tests set. */
+#include "support.h"
+
+#include "service_findings.h"
+#include "service_report.h"
+
+#include <stdio.h>
+
+enum { MEMBERS_MAX = 6, UNIX_START = 100000 };
+
+/* The local member is "a". */
+static struct member_view members[MEMBERS_MAX];
+static uint8_t metas[MEMBERS_MAX][META_SIZE_MAX];
+static uint32_t changed_at[MEMBERS_MAX], member_count;
+static uint32_t now; /* seconds since the agent started */
+static struct member_history history;
+static struct local_services local;
+static struct service_census census;
+static struct findings findings;
+
+bool serf_next_member(const struct serf *serf, uint32_t *position, struct member_view *member)
+{
+    (void)serf;
+    if (*position >= member_count)
+        return false;
+    *member = members[*position];
+    member->age = (now - changed_at[(*position)++]) * NANOSECONDS_PER_S;
+    return true;
+}
+
+bool serf_find_member(const struct serf *serf, struct span name, struct member_view *member)
+{
+    for (uint32_t position = 0; serf_next_member(serf, &position, member);)
+        if (span_equal(member->name, name))
+            return true;
+    return false;
+}
+
+int64_t unix_time_of(uint64_t time)
+{
+    return (int64_t)(time / NANOSECONDS_PER_S);
+}
+
+/* Sets a member, whose tags are written as in "svc:db=1:passing health=failing". */
+static void set(char name, enum member_status status, const char *tags)
+{
+    uint32_t index = (uint32_t)(name - 'a');
+    uint8_t *meta = metas[index], *end = meta + 2;
+    meta[0] = 0xff;
+    meta[1] = 0x80;
+    for (size_t size, strings = 0; (size = strcspn(tags, "= ")) > 0; strings++) {
+        meta[1] += strings % 2;
+        *end++ = (uint8_t)(0xa0 + size);
+        memcpy(end, tags, size);
+        end += size;
+        tags += size + (tags[size] != '\0');
+    }
+    if (index >= member_count || members[index].status != status)
+        changed_at[index] = now;
+    member_count = index < member_count ? member_count : index + 1;
+    members[index] = (struct member_view){.name = span_make(&"abcdef"[index], 1),
+                                          .status = status,
+                                          .meta = span_make(meta, (size_t)(end - meta))};
+}
+
+/* Lets time pass, evaluates, and compares the findings. Urgent ones begin with "!". */
+static void expect_after(uint32_t seconds, const char *expected)
+{
+    BUFFER(text, 4096);
+    now += seconds;
+    assert_true(service_census_take(
+        &census, &(struct census_input){.history = &history,
+                                        .node_name = span_text("a"),
+                                        .local = local,
+                                        .now = (UNIX_START + now) * NANOSECONDS_PER_S,
+                                        .uptime = now * NANOSECONDS_PER_S,
+                                        .unix_now = UNIX_START + now}));
+    findings_fini(&findings);
+    find_service_problems(&(struct diagnose_input){.census = &census,
+                                                   .node_name = span_text("a"),
+                                                   .local.services = local},
+                          &findings);
+    for (size_t i = 0; i < findings.count; i++)
+        buffer_printf(&text, "%s%s%s", i > 0 ? "\n" : "", findings.items[i].urgent ? "!" : "",
+                      findings.items[i].what);
+    assert_string_equal(buffer_text(&text), expected);
+}
+
+/* `quoted` is JSON that is written with single quotes. */
+static void expect_report(const char *quoted)
+{
+    BUFFER(out, 4096);
+    struct json_writer json = json_writer_make(&out, JSON_STYLE_COMPACT);
+    service_report_write(&census, &json);
+    for (size_t i = 0; i < out.size; i++)
+        out.data[i] = out.data[i] == '"' ? '\'' : out.data[i];
+    assert_contains(buffer_text(&out), quoted);
+}
+
+/* Starts with an agent that has been running for a while, and two healthy databases. */
+static int set_up(void **state)
+{
+    (void)state;
+    now = member_count = 0;
+    local = (struct local_services){0};
+    set('a', STATUS_ALIVE, "");
+    set('b', STATUS_ALIVE, "svc:db=1:passing");
+    set('c', STATUS_ALIVE, "svc:db=1:passing");
+    expect_after(100, "");
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    findings_fini(&findings);
+    service_census_fini(&census);
+    member_history_fini(&history);
+    return 0;
+}
+
+/* --- what is missing --- */
+
+TEST_F(a_service_whose_members_are_gone_is_down_after_30_seconds, set_up, tear_down)
+{
+    set('b', STATUS_LEFT, "svc:db=1:passing");
+    set('c', STATUS_FAILED, "svc:db=1:passing");
+    expect_after(1, "");
+    expect_report("'name':'db','state':'down','instances':2,'healthy':0,'members':[],"
+                  "'detail':'1 down, 1 left the cluster'");
+    expect_after(29, "");
+    expect_after(1, "!Service db has no healthy instance: c failed, b left the cluster");
+    assert_int_equal(findings.items[0].kind, FINDING_SERVICE_DOWN);
+    assert_int_equal(findings.items[0].members.name_count, 2);
+    set('b', STATUS_ALIVE, "svc:db=1:passing");
+    expect_after(1, "");
+}
+
+TEST_F(each_outage_gets_its_own_30_seconds, set_up, tear_down)
+{
+    member_count = 2;
+    for (int restart = 0; restart < 3; restart++) {
+        set('b', STATUS_LEFT, "svc:db=1:passing");
+        expect_after(1, "");
+        expect_after(20, "");
+        set('b', STATUS_ALIVE, "svc:db=1:passing");
+        expect_after(1, "");
+    }
+}
+
+TEST_F(maintenance_before_the_departure_marks_it_as_intended, set_up, tear_down)
+{
+    set('b', STATUS_LEFT, "svc:db=1:maint");
+    set('c', STATUS_FAILED, "svc:db=1:passing serf:maint=on");
+    expect_after(1, "");
+    expect_after(60, "");
+    assert_int_equal(census.service_count, 0);
+}
+
+TEST_F(a_service_that_is_wholly_in_maintenance_is_not_down, set_up, tear_down)
+{
+    set('b', STATUS_ALIVE, "svc:db=1:maint");
+    set('c', STATUS_ALIVE, "svc:db=1:passing serf:maint=disk");
+    expect_after(1, "Service db is in maintenance on b\nc is in maintenance: disk");
+    expect_after(60, "Service db is in maintenance on b\nc is in maintenance: disk");
+    expect_report("'state':'maintenance','instances':0,'healthy':0");
+}
+
+TEST_F(findings_and_the_report_count_instances_alike, set_up, tear_down)
+{
+    set('b', STATUS_ALIVE, "svc:DB=1:of-a-later-version");
+    set('d', STATUS_FAILED, "svc:db=1:passing");
+    set('e', STATUS_LEFT, "svc:db=1:passing");
+    set('f', STATUS_ALIVE, "svc:db=1:maint svc:x=99999:passing");
+    expect_after(1, "Service DB is failing on b; 1 of 3 instances are healthy\n"
+                    "Service DB is in maintenance on f");
+    expect_report("[{'name':'DB','state':'degraded','instances':3,'healthy':1,'members':['c'],"
+                  "'detail':'1 down, 1 unhealthy, 1 in maintenance'}]");
+}
+
+TEST_F(the_worst_service_comes_first, set_up, tear_down)
+{
+    set('d', STATUS_FAILED, "svc:web=1:passing");
+    expect_after(1, "");
+    expect_report("[{'name':'web'");
+}
+
+/* --- starting --- */
+
+#define B_FAILS "Service db is failing on b; 1 of 2 instances are healthy"
+
+TEST_F(an_instance_that_has_passed_is_reported_as_soon_as_it_fails, set_up, tear_down)
+{
+    set('b', STATUS_LEFT, "svc:db=1:passing");
+    expect_after(1, "");
+    set('b', STATUS_ALIVE, "svc:db=1:passing");
+    expect_after(1, "");
+    set('b', STATUS_ALIVE, "svc:db=1:failing");
+    expect_after(1, B_FAILS);
+}
+
+TEST_F(a_member_that_has_just_joined_gets_30_seconds_for_its_checks, set_up, tear_down)
+{
+    set('b', STATUS_LEFT, "svc:db=1:passing");
+    expect_after(1, "");
+    set('b', STATUS_ALIVE, "svc:db=1:failing health=failing");
+    expect_after(1, "");
+    expect_report("'detail':'1 starting'");
+    expect_after(29, "");
+    expect_after(1, B_FAILS "\nThe health check is failing on b");
+}
+
+TEST_F(a_leave_and_a_join_between_two_evaluations_count_as_a_start, set_up, tear_down)
+{
+    now += 2;
+    set('b', STATUS_LEFT, "svc:db=1:passing");
+    set('b', STATUS_ALIVE, "svc:db=1:failing");
+    expect_after(1, "");
+}
+
+TEST_F(a_restart_without_a_failure_counts_as_a_start, set_up, tear_down)
+{
+    member_history_event(&history, MEMBER_EVENT_JOIN, &members[1], 1, UNIX_START);
+    member_history_restart(&history, members[1].name, 7, UNIX_START + now);
+    expect_after(1, ""); /* the announcement is ahead of the tags */
+    set('b', STATUS_ALIVE, "svc:db=1:failing");
+    expect_after(1, "");
+    expect_after(30, B_FAILS);
+}
+
+TEST_F(the_end_of_maintenance_counts_as_a_start_of_that_service_only, set_up, tear_down)
+{
+    set('b', STATUS_ALIVE, "svc:db=1:failing svc:web=1:maint");
+    expect_after(1, B_FAILS "\nService web is in maintenance on b");
+    set('b', STATUS_ALIVE, "svc:db=1:failing svc:web=1:failing");
+    expect_after(1, B_FAILS);
+}
+
+TEST_F(an_agent_that_has_just_started_does_not_overlook_an_outage_for_long, set_up, tear_down)
+{
+    service_census_fini(&census);
+    now = 0;
+    set('b', STATUS_ALIVE, "svc:db=1:failing");
+    expect_after(1, "");
+    expect_after(4, B_FAILS);
+}
+
+TEST_F(the_only_instance_cannot_be_starting_for_longer_by_restarting, set_up, tear_down)
+{
+    member_count = 2;
+    for (int restart = 0; restart < 2; restart++) {
+        set('b', STATUS_LEFT, "svc:db=1:failing");
+        expect_after(1, "");
+        set('b', STATUS_ALIVE, "svc:db=1:failing");
+        expect_after(13, "");
+    }
+    expect_after(3, "!Service db has no healthy instance: b is still starting");
+}
+
+TEST_F(a_local_instance_is_starting_until_one_of_its_checks_fails, set_up, tear_down)
+{
+    struct check_status check = {
+        .service = "db", .name = "default", .title = "Check", .reason = "", .output = ""};
+    local = (struct local_services){.checks = &check, .check_count = 1};
+    set('a', STATUS_ALIVE, "svc:db=1:failing");
+    expect_after(1, "");
+    expect_after(60, "");
+    check.reason = "refused";
+    expect_after(1, "Check is failing: refused\n"
+                    "Service db is failing on a; 2 of 3 instances are healthy");
+}
+
+/* --- checks whose failure is normal --- */
+
+TEST_F(instances_on_standby_are_a_problem_only_if_none_is_healthy, set_up, tear_down)
+{
+    const struct check_status check = {
+        .service = "db", .name = "default", .discovery_only = true, .reason = "exit status 1"};
+    local = (struct local_services){.checks = &check, .check_count = 1};
+    set('a', STATUS_ALIVE, "svc:db=1:standby");
+    set('b', STATUS_ALIVE, "svc:db=1:standby");
+    expect_after(1, "");
+    expect_after(60, "");
+    expect_report("'state':'healthy','instances':3,'healthy':1,'members':['c'],"
+                  "'detail':'2 on standby'");
+    set('c', STATUS_ALIVE, "svc:db=1:standby");
+    expect_after(1, "");
+    expect_after(30, "!Service db has no healthy instance: 3 members are on standby");
+}
