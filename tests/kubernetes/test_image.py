@@ -1,4 +1,4 @@
-"""The container images that `make image` builds from the Containerfile."""
+"""The container images that `make image` builds from the Dockerfile."""
 
 import gzip
 import json

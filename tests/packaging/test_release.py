@@ -1,6 +1,7 @@
 """Tests of the static release binary, which must need nothing but a kernel."""
 
 import os
+import platform
 import re
 import shutil
 import subprocess
@@ -32,6 +33,12 @@ def test_it_is_position_independent_with_a_stack_that_is_not_executable():
     assert re.search(r"Type:\s+DYN", readelf("--file-header"))
     stack = re.search(r"GNU_STACK.*", readelf("--program-headers"))[0]
     assert " RW " in stack and "RWE" not in stack
+
+
+def test_its_relocations_are_packed_where_the_c_library_supports_that():
+    if platform.machine() != "x86_64" or [int(part) for part in platform.libc_ver()[1].split(".") if part] < [2, 36]:
+        pytest.skip("packed relocations need glibc 2.36, and on ARM a recent linker")
+    assert ".relr.dyn" in readelf("--sections")
 
 
 def test_it_is_stripped():

@@ -4,6 +4,7 @@
 archive, so they belong to `make test-all`."""
 
 import os
+import platform
 import shutil
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -11,6 +12,7 @@ from dataclasses import dataclass
 from testrunner.tally import ALL, Tally, log, run
 
 NO_ARCHIVE = 3  # the exit status of a tool that cannot reach Debian's archive
+DIST_IMAGE = "registry.example/team/cserf"
 
 
 def make(stage: str, command: list[str], needs: tuple[str, ...] = (), root: bool = False) -> Tally:
@@ -49,8 +51,15 @@ def packages() -> Tally:
 
 
 def images() -> Tally:
-    command = ["sh", "-c", "tools/build-image && tools/build-tutorial-image"]
+    other = "amd64" if platform.machine() == "aarch64" else "arm64"
+    command = ["sh", "-c", f"tools/build-image && tools/build-image {other} && tools/build-tutorial-image"]
     return with_last_release("images", make("image", command, ("podman", "mmdebstrap"), root=True))
+
+
+def dist() -> Tally:
+    """Runs the release workflow's target. The build of the packages has already run their unit tests."""
+    command = ["env", "DEB_BUILD_OPTIONS=nocheck", "make", "--no-print-directory", "dist", f"IMAGE={DIST_IMAGE}"]
+    return make("dist", command, ("podman", "mmdebstrap", "dh"), root=True)
 
 
 @dataclass(frozen=True)
@@ -58,6 +67,7 @@ class Artifact:
     make: Callable[[], Tally]
     tests: tuple[str, ...]          # base names of the files that test it; they run only where it is built
     users: tuple[str, ...] = ()     # other files that use it, and so wait for it if it is being built
+    after: tuple[str, ...] = ()     # artifacts that share build directories with it
 
 
 ARTIFACTS = {
@@ -68,6 +78,7 @@ ARTIFACTS = {
     "armhf": Artifact(lambda: make("armhf", ["tools/build-release", "armhf"], ("arm-linux-gnueabihf-gcc", "mmdebstrap")),
                       ("test_release_armhf.py",)),
     "packages": Artifact(packages, ("test_packages.py",)),
-    "image": Artifact(images, ("test_compose.py", "test_image.py", "test_image_root.py", "test_real_applications.py",
-                               "test_real_cluster.py")),
+    "image": Artifact(images, ("test_compose.py", "test_dockerfile.py", "test_image.py", "test_image_root.py",
+                               "test_real_applications.py", "test_real_cluster.py")),
+    "dist": Artifact(dist, ("test_dist.py",), after=("release", "arm64", "armhf", "packages")),
 }

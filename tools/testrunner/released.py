@@ -25,7 +25,7 @@ NOT_OF_THE_PROGRAM = (
     "tests/system/test_s*.py", "*/test_alerts.py", "*/test_base_and_chart.py", "*/test_chart*.py", "*/test_compose.py",
     "*/test_dependencies.py", "*/test_image*.py", "*/test_install*.py", "*/test_manifests.py", "*/test_packages.py",
     "*/test_protocol_pages.py", "*/test_real_*.py", "*/test_release*.py", "*/test_upgrades.py", "*/test_walkthrough.py",
-    "*/test_written_settings.py")
+    "*/test_written_settings.py", "*/test_dist.py", "*/test_dockerfile.py", "*/test_other_systems.py", "*/test_publishing.py")
 # These tests fail for any later version, because they compare its number or its complete list of symbols.
 OF_THAT_VERSION = ("test_what_is_installed_is_what_pkg_config_says", "test_the_library_shows_its_own_names_only",
                    "test_a_meson_subproject_provides_the_library_and_nothing_else")

@@ -28,7 +28,7 @@ def _read(path):
 
 def image_settings():
     """The agent's settings in the image itself."""
-    text = (REPOSITORY / "Containerfile").read_text("utf-8")
+    text = (REPOSITORY / "Dockerfile").read_text("utf-8")
     return dict(re.findall(r"\b(SERF_AGENT_\w+)=(\S+)", text))
 
 

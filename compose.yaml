@@ -1,0 +1,27 @@
+# A cluster of five on this machine, built from this source tree. Its web UI is at http://localhost:7374/.
+#
+#     docker compose up
+#     docker compose exec seed serf members
+#     docker compose down
+services:
+  # Replicas cannot share a published port, so the member that serves the web UI is a service of its own.
+  seed:
+    build:
+      context: .
+      dockerfile: Dockerfile
+    image: cserf:0.4.0
+    pull_policy: build
+    hostname: seed
+    environment:
+      SERF_AGENT_RETRY_JOIN: seed
+    # Only on the loopback interface, because the web UI has no authentication.
+    ports: ["127.0.0.1:${WEB_UI_PORT:-7374}:7374"]
+
+  member:
+    image: cserf:0.4.0
+    pull_policy: never
+    depends_on: [seed]
+    environment:
+      SERF_AGENT_RETRY_JOIN: seed
+    deploy:
+      replicas: 4

@@ -1,0 +1,122 @@
+"""What `make dist` builds for a release, and the workflow's upload of it to a local registry."""
+
+import hashlib
+import io
+import json
+import os
+import shutil
+import subprocess
+import tarfile
+
+import pytest
+import yaml
+
+from agents import REPOSITORY, wait_until
+from testrunner.artifacts import DIST_IMAGE
+
+RELEASE = REPOSITORY / "dist/release"
+VERSION = (REPOSITORY / "meson.build").read_text("utf-8").partition("  version: '")[2].partition("'")[0]
+IMAGE = f"{DIST_IMAGE}:{VERSION}"
+ARCHIVE = RELEASE / f"cserf-image-{VERSION}.oci.tar"
+CHARTS = (f"serf-{VERSION}.tgz", f"cserf-sidecar-{VERSION}.tgz")
+EMULATORS = {"amd64": "qemu-x86_64-static", "arm64": "qemu-aarch64-static", "armhf": "qemu-arm-static"}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def dist():
+    if not RELEASE.exists() or IMAGE not in (RELEASE / "serf.yaml").read_text("utf-8"):
+        pytest.skip(f"dist/release is not built for the tests: make dist IMAGE={DIST_IMAGE}")
+
+
+def output_of(*command, **options):
+    done = subprocess.run(command, capture_output=True, text=True, timeout=150, check=False, **options)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def test_a_release_has_every_file_and_its_checksum():
+    machine = output_of("dpkg", "--print-architecture").strip()
+    expected = {*(f"serf-linux-{architecture}" for architecture in EMULATORS), *CHARTS, "serf.yaml", ARCHIVE.name,
+                "licenses.tar.gz", *(f"{name}_{VERSION}_{machine}.deb" for name in ("cserf", "libcserf0", "libcserf-dev"))}
+    assert set(os.listdir(RELEASE)) == {*expected, "SHA256SUMS"}
+    assert set(output_of("sha256sum", "--check", "SHA256SUMS", cwd=RELEASE).splitlines()) == {f"{name}: OK" for name in expected}
+
+
+@pytest.mark.parametrize("architecture", EMULATORS)
+def test_each_binary_runs_on_its_architecture(architecture):
+    assert "Agent Protocol" in output_of(EMULATORS[architecture], RELEASE / f"serf-linux-{architecture}", "version")
+
+
+def test_the_image_has_the_published_binary_for_each_platform():
+    with tarfile.open(ARCHIVE) as archive:
+        def blob(descriptor):
+            return archive.extractfile("blobs/" + descriptor["digest"].replace(":", "/")).read()
+        (index,) = json.load(archive.extractfile("index.json"))["manifests"]
+        platforms = {entry["platform"]["architecture"]: json.loads(blob(entry)) for entry in json.loads(blob(index))["manifests"]}
+        assert sorted(platforms) == ["amd64", "arm64"]
+        for architecture, manifest in platforms.items():
+            image = json.loads(blob(manifest["config"]))
+            assert (image["os"], image["architecture"]) == ("linux", architecture)
+            assert (image["config"]["Entrypoint"], image["config"]["User"]) == (["/app/boot"], "7946:7946")
+            assert image["config"]["Labels"]["org.opencontainers.image.version"] == VERSION
+            files = {}
+            for layer in manifest["layers"]:
+                with tarfile.open(fileobj=io.BytesIO(blob(layer))) as content:
+                    assert not [entry.name for entry in content if entry.uid or not entry.mode & 0o004]
+                    files.update({entry.name: content.extractfile(entry).read() for entry in content if entry.isfile()})
+            binary = (RELEASE / f"serf-linux-{architecture}").read_bytes()
+            assert hashlib.sha256(files["app/serf"]).digest() == hashlib.sha256(binary).digest()
+            assert files["bin/busybox"][18:20] == binary[18:20]  # the machine, in the ELF header
+
+
+def test_the_manifests_and_charts_refer_to_that_image():
+    objects = yaml.safe_load_all((RELEASE / "serf.yaml").read_text("utf-8"))
+    assert {container["image"] for item in objects if item["kind"] == "Deployment"
+            for container in item["spec"]["template"]["spec"]["containers"]} == {IMAGE}
+    for chart in CHARTS:
+        with tarfile.open(RELEASE / chart) as archive:
+            image = yaml.safe_load(archive.extractfile(f"{chart.rpartition('-')[0]}/values.yaml"))["image"]
+        assert f"{image['repository']}:{image['tag']}" == IMAGE
+
+
+def test_the_notes_name_the_image_and_only_this_version():
+    notes = (REPOSITORY / "dist/release-notes.md").read_text("utf-8")
+    assert f"`{IMAGE}`" in notes and "\n### " in notes and "\n## " not in notes
+
+
+@pytest.fixture
+def registry(private_network, tmp_path):
+    """Returns the address of an empty registry, and an environment in which skopeo accepts its lack of TLS."""
+    if not shutil.which("docker-registry") or not shutil.which("skopeo"):
+        pytest.skip("docker-registry or skopeo is not installed: tools/install-packages image-test")
+    address = "127.0.0.1:5000"
+    (tmp_path / "registry.yml").write_text(json.dumps(
+        {"version": "0.1", "storage": {"filesystem": {"rootdirectory": str(tmp_path)}}, "http": {"addr": address}}), "utf-8")
+    (tmp_path / "registries.conf").write_text(f'[[registry]]\nlocation = "{address}"\ninsecure = true\n', "utf-8")
+    log = tmp_path / "registry.log"
+    with open(log, "wb") as output, subprocess.Popen(["docker-registry", "serve", tmp_path / "registry.yml"], stdout=output,
+                                                     stderr=output) as server:
+        try:
+            wait_until(lambda: ("listening on" in log.read_text("utf-8"), log.read_text("utf-8")), 30, "the registry listens")
+            yield address, {**os.environ, "CONTAINERS_REGISTRIES_CONF": f"{tmp_path}/registries.conf",
+                            "REGISTRY_AUTH_FILE": f"{tmp_path}/auth.json"}
+        finally:
+            server.kill()
+
+
+def test_the_workflow_pushes_both_platforms_and_uploads_every_file(registry, tmp_path):
+    address, environment = registry
+    image = f"{address}/team/cserf:{VERSION}"
+    (tmp_path / "gh").write_text(f'#!/bin/sh\nprintf "%s\\n" "$@" >{tmp_path}/arguments\n', "utf-8")
+    (tmp_path / "gh").chmod(0o755)
+    workflow = yaml.safe_load((REPOSITORY / ".github/workflows/release.yml").read_text("utf-8"))
+    output_of("bash", "-ec", workflow["jobs"]["release"]["steps"][-1]["run"], cwd=REPOSITORY, env={
+        **environment, "PATH": f"{tmp_path}:{os.environ['PATH']}", "IMAGE": image, "GITHUB_REF_NAME": f"v{VERSION}",
+        "GITHUB_ACTOR": "user", "GH_TOKEN": "token"})
+
+    index = json.loads(output_of("skopeo", "inspect", "--raw", f"docker://{image}", env=environment))
+    assert [entry["platform"]["architecture"] for entry in index["manifests"]] == ["amd64", "arm64"]
+    arguments = (tmp_path / "arguments").read_text("utf-8").splitlines()
+    assert arguments[:3] == ["release", "create", f"v{VERSION}"]
+    assert {f"dist/release/{name}" for name in os.listdir(RELEASE)} <= set(arguments)
+    assert (REPOSITORY / arguments[arguments.index("--notes-file") + 1]).is_file()
