@@ -53,10 +53,10 @@ def wait_for(command, wanted):
 def start(tmp_path):
     running = []
 
-    def run(command):
+    def run(command, **variables):
         log = tmp_path / f"agent-{len(running)}.log"
         with open(log, "wb") as out:
-            running.append(subprocess.Popen(words(command), stdout=out, stderr=out, env=environment()))
+            running.append(subprocess.Popen(words(command), stdout=out, stderr=out, env=environment(**variables)))
         wait_until(lambda: (LOGS_FLOW in log.read_text(), log.read_text()), AGREE_SECONDS, f"`{command}` runs")
         return running[-1]
 
@@ -79,6 +79,22 @@ def test_the_quick_start_does_what_it_says(start):
     wait_for(*together[0])
     second.kill()
     wait_for(*killed[0])
+
+
+def test_the_two_machines_are_encrypted_and_find_each_other_after_the_first_restarts(start):
+    key = output_of("serf keygen").strip()
+
+    def start_machine(number):
+        (export, _), (command, _) = steps(SAMPLES[number - 1].replace("10.0.0.", "127.0.0."))
+        variable = re.fullmatch(r"export (\w+)=KEY", export)[1]
+        return start(f"{command} -bind 127.0.0.{number} -rpc-addr 127.0.0.{number}:7373", **{variable: key})
+    first = start_machine(1)
+    start_machine(2)
+    assert output_of("serf wait -alive=2") and f"{key}  [2/2]" in output_of("serf keys -list")
+    first.send_signal(signal.SIGINT)
+    first.wait(AGREE_SECONDS)
+    start_machine(1)
+    assert output_of("serf wait -alive=2")
 
 
 def test_the_samples_of_events_are_what_is_printed(start):
