@@ -109,7 +109,7 @@ def test_a_service_that_is_not_down_raises_no_alert(tmp_path, instances, healthy
 
 def test_a_job_that_keeps_failing_raises_an_alert(tmp_path):
     inputs = [series("serf_job_failing", value, "serf-0", FAMILIES[0], name=name)
-              for name, value in (("backup", 1), ("recovered", "0x9 1 0x20"), ("report", 0))]
+              for name, value in (("backup", "0x19 1 1 0 1 1 0"), ("recovered", "0x9 1 0x20"), ("report", 0))]
     check_alerts(tmp_path, inputs, ['alertname="SerfJobFailing", name="backup"'])
 
 

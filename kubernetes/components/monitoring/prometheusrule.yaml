@@ -125,8 +125,9 @@ spec:
           annotations:
             summary: Service {{ $labels.service }} of {{ $labels.namespace }}/{{ $labels.job }} has no healthy instance.
             description: Its instances fail their checks, or their members are gone. `serf status -all` says which.
+        # The gauge drops for a few seconds at each retry of the job.
         - alert: SerfJobFailing
-          expr: max by (namespace, job, name) (serf_job_failing) > 0
+          expr: max by (namespace, job, name) (max_over_time(serf_job_failing[1m])) > 0
           for: 2m
           labels:
             severity: warning
