@@ -29,7 +29,8 @@ static const char help[] =
     "\n"
     "Options:\n"
     "\n"
-    "  -http-addr=127.0.0.1:7374 HTTP address of the agent. Overrides SERF_HTTP_ADDR.\n"
+    "  -http-addr=127.0.0.1:7374 HTTP address of the agent. Overrides SERF_HTTP_ADDR\n"
+    "                            and SERF_AGENT_HTTP_ADDR.\n"
     "  -live                     Check liveness only: whether the agent responds.";
 
 /* Sends the request and reads the response until the connection closes. Returns false on a socket
@@ -97,6 +98,8 @@ static bool find_address(const char *text, struct endpoint *endpoint, struct buf
 static int run(int argc, char **argv)
 {
     const char *address = getenv("SERF_HTTP_ADDR");
+    if (!address) /* An exec probe has the environment of the agent's container. */
+        address = getenv("SERF_AGENT_HTTP_ADDR");
     bool live = false;
     struct flag flags[] = {{"http-addr", FLAG_STRING, &address, NULL},
                            {"live", FLAG_BOOL, &live, NULL}};
