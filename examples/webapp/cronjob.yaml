@@ -19,3 +19,11 @@ spec:
                 - /bin/sh
                 - -c
                 - serf wait -service=web -alive=1 -timeout=1m && serf event -coalesce=false invalidate home
+              securityContext:
+                runAsNonRoot: true
+                allowPrivilegeEscalation: false
+                capabilities: {drop: [ALL]}
+                seccompProfile: {type: RuntimeDefault}
+              resources:
+                requests: {cpu: 10m, memory: 32Mi}
+                limits: {cpu: 250m, memory: 128Mi}

@@ -4,5 +4,6 @@ kind: Kustomization
 resources:
   - deployment.yaml
   - cronjob.yaml
+  - serf.yaml
 components:
-  - ../../kubernetes/components/sidecar
+  - ../../kubernetes/components/app-sidecar

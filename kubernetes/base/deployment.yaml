@@ -134,10 +134,11 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: ["ALL"]
-          # No CPU limit: a throttled agent answers probes late and gets suspected.
+          # A quota may require a CPU limit. This one is far above the agent's use, because throttling delays probes.
           resources:
             requests:
               cpu: 10m
               memory: 16Mi
             limits:
+              cpu: 500m
               memory: 64Mi

@@ -96,11 +96,10 @@ def test_manifests_and_chart_are_equal(directory):
 
 
 def selects(selector, labels):
-    """As Kubernetes reads the one expression that the manifests use."""
-    expressions = selector.get("matchExpressions", [])
-    assert all(expression["operator"] == "DoesNotExist" for expression in expressions)
-    return selector["matchLabels"].items() <= labels.items() and not {
-        expression["key"] for expression in expressions} & set(labels)
+    """As Kubernetes reads the two operators that the manifests use."""
+    wanted = {"Exists": True, "DoesNotExist": False}
+    return selector.get("matchLabels", {}).items() <= labels.items() and all(
+        (expression["key"] in labels) == wanted[expression["operator"]] for expression in selector.get("matchExpressions", []))
 
 
 def test_budget_policy_and_scraping_leave_out_the_pods_of_a_release():

@@ -71,7 +71,7 @@ def test_pods_are_restricted(rendered):
         assert container["securityContext"]["readOnlyRootFilesystem"] is True
         assert container["securityContext"]["capabilities"] == {"drop": ["ALL"]}
         assert container["image"] == f"cserf:{version()}"
-        assert "cpu" not in container["resources"]["limits"]
+        assert set(container["resources"]["limits"]) == {"cpu", "memory"}
 
 
 def test_a_pod_has_the_time_to_leave(rendered):

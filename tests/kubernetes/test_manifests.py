@@ -130,10 +130,10 @@ def test_pods_are_restricted(built, name):
 
 
 @pytest.mark.parametrize("name", BUILT)
-def test_memory_has_a_limit_and_cpu_does_not(built, name):
+def test_every_container_has_the_requests_and_limits_that_a_quota_demands(built, name):
     for _, container in containers_of(built[name]):
         assert set(container["resources"]["requests"]) == {"cpu", "memory"}
-        assert set(container["resources"]["limits"]) == {"memory"}
+        assert set(container["resources"]["limits"]) == {"cpu", "memory"}
 
 
 @pytest.mark.parametrize("name", BUILT)

@@ -14,11 +14,12 @@ import pytest
 
 from agents import REPOSITORY, wait_until
 from containers import version
+from manifests import parse, pod_of
 from real import cluster
 from real.findings import PodFindings
-from real.namespace import Namespace
+from real.namespace import POLICY, Namespace
 from real.reader import Reader
-from test_sidecar import SELECTED, application_chart, write_kustomization
+from test_sidecar import SELECTED, application_chart, example, write_application, write_kustomization
 
 IMAGE = f"cserf:{version()}"
 ARCHIVE = REPOSITORY / f"dist/cserf-image-{version()}.tar"
@@ -146,6 +147,95 @@ def test_the_gossip_port_of_a_release_can_change(namespace):
     assert not [member for member in members if member["status"] == "failed"]
 
 
+# --- a namespace that applications share ---
+
+QUOTA = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "team"}, "spec": {"hard": {
+    "requests.cpu": "2", "requests.memory": "2Gi", "limits.cpu": "4", "limits.memory": "2Gi"}}}
+KEYS = range(40)
+
+
+def webapp_from_the_manual(directory, name, *others, **more):
+    """The manual's Deployment with encryption, running two replicas of the tutorial's container."""
+    item = json.loads(json.dumps(example("deployment.yaml")).replace("shop", name))
+    tutorial = parse((REPOSITORY / "examples/webapp/deployment.yaml").read_text("utf-8"))[0]
+    item["spec"]["replicas"] = 2
+    pod_of(item)["spec"]["containers"] = pod_of(tutorial)["spec"]["containers"]
+    return write_application(directory / name, name, [item, *others], **example("kustomization.yaml: encryption"), **more)
+
+
+def ask_agent(namespace, pod, *paths):
+    """Returns the HTTP API's responses."""
+    script = 'for path; do wget -qO- --header "Authorization: Bearer none" "http://127.0.0.1:7373/v1/$path"; echo; done'
+    text = namespace.must("exec", pod, "--container=serf", "--", "sh", "-c", script, "sh", *paths)
+    return [json.loads(line) for line in text.splitlines() if line]
+
+
+def wait_own_cluster(namespace, name):
+    """Waits until the application's pods are an encrypted cluster that owns all of its keys. Returns the pods."""
+    namespace.wait_rolled_out(f"deployment/{name}")
+    pods = namespace.pods(f"app={name}")
+
+    def owners(pod):
+        answers = ask_agent(namespace, pod, *(f"owner/{key}?service=web" for key in KEYS))
+        return {(answer["owner"] or {}).get("name") for answer in answers}
+    for pod in pods:
+        wait_until(lambda pod=pod: ((seen := owners(pod)) == set(pods), seen), 60, f"the pods of {name} own its keys")
+        assert all(member.startswith(name) for member in namespace.members(pod))
+        assert "Encrypted: true" in namespace.must("logs", pod, "--container=serf")
+    return pods
+
+
+def check_invalidations(namespace, pods, pages):
+    for pod in pods:
+        def seen(pod=pod):
+            found = re.findall(r"invalidated: (\S+)", namespace.must("logs", pod, "--container=webapp"))
+            return found == pages, found
+        wait_until(seen, 30, f"{pod} has invalidated exactly {pages}")
+
+
+def test_two_applications_share_a_restricted_namespace_with_a_quota(namespace, tmp_path):
+    namespace.must("label", "namespace", namespace.name, f"{POLICY}=restricted", "--overwrite")
+    namespace.create(QUOTA)
+    cron_job = parse((REPOSITORY / "examples/webapp/cronjob.yaml").read_text("utf-8"))[0]
+    shop_directory = webapp_from_the_manual(tmp_path, "shop", cron_job)
+    blog_directory = webapp_from_the_manual(tmp_path, "blog", **example("kustomization.yaml: Guaranteed"))
+    for directory in (shop_directory, blog_directory):
+        namespace.must("apply", "-k", directory)
+
+    def waiting():
+        states = [status["state"] for pod in namespace.pods("cserf/cluster").values()
+                  for status in pod["status"].get("initContainerStatuses", [])]
+        return [state.get("waiting", {}).get("reason") for state in states] == ["CreateContainerConfigError"] * 4, states
+    wait_until(waiting, 120, "all pods are admitted, and wait for their keys")
+    reader = Reader(namespace, "docs/sidecar.md", tmp_path)
+    for name in ("shop", "blog"):
+        reader.run(reader.commands[0].replace("shop", name))
+    shop_pods, blog_pods = (wait_own_cluster(namespace, name) for name in ("shop", "blog"))
+
+    def invalidate(pods, page):
+        namespace.must("exec", next(iter(pods)), "--container=serf", "--", "serf", "event", "invalidate", page)
+    invalidate(blog_pods, "article")
+    namespace.must("create", "job", "shop-refresh", "--from=cronjob/refresh")
+    namespace.must("wait", "--for=condition=complete", "job/shop-refresh", "--timeout=150s")
+    check_invalidations(namespace, shop_pods, ["home"])
+    check_invalidations(namespace, blog_pods, ["article"])
+
+    namespace.must("delete", "-k", blog_directory)
+    namespace.must("delete", "secret", "blog-serf-sidecar-secrets")
+    namespace.must("rollout", "restart", "deployment/shop")
+    new_pods = wait_own_cluster(namespace, "shop")
+    assert not new_pods.keys() & shop_pods.keys()
+    invalidate(new_pods, "cart")
+    check_invalidations(namespace, new_pods, ["cart"])
+
+
+def test_the_base_runs_under_a_quota(namespace):
+    namespace.create(QUOTA)
+    namespace.must("apply", "-k", "kubernetes/base")
+    wait_until(lambda: len(namespace.pods()) == 3, 30, "all pods are admitted")
+    namespace.wait_one_cluster()
+
+
 # --- the tutorial ---
 
 
@@ -160,7 +250,7 @@ def follow_tutorial(reader, kubernetes):
             kubernetes.set_connected(reader.run("echo $NODE"), command.startswith("docker unpause"))
         else:
             outputs.setdefault(command, []).append(reader.run(command))
-        if command.startswith("kubectl rollout status"):
+        if command.startswith("kubectl rollout status") and len(outputs[command]) == 1:
             # A reader takes longer to type the next command than the checks take to pass.
             wait_until(lambda: len(reader.run("kubectl exec deployment/webapp -c serf -- serf members -service=web")
                                    .splitlines()) == 3, 30, "all replicas are healthy")
@@ -180,9 +270,11 @@ def test_the_tutorial_runs_as_written(kubernetes, namespace, tmp_path, record_pr
     assert outputs["kubectl logs $B -c webapp"][0].count("invalidated: home") == 2
     assert [outputs[f"request ${pod} /report"][0].split()[0] for pod in "AB"] == [owner, owner]
     assert " Ready " in outputs["kubectl get node $NODE"][0]
-    record_property("seconds until the pod had failed:", next(
-        round(seconds, 1) for command, seconds in reader.seconds.items() if command.startswith("until ")))
     assert re.match(rf"(?!{owner})webapp-\S+ ran the report", outputs["sleep 3; request $OTHER /report"][0])
+    failure, _, replacement = (command for command in outputs if command.startswith("until "))
+    record_property("seconds until the pod had failed:", round(reader.seconds[failure], 1))
+    record_property("seconds until a single replica's job ran again:", round(reader.seconds[replacement], 1))
+    assert re.match(r"webapp-\S+ ran the report", outputs[replacement][0])
 
 
 class Invalidator(threading.Thread):

@@ -6,11 +6,12 @@ import re
 import shutil
 import subprocess
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from agents import OURS, REPOSITORY, environment, wait_until
+from agents import OURS, REPOSITORY, environment, next_port, wait_until
 from containers import version
 from manifests import DIRECTORY, must, parse, pod_of, problems, require_tools, tool
 from test_base_and_chart import selects
@@ -20,6 +21,7 @@ from test_manifests import agent_of, filled_in, settings, workload
 
 LIBRARY = DIRECTORY / "helm/cserf-sidecar"
 PAGE = (REPOSITORY / "docs/sidecar.md").read_text("utf-8")
+KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
 SELECTED = {"cserf/sidecar": "true"}
 POD = {"metadata": {"labels": {"app.kubernetes.io/name": "shop"}},
        "spec": {"initContainers": [{"name": "migrate", "image": "shop"}], "containers": [{"name": "shop", "image": "shop"}]}}
@@ -59,8 +61,23 @@ def kustomized(directory, items, **more):
 
 
 def block_of_page(title):
-    """Returns the example in the manual that starts with this comment."""
-    return re.search(rf"(?s)```\w+\n# {re.escape(title)}\n(.*?)```", PAGE)[1]
+    """Returns the example in the manual that starts with this comment. Of a diff, it returns the new version."""
+    form, text = re.search(rf"(?s)```(\w+)\n# {re.escape(title)}\n(.*?)```", PAGE).groups()
+    return re.sub(r"(?m)^[+ ]", "", text) if form == "diff" else text
+
+
+def example(title):
+    return parse(block_of_page(title))[0]
+
+
+def write_application(directory, name, items, **more):
+    """The manual's first recipe, for the application `name`. `more` replaces fields of the kustomization."""
+    directory.mkdir()
+    (directory / "cserf").symlink_to(REPOSITORY)
+    (directory / "deployment.yaml").write_text("\n---\n".join(map(json.dumps, items)), "utf-8")
+    (directory / "serf.yaml").write_text(block_of_page("serf.yaml").replace("shop", name), "utf-8")
+    (directory / "kustomization.yaml").write_text(json.dumps({**example("kustomization.yaml"), **more}), "utf-8")
+    return directory
 
 
 def application_chart(directory, library=LIBRARY):
@@ -71,7 +88,7 @@ def application_chart(directory, library=LIBRARY):
     (shutil.copytree if library.is_dir() else shutil.copy)(library, chart / "charts" / library.name)
     (chart / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n" + block_of_page("Chart.yaml"), "utf-8")
     for name in ("templates/deployment.yaml", "templates/serf.yaml"):
-        (chart / name).write_text(re.sub(r"(?m)^[+ ]", "", block_of_page(name)), "utf-8")
+        (chart / name).write_text(block_of_page(name), "utf-8")
     return chart
 
 
@@ -99,8 +116,7 @@ def variables_of(objects, fields=()):
 
 
 def test_every_kind_of_workload_gets_the_agent_and_nothing_else_changes(tmp_path):
-    kinds = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
-    items = [user_workload(kind, f"{name}-{kind.lower()}", labels) for kind in kinds
+    items = [user_workload(kind, f"{name}-{kind.lower()}", labels) for kind in KINDS
              for name, labels in (("with", SELECTED), ("without", {"cserf/sidecar": "false"}))]
     objects = kustomized(tmp_path, items)
     built = {item["metadata"]["name"]: item for item in objects}
@@ -121,7 +137,7 @@ def test_every_kind_of_workload_gets_the_agent_and_nothing_else_changes(tmp_path
 def test_the_component_follows_names_namespace_image_and_settings(tmp_path):
     objects = kustomized(tmp_path, [user_workload("Deployment")], namePrefix="a-", namespace="prod",
                          images=[{"name": "cserf", "newName": "registry.example/cserf"}],
-                         **parse(block_of_page("kustomization.yaml: settings"))[0])
+                         configMapGenerator=[{"name": "serf-sidecar-settings", "literals": ["SERF_AGENT_LOG_FORMAT=json"]}])
     values = variables_of(objects)
     assert sorted(values["SERF_DISCOVERY_ADDRESS"].split("|")) == [item["metadata"]["name"] for item in services_of(objects)]
     assert values["SERF_DISCOVERY_ADDRESS"].startswith("a-") and values["SERF_AGENT_LOG_FORMAT"] == "json"
@@ -131,19 +147,29 @@ def test_the_component_follows_names_namespace_image_and_settings(tmp_path):
 def test_the_documented_patch_makes_a_tag_of_a_pod_label(tmp_path):
     item = user_workload("Deployment")
     item["spec"]["template"]["metadata"]["labels"]["app.kubernetes.io/version"] = "1.2"
-    objects = kustomized(tmp_path, [item], **parse(block_of_page("kustomization.yaml: a tag"))[0])
+    objects = kustomized(tmp_path, [item], **example("kustomization.yaml: a tag"))
     assert variables_of(objects)["SERF_AGENT_TAG_VERSION"] == "1.2"
 
 
-def test_the_documented_patches_make_a_separate_cluster(tmp_path):
-    objects = kustomized(tmp_path, [user_workload("Deployment")], **parse(block_of_page("kustomization.yaml: a cluster"))[0])
+def test_the_documented_patch_keeps_a_pod_guaranteed(tmp_path):
+    resources = agent_of(kustomized(tmp_path, [user_workload("Deployment")],
+                                    **example("kustomization.yaml: Guaranteed")))["resources"]
+    assert resources["requests"] == resources["limits"] and set(resources["limits"]) == {"cpu", "memory"}
+
+
+def test_patches_of_the_cluster_label_make_a_separate_cluster(tmp_path):
+    objects = kustomized(tmp_path, [user_workload("Deployment")], patches=[
+        {"target": target, "patch": json.dumps([{"op": "replace", "path": f"{path}/cserf~1cluster", "value": "shop"}])}
+        for target, path in (({"kind": "Deployment"}, "/spec/template/metadata/labels"),
+                             ({"kind": "Service", "name": "serf-sidecar-.*"}, "/spec/selector"))])
     assert variables_of(objects)["SERF_AGENT_LABEL"] == "prod/shop"
     assert [item["spec"]["selector"] for item in services_of(objects)] == [{"cserf/cluster": "shop"}] * 2
 
 
 @pytest.mark.parametrize("heading", ["Add the sidecar with kustomize", "Add the sidecar with Helm"])
 def test_adding_the_sidecar_takes_at_most_ten_lines(heading):
-    blocks = re.findall(r"(?s)```(\w+)\n#.*?\n(.*?)```", PAGE.partition(f"## {heading}\n")[2].partition("\n## ")[0])
+    """Examples whose title has a colon are optional."""
+    blocks = re.findall(r"(?s)```(\w+)\n#[^:\n]*\n(.*?)```", PAGE.partition(f"## {heading}\n")[2].partition("\n## ")[0])
     added = [line for form, text in blocks for line in text.splitlines() if form == "yaml" or line.startswith("+")]
     assert 4 <= len(added) <= 10, added
 
@@ -155,7 +181,7 @@ def test_adding_the_sidecar_takes_at_most_ten_lines(heading):
 def test_the_library_chart_renders_the_same_sidecar_as_the_component(tmp_path, helm):
     chart = parse(must(helm, "template", "sidecar", application_chart(tmp_path), "--namespace=prod"))
     assert problems(chart) == []
-    item = parse(re.sub(r"(?m)^[+ ]", "", block_of_page("deployment.yaml")))[0]
+    item = example("deployment.yaml")
     component = kustomized(tmp_path, [item])
 
     def described(objects):
@@ -191,7 +217,17 @@ def test_library_values_change_the_container(tmp_path, helm):
     assert [values[f"SERF_AGENT_{key}"] for key in ("LABEL", "TAG_APP", "CHECK_INTERVAL")] == ["prod/shop", "shop", "5s"]
     assert len(agent["env"]) == len(values) and agent["envFrom"] == [{"secretRef": {"name": "key"}}]
     assert agent["image"] == "cserf:9" and "runAsUser" not in agent["securityContext"]
-    assert agent["resources"] == {"limits": {"memory": "1Gi"}, "requests": {"cpu": "10m", "memory": "16Mi"}}
+    assert agent["resources"] == {"limits": {"cpu": "250m", "memory": "1Gi"}, "requests": {"cpu": "10m", "memory": "16Mi"}}
+
+
+@pytest.mark.parametrize("helm", HELMS)
+def test_the_library_s_defaults_yield_to_a_user_s_request_and_probes(tmp_path, helm):
+    agent = agent_of(with_values(tmp_path, {"container": {
+        "resources": {"requests": {"cpu": 1}}, "startupProbe": {"httpGet": {"path": "/health/ready"}},
+        "livenessProbe": {"httpGet": None, "tcpSocket": {"port": 7946}}}}, helm=helm))
+    assert agent["resources"]["limits"]["cpu"] == 1
+    assert agent["startupProbe"]["httpGet"] == {"path": "/health/ready", "port": "serf-http"}
+    assert "exec" not in {*agent["startupProbe"], *agent["livenessProbe"]} and "httpGet" not in agent["livenessProbe"]
 
 
 @pytest.mark.parametrize("release", ["1.5", "r" * 53])
@@ -224,6 +260,7 @@ def test_a_disruption_budget_ignores_a_job_that_has_the_members_labels(command):
 
 class Application(BaseHTTPRequestHandler):
     def do_GET(self):
+        time.sleep(self.server.delay)
         self.send_response(self.server.status)
         self.end_headers()
 
@@ -231,29 +268,59 @@ class Application(BaseHTTPRequestHandler):
         pass
 
 
-def test_peers_follow_the_application_and_the_hook_withdraws_it(cluster, tmp_path):
-    application = ThreadingHTTPServer(("127.0.0.1", 0), Application)
-    application.status = 503
-    threading.Thread(target=application.serve_forever, daemon=True).start()
+@pytest.fixture
+def application():
+    server = ThreadingHTTPServer(("127.0.0.1", 0), Application)
+    server.status, server.delay = 503, 0
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    yield server
+    server.shutdown()
+    server.server_close()
+
+
+def start_sidecar(cluster, directory, annotations, **variables):
+    """Returns the agent and its container."""
     item = user_workload("Deployment")
-    item["spec"]["template"]["metadata"]["annotations"] = {"cserf/services": f"web=http://127.0.0.1:{application.server_port}/"}
-    objects = kustomized(tmp_path, [item])
-    peer = cluster.agent(OURS, "peer", "-label=prod/sidecar")
+    item["spec"]["template"]["metadata"]["annotations"] = annotations
+    objects = kustomized(directory, [item])
     agent = cluster.prepare(OURS, "shop-1")
-    agent.variables = {**variables_of(objects), "SERF_AGENT_RETRY_JOIN": peer.address}
-    agent.start()
+    agent.variables = {**variables_of(objects), **variables}
+    return agent.start(), agent_of(objects)
+
+
+def run_in_container(agent, action):
+    """Returns the exit status of a probe or hook."""
+    _, *words = action["exec"]["command"]
+    return subprocess.run([OURS.path, *words], env=environment(**agent.variables, SERF_RPC_ADDR=agent.rpc_address),
+                          check=False, capture_output=True).returncode
+
+
+def test_peers_follow_the_application_and_the_hook_withdraws_it(cluster, application, tmp_path):
+    peer = cluster.agent(OURS, "peer", "-label=prod/sidecar")
+    agent, container = start_sidecar(cluster, tmp_path, {"cserf/services": f"web=http://127.0.0.1:{application.server_port}/"},
+                                     SERF_AGENT_RETRY_JOIN=peer.address)
 
     def serves(expected):
         wait_until(lambda: ("shop-1" in peer.cli("members", "-service=web")) == expected, 20, f"it serves: {expected}")
-    try:
-        wait_until(lambda: peer.statuses().get("shop-1") == "alive", 20, "the sidecar has joined")
-        for status in (503, 200, 503, 200):
-            application.status = status
-            serves(status == 200)
-        _, *words = agent_of(objects)["lifecycle"]["preStop"]["exec"]["command"]
-        subprocess.run([OURS.path, *words], env=environment(SERF_RPC_ADDR=agent.rpc_address), check=True, capture_output=True)
-        serves(False)
-        assert peer.statuses()["shop-1"] == "alive"
-    finally:
-        application.shutdown()
-        application.server_close()
+    wait_until(lambda: peer.statuses().get("shop-1") == "alive", 20, "the sidecar has joined")
+    for status in (503, 200, 503, 200):
+        application.status = status
+        serves(status == 200)
+    assert run_in_container(agent, container["lifecycle"]["preStop"]) == 0
+    serves(False)
+    assert peer.statuses()["shop-1"] == "alive"
+
+
+def test_the_documented_timeout_lets_a_slow_application_pass(cluster, application, tmp_path):
+    application.status, application.delay = 200, 1.5
+    annotations = parse(block_of_page("deployment.yaml: a slow check").replace("8080", str(application.server_port)))[0]
+    agent, _ = start_sidecar(cluster, tmp_path, annotations)
+    wait_until(lambda: agent.members("-service=web"), 20, "the service passes")
+
+
+def test_the_probes_find_the_agent_at_the_address_of_its_settings(cluster, tmp_path):
+    agent, container = start_sidecar(cluster, tmp_path, {}, SERF_AGENT_HTTP_ADDR=f":{next_port()}")
+    probes = [container["startupProbe"], container["livenessProbe"]]
+    assert [run_in_container(agent, probe) for probe in probes] == [0, 0]
+    agent.kill()
+    assert [run_in_container(agent, probe) for probe in probes] == [1, 1]

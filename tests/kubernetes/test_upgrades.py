@@ -9,7 +9,7 @@ import shutil
 
 import pytest
 
-from manifests import DIRECTORY, must, parse, pod_of, require_tools, unpack
+from manifests import DIRECTORY, containers_of, must, parse, pod_of, require_tools, unpack
 from test_base_and_chart import fields, selects
 from test_chart import CHART, FLAVORS
 from test_manifests import check_target_ports, workload
@@ -73,6 +73,14 @@ def test_released_values_make_the_same_objects(released, present, flavor):
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
         assert not {path: (then.get(path), now.get(path)) for path in {*then, *now}
                     if then.get(path) != now.get(path) and not CORRECTED.fullmatch(path)}
+
+
+@pytest.mark.parametrize("value, limit", [
+    ("requests.cpu=200m", "500m"), ("requests.cpu=750m", "750m"), ("requests.cpu=2", 2), ("requests.cpu=0.6", "0.6"),
+    ("limits.cpu=100m", "100m"), ("limits.cpu=null", None), ("limits=null", None), ("requests=null", "500m")])
+def test_the_default_cpu_limit_yields_to_the_resources_that_a_user_has_set(value, limit):
+    objects = parse(must("helm", "template", "my", CHART, f"--set=resources.{value}"))
+    assert {each["resources"].get("limits", {}).get("cpu") for _, each in containers_of(objects)} == {limit}
 
 
 def check_that_each_can_replace_the_other(old, new):

@@ -119,6 +119,7 @@ spec:
                   cpu: 10m
                   memory: 16Mi
                 limits:
+                  cpu: 500m
                   memory: 64Mi
           containers:
             - name: rotate
@@ -146,6 +147,7 @@ spec:
                   cpu: 10m
                   memory: 16Mi
                 limits:
+                  cpu: 500m
                   memory: 64Mi
           volumes:
             - name: serf-keyring

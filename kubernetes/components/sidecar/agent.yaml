@@ -41,16 +41,17 @@ spec:
         - {name: serf-udp, protocol: UDP, containerPort: 7946}
         - {name: serf-http, protocol: TCP, containerPort: 7374}
       # The application starts once the agent answers. It does not wait for a join, so that unreachable peers or a DNS
-      # outage cannot keep it down.
+      # outage cannot keep it down. Both probes are commands, because a service mesh redirects HTTP probes to its proxy,
+      # which may start only after all init containers.
       startupProbe:
-        httpGet: {path: /health/live, port: serf-http}
+        exec: {command: [/app/serf, health, -live]}
         periodSeconds: 1
         timeoutSeconds: 5
         failureThreshold: 60
       # Lenient, because restarting a slow member only adds work for all others. There is no readiness probe: whether
       # the pod gets traffic is the application's decision.
       livenessProbe:
-        httpGet: {path: /health/live, port: serf-http}
+        exec: {command: [/app/serf, health, -live]}
         periodSeconds: 30
         timeoutSeconds: 20
         failureThreshold: 4
@@ -68,7 +69,7 @@ spec:
         readOnlyRootFilesystem: true
         capabilities: {drop: [ALL]}
         seccompProfile: {type: RuntimeDefault}
-      # No CPU limit: a throttled agent answers probes late and gets suspected.
+      # A quota may require a CPU limit. This one is far above the agent's use, because throttling delays probes.
       resources:
         requests: {cpu: 10m, memory: 16Mi}
-        limits: {memory: 64Mi}
+        limits: {cpu: 250m, memory: 64Mi}

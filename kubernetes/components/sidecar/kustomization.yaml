@@ -1,5 +1,6 @@
 # Adds the agent as a native sidecar (Kubernetes 1.29) to every workload that has the label cserf/sidecar: "true".
-# docs/sidecar.md is the manual.
+# docs/sidecar.md is the manual. All users of this component in a namespace form one cluster and share its objects, so
+# prefer ../app-sidecar, which builds on it.
 #
 # The component changes nothing else in your pods. In particular it has no NetworkPolicy, which would isolate the
 # application, and no PodDisruptionBudget, which is yours to define.

@@ -157,8 +157,8 @@ podDisruptionBudget:
 resources:
   # Resource requests of the agent.
   requests: {cpu: 10m, memory: 16Mi}
-  # Resource limits of the agent. Do not limit CPU: a throttled member answers probes late and looks unhealthy.
-  limits: {memory: 64Mi}
+  # Resource limits of the agent. A CPU limit below the request is raised to it, and a null removes it.
+  limits: {cpu: 500m, memory: 64Mi}
 
 # Security context of all pods, merged over the chart's. A null removes a field, such as runAsUser on OpenShift.
 podSecurityContext: {}

@@ -1,6 +1,6 @@
 # The base with an example application in each pod; see workload.yaml. The base's NetworkPolicy applies to the whole
 # pod, so an application needs a second policy for its own traffic. To add the agent to an existing workload, use
-# components/sidecar instead.
+# components/app-sidecar instead.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -137,6 +137,7 @@ spec:
               cpu: 10m
               memory: 16Mi
             limits:
+              cpu: 500m
               memory: 64Mi
       containers:
         - name: application
@@ -168,6 +169,7 @@ spec:
               cpu: 10m
               memory: 16Mi
             limits:
+              cpu: 500m
               memory: 64Mi
       volumes:
         - name: members

@@ -115,6 +115,30 @@ the serf chart uses, so that one release can have both. */}}
 {{- end }}
 {{- end }}
 
+{{/* Raises the CPU limit in a container's resources to the request, because Kubernetes rejects a lower one. */}}
+{{- define "cserf-sidecar.raiseCPULimit" -}}
+{{- $millicores := dict }}
+{{- range $kind, $amounts := pick . "requests" "limits" }}
+{{- with ($amounts | default dict).cpu }}
+{{- $_ := set $millicores $kind (mulf (trimSuffix "m" (toString .)) (hasSuffix "m" (toString .) | ternary 1 1000)) }}
+{{- end }}
+{{- end }}
+{{- if and (eq (len $millicores) 2) (gt (float64 $millicores.requests) (float64 $millicores.limits)) }}
+{{- $_ := set .limits "cpu" .requests.cpu }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the container and the user's changes to it. A probe has one handler, so theirs replaces the default command. */}}
+{{- define "cserf-sidecar.replaceProbeHandlers" -}}
+{{- $container := index . 0 }}
+{{- range $name, $probe := pick (index . 1 | default dict) "startupProbe" "livenessProbe" }}
+{{- with $probe }}
+{{- if or .httpGet .tcpSocket .grpc }}{{ $_ := unset (index $container $name) "exec" }}{{ end }}
+{{- if .httpGet }}{{ $_ := set (index $container $name) "httpGet" (dict "path" "/health/live" "port" "serf-http") }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "cserf-sidecar.defaultContainer" -}}
 name: serf
 restartPolicy: Always
@@ -123,12 +147,12 @@ ports:
   - {name: serf-udp, protocol: UDP, containerPort: 7946}
   - {name: serf-http, protocol: TCP, containerPort: 7374}
 startupProbe:
-  httpGet: {path: /health/live, port: serf-http}
+  exec: {command: [/app/serf, health, -live]}
   periodSeconds: 1
   timeoutSeconds: 5
   failureThreshold: 60
 livenessProbe:
-  httpGet: {path: /health/live, port: serf-http}
+  exec: {command: [/app/serf, health, -live]}
   periodSeconds: 30
   timeoutSeconds: 20
   failureThreshold: 4
@@ -146,5 +170,5 @@ securityContext:
   seccompProfile: {type: RuntimeDefault}
 resources:
   requests: {cpu: 10m, memory: 16Mi}
-  limits: {memory: 64Mi}
+  limits: {cpu: 250m, memory: 64Mi}
 {{- end }}

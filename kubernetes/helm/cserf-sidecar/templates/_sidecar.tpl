@@ -17,7 +17,9 @@ cserf/cluster: {{ include "cserf-sidecar.cluster" . | quote }}
 {{- $_ := set $container "imagePullPolicy" $values.image.pullPolicy }}
 {{- $_ := set $container "env" (include "cserf-sidecar.env" . | fromYamlArray) }}
 {{- with $values.extraEnvFrom }}{{ $_ := set $container "envFrom" . }}{{ end }}
+{{- include "cserf-sidecar.replaceProbeHandlers" (list $container $values.container) }}
 {{- include "cserf-sidecar.mergePatch" (list $container $values.container) }}
+{{- include "cserf-sidecar.raiseCPULimit" ($container.resources | default dict) }}
 {{- list $container | toYaml }}
 {{- end }}
 

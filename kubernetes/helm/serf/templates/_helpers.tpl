@@ -3,6 +3,7 @@ section, and --reuse-values omits keys that are new. Every template starts with 
 `httpFrom` is meaningful, and stays null. */}}
 {{- define "serf.fillValues" -}}
 {{- include "serf.fill" (list .Values (include "serf.defaults" . | fromYaml)) }}
+{{- include "serf.raiseCPULimit" (.Values.resources | default dict) }}
 {{- with .Values.encryption }}
 {{- if .autoGenerate }}
 {{- $name := printf "%s-keyring" (include "serf.name" $) }}
@@ -441,5 +442,18 @@ advertises 7946 whatever it binds. The brackets are valid for both address famil
 {{- include "serf.fieldVariable" (list "SERF_POD_IP" (index . 1)) }}
 - name: SERF_AGENT_ADVERTISE
   value: "[$(SERF_POD_IP)]:{{ $port }}"
+{{- end }}
+{{- end }}
+
+{{/* Raises the CPU limit in a container's resources to the request, because Kubernetes rejects a lower one. */}}
+{{- define "serf.raiseCPULimit" -}}
+{{- $millicores := dict }}
+{{- range $kind, $amounts := pick . "requests" "limits" }}
+{{- with ($amounts | default dict).cpu }}
+{{- $_ := set $millicores $kind (mulf (trimSuffix "m" (toString .)) (hasSuffix "m" (toString .) | ternary 1 1000)) }}
+{{- end }}
+{{- end }}
+{{- if and (eq (len $millicores) 2) (gt (float64 $millicores.requests) (float64 $millicores.limits)) }}
+{{- $_ := set .limits "cpu" .requests.cpu }}
 {{- end }}
 {{- end }}

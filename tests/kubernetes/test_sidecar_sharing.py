@@ -1,0 +1,155 @@
+"""The manual's recipes for the sidecar, in a namespace that several applications share.
+
+test_real_applications.py follows them on a real cluster."""
+
+import json
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools, tool
+from test_base_and_chart import selects
+from test_manifests import agent_of, workload
+from test_sidecar import (KINDS, application_chart, example, services_of, user_workload, variables_of, with_values,
+                          write_application)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def tools():
+    require_tools()
+
+
+def built(directory):
+    objects = parse(must("kubectl", "kustomize", directory))
+    assert problems(objects) == []
+    return objects
+
+
+def parent_of(directory, *children, **more):
+    directory.mkdir()
+    (directory / "kustomization.yaml").write_text(
+        json.dumps({"resources": [f"../{child.name}" for child in children], **more}), "utf-8")
+    return directory
+
+
+def of_every_kind(name):
+    return [user_workload(kind, f"{name}-{kind.lower()}") for kind in KINDS]
+
+
+def identities(objects):
+    return {(item["kind"], item["metadata"]["name"]) for item in objects}
+
+
+def clusters_of(objects):
+    """{workload: (its gossip label, its seed Services)}. Checks that exactly those Services select its pods."""
+    shared = [item for item in objects if not pod_of(item)]
+    found = {}
+    for item in filter(pod_of, objects):
+        pod = pod_of(item)
+        values = variables_of([*shared, {"kind": "Deployment", "spec": {"template": pod}}])
+        seeds = frozenset(values["SERF_DISCOVERY_ADDRESS"].split("|"))
+        assert seeds == {service["metadata"]["name"] for service in services_of(objects)
+                         if service["spec"]["selector"].items() <= pod["metadata"]["labels"].items()}
+        found[item["metadata"]["name"]] = values["SERF_AGENT_LABEL"], seeds
+    return found
+
+
+def test_two_applications_share_no_object_and_no_cluster(tmp_path):
+    directories = [write_application(tmp_path / name, name, of_every_kind(name)) for name in ("shop", "blog")]
+    shop, blog = map(built, directories)
+    assert not identities(shop) & identities(blog)
+    both = built(parent_of(tmp_path / "both", *directories))
+    assert identities(both) == identities(shop) | identities(blog)
+    assert {name: label for name, (label, _) in clusters_of(both).items()} == {
+        f"{name}-{kind.lower()}": f"prod/{name}" for name in ("shop", "blog") for kind in KINDS}
+    for name, objects in (("shop", shop), ("blog", blog)):
+        sources = [next(iter(source.values()))["name"] for _, each in containers_of(objects)
+                   for source in each.get("envFrom", [])]
+        assert len(sources) == 3 * len(KINDS) and all(source.startswith(f"{name}-") for source in sources)
+
+
+def test_two_copies_of_an_application_with_different_prefixes_stay_apart(tmp_path):
+    base = write_application(tmp_path / "shop", "shop", of_every_kind("shop"))
+    copies = [parent_of(tmp_path / stage, base, namePrefix=f"{stage}-") for stage in ("test", "live")]
+    clusters = clusters_of(built(parent_of(tmp_path / "both", *copies)))
+    assert {name: label for name, (label, _) in clusters.items()} == {
+        f"{stage}-shop-{kind.lower()}": f"prod/{stage}-shop" for stage in ("test", "live") for kind in KINDS}
+
+
+def test_the_component_does_not_build_without_a_cluster_name(tmp_path):
+    directory = write_application(tmp_path / "shop", "shop", [user_workload("Deployment")], resources=["deployment.yaml"])
+    done = tool("kubectl", "kustomize", directory)
+    assert done.returncode != 0 and "SerfCluster" in done.stderr
+
+
+def test_the_documented_settings_reach_the_agent_in_the_workload_s_namespace(tmp_path):
+    item = user_workload("Deployment")
+    item["metadata"]["namespace"] = "prod"
+    objects = built(write_application(tmp_path / "shop", "shop", [item], namespace="prod",
+                                      **example("kustomization.yaml: settings")))
+    assert {item["metadata"]["namespace"] for item in objects} == {"prod"}
+    assert variables_of(objects)["SERF_AGENT_LOG_FORMAT"] == "json" and clusters_of(objects)
+
+
+def key_references(objects):
+    return [entry["valueFrom"] for _, each in containers_of(objects) for entry in each.get("env", [])
+            if entry["name"] == "SERF_AGENT_ENCRYPT_KEY"]
+
+
+@pytest.mark.parametrize("component, secret", [("app-sidecar", "shop-serf-sidecar-secrets"),
+                                               ("sidecar", "serf-sidecar-secrets")])
+def test_with_encryption_every_kind_of_pod_requires_its_key(tmp_path, component, secret):
+    components = [path.replace("app-sidecar", component) for path in example("kustomization.yaml: encryption")["components"]]
+    resources = ["deployment.yaml", "serf.yaml"] if component == "app-sidecar" else ["deployment.yaml"]
+    objects = built(write_application(tmp_path / "shop", "shop", of_every_kind("shop"), components=components,
+                                      resources=resources))
+    assert key_references(objects) == [{"secretKeyRef": {"name": secret, "key": "SERF_AGENT_ENCRYPT_KEY"}}] * len(KINDS)
+
+
+def test_with_encryption_the_library_chart_requires_the_same_key(tmp_path):
+    assert key_references(with_values(tmp_path, example("values.yaml: encryption")["cserf-sidecar"])) == [
+        {"secretKeyRef": {"name": "shop-serf-sidecar-secrets", "key": "SERF_AGENT_ENCRYPT_KEY"}}]
+
+
+def test_the_sidecar_fits_a_quota_and_starts_before_the_proxy_of_a_mesh(tmp_path):
+    agent = agent_of(built(write_application(tmp_path / "shop", "shop", [user_workload("Deployment")])))
+    assert set(agent["resources"]["requests"]) == set(agent["resources"]["limits"]) == {"cpu", "memory"}
+    assert all("exec" in probe for name, probe in agent.items() if name.endswith("Probe"))
+
+
+def test_the_component_can_come_from_a_git_url(tmp_path):
+    repository = tmp_path / "cserf.git"
+    shutil.copytree(DIRECTORY / "components", repository / "kubernetes/components")
+    git = ["git", "-C", repository, "-c", "user.name=test", "-c", "user.email=test@example.org"]
+    for words in (["init"], ["add", "."], ["commit", "--message=components"], ["tag", "COMMIT"]):
+        subprocess.run([*git, *words], check=True, capture_output=True)
+    url, = example("kustomization.yaml: from Git")["components"]
+    items = [user_workload("Deployment")]
+    remote = write_application(tmp_path / "remote", "shop", items,
+                               components=[url.replace("https://git.example", f"file://{tmp_path}")])
+    (remote / "cserf").unlink()
+    assert built(remote) == built(write_application(tmp_path / "local", "shop", items))
+
+
+def test_the_packaged_library_chart_needs_no_repository(tmp_path):
+    must("helm", "package", DIRECTORY / "helm/cserf-sidecar", f"--destination={tmp_path}")
+    chart = application_chart(tmp_path, next(tmp_path.glob("cserf-sidecar-*.tgz")))
+    text, count = re.subn(r', repository: "[^"]*"', "", (chart / "Chart.yaml").read_text("utf-8"))
+    (chart / "Chart.yaml").write_text(text, "utf-8")
+    assert count == 1 and agent_of(parse(must("helm", "template", "my", chart)))["restartPolicy"] == "Always"
+
+
+def test_the_pod_monitor_finds_the_sidecars_of_both_recipes(tmp_path):
+    monitoring = built(DIRECTORY / "sidecar-monitoring")
+    assert sorted(item["kind"] for item in monitoring) == ["ConfigMap", "PodMonitor", "PrometheusRule"]
+    assert not identities(monitoring) & identities(built(DIRECTORY / "overlays/monitoring"))
+    monitor = next(item["spec"] for item in monitoring if item["kind"] == "PodMonitor")
+    component = built(write_application(tmp_path / "mine", "shop", [example("deployment.yaml")]))
+    for objects in (component, with_values(tmp_path, {}, release="shop")):
+        labels = pod_of(workload(objects))["metadata"]["labels"]
+        assert selects(monitor["selector"], labels) and labels[monitor["jobLabel"]] == "shop"
+        assert {"name": monitor["podMetricsEndpoints"][0]["port"], "protocol": "TCP", "containerPort": 7374} \
+            in agent_of(objects)["ports"]
+    assert not selects(monitor["selector"], {"app": "shop"})
