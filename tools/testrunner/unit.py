@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from testrunner import stalls
 from testrunner.tally import ROOT, Tally, run
 
-MESON = shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
+MESON = os.environ.get("MESON") or shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
 SANITIZED = "build-asan"
 THREAD_SANITIZED = "build-tsan"
 # With sanitizers, -O1 halves the compile time. Their reports need line numbers but no variables, hence -g1.
