@@ -236,6 +236,7 @@ bool agent_create_node(struct agent *agent, struct buffer *error)
     return diagnosis_init(&agent->diagnosis,
                           &(struct diagnosis_config){.loop = agent->loop,
                                                      .node = agent->node,
+                                                     .log = agent->log,
                                                      .node_name = agent->config.node_name,
                                                      .keyring = agent->keyring.keys,
                                                      .metrics = &agent->metrics,

@@ -97,11 +97,11 @@ def test_a_failing_service_has_its_start_and_reason_on_every_member(cluster):
     shown = wait_output(web, rf"db-\d, db-\d: Check of service db is failing: .*refused \(since {TIME}\)\n",
                         "status", "-all")
     assert shown.count("Finding ") - shown.count(" slow,") - shown.count(" paused,") == 1, shown
-    wait_output(web, failing + ": .*connection refused\n", "status", "-all", "-check")
+    wait_output(web, failing + ": db-1, db-2: .*connection refused\n", "status", "-all", "-check")
     assert web.run("status", "-all", "-check").returncode == 2
-    wait_output(web, "db-1 changed its tags: service db passing -> failing\n", "history")
+    wait_output(web, "0 of 2 instances are healthy: db-1, db-2\n", "history")
     with socket.create_server(("127.0.0.1", port), backlog=1000):
-        wait_output(databases[0], r"ended after \S+: Check of service db is failing: .*refused\n", "history")
+        wait_output(databases[0], r"Service db is failing on .*refused\n(.*\n)*.*ended after \S+: Service db", "history")
 
 
 def test_a_full_response_says_that_there_are_more_findings_and_the_fix_is_still_shown(cluster):

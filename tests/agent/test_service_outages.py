@@ -121,6 +121,35 @@ def test_a_check_whose_failure_is_normal_affects_only_discovery(cluster, tmp_pat
     wait_output(first, "Service replica is failing on 2 members; 0 of 2", "status")
 
 
+def test_the_log_has_the_start_and_the_end_of_an_outage_and_the_history_has_each_once(cluster, tmp_path):
+    first, _ = observer(cluster)
+    (tmp_path / "up").touch()
+    database = member(cluster, "db-1", first, services={
+        "db": {"port": 5432, "check": {"command": f"test -e {tmp_path}/up", "interval": "200ms"}}})
+    for agent in (first, database):
+        wait_output(agent, "1 of 1 healthy", "status")
+        wait_output(agent, "db-1 joined", "history")
+    (tmp_path / "up").unlink()
+    outage = "Service db is failing on db-1; 0 of 1 instance is healthy"
+    first.wait_log(rf"\[WARN\] agent: Problem began \(service-failing\): {outage}$")
+    wait_until(lambda: "service db passing -> failing" in str(entries(first, "member-update")), 30, "the released detail")
+    (tmp_path / "up").touch()
+    first.wait_log(rf"\[WARN\] agent: Problem ended after \d+s \(service-failing\): {outage}$")
+    for agent, reason in ((first, ""), (database, ": exit status 1")):
+        lines = [line for line in wait_output(agent, "ended after", "history").splitlines() if "failing" in line]
+        assert [line.partition(": ")[2] for line in lines] == [outage + reason] * 2, lines
+
+
+def test_the_history_says_who_took_over_a_job(cluster):
+    first, _ = observer(cluster)
+    runner = member(cluster, "db-1", first, tags={"job:backup": "standby:5"})
+    wait_output(first, "db-1 joined", "history")
+    runner.cli("tags", "-set=job:backup=running:5")
+    shown = wait_output(first, "  db-1 took over backup\n", "history")
+    assert shown.count("backup") == 1
+    assert entries(first, "member-update")[-1]["detail"] == "job:backup standby:5 -> running:5"
+
+
 def test_the_line_of_check_names_the_members_that_failed(cluster):
     first, _ = observer(cluster)
     agents = [member(cluster, name, first) for name in ("birch", "poplar", "willow")]

@@ -90,11 +90,44 @@ static void record(struct diagnosis *diagnosis, struct history_entry entry)
     diagnosis->recorded++;
 }
 
+/* The history is lost at a restart, so the log is the lasting record. A finding that has been
+ * urgent stays a warning, so that no log level shows its start without its end. */
+static void log_finding(struct diagnosis *diagnosis, enum history_kind change,
+                        const struct finding *finding, struct span description)
+{
+    const char *kind = finding_kinds[finding->kind].name;
+    const char *verb = change == HISTORY_FINDING_START ? "began"
+                       : change == HISTORY_FINDING_END ? "ended"
+                                                       : "changed";
+    int64_t lasted = monotonic_seconds(diagnosis) - finding->first_seen;
+    const struct log_field fields[] = {{"finding", span_text(kind)}, {"change", span_text(verb)}};
+    BUFFER(line, LOG_LINE_SIZE_MAX);
+    buffer_printf(&line, "agent: Problem %s", verb);
+    if (change == HISTORY_FINDING_END)
+        buffer_printf(&line, " after %s", DURATION_TEXT(lasted * (int64_t)NANOSECONDS_PER_S));
+    buffer_printf(&line, " (%s): ", kind);
+    buffer_append_span(&line, description);
+    agent_log_write_fields(diagnosis->config.log,
+                           finding->was_urgent ? LOG_LEVEL_WARN : LOG_LEVEL_INFO,
+                           buffer_span(&line), fields, sizeof fields / sizeof *fields);
+}
+
+/* A local check logs its own results. If it belongs to a service, the finding about that service
+ * also says the same in the history. */
 static void record_finding(void *diagnosis, enum history_kind change, const struct finding *finding)
 {
+    struct span detail = finding_public_text(finding);
+    BUFFER(text, LOG_LINE_SIZE_MAX);
+    if (!finding->check[0] || !finding->subject[0])
+        finding_append_description(&text, finding);
+    if (!finding->check[0])
+        log_finding(diagnosis, change, finding, buffer_span(&text));
+    bool has_text = !span_equal(buffer_span(&text), detail);
     record(diagnosis, (struct history_entry){.kind = change,
                                              .name = span_text(finding_kinds[finding->kind].name),
-                                             .detail = finding_public_text(finding),
+                                             .detail = detail,
+                                             .text = has_text ? buffer_span(&text) : SPAN_EMPTY,
+                                             .has_text = has_text,
                                              .subject = finding_subject(finding),
                                              .urgent = finding->urgent,
                                              .began = finding->first_seen});
@@ -209,14 +242,21 @@ static void record_member_event(struct diagnosis *diagnosis, enum member_event_t
                                 const struct member_view *member)
 {
     struct member_history *members = &diagnosis->config.metrics->members;
+    struct history_entry entry = {.kind = (enum history_kind)type, .name = member->name};
+    struct local_health local = {0};
     BUFFER(changes, TAG_CHANGES_SIZE_MAX);
+    BUFFER(text, TAG_CHANGES_SIZE_MAX);
     struct span before;
-    if (member_history_meta(members, member->name, &before))
+    if (diagnosis->evaluated > 0 && span_equal_text(member->name, diagnosis->config.node_name))
+        diagnosis->config.local_health(diagnosis->config.context, &local);
+    if (member_history_meta(members, member->name, &before)) {
         tag_changes_append(&changes, before, member->meta);
+        entry.has_text = tag_changes_describe(&text, type, before, member->meta, &local.services);
+    }
     member_history_set_meta(members, member->name, member->meta);
-    record(diagnosis, (struct history_entry){.kind = (enum history_kind)type,
-                                             .name = member->name,
-                                             .detail = buffer_span(&changes)});
+    entry.detail = buffer_span(&changes);
+    entry.text = buffer_span(&text);
+    record(diagnosis, entry);
 }
 
 static void record_restart(struct diagnosis *diagnosis, struct span member, uint64_t id)

@@ -8,6 +8,7 @@
 #include "findings.h"
 #include "history.h"
 #include "keyring.h"
+#include "log.h"
 #include "metrics.h"
 #include "node.h"
 
@@ -15,6 +16,7 @@
 struct diagnosis_config {
     struct loop *loop;
     struct node *node;
+    struct agent_log *log;
     const char *node_name;
     const struct keyring *keyring; /* NULL without encryption */
     struct agent_metrics *metrics;

@@ -68,10 +68,17 @@ static void match_findings(const struct findings *before, const struct findings 
                 }
 }
 
+static bool has_other_members(const struct finding *old, const struct finding *new)
+{
+    for (size_t i = 0; !has_unlisted_members(new) && i < old->members.name_count; i++)
+        if (!finding_names_member(new, old->members.names[i]))
+            return true;
+    return new->members.name_count > 0 && old->members.count != new->members.count;
+}
+
 static bool is_update(const struct finding *old, const struct finding *new)
 {
-    return old->kind != new->kind || old->urgent != new->urgent ||
-           (new->members.name_count > 0 && old->members.count != new->members.count);
+    return old->kind != new->kind || old->urgent != new->urgent || has_other_members(old, new);
 }
 
 void finding_changes_compare(const struct findings *before, struct findings *after, uint32_t now,
@@ -89,6 +96,7 @@ void finding_changes_compare(const struct findings *before, struct findings *aft
         struct finding *finding = &after->items[i];
         const struct finding *origin = is_matched ? origins[i] : NULL;
         finding->first_seen = origin ? origin->first_seen : now;
+        finding->was_urgent = finding->urgent || (origin && origin->was_urgent);
         if (!origin)
             report(context, HISTORY_FINDING_START, finding);
         else if (is_update(origin, finding))

@@ -10,6 +10,7 @@
 
 enum {
     WHAT_SIZE_MAX = 1024,
+    DESCRIBED_NAMES_MAX = 8,
     BRIEF_WHAT_SIZE_MAX = 240,
     BRIEF_REASON_SIZE_MAX = 120,
     BRIEF_NAMES_MAX = 5,
@@ -265,6 +266,22 @@ size_t findings_write_brief_json(const struct findings *findings, struct span re
 struct span finding_public_text(const struct finding *finding)
 {
     return span_make(finding->what, strlen(finding->what) - finding->private_size);
+}
+
+void finding_append_description(struct buffer *out, const struct finding *finding)
+{
+    const struct finding_members *members = &finding->members;
+    size_t named = members->count > 1 ? members->name_count : 0;
+    named = named < DESCRIBED_NAMES_MAX ? named : DESCRIBED_NAMES_MAX;
+    buffer_append_span(out, finding_public_text(finding));
+    for (size_t i = 0; i < named; i++) {
+        buffer_append_text(out, i == 0 ? ": " : ", ");
+        buffer_append_span(out, members->names[i]);
+    }
+    if (named > 0 && members->count > named)
+        buffer_printf(out, " and %zu more", members->count - named);
+    if (finding->reason[0] && finding->kind == FINDING_SERVICE_FAILING)
+        buffer_printf(out, ": %s", finding->reason);
 }
 
 bool finding_names_member(const struct finding *finding, struct span member)

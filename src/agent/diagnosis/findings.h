@@ -31,7 +31,9 @@ struct finding {
     char subject[FINDING_SUBJECT_SIZE], check[FINDING_SUBJECT_SIZE];
     char reason[FINDING_REASON_SIZE]; /* the cause that `what` quotes, or empty; sent to peers */
     size_t private_size; /* bytes at the end of `what` that are neither sent to peers nor kept */
-    uint32_t first_seen; /* monotonic seconds; set by finding_changes_compare */
+    /* Set by finding_changes_compare. */
+    uint32_t first_seen; /* monotonic seconds */
+    bool was_urgent;     /* now, or at any time since then */
 };
 
 /* Zero-initialize before use. */
@@ -70,6 +72,10 @@ size_t findings_write_brief_json(const struct findings *findings, struct span re
 
 /* Returns `what` without its private part. */
 struct span finding_public_text(const struct finding *finding);
+
+/* Appends the public part of `what` for the log or the history, followed by what it leaves out: the
+ * first few members if there are several, and the reason of a failing service. */
+void finding_append_description(struct buffer *out, const struct finding *finding);
 
 /* Returns whether the member is among those that the finding lists by name. */
 bool finding_names_member(const struct finding *finding, struct span member);

@@ -15,13 +15,13 @@ enum {
     GAP_NAME_SIZE_MAX = 128,
 };
 
-/* Followed by the name and the detail. Records are not aligned. */
+/* Followed by the name, the detail and the text. Records are not aligned. */
 struct record {
     uint32_t time, began;
     uint32_t source; /* a hash of what the entry is about */
-    uint16_t detail_size;
+    uint16_t detail_size, text_size;
     uint8_t name_size;
-    uint8_t kind : 7, urgent : 1;
+    uint8_t kind : 6, urgent : 1, has_text : 1;
 };
 
 /* Entries of one noisy source have been dropped. */
@@ -80,7 +80,7 @@ static struct record record_at(const struct log *log, size_t position)
 
 static size_t record_size(const struct record *record)
 {
-    return sizeof *record + record->name_size + record->detail_size;
+    return sizeof *record + record->name_size + record->detail_size + record->text_size;
 }
 
 static struct span name_at(const struct log *log, size_t position)
@@ -221,18 +221,22 @@ void history_add(struct history *history, const struct history_entry *entry)
     struct log *log = &history->logs[log_of(entry->kind)];
     struct span name = utf8_prefix(entry->name, HISTORY_NAME_SIZE_MAX);
     struct span detail = utf8_prefix(entry->detail, HISTORY_DETAIL_SIZE_MAX);
+    struct span text = utf8_prefix(entry->text, HISTORY_DETAIL_SIZE_MAX);
     const struct record record = {.time = entry->time,
                                   .began = entry->began,
                                   .source = source_of(entry, name),
                                   .detail_size = (uint16_t)detail.size,
                                   .name_size = (uint8_t)name.size,
-                                  .kind = entry->kind & 0x7f,
+                                  .text_size = (uint16_t)text.size,
+                                  .kind = entry->kind & 0x3f,
+                                  .has_text = entry->has_text,
                                   .urgent = entry->urgent};
     if (log->capacity - log->size < record_size(&record))
         compact(log);
     append(log, &record, sizeof record);
     append(log, name.data, name.size);
     append(log, detail.data, detail.size);
+    append(log, text.data, text.size);
 }
 
 /* --- reading --- */
@@ -261,6 +265,9 @@ static void write_entry(const struct log *log, size_t position, int64_t offset,
     json_field_string(json, "name", name);
     if (record.detail_size > 0)
         json_field_string(json, "detail", span_make(name.data + name.size, record.detail_size));
+    if (record.has_text)
+        json_field_string(json, "text",
+                          span_make(name.data + name.size + record.detail_size, record.text_size));
     if (record.kind >= HISTORY_FINDING_START) {
         json_field_bool(json, "urgent", record.urgent);
         json_field_time(json, "began", record.began + offset);

@@ -11,7 +11,7 @@
 #include "json_writer.h"
 
 enum {
-    HISTORY_MEMBERS_SIZE = 384 * 1024, /* bytes; an entry takes 16 plus its name and detail */
+    HISTORY_MEMBERS_SIZE = 384 * 1024, /* bytes; an entry takes 20 plus its strings */
     HISTORY_EVENTS_SIZE = 128 * 1024,
     HISTORY_FINDINGS_SIZE = 128 * 1024,
     HISTORY_NAME_SIZE_MAX = 255, /* longer names and details are truncated */
@@ -39,6 +39,10 @@ struct history_entry {
     uint32_t time;
     struct span name;   /* of the member, event or query, or the kind of the finding */
     struct span detail; /* changed tags, the cause of a failure, or what the finding says */
+    /* What to show people instead of `detail`, if `has_text` is set. For a member it includes the
+     * verb, as in "took over backup". It is empty if another entry says the same. */
+    struct span text;
+    bool has_text;
     /* For findings only. */
     struct span subject; /* tells noisy findings from others of their kind; not stored */
     bool urgent;

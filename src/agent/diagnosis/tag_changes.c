@@ -1,6 +1,7 @@
 /* Compares two encoded sets of tags. They have at most 512 bytes, so a linear search will do. */
 #include "tag_changes.h"
 
+#include "job_tags.h"
 #include "service_tags.h"
 
 /* Returns false if there is no such tag, which tag_find cannot tell from an empty value. */
@@ -29,48 +30,155 @@ static void append_value(struct buffer *out, const struct span *value)
         buffer_append_span(out, *value);
 }
 
-/* Returns false unless the tag is a service of which only the state has changed. */
-static bool append_service_state(struct buffer *out, struct span key, struct span before,
-                                 struct span after)
-{
-    struct service old, new;
-    if (!service_tag_parse(key, before, &old) || !service_tag_parse(key, after, &new) ||
-        old.port != new.port || old.weight != new.weight || old.state == new.state)
-        return false;
-    buffer_printf(out, "service %.*s %s -> %s", SPAN_PRINT(new.name), health_state_name(old.state),
-                  health_state_name(new.state));
-    return true;
-}
+/* One tag that differs. A value is NULL if the tag is missing. */
+struct change {
+    struct span key;
+    const struct span *before, *after;
+};
 
-/* A value is NULL if the tag is missing. `start` is the size of `out` before the first change. */
-static void append_change(struct buffer *out, size_t start, struct span key,
-                          const struct span *before, const struct span *after)
-{
-    if (out->size > start)
-        buffer_append_text(out, ", ");
-    if (before && after && append_service_state(out, key, *before, *after))
-        return;
-    buffer_append_span(out, key);
-    buffer_append_u8(out, ' ');
-    append_value(out, before);
-    buffer_append_text(out, " -> ");
-    append_value(out, after);
-}
+typedef void change_visitor(void *context, const struct change *change);
 
-void tag_changes_append(struct buffer *out, struct span before, struct span after)
+static void visit_changes(struct span before, struct span after, change_visitor *visit,
+                          void *context)
 {
     struct tag_reader reader;
     struct span key, value, other;
-    size_t start = out->size;
     if (after.size > 0 && tag_reader_open(&reader, after))
         while (tag_reader_next(&reader, &key, &value)) {
             if (!find_value(before, key, &other))
-                append_change(out, start, key, NULL, &value);
+                visit(context, &(struct change){key, NULL, &value});
             else if (!span_equal(other, value))
-                append_change(out, start, key, &other, &value);
+                visit(context, &(struct change){key, &other, &value});
         }
     if (before.size > 0 && tag_reader_open(&reader, before))
         while (tag_reader_next(&reader, &key, &value))
             if (!find_value(after, key, &other))
-                append_change(out, start, key, &value, NULL);
+                visit(context, &(struct change){key, &value, NULL});
+}
+
+/* Appends a comma if necessary, and returns `out`. */
+static struct buffer *next_item(struct buffer *out)
+{
+    buffer_append_text(out, out->size > 0 ? ", " : "");
+    return out;
+}
+
+static bool parse_service(struct span key, const struct span *value, struct service *service)
+{
+    return value && service_tag_parse(key, *value, service);
+}
+
+/* --- the literal form --- */
+
+static void append_change(void *out, const struct change *change)
+{
+    struct service old, new;
+    if (parse_service(change->key, change->before, &old) &&
+        parse_service(change->key, change->after, &new) && old.port == new.port &&
+        old.weight == new.weight &&old.state != new.state) {
+        buffer_printf(next_item(out), "service %.*s %s -> %s", SPAN_PRINT(new.name),
+                      health_state_name(old.state), health_state_name(new.state));
+        return;
+    }
+    buffer_append_span(next_item(out), change->key);
+    buffer_append_u8(out, ' ');
+    append_value(out, change->before);
+    buffer_append_text(out, " -> ");
+    append_value(out, change->after);
+}
+
+void tag_changes_append(struct buffer *out, struct span before, struct span after)
+{
+    visit_changes(before, after, append_change, out);
+}
+
+/* --- the form for people --- */
+
+struct description {
+    const struct local_services *local;
+    struct buffer *actions; /* what the agent's own tags say that the member did */
+    struct buffer *others;  /* the remaining tags, in the literal form */
+    bool has_own_tags;
+};
+
+/* These return false if the tag is not of their kind. */
+
+static bool describe_job(struct buffer *out, const struct change *change)
+{
+    struct span job;
+    enum job_role old = change->before ? job_state_parse(*change->before).role : JOB_ROLE_NONE;
+    enum job_role new = change->after ? job_state_parse(*change->after).role : JOB_ROLE_NONE;
+    if (!span_cut_start(change->key, JOB_TAG_PREFIX, &job) ||
+        (old == JOB_ROLE_NONE && new == JOB_ROLE_NONE))
+        return false;
+    if ((old == JOB_ROLE_RUNNER) != (new == JOB_ROLE_RUNNER))
+        buffer_printf(next_item(out), "%s %.*s", new == JOB_ROLE_RUNNER ? "took over" : "gave up",
+                      SPAN_PRINT(job));
+    return true;
+}
+
+static bool describe_service(struct buffer *out, const struct change *change)
+{
+    struct service old, new;
+    bool had = parse_service(change->key, change->before, &old);
+    bool has = parse_service(change->key, change->after, &new);
+    if (had != has)
+        buffer_printf(next_item(out), "%s service %.*s", has ? "added" : "removed",
+                      SPAN_PRINT(has ? new.name : old.name));
+    else if (!has)
+        return false;
+    else if (old.port != new.port || old.weight != new.weight)
+        buffer_printf(next_item(out), "changed service %.*s to port %u, weight %u",
+                      SPAN_PRINT(new.name), new.port, new.weight);
+    else if (old.state == HEALTH_STANDBY && new.state == HEALTH_PASSING)
+        buffer_printf(next_item(out), "now serves %.*s", SPAN_PRINT(new.name));
+    else if (old.state == HEALTH_PASSING && new.state == HEALTH_STANDBY)
+        buffer_printf(next_item(out), "went on standby for %.*s", SPAN_PRINT(new.name));
+    return true;
+}
+
+static bool is_failing(const struct span *value)
+{
+    return value && span_equal_text(*value, health_state_name(HEALTH_FAILING));
+}
+
+static bool has_finding(const struct local_services *local, const struct change *change)
+{
+    bool is_check = service_name_equal(change->key, span_text(HEALTH_TAG));
+    for (size_t i = 0; i < local->check_count; i++)
+        is_check |= !local->checks[i].service && !local->checks[i].discovery_only &&
+                    span_equal_text(change->key, local->checks[i].name);
+    return span_equal_text(change->key, MAINTENANCE_TAG) ||
+           (is_check && (is_failing(change->before) || is_failing(change->after)));
+}
+
+static void describe_change(void *context, const struct change *change)
+{
+    struct description *description = context;
+    if (describe_job(description->actions, change) ||
+        describe_service(description->actions, change) || has_finding(description->local, change))
+        description->has_own_tags = true;
+    else
+        append_change(description->others, change);
+}
+
+bool tag_changes_describe(struct buffer *out, enum member_event_type type, struct span before,
+                          struct span after, const struct local_services *local)
+{
+    BUFFER(actions, TAG_CHANGES_SIZE_MAX);
+    BUFFER(others, TAG_CHANGES_SIZE_MAX);
+    struct description description = {local, &actions, &others, false};
+    visit_changes(before, after, describe_change, &description);
+    if (!description.has_own_tags)
+        return false;
+    buffer_append_text(out, type == MEMBER_EVENT_JOIN    ? "joined"
+                            : type == MEMBER_EVENT_LEAVE ? "left"
+                                                         : "");
+    if (actions.size > 0)
+        buffer_append_span(next_item(out), buffer_span(&actions));
+    if (others.size > 0 && (type == MEMBER_EVENT_UPDATE || actions.size > 0))
+        buffer_append_text(next_item(out), "changed its tags");
+    buffer_append_text(out, others.size > 0 ? ": " : "");
+    buffer_append_span(out, buffer_span(&others));
+    return true;
 }

@@ -10,9 +10,9 @@
 static const struct {
     const char *event, *words;
 } verbs[] = {
-    {"member-join", "joined"},        {"member-leave", "left"},
-    {"member-failed", "failed"},      {"member-update", "changed its tags"},
-    {"member-reap", "was forgotten"}, {"member-restart", "restarted"},
+    {"member-join", "joined"},      {"member-leave", "left"},
+    {"member-failed", "failed"},    {"member-update", "changed its tags"},
+    {"member-reap", "was removed"}, {"member-restart", "restarted"},
 };
 
 static struct span span_of(const json_t *object, const char *key)
@@ -66,14 +66,22 @@ static void append_event(struct buffer *out, const json_t *entry)
 
 static void append_entry(struct buffer *out, const json_t *entry)
 {
-    struct span detail = span_of(entry, "detail");
+    bool has_text = json_is_string(json_object_get(entry, "text"));
+    struct span detail = span_of(entry, has_text ? "text" : "detail");
+    const char *separator = detail.size > 0 ? ": " : "";
+    if (has_text && detail.size == 0)
+        return; /* another entry says the same */
     append_time(out, time_of(entry, "time"));
     buffer_append_text(out, "  ");
-    if (span_starts_with(span_of(entry, "event"), "finding-"))
+    if (span_starts_with(span_of(entry, "event"), "finding-")) {
         append_finding_change(out, entry);
-    else
+    } else if (has_text) {
+        buffer_append_readable(out, span_of(entry, "name"));
+        separator = " ";
+    } else {
         append_event(out, entry);
-    buffer_append_text(out, detail.size > 0 ? ": " : "");
+    }
+    buffer_append_text(out, separator);
     buffer_append_readable(out, detail);
     buffer_append_u8(out, '\n');
 }
@@ -110,7 +118,7 @@ static void append_completeness(struct buffer *out, const json_t *report, time_t
         buffer_append_text(out, complete <= start ? ", when this agent started.\n" : ".\n");
         return;
     }
-    buffer_append_text(out, ". Before that, it lacks only:\n");
+    buffer_append_text(out, ". Before that, only these are missing:\n");
     json_array_foreach (json_object_get(report, "gaps"), i, gap)
         if (time_of(gap, "until") > from)
             append_gap(out, gap);

@@ -61,6 +61,16 @@ TEST_F(failures_that_merge_into_a_group_have_not_ended, NULL, tear_down)
     assert_changes(3, "-rack@1;");
 }
 
+TEST_F(a_member_that_takes_the_place_of_another_is_a_change, NULL, tear_down)
+{
+    add(FINDING_SERVICE_FAILING, "ab", "on 2");
+    assert_changes(1, "+on 2@1;");
+    add(FINDING_SERVICE_FAILING, "ba", "on 2");
+    assert_changes(2, "");
+    add(FINDING_SERVICE_FAILING, "ac", "on 2");
+    assert_changes(3, "~on 2@1;");
+}
+
 TEST_F(services_on_one_member_are_followed_separately, NULL, tear_down)
 {
     finding_set_subject(add(FINDING_SERVICE_FAILING, "a", "db"), span_text("db"));

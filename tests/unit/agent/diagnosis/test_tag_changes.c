@@ -43,3 +43,54 @@ TEST(a_check_result_names_the_service)
     assert_changes("svc:db=5432:passing", "svc:db=5433:failing",
                    "svc:db 5432:passing -> 5433:failing");
 }
+
+/* `expected` is NULL if the literal form will do. */
+static void assert_text(enum member_event_type type, const char *before, const char *after,
+                        const char *expected)
+{
+    const struct check_status checks[] = {{.name = "disk"},
+                                          {.name = "leader", .discovery_only = true}};
+    const struct local_services local = {.checks = checks, .check_count = 2};
+    BUFFER(old, 512);
+    BUFFER(new, 512);
+    BUFFER(out, TAG_CHANGES_SIZE_MAX);
+    encode(&old, before);
+    encode(&new, after);
+    assert_int_equal(tag_changes_describe(&out, type, buffer_span(&old), buffer_span(&new), &local),
+                     expected != NULL);
+    assert_string_equal(buffer_text(&out), expected ? expected : "");
+}
+
+static void assert_update(const char *before, const char *after, const char *expected)
+{
+    assert_text(MEMBER_EVENT_UPDATE, before, after, expected);
+}
+
+TEST(people_read_who_took_over_a_job_and_not_its_tag)
+{
+    assert_update("job:backup=standby:5", "job:backup=running:5", "took over backup");
+    assert_update("job:backup=running:5", "", "gave up backup");
+    assert_update("", "job:backup=standby:5", "");
+    assert_update("job:backup=running:5", "job:backup=running:5:failing", "");
+    assert_update("job:title=cook", "job:title=chef", NULL);
+    assert_update("v=1", "job:backup=running:5 v=2",
+                  "took over backup, changed its tags: v 1 -> 2");
+}
+
+TEST(what_a_finding_reports_is_not_repeated)
+{
+    assert_update("svc:db=1:passing", "svc:db=1:failing", "");
+    assert_update("health=passing disk=passing", "health=failing disk=failing serf:maint=on", "");
+    assert_update("leader=passing", "leader=failing", NULL);
+    assert_text(MEMBER_EVENT_JOIN, "svc:db=1:passing v=1", "svc:db=1:failing v=2",
+                "joined: v 1 -> 2");
+}
+
+TEST(other_changes_of_a_service_are_put_into_words)
+{
+    assert_update("svc:old=1:passing", "svc:db=1:failing", "added service db, removed service old");
+    assert_update("svc:db=1:passing", "svc:db=2:passing:3",
+                  "changed service db to port 2, weight 3");
+    assert_update("svc:main=1:standby svc:copy=1:passing", "svc:main=1:passing svc:copy=1:standby",
+                  "went on standby for copy, now serves main");
+}

@@ -35,6 +35,16 @@ TEST(details_are_escaped_and_an_ended_finding_has_its_duration)
         "The history is complete since 1970-01-01 00:00:10, when this agent started.\n");
 }
 
+TEST(the_text_for_people_replaces_the_detail_and_an_empty_one_hides_the_entry)
+{
+    assert_history("{'history': ["
+                   "{'time': '1970-01-01T00:01:00Z', 'event': 'member-update', 'name': 'a',"
+                   " 'detail': 'raw', 'text': 'took over backup'},"
+                   "{'time': '1970-01-01T00:01:01Z', 'event': 'member-update', 'name': 'b',"
+                   " 'detail': 'raw', 'text': ''}]}",
+                   0, "1970-01-01 00:01:00  a took over backup\n");
+}
+
 TEST(only_gaps_in_the_requested_period_are_listed)
 {
     const char *report =
@@ -43,7 +53,7 @@ TEST(only_gaps_in_the_requested_period_are_listed)
         "{'log': 'events', 'name': null, 'until': '1970-01-01T00:00:20Z'}]}";
     assert_history(
         report, 30,
-        "The history is complete since 1970-01-01 00:00:50. Before that, it lacks only:\n"
+        "The history is complete since 1970-01-01 00:00:50. Before that, only these are missing:\n"
         "  changes of web-9, before 1970-01-01 00:00:50\n");
     assert_history(report, 60, "The history is complete since 1970-01-01 00:00:50.\n");
 }
