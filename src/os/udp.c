@@ -8,7 +8,7 @@
  * A datagram can be expensive to handle (decompression, a merge), so a turn is limited in time as
  * well as in count, and the rest stays in its slots until the next turn. Waking up costs more than
  * handling five datagrams. Above a thousand wakeups a second, the socket is therefore polled by a
- * timer every few milliseconds instead, unless it serves requests. */
+ * timer every few milliseconds instead, unless its owner has said that latency matters. */
 #include "udp.h"
 
 #include <assert.h>
@@ -80,6 +80,7 @@ struct udp {
     int descriptor;
     int family;
     bool serves_requests;
+    bool is_urgent; /* see udp_set_urgent */
     struct loop_watch watch;
     struct loop_task flush, more;
     struct udp_callbacks callbacks;
@@ -128,7 +129,7 @@ static void on_ready(void *context)
 {
     struct udp *udp = context;
     uint64_t now = loop_now();
-    if (!udp->serves_requests && is_woken_too_often(&udp->polling, now) &&
+    if (!udp->is_urgent && is_woken_too_often(&udp->polling, now) &&
         loop_watch_set(&udp->watch, 0)) {
         schedule_poll(udp, now);
         udp->polling.received -= POLLED_MIN; /* always poll at least twice */
@@ -251,12 +252,21 @@ void udp_free(struct udp *udp)
     free(udp);
 }
 
+void udp_set_urgent(struct udp *udp, bool is_urgent)
+{
+    udp->is_urgent = is_urgent;
+    if (is_urgent && timer_armed(&udp->polling.timer.timer) &&
+        loop_watch_set(&udp->watch, LOOP_READ))
+        loop_timer_cancel(&udp->polling.timer);
+}
+
 bool udp_serve_requests(struct udp *udp, struct buffer *error)
 {
     const struct endpoint bound = udp_bound(udp);
     const int on = 1;
     bool ipv6 = udp->family == AF_INET6; /* it reports IPv4 addresses too, as IPv4-mapped ones */
     udp->serves_requests = true;
+    udp_set_urgent(udp, true);
     if (!endpoint_is_any(&bound) ||
         setsockopt(udp->descriptor, ipv6 ? IPPROTO_IPV6 : IPPROTO_IP,
                    ipv6 ? IPV6_RECVPKTINFO : IP_PKTINFO, &on, sizeof on) == 0)

@@ -58,8 +58,12 @@ struct endpoint udp_bound(const struct udp *udp);
  * One that is too long is reported to send_failed with EMSGSIZE. */
 void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram);
 
-/* Prepares the socket for clients that wait for a reply. Datagrams are then never left to pile up
- * into batches, and udp_reply can be used. Returns false with the reason in `error`. */
+/* Says whether datagrams must be read as soon as they arrive. Otherwise a busy socket is read only
+ * every few milliseconds, which takes about half the CPU. */
+void udp_set_urgent(struct udp *udp, bool is_urgent);
+
+/* Prepares the socket for clients that wait for a reply. It becomes urgent, and udp_reply can be
+ * used. Returns false with the reason in `error`. */
 bool udp_serve_requests(struct udp *udp, struct buffer *error);
 
 /* Like udp_send, to the sender of the datagram that is being delivered. The reply comes from the

@@ -183,6 +183,10 @@ void serf_advance(struct serf *serf, uint64_t now);
 /* Returns when serf_advance must be called next, or UINT64_MAX if no timer is set. */
 uint64_t serf_next_deadline(const struct serf *serf);
 
+/* Returns whether events are passing over the overlay, or queries are in progress. The driver should
+ * then read datagrams as they arrive. Gossip and probes can wait a few milliseconds. */
+bool serf_has_urgent_traffic(const struct serf *serf);
+
 /* Takes the next effect (effect.h). Returns false if there is none. */
 bool serf_next_effect(struct serf *serf, struct effect *effect);
 

@@ -8,17 +8,22 @@
 #include <stdlib.h>
 
 enum {
-    ROUND_DATAGRAMS = 4,   /* per target; the rest waits for the next round */
-    QUIET_MESSAGES = 4,    /* with at most this many queued, legacy peers get a third copy */
-    FLUSH_ROUNDS_MAX = 16, /* at shutdown: about 90 kB per target */
+    ROUND_DATAGRAMS = 16, /* per target; the rest waits until the sockets have been read */
+    QUIET_MESSAGES = 4,   /* with at most this many queued, legacy peers get a third copy */
+    FLUSH_DATAGRAMS = 64, /* at shutdown: about 90 kB per target */
+    TARGETS_MAX = (1 + LEGACY_COPIES) * NEIGHBORS_MAX,
     INITIAL_CAPACITY = 16,
-    LATENESS_FACTOR = 4, /* a late round delays the next one by this multiple of its lateness */
+    LATENESS_FACTOR = 4, /* a late round costs this multiple of its lateness */
     LOCAL_DIVISOR = 2,   /* local messages may fill half of the queue */
 };
 
-/* The least time between two rounds, and the most that lateness can stretch it to. */
-static const uint64_t min_round_spacing = 20 * NANOSECONDS_PER_MS;
-static const uint64_t max_backoff = 1 * NANOSECONDS_PER_S;
+/* What a round takes from the CPU bucket at least, and at most. A packet costs its sender and its
+ * receivers far more than a message does, so above 2,000 rounds a second, messages share packets. */
+static const uint64_t min_round_cost = 500 * NANOSECONDS_PER_US;
+static const uint64_t max_round_cost = 1 * NANOSECONDS_PER_S;
+/* What each packet takes from it in a cluster with legacy peers, which drop what they cannot handle
+ * in time. Every member pays, so that none outruns those that deliver to them. */
+static const uint64_t legacy_packet_cost = 5 * NANOSECONDS_PER_MS;
 
 /* --- the send queue --- */
 
@@ -94,16 +99,11 @@ static bool is_below_limit(const struct serf *serf, uint32_t divisor)
            serf->overlay.bytes < OVERLAY_QUEUE_BYTES_MAX / divisor;
 }
 
-/* During a burst, events are batched until they fill a packet, but for no longer than half a gossip
- * interval. There is no batching while a query is queued or a command may be waiting. */
-static uint64_t next_round_time(const struct serf *serf)
+static void schedule_round(struct serf *serf)
 {
-    const struct overlay *overlay = &serf->overlay;
-    bool may_wait = overlay->queries == 0 && serf->commands.by_id.count == 0 &&
-                    overlay->bytes < swim_gossip_limit(serf->swim);
-    uint64_t due = may_wait && overlay->batch_until > overlay->next_round ? overlay->batch_until
-                                                                          : overlay->next_round;
-    return due > serf->core.now ? due : serf->core.now;
+    struct overlay *overlay = &serf->overlay;
+    timer_set(&serf->core.timers, &overlay->timer,
+              overlay_pacer_next_send(&overlay->pacer, serf->core.now));
 }
 
 static void enqueue(struct serf *serf, struct span message)
@@ -127,32 +127,34 @@ static void enqueue(struct serf *serf, struct span message)
         return;
     overlay_repair_expect(serf, message);
     insert(overlay, atom);
-    uint64_t due = next_round_time(serf);
-    if (!timer_armed(&overlay->timer) || due < overlay->timer.deadline)
-        timer_set(&serf->core.timers, &overlay->timer, due);
+    if (!timer_armed(&overlay->timer))
+        schedule_round(serf);
 }
 
 /* --- rounds --- */
 
-/* Moves queued messages into the packet until it is full. An oversized message gets a packet of its
- * own. */
-static void fill_datagram(struct serf *serf, uint32_t copies)
+/* Sends one packet with as many queued messages as fit, and pays for it. An oversized message gets a
+ * packet of its own. */
+static void send_packet(struct serf *serf, const uint32_t *targets, uint32_t count)
 {
-    compound_reset(&serf->overlay.packet);
-    while (serf->overlay.count > 0 &&
-           overlay_append(serf, atom_span(next_message(&serf->overlay)), copies))
+    struct overlay *overlay = &serf->overlay;
+    compound_reset(&overlay->packet);
+    while (overlay->count > 0 && overlay_append(serf, atom_span(next_message(overlay)), count))
         overlay_repair_track(serf, dequeue(serf));
+    if (overlay->packet.count > 0)
+        overlay_charge(serf, swim_send_compound(serf->swim, &overlay->packet, targets, count));
+    if (overlay->topology.legacy_count > 0)
+        overlay_pacer_charge_cpu(&overlay->pacer, serf->core.now, legacy_packet_cost);
 }
 
-/* Returns the time until the next round. A timer that fires late means that the machine is
- * overloaded. Rounds then back off, to leave the CPU to pings and acks. */
-static uint64_t spacing_for(const struct serf *serf, uint64_t late, uint64_t bytes)
+/* A timer that fires late means that the machine is overloaded. Rounds then back off, to leave the
+ * CPU to pings and acks. In a cluster with legacy peers, the packets have paid the minimum. */
+static uint64_t round_cost(const struct serf *serf, uint64_t late)
 {
-    uint64_t spacing = late * LATENESS_FACTOR < max_backoff ? late * LATENESS_FACTOR : max_backoff;
-    uint64_t transmit_time = bytes * NANOSECONDS_PER_S / serf->config.event_bandwidth;
-    if (spacing < transmit_time)
-        spacing = transmit_time;
-    return spacing > min_round_spacing ? spacing : min_round_spacing;
+    uint64_t least = serf->overlay.topology.legacy_count > 0 ? 0 : min_round_cost;
+    if (late > max_round_cost / LATENESS_FACTOR)
+        return max_round_cost;
+    return late * LATENESS_FACTOR > least ? late * LATENESS_FACTOR : least;
 }
 
 /* Collects the successors and the legacy peers that this member delivers to, and returns their
@@ -161,11 +163,13 @@ static uint64_t spacing_for(const struct serf *serf, uint64_t late, uint64_t byt
  * HashiCorp Serf handles messages slowly and drops some under load. So the nearest overlay member
  * before a legacy peer always delivers to it, the second nearest does unless it is overloaded, and
  * the third only while there is little traffic. */
-static uint32_t gather_targets(const struct serf *serf, uint64_t late, uint32_t *targets)
+static uint32_t gather_targets(struct serf *serf, uint64_t late, uint32_t targets[TARGETS_MAX])
 {
     const struct overlay *overlay = &serf->overlay;
-    bool serves[LEGACY_COPIES] = {true, late < min_round_spacing / LATENESS_FACTOR,
-                                  overlay->count <= QUIET_MESSAGES};
+    overlay_refresh(serf);
+    bool is_quiet =
+        overlay->count <= QUIET_MESSAGES && overlay_pacer_is_quiet(&overlay->pacer, serf->core.now);
+    bool serves[LEGACY_COPIES] = {true, late < OVERLAY_BURST / LATENESS_FACTOR, is_quiet};
     uint32_t count = neighbors_collect_live(serf, &overlay->topology.successors, targets);
     for (int i = 0; i < LEGACY_COPIES; i++)
         if (serves[i])
@@ -177,28 +181,40 @@ static uint32_t gather_targets(const struct serf *serf, uint64_t late, uint32_t 
 void overlay_round(struct serf *serf, uint64_t late)
 {
     struct overlay *overlay = &serf->overlay;
-    uint32_t targets[(1 + LEGACY_COPIES) * NEIGHBORS_MAX];
-    overlay_refresh(serf);
-    uint32_t target_count = gather_targets(serf, late, targets);
-    uint64_t bytes = 0;
+    uint64_t now = serf->core.now;
+    uint32_t targets[TARGETS_MAX];
+    uint32_t count = gather_targets(serf, late, targets);
     for (int i = 0; i < ROUND_DATAGRAMS && overlay->count > 0; i++) {
-        fill_datagram(serf, target_count);
-        if (serf->overlay.packet.count > 0)
-            bytes += swim_send_compound(serf->swim, &serf->overlay.packet, targets, target_count);
+        send_packet(serf, targets, count);
+        if (overlay_pacer_next_send(&overlay->pacer, now) > now)
+            break;
     }
-    overlay->next_round = serf->core.now + spacing_for(serf, late, bytes);
-    overlay->batch_until = serf->core.now + serf->config.swim.gossip_interval / 2;
+    overlay_pacer_charge_cpu(&overlay->pacer, now, round_cost(serf, late));
     if (overlay->count > 0)
-        timer_set(&serf->core.timers, &overlay->timer, next_round_time(serf));
+        schedule_round(serf);
 }
 
 void overlay_flush(struct serf *serf)
 {
-    for (int round = 0; round < FLUSH_ROUNDS_MAX && serf->overlay.count > 0; round++)
-        overlay_round(serf, 0);
+    if (serf->overlay.count == 0)
+        return;
+    uint32_t targets[TARGETS_MAX];
+    uint32_t count = gather_targets(serf, 0, targets);
+    for (int i = 0; i < FLUSH_DATAGRAMS && serf->overlay.count > 0; i++)
+        send_packet(serf, targets, count);
 }
 
 /* --- broadcasting --- */
+
+/* Returns the end of a refusal, up to the value of event_bandwidth. */
+static const char *bandwidth_advice(const struct overlay *overlay)
+{
+    if (!overlay_pacer_is_cpu_bound(&overlay->pacer))
+        return "or raise event_bandwidth";
+    return overlay->topology.legacy_count > 0
+               ? "which is limited by the Serf agents in the cluster and not by event_bandwidth"
+               : "which is limited by this member's CPU and not by event_bandwidth";
+}
 
 bool overlay_has_capacity(struct serf *serf, const char *what, struct buffer *error)
 {
@@ -208,9 +224,9 @@ bool overlay_has_capacity(struct serf *serf, const char *what, struct buffer *er
     return buffer_refuse(
         error,
         "%s not sent: %u events and queries (%zu bytes) are queued on this member, and the limit "
-        "is %u (%u bytes); lower the send rate, or raise event_bandwidth (%llu bytes per second)",
+        "is %u (%u bytes); lower the send rate, %s (%llu bytes per second)",
         what, serf->overlay.count, serf->overlay.bytes, count_limit(serf, LOCAL_DIVISOR),
-        (unsigned)OVERLAY_QUEUE_BYTES_MAX / LOCAL_DIVISOR,
+        (unsigned)OVERLAY_QUEUE_BYTES_MAX / LOCAL_DIVISOR, bandwidth_advice(&serf->overlay),
         (unsigned long long)serf->config.event_bandwidth);
 }
 

@@ -7,9 +7,9 @@
  * (overlay_repair.h). While members come and go their views of the rings differ, and push/pull
  * delivers what is still missing (user_events.h).
  *
- * Messages are queued and sent in rounds, and each packet of a round goes to all targets. After an
- * idle period a round starts immediately. During a burst, events are batched briefly, and
- * event_bandwidth can space the rounds further.
+ * Messages are queued and sent in rounds, and each packet of a round goes to all targets. A round
+ * starts as soon as the driver has read its sockets, unless the member is short of bandwidth or CPU
+ * (overlay_pacer.h). Only then do messages wait, and share packets.
  *
  * HashiCorp Serf agents, called legacy peers here, do not forward overlay messages. They are
  * recognized by the absence of VSN_FLAG_OVERLAY, and receive their copies from nearby overlay
@@ -19,6 +19,7 @@
 
 #include "broadcast_queue.h"
 #include "buffer.h"
+#include "overlay_pacer.h"
 #include "overlay_repair.h"
 #include "overlay_topology.h"
 #include "packet.h"
@@ -34,9 +35,8 @@ struct overlay {
 
     struct compound packet; /* the packet under construction (overlay_packet.h) */
 
-    struct timer timer;   /* starts the next round */
-    uint64_t next_round;  /* the earliest time that the rate limit allows for it */
-    uint64_t batch_until; /* events that do not fill a packet wait until then */
+    struct timer timer; /* starts the next round */
+    struct overlay_pacer pacer;
 
     /* The send queue, a circular buffer (owned, references held). Queries come before events, and
      * each kind is in order of arrival. */
@@ -74,7 +74,7 @@ bool overlay_includes_all(const struct serf *serf);
 /* Sends one round. `late` is how many nanoseconds after its deadline the timer fired. */
 void overlay_round(struct serf *serf, uint64_t late);
 
-/* Sends a bounded number of rounds at once, ignoring the rate limit. For shutdown. */
+/* Sends a bounded number of packets at once, ignoring the rate limit. For shutdown. */
 void overlay_flush(struct serf *serf);
 
 void overlay_fini(struct serf *serf);

@@ -25,9 +25,6 @@ bool overlay_append(struct serf *serf, struct span message, uint32_t copies)
 
 void overlay_charge(struct serf *serf, uint64_t bytes)
 {
-    assert(serf->config.event_bandwidth > 0);
-    struct overlay *overlay = &serf->overlay;
-    if (overlay->next_round < serf->core.now)
-        overlay->next_round = serf->core.now;
-    overlay->next_round += bytes * NANOSECONDS_PER_S / serf->config.event_bandwidth;
+    overlay_pacer_charge_bytes(&serf->overlay.pacer, serf->core.now, bytes,
+                               serf->config.event_bandwidth);
 }

@@ -11,7 +11,7 @@ struct serf;
  * false if the packet is full. An empty packet accepts a message of any size. */
 bool overlay_append(struct serf *serf, struct span message, uint32_t copies);
 
-/* Postpones the next round by the time that `bytes` take at event_bandwidth. */
+/* Counts `bytes` against event_bandwidth. */
 void overlay_charge(struct serf *serf, uint64_t bytes);
 
 #endif

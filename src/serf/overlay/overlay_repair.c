@@ -33,6 +33,8 @@ struct forwarded_message {
 /* The time between passes for unconfirmed events and new successors. A member that has just joined
  * also waits this long, so that it first learns which events predate it. */
 static const uint64_t pass_interval = 1 * NANOSECONDS_PER_S;
+/* The least time between checks for lost copies. Otherwise every message would cost a wakeup. */
+static const uint64_t check_spacing = 20 * NANOSECONDS_PER_MS;
 /* How long it may take from a join until every member knows about it. */
 static const uint64_t join_propagation_time = 1 * NANOSECONDS_PER_S;
 
@@ -360,6 +362,8 @@ void overlay_repair_timer(struct serf *serf)
         return;
     if (repair->checked < repair->count)
         next = forwarded_at(repair, repair->checked)->due;
+    if (next < serf->core.now + check_spacing)
+        next = serf->core.now + check_spacing;
     timer_set(&serf->core.timers, &repair->timer,
               next < repair->next_pass ? next : repair->next_pass);
 }

@@ -159,6 +159,22 @@ TEST_F(a_busy_socket_gathers_datagrams_until_it_is_quiet_again, open_loop, close
     assert_true(calm);
 }
 
+TEST_F(a_socket_stops_gathering_datagrams_when_it_becomes_urgent, open_loop, close_loop)
+{
+    struct loop *loop = *state;
+    assert_true(open_side(&left, loop, "127.0.0.1"));
+    assert_true(open_side(&right, loop, "127.0.0.1"));
+    bool gathers = false;
+    for (int tries = 0; tries < 1000 && !gathers; tries++)
+        gathers = !come_one_by_one(loop, 90);
+    assert_true(gathers);
+    udp_set_urgent(right.udp, true);
+    loop_turn(loop, false);
+    assert_int_equal(right.received, udp_counters(left.udp)->sent);
+    for (int tries = 0; tries < 50; tries++)
+        assert_true(come_one_by_one(loop, 90));
+}
+
 TEST_F(a_socket_that_serves_requests_never_gathers_datagrams, open_loop, close_loop)
 {
     struct loop *loop = *state;

@@ -12,7 +12,7 @@
 enum { LAST = 30, RING_COUNT = 3 };
 
 static const bool none_skipped[LAST + 1];
-/* Shorter than the interval between send rounds. */
+/* Shorter than the wait for a missing copy. */
 static const uint64_t a_moment = SECONDS(1) / 100;
 
 static struct serf_node *overlay_node(const struct serf_config *config, uint32_t last)
@@ -56,6 +56,15 @@ static uint32_t copies_to(const struct serf_node *node, const char *name, uint32
     uint32_t count = 0;
     for (uint32_t i = 0; i < node->sent_count; i++)
         count += node->sent[i].to == member && strcmp(node->sent[i].name, name) == 0;
+    return count;
+}
+
+/* Returns at how many different times messages were sent. */
+static uint32_t send_times(const struct serf_node *node)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < node->sent_count; i++)
+        count += i == 0 || node->sent[i].at != node->sent[i - 1].at;
     return count;
 }
 
@@ -232,6 +241,21 @@ TEST(legacy_peers_get_fewer_copies_under_load)
     }
 }
 
+/* A Serf agent pays far more for a datagram than for a message in it. */
+TEST(legacy_peers_get_at_most_200_datagrams_a_second_and_no_third_copy_of_steady_traffic)
+{
+    struct serf_node *node = with_legacy_peers();
+    for (uint32_t i = 0; i < 150; i++) {
+        if (i == 50)
+            node->sent_count = 0;
+        serf_node_receive_event(node, i < 50 || i >= 140 ? "other" : "e", "", 5 + i);
+        serf_node_run(node, SECONDS(1) / 1000);
+    }
+    assert_served(node, 90, 2);
+    assert_in_range(send_times(node), 19, 21);
+    serf_node_free(node);
+}
+
 TEST(single_legacy_peer_is_served)
 {
     struct serf_node *node = overlay_node(NULL, 8);
@@ -253,13 +277,10 @@ TEST(single_legacy_peer_is_served)
 /* Returns the number of gossip rounds that carried an event whose overlay copies all arrived. */
 static uint32_t gossip_rounds(struct serf_node *node)
 {
-    uint32_t moments = 0;
     for (int copy = 0; copy < RING_COUNT; copy++)
         serf_node_receive_event(node, "e", "", 5);
     serf_node_run(node, SECONDS(5));
-    for (uint32_t i = 0; i < node->sent_count; i++)
-        moments += i == 0 || node->sent[i].at != node->sent[i - 1].at;
-    return moments - 1;
+    return send_times(node) - 1;
 }
 
 /* With few members, the same one would often be the successor on all three rings. */
@@ -347,47 +368,31 @@ static struct serf_node *with_bandwidth(uint64_t bandwidth)
     return overlay_node(&config, LAST);
 }
 
-TEST(rounds_send_four_datagrams_and_are_20_ms_apart)
+TEST(steady_traffic_is_forwarded_at_once)
 {
-    struct serf_node *node = with_bandwidth(100000000);
-    uint64_t begin = node->network->now, rounds = 0;
-    receive_burst(node, 30);
-    serf_node_run(node, SECONDS(1) / 10);
-    for (uint64_t at = begin - 1; rounds < 3; rounds++) {
-        at = next_sent(node, at);
-        assert_int_equal(at, begin + rounds * SECONDS(1) / 50);
+    struct serf_node *node = overlay_node(NULL, LAST);
+    for (uint32_t i = 0; i < 100; i++) {
+        uint64_t received = node->network->now;
+        node->sent_count = 0;
+        receive_burst(node, 1);
+        serf_node_run(node, SECONDS(1) / 500);
+        assert_int_equal(node->sent_count, RING_COUNT);
+        assert_int_equal(node->sent[0].at, received);
     }
-    assert_int_equal(copies_to(node, "e", nth_successor(0, 0, LAST)), 30);
-    uint32_t first_round = 0;
-    for (uint32_t i = 0; i < node->sent_count; i++)
-        first_round += node->sent[i].at == begin;
-    assert_int_equal(first_round, RING_COUNT * 4 * 3);
     serf_node_free(node);
 }
 
-/* Queries and awaited events are urgent, so they end the batching. */
-TEST(events_in_a_burst_are_batched_for_half_a_gossip_interval)
+TEST(messages_share_datagrams_above_2000_rounds_a_second)
 {
-    struct buffer error;
-    buffer_init(&error, 256);
-    for (int urgent = 0; urgent < 3; urgent++) {
-        struct serf_node *node = overlay_node(NULL, LAST);
-        struct serf_query_parameters load = {.name = span_text("load")};
-        uint64_t begin = node->network->now;
-        serf_node_receive_event(node, "first", "", 5);
-        serf_node_run(node, 1);
-        assert_int_equal(next_sent(node, begin - 1), begin);
-        serf_node_receive_event(node, "second", "", 6);
-        if (urgent == 1)
-            assert_true(serf_query(node->serf, node->network->now, &load, &error) > 0);
-        if (urgent == 2)
-            serf_user_event_awaited(node->serf, node->network->now, span_text("own"), SPAN_EMPTY,
-                                    false, SECONDS(1));
-        serf_node_run(node, SECONDS(1) / 5);
-        assert_int_equal(next_sent(node, begin), begin + SECONDS(1) / (urgent ? 50 : 10));
-        serf_node_free(node);
+    struct serf_node *node = with_bandwidth(100000000);
+    for (uint32_t i = 0; i < 1000; i++) {
+        serf_node_receive_event(node, "e", "", 5 + i);
+        serf_node_run(node, SECONDS(1) / 10000);
     }
-    buffer_fini(&error);
+    serf_node_run(node, a_moment);
+    assert_int_equal(copies_to(node, "e", nth_successor(0, 0, LAST)), 1000);
+    assert_in_range(send_times(node), 200, 242); /* the bucket holds 40 rounds */
+    serf_node_free(node);
 }
 
 TEST(datagram_carries_all_messages_that_fit)
@@ -431,30 +436,45 @@ TEST(queries_are_sent_before_queued_events)
     serf_node_free(node);
 }
 
-TEST(round_is_delayed_by_the_bandwidth_limit)
+TEST(backlog_is_sent_at_event_bandwidth_whatever_its_value)
 {
-    enum { BANDWIDTH = 20000 };
-    struct serf_node *node = with_bandwidth(BANDWIDTH);
-    uint64_t begin = node->network->now, before = serf_swim_metrics(node->serf)->packet_bytes_sent;
-    receive_burst(node, 13); /* One event is left for the second round. */
-    serf_node_run(node, a_moment);
-    uint64_t bytes = serf_swim_metrics(node->serf)->packet_bytes_sent - before;
-    serf_node_run(node, SECONDS(2));
-    assert_int_equal(next_sent(node, begin), begin + bytes * SECONDS(1) / BANDWIDTH);
-    serf_node_free(node);
+    for (uint64_t bandwidth = 100000; bandwidth <= 10000000; bandwidth *= 10) {
+        struct serf_node *node = with_bandwidth(bandwidth);
+        uint64_t before = serf_swim_metrics(node->serf)->packet_bytes_sent;
+        receive_burst(node, 1000);
+        serf_node_run(node, SECONDS(1) / 10);
+        uint64_t bytes = serf_swim_metrics(node->serf)->packet_bytes_sent - before;
+        uint64_t allowed = bandwidth * (SECONDS(1) / 10 + OVERLAY_BURST) / SECONDS(1);
+        assert_in_range(bytes, allowed - 1, allowed + RING_COUNT * 1400);
+        serf_node_free(node);
+    }
 }
 
 TEST(rounds_slow_down_when_timers_fire_late)
 {
     static const uint64_t late[] = {SECONDS(1) / 20, SECONDS(2)};
-    static const uint64_t spacing[] = {SECONDS(1) / 5, SECONDS(1)};
+    static const uint64_t cost[] = {SECONDS(1) / 5, SECONDS(1)};
     for (int i = 0; i < 2; i++) {
-        struct serf_node *node = overlay_node(NULL, LAST);
-        receive_burst(node, 13);
+        struct serf_node *node = with_bandwidth(100000000);
+        receive_burst(node, 16 * 3 + 1); /* One event is left for the second round. */
         node->network->now += late[i];
         uint64_t begin = node->network->now;
         serf_node_run(node, SECONDS(3));
-        assert_int_equal(next_sent(node, begin), begin + spacing[i]);
+        assert_int_equal(next_sent(node, begin), begin + cost[i] - OVERLAY_BURST);
+        serf_node_free(node);
+    }
+}
+
+TEST(traffic_is_urgent_while_events_pass_over_the_overlay)
+{
+    for (int in_overlay = 0; in_overlay < 2; in_overlay++) {
+        struct serf_node *node = serf_node_new(NULL);
+        node->peers_in_overlay = in_overlay;
+        serf_node_add_peers(node, 5);
+        assert_false(serf_has_urgent_traffic(node->serf));
+        receive_burst(node, 1);
+        serf_node_run(node, a_moment);
+        assert_int_equal(serf_has_urgent_traffic(node->serf), in_overlay);
         serf_node_free(node);
     }
 }
@@ -497,6 +517,34 @@ TEST(local_messages_are_rejected_when_the_queue_is_half_full)
     assert_int_equal(copies_to(node, "own", nth_successor(1, 0, LAST)), QUEUE_DEPTH / 2);
     buffer_fini(&error);
     serf_node_free(node);
+}
+
+TEST(refusal_names_the_limit_that_binds)
+{
+    static const struct {
+        uint64_t bandwidth, late;
+        bool has_legacy_peer;
+        const char *advice;
+    } rows[] = {
+        {10000, 0, false, "or raise event_bandwidth"},
+        {10000, 0, true, "or raise event_bandwidth"},
+        {100000000, SECONDS(1) / 10, false, "limited by this member's CPU"},
+        {100000000, 0, true, "limited by the Serf agents"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct serf_node *node = with_bandwidth(rows[i].bandwidth);
+        BUFFER(error, 512);
+        node->peers_in_overlay = !rows[i].has_legacy_peer;
+        serf_node_receive_alive(node, LAST + 1, 1);
+        serf_node_run(node, SECONDS(20));
+        receive_burst(node, 100);
+        node->network->now += rows[i].late;
+        serf_node_run(node, 1);
+        while (send_event(node, "own", 1, &error))
+            continue;
+        assert_non_null(strstr(buffer_text(&error), rows[i].advice));
+        serf_node_free(node);
+    }
 }
 
 TEST(remote_messages_are_not_forwarded_when_the_queue_is_full)
