@@ -52,6 +52,12 @@ static bool is_unreliable(const struct serf *serf, uint32_t member)
     return record->state == NODE_SUSPECT || record->by_tcp;
 }
 
+bool overlay_is_reliable_peer(const struct serf *serf, uint32_t member)
+{
+    return overlay_is_live_peer(serf, member) && is_overlay_member(serf, member) &&
+           !is_unreliable(serf, member);
+}
+
 bool neighbors_include(const struct neighbors *neighbors, uint32_t member)
 {
     for (uint32_t i = 0; i < neighbors->count; i++)

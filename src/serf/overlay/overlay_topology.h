@@ -51,6 +51,9 @@ void overlay_refresh(struct serf *serf);
 /* Returns whether the slot holds a member other than the local one that is alive or suspect. */
 bool overlay_is_live_peer(const struct serf *serf, uint32_t member);
 
+/* Returns whether it also is an overlay member, and neither suspect nor unreachable over UDP. */
+bool overlay_is_reliable_peer(const struct serf *serf, uint32_t member);
+
 bool neighbors_include(const struct neighbors *neighbors, uint32_t member);
 
 /* Copies the neighbors that are still live to `members`, and returns their number. */

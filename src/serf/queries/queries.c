@@ -332,19 +332,23 @@ static uint64_t deadline_of(const struct serf *serf, const struct query_message 
     return serf->core.now + (timeout < QUERY_TIMEOUT_MAX ? timeout : QUERY_TIMEOUT_MAX);
 }
 
-/* The query that would hold its place longest gives way: a peer that asks for long answers to much
- * keeps no other from being answered. */
+/* The oldest answered query gives way, since it is only kept for retries. Failing that, the query
+ * that would hold its place longest does: a peer that asks for long answers to much keeps no other
+ * from being answered. */
 static bool make_room(struct serf *serf, uint64_t deadline)
 {
-    struct open_query *last = NULL;
+    struct open_query *last = NULL, *answered = NULL;
     if (serf->responder.open.count < OPEN_QUERIES_MAX)
         return true;
-    EACH_NUMBERED (struct open_query, query, &serf->responder.open)
+    EACH_NUMBERED (struct open_query, query, &serf->responder.open) {
         if (!last || query->timer.deadline > last->timer.deadline)
             last = query;
-    if (last->timer.deadline <= deadline)
+        if (query->answered && (!answered || query->id < answered->id))
+            answered = query;
+    }
+    if (!answered && last->timer.deadline <= deadline)
         return false;
-    free_query(serf, last);
+    free_query(serf, answered ? answered : last);
     return true;
 }
 
@@ -423,8 +427,7 @@ static void take_up(struct serf *serf, const struct query_message *message)
 
 /* --- receiving --- */
 
-/* Remembers that the query was seen. False when it was before, or can't be remembered. */
-static bool remember_query(struct serf *serf, const struct query_message *query)
+bool query_remember(struct serf *serf, const struct query_message *query)
 {
     bool fresh;
     struct ring_slot *slot =
@@ -482,7 +485,7 @@ bool handle_query(struct serf *serf, const struct query_message *query)
                          (unsigned long long)serf->clocks.query);
         return false;
     }
-    if (!remember_query(serf, query)) {
+    if (!query_remember(serf, query)) {
         if (query->flags & QUERY_FLAG_RETRY)
             answer_again(serf, query);
         return false;
@@ -490,6 +493,11 @@ bool handle_query(struct serf *serf, const struct query_message *query)
     serf->metrics.queries++;
     name_counts_add(&serf->metrics.queries_by_name, query->name);
     take_up(serf, query);
-    record_query_time(serf, query->ltime);
+    /* A retry stands in for a broadcast that the other members have received. */
+    if (!(query->flags & QUERY_FLAG_NO_BROADCAST) || (query->flags & QUERY_FLAG_RETRY)) {
+        if (query->ltime > serf->responder.broadcast_ltime)
+            serf->responder.broadcast_ltime = query->ltime;
+        record_query_time(serf, query->ltime);
+    }
     return !(query->flags & QUERY_FLAG_NO_BROADCAST);
 }

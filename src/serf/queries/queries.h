@@ -41,12 +41,17 @@ struct open_query {
 struct query_responder {
     struct number_map open; /* id -> struct open_query, owned */
     uint32_t last_id;
-    struct ring_slot *ring; /* recent query ids; owned, allocated for the first query */
-    uint64_t min_ltime;     /* earlier queries were seen by the previous instance */
+    struct ring_slot *ring;   /* recent query ids; owned, allocated for the first query */
+    uint64_t min_ltime;       /* earlier queries were seen by the previous instance */
+    uint64_t broadcast_ltime; /* of the newest query that was broadcast (direct_query.h) */
 };
 
 /* Accepts a local or remote query. Returns true if it is new and should be rebroadcast. */
 bool handle_query(struct serf *serf, const struct query_message *query);
+
+/* Marks the Lamport time and id of a query as seen. Returns false if they were seen before, or
+ * cannot be remembered. */
+bool query_remember(struct serf *serf, const struct query_message *query);
 
 /* These implement serf_respond and serf_report_status. */
 bool query_respond(struct serf *serf, uint32_t query, struct span payload, struct buffer *error);

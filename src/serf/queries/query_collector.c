@@ -4,6 +4,7 @@
 #include "error_text.h"
 #include "logarithm.h"
 #include "pending_responders.h"
+#include "query_filters.h"
 #include "serf_internal.h"
 
 #include <assert.h>
@@ -17,7 +18,7 @@ enum {
 
 struct ended_query {
     uint64_t ltime;
-    uint32_t query_id;
+    uint32_t query_id, copies; /* as in struct direct_query */
 };
 
 uint64_t serf_query_timeout(const struct serf *serf)
@@ -67,6 +68,7 @@ static void destroy_collector(struct serf *serf, struct collector *collector)
     name_set_fini(serf->core.pool, &collector->reported);
     name_set_fini(serf->core.pool, &collector->late_joiners);
     intern_release(serf->core.pool, collector->retry_message);
+    direct_query_fini(serf, &collector->direct);
     free(collector);
 }
 
@@ -77,7 +79,7 @@ static void remember_ended(struct serf *serf, const struct collector *collector)
         !(serf->collectors.ended = calloc(ENDED_QUERIES_MAX, sizeof *serf->collectors.ended)))
         return;
     serf->collectors.ended[serf->collectors.ended_count++ % ENDED_QUERIES_MAX] =
-        (struct ended_query){.ltime = collector->ltime, .query_id = collector->query_id};
+        (struct ended_query){collector->ltime, collector->query_id, collector->direct.count};
 }
 
 static void remove_collector(struct serf *serf, struct collector *collector)
@@ -97,49 +99,18 @@ void collectors_fini(struct serf *serf)
     free(serf->collectors.ended);
 }
 
-/* Sets the timer to the next retry, or to the deadline if no retry remains before it. */
+/* Sets the timer to the next retry or the fallback of a direct query, or else to the deadline. */
 static void set_timer(struct serf *serf, struct collector *collector)
 {
     assert(collector->retries <= QUERY_RETRIES_MAX);
     uint64_t next = serf->core.now + collector->retry_interval;
-    bool retries = collector->retry_message && collector->retries < QUERY_RETRIES_MAX;
+    bool retries = collector->direct.pending > 0 ||
+                   (collector->retry_message && collector->retries < QUERY_RETRIES_MAX);
     timer_set(&serf->core.timers, &collector->timer,
               retries && next < collector->deadline ? next : collector->deadline);
 }
 
 /* --- sending --- */
-
-static void write_filter(struct buffer *filters, struct buffer *encoded)
-{
-    msgpack_write_raw(filters, buffer_span(encoded));
-    buffer_reset(encoded);
-}
-
-/* Writes one filter for all node names, then one for each tag, or nil if there are none. */
-static void write_filters(const struct serf_query_parameters *parameters, struct buffer *filters)
-{
-    BUFFER(encoded, USER_MESSAGE_MAX);
-    if (parameters->node_count + parameters->tag_count == 0) {
-        msgpack_write_nil(filters);
-        return;
-    }
-    msgpack_write_array(filters, (uint32_t)(parameters->tag_count + (parameters->node_count > 0)));
-    if (parameters->node_count > 0) {
-        buffer_append_u8(&encoded, 0);
-        msgpack_write_array(&encoded, (uint32_t)parameters->node_count);
-        for (size_t i = 0; i < parameters->node_count; i++)
-            msgpack_write_raw(&encoded, parameters->nodes[i]);
-        write_filter(filters, &encoded);
-    }
-    for (size_t i = 0; i < parameters->tag_count; i++) {
-        struct tag_filter_message filter = {.expression = parameters->tags[i].value,
-                                            .tag = parameters->tags[i].key};
-        buffer_append_u8(&encoded, 1);
-        msgpack_write_structure(&encoded, &tag_filter_structure, MSGPACK_GOSSIP, &filter);
-        write_filter(filters, &encoded);
-    }
-    filters->failed = filters->failed || encoded.failed;
-}
 
 /* Sets the deadline, and encodes the retry message if the query can be retried. That requires
  * knowing who should reply: every member has to acknowledge a query without filters, and to respond
@@ -171,6 +142,23 @@ static bool can_be_sent(struct serf *serf, const struct serf_query_parameters *p
            overlay_has_capacity(serf, "query", error);
 }
 
+/* Sends the query to the other members, and handles it here. */
+static void disseminate(struct serf *serf, struct collector *collector,
+                        const struct serf_query_parameters *parameters, struct query_message query,
+                        struct span message)
+{
+    bool is_direct = direct_query_send(serf, &collector->direct, parameters, &query);
+    if (is_direct) {
+        query.flags |= QUERY_FLAG_NO_BROADCAST;
+        if (collector->retry_interval > serf->config.swim.gossip_interval)
+            collector->retry_interval = serf->config.swim.gossip_interval;
+    }
+    set_timer(serf, collector);
+    handle_query(serf, &query);
+    if (!is_direct)
+        overlay_broadcast(serf, &serf->queues.queries, message, false);
+}
+
 struct collector *query_start(struct serf *serf, const struct query_owner *owner,
                               const struct serf_query_parameters *parameters, struct buffer *error)
 {
@@ -181,7 +169,7 @@ struct collector *query_start(struct serf *serf, const struct query_owner *owner
     struct collector *collector = NULL;
     BUFFER(filters, USER_MESSAGE_MAX);
     BUFFER(message, USER_MESSAGE_MAX);
-    write_filters(parameters, &filters);
+    query_filters_write(parameters, &filters);
     uint64_t timeout = parameters->timeout ? parameters->timeout : serf_query_timeout(serf);
     struct query_message query = {
         .ltime = serf->clocks.query,
@@ -216,9 +204,7 @@ struct collector *query_start(struct serf *serf, const struct query_owner *owner
         collector->acks_wanted = parameters->acknowledge;
         collector->statuses_wanted = parameters->statuses;
         prepare_retries(serf, collector, query, parameters->node_count + parameters->tag_count > 0);
-        set_timer(serf, collector);
-        handle_query(serf, &query);
-        overlay_broadcast(serf, &serf->queues.queries, buffer_span(&message), false);
+        disseminate(serf, collector, parameters, query, buffer_span(&message));
     }
     return collector;
 }
@@ -263,8 +249,15 @@ uint32_t query_start_for_application(struct serf *serf,
 void serf_query_cancel(struct serf *serf, uint32_t query)
 {
     struct collector *collector = number_map_find(&serf->collectors.by_id, query);
-    if (collector && collector->owner->purpose == QUERY_APPLICATION)
+    if (!collector || collector->owner->purpose != QUERY_APPLICATION)
+        return;
+    if (collector->direct.pending == 0) {
         remove_collector(serf, collector);
+        return;
+    }
+    /* The query must arrive even if its sender does not wait for it. */
+    collector->canceled = true;
+    collector->deadline = collector->timer.deadline;
 }
 
 /* --- retries and completion --- */
@@ -273,13 +266,15 @@ void collector_timer(struct serf *serf, struct timer *timer)
 {
     assert(timer->kind == TIMER_COLLECTOR);
     struct collector *collector = (struct collector *)(void *)timer;
+    direct_query_fall_back(serf, &collector->direct, collector->ltime, collector->query_id);
     if (serf->core.now >= collector->deadline) {
-        collector->owner->ended(serf, collector);
+        if (!collector->canceled)
+            collector->owner->ended(serf, collector);
         remove_collector(serf, collector);
         return;
     }
     collector->retries++;
-    if (serf_uses(serf, SERF_MECHANISM_QUERY_RETRY))
+    if (collector->retry_message && serf_uses(serf, SERF_MECHANISM_QUERY_RETRY))
         pending_responders_retry(serf, collector);
     set_timer(serf, collector);
 }
@@ -321,6 +316,8 @@ static void receive_ack(struct serf *serf, struct collector *collector,
                         const struct query_response_message *response)
 {
     enum name_set_result result = NAME_REFUSED;
+    if (!collector->acks_wanted && collector->direct.count > 0)
+        return; /* it was requested only to confirm the direct copy */
     if (collector->acks_wanted)
         result = name_set_add(serf->core.pool, &collector->acked, response->from,
                               collector->senders_max);
@@ -363,15 +360,36 @@ static void receive_status(struct serf *serf, struct collector *collector,
         emit_response(serf, EFFECT_QUERY_STATUS, collector, response);
 }
 
+/* Returns whether `id` is `query_id`, or that of one of the query's direct copies. */
+static bool id_matches(uint32_t id, uint32_t query_id, uint32_t copies)
+{
+    return id == query_id || id - query_id < copies;
+}
+
 /* Returns whether the response belongs to a query that has ended or was canceled, or that the
  * previous instance sent. */
 static bool is_late(const struct serf *serf, const struct query_response_message *response)
 {
     for (uint32_t i = 0; serf->collectors.ended && i < ENDED_QUERIES_MAX; i++)
         if (serf->collectors.ended[i].ltime == response->ltime &&
-            serf->collectors.ended[i].query_id == response->id)
+            id_matches(response->id, serf->collectors.ended[i].query_id,
+                       serf->collectors.ended[i].copies))
             return true;
     return response->ltime < serf->responder.min_ltime;
+}
+
+static void receive_reply(struct serf *serf, struct collector *collector,
+                          const struct query_response_message *response)
+{
+    direct_query_confirm(serf, &collector->direct, response->from);
+    if (collector->canceled)
+        return;
+    if (response->flags & QUERY_FLAG_ACK)
+        receive_ack(serf, collector, response);
+    else if (response->flags & QUERY_FLAG_STATUS)
+        receive_status(serf, collector, response);
+    else
+        receive_response(serf, collector, response);
 }
 
 void handle_query_response(struct serf *serf, const struct query_response_message *response)
@@ -385,14 +403,10 @@ void handle_query_response(struct serf *serf, const struct query_response_messag
                          "serf: reply for non-running query (LTime: %llu, ID: %u) From: %.*s",
                          (unsigned long long)response->ltime, response->id,
                          SPAN_PRINT(response->from));
-    else if (collector->query_id != response->id)
+    else if (!id_matches(response->id, collector->query_id, collector->direct.count))
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_WARN,
                          "serf: query reply ID mismatch (Local: %u, Response: %u)",
                          collector->query_id, response->id);
-    else if (response->flags & QUERY_FLAG_ACK)
-        receive_ack(serf, collector, response);
-    else if (response->flags & QUERY_FLAG_STATUS)
-        receive_status(serf, collector, response);
     else
-        receive_response(serf, collector, response);
+        receive_reply(serf, collector, response);
 }

@@ -3,10 +3,12 @@
  *
  * Queries come from the application, from name conflict resolution and from key commands. Each
  * responder counts once, however many copies relays deliver. Unlike in HashiCorp Serf, members that
- * stay silent are asked again directly (pending_responders.h). */
+ * stay silent are asked again directly (pending_responders.h), and a query for a few named members
+ * is not broadcast (direct_query.h). */
 #ifndef SERF_QUERY_COLLECTOR_H
 #define SERF_QUERY_COLLECTOR_H
 
+#include "direct_query.h"
 #include "name_set.h"
 #include "number_map.h"
 #include "serf.h"
@@ -47,6 +49,8 @@ struct collector {
     uint32_t retries;             /* sent so far */
     struct atom *retry_message;   /* reference held; NULL if the query is not retried */
     struct name_set late_joiners; /* for QUERY_KEYS: members that joined after the start */
+    struct direct_query direct;
+    bool canceled; /* it is kept only until the direct copies are confirmed or broadcast */
 };
 
 struct collectors {
