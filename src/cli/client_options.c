@@ -45,9 +45,7 @@ int client_options_parse(struct client_options *options, const struct command *c
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     int first = flags_parse(all, flag_count + 2, argc, argv, &error);
     if (first < 0) {
-        printf("%s\n", command->help);
-        fflush(stdout);
-        fprintf(stderr, "%s\n", buffer_text(&error));
+        command_print_flag_error(command, buffer_text(&error));
     } else if (first == 0 || strcmp(argv[first - 1], "--") != 0) {
         options->late = flags_find_late(all, flag_count + 2, argc - first, argv + first);
     }

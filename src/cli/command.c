@@ -86,6 +86,16 @@ static void print_overview(const struct command *const *commands, size_t count)
         print_first_steps();
 }
 
+void command_print_flag_error(const struct command *command, const char *error)
+{
+    if (!stderr_is_terminal())
+        printf("%s\n", command->help);
+    fflush(stdout);
+    fprintf(stderr, "%s\n", error);
+    if (stderr_is_terminal())
+        fprintf(stderr, "Run \"serf help %s\" for its options.\n", command->name);
+}
+
 static void advise_about_flag(const char *flag)
 {
     struct nearest_word nearest;

@@ -45,6 +45,9 @@ extern const struct command command_watch;
 
 enum { EXIT_NO_COMMAND = 127 }; /* the command is missing or unknown */
 
+/* Prints the error of flags_parse. A script gets the command's help first, as it does from Serf. */
+void command_print_flag_error(const struct command *command, const char *error);
+
 /* Runs the command that argv names, or prints help, and returns the exit status. `commands` must be
  * sorted by name. A command that succeeds but whose output could not be written exits with 1. */
 int dispatch(const struct command *const *commands, size_t count, int argc, char **argv);

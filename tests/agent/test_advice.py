@@ -77,6 +77,16 @@ def test_a_flag_error_follows_the_help_when_both_streams_are_combined():
         assert done.stdout.splitlines()[-1].startswith("flag provided but not defined: -jion"), command
 
 
+@pytest.mark.parametrize("command", ["agent", "health", "members"])
+def test_on_a_terminal_a_flag_error_comes_without_the_help(command):
+    reader, writer = pty.openpty()
+    done = subprocess.run([OURS.path, command, "-jion"], stdout=writer, stderr=writer, env=environment(), check=False)
+    error, hint = os.read(reader, 65536).decode().splitlines()
+    os.close(reader)
+    os.close(writer)
+    assert done.returncode == 1 and "not defined: -jion" in error and f"serf help {command}" in hint
+
+
 def test_an_agent_that_gives_up_joining_prints_the_reason_last():
     host = next_host()
     done = run(OURS, "agent", f"-bind={host}", "-rpc-addr=none", f"-retry-join={next_host()}", "-retry-max=1",

@@ -160,6 +160,13 @@ def test_after_maintenance_a_service_is_listed_only_once_it_passes_again(cluster
     assert agent.members("-service=web")
 
 
+def test_waiting_for_a_machine_accepts_a_service_on_standby(cluster):
+    agent = cluster.agent(OURS, "a", config={"services": {"primary": {"check": {"command": "false", "discovery_only": True}}}})
+    agent.cli("maint", "-enable")
+    agent.cli("maint", "-disable", "-wait=30s")
+    assert agent.run("maint", "-disable", "-service=primary", "-wait=100ms").returncode == 1
+
+
 def test_waiting_for_a_service_fails_while_its_machine_is_in_maintenance(cluster):
     agent = cluster.agent(OURS, "a", config={"services": {"web": 80, "db": {"check": "false"}}})
     agent.cli("maint", "-enable")

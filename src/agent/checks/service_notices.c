@@ -80,7 +80,7 @@ static void inspect_fields(const struct inspection *at, const struct json_value 
 {
     static const char keys[] = "port weight check checks url command interval timeout method "
                                "failure_threshold success_threshold headers body tls_ca_file "
-                               "tls_server_name tls_skip_verify";
+                               "tls_server_name tls_skip_verify discovery_only";
     for (struct span rest = span_text(keys), key; (key = take_word(&rest)).size > 0;) {
         size_t count = 0;
         for (const struct json_value *field = object->first; field; field = field->next) {
@@ -150,7 +150,8 @@ static void inspect_check(const struct inspection *at, const struct json_value *
 static const char target_keys[] = "url command http tcp args script grpc";
 static const char option_keys[] =
     "interval timeout ttl method headers header body name id notes status service_id "
-    "failure_threshold success_threshold tls_ca_file tls_server_name tls_skip_verify";
+    "failure_threshold success_threshold tls_ca_file tls_server_name tls_skip_verify "
+    "discovery_only";
 
 /* "http" and "timeout" are also fine names for checks, so one such name proves nothing. */
 static bool is_misplaced_option(struct span name, const struct json_value *value, bool has_target)

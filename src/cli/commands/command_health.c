@@ -107,9 +107,7 @@ static int run(int argc, char **argv)
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     int first = flags_parse(flags, 2, argc, argv, &error);
     if (first < 0) {
-        printf("%s\n", help);
-        fflush(stdout);
-        fprintf(stderr, "%s\n", buffer_text(&error));
+        command_print_flag_error(&command_health, buffer_text(&error));
         return 1;
     }
     if (first < argc && stderr_is_terminal())

@@ -126,7 +126,7 @@ static void append_outcome(struct buffer *out, const struct maint_options *optio
 }
 
 /* Appends why `service` is out of rotation, if it is. With NULL, looks at every service that is not
- * in a maintenance of its own. */
+ * in a maintenance of its own, and accepts one that is on standby. */
 static void append_obstacle(struct buffer *out, const json_t *report, const char *service)
 {
     const json_t *entries = json_object_get(report, "maintenance"), *entry, *check;
@@ -140,6 +140,8 @@ static void append_obstacle(struct buffer *out, const json_t *report, const char
         struct span owner = span_text(text_of(check, "service"));
         bool counts = owner.size > 0 ? !service || service_name_equal(owner, span_text(service))
                                      : strcasecmp(text_of(check, "name"), HEALTH_TAG) == 0;
+        if (!service && json_is_true(json_object_get(check, "discovery_only")))
+            counts &= !*text_of(check, "reason"); /* any result will do */
         json_array_foreach (entries, j, entry)
             counts &= !service_name_equal(owner, span_text(text_of(entry, "service")));
         if (!counts || out->size > 0 || strcmp(text_of(check, "state"), "passing") == 0)
