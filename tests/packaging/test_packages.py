@@ -491,6 +491,29 @@ def test_an_existing_configuration_is_not_touched(debian):
     assert os.listdir(directory) == ["mine.json"]
 
 
+SERVICE_FILE = json.dumps({"services": {"web": {"port": 80, "check": 'echo "{\\"bind\\": [" \\\\'}}, "Checks": {}}, indent=2)
+
+
+@pytest.mark.parametrize("name, encoding", [("web.json", "utf-8"), ("web.json", "utf-16"), ("serf.json", "utf-8-sig")])
+def test_a_file_of_services_does_not_suppress_the_default_configuration(debian, name, encoding):
+    path = debian.path / "etc/serf" / name
+    path.parent.mkdir()
+    path.write_text(SERVICE_FILE, encoding)
+    debian.install(package("cserf"))
+    agent = debian.start()
+    assert_listens_on_loopback_only(agent)
+    assert "svc:web=80:" in debian.must("serf", "members")
+    assert agent.stop() == 0
+    assert debian.has("var/lib/serf/snapshot") and path.read_text(encoding) == SERVICE_FILE
+
+
+def test_a_setting_next_to_the_services_suppresses_the_default_configuration(debian):
+    (debian.path / "etc/serf").mkdir()
+    (debian.path / "etc/serf/web.json").write_text(SERVICE_FILE[:-1] + ', "bind"\n: "127.0.0.9"}')
+    debian.install(package("cserf"))
+    assert sorted(os.listdir(debian.path / "etc/serf")) == ["serf.json.example", "web.json"]
+
+
 def test_it_replaces_debians_serf_and_can_be_replaced_by_it(debian):
     debian.install(DEBIAN_SERF)
     mine = debian.path / "etc/serf/mine.json"
