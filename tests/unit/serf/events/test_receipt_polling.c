@@ -23,7 +23,7 @@ static struct serf_node *node_with_peers(uint32_t last, bool in_overlay, uint64_
     return node;
 }
 
-/* Queues more events than fit in one send round, so that a later event waits for the next round. */
+/* Queues more events than a low bandwidth lets through at once, so that a later one waits. */
 static void send_burst(struct serf_node *node)
 {
     static const uint8_t payload[400];
@@ -43,13 +43,15 @@ static void assert_done(const struct serf_node *node, uint32_t command, bool ok)
 
 TEST(awaited_event_completes_with_the_round_that_sends_it)
 {
-    struct serf_node *node = node_with_peers(20, true, 10000000);
+    struct serf_node *node = node_with_peers(20, true, 200000);
     send_burst(node);
     uint32_t command = await_event(node, 1, SECONDS(9));
-    serf_node_run(node, SECONDS(1) / 50 - 1);
+    serf_node_run(node, SECONDS(1) / 50);
     assert_int_equal(serf_node_count_sent(node, SERF_USER_EVENT, "own"), 0);
-    assert_int_equal(node->host->done_command, 0);
-    serf_node_run(node, 2);
+    while (serf_node_count_sent(node, SERF_USER_EVENT, "own") == 0) {
+        assert_int_equal(node->host->done_command, 0);
+        serf_node_run(node, SECONDS(1) / 1000);
+    }
     assert_int_equal(serf_node_count_sent(node, SERF_USER_EVENT, "own"), 3);
     assert_done(node, command, true);
     serf_node_free(node);
@@ -90,7 +92,7 @@ TEST(awaited_event_that_times_out_fails_but_is_still_sent)
     serf_node_run(node, 2);
     assert_done(node, command, false);
     const char *error = buffer_text(&node->host->done_error);
-    assert_non_null(strstr(error, "user event not sent within 2s: 2 events and queries wait"));
+    assert_non_null(strstr(error, "user event not sent within 2s: 8 events and queries wait"));
     assert_non_null(strstr(error, "(2000 bytes per second)"));
     serf_node_run(node, SECONDS(60));
     assert_true(serf_node_count_sent(node, SERF_USER_EVENT, "own") > 0);

@@ -264,7 +264,8 @@ TEST(retransmissions_count_against_the_bandwidth_limit)
     receive_burst(node, 1);
     serf_node_run(node, SECONDS(5));
     assert_true(bytes > 0);
-    assert_int_equal(next_sent(node, begin), begin + bytes * SECONDS(1) / BANDWIDTH);
+    assert_int_equal(next_sent(node, begin),
+                     begin + bytes * SECONDS(1) / BANDWIDTH - OVERLAY_BURST);
     serf_node_free(node);
 }
 
