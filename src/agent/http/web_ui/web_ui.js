@@ -389,28 +389,29 @@ function recentChanges() {
   const told = history.map(entry => {
     const returns = entry.event === "member-join" && failed.delete(entry.name);
     if (entry.event === "member-failed") failed.add(entry.name);
-    return returns ? {...entry, event: "member-return"} : entry;
+    return returns ? {...entry, event: "member-return", text: entry.text?.replace(/^joined/, "returned")} : entry;
   });
-  for (const {time, event, name, detail} of told.reverse()) {
+  for (const {time, event, name, detail, text} of told.reverse()) {
+    if (text === "") continue;  // another entry says the same
     const last = list[list.length - 1], group = event.includes("-") ? event.split("-")[0] : "other";
     if (group === "finding" && name.startsWith("failed")) continue;  // the members' own entries say the same
-    if (last && group === "member" && last.event === event && last.detail === detail
+    if (last && group === "member" && last.event === event && (last.text ?? last.detail) === (text ?? detail)
         && Date.parse(last.time) - Date.parse(time) < 5000) {
       last.names.add(name);
     } else if (left[group]-- > 0)
-      list.push({time, event, detail, names: new Set([name])});
+      list.push({time, event, detail, text, names: new Set([name])});
   }
   return list.map(change => ({...change, names: [...change.names]}));
 }
 
-function describe({event, names, detail}) {
-  if (event.startsWith("finding-")) return [make("span", "", VERBS[event] + detail)];
+function describe({event, names, detail, text}) {
+  if (event.startsWith("finding-")) return [make("span", "", VERBS[event] + (text ?? detail))];
   if (event === "user" || event === "query")
     return [make("span", "", event === "user" ? "event " : "query "), make("b", "name", names[0])];
   const more = names.length > 3 ? names.length - 2 : 0;
   const list = names.slice(0, more ? 2 : 3).flatMap((name, i) => [i ? ", " : "", make("b", "name", name)]);
   const verb = event === "member-reap" && names.length > 1 ? "were removed" : VERBS[event] || event;
-  return [...list, make("span", "", `${more ? ` and ${number(more)} more` : ""} ${verb}${detail ? ": " + detail : ""}`)];
+  return [...list, make("span", "", `${more ? ` and ${number(more)} more` : ""} ${text ?? verb + (detail ? ": " + detail : "")}`)];
 }
 
 function drawChanges() {
