@@ -18,6 +18,7 @@ os_sources = files(
   'persistent_file.c',
   'process_group.c',
   'process_table.c',
+  'process_tree.c',
   'reaper.c',
   'resolver.c',
   'resolver_channel.c',

@@ -6,11 +6,11 @@ import re
 import signal
 import subprocess
 from hashlib import sha256
-from pathlib import Path
 
 import pytest
 
 from agents import OURS, REPOSITORY, SERF, TIMEOUT_S, environment, run, wait_until
+from jobs import Watches
 
 
 def test_all_members_select_the_same_leader(cluster):
@@ -55,40 +55,10 @@ def test_a_backslash_in_a_format_gets_a_hint(cluster):
     assert done.stdout == "web\\talive\n" and "{{tab}}" in done.stderr
 
 
-class Watch:
-    """A running `serf watch -first`."""
-
-    def __init__(self, agent, *flags):
-        self.out, self.err = agent.cluster.new_path("watch", ".out"), agent.cluster.new_path("watch", ".err")
-        with open(self.out, "wb") as out, open(self.err, "wb") as err:
-            self.process = subprocess.Popen([OURS.path, "watch", f"-rpc-addr={agent.rpc_address}", "-first", *flags],
-                                            stdout=out, stderr=err, env=environment())
-
-    def lines(self):
-        return self.out.read_text().splitlines()
-
-    def wait(self, *last):
-        wait_until(lambda: (self.lines()[-len(last):] == list(last), self.lines()), 30, f"it prints {last}")
-
-    def wait_error(self, words):
-        wait_until(lambda: (words in self.err.read_text(), self.err.read_text()), 10, f"it says {words}")
-
-    def worker(self):
-        return int(Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text())
-
-
 @pytest.fixture
 def watch():
-    started = []
-
-    def start(agent, *flags):
-        started.append(Watch(agent, *flags))
-        return started[-1]
-    yield start
-    for each in started:
-        each.process.terminate()
-    for each in started:
-        each.process.wait(TIMEOUT_S)
+    with Watches() as watches:
+        yield watches
 
 
 def test_the_lead_is_given_up_with_the_agent_and_on_exit(cluster, watch):

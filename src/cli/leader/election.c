@@ -22,18 +22,18 @@ void election_job_tag(const char *key, const char *service, struct span filters,
 {
     char lower[SERVICE_NAME_SIZE_MAX + 1] = "";
     if (key && is_plain(key)) {
-        snprintf(tag, JOB_TAG_SIZE, "job:%s", key);
+        snprintf(tag, JOB_TAG_SIZE, JOB_TAG_PREFIX "%s", key);
         return;
     }
     for (size_t i = 0; service && service[i] && i < SERVICE_NAME_SIZE_MAX; i++)
         lower[i] = (char)tolower((unsigned char)service[i]);
     struct rendezvous_score hash = key ? rendezvous_score(span_text(key), SPAN_EMPTY)
                                        : rendezvous_score(span_text(lower), filters);
-    snprintf(tag, JOB_TAG_SIZE, "job:#%02x%02x%02x%02x", hash.bytes[0], hash.bytes[1],
+    snprintf(tag, JOB_TAG_SIZE, JOB_TAG_PREFIX "#%02x%02x%02x%02x", hash.bytes[0], hash.bytes[1],
              hash.bytes[2], hash.bytes[3]);
 }
 
-static struct span job_state(const struct election *election, const struct rpc_member *member)
+static struct span job_value(const struct election *election, const struct rpc_member *member)
 {
     struct span value;
     member_find_tag(member, span_text(election->tag), &value);
@@ -42,19 +42,14 @@ static struct span job_state(const struct election *election, const struct rpc_m
 
 /* --- claims --- */
 
-static bool is_claim(struct span state)
+static bool is_claim(struct span value)
 {
-    return span_starts_with(state, JOB_RUNNING);
+    return job_state_parse(value).role == JOB_ROLE_RUNNER;
 }
 
 static void wait_for_stop(struct election *election, struct span claim, uint64_t now)
 {
-    uint64_t seconds = 0;
-    for (size_t i = strlen(JOB_RUNNING);
-         i < claim.size && isdigit(claim.data[i]) && seconds < STOP_TIMEOUT_MAX_S; i++)
-        seconds = 10 * seconds + (uint64_t)(claim.data[i] - '0');
-    if (seconds > STOP_TIMEOUT_MAX_S)
-        seconds = STOP_TIMEOUT_MAX_S;
+    uint64_t seconds = job_state_parse(claim).stop_seconds;
     uint64_t clear_at = now + seconds * NANOSECONDS_PER_S + ELECTION_MARGIN_NS;
     if (clear_at > election->clear_at)
         election->clear_at = clear_at;
@@ -67,7 +62,7 @@ static bool is_accounted_for(const struct election *election, const struct membe
     size_t position = member_list_find(list, span_text(name));
     if (position == list->count)
         return false;
-    struct span state = job_state(election, &list->members[position]);
+    struct span state = job_value(election, &list->members[position]);
     return is_claim(state) ? member_is_alive(&list->members[position]) : state.size > 0;
 }
 
@@ -81,7 +76,7 @@ static void track_claims(struct election *election, const struct agent_view *vie
     text_map_fini(&election->claims);
     for (size_t i = 0; i < view->list.count; i++) {
         const struct rpc_member *member = &view->list.members[i];
-        struct span state = job_state(election, member);
+        struct span state = job_value(election, member);
         if (!is_claim(state) || span_equal_text(member->name, view->name))
             continue;
         /* Without history, a runner that is gone may have gone only a moment ago. */
@@ -94,26 +89,33 @@ static void track_claims(struct election *election, const struct agent_view *vie
 
 /* --- the leader --- */
 
-static bool is_candidate(const struct election *election, const struct rpc_member *member)
+/* Without a job, every member counts as a candidate that is ready. */
+static struct job_state candidacy_of(const struct election *election,
+                                     const struct rpc_member *member)
 {
     if (!member_is_alive(member) || !member_selection_matches(election->selection, member))
-        return false;
-    if (!election->tag)
-        return true;
-    struct span state = job_state(election, member);
-    return is_claim(state) || span_starts_with(state, JOB_STANDBY);
+        return (struct job_state){.role = JOB_ROLE_NONE};
+    return election->tag ? job_state_parse(job_value(election, member))
+                         : (struct job_state){.role = JOB_ROLE_CANDIDATE};
 }
 
 static bool is_leader(struct election *election, const struct agent_view *view)
 {
     struct leader_choice choice = {.key = election->key};
+    enum job_condition best = JOB_FAILING;
     election->rivals = 0;
     for (size_t i = 0; i < view->list.count; i++) {
         const struct rpc_member *member = &view->list.members[i];
-        if (!is_candidate(election, member))
+        struct job_state state = candidacy_of(election, member);
+        if (state.role < JOB_ROLE_CANDIDATE)
             continue;
-        leader_choice_offer(&choice, member);
         election->rivals += !span_equal_text(member->name, view->name);
+        if (state.condition < best) {
+            best = state.condition;
+            choice = (struct leader_choice){.key = election->key};
+        }
+        if (state.condition == best)
+            leader_choice_offer(&choice, member);
     }
     return choice.leader && span_equal_text(choice.leader->name, view->name);
 }

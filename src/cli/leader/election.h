@@ -2,11 +2,8 @@
  *
  * Every member applies the same rule to its own list, so there is nothing to vote on. What takes
  * care is the handover. A new leader always waits for a delay, in which the old one learns of it.
- * For a job (-run), each candidate also publishes its state in a tag:
- *
- *     job:KEY=standby:5    a candidate
- *     job:KEY=running:5    it has claimed the job, and needs at most 5 seconds to stop it
- *     job:KEY=stopped      it has stopped the job, and is no candidate for now
+ * For a job (-run), each candidate also publishes its state in a tag (job_tags.h), and only those
+ * in the best condition are considered.
  *
  * The leader claims first, and starts only if no other live member has a claim after the delay. A
  * member gives up its claim only once the job is gone. If a claim ends in any other way, because
@@ -17,19 +14,11 @@
 #define CLI_ELECTION_H
 
 #include "agent_view.h"
+#include "job_tags.h"
 #include "member_selection.h"
 #include "time_units.h"
 
-enum {
-    JOB_TAG_SIZE = 48,
-    STOP_TIMEOUT_MAX_S = 3600,
-};
-
-/* The first two are followed by seconds. They have the same length, so that a candidate always has
- * space in its tags for the claim. */
-#define JOB_STANDBY "standby:"
-#define JOB_RUNNING "running:"
-#define JOB_STOPPED "stopped"
+enum { JOB_TAG_SIZE = 48 };
 
 /* Added to a runner's stop timeout: the time it needs to notice that it has to stop. */
 #define ELECTION_MARGIN_NS (1500 * NANOSECONDS_PER_MS)
@@ -71,7 +60,7 @@ void election_interrupt(struct election *election);
 
 /* Records that the agent answers again after it has hung. For a job, this member then abstains until
  * it sees another member's claim, has no rivals, or ELECTION_QUARANTINE_NS has passed. Meanwhile
- * it must publish JOB_STOPPED, so that the job keeps running elsewhere. */
+ * it must publish JOB_ROLE_STOPPED, so that the job keeps running elsewhere. */
 void election_quarantine(struct election *election, uint64_t now);
 
 void election_fini(struct election *election);

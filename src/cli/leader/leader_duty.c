@@ -10,13 +10,13 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define BACKOFF_MIN_NS NANOSECONDS_PER_S
 #define BACKOFF_MAX_NS (30 * NANOSECONDS_PER_S) /* a run this long also resets the backoff */
 /* How long "not-first" waits for the command of "first" to finish. */
 #define HANDLER_GRACE_NS NANOSECONDS_PER_S
+#define KILL_WAIT_NS     NANOSECONDS_PER_S
 
 static const struct span no_input;
 
@@ -61,48 +61,73 @@ static void end_handler(struct leader_duty *duty, uint64_t grace)
 
 /* --- -run --- */
 
-static void schedule_restart(struct leader_duty *duty)
+static void schedule_restart(struct leader_duty *duty, bool failed, uint64_t run_time)
 {
     uint64_t now = loop_now();
-    if (duty->backoff == 0 || now - duty->started_at >= BACKOFF_MAX_NS)
+    if (duty->backoff == 0 || run_time >= BACKOFF_MAX_NS)
         duty->backoff = BACKOFF_MIN_NS;
     else
         duty->backoff = 2 * duty->backoff < BACKOFF_MAX_NS ? 2 * duty->backoff : BACKOFF_MAX_NS;
     duty->restart_at = now + duty->backoff;
+    bool was_failing = duty->health.is_failing;
+    job_health_exited(&duty->health, failed, run_time, now);
+    if (duty->health.is_failing && !was_failing)
+        advise("the job keeps failing here, so any other candidate gets it for the next %s",
+               DURATION_TEXT((int64_t)duty->health.stand_aside));
 }
 
 static void start_job(struct leader_duty *duty)
 {
     const struct process_group_options options = {
         .command = duty->run, .input = &no_input, .output = STDOUT_FILENO};
-    duty->started_at = loop_now();
-    if (process_group_start(&duty->job, &options))
+    if (process_tree_start(&duty->job, &options))
         return;
     int error = errno;
-    schedule_restart(duty);
+    schedule_restart(duty, true, 0);
     advise("the job could not be started: %s; trying again in %s", strerror(error),
            DURATION_TEXT((int64_t)duty->backoff));
 }
 
-static void stop_job(struct leader_duty *duty)
+/* Returns whether no process of the job is left. */
+static bool stop_job(struct leader_duty *duty)
 {
-    if (!process_group_stop(&duty->job, duty->stop_timeout))
+    if (duty->is_stuck) {
+        duty->is_stuck = !process_tree_kill(&duty->job, 0);
+        if (!duty->is_stuck)
+            advise("the last process of the job has exited");
+        return !duty->is_stuck;
+    }
+    if (process_tree_terminate(&duty->job, duty->stop_timeout))
+        return true;
+    duty->is_stuck = !process_tree_kill(&duty->job, KILL_WAIT_NS);
+    if (!duty->is_stuck)
         advise("the job did not exit within %s (-stop-timeout), and has been killed",
                DURATION_TEXT((int64_t)duty->stop_timeout));
-    while (waitpid(-1, NULL, WNOHANG) > 0) /* orphans that were adopted during a stop */
-        ;
+    else if (duty->job.survivor.pid > 0)
+        advise("cannot stop process %d (%s) of the job, which may belong to another user; this "
+               "member keeps its claim until that has exited",
+               (int)duty->job.survivor.pid, duty->job.survivor.name);
+    else
+        advise("cannot find all processes of the job in /proc; this member keeps its claim until "
+               "they have exited");
+    return !duty->is_stuck;
 }
 
 static void supervise_job(struct leader_duty *duty)
 {
-    if (duty->job.id == 0) {
+    if (duty->is_stuck) {
+        stop_job(duty);
+    } else if (duty->job.command.id == 0) {
         if (loop_now() >= duty->restart_at)
             start_job(duty);
-    } else if (process_group_wait(&duty->job, 0)) {
+    } else if (process_tree_poll(&duty->job)) {
+        uint64_t run_time = loop_now() - duty->job.started;
         stop_job(duty); /* what it has left behind would run beside the next instance */
-        schedule_restart(duty);
-        advise("the job exited with status %d; restarting it in %s", duty->job.status,
+        schedule_restart(duty, duty->job.command.status != 0, run_time);
+        advise("the job exited with status %d; restarting it in %s", duty->job.command.status,
                DURATION_TEXT((int64_t)duty->backoff));
+    } else {
+        job_health_running(&duty->health, loop_now() - duty->job.started);
     }
 }
 
@@ -129,7 +154,8 @@ void leader_duty_update(struct leader_duty *duty, enum leadership leadership)
 {
     bool idle = exec_handler_wait(&duty->handler, 0);
     if (leadership == LEADERSHIP_NOT_FIRST && duty->reported != leadership) {
-        stop_job(duty);
+        if (!stop_job(duty))
+            return;
         end_handler(duty, HANDLER_GRACE_NS);
         report(duty, leadership);
     } else if (leadership == LEADERSHIP_FIRST && duty->reported != leadership && idle) {
@@ -138,6 +164,8 @@ void leader_duty_update(struct leader_duty *duty, enum leadership leadership)
     }
     if (duty->run && duty->reported == LEADERSHIP_FIRST && !duty->output_failed)
         supervise_job(duty);
+    else
+        job_health_idle(&duty->health, loop_now());
 }
 
 void leader_duty_finish(struct leader_duty *duty)

@@ -3,6 +3,8 @@
 #ifndef CLI_LEADER_DUTY_H
 #define CLI_LEADER_DUTY_H
 
+#include "job_health.h"
+#include "process_tree.h"
 #include "shell_command.h"
 
 enum leadership { LEADERSHIP_UNKNOWN, LEADERSHIP_FIRST, LEADERSHIP_NOT_FIRST };
@@ -16,12 +18,15 @@ struct leader_duty {
 
     enum leadership reported;
     bool output_failed;
-    struct process_group job;
-    uint64_t started_at, restart_at, backoff;
+    struct process_tree job;
+    bool is_stuck; /* the job should be gone, but a process of it cannot be killed */
+    struct job_health health;
+    uint64_t restart_at, backoff;
 };
 
 /* Acts on the leadership if it has changed, and supervises the commands. Call it at least every
- * second. When it returns for LEADERSHIP_NOT_FIRST, no process of the job is left. */
+ * second. When it returns for LEADERSHIP_NOT_FIRST, no process of the job is left, unless `is_stuck`
+ * is set. `reported` then stays LEADERSHIP_FIRST until a later call finds that they are gone. */
 void leader_duty_update(struct leader_duty *duty, enum leadership leadership);
 
 /* Gives up the lead before exiting, and waits up to the stop timeout for the -exec command. */

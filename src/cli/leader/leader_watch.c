@@ -5,11 +5,12 @@
  *
  * With a job, the loop runs in a child process, and the process that the user started only forwards
  * signals to it. If that one is killed, the child still stops the job and hands it over in the
- * usual way. If the child is killed, the kernel kills the job (process_group.h), and the agent
+ * usual way. If the child is killed, the kernel kills the job (process_tree.h), and the agent
  * removes the job's tag when the connection closes. */
 #include "leader_watch.h"
 
 #include "agent_outage.h"
+#include "job_lease.h"
 #include "loop.h"
 
 #include <errno.h>
@@ -25,14 +26,15 @@
 /* Shorter than the cluster needs to declare a silent agent failed. */
 #define AGENT_SILENCE_NS (3 * NANOSECONDS_PER_S)
 /* An agent without held tags responds only when it has broadcast the change, or after 5 seconds. */
-#define TAG_TIMEOUT_NS (10 * NANOSECONDS_PER_S)
+#define TAG_TIMEOUT_NS   (10 * NANOSECONDS_PER_S)
+#define LEASE_TIMEOUT_NS (LEASE_ROUND_NS + AGENT_SILENCE_NS)
 /* A successor sees new tags once their event is delivered, which takes up to 3 seconds. */
 #define HANDOVER_MAX_NS (4 * NANOSECONDS_PER_S)
 #define REFETCH_NS      (30 * NANOSECONDS_PER_S) /* Serf agents drop records without telling */
 /* How long a leader waits for the previous runner before it says so. */
 #define PENDING_WARNING_NS (15 * NANOSECONDS_PER_S)
 
-enum { RECONNECT_INTERVAL_MS = 200, JOB_STATE_SIZE = 32 };
+enum { RECONNECT_INTERVAL_MS = 200 };
 
 struct watch {
     const struct client_options *options;
@@ -42,10 +44,11 @@ struct watch {
     struct rpc_client *client; /* NULL while disconnected */
     struct agent_view view;
     uint64_t refetch_at;
-    char standby[JOB_STATE_SIZE], claim[JOB_STATE_SIZE]; /* the values of this member's tag */
-    const char *published; /* the value of the tag that the connection holds, or NULL */
-    bool refused;          /* the agent has refused the tag, and that has been said */
-    bool said_not_joined, said_pending;
+    struct job_lease lease;
+    struct job_state published; /* the tag that the connection holds, or JOB_ROLE_NONE */
+    bool refused;               /* the agent has refused the tag, and that has been said */
+    bool short_claims;          /* there is no space for the condition in a claim */
+    bool said_not_joined, said_pending, said_cut_off, said_denied;
 };
 
 /* --- signals --- */
@@ -74,41 +77,99 @@ static void catch_signals(void)
     signal(SIGCHLD, SIG_DFL);
 }
 
+static bool is_exiting(const struct watch *watch)
+{
+    return stop_signal != 0 || watch->duty->output_failed;
+}
+
+/* Exiting would give up the claim, so that has to wait until the job is gone. */
+static bool should_exit(const struct watch *watch)
+{
+    return is_exiting(watch) && watch->duty->job.command.id == 0;
+}
+
+static bool is_leading(const struct watch *watch)
+{
+    return watch->duty->reported == LEADERSHIP_FIRST;
+}
+
+/* Shortens the timeout of a request, so that a slow agent cannot make the job outlast its lease. */
+static uint64_t within_lease(const struct watch *watch, uint64_t timeout)
+{
+    uint64_t now = loop_now(), limit = watch->lease.valid_until + JOB_LEASE_SLACK_NS;
+    bool is_limited = is_leading(watch) && !watch->duty->is_stuck && now < limit;
+    return is_limited && limit - now < timeout ? limit - now : timeout;
+}
+
 /* --- the job's tag --- */
 
-/* Sets the tag, or removes it if `state` is NULL. */
-static bool send_tag(struct watch *watch, const char *state, struct buffer *error)
+/* Sets the tag, or removes it for JOB_ROLE_NONE. */
+static bool send_tag(struct watch *watch, struct job_state state, struct buffer *error)
 {
+    char value[JOB_TAG_VALUE_SIZE];
+    bool removes = state.role == JOB_ROLE_NONE;
     BUFFER(set, 256);
     BUFFER(deleted, 256);
-    msgpack_write_map(&set, state != NULL);
-    if (state) {
+    msgpack_write_map(&set, !removes);
+    if (!removes) {
         msgpack_write_string_text(&set, watch->election->tag);
-        msgpack_write_string_text(&set, state);
+        msgpack_write_string_text(&set, job_state_text(state, value));
     }
-    rpc_write_texts(&deleted, &watch->election->tag, state == NULL);
+    rpc_write_texts(&deleted, &watch->election->tag, removes);
     const struct rpc_tags body = {
         .delete_tags = buffer_span(&deleted), .tags = buffer_span(&set), .hold = true};
     watch->view.stale = true;
-    return rpc_client_call(watch->client, RPC_TAGS, &body, TAG_TIMEOUT_NS, NULL, error);
+    return rpc_client_call(watch->client, RPC_TAGS, &body, within_lease(watch, TAG_TIMEOUT_NS),
+                           NULL, error);
+}
+
+/* Returns NULL if the list does not show this member as alive. */
+static const struct rpc_member *own_member(const struct watch *watch)
+{
+    const struct member_list *list = &watch->view.list;
+    size_t self = member_list_find(list, span_text(watch->view.name));
+    return self < list->count && member_is_alive(&list->members[self]) ? &list->members[self]
+                                                                       : NULL;
 }
 
 /* Returns true if the tag is missing, which a reload of an agent without held tags can cause. An
  * agent that is leaving no longer changes its tags. */
 static bool is_tag_lost(const struct watch *watch)
 {
-    const struct member_list *list = &watch->view.list;
-    size_t self = member_list_find(list, span_text(watch->view.name));
+    const struct rpc_member *self = own_member(watch);
     struct span value;
-    return self < list->count && member_is_alive(&list->members[self]) &&
-           !member_find_tag(&list->members[self], span_text(watch->election->tag), &value);
+    return self && !member_find_tag(self, span_text(watch->election->tag), &value);
+}
+
+static struct job_state own_state(const struct watch *watch, bool is_chosen)
+{
+    const struct leader_duty *duty = watch->duty;
+    const struct rpc_member *self = own_member(watch);
+    struct job_state state = {
+        .role = JOB_ROLE_CANDIDATE,
+        .stop_seconds =
+            (uint32_t)((duty->stop_timeout + NANOSECONDS_PER_S - 1) / NANOSECONDS_PER_S),
+    };
+    if (is_chosen || is_leading(watch))
+        state.role = JOB_ROLE_RUNNER;
+    else if (watch->election->quarantine_until != 0 || job_lease_is_cut_off(&watch->lease))
+        state.role = JOB_ROLE_STOPPED;
+    if (state.role == JOB_ROLE_RUNNER && watch->short_claims)
+        return state;
+    if (duty->health.is_failing || duty->is_stuck)
+        state.condition = JOB_FAILING;
+    else if (self && member_health_of(self).state == HEALTH_MAINTENANCE)
+        state.condition = JOB_DRAINED;
+    return state;
 }
 
 /* Returns false if the connection is lost. A member that cannot publish its state is no candidate:
  * it tries to withdraw, so that the others do not wait for it, and tries again later. */
-static bool publish(struct watch *watch, const char *state, struct buffer *error)
+static bool publish(struct watch *watch, bool is_chosen, struct buffer *error)
 {
-    if (watch->published && strcmp(state, watch->published) == 0 && !is_tag_lost(watch))
+    struct job_state state = own_state(watch, is_chosen);
+    if (state.role == watch->published.role && state.condition == watch->published.condition &&
+        !is_tag_lost(watch))
         return true;
     if (send_tag(watch, state, error)) {
         watch->published = state;
@@ -117,6 +178,11 @@ static bool publish(struct watch *watch, const char *state, struct buffer *error
     }
     if (rpc_client_failure(watch->client) != RPC_CLIENT_REFUSED)
         return false;
+    if (state.role == JOB_ROLE_RUNNER && state.condition != JOB_READY) {
+        watch->short_claims = true;
+        buffer_reset(error);
+        return true;
+    }
     leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
     if (!watch->refused)
         advise("this member is not a candidate until it can set the tag %s: %s%s",
@@ -124,9 +190,9 @@ static bool publish(struct watch *watch, const char *state, struct buffer *error
                watch->election->key ? "" : "; use a different -key for each job");
     watch->refused = true;
     buffer_reset(error);
-    if (watch->published)
-        send_tag(watch, NULL, IGNORED_ERROR);
-    watch->published = NULL;
+    if (watch->published.role != JOB_ROLE_NONE)
+        send_tag(watch, (struct job_state){0}, IGNORED_ERROR);
+    watch->published.role = JOB_ROLE_NONE;
     return true;
 }
 
@@ -134,9 +200,11 @@ static bool publish(struct watch *watch, const char *state, struct buffer *error
  * just vanished would make them wait for the stop timeout. */
 static void hand_over(struct watch *watch)
 {
+    if (!job_lease_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, IGNORED_ERROR))
+        return;
     uint64_t deadline = loop_now() + HANDOVER_MAX_NS;
-    bool waiting = watch->published == watch->claim && watch->election->rivals > 0 &&
-                   send_tag(watch, JOB_STOPPED, IGNORED_ERROR);
+    bool waiting = watch->published.role == JOB_ROLE_RUNNER && watch->election->rivals > 0 &&
+                   send_tag(watch, (struct job_state){.role = JOB_ROLE_STOPPED}, IGNORED_ERROR);
     while (waiting && loop_now() < deadline) {
         poll(NULL, 0, loop_milliseconds_until(loop_now() + HANDOVER_POLL_NS));
         watch->view.stale = true;
@@ -145,15 +213,10 @@ static void hand_over(struct watch *watch)
         election_update(watch->election, &watch->view, false, loop_now());
         waiting = watch->election->claims.count == 0 && watch->election->rivals > 0;
     }
-    send_tag(watch, NULL, IGNORED_ERROR);
+    send_tag(watch, (struct job_state){0}, IGNORED_ERROR);
 }
 
 /* --- one connection --- */
-
-static bool should_exit(const struct watch *watch)
-{
-    return stop_signal != 0 || watch->duty->output_failed;
-}
 
 static void explain_waiting(struct watch *watch, bool pending)
 {
@@ -161,64 +224,102 @@ static void explain_waiting(struct watch *watch, bool pending)
     bool not_joined = watch->view.state == MEMBER_LIST_NOT_JOINED;
     bool blocked = pending && election->claims.count > 0 &&
                    loop_now() - election->chosen_at >= election->delay + PENDING_WARNING_NS;
+    bool cut_off = job_lease_is_cut_off(&watch->lease);
+    bool denied = pending && watch->lease.last_result == LEASE_DENIED;
     if (not_joined && !watch->said_not_joined)
         advise("this member is not first until its agent has joined the cluster");
     if (blocked && !watch->said_pending)
         advise("waiting for %s to stop the job; it still has the tag %s=%s",
                election->claims.pairs[0].key, election->tag, election->claims.pairs[0].value);
+    if (cut_off && !watch->said_cut_off)
+        advise("this member is not first until its agent reaches %" PRIu64
+               " members over UDP, including itself (-alive)",
+               election->quorum);
+    if (denied && !watch->said_denied)
+        advise("waiting until no other member can have the lease on the job (-alive)");
     watch->said_not_joined = not_joined;
     watch->said_pending = blocked;
+    watch->said_cut_off = cut_off;
+    watch->said_denied = denied;
 }
 
-static const char *idle_state(const struct watch *watch)
+/* Comes before each request to the agent, because that may block. */
+static void stop_if_due(struct watch *watch)
 {
-    return watch->election->quarantine_until != 0 ? JOB_STOPPED : watch->standby;
+    if (is_leading(watch) && (is_exiting(watch) || !job_lease_permits(&watch->lease)))
+        leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
+}
+
+/* Starts, supervises or stops the job, under the lease if there is one. */
+static bool act(struct watch *watch, enum election_result result, struct buffer *error)
+{
+    struct leader_duty *duty = watch->duty;
+    bool may_start =
+        result == ELECTION_WON && (!duty->run || watch->published.role == JOB_ROLE_RUNNER);
+    if (result == ELECTION_LOST)
+        leader_duty_update(duty, LEADERSHIP_NOT_FIRST);
+    stop_if_due(watch);
+    if (!job_lease_update(&watch->lease, watch->client, may_start || is_leading(watch),
+                          within_lease(watch, LEASE_TIMEOUT_NS), error))
+        return false;
+    stop_if_due(watch);
+    may_start = may_start && job_lease_permits(&watch->lease) && !is_exiting(watch);
+    leader_duty_update(duty, may_start ? LEADERSHIP_FIRST : duty->reported);
+    stop_if_due(watch);
+    return is_leading(watch) ||
+           job_lease_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, error);
 }
 
 /* Holds the election once and acts on it. Returns false if the connection is lost. */
 static bool step(struct watch *watch, bool *pending, struct buffer *error)
 {
-    struct leader_duty *duty = watch->duty;
-    bool has_job = duty->run != NULL;
+    bool has_job = watch->duty->run != NULL;
+    stop_if_due(watch);
     if (*pending || loop_now() >= watch->refetch_at) {
         watch->view.stale = true;
         watch->refetch_at = loop_now() + REFETCH_NS;
     }
-    if (!agent_view_refresh(&watch->view, watch->client, AGENT_SILENCE_NS, error))
+    if (!agent_view_refresh(&watch->view, watch->client, within_lease(watch, AGENT_SILENCE_NS),
+                            error))
         return false;
     agent_outage_end(&watch->outage);
-    if (has_job && !watch->published && !watch->refused)
-        return publish(watch, idle_state(watch), error); /* the next step sees it in the list */
+    bool has_tag = watch->published.role != JOB_ROLE_NONE;
+    if (has_job && !has_tag && !watch->refused)
+        return publish(watch, false, error); /* the next step sees it in the list */
+    bool eligible = (!has_job || has_tag) && !job_lease_is_cut_off(&watch->lease);
     enum election_result result =
-        election_update(watch->election, &watch->view, !has_job || watch->published, loop_now());
-    bool may_start = result == ELECTION_WON && (!has_job || watch->published == watch->claim);
-    *pending = result != ELECTION_LOST && !may_start && duty->reported != LEADERSHIP_FIRST;
+        election_update(watch->election, &watch->view, eligible, loop_now());
     if (should_exit(watch))
         return true;
-    leader_duty_update(duty, result == ELECTION_LOST ? LEADERSHIP_NOT_FIRST
-                             : may_start             ? LEADERSHIP_FIRST
-                                                     : duty->reported);
+    if (!act(watch, result, error))
+        return false;
+    *pending = result != ELECTION_LOST && !is_leading(watch);
     explain_waiting(watch, *pending);
-    return !has_job ||
-           publish(watch, result == ELECTION_LOST ? idle_state(watch) : watch->claim, error);
+    return !has_job || should_exit(watch) || publish(watch, result != ELECTION_LOST, error);
+}
+
+/* Waits for the next step, which comes sooner if something has changed or is about to. */
+static bool wait_for_step(struct watch *watch, bool pending, struct buffer *error)
+{
+    uint64_t soon = loop_now() + HANDOVER_POLL_NS;
+    uint64_t late = pending ? soon : loop_now() + HEARTBEAT_NS;
+    for (uint64_t until; (!is_exiting(watch) || watch->duty->is_stuck) &&
+                         loop_now() < (until = watch->view.stale ? soon : late);)
+        if (!client_wait(watch->client, until, error))
+            return false;
+    return true;
 }
 
 /* Returns true if the command should exit, or false if the connection is lost. */
 static bool follow(struct watch *watch, struct buffer *error)
 {
     bool pending = false;
+    job_lease_check_agent(&watch->lease, watch->options, AGENT_SILENCE_NS);
     if (!agent_view_subscribe(&watch->view, watch->client, AGENT_SILENCE_NS, error))
         return false;
-    while (!should_exit(watch)) {
-        if (!step(watch, &pending, error))
+    while (!should_exit(watch))
+        if (!step(watch, &pending, error) || !wait_for_step(watch, pending, error))
             return false;
-        uint64_t soon = loop_now() + HANDOVER_POLL_NS;
-        uint64_t late = pending ? soon : loop_now() + HEARTBEAT_NS;
-        for (uint64_t until;
-             !should_exit(watch) && loop_now() < (until = watch->view.stale ? soon : late);)
-            if (!client_wait(watch->client, until, error))
-                return false;
-    }
     return true;
 }
 
@@ -237,7 +338,7 @@ static void step_down(struct watch *watch)
         watch->election->clear_at = loop_now() + watch->duty->stop_timeout + ELECTION_MARGIN_NS;
     rpc_client_free(watch->client);
     watch->client = NULL;
-    watch->published = NULL;
+    watch->published.role = JOB_ROLE_NONE;
 }
 
 /* Returns false, after printing the reason, if -agent-timeout expires or the agent rejects us. */
@@ -283,7 +384,7 @@ static int run_watch(struct watch *watch)
         return 1;
     bool good = follow_across_outages(watch);
     leader_duty_finish(watch->duty);
-    if (watch->client && watch->published)
+    if (watch->client && watch->published.role != JOB_ROLE_NONE && !watch->duty->is_stuck)
         hand_over(watch);
     rpc_client_free(watch->client);
     agent_view_fini(&watch->view);
@@ -328,9 +429,8 @@ int leader_watch(const struct client_options *client, int64_t agent_timeout,
                           .election = election,
                           .duty = duty,
                           .outage = {.timeout = agent_timeout}};
-    uint64_t seconds = (duty->stop_timeout + NANOSECONDS_PER_S - 1) / NANOSECONDS_PER_S;
-    snprintf(watch.standby, sizeof watch.standby, JOB_STANDBY "%" PRIu64, seconds);
-    snprintf(watch.claim, sizeof watch.claim, JOB_RUNNING "%" PRIu64, seconds);
+    job_lease_init(&watch.lease, election->tag, election->quorum,
+                   duty->stop_timeout + ELECTION_MARGIN_NS);
     catch_signals();
     if (duty->run)
         return run_in_worker(&watch);

@@ -51,6 +51,16 @@ TEST(only_members_that_run_the_job_are_candidates)
     assert_int_equal(vote(&election, 4 * S, "a", "alive", NULL), ELECTION_LOST);
 }
 
+TEST(a_candidate_in_a_better_condition_wins_whatever_its_name)
+{
+    SCOPED(election_fini) struct election election = job_election();
+    election.delay = 0;
+    assert_int_equal(vote(&election, 0, "a", "alive", "drained:5"), ELECTION_WON);
+    assert_int_equal(vote(&election, 0, "a", "alive", "running:5:failing"), ELECTION_PENDING);
+    assert_int_equal(vote(&election, 0, "a", "alive", "failing:5"), ELECTION_WON);
+    assert_int_equal(vote(&election, 0, "a", "alive", "running:5:later-word"), ELECTION_LOST);
+}
+
 TEST(a_leader_waits_until_the_previous_runner_gives_up_its_claim)
 {
     SCOPED(election_fini) struct election election = job_election();

@@ -1,0 +1,222 @@
+/* Finds a command's descendants in /proc, and signals and reaps them (see process_tree.h). */
+#include "process_tree.h"
+
+#include "array.h"
+#include "buffer.h"
+#include "loop.h"
+#include "process_table.h"
+#include "time_units.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* Wrappers make their groups at the start, so the time between scans grows with the tree's age. */
+#define SCAN_INTERVAL_MAX_NS (10 * NANOSECONDS_PER_S)
+/* SIGKILL is repeated, because a process may fork between the scan and the signal. */
+#define KILL_INTERVAL_NS (100 * NANOSECONDS_PER_MS)
+
+enum { POLL_STEP_MAX_MS = 32 };
+
+/* --- descendants --- */
+
+struct processes {
+    struct process_entry *entries; /* owned */
+    size_t count;
+};
+
+static void processes_fini(struct processes *processes)
+{
+    free(processes->entries);
+}
+
+static bool collect(void *context, const struct process_entry *entry)
+{
+    struct processes *all = context;
+    return array_append(&all->entries, &all->count, entry, sizeof *entry);
+}
+
+static int compare_parents(const void *left, const void *right)
+{
+    pid_t a = ((const struct process_entry *)left)->parent;
+    pid_t b = ((const struct process_entry *)right)->parent;
+    return (a > b) - (a < b);
+}
+
+/* Appends the children of `parent` in `all`, which is sorted by parent. */
+static void add_children(const struct processes *all, pid_t parent, struct processes *found)
+{
+    size_t low = 0;
+    for (size_t high = all->count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (all->entries[middle].parent < parent)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    for (; low < all->count && all->entries[low].parent == parent; low++)
+        if (found->count < all->count) /* a scan is not atomic, so it could show a cycle */
+            collect(found, &all->entries[low]);
+}
+
+/* Finds none if /proc is missing, or is that of another PID namespace, whose numbers would lead to
+ * unrelated processes. */
+static void find_descendants(struct processes *found)
+{
+    SCOPED(processes_fini) struct processes all = {0};
+    char self[16] = "";
+    if (readlink("/proc/self", self, sizeof self - 1) < 0 || strtol(self, NULL, 10) != getpid() ||
+        !process_visit_all(collect, &all) || all.count == 0)
+        return;
+    qsort(all.entries, all.count, sizeof *all.entries, compare_parents);
+    add_children(&all, getpid(), found);
+    for (size_t i = 0; i < found->count; i++)
+        add_children(&all, found->entries[i].pid, found);
+}
+
+/* --- lifelines --- */
+
+/* As in process_group.c, the kernel sends SIGKILL when one end of a pipe is closed. Here we hold
+ * both ends, and either may be closed first. */
+static void tie_group(struct process_tree *tree, pid_t id)
+{
+    for (size_t i = 0; i < tree->group_count; i++)
+        if (tree->groups[i].id == id)
+            return;
+    struct tied_group group = {.id = id};
+    if (tree->group_count == TREE_GROUPS_MAX || pipe2(group.lifeline, O_CLOEXEC) != 0)
+        return;
+    for (size_t end = 0; end < 2; end++) {
+        fcntl(group.lifeline[end], F_SETOWN, -id);
+        fcntl(group.lifeline[end], F_SETSIG, SIGKILL);
+        fcntl(group.lifeline[end], F_SETFL, O_ASYNC);
+    }
+    tree->groups[tree->group_count++] = group;
+}
+
+static void untie_group(struct process_tree *tree, size_t position)
+{
+    struct tied_group *group = &tree->groups[position];
+    fcntl(group->lifeline[0], F_SETFL, 0);
+    fcntl(group->lifeline[1], F_SETFL, 0);
+    close(group->lifeline[0]);
+    close(group->lifeline[1]);
+    *group = tree->groups[--tree->group_count];
+}
+
+static void update_lifelines(struct process_tree *tree)
+{
+    SCOPED(processes_fini) struct processes descendants = {0};
+    find_descendants(&descendants);
+    for (size_t i = tree->group_count; i-- > 0;)
+        if (kill(-tree->groups[i].id, 0) != 0 && errno == ESRCH)
+            untie_group(tree, i);
+    for (size_t i = 0; i < descendants.count; i++) {
+        pid_t group = descendants.entries[i].group;
+        if (group > 1 && group != tree->command.id && group != getpgrp())
+            tie_group(tree, group);
+    }
+}
+
+/* --- running --- */
+
+bool process_tree_start(struct process_tree *tree, const struct process_group_options *options)
+{
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    tree->started = tree->next_scan = loop_now();
+    return process_group_start(&tree->command, options);
+}
+
+/* Reaps the children that have exited, and returns whether any are left. The shell is reaped by
+ * process_group_wait, which keeps its status. */
+static bool has_children(struct process_tree *tree)
+{
+    for (;;) {
+        siginfo_t child = {0};
+        process_group_wait(&tree->command, 0);
+        if (waitid(P_ALL, 0, &child, WEXITED | WNOHANG | WNOWAIT) != 0)
+            return false;
+        if (child.si_pid == 0)
+            return true;
+        if (child.si_pid != tree->command.id || tree->command.exited)
+            waitpid(child.si_pid, NULL, WNOHANG);
+    }
+}
+
+bool process_tree_poll(struct process_tree *tree)
+{
+    uint64_t now = loop_now();
+    if (has_children(tree) && now >= tree->next_scan) {
+        uint64_t interval = (now - tree->started) / 4;
+        tree->next_scan = now + (interval < SCAN_INTERVAL_MAX_NS ? interval : SCAN_INTERVAL_MAX_NS);
+        update_lifelines(tree);
+    }
+    return tree->command.exited;
+}
+
+/* --- stopping --- */
+
+/* Each process gets the signal once. SIGCONT lets a stopped one act on it. */
+static void signal_all(struct process_tree *tree, int number)
+{
+    SCOPED(processes_fini) struct processes descendants = {0};
+    find_descendants(&descendants);
+    bool has_group = !tree->command.exited || descendants.count == 0;
+    if (has_group) {
+        kill(-tree->command.id, number);
+        kill(-tree->command.id, SIGCONT);
+    }
+    tree->survivor.pid = 0;
+    for (size_t i = 0; i < descendants.count; i++) {
+        const struct process_entry *process = &descendants.entries[i];
+        if (!has_group || process->group != tree->command.id) {
+            kill(process->pid, number);
+            kill(process->pid, SIGCONT);
+        }
+        if (!process->ended) {
+            tree->survivor.pid = process->pid;
+            snprintf(tree->survivor.name, sizeof tree->survivor.name, "%s", process->name);
+        }
+    }
+}
+
+/* Returns whether the tree is gone by the deadline, and forgets it if so. */
+static bool wait_until_gone(struct process_tree *tree, uint64_t deadline)
+{
+    for (int step = 1; has_children(tree); step = step < POLL_STEP_MAX_MS ? 2 * step : step) {
+        if (loop_now() >= deadline)
+            return false;
+        poll(NULL, 0, step);
+    }
+    while (tree->group_count > 0)
+        untie_group(tree, 0);
+    process_group_release(&tree->command);
+    return true;
+}
+
+bool process_tree_terminate(struct process_tree *tree, uint64_t grace)
+{
+    if (tree->command.id == 0 || wait_until_gone(tree, 0))
+        return true;
+    signal_all(tree, SIGTERM);
+    return wait_until_gone(tree, loop_now() + grace);
+}
+
+bool process_tree_kill(struct process_tree *tree, uint64_t timeout)
+{
+    uint64_t deadline = loop_now() + timeout;
+    if (tree->command.id == 0)
+        return true;
+    do {
+        signal_all(tree, SIGKILL);
+        if (wait_until_gone(tree, timeout > 0 ? loop_now() + KILL_INTERVAL_NS : 0))
+            return true;
+    } while (loop_now() < deadline);
+    return false;
+}

@@ -1,0 +1,47 @@
+/* A long-running shell command together with all of its descendants, even those that have left its
+ * process group, as `timeout`, `su` and daemons do.
+ *
+ * The calling process becomes a subreaper, so an orphan stays its descendant, and the tree is gone
+ * exactly when it has no children left. It must therefore have no other children. If it dies
+ * without stopping the tree, the kernel kills the process groups that it has seen there. */
+#ifndef OS_PROCESS_TREE_H
+#define OS_PROCESS_TREE_H
+
+#include "process_group.h"
+
+enum { TREE_GROUPS_MAX = 64 }; /* that die with the caller, besides the command's own */
+
+struct tied_group {
+    pid_t id;
+    int lifeline[2];
+};
+
+/* A zeroed struct has no tree. */
+struct process_tree {
+    struct process_group command; /* its `id` is 0 exactly if there is no tree */
+    uint64_t started;
+    uint64_t next_scan; /* for new process groups */
+    struct tied_group groups[TREE_GROUPS_MAX];
+    size_t group_count;
+    struct {
+        pid_t pid; /* 0 if it is not known */
+        char name[16];
+    } survivor; /* a process that the last stop has left */
+};
+
+/* Returns false and sets errno on failure. */
+bool process_tree_start(struct process_tree *tree, const struct process_group_options *options);
+
+/* Reaps the processes that have exited, and returns whether the shell is among them; its status is
+ * then in `command.status`. It does not block. Call it about once a second. */
+bool process_tree_poll(struct process_tree *tree);
+
+/* Sends SIGTERM to every process, and waits up to `grace` nanoseconds. Returns whether they are
+ * gone, and with them the tree. */
+bool process_tree_terminate(struct process_tree *tree, uint64_t grace);
+
+/* The same with SIGKILL. A process survives that if it belongs to another user or is in
+ * uninterruptible sleep; see `survivor`. */
+bool process_tree_kill(struct process_tree *tree, uint64_t timeout);
+
+#endif

@@ -1,0 +1,157 @@
+"""A job runs where it can work, and nothing of it is left when its claim ends. test_leader.py has the election."""
+
+import json
+import os
+import shutil
+import signal
+from pathlib import Path
+
+import pytest
+
+from agents import OURS, SERF, TIMEOUT_S, wait_until
+from jobs import Job, Watches, is_locked
+
+QUICK = ["-delay=300ms", "-stop-timeout=2s"]
+WRAPPERS = {"timeout": "timeout 100 {}; true", "session": "setsid -w {}; true", "daemon": "(setsid {} &); sleep 100"}
+
+
+@pytest.fixture
+def watch():
+    with Watches() as watches:
+        yield watches
+
+
+@pytest.fixture
+def pair(cluster):
+    """For the key "backup", db-2 ranks above db-1."""
+    other = cluster.agent(OURS, "db-1", profile="local")
+    return cluster.grow(OURS, "db-2", profile="local", join=[other]), other
+
+
+def tag_of(agent):
+    return agent.members()[agent.name]["tags"].get("job:backup")
+
+
+def wait_tag(agent, value):
+    wait_until(lambda: ((seen := tag_of(agent)) == value, seen), 20, f"{agent} has the tag {value}")
+
+
+def wrapped(wrapper, lock, trap=":"):
+    return "-run=" + WRAPPERS[wrapper].format(f"flock {lock} sh -c '{trap}; echo started; sleep 100'")
+
+
+@pytest.mark.parametrize("wrapper, trap", [("timeout", ":"), ("session", 'trap "" TERM'), ("daemon", ":")])
+def test_processes_that_leave_the_group_are_stopped_with_the_job(cluster, watch, tmp_path, wrapper, trap):
+    agent = cluster.agent(OURS, "db-1", "-tag=role=db", profile="local")
+    leader = watch(agent, "-delay=0", "-stop-timeout=1s", "-tag=role=db", wrapped(wrapper, tmp_path / "lock", trap))
+    leader.wait("first", "started")
+    agent.cli("tags", "-delete=role")
+    leader.wait("started", "not-first")
+    assert not is_locked(tmp_path / "lock")
+    assert ("has been killed" in leader.err.read_text()) == (trap != ":")
+
+
+def test_processes_that_leave_the_group_die_with_the_supervisor(cluster, watch, tmp_path):
+    leader = watch(cluster.agent(OURS, "db-1", profile="local"), "-delay=0", wrapped("timeout", tmp_path / "lock"))
+    leader.wait("first", "started")
+    descriptors = Path(f"/proc/{leader.worker()}/fd")
+    wait_until(lambda: sum("pipe:" in os.path.realpath(each) for each in descriptors.iterdir()) >= 4, 10,
+               "the supervisor has a lifeline for each of the two groups")
+    os.kill(leader.worker(), signal.SIGKILL)
+    wait_until(lambda: not is_locked(tmp_path / "lock"), 5, "the job is gone")
+
+
+@pytest.mark.parametrize("prefix", ["", "setsid"])
+def test_what_a_job_leaves_behind_is_stopped_before_its_restart(cluster, watch, tmp_path, prefix):
+    agent = cluster.agent(OURS, "db-1", profile="local")
+    leader = watch(agent, "-key=backup", "-delay=0",
+                   f"-run=exec 9>{tmp_path}/lock; flock -n 9 && echo alone || echo beside; {prefix} sleep 100 &")
+    wait_until(lambda: len(leader.lines()) >= 4, 20, "the job has run several times")
+    assert set(leader.lines()) - {"not-first"} == {"first", "alone"}
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="switching users needs root and setpriv")
+def test_the_claim_is_kept_while_a_process_of_the_job_cannot_be_stopped(pair, watch, tmp_path):
+    preferred, other = pair
+    script = tmp_path / "pid"
+    stuck = watch(preferred, *QUICK, "-key=backup",
+                  f"-run=setpriv --reuid=65534 sh -c 'echo started; exec sleep 100' & echo $! >{script}; wait",
+                  launcher=["setpriv", "--bounding-set=-kill"])
+    stuck.wait("first", "started")
+    successor = watch(other, *QUICK, "-key=backup", "-run=sleep 100")
+    try:
+        stuck.process.terminate()
+        stuck.wait_error(f"cannot stop process {script.read_text().strip()} (sleep)")
+        wait_tag(other, "running:2")
+        assert tag_of(preferred) == "running:2:failing" and successor.lines() == ["not-first"]
+    finally:
+        os.kill(int(script.read_text()), signal.SIGKILL)
+    successor.wait("first")
+    assert stuck.process.wait(TIMEOUT_S) == 0
+
+
+def test_a_member_whose_job_keeps_failing_runs_it_only_if_no_other_can(pair, watch, tmp_path):
+    preferred, other = pair
+    job = Job(tmp_path, "backup")
+    broken = watch(preferred, *QUICK, "-key=backup", "-run=./not-installed")
+    wait_tag(preferred, "running:2:failing")
+    working = watch(other, *QUICK, *job.flags(other))
+    job.wait_runner([other])
+    assert tag_of(preferred) == "failing:2" and "keeps failing here" in broken.err.read_text()
+    working.process.terminate()
+    broken.wait("not-first", "first")
+
+
+def test_a_job_that_exits_with_0_is_not_failing(pair, watch):
+    leader = watch(pair[0], *QUICK, "-key=backup", "-run=true")
+    leader.wait_error("restarting it in 4s")
+    assert "keeps failing" not in leader.err.read_text() and tag_of(pair[0]) == "running:2"
+
+
+def test_a_machine_in_maintenance_runs_the_job_only_if_no_other_can(pair, watch, tmp_path):
+    preferred, other = pair
+    job = Job(tmp_path, "backup")
+    for agent in pair:
+        watch(agent, *QUICK, *job.flags(agent))
+    job.wait_runner([preferred])
+    preferred.cli("maint", "-enable")
+    job.wait_runner([other])
+    assert tag_of(preferred) == "drained:2"
+    other.cli("maint", "-enable")
+    job.wait_runner([preferred])
+    assert tag_of(preferred) == "running:2:drained"
+    other.cli("maint", "-disable")
+    job.wait_runner([other])
+    assert job.overlaps() == []
+
+
+def test_a_failing_job_is_retried_even_if_the_tags_are_full(cluster, watch):
+    agent = cluster.agent(OURS, "db-1", "-tag=a=" + "x" * 482, profile="local")
+    leader = watch(agent, "-key=backup", "-delay=0", "-run=exit 1")
+    leader.wait_error("restarting it in 8s")
+    assert tag_of(agent) == "running:5" and leader.lines()[-1] == "first"
+
+
+@pytest.mark.parametrize("others", [OURS, SERF], ids=["cserf", "serf"])
+@pytest.mark.parametrize("own", [OURS, SERF], ids=["cserf", "serf"])
+def test_a_job_with_a_quorum_runs_in_a_mixed_cluster(cluster, watch, own, others):
+    if not os.path.exists(SERF.path):
+        pytest.skip("HashiCorp Serf is not installed")
+    agent = cluster.agent(own, "db-1", profile="local")
+    for name in "web-1", "web-2":
+        cluster.agent(others, name, profile="local", join=[agent])
+    leader = watch(agent, "-alive=2", "-delay=0", "-run=sleep 100")
+    leader.wait("first")
+    assert ("does not support leases" in leader.err.read_text()) == (own is SERF)
+
+
+def test_tags_that_a_job_hides_cannot_keep_the_agent_from_starting(cluster, watch, tmp_path):
+    agent = cluster.agent(OURS, "db-1", profile="local", config={"tags_file": str(tmp_path / "tags")})
+    agent.cli("tags", "-set=job:backup=" + "x" * 400)
+    watch(agent, "-key=backup", "-delay=0", "-run=sleep 100").wait("first")
+    for change, words in [("job:backup=" + "x" * 600, "holds the tag"), ("job:backup=y", "holds the tag"),
+                          ("other=" + "x" * 400, "exceeds limit")]:
+        done = agent.run("tags", f"-set={change}")
+        assert done.returncode == 1 and words in done.stdout
+    agent.cli("tags", "-set=job:backup=running:5")  # a client may write back what it has read
+    assert json.loads((tmp_path / "tags").read_text()) == {"job:backup": "x" * 400}

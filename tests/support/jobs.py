@@ -1,0 +1,88 @@
+"""Runs `serf watch -first`, and provides a job that shows where it runs and records every overlap."""
+
+import fcntl
+import subprocess
+from pathlib import Path
+
+from agents import OURS, TIMEOUT_S, environment, wait_until
+
+
+class Watch:
+    """A running `serf watch -first`. `launcher` is a command prefix, by default that of the agent."""
+
+    def __init__(self, agent, *flags, launcher=None, program=OURS):
+        self.out, self.err = agent.cluster.new_path("watch", ".out"), agent.cluster.new_path("watch", ".err")
+        command = [*(launcher or agent.launcher), program.path, "watch", f"-rpc-addr={agent.rpc_address}", "-first"]
+        with open(self.out, "wb") as out, open(self.err, "wb") as err:
+            self.process = subprocess.Popen([*command, *flags], stdout=out, stderr=err, env=environment())
+
+    def lines(self):
+        return self.out.read_text().splitlines()
+
+    def wait(self, *last):
+        wait_until(lambda: (self.lines()[-len(last):] == list(last), self.lines()), 30, f"it prints {last}")
+
+    def wait_error(self, words):
+        wait_until(lambda: (words in self.err.read_text(), self.err.read_text()), 30, f"it says {words}")
+
+    def worker(self):
+        return int(Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text())
+
+
+class Watches:
+    """Starts a Watch when called, and stops them all at the end of a `with` block."""
+
+    def __init__(self):
+        self.started = []
+
+    def __call__(self, agent, *flags, **options):
+        self.started.append(Watch(agent, *flags, **options))
+        return self.started[-1]
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for each in self.started:
+            each.process.terminate()
+        for each in self.started:
+            each.process.wait(TIMEOUT_S)
+
+
+def is_locked(path):
+    with open(path, "a", encoding="ascii") as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return True
+    return False
+
+
+class Job:
+    """Every process of an instance inherits two file locks: one of its member, and one that all instances share. The
+    kernel releases them when the last of those processes is gone, however it ends."""
+
+    def __init__(self, directory, key):
+        self.key, self.directory = key, Path(directory) / f"job-{key}"
+        self.directory.mkdir()
+
+    def flags(self, agent, stop="sleep 0.5"):
+        """The options of a watch that runs this job. `stop` runs between SIGTERM and the exit."""
+        return [f"-key={self.key}",
+                f"-run=cd {self.directory}; exec 8>{agent.name}.runs 9>lock; flock 8; "
+                f"flock -n 9 || echo {agent.name} >>overlaps; trap '{stop}; exit' TERM; sleep 1000 & wait"]
+
+    def runners(self):
+        return sorted(path.stem for path in self.directory.glob("*.runs") if is_locked(path))
+
+    def overlaps(self):
+        """The members that started the job while another instance was there."""
+        path = self.directory / "overlaps"
+        return path.read_text().split() if path.exists() else []
+
+    def wait_runner(self, agents, seconds=60):
+        """Waits until the job runs on exactly one member, which is among `agents`, and returns that agent."""
+        def runner():
+            names = self.runners()
+            return next((agent for agent in agents if [agent.name] == names), None), names
+        return wait_until(runner, seconds, f"{self.key} runs on one of {agents}")
