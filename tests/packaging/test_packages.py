@@ -284,8 +284,8 @@ class UnitProcess:
         """Returns the local addresses of the process, in the hexadecimal form of /proc/net."""
         mine = set()
         for name in os.listdir(f"/proc/{self.process.pid}/fd"):
-            mine.update(re.findall(r"socket:\[(\d+)\]",
-                                   os.readlink(f"/proc/{self.process.pid}/fd/{name}")))
+            with contextlib.suppress(FileNotFoundError):  # the pipe of a check that has ended
+                mine.update(re.findall(r"socket:\[(\d+)\]", os.readlink(f"/proc/{self.process.pid}/fd/{name}")))
         found = set()
         for protocol in ("tcp", "tcp6", "udp", "udp6"):
             with open(f"/proc/{self.process.pid}/net/{protocol}", encoding="ascii") as table:
