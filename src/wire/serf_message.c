@@ -26,6 +26,7 @@ const struct msgpack_structure join_intent_structure = STRUCTURE(join_intent_fie
 static const struct msgpack_field user_event_fields[] = {
     {MSGPACK_NAME("Age"), FIELD_U64, offsetof(struct user_event_message, age), 4, true},
     {MSGPACK_NAME("CC"), FIELD_BOOL, offsetof(struct user_event_message, coalesce), 3, false},
+    {MSGPACK_NAME("ID"), FIELD_U32, offsetof(struct user_event_message, nonce), 5, true},
     {MSGPACK_NAME("LTime"), FIELD_U64, offsetof(struct user_event_message, ltime), 0, false},
     {MSGPACK_NAME("Name"), FIELD_STRING, offsetof(struct user_event_message, name), 1, false},
     {MSGPACK_NAME("Payload"), FIELD_BYTES, offsetof(struct user_event_message, payload), 2, false},
@@ -89,6 +90,7 @@ const struct msgpack_structure event_slot_structure = STRUCTURE(event_slot_field
 static const struct msgpack_field event_slot_entry_fields[] = {
     {MSGPACK_NAME("Age"), FIELD_U64, offsetof(struct event_slot_entry, age), 2, true},
     {MSGPACK_NAME("CC"), FIELD_BOOL, offsetof(struct event_slot_entry, coalesce), 3, true},
+    {MSGPACK_NAME("ID"), FIELD_U32, offsetof(struct event_slot_entry, nonce), 4, true},
     {MSGPACK_NAME("Name"), FIELD_STRING, offsetof(struct event_slot_entry, name), 0, false},
     {MSGPACK_NAME("Payload"), FIELD_BYTES, offsetof(struct event_slot_entry, payload), 1, false},
 };
@@ -100,6 +102,7 @@ static const struct msgpack_field event_summary_fields[] = {
     {MSGPACK_NAME("IDFrom"), FIELD_U64, offsetof(struct event_summary, ids_from), 4, true},
     {MSGPACK_NAME("IDSums"), FIELD_BYTES, offsetof(struct event_summary, id_sums), 5, true},
     {MSGPACK_NAME("IDs"), FIELD_BYTES, offsetof(struct event_summary, ids), 6, true},
+    {MSGPACK_NAME("SendSums"), FIELD_BYTES, offsetof(struct event_summary, nonce_sums), 7, true},
     {MSGPACK_NAME("Skipped"), FIELD_U64, offsetof(struct event_summary, skipped_to), 2, true},
     {MSGPACK_NAME("Sums"), FIELD_BYTES, offsetof(struct event_summary, checksums), 3, true},
 };

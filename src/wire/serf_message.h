@@ -37,7 +37,8 @@ struct user_event_message {
     struct span name;
     struct span payload; /* encoded as nil if `data` is NULL */
     bool coalesce;       /* "CC" on the wire */
-    uint64_t age; /* cserf only: microseconds since it was sent, if it is rebroadcast later */
+    uint64_t age;   /* cserf only: microseconds since it was sent, if it is rebroadcast later */
+    uint32_t nonce; /* cserf only, "ID" on the wire: a random number that tells two sends apart */
 };
 
 struct query_message {
@@ -107,16 +108,18 @@ struct event_slot_message {
 struct event_slot_entry {
     struct span name;
     struct span payload;
-    uint64_t age;  /* cserf only: microseconds since it was sent, or 0 if unknown */
-    bool coalesce; /* cserf only, and only with an age */
+    uint64_t age;   /* cserf only: microseconds since it was sent, or 0 if unknown */
+    bool coalesce;  /* cserf only, and only with an age */
+    uint32_t nonce; /* cserf only; see user_event_message */
 };
 
 /* A cserf extension that describes the sender's window of user events. */
 struct event_summary {
-    uint64_t cluster;      /* the id of the sender's cluster; never 0 */
-    uint64_t floor;        /* the first Lamport time in the window */
-    uint64_t skipped_to;   /* earlier times without an event are not a gap */
-    struct span checksums; /* four bytes for each bucket of times, from that of `floor` on */
+    uint64_t cluster;       /* the id of the sender's cluster; never 0 */
+    uint64_t floor;         /* the first Lamport time in the window */
+    uint64_t skipped_to;    /* earlier times without an event are not a gap */
+    struct span checksums;  /* four bytes for each bucket of times, from that of `floor` on */
+    struct span nonce_sums; /* the same for the events' nonces; earlier releases omit it */
     /* About the events before `floor`, of which only the ids remain. */
     uint64_t ids_from;   /* the first time for which the sender keeps ids */
     struct span id_sums; /* a checksum for each bucket of times */

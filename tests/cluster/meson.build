@@ -10,6 +10,7 @@ foreach name : [
     'test_event_receipts',
     'test_failed_members',
     'test_gossip_pace',
+    'test_identical_events',
     'test_join_policy',
     'test_key_distribution',
     'test_leases',

@@ -6,22 +6,38 @@
 
 /* --- progress --- */
 
+struct event_record event_first_record(const struct serf *serf, enum event_record_kind kind,
+                                       struct event_id id)
+{
+    struct event_record record = {.kind = kind, .id = id};
+    const struct window_entry *entry = event_window_find(&serf->window, id);
+    if (!entry)
+        return record;
+    record.value = kind == EVENT_RECORD_DONE ? entry->topic : 0;
+    record.nonce = entry->nonce;
+    return record;
+}
+
 void event_begin(struct serf *serf, struct event_id id)
 {
     bool was_listed = event_progress_find(&serf->progress, id) != NULL;
-    if (!event_progress_begin(&serf->progress, id))
+    if (!event_progress_begin(&serf->progress, id)) {
         event_finish(serf, id, true);
-    else if (!was_listed)
-        record_event(serf, &(struct event_record){.kind = EVENT_RECORD_DUE, .id = id}, false);
+    } else if (!was_listed && serf->config.record) {
+        struct event_record record = event_first_record(serf, EVENT_RECORD_DUE, id);
+        record_event(serf, &record, false);
+    }
 }
 
 void event_finish(struct serf *serf, struct event_id id, bool delivered)
 {
+    bool was_listed = event_progress_find(&serf->progress, id) != NULL;
     event_progress_finish(&serf->progress, id);
     if (!serf->config.record)
         return;
-    const struct window_entry *entry = event_window_find(&serf->window, id);
-    struct event_record record = {EVENT_RECORD_DONE, id, entry ? entry->topic : 0};
+    struct event_record record = event_first_record(serf, EVENT_RECORD_DONE, id);
+    if (was_listed) /* the snapshot has the rest already */
+        record = (struct event_record){.kind = record.kind, .id = id, .value = record.value};
     record_event(serf, &record, delivered);
 }
 
@@ -34,7 +50,10 @@ void serf_event_finished(struct serf *serf, struct event_id event)
 void serf_event_handler_finished(struct serf *serf, struct event_id event, uint32_t handler)
 {
     if (event_progress_add_handler(&serf->progress, event, handler))
-        record_event(serf, &(struct event_record){EVENT_RECORD_HANDLER, event, handler}, true);
+        record_event(
+            serf,
+            &(struct event_record){.kind = EVENT_RECORD_HANDLER, .id = event, .value = handler},
+            true);
 }
 
 bool serf_event_handler_has_run(const struct serf *serf, struct event_id event, uint32_t handler)

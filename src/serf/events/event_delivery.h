@@ -6,7 +6,8 @@
 #ifndef SERF_EVENT_DELIVERY_H
 #define SERF_EVENT_DELIVERY_H
 
-#include "event_message.h"
+#include "event_window.h"
+#include "snapshot_events.h"
 
 struct serf;
 
@@ -18,6 +19,11 @@ void event_deliver(struct serf *serf, const struct user_event *event);
 
 /* Finishes an event without delivering it, because there is a newer one with its name. */
 void event_supersede(struct serf *serf, struct event_id id);
+
+/* Returns the snapshot record that introduces an event as due or done, with all that a later
+ * instance needs to know about it. */
+struct event_record event_first_record(const struct serf *serf, enum event_record_kind kind,
+                                       struct event_id id);
 
 /* Lists a new or interrupted event as due. */
 void event_begin(struct serf *serf, struct event_id id);

@@ -31,25 +31,41 @@ static struct ltime_range rest_of_bucket(const struct serf *serf, uint64_t from)
     return (struct ltime_range){from, to < serf->clocks.event ? to : serf->clocks.event};
 }
 
-/* Returns the sum over the events that this member could send, which is 0 if there are none. */
-static uint32_t local_checksum(const struct serf *serf, struct ltime_range times)
+/* The sums over the events of some Lamport times that a member could send; 0 if there are none. */
+struct bucket_sums {
+    uint32_t contents; /* twins count once, as they do for earlier releases */
+    uint32_t nonces;
+};
+
+static struct bucket_sums local_sums(const struct serf *serf, struct ltime_range times)
 {
-    uint32_t sum = 0;
+    struct bucket_sums sums = {0, 0};
     for (uint64_t ltime = times.from; serf->window.slots && ltime < times.to; ltime++)
         for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
-             entry = event_window_next(entry))
-            sum += entry->body ? event_id_checksum((struct event_id){ltime, entry->mark}) : 0;
-    return sum;
+             entry = event_window_next(entry)) {
+            if (entry->body && !entry->is_twin)
+                sums.contents += event_id_checksum((struct event_id){ltime, entry->checksum});
+            if (entry->body && entry->nonce != 0)
+                sums.nonces += event_id_checksum((struct event_id){ltime, entry->nonce});
+        }
+    return sums;
 }
 
-static uint32_t remote_checksum(const struct event_summary *summary, uint64_t ltime)
+static uint32_t sum_at(struct span sums, uint64_t bucket)
 {
-    assert(ltime >= summary->floor);
-    uint64_t bucket = ltime / SUMMARY_BUCKET_TIMES - summary->floor / SUMMARY_BUCKET_TIMES;
-    if (bucket >= summary->checksums.size / CHECKSUM_SIZE)
-        return 0;
-    const uint8_t *bytes = summary->checksums.data + bucket * CHECKSUM_SIZE;
-    return (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
+    return bucket < sums.size / CHECKSUM_SIZE ? read_u32(sums.data + bucket * CHECKSUM_SIZE) : 0;
+}
+
+/* Returns whether the peer may lack an event of ours in one bucket. */
+static bool peer_may_lack(const struct serf *serf, const struct event_summary *summary,
+                          struct ltime_range times)
+{
+    assert(times.from >= summary->floor);
+    uint64_t bucket = times.from / SUMMARY_BUCKET_TIMES - summary->floor / SUMMARY_BUCKET_TIMES;
+    struct bucket_sums sums = local_sums(serf, times);
+    return (sums.contents != 0 && sums.contents != sum_at(summary->checksums, bucket)) ||
+           (sums.nonces != 0 && summary->nonce_sums.size > 0 &&
+            sums.nonces != sum_at(summary->nonce_sums, bucket));
 }
 
 /* Returns the range that covers all buckets in which the peer may lack an event of ours. */
@@ -60,8 +76,7 @@ static struct ltime_range find_differences(const struct serf *serf,
     uint64_t ltime = summary->floor > serf->window.floor ? summary->floor : serf->window.floor;
     while (ltime < serf->clocks.event) {
         struct ltime_range bucket = rest_of_bucket(serf, ltime);
-        uint32_t checksum = local_checksum(serf, bucket);
-        if (checksum != 0 && checksum != remote_checksum(summary, ltime))
+        if (peer_may_lack(serf, summary, bucket))
             differing = (struct ltime_range){differing.to ? differing.from : ltime, bucket.to};
         ltime = bucket.to;
     }
@@ -72,6 +87,7 @@ static struct ltime_range find_differences(const struct serf *serf,
 static void write_summary(struct serf *serf, struct ltime_range id_times, struct buffer *out)
 {
     BUFFER(checksums, PUSH_PULL_STATE_MAX);
+    BUFFER(nonce_sums, PUSH_PULL_STATE_MAX);
     BUFFER(id_sums, PUSH_PULL_STATE_MAX);
     BUFFER(ids, PUSH_PULL_STATE_MAX);
     evicted_events_write_sums(serf, &id_sums);
@@ -79,20 +95,23 @@ static void write_summary(struct serf *serf, struct ltime_range id_times, struct
     size_t used = 0; /* trailing empty buckets are omitted */
     for (uint64_t ltime = serf->window.floor; ltime < serf->clocks.event;) {
         struct ltime_range bucket = rest_of_bucket(serf, ltime);
-        uint32_t checksum = local_checksum(serf, bucket);
-        buffer_append_u32(&checksums, checksum);
-        used = checksum != 0 ? checksums.size : used;
+        struct bucket_sums sums = local_sums(serf, bucket);
+        buffer_append_u32(&checksums, sums.contents);
+        buffer_append_u32(&nonce_sums, sums.nonces);
+        used = sums.contents != 0 && !nonce_sums.failed ? checksums.size : used;
         ltime = bucket.to;
     }
     struct event_summary summary = {.cluster = serf->cutoff.cluster,
                                     .floor = serf->window.floor,
                                     .skipped_to = serf->gaps.skipped_to,
                                     .checksums = span_make(checksums.data, used),
+                                    .nonce_sums = span_make(nonce_sums.data, used),
                                     .ids_from = serf->evicted.from,
                                     .id_sums = buffer_span(&id_sums),
                                     .ids = buffer_span(&ids)};
     msgpack_write_structure(out, &event_summary_structure, MSGPACK_GOSSIP, &summary);
-    out->failed = out->failed || checksums.failed || id_sums.failed || ids.failed;
+    out->failed =
+        out->failed || checksums.failed || nonce_sums.failed || id_sums.failed || ids.failed;
 }
 
 /* --- writing events --- */
@@ -136,7 +155,8 @@ static void write_slot(const struct serf *serf, uint64_t ltime, bool with_ages, 
                                           .payload =
                                               event.payload.size ? event.payload : SPAN_EMPTY,
                                           .age = age,
-                                          .coalesce = age > 0 && event.coalesce};
+                                          .coalesce = age > 0 && event.coalesce,
+                                          .nonce = event.nonce};
         msgpack_write_structure(out, &event_slot_entry_structure, MSGPACK_GOSSIP, &listed);
     }
     msgpack_write_raw_text(out, "LTime");
@@ -220,6 +240,7 @@ static bool visit_slot(struct serf *serf, struct span encoded, event_visitor *vi
                         .name = entry.name,
                         .payload = entry.payload,
                         .sent_at = dated ? event_sent_at(entry.age, serf->core.now) : EVENT_UNDATED,
+                        .nonce = entry.nonce,
                         .coalesce = dated && entry.coalesce,
                     });
     }
@@ -304,7 +325,7 @@ static struct ltime_range unsent_legacy_times(const struct serf *serf)
 {
     struct ltime_range times = legacy_times(serf);
     bool was_sent = serf->core.now < serf->exchange.legacy_until;
-    return was_sent || local_checksum(serf, times) == 0 ? (struct ltime_range){0, 0} : times;
+    return was_sent || local_sums(serf, times).contents == 0 ? (struct ltime_range){0, 0} : times;
 }
 
 static void follow_up(struct serf *serf, struct ltime_range times, struct ltime_range id_times,

@@ -94,9 +94,15 @@ static bool replay_record(struct serf *serf, const struct event_record *record)
     event_progress_apply(&serf->progress, record);
     if (record->kind == EVENT_RECORD_HANDLER || record->kind == EVENT_RECORD_MISSED)
         return true;
-    if (id.ltime >= serf->window.floor)
-        return event_window_add_id(&serf->window, id, record->value);
-    evicted_events_add(serf, &(struct window_entry){.ltime = id.ltime, .mark = id.mark});
+    if (id.ltime < serf->window.floor) {
+        evicted_events_add(serf, &(struct window_entry){.ltime = id.ltime, .mark = id.mark});
+        return true;
+    }
+    if (!event_window_add_id(&serf->window, id, record->value))
+        return false;
+    struct window_entry *entry = event_window_find(&serf->window, id);
+    if (entry && record->nonce != 0)
+        entry->nonce = record->nonce;
     return true;
 }
 
@@ -125,24 +131,26 @@ static void write_evicted(const struct serf *serf, uint64_t from, struct buffer 
 {
     for (uint32_t i = 0; i < serf->evicted.count; i++) {
         const struct evicted_event *event = &serf->evicted.events[i];
-        struct event_record record = {EVENT_RECORD_DONE, {event->ltime, event->mark}, 0};
+        struct event_record record = {.kind = EVENT_RECORD_DONE, .id = {event->ltime, event->mark}};
         if (event->ltime >= from && !event_progress_find(&serf->progress, record.id))
             snapshot_write_event(out, &record);
     }
 }
 
-static uint64_t write_finished(const struct serf *serf, struct buffer *out)
+/* Returns the time of the newest finished event, or 0. */
+static uint64_t write_window(const struct serf *serf, struct buffer *out)
 {
     uint64_t highest = 0;
     for (uint64_t ltime = serf->window.floor; serf->window.slots && ltime < serf->clocks.event;
          ltime++)
         for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
              entry = event_window_next(entry)) {
-            struct event_record record = {EVENT_RECORD_DONE, {ltime, entry->mark}, entry->topic};
-            if (event_progress_find(&serf->progress, record.id))
-                continue;
+            const struct event_id id = {ltime, entry->mark};
+            bool is_done = !event_progress_find(&serf->progress, id);
+            struct event_record record =
+                event_first_record(serf, is_done ? EVENT_RECORD_DONE : EVENT_RECORD_DUE, id);
             snapshot_write_event(out, &record);
-            highest = ltime;
+            highest = is_done ? ltime : highest;
         }
     return highest;
 }
@@ -155,7 +163,7 @@ uint64_t event_history_write(const struct serf *serf, struct buffer *out)
     if (done_below > 1)
         snapshot_write_time(out, "event-clock", done_below - 1);
     write_evicted(serf, done_below, out);
-    uint64_t highest = write_finished(serf, out);
+    uint64_t highest = write_window(serf, out);
     event_progress_write(progress, out);
     return highest;
 }

@@ -54,6 +54,7 @@ struct user_event event_from_message(const struct user_event_message *message, u
         .name = message->name,
         .payload = message->payload,
         .sent_at = event_sent_at(message->age, now),
+        .nonce = message->nonce,
         .coalesce = message->coalesce,
     };
 }
@@ -65,6 +66,7 @@ void event_write(const struct user_event *event, uint64_t now, struct buffer *ou
                                          .name = event->name,
                                          .payload = event->payload,
                                          .coalesce = event->coalesce,
-                                         .age = age < fresh_age ? 0 : age};
+                                         .age = age < fresh_age ? 0 : age,
+                                         .nonce = event->nonce};
     serf_message_write(out, SERF_USER_EVENT, &user_event_structure, &message);
 }

@@ -16,6 +16,9 @@ struct user_event {
     /* When it was sent, on the core's clock, or EVENT_UNDATED. It is negative if that was before the
      * clock started. Time in transit is not known, so the estimate is never too early. */
     int64_t sent_at;
+    /* Tells two sends of the same name and payload apart. It is 0 if the sender, or an agent that
+     * passed the event on, is HashiCorp Serf or an earlier release. */
+    uint32_t nonce;
     bool coalesce; /* false if it is undated, because those states omit the flag too */
 };
 
@@ -23,7 +26,7 @@ struct ltime_range {
     uint64_t from, to; /* `to` is excluded */
 };
 
-/* Returns a checksum that distinguishes an event from others with the same Lamport time. */
+/* Returns the checksum of an event's content, which is normally the mark in its id. */
 uint32_t event_mark(struct span name, struct span payload);
 
 /* Mixes the bits of an id, so that the sums of different sets of ids do not collide. */

@@ -171,11 +171,14 @@ void event_progress_write(const struct event_progress *progress, struct buffer *
 {
     for (uint32_t i = 0; i < progress->count; i++) {
         const struct unfinished_event *event = &progress->events[i];
-        snapshot_write_event(out, &(struct event_record){EVENT_RECORD_DUE, event->id, 0});
+        snapshot_write_event(out,
+                             &(struct event_record){.kind = EVENT_RECORD_DUE, .id = event->id});
         if (event->state == EVENT_REPORTED)
-            snapshot_write_event(out, &(struct event_record){EVENT_RECORD_MISSED, event->id, 0});
-        for (uint32_t k = 0; k < event->handler_count; k++)
             snapshot_write_event(
-                out, &(struct event_record){EVENT_RECORD_HANDLER, event->id, event->handlers[k]});
+                out, &(struct event_record){.kind = EVENT_RECORD_MISSED, .id = event->id});
+        for (uint32_t k = 0; k < event->handler_count; k++)
+            snapshot_write_event(out, &(struct event_record){.kind = EVENT_RECORD_HANDLER,
+                                                             .id = event->id,
+                                                             .value = event->handlers[k]});
     }
 }

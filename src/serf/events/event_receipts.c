@@ -45,10 +45,11 @@ struct event_receipt event_receipts_find(const struct serf *serf, struct event_i
     return (struct event_receipt){.result = infer_result(serf, event)};
 }
 
-void event_receipts_write_question(struct event_id event, struct buffer *out)
+void event_receipts_write_question(const struct user_event *event, struct buffer *out)
 {
-    buffer_append_u64(out, event.ltime);
-    buffer_append_u32(out, event.mark);
+    buffer_append_u64(out, event->id.ltime);
+    buffer_append_u32(out, event->id.mark);
+    buffer_append_u32(out, event->nonce);
 }
 
 void event_receipts_answer(void *context, struct span question, struct buffer *out)
@@ -60,7 +61,10 @@ void event_receipts_answer(void *context, struct span question, struct buffer *o
         .ltime = (uint64_t)read_u32(question.data) << 32 | read_u32(question.data + 4),
         .mark = read_u32(question.data + 8),
     };
-    struct event_receipt receipt = event_receipts_find(serf, event);
+    bool has_nonce = question.size >= RECEIPT_QUESTION_SIZE + RECEIPT_NONCE_SIZE;
+    uint32_t nonce = has_nonce ? read_u32(question.data + RECEIPT_QUESTION_SIZE) : 0;
+    struct event_receipt receipt =
+        event_receipts_find(serf, event_window_identify(&serf->window, event, nonce));
     buffer_append_u8(out, (uint8_t)receipt.result);
     buffer_append_u8(out, receipt.status);
 }

@@ -10,13 +10,14 @@
 #define SERF_EVENT_RECEIPTS_H
 
 #include "buffer.h"
-#include "effect.h"
+#include "event_message.h"
 
 struct serf;
 
 enum {
     EVENT_RESULTS_MAX = 4096,
     RECEIPT_QUESTION_SIZE = 12, /* the Lamport time and the mark, big-endian */
+    RECEIPT_NONCE_SIZE = 4,     /* which follows, except from earlier releases */
     RECEIPT_SIZE = 2,           /* the result and the status */
 };
 
@@ -36,8 +37,8 @@ void event_receipts_record(struct serf *serf, struct event_id event, struct even
 /* Returns the local member's receipt for an event. */
 struct event_receipt event_receipts_find(const struct serf *serf, struct event_id event);
 
-/* Appends the question about an event. */
-void event_receipts_write_question(struct event_id event, struct buffer *out);
+/* Appends the question about a local event. */
+void event_receipts_write_question(const struct user_event *event, struct buffer *out);
 
 /* Answers a question. This is the `answer` hook of the SWIM layer. */
 void event_receipts_answer(void *context, struct span question, struct buffer *out);

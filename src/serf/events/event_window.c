@@ -116,6 +116,20 @@ struct window_entry *event_window_find(const struct event_window *window, struct
     return entry;
 }
 
+struct event_id event_window_identify(const struct event_window *window, struct event_id id,
+                                      uint32_t nonce)
+{
+    const struct event_id twin = {id.ltime, id.mark + nonce};
+    bool is_taken = false;
+    for (const struct window_entry *entry = event_window_first(window, id.ltime); entry;
+         entry = event_window_next(entry)) {
+        if (nonce == 0 ? entry->body && entry->checksum == id.mark : entry->mark == twin.mark)
+            return (struct event_id){id.ltime, entry->mark};
+        is_taken |= entry->mark == id.mark && entry->nonce != 0 && entry->nonce != nonce;
+    }
+    return is_taken ? twin : id;
+}
+
 struct user_event event_window_event(const struct window_entry *entry)
 {
     assert(entry->body && entry->name_size <= entry->body->size);
@@ -124,6 +138,7 @@ struct user_event event_window_event(const struct window_entry *entry)
                                .name = span_make(body.data, entry->name_size),
                                .payload = span_from(body, entry->name_size),
                                .sent_at = entry->sent_at,
+                               .nonce = entry->nonce,
                                .coalesce = entry->topic != 0};
 }
 
@@ -132,8 +147,8 @@ struct user_event event_window_event(const struct window_entry *entry)
 /* Counts an entry that has gained its body, or is about to lose it. */
 static void update_sum(struct event_window *window, const struct window_entry *entry, bool gained)
 {
-    const struct siphash_key key = {entry->ltime, entry->mark};
-    uint64_t hash = siphash(&key, span_text(""));
+    const struct siphash_key key = {entry->ltime, entry->checksum};
+    uint64_t hash = entry->is_twin ? 0 : siphash(&key, span_text(""));
     window->sum += gained ? hash : 0 - hash;
 }
 
@@ -257,10 +272,21 @@ static struct atom *intern_body(struct event_window *window, const struct user_e
     return window->scratch.failed ? NULL : intern(window->pool, buffer_span(&window->scratch));
 }
 
-/* An undated entry gets its send time and flag from the first copy that has them. */
+static bool has_body(const struct event_window *window, uint64_t ltime, const struct atom *body,
+                     size_t name_size)
+{
+    const struct window_entry *entry = event_window_first(window, ltime);
+    while (entry && (entry->body != body || entry->name_size != name_size))
+        entry = event_window_next(entry);
+    return entry != NULL;
+}
+
+/* An entry gets its nonce, send time and flag from the first copy that has them. */
 static void complete_entry(struct event_window *window, struct window_entry *entry,
                            const struct user_event *event)
 {
+    if (entry->nonce == 0)
+        entry->nonce = event->nonce;
     if (entry->sent_at != EVENT_UNDATED)
         return;
     entry->sent_at = event->sent_at;
@@ -285,7 +311,12 @@ enum window_result event_window_add(struct event_window *window, const struct us
         intern_release(window->pool, body);
         return WINDOW_NO_MEMORY;
     }
+    entry->is_twin = has_body(window, entry->ltime, body, event->name.size);
     entry->body = body;
+    entry->checksum = event_mark(event->name, event->payload);
+    /* What the entry knew without a body is not passed on. */
+    entry->nonce = 0;
+    entry->sent_at = EVENT_UNDATED;
     entry->name_size = (uint32_t)event->name.size;
     window->bytes += body->size;
     update_sum(window, entry, true);

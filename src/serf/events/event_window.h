@@ -5,6 +5,11 @@
  * (event_exchange.h). So it also holds events that were not delivered here, such as those from
  * before this member joined.
  *
+ * Two members can send the same name and payload at the same Lamport time. To HashiCorp Serf and to
+ * earlier releases that is one event, and they drop the nonce that tells the two apart. So a copy
+ * without a nonce is a duplicate of either, and an entry without one adopts the first that arrives.
+ * The first of such twins has the usual id, and the others have their nonce added to the mark.
+ *
  * After a restart, the snapshot supplies only the ids of the events. Such an entry has no body until
  * a peer sends the event again.
  *
@@ -29,7 +34,11 @@ struct window_entry {
     int64_t sent_at;
     uint64_t topic; /* event_topic of the name if the event is coalescible, otherwise 0 */
     uint32_t mark;
+    uint32_t nonce;
+    /* The rest is valid only with a body. */
+    uint32_t checksum; /* event_mark of the body */
     uint32_t name_size;
+    bool is_twin; /* another entry with this time had the same body before */
 };
 
 struct event_window {
@@ -38,7 +47,7 @@ struct event_window {
     struct window_entry **slots; /* by Lamport time; owned, and allocated for the first event */
     uint64_t floor;              /* earlier times have been evicted */
     size_t bytes;
-    uint64_t sum; /* of a hash of the id of each entry that has a body */
+    uint64_t sum; /* of a hash of each event that can be passed on; twins count once */
 
     /* The newest Lamport time of each topic in the window. */
     struct window_topic *topics; /* owned */
@@ -61,7 +70,13 @@ enum window_result {
     WINDOW_NO_MEMORY,
 };
 
-/* Adds an event. The floor must have been raised to within `size` times of it. */
+/* Returns the id that an event has, or would get, in this window. `id` has the event_mark of its
+ * content. */
+struct event_id event_window_identify(const struct event_window *window, struct event_id id,
+                                      uint32_t nonce);
+
+/* Adds an event that has its id from event_window_identify. The floor must have been raised to
+ * within `size` times of it. */
 enum window_result event_window_add(struct event_window *window, const struct user_event *event);
 
 /* Adds the id of an event that a previous instance received, unless a limit is reached. Its time

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 /* The markers in evicted_event.sent_at. An id without a body comes from the snapshot, or is one that
- * an unsent event has given up. Other members may never have been owed such an event. */
+ * an unsent event has given up. Other members may never have been owed such an event. The mark of a twin (event_window.h) means nothing to them. */
 enum { NOT_PASSED_ON = INT32_MIN, UNDATED = INT32_MAX };
 
 /* How long after an outage the ids get to spread by push/pull. */
@@ -126,8 +126,10 @@ void evicted_events_add(struct serf *serf, const struct window_entry *entry)
     struct evicted_events *evicted = &serf->evicted;
     if (entry->ltime < evicted->from || !serf_uses(serf, SERF_MECHANISM_EVICTED_IDS))
         return;
-    int32_t sent_at = entry->body ? to_seconds(entry->sent_at) : NOT_PASSED_ON;
-    if (!append(evicted, (struct evicted_event){entry->ltime, entry->mark, sent_at})) {
+    struct evicted_event id = {entry->ltime, entry->mark, NOT_PASSED_ON};
+    if (entry->body && !entry->is_twin)
+        id = (struct evicted_event){entry->ltime, entry->checksum, to_seconds(entry->sent_at)};
+    if (!append(evicted, id)) {
         evicted_events_forget(serf, entry->ltime + 1); /* or the event would look missed */
         return;
     }
@@ -305,7 +307,7 @@ bool evicted_events_are_well_formed(const struct event_summary *summary)
 static void count_missed(struct serf *serf, struct event_id id)
 {
     event_gaps_add_missed(serf, id.ltime, 1);
-    record_event(serf, &(struct event_record){EVENT_RECORD_DONE, id, 0}, false);
+    record_event(serf, &(struct event_record){.kind = EVENT_RECORD_DONE, .id = id}, false);
 }
 
 /* Adds an id after the `known` sorted ones, unless it is among them. Returns whether it was missed.

@@ -125,9 +125,9 @@ static bool prepare(struct serf *serf, struct command *command, struct user_even
 static void ask(struct serf *serf, const struct question *question, uint32_t member)
 {
     const struct polled_event *event = question->command->event;
-    BUFFER(text, RECEIPT_QUESTION_SIZE);
+    BUFFER(text, RECEIPT_QUESTION_SIZE + RECEIPT_NONCE_SIZE);
     BUFFER(message, USER_MESSAGE_MAX);
-    event_receipts_write_question(event->copy.id, &text);
+    event_receipts_write_question(&event->copy, &text);
     if (question->receipt.result == EVENT_RESULT_ABSENT)
         event_write(&event->copy, serf->core.now, &message);
     if (!text.failed && !message.failed)
@@ -330,6 +330,8 @@ void receipt_polling_start(struct serf *serf, struct command *command, const cha
         finish(serf, command, error);
         return;
     }
+    const struct window_entry *entry = event_window_find(&serf->window, command->event->copy.id);
+    command->event->copy.nonce = entry ? entry->nonce : 0;
     command->event->overlay_position = serf->overlay.events_queued;
     receipt_polling_timer(serf, command);
 }

@@ -76,7 +76,9 @@ void unsent_events_release(struct serf *serf, uint64_t clock)
         if (moves) {
             receipt_polling_moved(serf, event->id, clock + i);
             event->id.ltime = clock + i;
-            if (event_history_add(serf, event) == WINDOW_NEW)
+            event->id = event_window_identify(&serf->window, event->id, event->nonce);
+            enum window_result result = event_history_add(serf, event);
+            if (result == WINDOW_NEW || result == WINDOW_RELEARNED)
                 event_finish(serf, event->id, true);
         }
         event_history_rebroadcast(serf, event);

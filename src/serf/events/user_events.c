@@ -41,9 +41,11 @@ static void consider(struct serf *serf, const struct user_event *event, enum eve
     event_finish(serf, event->id, false);
 }
 
-enum event_outcome user_event_accept(struct serf *serf, const struct user_event *event,
+enum event_outcome user_event_accept(struct serf *serf, const struct user_event *received,
                                      enum event_source source)
 {
+    struct user_event identified = *received, *event = &identified;
+    event->id = event_window_identify(&serf->window, event->id, event->nonce);
     if (!lamport_time_is_plausible(serf, "a user event", event->id.ltime))
         return EVENT_IGNORED;
     enum window_result result = event_history_add(serf, event);
@@ -78,6 +80,19 @@ static bool exceeds(size_t size, uint32_t limit, const char *before, struct buff
     return true;
 }
 
+/* The nonce does not count toward the size limits. An event that fits into a gossip packet only
+ * without it goes without it. */
+static void add_nonce(struct serf *serf, struct user_event_message *event, struct buffer *message)
+{
+    enum { NONCE_SIZE_MAX = 8 }; /* encoded, with its key */
+    size_t gossip_max = queue_message_max(serf);
+    if (message->size <= gossip_max && message->size + NONCE_SIZE_MAX > gossip_max)
+        return;
+    event->nonce = 1 + (uint32_t)random_below(&serf->core.random, UINT32_MAX);
+    buffer_reset(message);
+    serf_message_write(message, SERF_USER_EVENT, &user_event_structure, event);
+}
+
 /* Sends an event of our own. False with Serf's words in `error`. Where gossip alone carries
  * the event to some, `command` (may be NULL) is left to wait for the end of it. */
 bool user_event_send(struct serf *serf, struct span name, struct span payload, bool coalesce,
@@ -102,6 +117,9 @@ bool user_event_send(struct serf *serf, struct span name, struct span payload, b
         !overlay_can_deliver(serf, "user event", message.size, error) ||
         !overlay_has_capacity(serf, "user event", error))
         return false;
+    add_nonce(serf, &event, &message);
+    if (message.failed)
+        return buffer_refuse(error, "out of memory");
     handle_user_event(serf, &event);
     if (unsent_events_add(serf, event.ltime))
         return true;

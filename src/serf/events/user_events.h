@@ -42,8 +42,8 @@ enum event_outcome {
     EVENT_IGNORED,   /* a duplicate, or beyond a limit */
 };
 
-/* Takes an event through the steps above. */
-enum event_outcome user_event_accept(struct serf *serf, const struct user_event *event,
+/* Takes an event through the steps above. Its mark must be the event_mark of its content. */
+enum event_outcome user_event_accept(struct serf *serf, const struct user_event *received,
                                      enum event_source source);
 
 /* Accepts a local or broadcast event. Returns true if it should be forwarded. */

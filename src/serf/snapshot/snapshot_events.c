@@ -15,6 +15,7 @@ static const char *const record_prefixes[] = {
     [EVENT_RECORD_HELD] = "# event-held:",
 };
 static const char membership_prefix[] = "# membership:", cursor_prefix[] = "# event-cursor:";
+static const char sent_prefix[] = "# event-sent:";
 
 /* --- reading --- */
 
@@ -60,11 +61,22 @@ static bool read_record(struct snapshot *snapshot, struct span line, enum event_
     if (!records)
         return false;
     snapshot->event_records = records;
-    records[snapshot->event_record_count++] =
-        (struct event_record){kind, {numbers[0], (uint32_t)numbers[1]}, numbers[2]};
+    records[snapshot->event_record_count++] = (struct event_record){
+        .kind = kind, .id = {numbers[0], (uint32_t)numbers[1]}, .value = numbers[2]};
     if (kind == EVENT_RECORD_DONE)
         account_for(snapshot, numbers[0]);
     return true;
+}
+
+static void read_sent(struct snapshot *snapshot, struct span line)
+{
+    uint64_t numbers[NUMBERS_MAX] = {0};
+    if (read_numbers(line, sent_prefix, numbers) < 3 || snapshot->event_record_count == 0)
+        return;
+    struct event_record *record = &snapshot->event_records[snapshot->event_record_count - 1];
+    if (numbers[0] != record->id.ltime || numbers[1] != record->id.mark || numbers[2] > UINT32_MAX)
+        return;
+    record->nonce = (uint32_t)numbers[2];
 }
 
 static void read_membership(struct snapshot *snapshot, struct span line)
@@ -98,6 +110,7 @@ bool snapshot_events_read_comment(struct snapshot *snapshot, struct span line)
         snapshot->events_reader.held_from = snapshot->event_record_count;
     read_membership(snapshot, line);
     read_cursor(snapshot, line);
+    read_sent(snapshot, line);
     for (enum event_record_kind kind = 0; kind <= EVENT_RECORD_HELD; kind++)
         if (!read_record(snapshot, line, kind))
             return false;
@@ -178,6 +191,9 @@ void snapshot_write_event(struct buffer *out, const struct event_record *record)
     const uint64_t numbers[] = {record->id.ltime, record->id.mark, record->value};
     bool has_value = record->kind == EVENT_RECORD_HANDLER || record->value != 0;
     write_numbers(out, record_prefixes[record->kind], numbers, has_value ? 3 : 2);
+    const uint64_t sent[] = {record->id.ltime, record->id.mark, record->nonce};
+    if (record->nonce != 0)
+        write_numbers(out, sent_prefix, sent, 3);
 }
 
 void snapshot_write_event_cursor(struct buffer *out, uint64_t cursor)

@@ -9,6 +9,9 @@
  *     # event-missed: N MARK  No peer had it after a restart, and that has been reported.
  *     # event-done: N MARK [TOPIC]
  *                             It is finished or was skipped. A coalescible event has a topic.
+ *     # event-sent: N MARK NONCE
+ *                             More about the event in the line before. It is a line of its own
+ *                             because earlier releases ignore a line with additional numbers.
  *     # event-cursor: N       No event with an earlier time is missing.
  *
  * HashiCorp Serf and earlier releases know only "event-clock: N", which to them means that all
@@ -43,6 +46,7 @@ struct event_record {
     enum event_record_kind kind;
     struct event_id id;
     uint64_t value; /* the handler, the topic, or 0 */
+    uint32_t nonce; /* of the event, or 0 */
 };
 
 /* What is needed only while a file is being read. */
@@ -65,7 +69,7 @@ void snapshot_events_end(struct snapshot *snapshot);
 
 #define SNAPSHOT_NEWCOMER "# newcomer\n"
 
-/* Each of these appends one line. */
+/* Each of these appends one line, or two for an event with an "# event-sent" line. */
 void snapshot_write_membership(struct buffer *out, const struct snapshot_membership *membership);
 void snapshot_write_event(struct buffer *out, const struct event_record *record);
 void snapshot_write_event_cursor(struct buffer *out, uint64_t cursor);

@@ -38,7 +38,15 @@ static struct user_event event_at(uint64_t ltime, const char *name, const char *
 
 static enum window_result add(struct user_event event)
 {
+    event.id = event_window_identify(&window, event.id, event.nonce);
     return event_window_add(&window, &event);
+}
+
+static enum window_result add_send(uint32_t nonce)
+{
+    struct user_event event = event_at(1, "invalidate", "key");
+    event.nonce = nonce;
+    return add(event);
 }
 
 static uint64_t newest(const char *name)
@@ -63,6 +71,27 @@ TEST_F(events_with_colliding_marks_are_told_apart, set_up, tear_down)
     other.id = event_at(1, "a", "").id;
     assert_int_equal(add(event_at(1, "a", "")), WINDOW_NEW);
     assert_int_equal(add(other), WINDOW_NEW);
+}
+
+TEST_F(nonces_tell_twins_apart_but_do_not_change_the_sum, set_up, tear_down)
+{
+    assert_int_equal(add_send(7), WINDOW_NEW);
+    uint64_t sum = window.sum;
+    assert_int_equal(add_send(8), WINDOW_NEW);
+    assert_int_equal(add_send(7), WINDOW_DUPLICATE);
+    assert_int_equal(add_send(8), WINDOW_DUPLICATE);
+    assert_int_equal(add_send(0), WINDOW_DUPLICATE);
+    assert_int_equal(window.sum, sum);
+}
+
+TEST_F(event_without_a_nonce_adopts_the_first_and_keeps_its_id, set_up, tear_down)
+{
+    const struct event_id id = event_at(1, "invalidate", "key").id;
+    assert_int_equal(add_send(0), WINDOW_NEW);
+    assert_int_equal(add_send(7), WINDOW_DUPLICATE);
+    assert_int_equal(add_send(8), WINDOW_NEW);
+    assert_int_equal(event_window_identify(&window, id, 7).mark, id.mark);
+    assert_int_not_equal(event_window_identify(&window, id, 8).mark, id.mark);
 }
 
 TEST_F(restored_id_gets_its_body_once, set_up, tear_down)

@@ -504,7 +504,7 @@ TEST(local_messages_are_rejected_when_the_queue_is_half_full)
         assert_true(send_event(node, "own", 1, &error));
     assert_false(send_event(node, "refused", 1, &error));
     assert_string_equal(buffer_text(&error),
-                        "user event not sent: 100 events and queries (3200 bytes) are queued on "
+                        "user event not sent: 100 events and queries (4000 bytes) are queued on "
                         "this member, and the limit is 100 (2097152 bytes); lower the send rate, "
                         "or raise event_bandwidth (1000000 bytes per second)");
     /* It is not delivered locally either. */
@@ -572,7 +572,7 @@ TEST(queue_is_also_limited_in_bytes)
     struct serf_node *node = overlay_node(&config, LAST);
     while (own < 1000 && send_event(node, "own", SIZE, &error))
         own++;
-    assert_in_range(own * SIZE, (2 << 20) - SIZE, (2 << 20) + SIZE);
+    assert_in_range(own * SIZE, (2 << 20) - 2 * SIZE, (2 << 20) + SIZE);
     for (uint64_t ltime = node->serf->clocks.event; others < 600; others++, ltime++) {
         static const uint8_t payload[SIZE];
         struct user_event_message event = {

@@ -101,8 +101,10 @@ TEST(delivery_and_leave_records_are_urgent)
     while (serf_next_effect(node->serf, &effect))
         if (effect.kind == EFFECT_RECORD)
             buffer_append_span(effect.record.urgent ? &urgent : &other, effect.record.lines);
-    assert_string_equal(buffer_text(&urgent),
-                        "# event-done: 1 192205030\nevent-clock: 1\nquery-clock: 1\n"
+    assert_true(span_starts_with(buffer_span(&urgent),
+                                 "# event-done: 1 192205030\n# event-sent: 1 192205030 "));
+    assert_string_equal(strstr(buffer_text(&urgent), "event-clock"),
+                        "event-clock: 1\nquery-clock: 1\n"
                         "# event-done: 2 961777999 5907944842451900953\nevent-clock: 2\nleave\n");
     assert_null(strstr(buffer_text(&other), "done"));
     buffer_fini(&urgent);
