@@ -57,7 +57,7 @@ def test_both_write_the_same_frames(cluster, hashicorp_serf, system_log):
         agent.process.send_signal(signal.SIGTERM)
         frames += receive(listener, "shutdown complete")
         assert agent.wait_exit() == 1
-        frames = [frame for frame in frames if "This process stood still" not in frame]
+        frames = [frame for frame in frames if "This process stalled" not in frame]
         matches = [FRAME.fullmatch(frame) for frame in frames]
         assert all(matches), frames
         assert {int(match[2]) for match in matches} == {agent.process.pid}

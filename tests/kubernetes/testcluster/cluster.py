@@ -320,7 +320,7 @@ class KubeTestCluster(Cluster):
     def assert_no_member_failed(self):
         """Asserts that no log reports a failed member. Members that report a stall are excused, because a process that
         gets no CPU for longer than a probe really does fail."""
-        starved = {pod.name for pod in self.agents if pod.log_lines("This process stood still")}
+        starved = {pod.name for pod in self.agents if pod.log_lines("This process stalled")}
         failures = [f"{pod}: {line.strip()}" for pod in self.agents if pod.name not in starved
                     for line in pod.logged_failures()
                     if line.split("EventMemberFailed: ")[1].split()[0] not in starved]
