@@ -127,6 +127,19 @@ bool serf_is_rejoining(const struct serf *serf)
     return serf->reconnect.rejoining && serf->known_peers.count > 0;
 }
 
+bool serf_next_missing_member(const struct serf *serf, uint32_t *position, struct span *name)
+{
+    const struct known_peers *known = &serf->known_peers;
+    bool cluster_remembers = serf->intents.restart != 0; /* it listed the previous instance */
+    struct member_view listed;
+    while (!cluster_remembers && !known->outdated && *position < known->count) {
+        *name = atom_span(known->peers[(*position)++].name);
+        if (!serf_find_member(serf, *name, &listed))
+            return true;
+    }
+    return false;
+}
+
 enum serf_state serf_state(const struct serf *serf)
 {
     return serf->state;

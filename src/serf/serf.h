@@ -417,6 +417,11 @@ void serf_sample_clock(struct serf *serf, uint64_t now, const struct endpoint *m
 /* Returns whether the snapshot lists peers, none of which has been found since the restart. */
 bool serf_is_rejoining(const struct serf *serf);
 
+/* Iterates over the peers in the snapshot that are in no member list, as after a power loss of the
+ * whole cluster. There are none if the cluster has outlived this member's restart, because it then
+ * knows better who is gone for good. `position` starts at 0. Returns false after the last one. */
+bool serf_next_missing_member(const struct serf *serf, uint32_t *position, struct span *name);
+
 /* A parsed item of a list of addresses to join. */
 struct join_address {
     enum resolve_kind kind;

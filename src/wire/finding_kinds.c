@@ -120,6 +120,9 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "Start an instance. If the service is meant to be gone, run `serf force-leave -prune NAME` "
         "for each member that had it.",
         .properties = FINDING_IS_FROM_TAGS, .subject_key = "service"},
+    [FINDING_MISSING] = {.name = "missing", .fix =
+        "Start the agent there, or check its network. To remove it permanently, run `serf "
+        "force-leave -prune NAME`."},
 };
 /* clang-format on */
 

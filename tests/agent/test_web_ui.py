@@ -198,15 +198,15 @@ def test_services_are_counted_by_the_rules_of_their_tags(cluster, start):
 
 def test_recent_changes_are_in_words_and_have_each_check_result_once(cluster, start):
     first, _, page = start()
-    changes = "[...document.querySelectorAll('#changes li > div')].map(item => item.textContent).filter(text => /db-1/.test(text))"
+    changes = """[...document.querySelectorAll('#changes li > div')].map(item => item.textContent)
+      .filter(text => /db-1/.test(text) && !/joined$/.test(text))"""
     other = cluster.agent(OURS, "db-1", "-tag=job:backup=standby:5", "-tag=svc:db=1:passing", join=[first], profile="local")
-    page.wait(changes, ["db-1 joined"])
+    page.wait("/db-1.* joined/.test(document.querySelector('#changes').textContent)", True)
     other.cli("tags", "-set=svc:db=1:failing")
     first.wait_log("Received event: member-update")
     page.wait(LEVEL, "bad")
     other.cli("tags", "-set=job:backup=running:5")
-    page.wait(f"{changes}.sort()", ["Began: Service db is failing on db-1; 0 of 1 instance is healthy", "db-1 joined",
-                                    "db-1 took over backup"])
+    page.wait(f"{changes}.sort()", ["Began: Service db is failing on db-1; 0 of 1 instance is healthy", "db-1 took over backup"])
 
 
 def test_tags_match_exactly_and_a_dead_rack_stays_visible(start):

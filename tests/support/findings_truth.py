@@ -217,6 +217,8 @@ RULES = {
     "failed": Rule(each_member(Window.silences), RECONNECT_SECONDS),
     "failed-together": Rule(each_member(Window.silences), RECONNECT_SECONDS),
     "cut-off": Rule(lost_many, RECONNECT_SECONDS),
+    "missing": Rule(lambda window, finding: each_member(was_absent)(window, finding) or cannot_join(window, finding),
+                    RECONNECT_SECONDS),
     "flapping": Rule(each_member(lambda window, name: len(window.silences(name)) >= FLAPS), FOREVER, True),
     "restarting": Rule(each_member(restarted_often), 150, True),
     "udp-blocked": Rule(bad_link(UDP_DROPPED), 30),

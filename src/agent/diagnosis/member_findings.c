@@ -2,6 +2,7 @@
 #include "member_findings.h"
 
 #include "name_list.h"
+#include "plural.h"
 #include "protocol_version.h"
 
 /* The failures, each within FLAP_PERIOD_S of the last, that make a member flap. */
@@ -9,6 +10,8 @@ enum { FLAPS_MIN = 3 };
 
 /* How long joins must fail to be reported. Members that start together fail at first. */
 #define JOIN_GRACE_NS (5 * NANOSECONDS_PER_S)
+/* How long the members in the snapshot have to return. */
+#define RETURN_GRACE_NS (30 * NANOSECONDS_PER_S)
 
 static uint64_t local_age(const struct diagnose_input *input)
 {
@@ -31,6 +34,20 @@ void find_failed_join(const struct diagnose_input *input, struct findings *findi
     else if (serf_is_rejoining(input->serf) && local_age(input) >= JOIN_GRACE_NS)
         findings_add(findings, FINDING_ALONE, false, 0, NO_MEMBERS,
                      "This agent has not found any member that its snapshot lists");
+}
+
+void find_missing_members(const struct diagnose_input *input, struct findings *findings)
+{
+    struct name_list missing = {0};
+    struct span name;
+    char text[64];
+    for (uint32_t position = 0; serf_next_missing_member(input->serf, &position, &name);)
+        add_name(&missing, name);
+    uint64_t age = missing.total > 0 ? local_age(input) : 0;
+    if (age >= RETURN_GRACE_NS)
+        findings_add(findings, FINDING_MISSING, true, 0, members_of(&missing),
+                     "%s %s not returned after a restart of the cluster",
+                     describe_names(&missing, text), plural(missing.total, "has", "have"));
 }
 
 void find_flapping_members(const struct diagnose_input *input, struct findings *findings)

@@ -1,4 +1,5 @@
-/* The findings about membership other than failures: joining, flapping and protocol versions. */
+/* The findings about membership other than failures: joining, missing and flapping members, and
+ * protocol versions. */
 #ifndef DIAGNOSIS_MEMBER_FINDINGS_H
 #define DIAGNOSIS_MEMBER_FINDINGS_H
 
@@ -6,6 +7,10 @@
 
 /* Appends a finding if this agent is meant to be part of a cluster, but has not joined. */
 void find_failed_join(const struct diagnose_input *input, struct findings *findings);
+
+/* Appends the members that have not returned after a restart of the whole cluster. No member has
+ * seen them fail, so only the snapshot knows of them. */
+void find_missing_members(const struct diagnose_input *input, struct findings *findings);
 
 void find_flapping_members(const struct diagnose_input *input, struct findings *findings);
 void find_mixed_versions(const struct diagnose_input *input, struct findings *findings);

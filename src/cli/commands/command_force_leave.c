@@ -1,5 +1,6 @@
 /* `serf force-leave`: marks a failed member as left. */
 #include "client_options.h"
+#include "status_findings.h"
 
 static const char help[] =
     "Usage: serf force-leave [options] name\n"
@@ -20,13 +21,14 @@ static const char help[] =
  * checks the member list itself to warn about a mistake. */
 static void advise_about_member(struct rpc_client *client, struct span name)
 {
-    SCOPED(member_list_fini) struct member_list list = {0};
-    if (!client_read_members(client, &list, IGNORED_ERROR))
+    SCOPED(status_report_fini) struct status_report report;
+    if (!status_report_fetch(&report, client, IGNORED_ERROR) ||
+        status_finding_names(&report, FINDING_MISSING, name))
         return;
-    size_t position = member_list_find(&list, name);
-    if (position == list.count)
+    size_t position = member_list_find(&report.members, name);
+    if (position == report.members.count)
         advise("no member is called \"%.*s\"; \"serf members\" lists them", SPAN_PRINT(name));
-    else if (span_equal_text(list.members[position].status, "alive"))
+    else if (span_equal_text(report.members.members[position].status, "alive"))
         advise("\"%.*s\" counts as alive. If its agent is running, it stays in the cluster: stop "
                "it, or run \"serf leave\" there. Otherwise it leaves once its failure is detected",
                SPAN_PRINT(name));

@@ -1,7 +1,6 @@
 /* Formats findings. They are JSON from an agent of any version, so missing fields read as empty. */
 #include "status_findings.h"
 
-#include "finding_kinds.h"
 #include "plural.h"
 
 #include <time.h>
@@ -145,16 +144,22 @@ void status_write_findings(const struct status_report *report, struct styled_tex
     styled_end_line(text);
 }
 
-bool status_is_flapping(const struct status_report *report, const struct rpc_member *member)
+bool status_finding_names(const struct status_report *report, enum finding_kind kind,
+                          struct span member)
 {
     const json_t *finding, *name;
     size_t i, j;
     json_array_foreach (report->findings, i, finding)
         json_array_foreach (json_object_get(finding, "members"), j, name)
-            if (strcmp(text_of(finding, "kind"), finding_kinds[FINDING_FLAPPING].name) == 0 &&
-                span_equal_text(member->name, json_string_value(name)))
+            if (strcmp(text_of(finding, "kind"), finding_kinds[kind].name) == 0 &&
+                span_equal_text(member, json_string_value(name)))
                 return true;
     return false;
+}
+
+bool status_is_flapping(const struct status_report *report, const struct rpc_member *member)
+{
+    return status_finding_names(report, FINDING_FLAPPING, member->name);
 }
 
 int status_check(const struct status_report *report)

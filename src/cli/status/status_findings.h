@@ -5,12 +5,16 @@
 #ifndef CLI_STATUS_FINDINGS_H
 #define CLI_STATUS_FINDINGS_H
 
+#include "finding_kinds.h"
 #include "status_report.h"
 
 /* Returns the exit status of `serf status -check`: 0 if nothing is wrong, 2 if anything is urgent,
  * and 1 if there are only warnings. */
 int status_check(const struct status_report *report);
 
+/* Returns whether a finding of this kind names the member. */
+bool status_finding_names(const struct status_report *report, enum finding_kind kind,
+                          struct span member);
 /* Selects the members that a "flapping" finding names. */
 status_filter status_is_flapping;
 

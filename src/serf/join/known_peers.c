@@ -92,6 +92,7 @@ bool known_peers_load(struct serf *serf, const struct snapshot *snapshot)
     known->peers = malloc(snapshot->peer_count * sizeof *known->peers);
     if (!known->peers)
         return false;
+    known->outdated = known_peers_timed_out(serf, snapshot->ended_by);
     copy_peers(serf, snapshot, false);
     if (serf_uses(serf, SERF_MECHANISM_SNAPSHOT_RECONNECT))
         copy_peers(serf, snapshot, true);

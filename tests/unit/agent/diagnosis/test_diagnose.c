@@ -18,6 +18,7 @@ static struct serf_metrics serf_counters;
 static const char *join_failure;
 static uint64_t join_failing_since;
 static bool is_rejoining;
+static uint32_t missing_count;
 static struct local_health local;
 static struct event_loss missed;
 static struct findings findings;
@@ -84,6 +85,13 @@ bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct 
     return false;
 }
 
+bool serf_next_missing_member(const struct serf *serf, uint32_t *position, struct span *name)
+{
+    (void)serf;
+    *name = span_make(&"xyz"[*position], 1);
+    return (*position)++ < missing_count;
+}
+
 bool serf_is_rejoining(const struct serf *serf)
 {
     (void)serf;
@@ -109,6 +117,7 @@ static void make_cluster(uint32_t alive, uint32_t failed)
     serf_counters = (struct serf_metrics){0};
     local = (struct local_health){0};
     is_rejoining = false;
+    missing_count = 0;
 }
 
 static void reject_gossip(enum rejection_reason kind, struct endpoint from)
@@ -421,6 +430,18 @@ TEST_F(a_restarted_agent_gets_time_to_find_the_members_of_its_snapshot, NULL, te
     assert_null(find(FINDING_ALONE));
     set_age(0, 6);
     assert_non_null(find(FINDING_ALONE));
+}
+
+TEST_F(members_of_the_snapshot_are_missing_if_they_do_not_return_in_30_seconds, NULL, tear_down)
+{
+    make_cluster(2, 0);
+    missing_count = 1;
+    set_age(0, 29);
+    assert_null(find(FINDING_MISSING));
+    set_age(0, 30);
+    assert_finding(FINDING_MISSING, true, "x has not returned after a restart of the cluster");
+    missing_count = 0;
+    assert_null(find(FINDING_MISSING));
 }
 
 TEST_F(a_skew_that_is_not_sampled_again_is_reported_for_less_than_a_minute, NULL, tear_down)
