@@ -13,12 +13,14 @@ from manifests import DIRECTORY, containers_of, must, parse, pod_of, require_too
 from test_base_and_chart import fields, selects
 from test_chart import CHART, FLAVORS
 from test_manifests import check_target_ports, workload
+from test_sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1")
 # Changes since the last release: the agent has a CPU limit, and two alerts are corrected. New alerts follow the old
 # ones, so that a patch can still address those by index.
 CORRECTED = re.compile(r".*/resources/limits/cpu|PrometheusRule/.*/rules/([39]/(expr|annotations/\w+)|1\d/.*)")
+CORRECTED_IN_SIDECAR = re.compile(r".*/resources/limits/cpu|.*/(startup|liveness)Probe/(httpGet|exec)/.*")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
@@ -81,6 +83,25 @@ def test_released_values_make_the_same_objects(released, present, flavor):
 def test_the_default_cpu_limit_yields_to_the_resources_that_a_user_has_set(value, limit):
     objects = parse(must("helm", "template", "my", CHART, f"--set=resources.{value}"))
     assert {each["resources"].get("limits", {}).get("cpu") for _, each in containers_of(objects)} == {limit}
+
+
+def with_component(directory, source):
+    (directory / "kubernetes").symlink_to(source)
+    return must("kubectl", "kustomize", write_kustomization(
+        directory, [user_workload(kind) for kind in KINDS], components=["kubernetes/components/sidecar"]))
+
+
+def with_library_chart(directory, source):
+    return must("helm", "template", "my", application_chart(directory, source / "helm/cserf-sidecar"))
+
+
+@pytest.mark.parametrize("render", [with_component, with_library_chart])
+def test_the_released_sidecar_makes_the_same_objects(released, tmp_path_factory, render):
+    then, now = (flattened(re.sub(r"image: cserf:\S+", "image: cserf", render(tmp_path_factory.mktemp("shop"), source)))
+                 for source in (released[RELEASES[-1]], DIRECTORY))
+    assert any("/initContainers/" in path for path in then)
+    assert not {path: (then.get(path), now.get(path)) for path in {*then, *now}
+                if then.get(path) != now.get(path) and not CORRECTED_IN_SIDECAR.fullmatch(path)}
 
 
 def check_that_each_can_replace_the_other(old, new):
