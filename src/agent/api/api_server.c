@@ -126,7 +126,9 @@ void api_server_send(struct api_server *server, const struct effect *event)
     case EFFECT_QUERY:
         if (server->recording) {
             api_watch_record(server, event);
-            loop_finish_turn(&server->refresh);
+            /* Ahead of the end of the turn, so that the records are written in this one. */
+            loop_task_cancel(&server->refresh);
+            loop_defer(&server->refresh);
         }
         break;
     case EFFECT_QUERY_RESPONSE:
