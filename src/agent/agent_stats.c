@@ -174,6 +174,15 @@ void agent_metric_sources(void *context, struct metric_sources *sources)
     serf_stats(serf, &sources->stats);
 }
 
+/* Such an agent is isolated once it has stopped waiting, but it is still meant to join. */
+static bool has_yet_to_join(struct agent *agent)
+{
+    struct serf_stats stats;
+    serf_stats(node_serf(agent->node), &stats);
+    return stats.members <= 1 && readiness_member_list(&agent->readiness, &agent->lifecycle,
+                                                       agent->mdns) != MEMBER_LIST_USABLE;
+}
+
 void agent_local_health(void *context, struct local_health *health)
 {
     struct agent *agent = context;
@@ -183,7 +192,6 @@ void agent_local_health(void *context, struct local_health *health)
         .blocked_handler_runs = event_handlers_blocked(agent->handlers),
         .accepts_plaintext = agent->keyring.keys && !agent->config.encrypt_verify_incoming,
         .joined_at_start = agent->config.start_join.count > 0,
-        .not_joined = readiness_member_list(&agent->readiness, &agent->lifecycle, agent->mdns) ==
-                      MEMBER_LIST_NOT_JOINED,
+        .not_joined = has_yet_to_join(agent),
     };
 }

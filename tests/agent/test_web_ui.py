@@ -209,6 +209,17 @@ def test_recent_changes_are_in_words_and_have_each_check_result_once(cluster, st
     page.wait(f"{changes}.sort()", ["Began: Service db is failing on db-1; 0 of 1 instance is healthy", "db-1 took over backup"])
 
 
+def test_each_job_is_shown_with_its_runner(cluster, start):
+    first, _, page = start()
+    page.wait("document.querySelector('#jobs')?.hidden", True)
+    for name, *tags in [("db-1", "job:backup=running:5", "job:<b>=stopped"), ("db-2", "job:backup=failing:5")]:
+        cluster.agent(OURS, name, *(f"-tag={tag}" for tag in tags), join=[first], profile="local")
+    page.wait_texts("#job-list span", ["<b>", "no runner", "1 candidate is waiting",
+                                       "backup", "running on db-1", "failing on db-2"])
+    page.click("#job-list [data-filter='job:backup=*']")
+    page.wait(ROWS, ["db-1", "db-2"])
+
+
 def test_tags_match_exactly_and_a_dead_rack_stays_visible(start):
     _, _, page = start()
     page.show([member("a", rack="iad-1"), member("b", rack="iad-10"), member("c", rack="IAD-1"),

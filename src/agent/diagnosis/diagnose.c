@@ -4,6 +4,7 @@
 
 #include "clock_findings.h"
 #include "failure_findings.h"
+#include "job_findings.h"
 #include "local_findings.h"
 #include "member_findings.h"
 #include "network_findings.h"
@@ -64,6 +65,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_mixed_versions(input, findings);
     find_lost_events(input, findings);
     find_service_problems(input, findings);
+    find_job_problems(input, findings);
     find_local_problems(input, findings);
     blame_descriptor_limit(findings);
 }

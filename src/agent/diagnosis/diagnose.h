@@ -7,6 +7,7 @@
 
 #include "check_status.h"
 #include "findings.h"
+#include "job_census.h"
 #include "member_history.h"
 #include "node.h"
 #include "serf_metrics.h"
@@ -38,6 +39,7 @@ struct diagnose_input {
     const struct node_metrics *node_metrics;
     const struct member_history *member_history;
     const struct service_census *census;
+    const struct job_census *jobs; /* or NULL */
     struct span node_name;
     uint32_t now;            /* Unix time */
     uint64_t probe_interval; /* nanoseconds */

@@ -4,6 +4,7 @@
 #include "clock_findings.h"
 #include "duration.h"
 #include "finding_changes.h"
+#include "job_findings.h"
 #include "json_writer.h"
 #include "service_findings.h"
 #include "service_report.h"
@@ -172,6 +173,7 @@ static void apply_rules(struct diagnosis *diagnosis, struct findings *findings)
         .node_metrics = node_metrics(config->node),
         .member_history = &config->metrics->members,
         .census = &diagnosis->census,
+        .jobs = &diagnosis->jobs,
         .node_name = span_text(config->node_name),
         .now = agent_metrics_time(config->metrics),
         .probe_interval = node_probe_interval(config->node),
@@ -180,6 +182,7 @@ static void apply_rules(struct diagnosis *diagnosis, struct findings *findings)
     };
     config->local_health(config->context, &input.local);
     *findings = (struct findings){.incomplete = !take_census(diagnosis, &input)};
+    findings->incomplete |= !job_census_take(&diagnosis->jobs, input.serf, loop_now());
     diagnose(&input, findings);
 }
 
@@ -345,6 +348,7 @@ void diagnosis_fini(struct diagnosis *diagnosis)
     loop_timer_fini(&diagnosis->evaluation);
     findings_fini(&diagnosis->findings);
     service_census_fini(&diagnosis->census);
+    job_census_fini(&diagnosis->jobs);
     buffer_fini(&diagnosis->settings);
     history_free(diagnosis->history);
 }
@@ -371,6 +375,8 @@ static void write_findings(struct diagnosis *diagnosis, struct json_writer *json
     findings_write_json(findings, json);
     json_key(json, "services");
     service_report_write(&diagnosis->census, json);
+    json_key(json, "jobs");
+    job_report_write(&diagnosis->jobs, json);
     json_field_text(json, "name", diagnosis->config.node_name);
     json_field_uint(json, "revision", stats.revision + diagnosis->recorded);
 }

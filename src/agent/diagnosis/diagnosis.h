@@ -31,6 +31,7 @@ struct diagnosis {
     uint64_t recorded;            /* the number of history entries ever added */
     struct findings findings;     /* the result of the last evaluation */
     struct service_census census; /* from the same evaluation */
+    struct job_census jobs;
     uint64_t started;             /* on the loop_now clock */
     uint64_t evaluated;           /* its time on the loop_now clock, or 0 */
     struct loop_timer evaluation; /* the next one, unless a client asks first */

@@ -7,6 +7,7 @@ diagnosis_sources = files(
   'finding_changes.c',
   'findings.c',
   'history.c',
+  'job_findings.c',
   'local_findings.c',
   'member_findings.c',
   'network_findings.c',

@@ -84,6 +84,7 @@ static void get_metrics(struct http_api *api, struct http_exchange *exchange, st
     (void)query;
     api->config.metric_sources(api->config.context, &sources);
     sources.census = &api->config.diagnosis->census;
+    sources.jobs = &api->config.diagnosis->jobs;
     sources.finding_counts = findings->counts;
     metric_page_write(&sources, &page);
     respond_buffer(exchange, METRIC_PAGE_TYPE, &page);

@@ -1,4 +1,5 @@
 metrics_sources = files(
+  'job_census.c',
   'member_history.c',
   'metric_lines.c',
   'metric_page.c',

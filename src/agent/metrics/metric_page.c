@@ -199,7 +199,7 @@ static void write_maintenance(struct page *page, const struct local_services *lo
     }
 }
 
-/* --- the services of the cluster --- */
+/* --- the services and jobs of the cluster --- */
 
 static void write_service_gauge(struct page *page, const struct service_census *census,
                                 const char *name, const char *help, bool only_healthy)
@@ -221,6 +221,29 @@ static void write_services(struct page *page, const struct service_census *censu
                         false);
     write_service_gauge(page, census, "serf_service_healthy_instances",
                         "Healthy instances of each service in the cluster.", true);
+}
+
+/* The label is not "job", which Prometheus sets to the name of the scrape. */
+static void write_job_gauge(struct page *page, const struct job_census *census, const char *name,
+                            const char *help, bool of_problem)
+{
+    for (size_t i = 0; census && i < census->job_count && i < JOBS_REPORTED_MAX; i++) {
+        const struct job_count *job = &census->jobs[i];
+        write_metadata(page, name, help, "gauge");
+        buffer_printf(page->out, "%s{name=", name);
+        write_label(page->out, job->name);
+        buffer_printf(page->out, "} %" PRIu32 "\n",
+                      of_problem ? job_has_problem(job) : job->runners);
+    }
+}
+
+static void write_jobs(struct page *page, const struct job_census *census)
+{
+    write_job_gauge(page, census, "serf_job_runners",
+                    "Live members that have claimed each job; 2 during a handover.", false);
+    write_job_gauge(page, census, "serf_job_failing",
+                    "1 while this job keeps failing on a member, or has had no runner for 30 s.",
+                    true);
 }
 
 /* --- keys and members --- */
@@ -424,6 +447,7 @@ void metric_page_write(const struct metric_sources *sources, struct buffer *out)
     write_check_failures(&page, &sources->services);
     write_maintenance(&page, &sources->services);
     write_services(&page, sources->census);
+    write_jobs(&page, sources->jobs);
     write_unsaved_files(&page, &sources->unsaved);
     write_findings(&page, sources);
     write_process(&page);

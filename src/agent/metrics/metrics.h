@@ -8,6 +8,7 @@
 
 #include "dns_message.h"
 #include "check_status.h"
+#include "job_census.h"
 #include "member_history.h"
 #include "node.h"
 #include "serf_metrics.h"
@@ -65,6 +66,7 @@ struct metric_sources {
     const struct serf *peers;            /* source of the per-peer series; NULL to omit them */
     struct unsaved_files unsaved;        /* Prometheus only */
     const struct service_census *census; /* NULL to omit the services of the cluster */
+    const struct job_census *jobs;       /* NULL to omit its jobs */
     const uint32_t *finding_counts;      /* by enum finding_kind; NULL to omit them */
 };
 

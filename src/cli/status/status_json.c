@@ -136,6 +136,8 @@ void status_write_json(const struct status_report *report, const struct status_c
     write_next_steps(&json, report, context);
     json_key(&json, "services");
     json_write_tree(&json, report->services, JSON_KEYS_AS_PARSED);
+    json_key(&json, "jobs");
+    json_write_tree(&json, report->jobs, JSON_KEYS_AS_PARSED);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
 }

@@ -57,6 +57,7 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
     json_t *root = json_tree_parse(response.report, NULL);
     report->findings = json_incref(json_object_get(root, "findings"));
     report->services = json_incref(json_object_get(root, "services"));
+    report->jobs = json_incref(json_object_get(root, "jobs"));
     json_decref(root);
     return report->findings || buffer_refuse(error, "malformed response");
 }
@@ -92,6 +93,7 @@ void status_report_fini(struct status_report *report)
     buffer_fini(&report->stats);
     json_decref(report->findings);
     json_decref(report->services);
+    json_decref(report->jobs);
 }
 
 bool status_keys_fetch(struct status_keys *keys, struct rpc_client *client, struct buffer *error)

@@ -29,6 +29,7 @@ struct status_report {
     bool is_cserf;                         /* the agent is cserf and reports every field */
     json_t *findings; /* owned array, most urgent first; NULL if the agent reports none */
     json_t *services; /* owned array, the worst first; NULL before cserf 0.4 */
+    json_t *jobs;     /* the same */
 };
 
 /* The result of listing the keys of all members. It is valid until the client's next call. */

@@ -198,17 +198,35 @@ static void write_service(const json_t *service, struct styled_text *text)
     styled_end_line(text);
 }
 
-static void write_services(const struct status_report *report, struct styled_text *text)
+static void write_job(const json_t *job, struct styled_text *text)
 {
-    const json_t *service;
+    struct span state = span_text(json_string_value(json_object_get(job, "state")));
+    struct span detail = span_text(json_string_value(json_object_get(job, "detail")));
+    enum text_style style = span_equal_text(state, "running")    ? STYLE_GOOD
+                            : span_equal_text(state, "degraded") ? STYLE_WARNING
+                                                                 : STYLE_BAD;
+    styled_column(text, 2);
+    styled_put(text, STYLE_PLAIN, span_text(json_string_value(json_object_get(job, "name"))));
+    styled_column(text, ADDRESS_COLUMN);
+    styled_put(text, style, span_text(json_string_value(json_object_get(job, "summary"))));
+    styled_put(text, STYLE_PLAIN, span_text(detail.size > 0 ? "; " : ""));
+    styled_put(text, STYLE_PLAIN, detail);
+    styled_end_line(text);
+}
+
+static void write_section(const char *title, const json_t *items,
+                          void (*write_item)(const json_t *, struct styled_text *),
+                          struct styled_text *text)
+{
+    const json_t *item;
     size_t i;
-    if (json_array_size(report->services) == 0)
+    if (json_array_size(items) == 0)
         return;
     styled_end_line(text);
-    styled_put(text, STYLE_TITLE, span_text("Services"));
+    styled_put(text, STYLE_TITLE, span_text(title));
     styled_end_line(text);
-    json_array_foreach (report->services, i, service)
-        write_service(service, text);
+    json_array_foreach (items, i, item)
+        write_item(item, text);
 }
 
 struct steps {
@@ -233,7 +251,8 @@ void status_write_problems(const struct status_report *report, const struct stat
                            struct styled_text *text)
 {
     struct steps steps = {.text = text};
-    write_services(report, text);
+    write_section("Services", report->services, write_service, text);
+    write_section("Jobs", report->jobs, write_job, text);
     write_list(report, context->now, "Failed members", status_has_failed, text);
     write_list(report, context->now, "Flapping members", status_is_flapping, text);
     status_next_steps(report, context, write_step, &steps);

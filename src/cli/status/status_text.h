@@ -12,7 +12,7 @@ const char *status_age(uint64_t since, uint64_t now, char text[AGE_SIZE]);
 /* Writes one line each for the agent, the member counts, health, encryption and state files. */
 void status_write_summary(const struct status_report *report, const struct status_context *context,
                           struct styled_text *text);
-/* Writes the lists of services and of failed and flapping members, and the next steps. */
+/* Writes the lists of services, jobs, and failed and flapping members, and the next steps. */
 void status_write_problems(const struct status_report *report, const struct status_context *context,
                            struct styled_text *text);
 

@@ -15,7 +15,7 @@ const VERBS = {"member-join": "joined", "member-return": "returned", "member-lea
 const members = new Map();  // name -> entry of v1/members
 const places = new Map();   // name -> entry of v1/coordinates
 let history = [], began;    // entries of v1/history, oldest first, and its start time
-let self = "", stats = null, findings = [], services = [], revision = "";
+let self = "", stats = null, findings = [], services = [], jobs = [], revision = "";
 let lastResponse = 0, problem = "";  // when the findings last arrived, and why they did not since
 let status = "", terms = [], shown = ROWS, sort = "status", backwards = false, chosen = "";
 
@@ -367,7 +367,7 @@ function drawFacts() {
   update($("facts"), pairs(Object.entries(facts)));
 }
 
-// --- services ---
+// --- services and jobs ---
 
 const CARDS = {down: "failed", degraded: "unhealthy", maintenance: "maintenance", healthy: "alive"};
 
@@ -378,6 +378,16 @@ function drawServices() {
     data(filterButton(`svc:${name}=*`, "card", mark(CARDS[state], make("b", "name", name)),
       make("span", "", instances ? `${number(healthy)} of ${number(instances)} healthy` : detail),
       make("span", "quiet", instances ? detail : "")), {card: CARDS[state]})));
+}
+
+const JOB_CARDS = {"no-runner": "failed", failing: "failed", degraded: "unhealthy", running: "alive"};
+
+function drawJobs() {
+  $("jobs").hidden = jobs.length === 0;
+  setText($("jobs-note"), jobs.length > SERVICES ? `${SERVICES} of ${number(jobs.length)}, the least healthy first` : "");
+  update($("job-list"), jobs.slice(0, SERVICES).map(({name, state, summary, detail}) =>
+    data(filterButton(`job:${name}=*`, "card", mark(JOB_CARDS[state], make("b", "name", name)),
+      make("span", "", summary), make("span", "quiet", detail)), {card: JOB_CARDS[state]})));
 }
 
 // --- history ---
@@ -850,7 +860,7 @@ function draw() {
   if (members.size === 0) return;
   setText($("self"), clean(self));
   const tags = dividingTags();
-  for (const part of [drawCounts, drawAdvice, drawServices, drawOverview, drawTags, drawList, drawChanges, drawFacts, drawStrip])
+  for (const part of [drawCounts, drawAdvice, drawServices, drawJobs, drawOverview, drawTags, drawList, drawChanges, drawFacts, drawStrip])
     part(tags);
 }
 
@@ -878,7 +888,7 @@ async function readFindings() {
   try {
     const answer = await fetchJson("v1/findings"), latest = `${answer.since} ${answer.revision}`;
     if (latest !== revision) await readMembers();
-    [findings, services, revision, self] = [answer.findings, answer.services || [], latest, answer.name];
+    [findings, services, jobs, revision, self] = [answer.findings, answer.services || [], answer.jobs || [], latest, answer.name];
     [lastResponse, problem] = [Date.now(), ""];
   } catch (error) {
     revision = "";

@@ -1,0 +1,115 @@
+/* Tests the job census, and the finding and the report that follow from it, against a fake core. */
+#include "support.h"
+
+#include "job_findings.h"
+
+enum { MEMBERS_MAX = 3 };
+
+static struct member_view members[MEMBERS_MAX];
+static struct buffer metas[MEMBERS_MAX];
+static uint64_t now = NANOSECONDS_PER_S;
+static struct job_census census;
+
+bool serf_next_member(const struct serf *serf, uint32_t *position, struct member_view *member)
+{
+    (void)serf;
+    if (*position >= MEMBERS_MAX || members[*position].status == STATUS_NONE)
+        return false;
+    *member = members[(*position)++];
+    return true;
+}
+
+int64_t unix_time_of(uint64_t time)
+{
+    return (int64_t)(time / NANOSECONDS_PER_S);
+}
+
+/* Sets a member that has the tag job:x. One whose value says "drained" is in maintenance. */
+static void set(char name, enum member_status status, const char *value)
+{
+    struct buffer *meta = &metas[name - 'a'];
+    bool drained = strstr(value, "drained") != NULL;
+    buffer_fini(meta);
+    buffer_init(meta, META_SIZE_MAX);
+    buffer_append_u8(meta, TAGS_MAGIC);
+    msgpack_write_map(meta, 2);
+    msgpack_write_string_text(meta, "job:x");
+    msgpack_write_string_text(meta, value);
+    msgpack_write_string_text(meta, drained ? "serf:maint" : "job:not-a-job");
+    msgpack_write_string_text(meta, "on");
+    members[name - 'a'] = (struct member_view){
+        .name = span_make(&"abc"[name - 'a'], 1), .status = status, .meta = buffer_span(meta)};
+}
+
+/* Lets time pass, and compares the finding, which begins with "!" if it is urgent. */
+static void expect_after(uint32_t seconds, const char *expected)
+{
+    SCOPED(findings_fini) struct findings findings = {0};
+    BUFFER(text, 4096);
+    now += seconds * NANOSECONDS_PER_S;
+    assert_true(job_census_take(&census, NULL, now));
+    find_job_problems(&(struct diagnose_input){.jobs = &census}, &findings);
+    for (size_t i = 0; i < findings.count; i++)
+        buffer_printf(&text, "%s%s", findings.items[i].urgent ? "!" : "", findings.items[i].what);
+    assert_string_equal(buffer_text(&text), expected);
+}
+
+static void expect_in_report(const char *expected)
+{
+    BUFFER(out, 4096);
+    struct json_writer json = json_writer_make(&out, JSON_STYLE_COMPACT);
+    job_report_write(&census, &json);
+    assert_contains(buffer_text(&out), expected);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    job_census_fini(&census);
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        buffer_fini(&metas[i]);
+        members[i].status = STATUS_NONE;
+    }
+    return 0;
+}
+
+TEST_F(a_failing_job_is_urgent_unless_it_runs_elsewhere, NULL, tear_down)
+{
+    set('a', STATUS_ALIVE, "running:5:failing");
+    expect_after(0, "!Job x keeps failing on a");
+    expect_in_report("\"state\":\"failing\",\"runners\":[\"a\"]");
+    set('a', STATUS_ALIVE, "failing:5");
+    set('b', STATUS_ALIVE, "running:5");
+    expect_after(0, "Job x keeps failing on a");
+    expect_in_report("\"summary\":\"running on b\",\"detail\":\"failing on a\"");
+    set('a', STATUS_FAILED, "failing:5");
+    expect_after(100, "");
+    assert_int_equal(census.job_count, 1);
+}
+
+TEST_F(a_job_without_a_runner_is_reported_after_30_seconds, NULL, tear_down)
+{
+    set('a', STATUS_FAILED, "running:5");
+    set('b', STATUS_ALIVE, "standby:5");
+    expect_after(0, "");
+    expect_in_report("\"state\":\"no-runner\",\"runners\":[]");
+    expect_after(29, "");
+    expect_after(1, "!Job x has no runner: 1 candidate is waiting");
+    set('b', STATUS_LEFT, "standby:5");
+    expect_after(1, "!Job x has no runner: all candidates have failed or left");
+    set('b', STATUS_ALIVE, "running:5");
+    expect_after(1, "");
+    set('b', STATUS_ALIVE, "stopped");
+    expect_after(1, "");
+}
+
+TEST_F(a_job_that_was_stopped_on_purpose_is_not_reported, NULL, tear_down)
+{
+    set('a', STATUS_ALIVE, "drained:5");
+    expect_after(0, "");
+    expect_after(100, "");
+    set('a', STATUS_LEFT, "running:5:drained");
+    set('b', STATUS_LEFT, "stopped");
+    expect_after(100, "");
+    assert_int_equal(census.job_count, 0);
+}
