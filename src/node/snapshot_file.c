@@ -14,6 +14,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -371,6 +372,18 @@ static void log_restore(struct snapshot_file *file, const struct snapshot *snaps
         log_error(file, "Unrecognized snapshot lines: ", buffer_text(&text));
 }
 
+/* Returns the nanoseconds since the file was last written, or 0 if that lies in the future. */
+static uint64_t file_age(const struct stat *status)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    int64_t seconds = (int64_t)now.tv_sec - (int64_t)status->st_mtim.tv_sec;
+    if (seconds < 0 || seconds > INT32_MAX)
+        return 0;
+    int64_t age = seconds * (int64_t)NANOSECONDS_PER_S + now.tv_nsec - status->st_mtim.tv_nsec;
+    return age > 0 ? (uint64_t)age : 0;
+}
+
 /* Reads the file. A torn last line is truncated, or the next append would be joined to it. */
 static bool load(struct disk *disk, bool rejoin, struct snapshot *snapshot, struct buffer *error)
 {
@@ -385,8 +398,8 @@ static bool load(struct disk *disk, bool rejoin, struct snapshot *snapshot, stru
         ftruncate(disk->descriptor, (off_t)snapshot->complete_bytes) != 0)
         return buffer_refuse(error, "truncate %s: %s", disk->path, system_error_text(errno));
     snapshot->ended_by = dated ? (uint64_t)status.st_mtime + touch_interval / NANOSECONDS_PER_S : 0;
+    snapshot->age = dated ? file_age(&status) : 0;
     disk->at_path = is_in_place(disk);
-    futimens(disk->descriptor, NULL);
     return true;
 }
 

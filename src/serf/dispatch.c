@@ -43,6 +43,7 @@ static void receive_join(struct serf *serf, struct span message)
         return;
     }
     serf_log(serf, LOG_LEVEL_DEBUG, "serf: messageJoinType: %.*s", SPAN_PRINT(intent.node));
+    event_exchange_follow_skip(serf, intent.skipped_to);
     if (intents_handle_join(serf, &intent, false))
         queue_message(serf, &serf->queues.intents, message, false);
 }

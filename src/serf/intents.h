@@ -31,6 +31,9 @@ bool intents_handle_leave(struct serf *serf, const struct leave_intent *intent);
 /* Gossips a new join intent for the local member. The encoded message stays in serf->scratch. */
 void intents_broadcast_join(struct serf *serf);
 
+/* Likewise, and also sends it directly to each live member. */
+void intents_send_join_to_all(struct serf *serf);
+
 /* Announces a restart if the first state from another member, which lists the local name with the
  * time `listed_ltime`, must have it from a previous instance. */
 void intents_check_restart(struct serf *serf, uint64_t listed_ltime);

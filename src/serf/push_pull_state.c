@@ -297,7 +297,9 @@ void push_pull_state_merge(struct serf *serf, struct span bytes, uint32_t stream
         lamport_witness(&serf->clocks.member, state.ltime - 1);
     if (state.query_ltime > 0)
         lamport_witness(&serf->clocks.query, state.query_ltime - 1);
-    event_exchange_meet(serf, &state, reply);
+    /* The others must not go on using times that this member now considers past. */
+    if (event_exchange_meet(serf, &state, reply) && serf->state == SERF_ALIVE)
+        intents_send_join_to_all(serf);
     failed_members_merge(serf, state.failed);
     if (state.time > 0 && state.time <= UINT32_MAX && serf->config.time_of_day > 0)
         record_peer_clock(serf, from, state.time, prompt);

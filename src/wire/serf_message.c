@@ -20,6 +20,7 @@ static const struct msgpack_field join_intent_fields[] = {
     {MSGPACK_NAME("LTime"), FIELD_U64, offsetof(struct join_intent, ltime), 0, false},
     {MSGPACK_NAME("Node"), FIELD_STRING, offsetof(struct join_intent, node), 1, false},
     {MSGPACK_NAME("Restart"), FIELD_U64, offsetof(struct join_intent, restart), 2, true},
+    {MSGPACK_NAME("Skipped"), FIELD_U64, offsetof(struct join_intent, skipped_to), 3, true},
 };
 const struct msgpack_structure join_intent_structure = STRUCTURE(join_intent_fields);
 

@@ -29,7 +29,8 @@ struct leave_intent {
 struct join_intent {
     uint64_t ltime;
     struct span node;
-    uint64_t restart; /* cserf only: identifies a recent restart of the member, or is 0 */
+    uint64_t restart;    /* cserf only: identifies a recent restart of the member, or is 0 */
+    uint64_t skipped_to; /* cserf only: as in event_summary */
 };
 
 struct user_event_message {

@@ -5,6 +5,7 @@
 
 #include "unit_test.h"
 
+#include "serf_message.h"
 #include "virtual_network.h"
 
 #include <stdio.h>
@@ -69,6 +70,21 @@ static inline void send_many(struct network *network, struct host *host, const c
         network_run(network, 2 * NANOSECONDS_PER_MS);
     }
     network_run(network, SECONDS(1));
+}
+
+static inline void deploy(struct network *network, struct host *host, const char *version)
+{
+    send_as(network, host, "deploy", version, true);
+    network_run(network, SECONDS(2));
+}
+
+static inline void host_hears(struct network *network, struct host *host,
+                              const struct user_event_message *event)
+{
+    BUFFER(datagram, 128);
+    buffer_append_u8(&datagram, MESSAGE_USER);
+    serf_message_write(&datagram, SERF_USER_EVENT, &user_event_structure, event);
+    host_deliver(network, host, buffer_span(&datagram));
 }
 
 /* Counts the deliveries to all instances of the host whose name and payload start with `text`. */

@@ -5,6 +5,7 @@ foreach name : [
     'test_counting',
     'test_direct_queries',
     'test_event_delivery',
+    'test_event_age',
     'test_event_cutoff',
     'test_event_guarantee',
     'test_event_receipts',

@@ -246,14 +246,20 @@ TEST(newcomers_that_met_each_other_first_do_not_make_the_cluster_foreign)
 TEST(late_deploy_is_superseded_even_across_a_restart)
 {
     for (int restarts = 0; restarts < 3; restarts++) {
-        struct network *network = cluster(1, NULL);
+        struct network *network = cluster(2, NULL);
         struct host *host = &network->hosts[0];
+        partition(network, 1);
         host_hears_event(network, host, 5, "deploy", span_text("v2"));
         network_run(network, SECONDS(2));
         if (restarts > 0)
             restart(network, host, restarts == 2);
         host_hears_event(network, host, 5, "deploy", span_text("concurrent"));
-        host_hears_event(network, host, 4, "deploy", span_text("v1"));
+        const struct user_event_message late = {.ltime = 4,
+                                                .name = span_text("deploy"),
+                                                .payload = span_text("v1"),
+                                                .coalesce = true,
+                                                .age = SECONDS(6) / NANOSECONDS_PER_US};
+        host_hears(network, host, &late);
         host_hears_event(network, host, 3, "other", span_text(""));
         network_run(network, SECONDS(2));
         assert_int_equal(runs(host, "deploy v1"), 0);

@@ -1,7 +1,6 @@
 /* Tests that two sends are two events, even if they have the same name, payload and Lamport time. */
 #include "event_cluster.h"
 
-#include "serf_message.h"
 #include "swim_metrics.h"
 
 static void assert_all_ran(struct network *network, uint32_t times)
@@ -17,10 +16,7 @@ static void hear_without_nonce(struct network *network, struct host *host)
 {
     const struct user_event_message event = {
         .ltime = 1, .name = span_text("invalidate"), .payload = span_text(""), .age = 1};
-    BUFFER(datagram, 128);
-    buffer_append_u8(&datagram, MESSAGE_USER);
-    serf_message_write(&datagram, SERF_USER_EVENT, &user_event_structure, &event);
-    host_deliver(network, host, buffer_span(&datagram));
+    host_hears(network, host, &event);
 }
 
 TEST(identical_events_from_all_members_at_once_all_run)

@@ -334,24 +334,6 @@ TEST(what_a_join_left_out_is_not_told_after_a_restart)
     network_free(network);
 }
 
-/* As it is for the cluster, which has forgotten it. */
-TEST(a_member_that_was_away_for_longer_than_reconnect_timeout_is_a_newcomer)
-{
-    for (int late = 0; late <= 1; late++) {
-        struct network *network = cluster(3);
-        struct host *host = &network->hosts[2];
-        network_kill(network, host);
-        deploy(network, &network->hosts[0]);
-        network_run(network, SECONDS(RECONNECT_S - 60 + 120 * late));
-        start(network, 2);
-        host_retry_join(network, host, "10.0.0.2", 0);
-        assert_true(network_run_until(network, SECONDS(70), network_agrees));
-        network_run(network, SECONDS(10));
-        assert_int_equal(deploys_seen(host), !late);
-        network_free(network);
-    }
-}
-
 /* The policy's join, which leaves old events out, runs beside the rejoin, and may be first. */
 TEST(a_join_beside_the_rejoin_takes_away_nothing_that_was_missed)
 {

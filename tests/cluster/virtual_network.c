@@ -175,6 +175,7 @@ struct host *network_start(struct network *network, uint32_t number, const char 
         assert(read);
         buffer_truncate(&host->snapshot, snapshot.complete_bytes);
         snapshot.ended_by = host->ended;
+        snapshot.age = host->ended ? network->now - host->killed_at + 1 : 0;
         config.restored = &snapshot;
     }
     host->serf = serf_new(&config, &network->pool, seed, network->now, &error);
@@ -215,6 +216,7 @@ void network_kill(struct network *network, struct host *host)
     host->serf = NULL;
     host->life++;
     host->ended = time_of_day(network);
+    host->killed_at = network->now;
 }
 
 void network_move(struct network *network, struct host *host, const char *address)

@@ -1,8 +1,6 @@
 /* The cutoff for old user events (see event_cutoff.h). */
 #include "event_cutoff.h"
 
-#include "time_units.h"
-
 #include <assert.h>
 
 /* An event looks younger than it is by its time in transit. A join that is backdated leaves this
@@ -12,12 +10,15 @@ static const uint64_t transit_margin = 1 * NANOSECONDS_PER_S;
 enum { ROUNDING_SECONDS = 2 };
 enum { RANDOM_ID_BITS = 31 };
 
-void event_cutoff_init(struct event_cutoff *cutoff, struct clock_reading clock, uint32_t random)
+void event_cutoff_init(struct event_cutoff *cutoff, struct clock_reading clock, uint32_t random,
+                       uint64_t max_age)
 {
     uint64_t id = (uint64_t)(uint32_t)clock.seconds << RANDOM_ID_BITS | random >> 1;
     *cutoff = (struct event_cutoff){.cluster = id | CLUSTER_ID_PROPOSED | 1,
                                     .joined_at = (int64_t)clock.now,
-                                    .met_at = INT64_MIN};
+                                    .met_at = INT64_MIN,
+                                    .max_age = max_age,
+                                    .stopped_at = (int64_t)clock.now};
 }
 
 bool event_cutoff_excludes(const struct event_cutoff *cutoff, const struct user_event *event)
@@ -27,11 +28,31 @@ bool event_cutoff_excludes(const struct event_cutoff *cutoff, const struct user_
            (before_meeting && event->id.ltime < cutoff->met_ltime);
 }
 
+/* A real join sets both times. */
+static bool join_is_assumed(const struct event_cutoff *cutoff)
+{
+    return cutoff->joined && cutoff->met_at == INT64_MIN && cutoff->joined_at != INT64_MIN;
+}
+
+bool event_cutoff_needs_age(const struct event_cutoff *cutoff, const struct user_event *event)
+{
+    return event->sent_at == EVENT_UNDATED && join_is_assumed(cutoff) &&
+           event->id.ltime < cutoff->met_ltime;
+}
+
+bool event_cutoff_has_expired(const struct event_cutoff *cutoff, const struct user_event *event,
+                              uint64_t now)
+{
+    if (event->sent_at == EVENT_UNDATED)
+        return event->id.ltime < cutoff->expired_below;
+    return now - (uint64_t)event->sent_at > cutoff->max_age;
+}
+
 /* --- across restarts --- */
 
 /* Converts a recorded Unix time, erring toward the past. If the wall clock is unknown or has gone
  * back, running an old event is the lesser evil than skipping a new one. */
-static int64_t from_wall_clock(struct clock_reading clock, uint64_t seconds)
+int64_t from_wall_clock(struct clock_reading clock, uint64_t seconds)
 {
     if (seconds == 0 || seconds > clock.seconds || clock.seconds - seconds > INT32_MAX)
         return INT64_MIN;
@@ -39,7 +60,7 @@ static int64_t from_wall_clock(struct clock_reading clock, uint64_t seconds)
            (int64_t)((clock.seconds - seconds + ROUNDING_SECONDS) * NANOSECONDS_PER_S);
 }
 
-static uint64_t to_wall_clock(struct clock_reading clock, int64_t time)
+uint64_t to_wall_clock(struct clock_reading clock, int64_t time)
 {
     if (time == INT64_MIN)
         return 0;
@@ -68,7 +89,37 @@ void event_cutoff_restore(struct event_cutoff *cutoff, const struct snapshot_mem
         cutoff->cluster = membership->cluster;
 }
 
+void event_cutoff_assume_join(struct event_cutoff *cutoff)
+{
+    assert(cutoff->joined && cutoff->met_ltime == 0);
+    cutoff->joined_at = cutoff->stopped_at;
+}
+
 /* --- meeting a cluster --- */
+
+/* The first event clock after a restart bounds the undated events that were sent before it. A peer
+ * that has only just started itself does not know that clock. Returns whether this has settled an
+ * assumed join. */
+static bool bound_undated_events(struct event_cutoff *cutoff, const struct cluster_meeting *meeting)
+{
+    if (meeting->event_ltime <= 1 && meeting->cluster != 0)
+        return false;
+    if (cutoff->long_absence)
+        cutoff->expired_below = meeting->event_ltime;
+    cutoff->long_absence = false;
+    if (!join_is_assumed(cutoff) || cutoff->met_ltime != 0)
+        return false;
+    cutoff->met_ltime = meeting->listed.we_never_joined ? 1 : meeting->event_ltime;
+    return true;
+}
+
+/* Returns whether both sides have had an event clock, and it was not the same one. */
+static bool had_separate_clocks(const struct event_cutoff *cutoff,
+                                const struct cluster_meeting *meeting)
+{
+    return meeting->cluster != 0 && meeting->cluster != cutoff->cluster &&
+           !((meeting->cluster | cutoff->cluster) & CLUSTER_ID_PROPOSED);
+}
 
 static bool is_new_cluster(const struct event_cutoff *cutoff, const struct cluster_meeting *meeting)
 {
@@ -97,6 +148,12 @@ static void join_first_cluster(struct event_cutoff *cutoff, const struct cluster
         cutoff->unsettled_until = meeting->now + meeting->settling_time;
 }
 
+void event_cutoff_note_reuse(struct event_cutoff *cutoff, uint64_t below)
+{
+    if (cutoff->reused_below < below)
+        cutoff->reused_below = below;
+}
+
 enum meeting_result event_cutoff_meet(struct event_cutoff *cutoff,
                                       const struct cluster_meeting *meeting)
 {
@@ -108,6 +165,12 @@ enum meeting_result event_cutoff_meet(struct event_cutoff *cutoff,
     if (result == MET_NEW_CLUSTER && !meeting->replay) {
         cutoff->met_at = (int64_t)meeting->now;
         cutoff->met_ltime = meeting->event_ltime;
+    }
+    if (bound_undated_events(cutoff, meeting) && result == MET_OWN_CLUSTER)
+        result = MET_ASSUMED_CLUSTER;
+    if (had_separate_clocks(cutoff, meeting)) {
+        event_cutoff_note_reuse(cutoff, meeting->own_ltime);
+        event_cutoff_note_reuse(cutoff, meeting->event_ltime);
     }
     cutoff->found_known_peer = false;
     if (meeting->cluster != 0 && meeting->cluster < cutoff->cluster)

@@ -15,6 +15,8 @@ struct event_record event_first_record(const struct serf *serf, enum event_recor
         return record;
     record.value = kind == EVENT_RECORD_DONE ? entry->topic : 0;
     record.nonce = entry->nonce;
+    if (entry->topic != 0 && entry->sent_at != EVENT_UNDATED)
+        record.sent_at = to_wall_clock(read_clocks(serf), entry->sent_at);
     return record;
 }
 
@@ -63,12 +65,35 @@ bool serf_event_handler_has_run(const struct serf *serf, struct event_id event, 
 
 /* --- delivery --- */
 
-/* An undated event has lost its flag on the way. If its name is used for coalescible events, it
- * most likely was one. */
+/* Returns whether an entry with a higher Lamport time is known to be newer than the event.
+ *
+ * Lamport times decide, so that both sides of a partition end up with the same event. But the clock
+ * starts over when all members restart and some have no snapshot. So the send times decide against
+ * an event that only the snapshot remembers, and wherever times are known to have been reused. */
+static bool is_newer(const struct serf *serf, const struct window_entry *entry,
+                     const struct user_event *event)
+{
+    static const int64_t transit_margin = 1 * NANOSECONDS_PER_S;
+    if (!entry->body)
+        return entry->sent_at >= event->sent_at;
+    return entry->ltime >= serf->cutoff.reused_below || event->sent_at == EVENT_UNDATED ||
+           entry->sent_at >= event->sent_at - transit_margin;
+}
+
 bool event_is_superseded(const struct serf *serf, const struct user_event *event)
 {
-    return (event->coalesce || event->sent_at == EVENT_UNDATED) &&
-           event_window_newest(&serf->window, event_topic(event->name)) > event->id.ltime;
+    /* An undated event has lost its flag on the way. If its name is used for coalescible events, it
+     * most likely was one. */
+    if (!event->coalesce && event->sent_at != EVENT_UNDATED)
+        return false;
+    uint64_t topic = event_topic(event->name);
+    for (uint64_t ltime = event_window_newest(&serf->window, topic);
+         ltime > event->id.ltime && ltime >= serf->window.floor; ltime--)
+        for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
+             entry = event_window_next(entry))
+            if (entry->topic == topic && is_newer(serf, entry, event))
+                return true;
+    return false;
 }
 
 void event_supersede(struct serf *serf, struct event_id id)

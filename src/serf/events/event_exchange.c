@@ -124,7 +124,7 @@ static struct ltime_range legacy_times(const struct serf *serf)
     uint64_t from = clock > SERF_EVENT_TIMES ? clock - SERF_EVENT_TIMES : 0;
     for (uint64_t ltime = serf->window.floor; overlay_includes_all(serf) && ltime < from; ltime++) {
         const struct window_entry *entry = event_window_first(&serf->window, ltime);
-        if (entry && entry->sent_at != EVENT_UNDATED &&
+        if (entry && entry->body && entry->sent_at != EVENT_UNDATED &&
             entry->sent_at > (int64_t)serf->core.now - legacy_recent_age)
             from = ltime;
     }
@@ -281,34 +281,56 @@ static bool is_from_peer(const struct serf *serf, const struct event_summary *su
     return !is_own && core_other_live_count(&serf->core) > 0;
 }
 
-/* Returns the time up to which the clock skips because of this state. A member that restarts with
- * the snapshot of another cluster, or of this one before it was rebuilt, has a clock that no event
- * of this cluster accounts for. */
-static uint64_t skipped_times(const struct serf *serf, const struct serf_push_pull *state,
-                              const struct event_summary *summary, bool reply)
+/* Returns whether the clock skips because of this state. A member that restarts with the snapshot of
+ * another cluster, or of this one before it was rebuilt, has a clock that no event of this cluster
+ * accounts for. */
+static bool brings_foreign_clock(const struct serf *serf, const struct serf_push_pull *state,
+                                 const struct event_summary *summary)
 {
-    bool is_stranger = summary->cluster != 0 && summary->cluster != serf->cutoff.cluster;
-    if (!reply && is_stranger && serf->exchange.has_met && summary->checksums.size == 0 &&
-        state->event_ltime > serf->clocks.event)
-        return state->event_ltime;
-    return summary->skipped_to;
+    return summary->cluster != 0 && summary->cluster != serf->cutoff.cluster &&
+           serf->exchange.has_met && summary->checksums.size == 0 &&
+           state->event_ltime > serf->clocks.event;
 }
 
-void event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, bool reply)
+static bool skip_times(struct serf *serf, uint64_t to)
+{
+    if (to <= serf->gaps.skipped_to || to > LTIME_MAX)
+        return false;
+    serf->gaps.skipped_to = to;
+    event_gaps_excuse(serf, to);
+    event_cutoff_note_reuse(&serf->cutoff, to);
+    return true;
+}
+
+void event_exchange_follow_skip(struct serf *serf, uint64_t to)
+{
+    if (serf->exchange.has_met && lamport_time_is_plausible(serf, "a join intent", to) &&
+        skip_times(serf, to))
+        event_history_witness(serf, to - 1);
+}
+
+bool event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, bool reply)
 {
     struct event_summary summary;
     serf->exchange.replaying = event_membership_replays(serf);
     if (!read_summary(state, &summary) || !is_from_peer(serf, &summary))
-        return;
-    uint64_t skipped_to = skipped_times(serf, state, &summary, reply);
-    if (skipped_to > serf->gaps.skipped_to && skipped_to <= LTIME_MAX) {
-        serf->gaps.skipped_to = skipped_to;
-        event_gaps_excuse(serf, skipped_to);
-    }
+        return false;
+    bool skips = brings_foreign_clock(serf, state, &summary);
+    skip_times(serf, skips ? state->event_ltime : summary.skipped_to);
     /* The first member of a cluster has nobody to broadcast its past to. */
     if (!reply && !serf->cutoff.joined)
         serf->unsent = (struct unsent_events){0};
     event_membership_meet(serf, state, &summary, reply);
+    return skips;
+}
+
+/* Whether a peer still has an event decides what it supersedes (event_delivery.c). */
+static void relearn_listed(struct serf *serf, const struct user_event *event)
+{
+    const struct window_entry *entry = event_window_find(
+        &serf->window, event_window_identify(&serf->window, event->id, event->nonce));
+    if (entry && !entry->body && entry->topic != 0)
+        user_event_accept(serf, event, EVENT_FROM_STATE);
 }
 
 static void accept_listed(struct serf *serf, const struct user_event *event)
@@ -318,6 +340,14 @@ static void accept_listed(struct serf *serf, const struct user_event *event)
     if (user_event_accept(serf, event, EVENT_FROM_STATE) == EVENT_ACCEPTED &&
         serf->exchange.has_met && event->sent_at != EVENT_UNDATED)
         event_history_rebroadcast(serf, event);
+}
+
+/* An event that is left out of the window can still arrive with its age: by gossip, or from a peer
+ * that sends summaries. */
+static void accept_listed_by_legacy_peer(struct serf *serf, const struct user_event *event)
+{
+    if (serf->exchange.replaying || !event_cutoff_needs_age(&serf->cutoff, event))
+        accept_listed(serf, event);
 }
 
 /* Returns the times that a legacy responder should have got in the request, if it did not. */
@@ -359,7 +389,8 @@ void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state,
     struct ltime_range unsent = is_legacy ? unsent_legacy_times(serf) : (struct ltime_range){0, 0};
     if (state->event_ltime > 0)
         event_history_witness(serf, state->event_ltime - 1);
-    visit_events(serf, state->events, accept_listed);
+    visit_events(serf, state->events, relearn_listed);
+    visit_events(serf, state->events, is_legacy ? accept_listed_by_legacy_peer : accept_listed);
     if (!from_peer)
         return;
     bool some_missed = evicted_events_merge(serf, &summary);

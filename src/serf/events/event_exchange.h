@@ -38,9 +38,13 @@ void event_exchange_write(struct serf *serf, const struct swim_state_request *re
 bool event_exchange_is_well_formed(const struct serf_push_pull *state);
 
 /* The two halves of merging a well-formed state, before and after its members. `reply` is set if
- * this member started the push/pull, on `stream` and with the member at `from`. */
-void event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, bool reply);
+ * this member started the push/pull, on `stream` and with the member at `from`. The first returns
+ * whether the event clock skips ahead, which a join intent should then announce. */
+bool event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, bool reply);
 void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state, bool reply,
                           uint32_t stream, const struct endpoint *from);
+
+/* Takes the `skipped_to` of a join intent (struct event_gaps). */
+void event_exchange_follow_skip(struct serf *serf, uint64_t to);
 
 #endif

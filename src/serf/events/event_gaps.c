@@ -46,6 +46,13 @@ void event_gaps_add_missed(struct serf *serf, uint64_t ltime, uint64_t count)
     gaps->missed += count;
 }
 
+void event_gaps_add_lost(struct serf *serf, uint64_t ltime, uint64_t count)
+{
+    event_gaps_add_missed(serf, ltime, count);
+    serf->gaps.some_lost = true;
+    event_gaps_notice(serf, serf->clocks.event);
+}
+
 void event_gaps_give_up(struct serf *serf, uint64_t to)
 {
     struct event_gaps *gaps = &serf->gaps;
@@ -80,7 +87,7 @@ void event_gaps_give_up_interrupted(struct serf *serf, uint64_t to)
 void event_gaps_excuse(struct serf *serf, uint64_t ltime)
 {
     struct event_gaps *gaps = &serf->gaps;
-    if (gaps->missed > 0 && gaps->last_missed < ltime)
+    if (!gaps->some_lost && gaps->last_missed < ltime)
         gaps->missed = 0;
     if (ltime <= gaps->cursor || ltime > LTIME_MAX)
         return;
@@ -174,6 +181,7 @@ static void report(struct serf *serf)
         return;
     serf->metrics.events_missed += gaps->missed;
     gaps->missed = 0;
+    gaps->some_lost = false;
     record_event_cursor(serf);
 }
 

@@ -22,7 +22,7 @@ struct event_gaps {
     /* Each earlier time has had its event, is not owed to this member, or is counted as missed. */
     uint64_t cursor;
     /* The clock that a member without any event has brought from elsewhere. The times that the
-     * cluster skipped for it are no gap. Summaries spread this to the other members. */
+     * cluster skipped for it are no gap. Summaries and join intents spread this to the other members. */
     uint64_t skipped_to;
 
     /* Fetching the latest gap. */
@@ -38,6 +38,7 @@ struct event_gaps {
 
     /* Missed events that have not been reported yet. */
     uint64_t missed, first_missed, last_missed;
+    bool some_lost; /* event_gaps_add_lost has counted some of them */
 };
 
 /* Continues from the snapshot's cursor. */
@@ -58,6 +59,9 @@ void event_gaps_give_up_interrupted(struct serf *serf, uint64_t to);
 
 /* Adds `count` consecutive times, starting at `ltime`, to the next report. */
 void event_gaps_add_missed(struct serf *serf, uint64_t ltime, uint64_t count);
+
+/* Likewise, for events that are known to have been owed, so that nothing excuses them later. */
+void event_gaps_add_lost(struct serf *serf, uint64_t ltime, uint64_t count);
 
 /* Returns whether some member is unreachable, and may have events that this one lacks. */
 bool event_gaps_member_is_absent(const struct serf *serf);

@@ -86,6 +86,19 @@ void event_history_rebroadcast(struct serf *serf, const struct user_event *event
 
 /* --- the snapshot --- */
 
+/* Gives an entry its nonce, and the latest time at which its event can have been sent. */
+static void restore_entry(const struct serf *serf, struct window_entry *entry,
+                          const struct event_record *record)
+{
+    int64_t earliest = from_wall_clock(read_clocks(serf), record->sent_at);
+    if (record->nonce != 0)
+        entry->nonce = record->nonce;
+    if (entry->sent_at > serf->cutoff.stopped_at)
+        entry->sent_at = serf->cutoff.stopped_at;
+    if (earliest != INT64_MIN && entry->sent_at > earliest + WALL_CLOCK_ERROR_MAX)
+        entry->sent_at = earliest + WALL_CLOCK_ERROR_MAX;
+}
+
 /* Returns false when out of memory. */
 static bool replay_record(struct serf *serf, const struct event_record *record)
 {
@@ -101,8 +114,8 @@ static bool replay_record(struct serf *serf, const struct event_record *record)
     if (!event_window_add_id(&serf->window, id, record->value))
         return false;
     struct window_entry *entry = event_window_find(&serf->window, id);
-    if (entry && record->nonce != 0)
-        entry->nonce = record->nonce;
+    if (entry)
+        restore_entry(serf, entry, record);
     return true;
 }
 

@@ -11,7 +11,7 @@ bool event_membership_replays(const struct serf *serf)
     for (const struct join *join = serf->joins.first; join; join = join->next)
         if (join->replay)
             return true;
-    return !serf->cutoff.joined && serf->retry_join.replay;
+    return !serf->exchange.has_met && serf->retry_join.replay;
 }
 
 /* --- starting --- */
@@ -22,7 +22,7 @@ void event_membership_init(struct serf *serf, const uint8_t *seed)
     static_assert(sizeof key <= RANDOM_SEED_SIZE, "the seed is long enough for a key");
     memcpy(&key, seed, sizeof key);
     uint32_t random = (uint32_t)siphash(&key, member_name(&serf->core.table, serf->core.self));
-    event_cutoff_init(&serf->cutoff, read_clocks(serf), random);
+    event_cutoff_init(&serf->cutoff, read_clocks(serf), random, serf->config.reconnect_timeout);
 }
 
 /* Returns whether the snapshot shows that this member was in a cluster. One that was copied with a
@@ -43,23 +43,22 @@ static bool was_member(const struct serf *serf, const struct snapshot *snapshot)
 
 void event_membership_restore(struct serf *serf, const struct snapshot *restored)
 {
+    struct event_cutoff *cutoff = &serf->cutoff;
+    cutoff->stopped_at -= (int64_t)restored->age;
     if (!was_member(serf, restored)) {
         if (restored->peer_count > 1)
             record_newcomer(serf);
         return;
     }
-    /* The cluster has reaped a member that was away for longer than reconnect_timeout. It returns
-     * as a newcomer, and does not run last week's events. */
-    if (known_peers_timed_out(serf, restored->ended_by)) {
-        serf_log(
-            serf, LOG_LEVEL_INFO,
-            "serf: Offline for longer than reconnect_timeout: missed user events will not run");
-        record_newcomer(serf);
+    event_cutoff_restore(cutoff, &restored->membership, read_clocks(serf));
+    if (restored->membership.cluster != 0) {
+        /* Other agents do not touch an idle snapshot, so its date says nothing about an absence. */
+        cutoff->long_absence = known_peers_timed_out(serf, restored->ended_by);
         return;
     }
-    event_cutoff_restore(&serf->cutoff, &restored->membership, read_clocks(serf));
-    if (restored->membership.cluster == 0)
-        record_membership(serf);
+    if (restored->events_done_below <= 1 && restored->age > 0)
+        event_cutoff_assume_join(cutoff);
+    record_membership(serf);
 }
 
 /* --- meeting a cluster --- */
@@ -79,6 +78,7 @@ static struct listed_members classify_members(const struct serf *serf, struct sp
         uint32_t member = member_table_find(table, name);
         if (member == serf->core.self) {
             listed.lists_us |= ltime > 0;
+            listed.we_never_joined = ltime == 0;
             continue;
         }
         listed.others++;
@@ -101,6 +101,29 @@ static uint64_t waiting_since(const struct serf *serf, const struct event_summar
     return serf->retry_join.phase == RETRY_JOIN_JOINING ? serf->retry_join.started : serf->core.now;
 }
 
+static void skip_undated_events(struct serf *serf, const struct cluster_meeting *meeting)
+{
+    event_gaps_excuse(serf, serf->cutoff.met_ltime);
+    if (meeting->cluster == 0 && serf->cutoff.met_ltime > 1 && !meeting->replay)
+        serf_log(
+            serf, LOG_LEVEL_WARN,
+            "serf: Skipping the user events before Lamport time %llu: neither the snapshot nor "
+            "the peer says which of them were sent after this member joined",
+            (unsigned long long)serf->cutoff.met_ltime);
+}
+
+/* Handles a first state whose event clock is behind what the snapshot calls done, as it is after
+ * the other members have restarted without snapshots. */
+static void meet_restarted_clock(struct serf *serf, const struct cluster_meeting *meeting,
+                                 bool is_known)
+{
+    if (meeting->event_ltime < serf->progress.done_below)
+        event_cutoff_note_reuse(&serf->cutoff, serf->progress.done_below);
+    /* What they have sent since is below the window, where it cannot be deduplicated. */
+    if (is_known && meeting->event_ltime > 1 && meeting->event_ltime <= serf->window.floor)
+        event_gaps_add_lost(serf, 1, meeting->event_ltime - 1);
+}
+
 void event_membership_meet(struct serf *serf, const struct serf_push_pull *state,
                            const struct event_summary *summary, bool reply)
 {
@@ -109,6 +132,7 @@ void event_membership_meet(struct serf *serf, const struct serf_push_pull *state
     struct cluster_meeting meeting = {.now = serf->core.now,
                                       .cluster = summary->cluster,
                                       .event_ltime = state->event_ltime,
+                                      .own_ltime = serf->clocks.event,
                                       .reply = reply,
                                       .replay = event_membership_replays(serf),
                                       .waiting_since = waiting_since(serf, summary, reply),
@@ -120,6 +144,12 @@ void event_membership_meet(struct serf *serf, const struct serf_push_pull *state
     if (result == MET_FIRST_CLUSTER ||
         (result == MET_NEW_CLUSTER && state->event_ltime > serf->clocks.event))
         event_gaps_excuse(serf, state->event_ltime);
+    if (result == MET_ASSUMED_CLUSTER)
+        skip_undated_events(serf, &meeting);
+    if (!serf->exchange.has_met && summary->cluster != before.cluster)
+        meet_restarted_clock(serf, &meeting,
+                             before.joined &&
+                                 (before.found_known_peer || meeting.listed.some_known));
     /* A replay asks for the window, and is not owed what came before. */
     if (result == MET_FIRST_CLUSTER && meeting.replay)
         evicted_events_forget(serf, summary->floor);

@@ -11,8 +11,7 @@ struct serf;
 /* Starts as a newcomer, with a proposed cluster id that is derived from the member's seed. */
 void event_membership_init(struct serf *serf, const uint8_t *seed);
 
-/* Continues the membership of the previous instance, if the snapshot is this member's own and is
- * recent enough. */
+/* Continues the membership of the previous instance, if the snapshot is this member's own. */
 void event_membership_restore(struct serf *serf, const struct snapshot *restored);
 
 /* Takes a state from another member, before anything else in it is merged. `reply` is set if this

@@ -31,8 +31,8 @@ struct window_entry {
     struct window_entry *next; /* in the same slot; owned */
     struct atom *body;         /* the name followed by the payload (reference held), or NULL */
     uint64_t ltime;
-    int64_t sent_at;
-    uint64_t topic; /* event_topic of the name if the event is coalescible, otherwise 0 */
+    int64_t sent_at; /* without a body, only an upper bound */
+    uint64_t topic;  /* event_topic of the name if the event is coalescible, otherwise 0 */
     uint32_t mark;
     uint32_t nonce;
     /* The rest is valid only with a body. */

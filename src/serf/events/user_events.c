@@ -25,15 +25,35 @@ static void hold_or_deliver(struct serf *serf, const struct user_event *event)
 
 /* --- receiving --- */
 
-/* Decides about an event that neither this instance nor the snapshot knows. */
-static void consider(struct serf *serf, const struct user_event *event, enum event_source source)
+/* Delivers an event that is owed to this member, or reports it if it has expired. */
+static void deliver_unless_expired(struct serf *serf, const struct user_event *event, bool replay)
 {
-    if (event->id.ltime < serf->progress.done_below)
-        return;
-    bool replay =
-        source == EVENT_FROM_STATE ? serf->exchange.replaying : event_membership_replays(serf);
-    if (source == EVENT_FRESH || replay || !event_cutoff_excludes(&serf->cutoff, event)) {
+    if (replay || !event_cutoff_has_expired(&serf->cutoff, event, serf->core.now)) {
         hold_or_deliver(serf, event);
+        return;
+    }
+    const struct unfinished_event *unfinished = event_progress_find(&serf->progress, event->id);
+    if (!unfinished || unfinished->state != EVENT_REPORTED)
+        event_gaps_add_lost(serf, event->id.ltime, 1);
+    event_finish(serf, event->id, false);
+}
+
+/* The snapshot may call a time done that the cluster has since used again. */
+static bool is_done(const struct serf *serf, const struct user_event *event)
+{
+    bool is_reuse = event->id.ltime < serf->cutoff.reused_below &&
+                    event->sent_at != EVENT_UNDATED && event->sent_at > serf->cutoff.stopped_at;
+    return event->id.ltime < serf->progress.done_below && !is_reuse;
+}
+
+/* Decides about an event that neither this instance nor the snapshot knows. */
+static void consider(struct serf *serf, const struct user_event *event, enum event_source source,
+                     bool replay)
+{
+    if (is_done(serf, event))
+        return;
+    if (source == EVENT_FRESH || replay || !event_cutoff_excludes(&serf->cutoff, event)) {
+        deliver_unless_expired(serf, event, replay);
         return;
     }
     serf->metrics.history_skips += event->sent_at == EVENT_UNDATED;
@@ -51,10 +71,12 @@ enum event_outcome user_event_accept(struct serf *serf, const struct user_event 
     enum window_result result = event_history_add(serf, event);
     if (result != WINDOW_NEW && result != WINDOW_RELEARNED)
         return EVENT_IGNORED;
+    bool replay =
+        source == EVENT_FROM_STATE ? serf->exchange.replaying : event_membership_replays(serf);
     if (event_progress_is_interrupted(&serf->progress, event->id))
-        hold_or_deliver(serf, event);
+        deliver_unless_expired(serf, event, replay);
     else if (result == WINDOW_NEW)
-        consider(serf, event, source);
+        consider(serf, event, source, replay);
     return result == WINDOW_NEW ? EVENT_ACCEPTED : EVENT_RELEARNED;
 }
 

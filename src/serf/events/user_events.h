@@ -3,7 +3,8 @@
  * Every event takes the same path, whether it is local, broadcast or part of a push/pull:
  *
  * 1. The window (event_window.h) drops it if it has arrived before, and otherwise keeps it.
- * 2. The cutoff (event_cutoff.h) skips it if it was sent before this member joined.
+ * 2. The cutoff (event_cutoff.h) skips it if it was sent before this member joined, and
+ *    counts it as missed if it has expired.
  * 3. A coalescible event is skipped if there is a newer one with its name, and otherwise held
  *    briefly in case one follows (event_coalescing.h).
  * 4. It is delivered, and stays unfinished until its handlers have run (event_delivery.h).

@@ -94,6 +94,7 @@ struct snapshot {
     /* Set by the driver: a Unix time by which the previous instance had stopped, or 0 if
      * unknown. */
     uint64_t ended_by;
+    uint64_t age; /* likewise: nanoseconds since the file was last written, or 0 if unknown */
 };
 
 void snapshot_init(struct snapshot *snapshot, struct intern_pool *pool);

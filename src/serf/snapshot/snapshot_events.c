@@ -77,6 +77,7 @@ static void read_sent(struct snapshot *snapshot, struct span line)
     if (numbers[0] != record->id.ltime || numbers[1] != record->id.mark || numbers[2] > UINT32_MAX)
         return;
     record->nonce = (uint32_t)numbers[2];
+    record->sent_at = numbers[3];
 }
 
 static void read_membership(struct snapshot *snapshot, struct span line)
@@ -191,9 +192,9 @@ void snapshot_write_event(struct buffer *out, const struct event_record *record)
     const uint64_t numbers[] = {record->id.ltime, record->id.mark, record->value};
     bool has_value = record->kind == EVENT_RECORD_HANDLER || record->value != 0;
     write_numbers(out, record_prefixes[record->kind], numbers, has_value ? 3 : 2);
-    const uint64_t sent[] = {record->id.ltime, record->id.mark, record->nonce};
-    if (record->nonce != 0)
-        write_numbers(out, sent_prefix, sent, 3);
+    const uint64_t sent[] = {record->id.ltime, record->id.mark, record->nonce, record->sent_at};
+    if (record->nonce != 0 || record->sent_at != 0)
+        write_numbers(out, sent_prefix, sent, record->sent_at != 0 ? 4 : 3);
 }
 
 void snapshot_write_event_cursor(struct buffer *out, uint64_t cursor)

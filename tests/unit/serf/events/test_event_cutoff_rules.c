@@ -12,7 +12,7 @@ enum { WALL_CLOCK = 1800000000, OWN = 50, OTHER = 60 };
 static struct event_cutoff newcomer(void)
 {
     struct event_cutoff cutoff;
-    event_cutoff_init(&cutoff, (struct clock_reading){SECONDS(100), WALL_CLOCK}, 42);
+    event_cutoff_init(&cutoff, (struct clock_reading){SECONDS(100), WALL_CLOCK}, 42, SECONDS(1000));
     return cutoff;
 }
 
@@ -97,6 +97,81 @@ TEST(any_sign_of_a_common_past_makes_it_the_own_cluster)
         assert_int_equal(meet(&cutoff, meeting), MET_OWN_CLUSTER);
         assert_false(is_old(&cutoff, 19, 250));
     }
+}
+
+TEST(event_expires_by_its_own_age)
+{
+    struct event_cutoff cutoff = member();
+    const struct user_event event = {.sent_at = SECONDS(300)};
+    assert_false(event_cutoff_has_expired(&cutoff, &event, SECONDS(1300)));
+    assert_true(event_cutoff_has_expired(&cutoff, &event, SECONDS(1301)));
+}
+
+TEST(undated_event_has_expired_only_if_it_is_from_a_long_absence)
+{
+    struct event_cutoff cutoff = member();
+    struct user_event event = {.id.ltime = 19, .sent_at = EVENT_UNDATED};
+    assert_false(event_cutoff_has_expired(&cutoff, &event, SECONDS(9000)));
+    cutoff.long_absence = true;
+    meet(&cutoff, reply_at(9000, OWN, 20));
+    meet(&cutoff, reply_at(9001, OWN, 30));
+    assert_true(event_cutoff_has_expired(&cutoff, &event, SECONDS(9002)));
+    event.id.ltime = 20;
+    assert_false(event_cutoff_has_expired(&cutoff, &event, SECONDS(9002)));
+}
+
+/* Returns a member whose previous instance stopped at 90 s, and recorded no membership. */
+static struct event_cutoff migrated(void)
+{
+    struct event_cutoff cutoff = newcomer();
+    event_cutoff_restore(&cutoff, &(struct snapshot_membership){0},
+                         (struct clock_reading){SECONDS(100), WALL_CLOCK});
+    cutoff.stopped_at = SECONDS(90);
+    event_cutoff_assume_join(&cutoff);
+    return cutoff;
+}
+
+static struct cluster_meeting known_peer(uint64_t cluster, uint64_t event_ltime)
+{
+    struct cluster_meeting meeting = reply_at(101, cluster, event_ltime);
+    meeting.listed.some_known = true;
+    return meeting;
+}
+
+TEST(assumed_join_admits_dated_events_since_the_stop_and_undated_ones_since_the_first_clock)
+{
+    struct event_cutoff cutoff = migrated();
+    assert_int_equal(meet(&cutoff, known_peer(CLUSTER_ID_PROPOSED | 1, 1)), MET_OWN_CLUSTER);
+    assert_int_equal(meet(&cutoff, known_peer(0, 5)), MET_ASSUMED_CLUSTER);
+    assert_int_equal(meet(&cutoff, known_peer(0, 9)), MET_OWN_CLUSTER);
+    assert_true(is_old(&cutoff, 3, 89));
+    assert_false(is_old(&cutoff, 4, 91));
+    assert_true(is_old(&cutoff, 4, EVENT_UNDATED));
+    assert_false(is_old(&cutoff, 5, EVENT_UNDATED));
+    const struct user_event undated = {.id.ltime = 4, .sent_at = EVENT_UNDATED};
+    const struct event_cutoff joined = member();
+    assert_true(event_cutoff_needs_age(&cutoff, &undated));
+    assert_false(event_cutoff_needs_age(&joined, &undated));
+}
+
+TEST(first_member_of_a_cluster_has_no_undated_past)
+{
+    struct event_cutoff cutoff = migrated();
+    struct cluster_meeting meeting = known_peer(0, 5);
+    meeting.listed.we_never_joined = true;
+    meet(&cutoff, meeting);
+    assert_false(is_old(&cutoff, 1, EVENT_UNDATED));
+}
+
+TEST(times_count_as_reused_only_between_two_established_clusters)
+{
+    struct event_cutoff cutoff = member();
+    meet(&cutoff, known_peer(OWN, 20));
+    meet(&cutoff, known_peer(0, 20));
+    meet(&cutoff, known_peer(CLUSTER_ID_PROPOSED | 1, 20));
+    assert_int_equal(cutoff.reused_below, 0);
+    meet(&cutoff, known_peer(OTHER, 20));
+    assert_int_equal(cutoff.reused_below, 20);
 }
 
 TEST(lowest_cluster_id_wins_and_a_proposed_one_loses_to_any_other)
