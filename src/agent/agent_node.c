@@ -94,6 +94,8 @@ static void on_event(void *context, const struct effect *event)
     }
     api_server_send(agent->api, event);
     switch (event->kind) {
+    case EFFECT_USER_EVENT_ARRIVED:
+        return;
     case EFFECT_MEMBER_RESTART:
         diagnosis_record_event(&agent->diagnosis, event);
         return;

@@ -4,6 +4,7 @@ import base64
 import hashlib
 import json
 import re
+import signal
 import socket
 import subprocess
 import unittest.mock
@@ -15,6 +16,7 @@ import http_api
 import protocol
 from agents import OURS, REPOSITORY, TIMEOUT_S, next_host, wait_until
 from http_api import OPENAPI, Api
+from rpc import RpcClient
 
 # A query with this timeout fails the test unless it ends early.
 LONG = "timeout=30m"
@@ -191,6 +193,73 @@ def test_every_event_reaches_the_watchers_of_all_members(cluster, agent, api):
         assert {record["name"] for record in records} == {"drop it"}
         assert sorted(base64.b64decode(record["payload_base64"]) if "payload_base64" in record
                       else record["payload"].encode() for record in records) == sorted(payloads)
+
+
+def test_a_watcher_gets_the_events_that_coalescing_keeps_from_handlers(cluster, agent, api, tmp_path):
+    b = join(cluster, agent, "b", f"-event-handler=user:invalidate=cat >> {tmp_path}/ran")
+    watcher = open_watch(Api(b))
+    keys = [f"user:{number}" for number in range(5)]
+    with RpcClient(agent) as client:
+        for key in keys:
+            client.call("event", {"Name": "invalidate", "Payload": key.encode(), "Coalesce": True})
+    wait_until(lambda: (tmp_path / "ran").exists() and keys[-1] in (tmp_path / "ran").read_text(), 10, "the handler has run")
+    api.ok("POST", "/v1/event/end", "end")
+    assert sorted(iter(lambda: watcher.next("user")["payload"], "end")) == keys
+    assert (tmp_path / "ran").read_text().split() != keys
+
+
+def test_a_watcher_gets_an_event_that_was_superseded_while_its_agent_was_away(cluster, agent, tmp_path):
+    snapshot = f"-snapshot={tmp_path}/snapshot"
+    away = join(cluster, agent, "b", snapshot)
+    away.interrupt()
+    cluster.wait_left(away)
+    for key in "123":
+        agent.cli("event", "invalidate", key)
+    back = cluster.agent(OURS, "b", snapshot, host=away.host, profile="local")
+    watcher = open_watch(Api(back))
+    back.join(agent)
+    assert {watcher.next("user")["payload"] for _ in range(3)} == set("123")
+
+
+def resets_until_now(api, watcher):
+    api.ok("POST", "/v1/event/now")
+    return list(iter(lambda: watcher.next("reset", "user").get("reason"), None))
+
+
+def test_a_watcher_is_reset_after_a_pause_in_which_its_member_was_declared_failed(cluster, agent, api):
+    b = join(cluster, agent, "b")
+    watcher = open_watch(api)
+    agent.process.send_signal(signal.SIGSTOP)
+    wait_until(lambda: b.statuses()["a"] == "failed", 30, "b declares a failed")
+    agent.process.send_signal(signal.SIGCONT)
+    assert watcher.next("reset")["reason"] == "dropped"
+
+
+def test_a_watcher_is_reset_once_for_each_death_of_its_member_but_not_for_a_suspicion(cluster, agent, api):
+    join(cluster, agent, "b")
+    watcher = open_watch(api)
+    for state, incarnation, resets in ((protocol.STATE_SUSPECT, 10, []), (protocol.STATE_DEAD, 10, ["dropped"]),
+                                       (protocol.STATE_DEAD, 10, []), (protocol.STATE_LEFT, 20, ["dropped"])):
+        protocol.exchange(agent, protocol.push_pull([protocol.node_state("a", agent.host, incarnation, state)]))
+        api.ok("GET", "/v1/members")  # ends the turn of the loop
+        assert resets_until_now(api, watcher) == resets, (state, incarnation)
+
+
+def test_a_watcher_is_reset_when_its_member_was_forced_to_leave(cluster, agent, api):
+    b = join(cluster, agent, "b")
+    watcher = open_watch(api)
+    b.cli("force-leave", "a")
+    assert watcher.next("reset")["reason"] == "dropped"
+
+
+def test_a_watcher_is_reset_when_its_agent_joins_another_cluster_whose_events_it_skips(cluster, agent, api):
+    join(cluster, agent, "b")
+    other = cluster.agent(OURS, "c", profile="local")
+    cluster.agent(OURS, "d", join=[other], profile="local")
+    watcher = open_watch(api)
+    other.cli("event", "-wait=10s", "invalidate", "key")
+    agent.join(other)
+    assert watcher.next("reset", "user") == {"event": "reset", "reason": "joined"}
 
 
 def test_a_watcher_resumes_where_it_stopped(api):

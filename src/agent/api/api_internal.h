@@ -57,6 +57,13 @@ struct api_client {
     struct api_tag_change *tag_change;
 };
 
+/* The state of the core whose changes call for a reset. */
+struct api_continuity {
+    bool has_met_cluster;   /* there has been another live member */
+    uint64_t history_skips; /* see serf_metrics.h */
+    uint64_t drops;         /* how often other members have dropped this one */
+};
+
 struct api_server {
     struct api_server_config config;
     char *auth_key;               /* owned */
@@ -78,8 +85,8 @@ struct api_server {
 
     struct api_watcher *watchers;
     uint32_t watcher_count;
-    bool recording;       /* there has been a watcher, which may want to resume */
-    bool has_met_cluster; /* there has been another live member; kept only while recording */
+    bool recording;                   /* there has been a watcher, which may want to resume */
+    struct api_continuity continuity; /* as far as the backlog has resets for it */
     struct event_backlog backlog;
     struct change_cursor changes; /* how far the queries have seen the member list */
     struct loop_task refresh;
@@ -148,7 +155,7 @@ void api_watcher_free(struct api_watcher *watcher);
 /* Sends what the watcher has not seen yet, for as long as it keeps up. */
 void api_watcher_catch_up(struct api_watcher *watcher);
 void api_watcher_send_heartbeat(struct api_watcher *watcher);
-/* Adds a user event, a query or EFFECT_EVENTS_MISSED to the backlog. */
+/* Adds EFFECT_USER_EVENT_ARRIVED, _EVENTS_MISSED or _QUERY to the backlog. */
 void api_watch_record(struct api_server *server, const struct effect *event);
 /* Brings all watchers up to date. */
 void api_watch_refresh(struct api_server *server);

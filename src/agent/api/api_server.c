@@ -121,7 +121,7 @@ void api_server_send(struct api_server *server, const struct effect *event)
     if (!server)
         return;
     switch (event->kind) {
-    case EFFECT_USER_EVENT:
+    case EFFECT_USER_EVENT_ARRIVED:
     case EFFECT_EVENTS_MISSED:
     case EFFECT_QUERY:
         if (server->recording) {

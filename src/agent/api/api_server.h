@@ -44,8 +44,9 @@ void api_server_free(struct api_server *server);
 /* Returns the callbacks through which the RPC server hands over connections. */
 struct rpc_http_handler api_server_handler(struct api_server *server);
 
-/* Delivers an effect of the core: a user event, a query or EFFECT_EVENTS_MISSED to the watchers, or
- * a reply to the client that started the query. Other effects are ignored. Accepts a NULL server. */
+/* Delivers an effect of the core: EFFECT_USER_EVENT_ARRIVED, _EVENTS_MISSED or _QUERY to the
+ * watchers, or a reply to the client that started the query. Other effects are ignored. Accepts a
+ * NULL server. */
 void api_server_send(struct api_server *server, const struct effect *event);
 
 /* Reports that the member list may have changed. The server looks at the end of the loop turn, and

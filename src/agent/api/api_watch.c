@@ -7,7 +7,7 @@
  *   be missed, and a new connection simply starts with the whole list.
  * - User events and queries are a sequence, kept in the backlog. The ID of a record is the position
  *   after it, which the client returns in Last-Event-ID. Whenever the sequence has a gap, the client
- *   gets a "reset" in its place.
+ *   gets a "reset" in its place. User events enter it on arrival, so coalescing drops none.
  *
  * The `id:` line follows the `data:` line. A client that reads line by line can then never resume
  * after a record that it has not received. */
@@ -16,6 +16,7 @@
 #include "list.h"
 #include "member_lists.h"
 #include "peer_selection.h"
+#include "serf_metrics.h"
 
 #include <stdlib.h>
 
@@ -128,12 +129,34 @@ static void record_query(struct api_server *server, const struct effect *event)
 
 void api_watch_record(struct api_server *server, const struct effect *event)
 {
-    if (event->kind == EFFECT_USER_EVENT)
+    if (event->kind == EFFECT_USER_EVENT_ARRIVED)
         record_user_event(server, event);
     else if (event->kind == EFFECT_QUERY)
         record_query(server, event);
     else
         record_reset(server, "missed");
+}
+
+static struct api_continuity read_continuity(const struct api_server *server)
+{
+    const struct serf *serf = node_serf(server->config.node);
+    return (struct api_continuity){.has_met_cluster = server->continuity.has_met_cluster ||
+                                                      node_has_others(server->config.node),
+                                   .history_skips = serf_metrics(serf)->history_skips,
+                                   .drops = serf_swim_metrics(serf)->own_deaths +
+                                            serf_metrics(serf)->leaves_refuted};
+}
+
+/* A member does not get the events that a cluster sent before it joined. And while other members
+ * had dropped it, they took over its keys. Either way, what its application holds may be stale. */
+static void record_discontinuity(struct api_server *server)
+{
+    const struct api_continuity before = server->continuity, now = read_continuity(server);
+    server->continuity = now;
+    if (now.has_met_cluster != before.has_met_cluster || now.history_skips != before.history_skips)
+        record_reset(server, "joined");
+    else if (now.drops != before.drops && now.has_met_cluster)
+        record_reset(server, "dropped");
 }
 
 static bool wants_name(const struct api_watcher *watcher, struct span name)
@@ -316,12 +339,7 @@ void api_watch_refresh(struct api_server *server)
 {
     if (!server->recording)
         return;
-    /* A new member need not get the events that its cluster sent before it joined. Whatever its
-     * application has cached in the meantime may therefore be stale. */
-    if (!server->has_met_cluster && node_has_others(server->config.node)) {
-        server->has_met_cluster = true;
-        record_reset(server, "joined");
-    }
+    record_discontinuity(server);
     enum member_list_state state = server->config.member_list(server->config.context);
     for (struct api_watcher *watcher = server->watchers; watcher; watcher = watcher->next)
         catch_up(watcher, state);
@@ -370,9 +388,11 @@ static void start(struct api_watcher *watcher, struct span last_event_id)
 {
     struct api_client *client = watcher->client;
     struct api_server *server = client->server;
-    if (!server->recording)
-        server->has_met_cluster = node_has_others(server->config.node);
-    server->recording = true;
+    if (!server->recording) {
+        server->recording = true;
+        server->continuity = read_continuity(server);
+        serf_report_arrivals(node_core(server->config.node));
+    }
     client->watcher = watcher;
     LIST_ADD(server->watchers, watcher);
     server->watcher_count++;
