@@ -341,7 +341,7 @@ def test_a_rolling_update_loses_no_invalidation_without_a_reset(kubernetes, name
 # --- docs/kubernetes.md ---
 
 # These need a registry or the Prometheus operator, or wait out a key rotation, which test_real_cluster.py covers.
-NOT_RUN = re.compile(r"sudo podman |make |.*/overlays/monitoring|kubectl (wait|logs) .*rotate-now")
+NOT_RUN = re.compile(r"docker |make |.*/overlays/monitoring|kubectl (wait|logs) .*rotate-now")
 
 
 @pytest.mark.slow
