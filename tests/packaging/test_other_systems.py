@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 TARGETS = re.findall(r"(?m)^([a-z-]+):", (ROOT / "Makefile").read_text("utf-8"))
@@ -146,6 +147,32 @@ def test_make_in_container_sends_the_source_and_fetches_the_results(system, tmp_
     sent = (tmp_path / "sent").read_text("utf-8").split()
     assert "./tools/build-release" in sent and "./build/" not in sent
     assert (tmp_path / "calls").read_text("utf-8").split() == (["run", "rm"] if status else ["run", "cp", "rm"])
+
+
+# --- Docker; tests/kubernetes/test_dockerfile.py runs these files ---
+
+
+def test_the_readme_shows_the_docker_command_beside_its_two_commands():
+    commands = re.findall(r"(?m)^\$ (.*?) +#", (ROOT / "README.md").read_text("utf-8"))
+    assert commands[:3] == ["make up", "make test", "docker compose up"]
+
+
+def test_compose_builds_the_one_image_of_five_members_and_publishes_only_on_loopback():
+    services = yaml.safe_load((ROOT / "compose.yaml").read_text("utf-8"))["services"].values()
+    (builder,) = [service for service in services if "build" in service]
+    assert (ROOT / builder["build"]["dockerfile"]).samefile(ROOT / "Containerfile")
+    assert {service["image"] for service in services} == {builder["image"]}
+    assert {service["pull_policy"] for service in services} == {"build", "never"}
+    assert sum(service.get("deploy", {}).get("replicas", 1) for service in services) == 5
+    assert [port.partition(":")[0] for service in services for port in service.get("ports", [])] == ["127.0.0.1"]
+
+
+def test_a_checkout_on_windows_keeps_the_line_endings_of_scripts(tmp_path):
+    shutil.copy(ROOT / ".gitattributes", tmp_path)
+    write_script(tmp_path / "script", "true")
+    subprocess.run("git init --quiet && git add . && git -c core.autocrlf=true checkout-index --all --prefix=windows/",
+                   shell=True, cwd=tmp_path, check=True)
+    assert (tmp_path / "windows/script").read_bytes() == b"#!/bin/sh\ntrue\n"
 
 
 # --- tools/build-release ---
