@@ -189,6 +189,7 @@ def test_an_option_is_sent_as_a_payload_only_after_two_dashes(cluster, tmp_path,
 
 def test_an_option_that_has_no_effect_is_named_even_in_a_script(agent):
     assert '"-detailed" has no effect there' in agent.run("members", "web-1", "-detailed").stderr
+    assert '"dc=east" is ignored' in agent.run("tags", "-set", "role=db", "dc=east").stderr
 
 
 def test_an_event_that_no_member_handles_gets_a_warning_even_in_a_script(cluster):
@@ -210,6 +211,7 @@ def test_leave_refuses_the_name_of_another_member(cluster, own_name):
         done = agent.run("leave", *words)
         assert done.returncode == 1 and "serf force-leave web-2.example.com" in done.stdout
     assert agent.run("leave", "now", f"-rpc-addr={other.rpc_address}").returncode == 1
+    assert on_a_terminal(agent, "leave", "wbe-2")[0] == 1
     assert set(agent.statuses().values()) == {"alive"}
     agent.cli("leave", own_name)
     assert agent.wait_exit() == 0

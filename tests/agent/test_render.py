@@ -11,6 +11,7 @@ import threading
 import urllib.request
 
 import pytest
+import yaml
 
 from agents import BOTH, OURS, REPOSITORY, SERF, environment, listening, next_host, next_port, run, wait_until
 from nginx import without_privileges
@@ -165,6 +166,16 @@ def test_nginx_accepts_its_example_and_never_gets_an_invalid_file(hostile, tmp_p
     hostile.cli("tags", "-set=svc:web=0:passing")
     done = once(hostile, tmp_path / "upstream.conf.tmpl", path, f"-check={check}")
     assert done.returncode == 1 and "invalid port" in done.stderr and path.read_text("utf-8") == good
+
+
+def test_the_traefik_example_is_valid_with_and_without_servers(agent, tmp_path):
+    template, path = tmp_path / "traefik.yml.tmpl", tmp_path / "serf.yml"
+    template.write_text(EXAMPLES[template.name], "utf-8")
+    for servers in ([{"url": f"http://{agent.host}:80"}], []):
+        assert once(agent, template, path).returncode == 0
+        balancer = yaml.safe_load(path.read_text("utf-8"))["http"]["services"]["web"]["loadBalancer"]
+        assert balancer == {"passHostHeader": True, "servers": servers}
+        agent.cli("maint", "-enable")
 
 
 def test_an_error_in_a_template_names_its_line(agent, tmp_path):

@@ -92,6 +92,7 @@ URL = "http://127.0.0.1:8080/"
     ({**service(), "checks": {"web": URL}}, "it always passes"),
     ({"checks": {"role": "true"}, "tags": {"role": "web"}}, "replaces the tag"),
     (service(weight=1.5), "the fraction of 'weight' is ignored"),
+    (service(check="ps aux | grep -q worker"), "grep finds itself"),
     (service(check="/healthz"), "runs as a shell command"),
     (service(check="tcp://127.0.0.1:8080/ready"), "ignores the path"),
     (service(check={"url": URL, "headers": {"Authorization": "Bearer ${TOKEN}"}}), "placeholder"),
@@ -113,7 +114,7 @@ def test_ordinary_definitions_get_no_warning(tmp_path):
         "http": "http://127.0.0.1/", "tcp": "tcp://127.0.0.1:80/", "upstream": "http://10.71.0.5/", "body": URL,
         "db": "tcp://10.71.0.6:5432", "timeout": {"command": "/usr/local/bin/not-installed-yet"}}}
     settings = {"node_name": "web-1", "advertise": "203.0.113.7", "services": services,
-                "checks": {"health": "true", "status": "true", "web": "true"}}
+                "checks": {"health": "true", "status": "ps ax | grep '[w]orker'", "web": "true"}}
     done = check_config(tmp_path, json.dumps(settings), SERF_AGENT_SERVICES="s0=81")
     assert done.returncode == 0 and "Warning" not in done.stdout
 

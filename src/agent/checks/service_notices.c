@@ -132,6 +132,16 @@ static bool is_request_path(struct span command)
            access(buffer_text(&top), F_OK) != 0;
 }
 
+/* Recognizes `ps ax | grep NAME` without either of the usual cures, "[N]AME" and "grep -v grep". */
+static bool finds_its_own_grep(struct span command)
+{
+    struct span words = command;
+    return span_equal_text(take_word(&words), "ps") &&
+           is_among(take_word(&words), "ax aux auxw auxww axww -aux -ef -efww") &&
+           span_contains(command, "grep ") && !span_contains(command, "[") &&
+           !span_contains(command, "^") && !span_contains(command, " -v");
+}
+
 static void inspect_check(const struct inspection *at, const struct json_value *check)
 {
     struct check_url url;
@@ -142,6 +152,9 @@ static void inspect_check(const struct inspection *at, const struct json_value *
     else if (is_request_path(command) || span_equal_text(take_word(&words), "GET"))
         warn(at, "a check that is not a URL runs as a shell command; for an HTTP check, write "
                  "http://127.0.0.1:PORT/PATH");
+    else if (finds_its_own_grep(command))
+        warn(at, "grep finds itself in the output of ps, so the check passes without the process; "
+                 "use pgrep -f");
 }
 
 /* --- options in the place of names --- */

@@ -32,7 +32,8 @@ static bool refers_to(const char *word, const struct rpc_member *member)
 }
 
 /* Serf ignores arguments, so a script may pass any, such as the host name. But the name of another
- * member means that the user does not want this agent to stop. */
+ * member means that the user does not want this agent to stop, and on a terminal, an unknown name is
+ * probably a typo for one. */
 static bool check_arguments(struct rpc_client *client, char **words, int count,
                             struct buffer *error)
 {
@@ -53,12 +54,12 @@ static bool check_arguments(struct rpc_client *client, char **words, int count,
             if (refers_to(words[i], member) && (!meant || span_equal(member->name, self)))
                 meant = member;
         }
-        if (!meant || span_equal(meant->name, self))
+        if (meant ? span_equal(meant->name, self) : !stderr_is_terminal())
             continue;
         buffer_append_text(error, "this command stops the agent that it connects to, ");
         buffer_append_readable(error, self);
         buffer_append_text(error, "; to remove another member, run: serf force-leave ");
-        buffer_append_readable(error, meant->name);
+        buffer_append_readable(error, meant ? meant->name : span_text("NAME"));
         return false;
     }
     return true;

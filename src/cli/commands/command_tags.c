@@ -59,6 +59,9 @@ static int run_parsed(const struct client_options *options, const struct text_li
         printf("Error setting tags: more than %d tags in one command\n", CLI_TAGS_MAX);
         return 1;
     }
+    /* On a terminal, every command names the arguments that it ignores. */
+    if (options->ignored && !options->late && !stderr_is_terminal())
+        advise("\"%s\" is ignored: repeat -set or -delete for each tag", options->ignored);
     SCOPED(client_close) struct rpc_client *client = client_options_connect(options);
     return client ? change_tags(options, client, set, deleted) : 1;
 }

@@ -186,7 +186,10 @@ static struct span translate_consul_word(struct span word)
                                            {"ID", "name"},
                                            {"range", "each"},
                                            {"Weights", "service.weight"},
-                                           {"service.address", "host"}};
+                                           {"service.address", "host"},
+                                           {"service.host", "host"},
+                                           {"service.ip", "host"},
+                                           {"Node.Address", "host"}};
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
         if (same_name(span_trim_start(word, "$."), span_text(words[i][0])))
             return span_text(words[i][1]);
