@@ -133,20 +133,19 @@ bool process_tree_start(struct process_tree *tree, const struct process_group_op
     return process_group_start(&tree->command, options);
 }
 
-/* Reaps the children that have exited, and returns whether any are left. The shell is reaped by
- * process_group_wait, which keeps its status. */
+/* Reaps the children that have exited, and returns whether any are left. */
 static bool has_children(struct process_tree *tree)
 {
-    for (;;) {
-        siginfo_t child = {0};
-        process_group_wait(&tree->command, 0);
-        if (waitid(P_ALL, 0, &child, WEXITED | WNOHANG | WNOWAIT) != 0)
-            return false;
-        if (child.si_pid == 0)
-            return true;
-        if (child.si_pid != tree->command.id || tree->command.exited)
-            waitpid(child.si_pid, NULL, WNOHANG);
-    }
+    struct process_group *command = &tree->command;
+    int status;
+    pid_t pid;
+    process_group_wait(command, 0);
+    while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
+        if (pid == command->id && !command->exited) {
+            command->exited = true;
+            command->status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+        }
+    return pid == 0;
 }
 
 bool process_tree_poll(struct process_tree *tree)
