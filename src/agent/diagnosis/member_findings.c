@@ -34,6 +34,9 @@ void find_failed_join(const struct diagnose_input *input, struct findings *findi
     else if (serf_is_rejoining(input->serf) && local_age(input) >= JOIN_GRACE_NS)
         findings_add(findings, FINDING_ALONE, false, 0, NO_MEMBERS,
                      "This agent has not found any member that its snapshot lists");
+    else if (!failure && local_age(input) >= RETURN_GRACE_NS)
+        findings_add(findings, FINDING_ALONE, false, 0, NO_MEMBERS,
+                     "This agent has not found its cluster since it started");
 }
 
 void find_missing_members(const struct diagnose_input *input, struct findings *findings)

@@ -432,6 +432,18 @@ TEST_F(a_restarted_agent_gets_time_to_find_the_members_of_its_snapshot, NULL, te
     assert_non_null(find(FINDING_ALONE));
 }
 
+TEST_F(an_agent_that_waits_for_the_cluster_that_it_left_says_so, NULL, tear_down)
+{
+    make_cluster(1, 0);
+    join_failure = NULL;
+    local.not_joined = true;
+    is_rejoining = false;
+    set_age(0, 29);
+    assert_null(find(FINDING_ALONE));
+    set_age(0, 30);
+    assert_finding(FINDING_ALONE, false, "This agent has not found its cluster since it started");
+}
+
 TEST_F(members_of_the_snapshot_are_missing_if_they_do_not_return_in_30_seconds, NULL, tear_down)
 {
     make_cluster(2, 0);
