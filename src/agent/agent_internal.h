@@ -57,6 +57,7 @@ struct agent {
     struct agent_metrics metrics;
     struct metric_sinks *metric_sinks;
     struct buffer event_log_line; /* reused, to avoid an allocation per event */
+    bool has_components; /* all were created, so the start got as far as running the loop */
 };
 
 /* --- agent_startup.c --- */

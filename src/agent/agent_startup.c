@@ -155,6 +155,12 @@ static void count_dropped_events(void *context, uint64_t count)
     event_loss_add(&agent->diagnosis.dropped, count, loop_now());
 }
 
+static void count_interrupted_run(void *context, struct span name)
+{
+    struct agent *agent = context;
+    interrupted_runs_add(&agent->diagnosis.interrupted, name, loop_now());
+}
+
 static bool handler_has_run(void *context, struct event_id event, uint32_t run)
 {
     const struct agent *agent = context;
@@ -175,10 +181,10 @@ static void finish_event(void *context, struct event_id event, enum event_result
     serf_event_finished(node_core(agent->node), event);
 }
 
-static void save_progress(void *context)
+static void save_progress(void *context, bool syncs)
 {
     struct agent *agent = context;
-    node_save_progress(agent->node);
+    node_save_progress(agent->node, syncs);
 }
 
 static bool start_handlers(struct agent *agent, struct buffer *error)
@@ -193,6 +199,7 @@ static bool start_handlers(struct agent *agent, struct buffer *error)
         .respond = respond_to_query,
         .report_status = report_query_status,
         .dropped = count_dropped_events,
+        .interrupted = count_interrupted_run,
         .progress = {agent, handler_has_run, record_handler_run, finish_event, save_progress},
         .metrics = &agent->metrics,
     };

@@ -4,6 +4,7 @@
 #include "snapshot_file.h"
 
 #include "background.h"
+#include "file_syncer.h"
 #include "files.h"
 #include "persistent_file.h"
 #include "system_error.h"
@@ -56,17 +57,20 @@ struct snapshot_file {
     struct snapshot_file_callbacks callbacks;
     struct loop *loop;
     struct disk *disk;
-    struct background *thread; /* NULL before the first job, or if it cannot be created */
-    struct loop_timer timer;   /* starts the next job, or reports a slow one */
-    bool rejoins;              /* rejoin_after_leave */
-    bool busy;                 /* a job is in progress */
-    uint64_t began;            /* when the last job began */
-    uint64_t waited_until;     /* the waiting budget is spent up to this time */
-    uint64_t rewrite_at;       /* when to rewrite the file; TIMER_NEVER if not needed */
-    bool rewrite_failed;       /* the last rewrite failed */
-    uint64_t size, compact_at; /* bytes */
-    struct buffer pending;     /* lines for the next job */
-    struct buffer problem;     /* the loop's copy of stale_reason, already logged */
+    struct background *thread;  /* NULL before the first job, or if it cannot be created */
+    struct file_syncer *syncer; /* NULL before the first urgent line, or if it cannot be created */
+    struct loop_timer timer;    /* starts the next job, or reports a slow one */
+    bool rejoins;               /* rejoin_after_leave */
+    bool busy;                  /* a job is in progress */
+    uint64_t began;             /* when the last job began */
+    uint64_t waited_until;      /* the budget for waiting for writes is spent up to this time */
+    uint64_t synced_until;      /* likewise for syncs */
+    bool has_urgent, job_has_urgent; /* among the pending lines, and among those of the job */
+    uint64_t rewrite_at;             /* when to rewrite the file; TIMER_NEVER if not needed */
+    bool rewrite_failed;             /* the last rewrite failed */
+    uint64_t size, compact_at;       /* bytes */
+    struct buffer pending;           /* lines for the next job */
+    struct buffer problem;           /* the loop's copy of stale_reason, already logged */
 };
 
 static void log_error(struct snapshot_file *file, const char *before, const char *reason)
@@ -228,6 +232,26 @@ static void plan_next_job(struct snapshot_file *file)
     loop_timer_set(&file->timer, file->pending.size > 0 ? loop_now() : at);
 }
 
+/* The kernel may have dropped the lines that it could not write, so the file is rewritten. */
+static void on_sync_failed(void *context, int error_number)
+{
+    struct snapshot_file *file = context;
+    if (file->rewrite_at != TIMER_NEVER)
+        return;
+    log_error(file, "failed to sync snapshot: ", system_error_text(error_number));
+    file->rewrite_at = loop_now() + retry_delay;
+    if (!file->busy)
+        plan_next_job(file);
+}
+
+static void request_sync(struct snapshot_file *file)
+{
+    if (!file->syncer)
+        file->syncer = file_syncer_new(file->loop, file->disk->path, on_sync_failed, file);
+    if (file->syncer)
+        file_syncer_request(file->syncer);
+}
+
 static void end_job(void *context)
 {
     struct disk *disk = context;
@@ -239,6 +263,8 @@ static void end_job(void *context)
         set_threshold(file, file->size);
         measure(file->callbacks.compact_times, loop_now() - file->began);
     }
+    if (file->job_has_urgent && !disk->syncs)
+        request_sync(file);
     report_result(file);
     if (file->rewrite_at == TIMER_NEVER &&
         (disk->stale_reason.size > 0 || file->rewrite_failed || file->size > file->compact_at))
@@ -254,6 +280,8 @@ static void begin_job(struct snapshot_file *file, bool rewrites)
     struct disk *disk = file->disk;
     file->busy = true;
     file->began = loop_now();
+    file->job_has_urgent = file->has_urgent;
+    file->has_urgent = false;
     disk->lines = file->pending;
     buffer_init(&file->pending, PENDING_MAX);
     buffer_init(&disk->compacted, FILE_SIZE_MAX);
@@ -297,16 +325,21 @@ static void on_timer(void *context)
                   file->disk->path);
 }
 
-/* Blocks until the pending lines are written. A token bucket limits the waiting to a share of each
- * second, so neither a slow disk nor a flood of events can stall the loop. */
+/* Returns how long a wait that begins now may last. A token bucket limits the waiting to a share of
+ * each second, so neither a slow disk nor a flood of events can stall the loop. */
+static uint64_t budget_deadline(uint64_t *spent_until, uint64_t now)
+{
+    if (*spent_until + NANOSECONDS_PER_S < now)
+        *spent_until = now - NANOSECONDS_PER_S;
+    return now + (now > *spent_until ? now - *spent_until : 0) / WAIT_SHARE;
+}
+
+/* Blocks until the pending lines are written, within the budget. */
 static void write_urgently(struct snapshot_file *file)
 {
-    uint64_t begin = loop_now();
-    if (file->waited_until + NANOSECONDS_PER_S < begin)
-        file->waited_until = begin - NANOSECONDS_PER_S;
-    uint64_t saved = begin > file->waited_until ? begin - file->waited_until : 0;
-    bool hangs = file->busy && begin > file->began + SNAPSHOT_WAIT_BUDGET_NS;
-    uint64_t deadline = hangs ? 0 : begin + saved / WAIT_SHARE;
+    uint64_t begin = loop_now(), deadline = budget_deadline(&file->waited_until, begin);
+    if (file->busy && begin > file->began + SNAPSHOT_WAIT_BUDGET_NS) /* the disk hangs */
+        deadline = 0;
     if (wait_for_job(file, deadline)) {
         begin_job(file, false);
         wait_for_job(file, deadline);
@@ -322,16 +355,22 @@ void snapshot_file_append(struct snapshot_file *file, struct span lines, bool ur
         buffer_reset(&file->pending);
         file->rewrite_at = loop_now();
     }
+    file->has_urgent = file->has_urgent || urgent;
     if (urgent)
         write_urgently(file);
     else if (!file->busy && file->pending.size <= lines.size)
         plan_next_job(file); /* the job also takes later lines of this turn */
 }
 
-void snapshot_file_write_now(struct snapshot_file *file)
+void snapshot_file_write_now(struct snapshot_file *file, bool syncs)
 {
     if (file->busy || file->pending.size > 0)
         write_urgently(file);
+    if (!syncs || !file->syncer)
+        return;
+    uint64_t begin = loop_now();
+    file_syncer_wait(file->syncer, budget_deadline(&file->synced_until, begin));
+    file->synced_until += (loop_now() - begin) * WAIT_SHARE;
 }
 
 const char *snapshot_file_problem(struct snapshot_file *file)
@@ -414,6 +453,7 @@ bool snapshot_file_check(const char *path, struct buffer *error)
 
 static void free_file(struct snapshot_file *file)
 {
+    file_syncer_free(file->syncer);
     if (background_free(file->thread, free_disk))
         free_disk(file->disk);
     loop_timer_fini(&file->timer);
@@ -491,6 +531,12 @@ static bool flush_on_close(struct snapshot_file *file, uint64_t deadline)
     if (disk->stale_reason.size > 0 && !disk->rewrites)
         begin_job(file, true);
     return wait_for_job(file, deadline);
+}
+
+void snapshot_file_discard(struct snapshot_file *file)
+{
+    if (file)
+        free_file(file);
 }
 
 void snapshot_file_close(struct snapshot_file *file)

@@ -42,11 +42,15 @@ struct snapshot_file *snapshot_file_open(struct loop *loop, const char *path,
 bool snapshot_file_check(const char *path, struct buffer *error);
 
 /* Queues complete lines. With `urgent`, blocks until they have been written to the file, unless
- * SNAPSHOT_WAIT_BUDGET_NS is used up. */
+ * SNAPSHOT_WAIT_BUDGET_NS is used up, and has them synced in the background (file_syncer.h). */
 void snapshot_file_append(struct snapshot_file *file, struct span lines, bool urgent);
 
-/* Blocks until the queued lines have been written, like an urgent snapshot_file_append. */
-void snapshot_file_write_now(struct snapshot_file *file);
+/* Blocks until the queued lines have been written, like an urgent snapshot_file_append. With
+ * `syncs`, it also waits for the sync of the urgent ones, within a second budget of that size. */
+void snapshot_file_write_now(struct snapshot_file *file, bool syncs);
+
+/* Frees the object without writing the queued lines. NULL is ignored. */
+void snapshot_file_discard(struct snapshot_file *file);
 
 /* Writes and syncs the remaining lines, waiting at most PERSISTENT_FILE_SHUTDOWN_TIMEOUT_NS, and
  * frees the object. It may call the callbacks. NULL is ignored. */

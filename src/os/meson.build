@@ -5,6 +5,7 @@ os_sources = files(
   'container_init.c',
   'datagram_sender.c',
   'descriptor_limit.c',
+  'file_syncer.c',
   'files.c',
   'hosts_file.c',
   'http_request.c',

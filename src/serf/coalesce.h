@@ -23,6 +23,9 @@ struct member_coalescer {
     struct number_map by_member; /* member -> 1 + its index in `pending` */
     struct timer quantum;        /* fires coalesce_period after the first pending event */
     struct timer quiescent;      /* fires quiescent_period after the latest one */
+    /* Owned. The previous instance's departures, whose members are not in the table. */
+    struct snapshot_departure *restored;
+    size_t restored_count;
 };
 
 /* Queues an event about a member, as it is now. The event is delivered immediately if coalescing is

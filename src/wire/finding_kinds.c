@@ -55,6 +55,10 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
     [FINDING_HANDLER_HANGS] = {.name = "handler-hangs", .fix =
         "The log shows the command that kills it. Set `handler_timeout` to kill stuck handlers "
         "automatically."},
+    [FINDING_HANDLER_INTERRUPTED] = {.name = "handler-interrupted", .fix =
+        "The log names the script. Check its work, and send the event again if needed. Raise "
+        "`leave_timeout` for long handlers.",
+        .properties = FINDING_IS_INCIDENT, .subject_key = "event"},
     [FINDING_EVENTS_MISSED] = {.name = "events-missed", .fix =
         "They cannot be recovered. Send the events that matter again, or bring this machine up "
         "to date by hand.",

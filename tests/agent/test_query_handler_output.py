@@ -37,3 +37,15 @@ def test_the_output_of_a_failed_handler_can_be_hidden_and_a_reload_applies_it(cl
     path.write_text(json.dumps({"event_handlers": HANDLERS, "hide_failed_query_output": True}), encoding="ascii")
     agent.process.send_signal(signal.SIGHUP)
     wait_for_output(False)
+
+
+def test_the_last_lines_of_a_failed_handler_are_logged_without_secrets(cluster):
+    fails = "seq 2000; echo GET https://user:pass$((1))@host/file?token=t$((2)); printf 'not\\033found\\n' >&2; exit 1"
+    agent = cluster.agent(OURS, "web-1", "-hide-failed-query-output", "-event-handler=query:fails=echo hunter$((2)); exit 3",
+                          "-event-handler=user:fine=echo quiet$((3))", f"-event-handler=user:deploy={fails}", log_level=None)
+    ask(agent, "fails")
+    for name in ("fine", "deploy"):
+        agent.cli("event", "-coalesce=false", name)
+    agent.wait_log(r"\[ERR\] agent: Output of failed script '.*': \.\.\..{900,1500}2000\\nGET https://\*+@host/file\?\*+"
+                   r"\\nnot\\x1bfound$")
+    assert not agent.log_lines("hunter2|quiet3|pass1|token=t2")

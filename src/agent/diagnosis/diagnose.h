@@ -34,6 +34,12 @@ struct event_loss {
     uint64_t first, last; /* on the loop_now clock; 0 if there has been no loss */
 };
 
+/* The handler runs that a previous instance left unfinished, and that were given up. */
+struct interrupted_runs {
+    struct event_loss runs;
+    char event[128]; /* the name of the latest one's event, shortened if necessary */
+};
+
 struct diagnose_input {
     const struct serf *serf;
     const struct node_metrics *node_metrics;
@@ -46,10 +52,12 @@ struct diagnose_input {
     struct local_health local;
     struct event_loss missed;  /* events that never reached this agent */
     struct event_loss dropped; /* handler runs that were dropped from a full queue */
+    struct interrupted_runs interrupted;
 };
 
 /* Adds `count` events that were lost at `now`. */
 void event_loss_add(struct event_loss *loss, uint64_t count, uint64_t now);
+void interrupted_runs_add(struct interrupted_runs *interrupted, struct span event, uint64_t now);
 
 /* Applies every rule and appends the results to `findings`, likely causes before their effects.
  * A finding is urgent if the cluster is losing members, data or a whole service. */

@@ -179,6 +179,7 @@ static void apply_rules(struct diagnosis *diagnosis, struct findings *findings)
         .probe_interval = node_probe_interval(config->node),
         .missed = diagnosis->missed,
         .dropped = diagnosis->dropped,
+        .interrupted = diagnosis->interrupted,
     };
     config->local_health(config->context, &input.local);
     *findings = (struct findings){.incomplete = !take_census(diagnosis, &input)};

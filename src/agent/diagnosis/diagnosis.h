@@ -38,8 +38,9 @@ struct diagnosis {
     struct buffer settings;       /* a JSON object of the settings that members must agree on */
     size_t response_size_max;     /* of a query response */
     struct event_loss missed, dropped; /* see struct diagnose_input */
-    struct loop_timer clock_check;     /* runs while there are other live members */
-    bool checks_clocks;                /* that timer is armed */
+    struct interrupted_runs interrupted;
+    struct loop_timer clock_check; /* runs while there are other live members */
+    bool checks_clocks;            /* that timer is armed */
 };
 
 /* `settings` are those of the node, and `profile` names their timing. Returns false if memory runs

@@ -2,8 +2,10 @@
 #include "local_findings.h"
 
 #include "plural.h"
+#include "utf8.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 enum { LONG_QUEUE = 1024 }; /* queued broadcasts */
 
@@ -19,9 +21,30 @@ void event_loss_add(struct event_loss *loss, uint64_t count, uint64_t now)
     loss->last = now;
 }
 
+void interrupted_runs_add(struct interrupted_runs *interrupted, struct span event, uint64_t now)
+{
+    struct span name = utf8_prefix(event, sizeof interrupted->event - 1);
+    event_loss_add(&interrupted->runs, 1, now);
+    snprintf(interrupted->event, sizeof interrupted->event, "%.*s", SPAN_PRINT(name));
+}
+
+static void find_interrupted_runs(const struct interrupted_runs *interrupted,
+                                  struct findings *findings)
+{
+    const struct event_loss *runs = &interrupted->runs;
+    if (!is_recent(runs->last, EVENT_LOSS_REPORTED_NS))
+        return;
+    struct finding *finding = findings_add(
+        findings, FINDING_HANDLER_INTERRUPTED, true, unix_time_of(runs->first), NO_MEMBERS,
+        "%" PRIu64 " %s interrupted and will not be repeated (event %s)", runs->count,
+        plural(runs->count, "handler run was", "handler runs were"), interrupted->event);
+    finding_set_subject(finding, span_text(interrupted->event));
+}
+
 void find_lost_events(const struct diagnose_input *input, struct findings *findings)
 {
     const struct event_loss *missed = &input->missed, *dropped = &input->dropped;
+    find_interrupted_runs(&input->interrupted, findings);
     if (is_recent(missed->last, EVENT_LOSS_REPORTED_NS))
         findings_add(findings, FINDING_EVENTS_MISSED, true, unix_time_of(missed->first), NO_MEMBERS,
                      "This agent missed at least %" PRIu64 " user %s", missed->count,

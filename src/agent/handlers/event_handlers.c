@@ -176,8 +176,30 @@ static void retry_later(struct event_handlers *handlers, const struct handler_ru
     loop_timer_set(&handlers->shortage, loop_now() + SHORTAGE_WAIT_NS);
 }
 
+static void skip_interrupted(struct event_handlers *handlers, const struct handler_run *run)
+{
+    const struct event_handlers_config *config = &handlers->shared.config;
+    struct span name = buffer_span(&run->event->name);
+    agent_log_printf(config->log, LOG_LEVEL_ERR,
+                     "agent: Script '%s' was interrupted on the event '%.*s' (Lamport time %" PRIu64
+                     ") and will not run again: the agent was stopped while it ran, or died in "
+                     "both attempts; check its work, and resend the event if needed",
+                     run->script, SPAN_PRINT(name), run->event->ltime);
+    if (config->interrupted)
+        config->interrupted(config->context, name);
+    run->event->resumed = true;
+    handler_progress_run_ended(run->event, run->script, 0);
+    handler_event_release(run->event);
+    handler_queue_finished(handlers->queue, run->handler);
+}
+
 static void run_one(struct event_handlers *handlers, const struct handler_run *run)
 {
+    if (!handler_progress_attempt(run->event, run->script)) {
+        skip_interrupted(handlers, run);
+        return;
+    }
+    handler_progress_save(&handlers->progress);
     int shortage;
     struct handler_process *process = handler_process_start(
         &handlers->shared, run, handlers->time_limit, on_ended, handlers, &shortage);
@@ -217,12 +239,12 @@ static void work(void *context)
 {
     struct event_handlers *handlers = context;
     struct handler_run run;
-    handler_progress_save(&handlers->progress);
     if (handlers->running < handlers->concurrency && !timer_armed(&handlers->shortage.timer) &&
         handler_queue_next(handlers->queue, loop_now(), &run)) {
         run_one(handlers, &run);
         loop_defer(&handlers->work);
     }
+    handler_progress_save(&handlers->progress);
     report_drops(handlers);
     if (handlers->finished && has_finished(handlers)) {
         loop_callback *finished = handlers->finished;
@@ -239,7 +261,9 @@ struct event_handlers *event_handlers_new(const struct event_handlers_config *co
     if (!handlers)
         return NULL;
     *handlers = (struct event_handlers){
-        .shared.config = *config, .progress.callbacks = config->progress, .concurrency = 1};
+        .shared.config = *config,
+        .progress = {.callbacks = config->progress, .started_at = loop_now()},
+        .concurrency = 1};
     if (config->hang_after == 0)
         handlers->shared.config.hang_after = HANG_AFTER_NS;
     handlers->queue = handler_queue_new();
@@ -433,16 +457,23 @@ size_t event_handlers_log_running(const struct event_handlers *handlers)
     return count;
 }
 
-/* These scripts keep running without the agent, so they must not run again. Otherwise a handler
- * that restarts the agent would do so forever. */
+/* These scripts keep running without the agent, so they must not run again. But a service manager
+ * or a container runtime may kill them, so the next start reports each one that did not ask for the
+ * shutdown itself. */
 static void abandon_running(struct event_handlers *handlers)
 {
-    while (handlers->processes) {
-        struct handler_process *process = handlers->processes;
-        handler_progress_run_ended(process->event, process->script, 0);
-        process_free(handlers, process);
+    for (struct handler_process *process = handlers->processes, *next; process; process = next) {
+        next = process->next;
+        if (process->requested_shutdown) {
+            handler_progress_run_ended(process->event, process->script, 0);
+            process_free(handlers, process);
+        }
     }
     handlers->progress.suspended = true;
+    while (handlers->processes) {
+        handler_progress_abandon(handlers->processes->event, handlers->processes->script);
+        process_free(handlers, handlers->processes);
+    }
 }
 
 void event_handlers_abandon_pending(struct event_handlers *handlers,

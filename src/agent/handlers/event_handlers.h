@@ -28,6 +28,9 @@ struct event_handlers_config {
     void (*report_status)(void *context, uint32_t query, uint8_t status, struct span output);
     /* Called when full queues have dropped `count` runs for user events. May be NULL. */
     void (*dropped)(void *context, uint64_t count);
+    /* Called for a run that a previous instance left unfinished, and that is not attempted again,
+     * with the name of its user event. May be NULL. */
+    void (*interrupted)(void *context, struct span name);
     struct handler_progress_callbacks progress;
     struct agent_metrics *metrics;
     uint64_t hang_after; /* nanoseconds until a script counts as stuck; 0 means one minute */
@@ -88,10 +91,10 @@ size_t event_handlers_log_running(const struct event_handlers *handlers);
 
 struct handler_event;
 
-/* Abandons the running scripts and the queued events, and logs how many are lost. A running script
- * counts as having run. Each event that no script has started on is passed to `keep`, which returns
- * whether it will be delivered again after the next start. `keep` is NULL without a snapshot; with
- * one, the remaining handlers of a started user event also run after the next start. */
+/* Abandons the running scripts and the queued events, and logs how many are lost. Each event that no
+ * script has started on is passed to `keep`, which returns whether it will be delivered again after
+ * the next start. `keep` is NULL without a snapshot. With one, the next start runs the remaining
+ * handlers of a started user event, and reports the scripts that were left running. */
 void event_handlers_abandon_pending(struct event_handlers *handlers,
                                     bool (*keep)(void *context, const struct handler_event *event),
                                     void *context);

@@ -6,6 +6,7 @@
 
 #include "array.h"
 #include "config.h"
+#include "time_units.h"
 #include "utf8.h"
 
 #include <inttypes.h>
@@ -107,6 +108,15 @@ static void add_inherited(struct variables *variables)
     }
 }
 
+/* An unknown age is empty, which also hides a value that the agent has inherited from a handler. */
+static void add_age(struct variables *variables, uint64_t age)
+{
+    if (age == EVENT_AGE_UNKNOWN)
+        add_text(variables, "SERF_USER_AGE", "");
+    else
+        add_number(variables, "SERF_USER_AGE", age / NANOSECONDS_PER_S);
+}
+
 static void fill(struct variables *variables, const struct handler_event *event,
                  const char *self_name, const struct text_map *tags)
 {
@@ -120,6 +130,7 @@ static void fill(struct variables *variables, const struct handler_event *event,
     if (event->key.subject == EVENT_USER) {
         add(variables, span_text("SERF_USER_EVENT"), buffer_span(&event->name));
         add_number(variables, "SERF_USER_LTIME", event->ltime);
+        add_age(variables, handler_event_age(event));
     } else if (event->key.subject == EVENT_QUERY) {
         add(variables, span_text("SERF_QUERY_NAME"), buffer_span(&event->name));
         add_number(variables, "SERF_QUERY_LTIME", event->ltime);

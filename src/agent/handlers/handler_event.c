@@ -4,8 +4,8 @@
 #include "handler_event.h"
 
 #include "endpoint.h"
+#include "loop.h"
 #include "serf_message.h"
-#include "snapshot.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -104,7 +104,9 @@ struct handler_event *handler_event_new(const struct effect *from)
     } else if (key.subject == EVENT_USER) {
         set_texts(event, from->user.name, from->user.payload);
         event->ltime = from->user.ltime;
-        event->mark = event_mark(from->user.name, from->user.payload);
+        event->mark = from->user.mark;
+        event->age = from->user.age;
+        event->received_at = loop_now();
     } else {
         set_texts(event, from->query.name, from->query.payload);
         event->ltime = from->query.ltime;
@@ -132,7 +134,14 @@ void handler_event_release(struct handler_event *event)
     buffer_fini(&event->name);
     buffer_fini(&event->input);
     buffer_fini(&event->output);
+    free(event->attempted);
     free(event);
+}
+
+uint64_t handler_event_age(const struct handler_event *event)
+{
+    return event->age == EVENT_AGE_UNKNOWN ? event->age
+                                           : event->age + (loop_now() - event->received_at);
 }
 
 size_t handler_event_size(const struct handler_event *event)

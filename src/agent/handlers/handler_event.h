@@ -18,7 +18,7 @@ struct handler_event {
     bool folded;          /* merged from several; other queues may hold the same changes */
     struct event_key key; /* its name points into `name` */
     uint64_t ltime;       /* the Lamport time of a user event or query */
-    uint32_t mark;        /* identifies a user event; see event_mark */
+    uint32_t mark;        /* with `ltime`, a user event's ID */
     uint32_t query;       /* the core's ID of a query */
     uint64_t deadline;    /* of a query, on the loop_now clock */
     struct buffer name;
@@ -30,6 +30,10 @@ struct handler_event {
     struct handler_progress *progress; /* borrowed; NULL if the event is not tracked */
     bool dropped;                      /* a handler will not run, because its queue was full */
     bool resumed;                      /* a handler ran before the agent restarted */
+    uint64_t age;                      /* nanoseconds at `received_at`, or EVENT_AGE_UNKNOWN */
+    uint64_t received_at;              /* on the loop_now clock */
+    uint32_t *attempted;               /* owned; the runs that this instance has attempted */
+    size_t attempted_count;
 };
 
 /* Creates an event from one of the node's effects, with one reference. Returns NULL if memory runs
@@ -45,6 +49,9 @@ bool handler_event_next_member(struct span *rest, struct span *name, struct span
 /* Add and drop a reference. Dropping the last one frees the event. */
 struct handler_event *handler_event_hold(struct handler_event *event);
 void handler_event_release(struct handler_event *event);
+
+/* Returns the nanoseconds since a user event was sent, or EVENT_AGE_UNKNOWN. */
+uint64_t handler_event_age(const struct handler_event *event);
 
 /* Returns the bytes of memory that the event uses. */
 size_t handler_event_size(const struct handler_event *event);

@@ -3,8 +3,10 @@
 
 #include "duration.h"
 #include "handler_environment.h"
+#include "log_redact.h"
 #include "metrics.h"
 #include "time_units.h"
+#include "utf8.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -14,7 +16,11 @@
 #define SLOW_AFTER_NS NANOSECONDS_PER_S /* agent specification, 6 */
 #define GRACE_NS      (5 * NANOSECONDS_PER_S)
 
-enum { STATUS_NOT_STARTED = 127 }; /* as when a shell cannot find a command */
+enum {
+    STATUS_NOT_STARTED = 127, /* as when a shell cannot find a command */
+    LAST_OUTPUT_SIZE_MAX = 1024,
+    MASKED_SIZE_MAX = 8 * INVOKE_OUTPUT_SIZE_MAX,
+};
 
 static void on_slow(void *context)
 {
@@ -69,6 +75,23 @@ static void log_failure(const struct event_handlers_config *config, const char *
                      reason);
 }
 
+/* This is a line of its own, because scripts match Serf's error line to its end. URLs are masked
+ * before the text is shortened, since one that was cut in two would no longer be recognized. */
+static void log_last_output(const struct handler_process *process, struct span output)
+{
+    BUFFER(without_credentials, MASKED_SIZE_MAX);
+    BUFFER(masked, MASKED_SIZE_MAX);
+    if (process->event->key.subject == EVENT_QUERY && process->shared->hide_failed_output)
+        return;
+    log_append_without_queries(&masked, log_redact_urls(output, &without_credentials));
+    struct span all = span_trim(buffer_span(&masked), " \t\r\n");
+    struct span last = utf8_suffix(all, LAST_OUTPUT_SIZE_MAX);
+    if (last.size > 0)
+        agent_log_printf(process->shared->config.log, LOG_LEVEL_ERR,
+                         "agent: Output of failed script '%s': %s%.*s", process->script,
+                         last.size < all.size ? "..." : "", SPAN_PRINT(last));
+}
+
 static void log_result(struct handler_process *process, const struct invocation_result *result)
 {
     struct agent_log *log = process->shared->config.log;
@@ -92,8 +115,10 @@ static void on_ended(void *context, const struct invocation_result *result)
     log_result(process, result);
     agent_metrics_script_ran(process->shared->config.metrics, span_text(process->script),
                              loop_now() - process->began, result->status == 0);
-    if (result->status != 0)
+    if (result->status != 0) {
         log_failure(&process->shared->config, process->script, result->ending);
+        log_last_output(process, result->output);
+    }
     if (process->event->key.subject == EVENT_QUERY)
         take_query_result(process, result);
     handler_progress_run_ended(process->event, process->script, result->status);

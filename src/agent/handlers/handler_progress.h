@@ -5,6 +5,9 @@
  * handlers are reordered, added or given other filters, and a script that is configured twice still
  * runs twice. A script whose command line changes is a new handler.
  *
+ * Each attempt at a run is recorded before the script starts, under an ID that is derived from the
+ * run's. A script that takes the agent down with it therefore does not run at every start.
+ *
  * An event is finished when its last reference is dropped, whatever the reason. */
 #ifndef AGENT_HANDLER_PROGRESS_H
 #define AGENT_HANDLER_PROGRESS_H
@@ -13,6 +16,8 @@
 
 struct handler_event;
 
+enum { HANDLER_ATTEMPTS_MAX = 2 };
+
 /* These correspond to the functions of serf.h. If `finished` is NULL, nothing is tracked. */
 struct handler_progress_callbacks {
     void *context;
@@ -20,14 +25,16 @@ struct handler_progress_callbacks {
     void (*run_finished)(void *context, struct event_id event, uint32_t run);
     void (*finished)(void *context, struct event_id event, enum event_result result,
                      uint8_t status);
-    /* Makes what has been reported durable. Called from a task of the loop. */
-    void (*save)(void *context);
+    /* Makes what has been reported survive a crash of the agent or, with `syncs`, of the machine.
+     * Called from a task of the loop. */
+    void (*save)(void *context, bool syncs);
 };
 
 struct handler_progress {
     struct handler_progress_callbacks callbacks;
-    bool unsaved;   /* a script has exited since the last handler_progress_save */
-    bool suspended; /* the agent is exiting, so events that are released stay unfinished */
+    uint64_t started_at; /* when the agent started, on the loop_now clock */
+    bool unsaved;        /* a run has been recorded since the last save */
+    bool suspended;      /* the agent is exiting, so events that are released stay unfinished */
 };
 
 /* Starts tracking a user event. `progress` must outlive it. NULL and other events are ignored. */
@@ -42,6 +49,13 @@ void handler_progress_skip(struct handler_progress *progress, const struct effec
  * restarted since. */
 size_t handler_progress_runs(const struct handler_event *event, const char *script);
 
+/* Records and saves that the script is about to start. Returns false if it must not, because earlier
+ * instances of the agent have used up its attempts. */
+bool handler_progress_attempt(struct handler_event *event, const char *script);
+
+/* Uses up the attempts of a script that is left running, so that the next instance reports it. */
+void handler_progress_abandon(struct handler_event *event, const char *script);
+
 /* Records that the script has exited. Call it before the run's reference is dropped. */
 void handler_progress_run_ended(struct handler_event *event, const char *script, uint8_t status);
 
@@ -49,7 +63,7 @@ void handler_progress_run_ended(struct handler_event *event, const char *script,
 void handler_progress_released(const struct handler_event *event);
 
 /* Saves the progress if a script has exited. Call it before the next one starts, because that may
- * crash the agent or the machine. */
+ * crash the agent. */
 void handler_progress_save(struct handler_progress *progress);
 
 #endif

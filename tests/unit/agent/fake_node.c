@@ -225,8 +225,14 @@ void serf_retry_join(struct serf *serf, uint64_t now, const struct span *address
     }
 }
 
-void node_save_progress(struct node *node)
+void node_discard_records(struct node *node)
 {
+    (void)node;
+}
+
+void node_save_progress(struct node *node, bool syncs)
+{
+    (void)syncs;
     (void)node;
 }
 
@@ -271,11 +277,6 @@ void serf_config_init(struct serf_config *config, void (*profile)(struct swim_co
 {
     memset(config, 0, sizeof(*config));
     profile(&config->swim);
-}
-
-uint32_t event_mark(struct span name, struct span payload)
-{
-    return (uint32_t)(name.size + payload.size);
 }
 
 enum serf_state serf_state(const struct serf *serf)

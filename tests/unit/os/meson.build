@@ -1,8 +1,9 @@
 wrapped = {'http': later_clock, 'service_manager': later_clock, 'tcp': later_clock,
   'udp': ['-Wl,--wrap=sendmmsg'], 'child_threads': ['-Wl,--wrap=syscall'],
+  'file_syncer': ['-Wl,--wrap=fdatasync'],
   'files_durability': ['-Wl,--wrap=fsync', '-Wl,--wrap=rename']}
 
-foreach name : ['background', 'child', 'child_threads', 'files', 'files_durability', 'hosts_file',
+foreach name : ['background', 'child', 'child_threads', 'file_syncer', 'files', 'files_durability', 'hosts_file',
     'http', 'http_response', 'interfaces', 'loop', 'multicast', 'persistent_file', 'process',
     'resolver', 'resolver_settings', 'service_manager', 'sockets', 'tcp', 'udp', 'unix_socket']
   test(name,

@@ -108,6 +108,7 @@ TEST(the_environment_describes_the_event_and_the_local_member)
         if (i == 0) {
             assert_value(environment, "SERF_USER_EVENT", "deploy");
             assert_value(environment, "SERF_USER_LTIME", "7");
+            assert_non_null(value_of(environment, "SERF_USER_AGE"));
         } else {
             assert_null(value_of(environment, "SERF_USER_EVENT"));
             assert_null(value_of(environment, "SERF_USER_LTIME"));
@@ -176,3 +177,17 @@ static int tear_down(void **state)
 }
 
 TEST_GROUP(set_up, tear_down)
+
+TEST(an_unknown_age_is_empty_even_if_the_agent_has_inherited_one)
+{
+    const struct effect undated = {.kind = EFFECT_USER_EVENT,
+                                   .user = {.name = span_text("e"), .age = EVENT_AGE_UNKNOWN}};
+    struct handler_event *event = handler_event_new(&undated);
+    BUFFER(error, 1024);
+    setenv("SERF_USER_AGE", "3", 1);
+    char **environment = handler_environment(event, "n1", &(struct text_map){0}, &error);
+    unsetenv("SERF_USER_AGE");
+    assert_value(environment, "SERF_USER_AGE", "");
+    free(environment);
+    handler_event_release(event);
+}
