@@ -77,7 +77,7 @@ ARTIFACTS = {
                       ("test_release_arm64.py",)),
     "armhf": Artifact(lambda: make("armhf", ["tools/build-release", "armhf"], ("arm-linux-gnueabihf-gcc", "mmdebstrap")),
                       ("test_release_armhf.py",)),
-    "packages": Artifact(packages, ("test_packages.py",)),
+    "packages": Artifact(packages, ("test_packages.py", "test_production.py")),
     "image": Artifact(images, ("test_compose.py", "test_dockerfile.py", "test_image.py", "test_image_root.py",
                                "test_real_applications.py", "test_real_cluster.py")),
     "dist": Artifact(dist, ("test_dist.py",), after=("release", "arm64", "armhf", "packages")),

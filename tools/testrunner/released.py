@@ -24,6 +24,7 @@ NOT_OF_THE_PROGRAM = (
     "tests/lint/*", "tests/system/test_mechanisms.py", "tests/system/test_mutate.py", "tests/system/test_run_tests.py",
     "tests/system/test_s*.py", "*/test_alerts.py", "*/test_base_and_chart.py", "*/test_chart*.py", "*/test_compose.py",
     "*/test_dependencies.py", "*/test_image*.py", "*/test_install*.py", "*/test_manifests.py", "*/test_packages.py",
+    "*/test_production.py",
     "*/test_protocol_pages.py", "*/test_real_*.py", "*/test_release*.py", "*/test_upgrades.py", "*/test_walkthrough.py",
     "*/test_written_settings.py", "*/test_dist.py", "*/test_dockerfile.py", "*/test_other_systems.py", "*/test_publishing.py")
 # These tests fail for any later version, because they compare its number or its complete list of symbols.
