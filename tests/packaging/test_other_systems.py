@@ -197,6 +197,20 @@ def test_either_architecture_builds_for_both(system, machine, target):
     assert (f"--cross-file build/sysroot-{target}/" in (system.tree / "setup").read_text("utf-8")) == (machine != target)
 
 
+def test_a_cross_link_for_amd64_finds_the_math_library_of_the_sysroot_first(system):
+    """The cross compiler's own libm.a names files that an ARM machine does not have."""
+    for name in ("make-sysroot", "packages.txt"):
+        shutil.copy(ROOT / "tools" / name, system.tree / "tools")
+    write_script(system.tree / "tools/debian-sources", "")
+    system.add("paste")
+    system.add("mmdebstrap", 'mkdir "$6"')
+    done = system.run("tools/make-sysroot", "amd64")
+    assert done.returncode == 0, done.stderr
+    sysroot = system.tree / "build/sysroot-amd64"
+    link_arguments = re.search(r"c_link_args = (.*)", (sysroot / "meson-cross.ini").read_text("utf-8"))[1]
+    assert f"'-L{sysroot}/usr/lib/x86_64-linux-gnu'" in link_arguments
+
+
 def test_a_native_release_that_crashes_is_not_delivered(system):
     done = system.run(*fake_release_build(system, "kill -SEGV $$"))
     assert done.returncode == 1 and "does not run on this machine" in done.stderr
