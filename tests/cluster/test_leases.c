@@ -132,6 +132,22 @@ TEST_F(members_that_have_restarted_renew_a_lease_but_grant_no_new_one, NULL, end
     assert_int_equal(ask(4, LEASE_RENEW), LEASE_GRANTED);
 }
 
+TEST_F(an_invalid_request_is_refused, NULL, end)
+{
+    static const struct lease_request invalid[] = {
+        {.quorum = 0},
+        {.quorum = 1, .action = LEASE_RELEASE + 1},
+        {.quorum = 1, .duration = LEASE_DURATION_MAX_NS + 1},
+    };
+    start_cluster(7, SIZE, 0);
+    struct host *host = &network->hosts[0];
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++) {
+        uint32_t command = serf_lease(host->serf, network->now, &invalid[i]);
+        host_drain(network, host);
+        assert_true(host->done_command == command && !host->done_ok);
+    }
+}
+
 TEST_F(a_small_quorum_is_found_among_many_unreachable_members, NULL, end)
 {
     start_cluster(6, 20, DURATION);

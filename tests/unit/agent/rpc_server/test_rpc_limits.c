@@ -287,6 +287,28 @@ TEST(a_join_succeeds_if_any_address_answers)
     world_close(&world);
 }
 
+TEST(a_lease_request_gets_its_result_and_is_denied_if_it_fails)
+{
+    struct world world;
+    struct peer peer;
+    world_open(&world, "");
+    peer_introduce(&peer, &world);
+    for (int ok = 0; ok < 2; ok++) {
+        struct rpc_lease_response response;
+        peer_request(&peer, RPC_LEASE, &(struct rpc_lease){.quorum = 3});
+        while (!fake.done)
+            turn(&world);
+        finish(ok, LEASE_GRANTED, ok ? "" : "leaving");
+        expect_header(&peer, peer.seq, ok ? "" : "leaving");
+        struct span body;
+        assert_true(peer_next(&peer, &body) &&
+                    rpc_read(body, &rpc_lease_response_structure, &response));
+        assert_int_equal(response.result, ok ? LEASE_GRANTED : LEASE_DENIED);
+    }
+    peer_close(&peer);
+    world_close(&world);
+}
+
 TEST(force_leave_passes_its_arguments_to_the_node)
 {
     struct world world;
