@@ -18,8 +18,7 @@ HEADERS = b" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer none\r\n"
 POST = b"POST /v1/event/bench" + HEADERS + b"Content-Length: %d\r\n\r\n" % len(PAYLOAD) + PAYLOAD
 ACCEPTED = b"HTTP/1.1 204 No Content\r\n\r\n"
 PIPELINE_DEPTH = 100
-# The pause between two events. Members batch those that follow another within half a gossip interval, 100 ms.
-IDLE_PAUSE_SECONDS, BUSY_PAUSE_SECONDS = 0.2, 0.05
+PAUSE_SECONDS = 0.2  # between two events
 TIMEOUT_SECONDS = 10
 
 
@@ -72,11 +71,10 @@ def watch(agent: Agent) -> socket.socket:
     return client
 
 
-def milliseconds_to_each(sender: socket.socket, watchers: dict[int, socket.socket], ready: select.epoll,
-                         pause: float) -> list[float]:
+def milliseconds_to_each(sender: socket.socket, watchers: dict[int, socket.socket], ready: select.epoll) -> list[float]:
     """Pauses, sends one event, and returns the times after which the watchers had read it, in ascending order."""
     times: list[float] = []
-    time.sleep(pause)
+    time.sleep(PAUSE_SECONDS)
     start = time.monotonic()
     sender.sendall(POST)
     while len(times) < len(watchers):
@@ -104,13 +102,10 @@ def latency_row(bench: Any) -> Row:
         watchers = {client.fileno(): client for client in (stack.enter_context(watch(agent)) for agent in cluster.agents)}
         for descriptor in watchers:
             ready.register(descriptor, select.EPOLLIN)
-        idle, busy = [[milliseconds_to_each(sender, watchers, ready, pause) for _ in range(scale.api_events)]
-                      for pause in (IDLE_PAUSE_SECONDS, BUSY_PAUSE_SECONDS)]
+        idle = [milliseconds_to_each(sender, watchers, ready) for _ in range(scale.api_events)]
     each, last = list(chain(*idle)), [times[-1] for times in idle]
     return Row(f"POST to the watchers of {scale.agents} nodes, idle: p99", percentile_99(each), None, "ms", limit=10,
-               note=f"median {statistics.median(each):.1f} ms; p99 of the last watcher {percentile_99(last):.1f} ms; "
-                    f"p99 of events {BUSY_PAUSE_SECONDS * 1e3:.0f} ms apart, which are batched, "
-                    f"{percentile_99(list(chain(*busy))):.1f} ms")
+               note=f"median {statistics.median(each):.1f} ms; p99 of the last watcher {percentile_99(last):.1f} ms")
 
 
 def api_rows(bench: Any) -> Iterator[Row]:

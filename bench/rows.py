@@ -16,6 +16,7 @@ from processes import (MEGABYTE, cpu_seconds, datagrams_lost, drop_from_page_cac
 from row import Row
 import api_rows
 import dns_rows
+import latency_rows
 import rpc_rows
 from traffic import (PEER_PORT, Traffic, address_of, exchange, exchange_of, exchange_of_sources,
                      handshake)
@@ -561,6 +562,7 @@ SCENARIOS = {
     "crashing": crashing_rows,
     **rpc_rows.SCENARIOS,
     "api": api_rows.api_rows,
+    "latency": latency_rows.latency_rows,
     "dns": dns_rows.dns_rows,
     "thousand": thousand_rows,  # last: it may take what time is left
 }
