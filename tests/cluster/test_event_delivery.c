@@ -300,6 +300,49 @@ TEST(events_stay_within_the_bandwidth_limit_and_all_arrive)
     network_free(network);
 }
 
+/* Sends events of `size` bytes for a quarter of a second, and returns how many of them had reached
+ * the last member `latency` after the last one was sent. */
+static uint32_t delivered_within(struct network *network, uint32_t rate, size_t size,
+                                 uint64_t latency)
+{
+    struct host *last = &network->hosts[network->host_count - 1];
+    buffer_reset(&last->events);
+    for (uint32_t i = 0; i < rate / 4; i++) {
+        network_run(network, SECONDS(1) / rate);
+        must_send(network, &network->hosts[0], "e", size);
+    }
+    network_run(network, latency);
+    uint32_t count = count_in(&last->events, "user e ");
+    network_run(network, SECONDS(5));
+    return count;
+}
+
+TEST(steady_traffic_is_delayed_only_by_the_links)
+{
+    enum { HOPS_MAX = 4 };
+    struct network *network = cluster_with(15, 1, 15, 1000000);
+    for (uint32_t rate = 20; rate <= 2000; rate *= 10)
+        assert_int_equal(delivered_within(network, rate, 100, HOPS_MAX * 2 * network->delay),
+                         rate / 4);
+    network_free(network);
+}
+
+/* The rates are those of docs/limits.md. */
+TEST(event_bandwidth_carries_the_documented_rate_and_not_much_more)
+{
+    static const struct {
+        uint32_t bandwidth, size, rate;
+    } rows[] = {{1000000, 100, 2000}, {1000000, 400, 700}, {10000000, 100, 20000}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct network *network = cluster_with(5, 1, 5, rows[i].bandwidth);
+        uint32_t rate = rows[i].rate, more = rate * 7 / 5;
+        uint64_t latency = 4 * network->delay;
+        assert_int_equal(delivered_within(network, rate, rows[i].size, latency), rate / 4);
+        assert_true(delivered_within(network, more, rows[i].size, latency) < more / 4);
+        network_free(network);
+    }
+}
+
 TEST(query_overtakes_queued_events)
 {
     struct network *network = cluster(11, MEMBERS, 50000);

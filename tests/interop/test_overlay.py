@@ -1,7 +1,8 @@
-"""Events in a mixed cluster, at a rate that Serf can sustain. cserf members forward them over the ring overlay, and
-Serf members receive them by gossip."""
+"""Events and queries on the ring overlay: in a mixed cluster, and beyond the rate that a cluster can carry."""
 
+import contextlib
 import re
+import time
 
 from agents import OURS, SERF, wait_until
 from rpc import RpcClient
@@ -26,6 +27,36 @@ def test_events_of_each_kind_reach_all_of_both_kinds_once(mixed_cluster):
     for agent in agents:
         wait_until(lambda: len(received(agent)) >= 2 * EVENTS, 60, f"{agent} has all events")
         assert len(set(received(agent))) == len(received(agent)) == 2 * EVENTS
+
+
+def test_a_flood_with_unlimited_bandwidth_causes_no_false_failure(cluster):
+    """It lasts longer than the `local` profile takes to declare a silent member failed."""
+    options = {"profile": "local", "log_level": "warn", "config": {"event_bandwidth": 2**31 - 1}}
+    witness = cluster.grow(OURS, "witness", **{**options, "log_level": "info"})
+    senders = [cluster.grow(OURS, f"sender-{number}", join=[witness], **options) for number in range(3)]
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(RpcClient(sender)) for sender in senders]
+        end = time.monotonic() + 6
+        while time.monotonic() < end:
+            for client in clients:
+                for _ in range(500):
+                    client.send("event", {"Name": "flood", "Payload": b"x" * 100, "Coalesce": False})
+            for client in clients:
+                for _ in range(500):
+                    client.reader.value()  # accepted or refused
+    assert witness.log().count("user-event: flood") > 1000
+    assert "EventMemberFailed" not in witness.log()
+    cluster.wait_all_alive()
+
+
+def test_a_query_for_a_named_member_passes_no_other_unless_it_is_a_serf_agent(mixed_cluster):
+    asker = mixed_cluster.grow(OURS, "asker")
+    bystander = mixed_cluster.grow(OURS, "bystander", join=[asker])
+    with RpcClient(asker) as client:
+        for program, name in ((OURS, "ours"), (SERF, "ref")):
+            mixed_cluster.grow(program, name, "-event-handler=query=printf pong", join=[asker])
+            assert client.query(f"for-{name}", nodes=[name], acks=False) == ([], {name: b"pong"})
+    assert set(re.findall(r"messageQueryType: (\S+)", bystander.log())) == {"for-ref"}
 
 
 def test_the_overlay_capability_bit_is_not_shown_to_clients(mixed_cluster):

@@ -133,7 +133,7 @@ static void enqueue(struct serf *serf, struct span message)
 
 /* --- rounds --- */
 
-/* Sends one packet with as many queued messages as fit, and pays for it. An oversized message gets a
+/* Sends one packet with as many queued messages as fit, and pays for its bytes. An oversized message gets a
  * packet of its own. */
 static void send_packet(struct serf *serf, const uint32_t *targets, uint32_t count)
 {
@@ -143,18 +143,15 @@ static void send_packet(struct serf *serf, const uint32_t *targets, uint32_t cou
         overlay_repair_track(serf, dequeue(serf));
     if (overlay->packet.count > 0)
         overlay_charge(serf, swim_send_compound(serf->swim, &overlay->packet, targets, count));
-    if (overlay->topology.legacy_count > 0)
-        overlay_pacer_charge_cpu(&overlay->pacer, serf->core.now, legacy_packet_cost);
 }
 
 /* A timer that fires late means that the machine is overloaded. Rounds then back off, to leave the
- * CPU to pings and acks. In a cluster with legacy peers, the packets have paid the minimum. */
-static uint64_t round_cost(const struct serf *serf, uint64_t late)
+ * CPU to pings and acks. */
+static uint64_t round_cost(uint64_t late)
 {
-    uint64_t least = serf->overlay.topology.legacy_count > 0 ? 0 : min_round_cost;
     if (late > max_round_cost / LATENESS_FACTOR)
         return max_round_cost;
-    return late * LATENESS_FACTOR > least ? late * LATENESS_FACTOR : least;
+    return late * LATENESS_FACTOR > min_round_cost ? late * LATENESS_FACTOR : min_round_cost;
 }
 
 /* Collects the successors and the legacy peers that this member delivers to, and returns their
@@ -184,12 +181,16 @@ void overlay_round(struct serf *serf, uint64_t late)
     uint64_t now = serf->core.now;
     uint32_t targets[TARGETS_MAX];
     uint32_t count = gather_targets(serf, late, targets);
+    uint64_t packet_cost = overlay->topology.legacy_count > 0 ? legacy_packet_cost : 0, paid = 0;
     for (int i = 0; i < ROUND_DATAGRAMS && overlay->count > 0; i++) {
         send_packet(serf, targets, count);
+        overlay_pacer_charge_cpu(&overlay->pacer, now, packet_cost);
+        paid += packet_cost;
         if (overlay_pacer_next_send(&overlay->pacer, now) > now)
             break;
     }
-    overlay_pacer_charge_cpu(&overlay->pacer, now, round_cost(serf, late));
+    if (round_cost(late) > paid)
+        overlay_pacer_charge_cpu(&overlay->pacer, now, round_cost(late) - paid);
     if (overlay->count > 0)
         schedule_round(serf);
 }
