@@ -70,7 +70,7 @@ def samples(page):
 @pytest.fixture
 def agent(cluster):
     """An agent with the base's setting of HTTP, at a port of its own."""
-    started = cluster.prepare(OURS, None, "-event-handler=true")
+    started = cluster.prepare(OURS, None, "-event-handler=true", "-tag=svc:web=80:passing", "-tag=job:backup=running:5")
     started.http_port = next_port()
     started.variables = {"SERF_AGENT_HTTP_ADDR": f":{started.http_port}"}
     started.start()
@@ -88,7 +88,6 @@ def test_rules_and_dashboard_use_metrics_that_the_agent_exports(agent):
                 "serf_agent_invoke_seconds_count"} <= set(names) and names, page
     told = wait_until(counted, 70, "an event, a query and a run of a handler are counted")
     text = "\n".join(expressions())
-    text = re.sub(r"serf_(service|job)_\w+", "", text)
     asked = set(NAME.findall(text))
     assert len(asked) > 20 and asked <= set(told), asked - set(told)
     for name, labels in CHOSEN.findall(text):
