@@ -256,6 +256,8 @@ static void record_member_event(struct diagnosis *diagnosis, enum member_event_t
     if (member_history_meta(members, member->name, &before)) {
         tag_changes_append(&changes, before, member->meta);
         entry.has_text = tag_changes_describe(&text, type, before, member->meta, &local.services);
+        /* Coalescing can deliver an update whose tags the preceding join already had. */
+        entry.has_text |= type == MEMBER_EVENT_UPDATE && changes.size == 0;
     }
     member_history_set_meta(members, member->name, member->meta);
     entry.detail = buffer_span(&changes);

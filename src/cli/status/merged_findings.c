@@ -6,6 +6,7 @@
  * The result maps each kind to an object with these fields:
  *
  *     reporters   the set of members that report the kind, as the keys of an object
+ *     truncated   those of them that had to leave out some findings
  *     problems    by identity: a finding, with its own "reporters"
  *     fixes       how many members suggest each fix
  *     urgent      true if any of the problems is */
@@ -34,6 +35,11 @@ static const char *subject_of(const json_t *finding)
 {
     const char *key = finding_kind_named(string_of(finding, "kind"))->subject_key;
     return key ? string_of(finding, key) : "";
+}
+
+static bool names_members(const json_t *problem)
+{
+    return json_array_size(json_object_get(problem, "members")) > 0;
 }
 
 static bool is_urgent(const json_t *object)
@@ -145,8 +151,12 @@ static void merge_report(json_t *merged, const char *member, const json_t *repor
     }
     json_array_foreach (json_object_get(report, "findings"), i, item) {
         const char *name = json_string_value(item);
-        if (name && !(has_service_check && is_kind(name, FINDING_CHECK_FAILING)))
-            add_reporter(child_object(merged, name), member);
+        if (!name || (has_service_check && is_kind(name, FINDING_CHECK_FAILING)))
+            continue;
+        add_reporter(child_object(merged, name), member);
+        if (json_integer_value(json_object_get(report, "omitted")) > 0)
+            json_object_set_new(child_object(child_object(merged, name), "truncated"), member,
+                                json_null());
     }
 }
 
@@ -230,13 +240,26 @@ static const char *usual_fix(json_t *fixes)
     return best;
 }
 
+/* A member that had no space for a problem of others is assumed to see it too. */
+static bool is_seen_by_all(const json_t *kind, const json_t *problem)
+{
+    const char *member;
+    const json_t *unused;
+    json_object_foreach (json_object_get(kind, "reporters"), member, unused)
+        if (!json_object_get(json_object_get(problem, "reporters"), member) &&
+            !(names_members(problem) &&
+              json_object_get(json_object_get(kind, "truncated"), member)))
+            return false;
+    return true;
+}
+
 /* A problem that only some of the kind's reporters see begins with their names. */
 static void write_problem(const json_t *kind, const json_t *problem, struct styled_text *text)
 {
     const json_t *members = json_object_get(problem, "members");
     json_int_t count = json_integer_value(json_object_get(problem, "count"));
     styled_column(text, STATUS_ALL_VALUE_COLUMN);
-    if (count_reporters(problem) < count_reporters(kind)) {
+    if (!is_seen_by_all(kind, problem)) {
         write_reporters(problem, NAMES_SHOWN, text);
         styled_put(text, STYLE_PLAIN, span_text(": "));
     }
@@ -290,11 +313,6 @@ size_t merged_findings_write(json_t *merged, struct styled_text *text)
             if (is_urgent(kind) == urgent)
                 write_kind(name, kind, text);
     return json_object_size(merged);
-}
-
-static bool names_members(const json_t *problem)
-{
-    return json_array_size(json_object_get(problem, "members")) > 0;
 }
 
 /* Of two equally severe problems, the one that names members says more: "db-1 failed" rather than

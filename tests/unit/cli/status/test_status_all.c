@@ -146,6 +146,19 @@ TEST(equal_words_about_different_members_are_different_problems)
         "                Fix it.\n");
 }
 
+TEST(a_member_whose_response_was_full_is_not_said_to_disagree)
+{
+    assert_comparison(
+        parse("{'a': {'details': [{'kind': 'failed', 'what': 'x failed', 'members': ['x'],"
+              "  'count': 1, 'remedy': 'Fix it.'}]},"
+              " 'b': {'findings': ['failed'], 'omitted': 1}}"),
+        "Finding         failed, reported by a, b\n"
+        "                x failed\n"
+        "                Fix it.\n"
+        "More findings   did not fit into the response of b\n"
+        "                Run `serf status` there to see them all.\n");
+}
+
 TEST(settings_are_compared_among_the_members_that_report_them)
 {
     assert_comparison(
