@@ -1,13 +1,13 @@
 #!/usr/bin/python3
 """Runs a cluster of sanitized agents under random clients, reloads, key changes, event handlers,
-pauses, crashes, leaves and returns.
+pauses, crashes, leaves, returns and outages of services.
 
     tests/soak/soak.py [--seconds T] [--seed N] [--program build-asan/serf]
 
 Each step is drawn from the seed and the step's number only, so a seed repeats the same steps. The
 timing between them is the machine's. The run fails, and shows its last steps, when an agent ends
-unasked, stops answering, has a sanitizer's report, keeps descriptors open, misses a member, or
-reports a finding that has no cause.
+unasked, stops answering, has a sanitizer's report, keeps descriptors open, misses a member,
+reports a finding that has no cause, or fails to report an outage.
 """
 
 import argparse
@@ -34,15 +34,17 @@ import namespace  # noqa: E402
 from agents import TIMEOUT_S, SANITIZER, Agent, Cluster, Program, wait_until  # noqa: E402
 from clients import (Broken, Lingering, RpcTalk, descriptors, get, http_request)  # noqa: E402
 from findings_checker import FindingsChecker, over_rpc  # noqa: E402
-from findings_truth import FLOODED  # noqa: E402
+from findings_truth import FLOODED, NOT_READY  # noqa: E402
+from outage_checker import HTTP_PORT, OutageChecker, missing_tools  # noqa: E402
 from rpc import RpcClient  # noqa: E402
 
 AGENTS = 5
-HTTP_PORT = 7374
+SERVICES = {"db": (1, 2), "cache": (3,), "web": (0, 2, 4)}  # agents by number; one outage spares the others
+OUTAGE_DUE_SECONDS = 120  # a run of this length has at least one outage
 STATSD_PORT = 8125
 DESCRIPTORS_MAX = 28  # sockets, log, files, event loop, and a look-up or a state exchange under way
 STEPS_SHOWN = 40
-STEP_SECONDS = 180  # the longest, a change of keys, waits for all members several times
+STEP_SECONDS = 180  # the longest, an outage, lasts a minute and waits for all members twice
 PROGRESS_SECONDS = 10
 HANDLERS = {
     "quiet": "exit 0",
@@ -88,6 +90,8 @@ class Soak:
         handlers = [f"{rng.choice(events)}={self.directory / rng.choice(sorted(HANDLERS))}"
                     for _ in range(rng.randrange(4))]
         peers = [peer.address for peer in self.agents]
+        services = {name: {"check": {"command": f"test ! -e {self.path(agent, name)}", "interval": "1s", "timeout": "1m"}}
+                    for name, numbers in SERVICES.items() if self.agents.index(agent) in numbers}
         self.path(agent, "json").write_text(json.dumps({
             "http_addr": f"{agent.host}:{HTTP_PORT}",
             "keyring_file": str(self.path(agent, "keyring")),
@@ -99,6 +103,7 @@ class Soak:
             "retry_interval": rng.choice(("1s", "2s")),
             "retry_watch": rng.random() < 0.5,
             "event_handlers": handlers,
+            "services": services,
             "handler_concurrency": rng.randrange(1, 5),
             "handler_timeout": rng.choice(("200ms", "1s")),
             "log_level": rng.choice(("debug", "info", "warn")),
@@ -204,7 +209,7 @@ class Soak:
             time.sleep(seconds)
         finally:
             agent.process.send_signal(signal.SIGCONT)
-        return f"{agent.name}: stands still for {seconds} s"
+        return f"{agent.name}: stalls for {seconds} s"
 
     def change_key(self, rng: Random) -> str:
         """Rotates the key, completing each step on all members first so that none is locked out."""
@@ -248,9 +253,43 @@ class Soak:
         self.start(agent)
         return f"{agent.name}: killed, and is back"
 
+    def outage(self, rng: Random) -> str:
+        """Takes all instances of a service down for a minute, each in its own way."""
+        service = rng.choice(sorted(SERVICES))
+        ways = {self.agents[number]: rng.choice(("check", "crash", "leave")) for number in SERVICES[service]}
+        self.agree()
+        observers = [agent for agent in self.agents if ways.get(agent, "check") == "check"]
+        with OutageChecker(self.directory / f"outage-{self.steps}", observers) as checker:
+            broken = self.findings.begin(NOT_READY, [agent.name for agent, way in ways.items() if way == "check"])
+            for agent, way in ways.items():
+                self.take_down(agent, service, way)
+            checker.assert_reported({service}, time.monotonic())
+        for agent in ways:
+            self.path(agent, service).unlink(missing_ok=True)
+            if not agent.running:
+                self.start(agent)
+        for agent in observers:
+            wait_until(partial(self.serves, agent, service, len(ways)), TIMEOUT_S, f"{agent} sees {service} recover")
+        self.findings.end(broken)
+        return f"{service} is down by {', '.join(ways.values())}, and is back"
+
+    def take_down(self, agent: Agent, service: str, way: str) -> None:
+        if way == "check":
+            self.path(agent, service).touch()
+            return
+        agent.left = way == "leave"
+        agent.process.send_signal(signal.SIGINT if agent.left else signal.SIGKILL)
+        agent.wait_exit()
+        if agent.left:
+            self.check_end(agent)
+
+    @staticmethod
+    def serves(agent: Agent, service: str, count: int) -> bool:
+        return len(agent.members(f"-service={service}")) == count
+
     KINDS: tuple[tuple[int, Callable[["Soak", Random], str]], ...] = (
         (400, talk), (30, burst), (200, browse), (150, stir), (25, reload), (6, pause),
-        (6, change_key), (8, leave), (5, crash))
+        (6, change_key), (8, leave), (5, crash), (1, outage))
 
     # --- rules ---
 
@@ -285,10 +324,10 @@ class Soak:
 
     # --- the run ---
 
-    def step(self) -> None:
+    def step(self, kind: Callable[["Soak", Random], str] | None = None) -> None:
         self.steps += 1
         rng = Random(f"{self.seed}:{self.steps}")
-        kind = rng.choices([kind for _, kind in self.KINDS], [often for often, _ in self.KINDS])[0]
+        kind = kind or rng.choices([kind for _, kind in self.KINDS], [often for often, _ in self.KINDS])[0]
         self.said.append(f"{self.steps} {kind.__name__} ...")
         signal.alarm(STEP_SECONDS)
         said = kind(self, rng)
@@ -308,6 +347,8 @@ class Soak:
                 self.progress(now - began)
                 self.findings.assert_none_wrong()
             self.step()
+        if seconds >= OUTAGE_DUE_SECONDS and not self.counts["outage"]:
+            self.step(Soak.outage)
         self.progress(time.monotonic() - began)
         self.finish()
 
@@ -340,6 +381,8 @@ def main() -> int:
     os.environ.setdefault("ASAN_OPTIONS", "detect_leaks=1")
     os.environ.setdefault("UBSAN_OPTIONS", "halt_on_error=1:print_stacktrace=1")
     print(f"soak: seed {chosen.seed}, {AGENTS} agents of {chosen.program}", flush=True)
+    if missing_tools():
+        print(f"  not installed, so outages are checked without: {', '.join(missing_tools())}", flush=True)
     signal.signal(signal.SIGALRM, step_lasted)
     with tempfile.TemporaryDirectory(prefix="soak-") as directory:
         soak = Soak(Program("cserf", chosen.program), chosen.seed, Path(directory))
