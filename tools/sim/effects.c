@@ -120,6 +120,8 @@ static void note_user_event(struct simulation *simulation, struct machine *machi
 {
     struct span payload = effect->user.payload;
     uint32_t event = payload.size == 4 ? read_u32(payload.data) : UINT32_MAX;
+    if (simulation->guarantee)
+        event = guarantee_event_number(simulation, machine->number, effect);
     sim_trace_mix(&simulation->trace, machine->number, event);
     sim_trace_line(simulation, machine->number, "user-event %u", event);
     checker_user_event(simulation->checker, simulation->now, machine->number, event);

@@ -7,13 +7,22 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { HANDLERS = 2, ALL_HANDLERS = (1 << HANDLERS) - 1, DEPLOY_EVERY = 3, NUMBER_SIZE = 4 };
+enum {
+    HANDLERS = 2,
+    ALL_HANDLERS = (1 << HANDLERS) - 1,
+    DEPLOY_EVERY = 3,
+    TWIN_EVERY = 4 * DEPLOY_EVERY,
+    NUMBER_SIZE = 4,
+};
 
 static const uint64_t handler_time = 100 * NANOSECONDS_PER_MS;
 /* A member can list its first peer this long before their push/pull has ended. */
 static const uint64_t joining_time = 2 * NANOSECONDS_PER_S;
 /* An event's age omits its time in transit, so it can look this much younger than it is. */
 static const uint64_t transit_time = 3 * NANOSECONDS_PER_S;
+
+/* A restarted member has fetched the window after this long. */
+static const uint64_t catch_up_time = 10 * NANOSECONDS_PER_S;
 
 struct waiting_event {
     struct event_id id;
@@ -22,10 +31,14 @@ struct waiting_event {
 
 struct history {
     uint64_t began;
+    uint64_t started;             /* the current instance */
     uint64_t in_cluster;          /* since when; TIME_NEVER until then */
     uint64_t newest_deploy;       /* the Lamport time of the last one that ran */
+    uint64_t deploy_sent;         /* when that one was sent */
+    bool restarted;               /* since it ran */
     uint64_t missed;              /* as reported by the core */
     uint8_t ran[USER_EVENTS_MAX]; /* a bit for each handler */
+    struct event_id first_twins[USER_EVENTS_MAX];
 
     /* The handler queue of the current instance, which receives each event at most once. */
     struct waiting_event queue[USER_EVENTS_MAX];
@@ -33,24 +46,42 @@ struct history {
     uint64_t next_due;
 };
 
+struct backup {
+    struct history history;
+    size_t size;
+    uint8_t snapshot[];
+};
+
 struct guarantee {
+    uint32_t member_count;
+    struct backup **backups;   /* owned; by member, or NULL */
+    bool rebuilt;              /* all members have been down at once */
     struct history *histories; /* owned; by member */
     bool formed;               /* all members have agreed once, and were then in the cluster */
     uint64_t pauses, jumps;    /* their total durations */
-    bool from_cluster[USER_EVENTS_MAX]; /* the sender was in the cluster */
+    bool from_cluster[USER_EVENTS_MAX];      /* the sender was in the cluster */
+    bool has_twin[USER_EVENTS_MAX];          /* the next event has the same payload */
+    uint32_t senders[USER_EVENTS_MAX];       /* of twins */
+    uint64_t deploy_ltimes[USER_EVENTS_MAX]; /* of those that have run anywhere */
 };
 
 struct guarantee *guarantee_new(uint32_t member_count)
 {
     struct guarantee *guarantee = sim_allocate(1, sizeof *guarantee);
     guarantee->histories = sim_allocate(member_count, sizeof *guarantee->histories);
+    guarantee->backups = sim_allocate(member_count, sizeof(struct backup *));
+    guarantee->member_count = member_count;
     return guarantee;
 }
 
 void guarantee_free(struct guarantee *guarantee)
 {
-    if (guarantee)
-        free(guarantee->histories);
+    if (!guarantee)
+        return;
+    for (uint32_t member = 0; member < guarantee->member_count; member++)
+        free(guarantee->backups[member]);
+    free(guarantee->backups);
+    free(guarantee->histories);
     free(guarantee);
 }
 
@@ -65,6 +96,32 @@ void guarantee_started(struct simulation *simulation, uint32_t member, bool rest
     if (!simulation->machines[member].serf->cutoff.joined)
         history->in_cluster = TIME_NEVER;
     history->next = history->count = 0;
+    history->started = simulation->now;
+    history->restarted = true;
+    simulation->guarantee->rebuilt |= simulation->guarantee->formed && simulation->up_count == 1;
+}
+
+void guarantee_back_up(struct simulation *simulation, uint32_t member)
+{
+    const struct buffer *snapshot = &simulation->machines[member].snapshot;
+    struct backup *backup = sim_allocate(1, sizeof *backup + snapshot->size);
+    backup->history = simulation->guarantee->histories[member];
+    backup->size = snapshot->size;
+    if (snapshot->size > 0)
+        memcpy(backup->snapshot, snapshot->data, snapshot->size);
+    free(simulation->guarantee->backups[member]);
+    simulation->guarantee->backups[member] = backup;
+}
+
+void guarantee_restore(struct simulation *simulation, uint32_t member)
+{
+    const struct backup *backup = simulation->guarantee->backups[member];
+    struct buffer *snapshot = &simulation->machines[member].snapshot;
+    if (!backup)
+        return;
+    simulation->guarantee->histories[member] = backup->history;
+    buffer_reset(snapshot);
+    buffer_append_span(snapshot, span_make(backup->snapshot, backup->size));
 }
 
 void guarantee_paused(struct guarantee *guarantee, uint64_t duration)
@@ -80,6 +137,11 @@ void guarantee_jumped(struct guarantee *guarantee, uint64_t by)
 static bool is_deploy(uint32_t event)
 {
     return event % DEPLOY_EVERY == 0;
+}
+
+static uint64_t max_age(const struct simulation *simulation)
+{
+    return simulation->profiles[0].reconnect_timeout;
 }
 
 /* Returns UINT32_MAX for a payload that guarantee_send has not made. */
@@ -102,15 +164,47 @@ static void note_formation(struct simulation *simulation)
         guarantee->histories[member].in_cluster = simulation->now;
 }
 
-void guarantee_send(struct simulation *simulation, struct machine *machine, uint32_t event)
+/* Returns whether the members that are in the cluster are owed an event from this sender. After a
+ * restart of all members, that includes a sender that knows none of them yet. */
+static bool send_number(struct simulation *simulation, struct machine *machine, uint32_t event)
 {
-    struct guarantee *guarantee = simulation->guarantee;
+    const struct guarantee *guarantee = simulation->guarantee;
     BUFFER(payload, NUMBER_SIZE);
     buffer_append_u32(&payload, event);
-    guarantee->from_cluster[event] = guarantee->histories[machine->number].in_cluster != TIME_NEVER;
     serf_user_event(machine->serf, machine_now(simulation, machine),
                     span_text(is_deploy(event) ? "deploy" : "job"), buffer_span(&payload),
                     is_deploy(event), IGNORED_ERROR);
+    return guarantee->histories[machine->number].in_cluster != TIME_NEVER ||
+           (guarantee->rebuilt && machine->serf->cutoff.joined);
+}
+
+void guarantee_send(struct simulation *simulation, struct machine *machine, uint32_t event)
+{
+    struct guarantee *guarantee = simulation->guarantee;
+    struct machine *other = &simulation->machines[simulation->up[event % simulation->up_count]];
+    guarantee->from_cluster[event] = send_number(simulation, machine, event);
+    if (event % TWIN_EVERY != 1 || other == machine || machine_waits(other) ||
+        deliveries_add_event(&simulation->checker->deliveries, simulation->now) == UINT32_MAX)
+        return;
+    guarantee->has_twin[event] = true;
+    guarantee->senders[event] = machine->number;
+    guarantee->senders[event + 1] = other->number;
+    guarantee->from_cluster[event] &= send_number(simulation, other, event);
+    guarantee->from_cluster[event + 1] = guarantee->from_cluster[event];
+    serf_send_events(other->serf, machine_now(simulation, other));
+    machine_drain(simulation, other);
+}
+
+uint32_t guarantee_event_number(struct simulation *simulation, uint32_t member,
+                                const struct effect *effect)
+{
+    uint32_t number = number_in(effect->user.payload);
+    if (number == UINT32_MAX || !simulation->guarantee->has_twin[number])
+        return number;
+    struct event_id *first = &simulation->guarantee->histories[member].first_twins[number];
+    if (first->ltime == 0)
+        *first = (struct event_id){effect->user.ltime, effect->user.mark};
+    return number + (first->ltime != effect->user.ltime || first->mark != effect->user.mark);
 }
 
 /* --- while the scenario runs --- */
@@ -129,12 +223,17 @@ static void note_joins(struct simulation *simulation, struct history *history,
     }
 }
 
-static void queue_event(struct simulation *simulation, struct history *history,
-                        const struct effect *effect)
+static void queue_event(struct simulation *simulation, uint32_t member, const struct effect *effect)
 {
-    uint32_t number = number_in(effect->user.payload);
+    struct history *history = &simulation->guarantee->histories[member];
+    uint32_t number = guarantee_event_number(simulation, member, effect);
     if (number == UINT32_MAX || history->count == USER_EVENTS_MAX)
         return;
+    uint64_t age = simulation->now - simulation->checker->deliveries.event_times[number];
+    if (age > max_age(simulation) + 2 * transit_time + simulation->guarantee->pauses)
+        checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, member,
+                        CHECKER_NO_MEMBER, "it got user event %" PRIu32 ", which had expired",
+                        number);
     if (history->next == history->count)
         history->next_due = simulation->now + handler_time;
     history->queue[history->count++] =
@@ -150,7 +249,7 @@ void guarantee_effect(struct simulation *simulation, struct machine *machine,
     else if (effect->kind == EFFECT_MEMBER_EVENT)
         note_joins(simulation, history, effect);
     else if (effect->kind == EFFECT_USER_EVENT)
-        queue_event(simulation, history, effect);
+        queue_event(simulation, machine->number, effect);
     else if (effect->kind == EFFECT_EVENTS_MISSED)
         history->missed += effect->missed.count;
 }
@@ -160,20 +259,26 @@ static void run_handler(struct simulation *simulation, uint32_t member,
 {
     struct history *history = &simulation->guarantee->histories[member];
     uint64_t sent = simulation->checker->deliveries.event_times[event->number];
+    bool clock_may_differ = history->restarted || simulation->guarantee->rebuilt;
     const char *fault = NULL;
     if (history->ran[event->number] >> handler & 1)
         fault = "for the second time";
     else if (sent + transit_time + simulation->guarantee->pauses < history->began)
         fault = "although it is older than the member";
-    else if (is_deploy(event->number) && event->id.ltime < history->newest_deploy)
+    else if (is_deploy(event->number) && event->id.ltime < history->newest_deploy &&
+             !(clock_may_differ && sent + simulation->guarantee->pauses > history->deploy_sent))
         fault = "after a newer deploy";
     if (fault)
         checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, member,
                         CHECKER_NO_MEMBER, "it ran a handler for user event %" PRIu32 " %s",
                         event->number, fault);
     history->ran[event->number] |= (uint8_t)(1 << handler);
-    if (is_deploy(event->number))
-        history->newest_deploy = event->id.ltime;
+    if (!is_deploy(event->number))
+        return;
+    history->restarted = false;
+    history->newest_deploy = event->id.ltime;
+    history->deploy_sent = sent;
+    simulation->guarantee->deploy_ltimes[event->number] = event->id.ltime;
 }
 
 void guarantee_run_handlers(struct simulation *simulation, struct machine *machine)
@@ -196,35 +301,76 @@ void guarantee_run_handlers(struct simulation *simulation, struct machine *machi
 /* --- at the end --- */
 
 /* Stores the Lamport time of each event that the member holds. */
-static void find_held(const struct serf *serf, uint64_t ltimes[USER_EVENTS_MAX])
+static void find_held(const struct guarantee *guarantee, const struct serf *serf,
+                      uint64_t ltimes[USER_EVENTS_MAX])
 {
+    bool seen[USER_EVENTS_MAX] = {false};
     for (uint64_t ltime = serf->window.floor; ltime < serf->clocks.event; ltime++)
         for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
              entry = event_window_next(entry)) {
             uint32_t number =
                 entry->body ? number_in(event_window_event(entry).payload) : UINT32_MAX;
-            if (number != UINT32_MAX)
-                ltimes[number] = ltime;
+            if (number == UINT32_MAX)
+                continue;
+            ltimes[number + (seen[number] && guarantee->has_twin[number])] = ltime;
+            seen[number] = true;
         }
 }
 
-/* Marks the events that the member's current instance has received. */
-static void find_received(const struct history *history, bool received[USER_EVENTS_MAX])
+/* Marks the events that the member's current instance has received. One twin counts as the first. */
+static void find_received(const struct guarantee *guarantee, const struct history *history,
+                          bool received[USER_EVENTS_MAX])
 {
-    for (uint32_t i = 0; i < history->count; i++)
-        received[history->queue[i].number] = true;
+    bool seen[USER_EVENTS_MAX] = {false};
+    for (uint32_t i = 0; i < history->count; i++) {
+        uint32_t number = history->queue[i].number;
+        number -= number > 0 && guarantee->has_twin[number - 1];
+        received[number + (seen[number] && guarantee->has_twin[number])] = true;
+        seen[number] = true;
+    }
 }
 
-/* Returns the Lamport time of the newest deploy that is held or that any member has run. */
-static uint64_t newest_deploy(const struct simulation *simulation, const uint64_t *held)
+static bool has_run_since(const struct simulation *simulation, uint32_t member, uint64_t time)
 {
-    uint64_t newest = 0;
-    for (uint32_t event = 0; event < USER_EVENTS_MAX; event += DEPLOY_EVERY)
-        newest = held[event] > newest ? held[event] : newest;
-    for (uint32_t member = 0; member < simulation->member_count; member++)
-        if (simulation->guarantee->histories[member].newest_deploy > newest)
-            newest = simulation->guarantee->histories[member].newest_deploy;
-    return newest;
+    return simulation->machines[member].serf &&
+           simulation->guarantee->histories[member].started < time;
+}
+
+/* While both senders run, both twins are held, even if each member takes them for one event. */
+static void find_merged_twins(const struct simulation *simulation, uint64_t held[USER_EVENTS_MAX])
+{
+    const struct guarantee *guarantee = simulation->guarantee;
+    const struct deliveries *deliveries = &simulation->checker->deliveries;
+    for (uint32_t event = 0; event < deliveries->event_count; event++) {
+        uint64_t sent = deliveries->event_times[event];
+        if (guarantee->has_twin[event] && held[event + 1] == 0 &&
+            simulation->profiles[0].event_buffer > deliveries->event_count &&
+            has_run_since(simulation, guarantee->senders[event], sent) &&
+            has_run_since(simulation, guarantee->senders[event + 1], sent))
+            held[event + 1] = held[event];
+    }
+}
+
+/* Returns whether a deploy with a higher Lamport time is held, or has run and is not much older. */
+static bool is_superseded(const struct simulation *simulation, const uint64_t *held, uint32_t event)
+{
+    const struct deliveries *deliveries = &simulation->checker->deliveries;
+    const struct guarantee *guarantee = simulation->guarantee;
+    uint64_t slack = WALL_CLOCK_ERROR_MAX + transit_time + guarantee->pauses + guarantee->jumps;
+    for (uint32_t other = 0; is_deploy(event) && other < deliveries->event_count;
+         other += DEPLOY_EVERY)
+        if (held[other] > held[event] ||
+            (guarantee->deploy_ltimes[other] > held[event] &&
+             deliveries->event_times[other] + slack >= deliveries->event_times[event]))
+            return true;
+    return false;
+}
+
+static bool may_have_expired(const struct simulation *simulation, const struct history *history,
+                             uint32_t event)
+{
+    return simulation->checker->deliveries.event_times[event] + max_age(simulation) <
+           history->started + catch_up_time + simulation->guarantee->jumps;
 }
 
 static bool is_owed(const struct simulation *simulation, const struct history *history,
@@ -241,12 +387,14 @@ static void check_history(struct simulation *simulation, uint32_t member, const 
 {
     const struct history *history = &simulation->guarantee->histories[member];
     const struct deliveries *deliveries = &simulation->checker->deliveries;
-    uint64_t newest = newest_deploy(simulation, held), left_out = 0;
+    uint64_t left_out = 0, expired = 0;
     for (uint32_t event = 0; event < deliveries->event_count; event++) {
         if (history->ran[event] == ALL_HANDLERS)
             continue;
-        left_out += held[event] == 0;
-        bool lost = held[event] > 0 && (!is_deploy(event) || held[event] == newest);
+        left_out += held[event] == 0 || may_have_expired(simulation, history, event);
+        bool lost = held[event] > 0 && !is_superseded(simulation, held, event);
+        if (lost && may_have_expired(simulation, history, event))
+            lost = (expired += is_owed(simulation, history, event)) > history->missed;
         bool silent =
             held[event] == 0 && received[event] && !is_deploy(event) && history->missed == 0;
         if ((lost || silent) && is_owed(simulation, history, event))
@@ -267,9 +415,11 @@ void guarantee_finish(struct simulation *simulation)
     uint64_t *held = sim_allocate(USER_EVENTS_MAX, sizeof *held);
     bool *received = sim_allocate(USER_EVENTS_MAX, sizeof *received);
     for (uint32_t i = 0; i < simulation->up_count; i++) {
-        find_held(simulation->machines[simulation->up[i]].serf, held);
-        find_received(&simulation->guarantee->histories[simulation->up[i]], received);
+        find_held(simulation->guarantee, simulation->machines[simulation->up[i]].serf, held);
+        find_received(simulation->guarantee, &simulation->guarantee->histories[simulation->up[i]],
+                      received);
     }
+    find_merged_twins(simulation, held);
     for (uint32_t i = 0; i < simulation->up_count; i++)
         check_history(simulation, simulation->up[i], held, received);
     free(received);

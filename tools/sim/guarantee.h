@@ -1,14 +1,18 @@
 /* Checks the delivery guarantee for user events (docs/events.md), if the scenario expects it.
  *
  * Members then behave like agents with a snapshot and two slow event handlers, and every third event
- * is a coalescible "deploy". A member's history spans all of its instances that share a snapshot.
+ * is a coalescible "deploy". Every twelfth has a twin, which another member sends at the same moment
+ * with the same payload. A member's history spans all of its instances that share a snapshot.
  *
  *   twice        No handler runs twice for an event within one history.
  *   old          No handler runs for an event from before the history began.
- *   stale        No deploy runs after one with a later Lamport time.
+ *   expired      No event that is older than reconnect_timeout is delivered.
+ *   stale        No deploy runs after one with a later Lamport time, unless it was sent later and
+ *                a restart lies in between.
  *   lost         At the end, each running member has run both handlers for every event that was
  *                sent while it was in the cluster, if some running member holds that event. Of the
- *                deploys, only the newest is required.
+ *                deploys, only the newest is required. One that had expired when the
+ *                member came back must have been reported as missed instead.
  *   silent       A member that never ran such an event, because the event has left the window of
  *                a running member that received it, has reported missed events.
  *   false alarm  No member reports more missed events than it has left out. */
@@ -26,6 +30,11 @@ void guarantee_free(struct guarantee *guarantee);
 /* Notes that a member's process has started, with or without a snapshot. */
 void guarantee_started(struct simulation *simulation, uint32_t member, bool restored);
 
+/* Copy a member's snapshot, and put that copy back before a start. Its history goes back too, so the
+ * events since the copy are owed to it again. Without a copy, nothing is restored. */
+void guarantee_back_up(struct simulation *simulation, uint32_t member);
+void guarantee_restore(struct simulation *simulation, uint32_t member);
+
 /* Note the faults that falsify ages. An event looks younger by the time that it waits in the socket
  * of a paused process. It looks older after a jump of the monotonic clock, which no real machine
  * makes. */
@@ -34,6 +43,11 @@ void guarantee_jumped(struct guarantee *guarantee, uint64_t by);
 
 /* Sends the user event with this number (struct deliveries) from a machine. */
 void guarantee_send(struct simulation *simulation, struct machine *machine, uint32_t event);
+
+/* Returns the number of a delivered event, or UINT32_MAX. Of two twins, the one that reaches a member
+ * first has the lower number there. */
+uint32_t guarantee_event_number(struct simulation *simulation, uint32_t member,
+                                const struct effect *effect);
 
 /* Takes an effect of the machine's core, and ignores the kinds that do not matter here. */
 void guarantee_effect(struct simulation *simulation, struct machine *machine,

@@ -90,8 +90,39 @@ def workload(dice: Dice) -> str:
     return f"every {dice.draw(100, 3000)}ms {dice.draw(1, 10)} times {('event', 'tags', 'query')[dice.draw(0, 2)]} any 1"
 
 
+def long_absences(dice: Dice, members: int) -> tuple[list[str], int]:
+    """Members stay away for about reconnect_timeout or longer, and some come back with an old snapshot. Returns the
+    statements and when the last event is sent, like the next function."""
+    timeout = dice.draw(40, 90)
+    lines = [f"reconnect timeout {timeout}s", f"at {dice.draw(FORMING_S, 40)}s backup all"]
+    for member in range(2, dice.draw(2, members) + 1):  # the first member keeps the events
+        how = ("", " gracefully", " from backup")[dice.draw(0, 2)]
+        lines.append(f"at {dice.draw(41, 100)}s restart {member}{how} after {dice.draw(0, 2 * timeout)}s join 1")
+    return lines, dice.draw(60, 250)
+
+
+def restart_of_all(dice: Dice, members: int) -> tuple[list[str], int]:
+    """All members go down. Those without a snapshot return first, and start the event clock over."""
+    at, forgetful, delay = dice.draw(30, 60), dice.draw(1, members - 1), dice.draw(2, 10)
+    lines = [f"at {at}s restart 1..{forgetful} without memory after {delay}s join 1"]
+    lines += [f"at {at}s restart {member} after {delay + dice.draw(1, 20)}s join 1"
+              for member in range(forgetful + 1, members + 1)]
+    return lines, at + delay + dice.draw(1, 25)
+
+
+def restart_scenario(dice: Dice) -> list[str]:
+    """Returns a scenario for what lies beyond the short faults of the others."""
+    members = dice.draw(3, 8)
+    lines, until = (long_absences, restart_of_all)[dice.draw(0, 1)](dice, members)
+    every = dice.draw(500, 2500)
+    return [f"members {members}", links(dice), "at 0s start all join 1", *lines, "expect guarantee",
+            f"at {FORMING_S - 5}s every {every}ms {(until - FORMING_S + 5) * 1000 // every} times event any 1"]
+
+
 def random_scenario(seed: int) -> str:
     dice = Dice(seed)
+    if seed % 4 == 3:
+        return "\n".join([f"# Random scenario {seed}.", *restart_scenario(dice), "run until agreed for 60s", ""])
     members = dice.draw(3, 24)
     lines = [f"# Random scenario {seed}.", f"members {members}"]
     choice = dice.draw(0, 8)

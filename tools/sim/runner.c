@@ -124,6 +124,8 @@ static void start_member(struct runner *runner, const struct action *action, uin
         return;
     if (action->without_memory)
         buffer_reset(&simulation->machines[member].snapshot);
+    if (action->from_backup && simulation->guarantee)
+        guarantee_restore(simulation, member);
     simulation_start(simulation, member, action->new_address);
     /* Join even with a snapshot, because all peers in it may be unreachable. */
     join(runner, member, &action->join);
@@ -210,6 +212,10 @@ static void act_on_member(struct runner *runner, uint32_t action_number, uint32_
         break;
     case ACTION_REUSE:
         simulation_reuse_address(simulation, member);
+        break;
+    case ACTION_BACKUP:
+        if (simulation->guarantee)
+            guarantee_back_up(simulation, member);
         break;
     case ACTION_TAGS:
         simulation_change_tags(simulation, member);

@@ -25,24 +25,16 @@ static const struct value link_values[] = {
 static const struct value join_values[] = {
     VALUE(join_target, kind), VALUE(join_target, once), VALUE(join_target, unwatched), {0}};
 static const struct value action_values[] = {
-    VALUE(action, kind),
-    VALUE(action, line),
-    VALUE(action, at),
-    VALUE(action, every),
-    VALUE(action, times),
-    VALUE(action, over),
-    VALUE(action, duration),
-    VALUE(action, amount),
-    VALUE(action, pause),
-    VALUE(action, new_address),
-    VALUE(action, without_memory),
-    VALUE(action, gracefully),
-    VALUE(action, threads),
-    {0},
+    VALUE(action, kind),        VALUE(action, line),           VALUE(action, at),
+    VALUE(action, every),       VALUE(action, times),          VALUE(action, over),
+    VALUE(action, duration),    VALUE(action, amount),         VALUE(action, pause),
+    VALUE(action, new_address), VALUE(action, without_memory), VALUE(action, from_backup),
+    VALUE(action, gracefully),  VALUE(action, threads),        {0},
 };
 static const struct value scenario_values[] = {
     VALUE(scenario, member_count),
     VALUE(scenario, event_window),
+    VALUE(scenario, reconnect_timeout),
     VALUE(scenario, crash_bound),
     VALUE(scenario, healing_bound),
     VALUE(scenario, settle_bound),
@@ -243,6 +235,8 @@ void scenario_setup(const struct scenario *scenario, struct simulation_config *c
         profile_init(&config->profiles[i], (enum profile)i, config->member_count);
         if (scenario->event_window > 0)
             config->profiles[i].event_buffer = scenario->event_window;
+        if (scenario->reconnect_timeout > 0)
+            config->profiles[i].reconnect_timeout = scenario->reconnect_timeout;
         read_values(scenario->swim, swim_values, &config->profiles[i].swim);
         if (scenario->without && !mechanism_disable(&config->profiles[i], scenario->without)) {
             fprintf(stderr, "serf-sim: the core has no mechanism named %s\n", scenario->without);

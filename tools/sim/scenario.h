@@ -65,6 +65,7 @@ enum action_kind {
     ACTION_QUERY,
     ACTION_FORCE_LEAVE,
     ACTION_REUSE,
+    ACTION_BACKUP,
 };
 
 struct action {
@@ -80,7 +81,7 @@ struct action {
     uint64_t duration; /* of a pause, stall or slowdown */
     uint64_t amount;   /* size of a clock jump, or interval of a slowdown */
     uint64_t pause;    /* downtime of a restart */
-    bool new_address, without_memory, gracefully;
+    bool new_address, without_memory, from_backup, gracefully;
     bool threads; /* for a stall; see simulation_stall */
     struct join_target join;
     struct link link;
@@ -103,7 +104,8 @@ struct scenario {
     uint32_t member_count;
     struct profile_rule profiles[PROFILE_RULES_MAX]; /* The last matching rule wins. */
     uint32_t profile_count;
-    uint32_t event_window; /* overrides event_buffer, unless it is 0 */
+    uint32_t event_window;      /* overrides event_buffer, unless it is 0 */
+    uint64_t reconnect_timeout; /* likewise */
     struct link link;
     uint64_t crash_bound, healing_bound, settle_bound; /* 0 for the computed bound */
     const json_t *swim;  /* borrowed; overrides of the profile, or NULL */

@@ -26,7 +26,8 @@ SET = ("members such as 7, 1..50, 1,5,9, 0%..50% (of all, in order), 5% (of thos
 ACTIONS = {"start": "set over join", "crash": "set over", "vanish": "set over", "restart": "set over join again",
            "leave": "set over", "pause": "set for over", "stall": "set for over", "slow": "set by while", "jump": "set by over",
            "partition": "sides", "block": "set to", "heal": "", "link": "link", "event": "set over", "tags": "set over",
-           "join": "set target over", "query": "set over", "force-leave": "set over", "reuse": "set over"}
+           "join": "set target over", "query": "set over", "force-leave": "set over", "reuse": "set over",
+           "backup": "set"}
 
 Item = list[int]  # kind, from, to
 T = TypeVar("T")
@@ -154,6 +155,8 @@ class Reader:
                 action["gracefully"] = True
             elif "again" in allowed and self.take("without"):
                 action["without_memory"] = self.want("memory")
+            elif "again" in allowed and self.take("from"):
+                action["from_backup"] = self.want("backup")
             elif "again" in allowed and self.take("at"):
                 action["new_address"] = self.want("new", "address")
             else:
@@ -214,7 +217,8 @@ class Reader:
     def statement(self) -> None:
         scenario = self.scenario
         durations = {"crash": ("bound", "crash_bound"), "healing": ("bound", "healing_bound"),
-                     "settle": ("within", "settle_bound"), "names": ("lag", "names_lag")}
+                     "settle": ("within", "settle_bound"), "names": ("lag", "names_lag"),
+                     "reconnect": ("timeout", "reconnect_timeout")}
         if self.take("members"):
             scenario["member_count"] = self.number(MEMBERS_MAX)
         elif self.take("window"):
