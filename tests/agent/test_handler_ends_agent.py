@@ -62,7 +62,7 @@ def test_a_handler_that_runs_serf_leave_is_recognized_over_tcp_and_unix_sockets(
                                          stdout=log, stderr=log, env=environment())
     agent.left = True
     assert agent.wait_exit(50) == 0
-    assert agent.log_lines("asked for the agent's end and is not waited for$")
+    assert agent.log_lines("requested the shutdown and is not waited for$")
     wait_until(done.exists, 20, "the script goes on")
 
 
@@ -77,7 +77,7 @@ def test_a_script_that_asks_the_service_manager_outlives_its_agent(cluster):
     agent.cli("event", "-coalesce=false", "upgrade")
     wait_until(asked.exists, 20, "the manager is asked")
     assert agent.interrupt(50) == 0
-    assert agent.log_lines("Script 'PATH=.*asked for the agent's end and is not waited for$")
+    assert agent.log_lines("Script 'PATH=.*requested the shutdown and is not waited for$")
     wait_until(done.exists, 20, "the script goes on")
 
 
@@ -181,4 +181,4 @@ def test_the_log_names_the_script_that_is_waited_for(cluster):
     agent.wait_log("slow, execution exceeding 1s", 20)
     assert agent.interrupt(30) == 0
     assert agent.log_lines(r"\[INFO\] agent: Waiting for script 'sleep 600'$")
-    assert agent.log_lines(r"\[WARN\] agent: Script 'sleep 600' still runs and is left to itself$")
+    assert agent.log_lines(r"\[WARN\] agent: Script 'sleep 600' still runs and is not waited for$")

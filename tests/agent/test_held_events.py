@@ -161,7 +161,7 @@ exec sleep 600
     if not ends_agent:
         agent.process.terminate()
     assert agent.wait_exit() == 1
-    assert agent.log_lines("2 user events that waited for their scripts come again at the next start$")
+    assert agent.log_lines("2 queued user events will be handled after the next start$")
     assert restart_and_read(agent, peer, flags, diary) == ["first", "hangs", "last", "second"]
 
 
@@ -178,7 +178,7 @@ def test_members_lost_while_a_handler_hangs_are_reported_after_the_restart(clust
     agent.wait_log("Received event: member-leave")
     agent.process.terminate()
     assert agent.wait_exit() == 1
-    assert agent.log_lines("1 change of members that waited for its script comes again at the next start$")
+    assert agent.log_lines("1 queued member event will be handled after the next start$")
     cluster.agent(OURS, "restarted", *flags, host=agent.host)
     wait_until(lambda: "leaver" in diary.read_text("utf-8"), 10, "the handler has heard of the leaver")
 

@@ -7,6 +7,7 @@ import re
 import signal
 import socket
 import subprocess
+import time
 import unittest.mock
 import urllib.parse
 
@@ -232,6 +233,17 @@ def test_a_watcher_is_reset_after_a_pause_in_which_its_member_was_declared_faile
     agent.process.send_signal(signal.SIGSTOP)
     wait_until(lambda: b.statuses()["a"] == "failed", 30, "b declares a failed")
     agent.process.send_signal(signal.SIGCONT)
+    assert watcher.next("reset")["reason"] == "dropped"
+
+
+def test_a_watcher_is_reset_after_a_long_pause_even_if_no_dead_message_reaches_its_agent(cluster, agent, api):
+    b = join(cluster, agent, "b")
+    watcher = open_watch(api)
+    for member in (b, agent):
+        member.process.send_signal(signal.SIGSTOP)
+    time.sleep(4.5)  # longer than a probe and a suspicion in this profile
+    for member in (agent, b):
+        member.process.send_signal(signal.SIGCONT)
     assert watcher.next("reset")["reason"] == "dropped"
 
 

@@ -366,7 +366,7 @@ static void give_up_on(struct event_handlers *handlers, struct handler_process *
     handler_queue_give_up(process->handler);
     invocation_lift_limit(process->invocation);
     agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,
-                     "agent: Script '%s' asked for the agent's end and is not waited for",
+                     "agent: Script '%s' requested the shutdown and is not waited for",
                      process->script);
 }
 
@@ -451,7 +451,7 @@ size_t event_handlers_log_running(const struct event_handlers *handlers)
         if (!is_waited_for(handlers, process))
             continue;
         agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN,
-                         "agent: Script '%s' still runs and is left to itself", process->script);
+                         "agent: Script '%s' still runs and is not waited for", process->script);
         count++;
     }
     return count;
@@ -496,14 +496,12 @@ void event_handlers_abandon_pending(struct event_handlers *handlers,
 
     if (kept > 0)
         agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,
-                         "agent: %zu %s again at the next start", kept,
-                         plural(kept, "user event that waited for its script comes",
-                                "user events that waited for their scripts come"));
+                         "agent: %zu queued user %s will be handled after the next start", kept,
+                         plural(kept, "event", "events"));
     if (kept_members > 0)
         agent_log_printf(handlers->shared.config.log, LOG_LEVEL_INFO,
-                         "agent: %zu %s again at the next start", kept_members,
-                         plural(kept_members, "change of members that waited for its script comes",
-                                "changes of members that waited for their scripts come"));
+                         "agent: %zu queued member %s will be handled after the next start",
+                         kept_members, plural(kept_members, "event", "events"));
     if (lost > 0)
         agent_log_printf(handlers->shared.config.log, LOG_LEVEL_WARN, "agent: %zu %s lost", lost,
                          plural(lost, "event that was queued for a handler was",
