@@ -23,8 +23,8 @@ RESULTS = os.path.join(ROOT, "build", "test-results")
 FILE_TIMEOUT_S = 20 * 60
 PART_S = 75  # A file that takes longer is split into shards of about this length.
 # These files are never sharded: their tests share an expensive fixture, or check what the others have covered.
-WHOLE = ("test_chart.py", "test_chart_values.py", "test_command_table.py", "test_manifests.py", "test_packages.py",
-         "test_production.py", "test_real_applications.py", "test_real_cluster.py") if ALL else ()))
+WHOLE = ("test_chart.py", "test_chart_values.py", "test_manifests.py", "test_packages.py", "test_production.py",
+         "test_real_cluster.py", "test_real_applications.py", *(("test_command_table.py",) if ALL else ()))
 # These files of the project's own tools test the simulator, which is part of `make test`.
 SIMULATOR = ("test_mechanisms.py", "test_scenarios.py", "test_simulator.py")
 # These files run no agent, or only one from an artifact.
