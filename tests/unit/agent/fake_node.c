@@ -423,6 +423,14 @@ bool serf_find_member(const struct serf *serf, struct span name, struct member_v
     return false;
 }
 
+bool serf_next_missing_member(const struct serf *serf, uint32_t *position, struct span *name)
+{
+    (void)serf;
+    (void)position;
+    (void)name;
+    return false;
+}
+
 bool serf_is_rejoining(const struct serf *serf)
 {
     (void)serf;
