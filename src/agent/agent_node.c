@@ -78,7 +78,8 @@ static void on_events_missed(struct agent *agent, const struct effect *event)
     uint64_t count = event->missed.count;
     agent_log_printf(agent->log, LOG_LEVEL_WARN,
                      "agent: Missed at least %" PRIu64 " user %s (Lamport times %" PRIu64
-                     " to %" PRIu64 ") that no member can supply any more; resend any that matter",
+                     " to %" PRIu64
+                     ") that expired or that no member has any more; resend any that matter",
                      count, plural(count, "event", "events"), event->missed.first_ltime,
                      event->missed.last_ltime);
     event_loss_add(&agent->diagnosis.missed, count, loop_now());

@@ -130,8 +130,9 @@ static void deliver_gap(struct cserf_member *member, uint64_t count)
 {
     char line[128];
     snprintf(line, sizeof line,
-             "cserf: Missed at least %" PRIu64 " user %s that no member can supply any more", count,
-             plural(count, "event", "events"));
+             "cserf: Missed at least %" PRIu64
+             " user %s that expired or that no member has any more",
+             count, plural(count, "event", "events"));
     on_log(member, LOG_LEVEL_WARN, span_text(line));
     if (member->on_gap)
         member->on_gap(member->gap_context,

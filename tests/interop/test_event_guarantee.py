@@ -1,14 +1,26 @@
 """The delivery guarantee for user events in a mixed cluster, and across an upgrade and a rollback."""
 
+import contextlib
+import os
+import time
+
 import pytest
 
-from agents import OURS, SERF, wait_until
+import protocol
+from agents import OURS, SERF, next_host, wait_until
+from previous import previous_release
 
 
-def start(cluster, program, name, directory, **options):
+@pytest.fixture(params=["serf", pytest.param("last-release", marks=pytest.mark.slow)])
+def older(request):
+    """A program that knows less about events than this one."""
+    return SERF if request.param == "serf" else previous_release()
+
+
+def start(cluster, program, name, directory, *extra, **options):
     """Starts a member with a snapshot, whose handler appends the name of each user event to a file."""
     return cluster.agent(program, name, f"-snapshot={directory}/{name}.snapshot",
-                         f"-event-handler=user=echo $SERF_USER_EVENT >> {directory}/{name}.ran", **options)
+                         f"-event-handler=user=echo $SERF_USER_EVENT >> {directory}/{name}.ran", *extra, **options)
 
 
 def wait_ran(directory, name, events):
@@ -37,17 +49,101 @@ def test_a_restarted_member_gets_missed_events_from_a_serf_agent(mixed_cluster, 
     wait_ran(tmp_path, "member", events[1:])
 
 
-def test_a_member_runs_each_event_once_across_an_upgrade_and_a_rollback(mixed_cluster, tmp_path):
+def test_a_member_runs_each_event_once_across_an_upgrade_and_a_rollback(mixed_cluster, tmp_path, older):
     events = []
     peer = start(mixed_cluster, OURS, "peer", tmp_path)
-    member = start(mixed_cluster, SERF, "member", tmp_path, join=[peer])
-    for step, program in enumerate([OURS, SERF, OURS]):
+    member = start(mixed_cluster, older, "member", tmp_path, join=[peer])
+    for step, program in enumerate([OURS, older, OURS]):
         send(peer, tmp_path, events, f"seen-{step}")
         wait_ran(tmp_path, "member", events)
         member.terminate()
-        if program is OURS:
+        if program is not SERF:
             send(peer, tmp_path, events, f"missed-{step}")
         member = start(mixed_cluster, program, "member", tmp_path, host=member.host, join=[peer])
         wait_ran(tmp_path, "member", events)
     send(member, tmp_path, events, "last")
     wait_ran(tmp_path, "peer", events)
+
+
+def wait_until_broadcasts_have_ended(agent):
+    """An event that is still being gossiped or retransmitted would reach a starting member as a new one."""
+    wait_until(lambda: agent.info()["serf"]["event_queue"] == "0", 20, "the event queue is empty")
+    time.sleep(1.5)
+
+
+@pytest.mark.parametrize("peer_program", [OURS, SERF], ids=["dated", "undated"])
+def test_a_migrated_member_that_has_seen_no_event_does_not_run_the_history(mixed_cluster, tmp_path, peer_program):
+    events = []
+    peer = start(mixed_cluster, peer_program, "peer", tmp_path)
+    other = start(mixed_cluster, peer_program, "other", tmp_path, join=[peer])
+    send(peer, tmp_path, events, "history")
+    wait_until_broadcasts_have_ended(other)
+    member = start(mixed_cluster, SERF, "member", tmp_path, join=[peer])
+    mixed_cluster.wait_all_alive()
+    member.terminate()
+    send(peer, tmp_path, events, "during-the-swap")
+    wait_until_broadcasts_have_ended(peer)
+    member = start(mixed_cluster, OURS, "member", tmp_path, host=member.host, join=[peer])
+    send(peer, tmp_path, events, "after")
+    if peer_program is SERF:
+        member.wait_log("Skipping the user events before Lamport time 3")
+    wait_ran(tmp_path, "member", events[1:] if peer_program is OURS else ["after"])
+
+
+def test_the_migrated_first_member_of_a_serf_cluster_runs_what_was_sent_during_the_swap(mixed_cluster, tmp_path):
+    events = []
+    member = start(mixed_cluster, SERF, "member", tmp_path)
+    peer = start(mixed_cluster, SERF, "peer", tmp_path, join=[member])
+    start(mixed_cluster, SERF, "other", tmp_path, join=[member])
+    mixed_cluster.wait_all_alive()
+    member.terminate()
+    send(peer, tmp_path, events, "during-the-swap")
+    wait_until_broadcasts_have_ended(peer)
+    start(mixed_cluster, OURS, "member", tmp_path, host=member.host, join=[peer])
+    wait_ran(tmp_path, "member", events)
+
+
+@pytest.mark.parametrize("peer_program", [OURS, SERF], ids=["dated", "undated"])
+def test_after_days_a_member_runs_a_recent_event_or_reports_one_without_an_age(mixed_cluster, tmp_path, peer_program):
+    events = []
+    peer = start(mixed_cluster, peer_program, "peer", tmp_path)
+    start(mixed_cluster, peer_program, "other", tmp_path, join=[peer])  # Serf keeps gossip queued while it is alone
+    member = start(mixed_cluster, OURS, "member", tmp_path, join=[peer])
+    member.interrupt()
+    send(peer, tmp_path, events, "missed")
+    wait_until_broadcasts_have_ended(peer)
+    os.utime(tmp_path / "member.snapshot", (time.time() - 3 * 86400,) * 2)
+    member = start(mixed_cluster, OURS, "member", tmp_path, host=member.host, join=[peer])
+    if peer_program is OURS:
+        wait_ran(tmp_path, "member", events)
+    else:
+        member.wait_log("Missed at least 1 user event ")
+        assert not (tmp_path / "member.ran").exists()
+
+
+def test_identical_events_are_one_for_an_older_member_and_do_not_keep_the_cluster_synchronizing(
+        mixed_cluster, tmp_path, older):
+    options = {"config": {"enable_compression": False}}
+    first = start(mixed_cluster, OURS, "first", tmp_path, **options)
+    old = start(mixed_cluster, older, "old", tmp_path, join=[first], **options)
+    second = start(mixed_cluster, OURS, "second", tmp_path, join=[first], **options)
+    mixed_cluster.wait_all_alive()
+    for nonce, agent in enumerate([first, second], 1):
+        with contextlib.closing(protocol.DatagramPeer(agent, next_host())) as sender:
+            sender.send(protocol.user(protocol.SERF_EVENT,
+                                      {"CC": False, "ID": nonce, "LTime": 1, "Name": "twin", "Payload": b""}))
+            sender.wait_handled()
+    wait_ran(tmp_path, "first", ["twin", "twin"])
+    wait_ran(tmp_path, "second", ["twin", "twin"])
+    second.terminate()
+    second = start(mixed_cluster, OURS, "second", tmp_path, host=second.host, join=[old, first], **options)
+    for agent in first, second:
+        agent.join(old)
+    first.cli("event", "-coalesce=false", "last")
+    for name, twins in ("first", 2), ("second", 2), ("old", 1):
+        wait_ran(tmp_path, name, ["twin"] * twins + ["last"])
+    if older is not SERF:
+        for asking, asked in (old, first), (first, old), (first, second):
+            summary = protocol.exchange(asking)[1]["EventSummary"]
+            request = bytes([protocol.SERF_PUSH_PULL]) + protocol.pack({"EventLTime": 3, "EventSummary": summary})
+            assert protocol.exchange(asked, protocol.push_pull([], request))[1]["Events"] == []

@@ -1,0 +1,110 @@
+/* Tests that a snapshot from each release opens whole, and survives a compaction. The files were
+ * written by those releases, and are named by their commits. */
+#include "unit_test.h"
+
+#include "snapshot.h"
+#include "virtual_network.h"
+
+struct released_snapshot {
+    const char *text;
+    uint32_t peers, failed; /* the first includes the member itself */
+    uint64_t event_clock, query_clock;
+    uint64_t cluster; /* 0 if the release recorded none */
+};
+
+static const char text_d6be942[] = "alive: keeper 127.66.31.1:7946\n"
+                                   "alive: peer-two 127.66.31.3:7946\n"
+                                   "alive: peer-one 127.66.31.2:7946\n"
+                                   "clock: 1\n"
+                                   "query-clock: 1\n"
+                                   "event-clock: 1\n"
+                                   "not-alive: peer-two\n"
+                                   "# failed: peer-two 127.66.31.3:7946 1797535206\n";
+
+static const char text_a73f681[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "alive: peer-two 127.66.31.3:7946\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "clock: 1\n"
+    "query-clock: 1\n"
+    "event-clock: 1\n"
+    "event-clock: 2\n"
+    "# event-held: 2 2229154790\n"
+    "# events-delivered\n"
+    "not-alive: peer-two\n"
+    "# failed: peer-two 127.66.31.3:7946 1798074824\n"
+    "# member-held: failed BIakQWRkcqR/Qh8Dq0luY2FybmF0aW9uAKRNZXRhov+ApE5v"
+    "ZGWocGVlci10d2+kUG9ydM0fCqNWc26mAUUCAgUF\n"
+    "# members-delivered\n";
+
+static const char text_650be7f[] = "alive: keeper 127.66.31.1:7946\n"
+                                   "alive: peer-one 127.66.31.2:7946\n"
+                                   "clock: 1\n"
+                                   "event-clock: 1\n"
+                                   "# event-held: 1 512668411\n"
+                                   "query-clock: 1\n"
+                                   "# events-delivered\n"
+                                   "query-clock: 2\n"
+                                   "query-clock: 3\n";
+
+static const char text_9901ac1[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3861959808910908169 2091599508 1798365178 1798365178 1\n"
+    "clock: 1\n"
+    "query-clock: 1\n"
+    "# event-due: 1 512668411\n"
+    "# event-due: 2 671868508\n"
+    "# event-done: 2 671868508\n"
+    "event-clock: 2\n"
+    "# event-due: 3 2970818578\n"
+    "# event-done: 3 2970818578\n"
+    "event-clock: 3\n"
+    "# event-done: 1 512668411 6341337109901181075\n";
+
+static const struct released_snapshot releases[] = {
+    {text_d6be942, 3, 1, 1, 1, 0},
+    {text_a73f681, 3, 1, 2, 1, 0},
+    {text_650be7f, 2, 0, 1, 3, 0},
+    {text_9901ac1, 2, 0, 3, 1, UINT64_C(3861959808910908169)},
+};
+
+static void assert_holds(struct network *network, const struct buffer *file,
+                         const struct released_snapshot *release)
+{
+    struct snapshot snapshot;
+    snapshot_init(&snapshot, &network->pool);
+    assert_true(snapshot_read(&snapshot, buffer_span(file), false));
+    assert_int_equal(snapshot.bad_lines, 0);
+    assert_int_equal(snapshot.complete_bytes, file->size);
+    assert_int_equal(snapshot.peer_count, release->peers);
+    uint32_t failed = 0;
+    for (uint32_t i = 0; i < snapshot.peer_count; i++)
+        failed += snapshot.peers[i].failed_at > 0;
+    assert_int_equal(failed, release->failed);
+    assert_int_equal(snapshot.event_clock, release->event_clock);
+    assert_int_equal(snapshot.query_clock, release->query_clock);
+    if (release->cluster != 0)
+        assert_int_equal(snapshot.membership.cluster, release->cluster);
+    snapshot_fini(&snapshot);
+}
+
+TEST(snapshot_of_each_release_opens_whole_and_survives_a_compaction)
+{
+    struct serf_config config = network_config();
+    config.record = true;
+    for (size_t i = 0; i < sizeof releases / sizeof *releases; i++) {
+        struct network *network = network_new(1);
+        struct host *host = network_start(network, 0, "keeper", &config);
+        network_kill(network, host);
+        buffer_reset(&host->snapshot);
+        buffer_append_text(&host->snapshot, releases[i].text);
+        assert_holds(network, &host->snapshot, &releases[i]);
+        network_start(network, 0, "keeper", &config);
+        BUFFER(compacted, 4096);
+        assert_true(serf_write_snapshot(host->serf, &compacted));
+        assert_holds(network, &compacted, &releases[i]);
+        network_free(network);
+    }
+}
