@@ -113,7 +113,7 @@ def test_a_job_that_keeps_failing_raises_an_alert(tmp_path):
     check_alerts(tmp_path, inputs, ['alertname="SerfJobFailing", name="backup"'])
 
 
-@pytest.mark.parametrize("kind", ["events-missed", "events-dropped"])
+@pytest.mark.parametrize("kind", ["events-missed", "events-dropped", "handler-interrupted"])
 def test_lost_events_raise_an_alert_before_their_finding_clears(tmp_path, kind):
     inputs = [series("serf_findings", "0x5 1x9 0x15", "serf-0", FAMILIES[0], kind=kind)]
     check_alerts(tmp_path, inputs, [f'alertname="SerfEventsMissed", kind="{kind}"'])

@@ -97,7 +97,7 @@ groups:
         expr: >-
           max by (namespace, job, kind) (serf_findings{kind!="maintenance",
           kind!~"cut-off|failed|failed-together|flapping|queue-long|label-differs|plaintext-accepted|file-unsaved",
-          kind!~"service-down|job-failing|events-missed|events-dropped"}) > 0
+          kind!~"service-down|job-failing|events-missed|events-dropped|handler-interrupted"}) > 0
         for: 15m
         labels:
           severity: warning
@@ -127,7 +127,7 @@ groups:
           summary: Job {{ $labels.name }} of {{ $labels.namespace }}/{{ $labels.job }} keeps failing.
           description: "`serf status -all` says on which members. The output of their `serf watch` has the reason."
       - alert: SerfEventsMissed
-        expr: max by (namespace, job, kind) (serf_findings{kind=~"events-missed|events-dropped"}) > 0
+        expr: max by (namespace, job, kind) (serf_findings{kind=~"events-missed|events-dropped|handler-interrupted"}) > 0
         labels:
           severity: warning
         annotations:
