@@ -31,7 +31,7 @@ enum {
 
 /* Polling starts if WAKES_COUNTED wakeups take less time than this. */
 #define WAKES_NS         (WAKES_COUNTED * NANOSECONDS_PER_MS)
-#define POLL_INTERVAL_NS (4 * NANOSECONDS_PER_MS)
+#define POLL_INTERVAL_NS (10 * NANOSECONDS_PER_MS)
 
 /* The ancillary data that names a datagram's local address, as IP_PKTINFO or IPV6_PKTINFO. */
 struct packet_info {

@@ -59,7 +59,7 @@ struct endpoint udp_bound(const struct udp *udp);
 void udp_send(struct udp *udp, const struct endpoint *to, struct span datagram);
 
 /* Says whether datagrams must be read as soon as they arrive. Otherwise a busy socket is read only
- * every few milliseconds, which takes about half the CPU. */
+ * every 10 ms, which saves most of its wakeups. */
 void udp_set_urgent(struct udp *udp, bool is_urgent);
 
 /* Prepares the socket for clients that wait for a reply. It becomes urgent, and udp_reply can be

@@ -62,7 +62,7 @@ void event_handoff_flush(struct serf *serf)
     struct timer *round = &serf->overlay.timer;
     if (serf->handoff.count == 0)
         return;
-    /* After an idle period the overlay's round is due anyway, and makes the copies unnecessary. */
+    /* The overlay's round is usually due at once, which makes the copies unnecessary. */
     if (timer_armed(round) && round->deadline <= serf->core.now) {
         timer_cancel(&serf->core.timers, round);
         overlay_round(serf, 0);

@@ -1,6 +1,6 @@
 /* Gets local user events off the machine before their sender is told that they were accepted.
  *
- * The overlay and gossip send in rounds, so an event normally waits for up to a gossip interval,
+ * An event can wait for the overlay's rate limit, or for up to a gossip interval among Serf agents,
  * and a crash in that time would lose it. Making the client wait for the round would limit it to a
  * few events per second. Instead, a direct copy is sent ahead of the round, and the members that
  * receive it rebroadcast it like any other. Events that are sent together share a datagram.

@@ -3,7 +3,7 @@
  * Gossip sends each message to a few random members. A member therefore misses about one message in
  * e^8, plus any that do not fit into the three packets of a gossip interval. On the overlay, each
  * member forwards every new message to three fixed successors (overlay_topology.h). That reaches
- * all members in a few hops, with fewer packets. Copies that get lost are retransmitted
+ * all members in a few hops, with less traffic. Copies that get lost are retransmitted
  * (overlay_repair.h). While members come and go their views of the rings differ, and push/pull
  * delivers what is still missing (user_events.h).
  *
