@@ -41,12 +41,13 @@ class Recorder:
                                   f"-event-handler={events}{script} {self.directory}", **options)
 
     def runs(self):
-        """[(variables, input)], the oldest first; SERF_SELF_NAME is left out."""
+        """[(variables, input)], the oldest first; SERF_SELF_NAME and cserf's own SERF_USER_AGE are left out."""
         found = []
         for directory in sorted(self.directory.glob("[0-9]*")):
             pairs = (directory / "environment").read_bytes().split(b"\0")
             variables = dict(pair.split(b"=", 1) for pair in pairs if pair)
             assert variables.pop(b"SERF_SELF_NAME") == self.agent.name.encode()
+            variables.pop(b"SERF_USER_AGE", None)
             found.append((variables, (directory / "input").read_bytes()))
         return found
 
