@@ -116,6 +116,7 @@ def nats_bus(count: int) -> Iterator[Bus]:
 class Deliveries:
     milliseconds: list[float]  # from the send to each receiver that has read the event
     expected: int              # including the events that were refused
+    refused: int               # events that were answered with status 429
     seconds: float             # from the first send to the last delivery
 
     def require_all(self) -> list[float]:
@@ -130,6 +131,7 @@ def steady_traffic(bus: Bus, rate: int, seconds: float, batch: int = 1) -> Deliv
     count = int(rate * seconds)
     expected = count * len(bus.receivers)
     bodies = [b"".join(bus.publish(payload(number + n)) for n in range(batch)) for number in range(0, count, batch)]
+    refused = 0
     sent_at: list[float] = []
     times: list[float] = []
     with select.epoll() as ready:
@@ -153,7 +155,9 @@ def steady_traffic(bus: Bus, rate: int, seconds: float, batch: int = 1) -> Deliv
                     times += [(arrived - sent_at[int(number) // batch]) * 1e3 for number in numbers]
                     unparsed[descriptor] = data[1 - NUMBERED_SIZE:]
                     last = arrived if numbers else last
-    return Deliveries(times, expected, last - start)
+                else:
+                    refused += data.count(b"HTTP/1.1 429")
+    return Deliveries(times, expected, refused, last - start)
 
 
 def round_trip_milliseconds(bus: Bus, count: int) -> float:
@@ -173,7 +177,7 @@ def flood_row(bench: Any) -> Row:
     return Row(f"delivered of {FLOOD_RATE:,} events a second, {FLOOD_MEMBERS} nodes", share, None, "%", target="100 %",
                met=share == 100 and rate >= 0.95 * FLOOD_RATE,
                note=f"{rate:,.0f} a second to each watcher, median {statistics.median(flood.milliseconds):.1f} ms; "
-                    f"event_bandwidth is {RAISED_BANDWIDTH:,}")
+                    f"{flood.refused:,} events refused; event_bandwidth is {RAISED_BANDWIDTH:,}")
 
 
 def latency_rows(bench: Any) -> Iterator[Row]:
@@ -192,7 +196,7 @@ def latency_rows(bench: Any) -> Iterator[Row]:
             if rate < RATES[-1]:
                 yield Row(f"{what}, median (against NATS)", ours, theirs, "ms", ratio=1.5, target="1.5")
             else:
-                yield Row(f"{what}, median (against NATS)", ours, theirs, "ms", limit=5)
+                yield Row(f"{what}, median (against NATS)", ours, theirs, "ms", limit=5)  # as for the p99
             ours, theirs = map(percentile_99, times)
             yield Row(f"{what}, p99 (against NATS)", ours, theirs, "ms", limit=5)
     yield flood_row(bench)
