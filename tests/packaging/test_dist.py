@@ -92,14 +92,15 @@ def registry(private_network, tmp_path):
     address = "127.0.0.1:5000"
     (tmp_path / "registry.yml").write_text(json.dumps(
         {"version": "0.1", "storage": {"filesystem": {"rootdirectory": str(tmp_path)}}, "http": {"addr": address}}), "utf-8")
-    (tmp_path / "registries.conf").write_text(f'[[registry]]\nlocation = "{address}"\ninsecure = true\n', "utf-8")
+    settings = tmp_path / ".config/containers/registries.conf"
+    settings.parent.mkdir(parents=True)
+    settings.write_text(f'[[registry]]\nlocation = "{address}"\ninsecure = true\n', "utf-8")
     log = tmp_path / "registry.log"
     with open(log, "wb") as output, subprocess.Popen(["docker-registry", "serve", tmp_path / "registry.yml"], stdout=output,
                                                      stderr=output) as server:
         try:
             wait_until(lambda: ("listening on" in log.read_text("utf-8"), log.read_text("utf-8")), 30, "the registry listens")
-            yield address, {**os.environ, "CONTAINERS_REGISTRIES_CONF": f"{tmp_path}/registries.conf",
-                            "REGISTRY_AUTH_FILE": f"{tmp_path}/auth.json"}
+            yield address, {**os.environ, "HOME": str(tmp_path), "REGISTRY_AUTH_FILE": f"{tmp_path}/auth.json"}
         finally:
             server.kill()
 
