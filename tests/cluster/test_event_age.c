@@ -184,6 +184,33 @@ TEST(deploy_from_before_they_are_back_runs_even_if_it_repeats_the_first_one)
     }
 }
 
+TEST(member_that_left_recognizes_the_rebuilt_cluster_by_its_seed_node)
+{
+    for (int same_name = 0; same_name < 2; same_name++) {
+        struct serf_config config = recording();
+        struct network *network = cluster(1, NULL);
+        struct host *seed = &network->hosts[0], *host = start(network, 1, NULL);
+        host_retry_join(network, host, "10.0.0.1", 0);
+        network_run(network, SECONDS(5));
+        for (int i = 0; i < 5; i++)
+            deploy(network, seed, "old");
+        host_leave(network, host);
+        network_run(network, SECONDS(5));
+        network_kill(network, host);
+        network_kill(network, seed);
+        buffer_reset(&seed->snapshot);
+        network_start(network, 0, same_name ? "n1" : "foreign", &config);
+        join(network, start(network, 2, NULL), 0);
+        network_run(network, SECONDS(5));
+        deploy(network, seed, "new");
+        network_run(network, SECONDS(15));
+        host_retry_join(network, start(network, 1, NULL), "10.0.0.1", 0);
+        network_run(network, SECONDS(10));
+        assert_int_equal(runs(host, "deploy new"), same_name);
+        network_free(network);
+    }
+}
+
 TEST(deploy_of_a_rebuilt_cluster_runs_on_a_member_that_kept_running)
 {
     struct network *network = rebuilt(0, false, true);

@@ -71,23 +71,23 @@ def wait_until_broadcasts_have_ended(agent):
     time.sleep(1.5)
 
 
-@pytest.mark.parametrize("peer_program", [OURS, SERF], ids=["dated", "undated"])
-def test_a_migrated_member_that_has_seen_no_event_does_not_run_the_history(mixed_cluster, tmp_path, peer_program):
+@pytest.mark.parametrize("programs", [(OURS, OURS), (SERF, OURS), (SERF, SERF)], ids=["dated", "mixed", "undated"])
+def test_a_migrated_member_that_has_seen_no_event_does_not_run_the_history(mixed_cluster, tmp_path, programs):
     events = []
-    peer = start(mixed_cluster, peer_program, "peer", tmp_path)
-    other = start(mixed_cluster, peer_program, "other", tmp_path, join=[peer])
+    peer = start(mixed_cluster, programs[0], "peer", tmp_path)
+    other = start(mixed_cluster, programs[1], "other", tmp_path, join=[peer])
     send(peer, tmp_path, events, "history")
     wait_until_broadcasts_have_ended(other)
     member = start(mixed_cluster, SERF, "member", tmp_path, join=[peer])
-    mixed_cluster.wait_all_alive()
+    wait_until(lambda: member.info()["serf"]["intent_queue"] == "0", 20, "the join has been announced")
     member.terminate()
     send(peer, tmp_path, events, "during-the-swap")
     wait_until_broadcasts_have_ended(peer)
     member = start(mixed_cluster, OURS, "member", tmp_path, host=member.host, join=[peer])
     send(peer, tmp_path, events, "after")
-    if peer_program is SERF:
+    if OURS not in programs:
         member.wait_log("Skipping the user events before Lamport time 3")
-    wait_ran(tmp_path, "member", events[1:] if peer_program is OURS else ["after"])
+    wait_ran(tmp_path, "member", events[1:] if OURS in programs else ["after"])
 
 
 def test_the_migrated_first_member_of_a_serf_cluster_runs_what_was_sent_during_the_swap(mixed_cluster, tmp_path):
@@ -119,6 +119,20 @@ def test_after_days_a_member_runs_a_recent_event_or_reports_one_without_an_age(m
     else:
         member.wait_log("Missed at least 1 user event ")
         assert not (tmp_path / "member.ran").exists()
+
+
+def test_a_returning_member_reports_an_expired_event_in_its_status_and_runs_a_recent_one(cluster, tmp_path):
+    events, options = [], {"config": {"reconnect_timeout": "4s"}}
+    peer = start(cluster, OURS, "peer", tmp_path, **options)
+    member = start(cluster, OURS, "member", tmp_path, join=[peer], **options)
+    member.interrupt()
+    send(peer, tmp_path, events, "expired")
+    time.sleep(4.5)
+    send(peer, tmp_path, events, "recent")
+    member = start(cluster, OURS, "member", tmp_path, host=member.host, join=[peer], **options)
+    member.wait_log("Missed at least 1 user event ")
+    wait_ran(tmp_path, "member", ["recent"])
+    wait_until(lambda: "events-missed" in member.run("status", "-format=json").stdout, 10, "there is a finding")
 
 
 def test_identical_events_are_one_for_an_older_member_and_do_not_keep_the_cluster_synchronizing(
