@@ -158,6 +158,19 @@ def test_an_agent_restarted_under_its_name_comes_back_alive(mixed_cluster, progr
 
 
 @KINDS
+def test_a_clean_restart_logs_no_warning(mixed_cluster, program):
+    contact = mixed_cluster.agent(program, "contact")
+    agent = mixed_cluster.agent(OURS, "phoenix", join=[contact])
+    mixed_cluster.wait_all_alive()
+    assert agent.interrupt() == 0
+    mixed_cluster.wait_left(agent)
+    reborn = mixed_cluster.agent(OURS, "phoenix", join=[contact], host=agent.host)
+    mixed_cluster.wait_all_alive()
+    reborn.wait_log(r"\[INFO\] memberlist: Refuting a dead message \(from: phoenix\)")
+    assert not reborn.log_lines(r"\[WARN\]")
+
+
+@KINDS
 def test_an_agent_that_was_asleep_refutes_its_suspicion(mixed_cluster, program):
     two_of_each(mixed_cluster)
     watchers = list(mixed_cluster.agents)
