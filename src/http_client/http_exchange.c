@@ -127,7 +127,7 @@ static void on_ended(void *context)
     if (exchange->tls && !tls_client_is_open(exchange->tls))
         fail(exchange, "the connection was closed during the TLS handshake");
     else if (exchange->tls && !exchange->lenient)
-        fail(exchange, "the connection ended before the answer did");
+        fail(exchange, "the connection closed before the response was complete");
     else
         end_response(exchange);
 }

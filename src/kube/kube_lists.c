@@ -58,10 +58,10 @@ static const json_t *open_page(json_t *list, const json_error_t *problem, struct
     if (!list && is_out_of_memory(problem))
         buffer_append_text(error, "out of memory");
     else if (!list)
-        buffer_printf(error, "the API server's answer is no JSON from byte %d on",
+        buffer_printf(error, "the API server's response is not valid JSON at byte %d",
                       problem->position);
     else if (!json_is_array(items))
-        buffer_append_text(error, "the API server's answer is no list: it has no items");
+        buffer_append_text(error, "the API server's response is not a list: it has no items");
     const char *token = text_of(json_object_get(list, "metadata"), "continue");
     if (token && !buffer_append_text(more, token)) {
         buffer_append_text(error, strlen(token) > more->maximum

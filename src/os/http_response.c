@@ -280,7 +280,7 @@ void http_response_end(struct http_response *response)
     if (response->state == HTTP_RESPONSE_UNSIZED)
         response->state = HTTP_RESPONSE_DONE;
     else if (!is_over(response))
-        fail(response, "the connection ended before the answer did");
+        fail(response, "the connection closed before the response was complete");
 }
 
 /* --- Retry-After --- */

@@ -54,7 +54,7 @@ def test_an_invalid_address_gives_the_same_error_everywhere(text, tmp_path):
 @pytest.mark.parametrize("text", WRONG)
 def test_check_config_reports_an_unusable_join_address(text):
     done = run(OURS, "agent", "-check-config", "-retry-join=10.0.0.1", f"-retry-join={text}")
-    assert f"'{text}' in retry_join joins nobody: " in done.stdout + done.stderr
+    assert f"'{text}' in retry_join cannot be joined: " in done.stdout + done.stderr
     assert WRONG[text] in done.stdout + done.stderr
 
 

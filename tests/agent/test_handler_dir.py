@@ -78,7 +78,7 @@ def test_a_script_with_crlf_line_endings_is_rejected_with_the_fix(directory):
     script.write_bytes(script.read_bytes().replace(b"\n", b"\r\n"))
     flags = [f"-bind={next_host()}", f"-handler-dir={directory.path}", "-check-config"]
     done = run(OURS, "agent", *flags)
-    assert done.returncode == 1 and "its lines end as on Windows" in done.stdout + done.stderr
+    assert done.returncode == 1 and "it has Windows line endings" in done.stdout + done.stderr
     remedy = re.search(r"sed -i '.*' FILE", done.stdout + done.stderr)
     subprocess.run(remedy[0].replace("FILE", str(script)), shell=True, check=True)
     assert run(OURS, "agent", *flags).returncode == 0

@@ -267,7 +267,7 @@ def test_a_command_that_fails_after_the_change_is_named_as_such(agent, names, tm
     path = tmp_path / "names"
     done = once(agent, names, path, "-run=exit 3")
     assert done.returncode == 1 and path.read_text("ascii") == "web-1\n"
-    assert f"{path} is written, but -run failed: 'exit 3' ended with status 3" in done.stdout
+    assert f"{path} is written, but -run failed: 'exit 3' exited with status 3" in done.stdout
 
 
 def test_being_stopped_before_the_first_write_is_a_failure(agent, names, tmp_path):

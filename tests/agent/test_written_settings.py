@@ -54,9 +54,9 @@ WARNED = {
     "a template that was not rendered": ("node_name", "{{ inventory_hostname }}",
                                          "node_name has a placeholder that nothing has replaced: '{{ inv"),
     "a variable in a tag": ("tag_zone", "${ZONE}", "tags 'zone' has a placeholder that nothing has replaced: '${ZONE}'"),
-    "a variable in an address": ("retry_join", "${SEEDS}", "'${SEEDS}' in retry_join joins nobody: no host name"),
-    "a newline in letters": ("retry_join", r"a\nb", r"'a\nb' in retry_join joins nobody: no host name contains"),
-    "a flag in place of an address": ("retry_join", "-join=a", "'-join=a' in retry_join joins nobody: no host name begins"),
+    "a variable in an address": ("retry_join", "${SEEDS}", "'${SEEDS}' in retry_join cannot be joined: no host name"),
+    "a newline in letters": ("retry_join", r"a\nb", r"'a\nb' in retry_join cannot be joined: no host name contains"),
+    "a flag in place of an address": ("retry_join", "-join=a", "'-join=a' in retry_join cannot be joined: no host name begins"),
     "tags with a newline in letters": ("tags", r"role=web\ndc=east", "if 'dc=east' is a tag of its own"),
     "handlers with a comma": ("event_handlers", "/a.sh,/b.sh", "if '/b.sh' is a handler of its own"),
 }

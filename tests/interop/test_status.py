@@ -80,7 +80,7 @@ def test_a_member_that_does_not_list_its_keys_does_not_block_the_report(mixed_cl
             mute.process.send_signal(signal.SIGCONT)
     shown, listed = done[0].stdout, done[1]
     assert re.fullmatch("on; key [0-9a-f]{8} on 1 of 2 members", lines(shown)["Encryption"])
-    assert "Not all members told their keys" in shown
+    assert "Not all members reported their keys" in shown
     assert "Some members lack a key" not in shown
     assert listed.returncode == 1 and f"\n{KEY}  [1/2]\n" in listed.stdout
 

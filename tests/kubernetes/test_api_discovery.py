@@ -136,10 +136,10 @@ def test_lists_are_paginated_and_restart_when_the_continue_token_expires(pods):
 
 @pytest.mark.parametrize("fault, reason", [
     (api_server.status(500), "the API server says 500 Internal Server Error: something is wrong"),
-    (api_server.garbage(), "answer is no JSON"),
-    (api_server.body(b'{"kind": "Pod"}'), "is no list"),
-    (api_server.body(b"<html>", 200, "text/html"), "is no JSON"),
-    (api_server.cut(), "the connection ended before the answer did"),
+    (api_server.garbage(), "response is not valid JSON"),
+    (api_server.body(b'{"kind": "Pod"}'), "is not a list"),
+    (api_server.body(b"<html>", 200, "text/html"), "is not valid JSON"),
+    (api_server.cut(), "the connection closed before the response was complete"),
     (api_server.endless(), "the answer is larger than the limit"),
     (api_server.hang(), "timed out after 10s waiting for the response"),
     (api_server.redirect("https://127.0.0.1:1/"), "the API server says 307"),

@@ -197,7 +197,7 @@ static void notice_addresses(const struct notices *to, const char *key)
     for (size_t i = 0; i < addresses->count; i++) {
         BUFFER(reason, LINE_SIZE_MAX);
         if (!can_be_joined(addresses->values[i], &reason))
-            warn(to, key, addresses->values[i], "Warning: '%s' in %s joins nobody: %s",
+            warn(to, key, addresses->values[i], "Warning: '%s' in %s cannot be joined: %s",
                  addresses->values[i], key, buffer_text(&reason));
     }
 }

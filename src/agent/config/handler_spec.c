@@ -203,7 +203,8 @@ static const char *find_fault(const char *path, const char *name)
 {
     struct stat status;
     if (!names_event(name))
-        return "its name is no event name; rename it to member-join, member-leave, member-failed, "
+        return "it is not named after an event; rename it to member-join, member-leave, "
+               "member-failed, "
                "member-update, member-reap, user, user-NAME, query, query-NAME or all, or remove "
                "it from the directory";
     if (stat(path, &status) != 0)
@@ -214,7 +215,7 @@ static const char *find_fault(const char *path, const char *name)
     if (access(path, X_OK) != 0)
         return "it is not executable; run chmod +x, or remove it from the directory";
     if (has_windows_interpreter(path))
-        return "its lines end as on Windows, so its interpreter is not found; remove the carriage "
+        return "it has Windows line endings, so its interpreter is not found; remove the carriage "
                "returns: sed -i 's/\\r$//' FILE";
     return NULL;
 }

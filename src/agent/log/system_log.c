@@ -120,7 +120,7 @@ static bool report_lost(struct system_log *system_log)
     if (system_log->lost == 0)
         return true;
     BUFFER(text, 128);
-    buffer_printf(&text, "agent: %llu %s dropped here: the system log did not accept %s",
+    buffer_printf(&text, "agent: %llu %s dropped here: syslog did not accept %s",
                   (unsigned long long)system_log->lost,
                   plural(system_log->lost, "line was", "lines were"),
                   plural(system_log->lost, "it", "them"));

@@ -53,7 +53,7 @@ static bool run_shell(const struct rendered_file *file, const char *option, cons
         return buffer_refuse(error, "'%s' was killed after %s (-command-timeout)", command,
                              DURATION_TEXT(shell.timeout));
     return shell.group.status == 0 ||
-           buffer_refuse(error, "'%s' ended with status %d", command, shell.group.status);
+           buffer_refuse(error, "'%s' exited with status %d", command, shell.group.status);
 }
 
 /* Appends DIRECTORY/.NAME followed by `ending`. The different suffix keeps programs that read all

@@ -145,7 +145,7 @@ void status_next_steps(const struct status_report *report, const struct status_c
         {context->keys && keys_differ(context->keys),
          "Some members lack a key: finish the rotation (serf keys -list)"},
         {context->keys && context->keys->responded < context->keys->members,
-         "Not all members told their keys: try again; serf keys -list shows which did not, and "
+         "Not all members reported their keys: try again; serf keys -list shows which did not, and "
          "why"},
     };
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)

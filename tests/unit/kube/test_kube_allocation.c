@@ -129,7 +129,7 @@ static void fail_each_allocation_alone_and_with_all_that_follow(bool (*operation
  * and Jansson takes a key that it could not copy for one that is no string. */
 static bool says_why(const char *error)
 {
-    return !*error || strstr(error, "memory") || strstr(error, " is no JSON from byte ");
+    return !*error || strstr(error, "memory") || strstr(error, " is not valid JSON at byte ");
 }
 
 /* --- what reads --- */

@@ -292,14 +292,14 @@ TEST_F(an_answer_that_is_cut_is_none, set_up, tear_down)
 {
     server.answer = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhello";
     get(*state, "/");
-    assert_failed("the connection ended before the answer did");
+    assert_failed("the connection closed before the response was complete");
     /* Without a length only TLS's goodbye tells a whole answer from a part. */
     server.answer = "HTTP/1.1 200 OK\r\n\r\nhello";
     get(*state, "/");
     assert_string_equal(outcome.body, "hello");
     server.cut = true;
     get(*state, "/");
-    assert_failed("the connection ended before the answer did");
+    assert_failed("the connection closed before the response was complete");
 }
 
 TEST_F(waiting_has_an_end, set_up, tear_down)

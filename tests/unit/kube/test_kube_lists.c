@@ -160,12 +160,12 @@ TEST_F(an_unusual_value_in_one_pod_does_not_hide_the_others, set_up, tear_down)
 
 TEST_F(what_is_no_list_is_refused, set_up, tear_down)
 {
-    assert_no_list("", "no JSON");
-    assert_no_list("<html>", "no JSON");
-    assert_no_list("{\"items\": [", "no JSON");
-    assert_no_list("[]", "no list");
-    assert_no_list("{\"kind\": \"Pod\"}", "no list");
-    assert_no_list("{\"items\": {}}", "no list");
+    assert_no_list("", "not valid JSON");
+    assert_no_list("<html>", "not valid JSON");
+    assert_no_list("{\"items\": [", "not valid JSON");
+    assert_no_list("[]", "not a list");
+    assert_no_list("{\"kind\": \"Pod\"}", "not a list");
+    assert_no_list("{\"items\": {}}", "not a list");
     assert_int_equal(addresses.count, 0);
 }
 

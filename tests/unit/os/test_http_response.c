@@ -148,7 +148,7 @@ TEST(endless_headers_are_rejected)
 
 TEST(a_truncated_response_is_invalid)
 {
-    const char *cut = "the connection ended before the answer did";
+    const char *cut = "the connection closed before the response was complete";
     assert_invalid("", cut);
     assert_invalid("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n", cut);
     assert_invalid("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhell", cut);

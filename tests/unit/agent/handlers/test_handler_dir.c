@@ -109,7 +109,7 @@ TEST(a_file_that_could_never_run_is_rejected)
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         empty_directory();
         create_file(names[i], 0755);
-        read_handlers(false, "its name is no event name; rename it to member-join", 0);
+        read_handlers(false, "it is not named after an event; rename it to member-join", 0);
     }
     empty_directory();
     create_file("user-x", 0644);
