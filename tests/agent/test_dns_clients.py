@@ -28,9 +28,9 @@ BACKENDS = 100
 LOCALHOST = "127.0.0.1"
 
 
-def recipe(title):
+def recipe(title, page="docs/dns.md"):
     """Returns the code block of the manual whose first line is the comment `title`."""
-    return re.search(rf"(?ms)^# {title}\n(.*?)^```", (REPOSITORY / "docs/dns.md").read_text("utf-8"))[1]
+    return re.search(rf"(?ms)^# {title}\n(.*?)^```", (REPOSITORY / page).read_text("utf-8"))[1]
 
 
 def installed(program):
@@ -323,7 +323,7 @@ def test_a_rolling_restart_behind_haproxy_fails_no_request(cluster, start, write
     config = {"services": {"web": {"port": 8080}}, "retry_join": hosts[:3], "leave_on_terminate": True}
     agents = [cluster.agent(OURS, f"web-{number}", host=host, config=config, log_level="info")
               for number, host in enumerate(hosts)]
-    drain, _, resume = recipe("Restart a backend").partition("systemctl restart web\n")
+    drain, _, resume = recipe("Restart a backend", "docs/services.md").partition("systemctl restart web\n")
 
     def shell(agent, script):
         subprocess.run(["sh", "-ec", f'serf() {{ "$0" "$@"; }}\n{script}', OURS.path], check=True, timeout=75,

@@ -12,7 +12,6 @@ import subprocess
 import pytest
 
 from agents import AGREE_SECONDS, LOGS_FLOW, OURS, SERF, REPOSITORY, environment, wait_until
-from nginx import without_privileges
 
 TEXT = (REPOSITORY / "docs/quick-start.md").read_text("utf-8")
 SAMPLES = re.findall(r"```console\n(.*?)```", TEXT, re.DOTALL)
@@ -112,12 +111,11 @@ def test_the_samples_of_events_are_what_is_printed(start):
 
 def test_the_page_about_services_does_what_it_says(tmp_path, private_network):
     """As one script, since its jobs belong to one shell."""
-    for program in ("nginx", "curl", "dig"):
-        if not shutil.which(program):
-            pytest.skip(f"{program} is not installed")
+    if not shutil.which("dig"):
+        pytest.skip("dig is not installed")
     text = (REPOSITORY / "docs/services.md").read_text("utf-8")
     for name, content in re.findall(r"(?ms)^`([\w.-]+)`:\n\n```\w*\n(.*?)^```$", text):
-        (tmp_path / name).write_text(without_privileges(content, tmp_path) if name == "nginx.conf" else content, "utf-8")
+        (tmp_path / name).write_text(content, "utf-8")
     (tmp_path / "serf").symlink_to(OURS.path)
     wanted = [step for block in re.findall(r"```console\n(.*?)```", text, re.DOTALL) for step in steps(block)]
     script = "".join(f"{command}\necho =====\n" for command, _ in wanted)
