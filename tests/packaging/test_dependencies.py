@@ -154,10 +154,10 @@ def test_the_packages_and_their_size_are_announced_before_an_unattended_installa
         *" -y "*) cat {tmp_path}/output >{tmp_path}/announced; echo "$DEBIAN_FRONTEND $*" >{tmp_path}/call ;;
         esac''')
     with open(tmp_path / "output", "wb") as output:
-        subprocess.run([ROOT / "tools/install-packages", "package-test", "container"], stdin=subprocess.DEVNULL, stdout=output,
+        subprocess.run([ROOT / "tools/install-packages", "package", "container"], stdin=subprocess.DEVNULL, stdout=output,
                        check=True, env={"PATH": programs.path})
     assert (tmp_path / "announced").read_text("utf-8") == (
-        "Missing Debian packages, which sudo apt-get will install: lintian mmdebstrap podman runc\n"
+        "Missing Debian packages, which sudo apt-get will install: debhelper mmdebstrap podman runc\n"
         "With dependencies: 31 packages, 9,120 kB to download, 48.0 MB on disk.\n")
     call = (tmp_path / "call").read_text("utf-8").split()
     assert call[0] == "noninteractive" and {"--no-remove", "Dpkg::Options::=--force-confold"} <= set(call)
