@@ -6,7 +6,7 @@ import signal
 from agents import OURS, wait_until
 from test_http import start
 
-STALLED = r"\[WARN\] memberlist: This process stalled for [1-9]\d*\.?\d*m?s, so others may"
+STOOD_STILL = r"\[WARN\] memberlist: This process stalled for [1-9]\d*\.?\d*m?s, so others may"
 
 
 def test_a_stalled_agent_logs_the_stall_and_refutes(cluster):
@@ -16,7 +16,7 @@ def test_a_stalled_agent_logs_the_stall_and_refutes(cluster):
     agent.process.send_signal(signal.SIGSTOP)
     cluster.wait_status(agent.name, "failed", agents=[cluster.agents[1]])
     agent.process.send_signal(signal.SIGCONT)
-    agent.wait_log(STALLED)
+    agent.wait_log(STOOD_STILL)
     cluster.wait_all_alive()
     page = web.page()
     assert page["serf_agent_standstill_seconds"].value("_count") >= 1

@@ -140,7 +140,7 @@ def test_all_names_a_failed_member_once_and_accounts_for_a_silent_one(cluster):
     shown = first.cli("status", "-all")
     assert shown.count("db-7 failed at ") == 1 and shown.count("force-leave") == 1
     checked = first.run("status", "-all", "-check")
-    assert checked.returncode == 2 and re.fullmatch(r"web-\d, web-\d: db-7 failed at .*\n", checked.stdout)
+    assert checked.returncode == 2 and re.fullmatch(r"db-7 failed at .*\n", checked.stdout)
     asking = cluster.agent(OURS, "asking", profile="local", config=config)
     silent = cluster.agent(OURS, "silent", profile="local", config=config, join=[asking])
     silent.process.send_signal(signal.SIGSTOP)
