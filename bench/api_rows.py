@@ -95,7 +95,7 @@ def latency_row(bench: Any) -> Row:
     with Cluster(bench.directory, bench.programs[0], scale.agents) as cluster, contextlib.ExitStack() as stack:
         assert cluster.settle(bench.cutoff(scale.settle_cutoff)), "the cluster did not converge"
         wait_until(lambda: all(listening(agent.host, agent.rpc_port) for agent in cluster.agents),
-                   scale.settle_cutoff, "all agents listen for clients")
+                   "all agents listen for clients")
         time.sleep(scale.quiet_seconds)
         sender = stack.enter_context(connect(cluster.agents[0]))
         ready = stack.enter_context(select.epoll())

@@ -79,7 +79,7 @@ def dnsmasq(directory: Path) -> Iterator[int]:
                            f"--listen-address={HOST}", f"--port={DNSMASQ_PORT}", *services],
                           stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
         try:
-            wait_until(lambda: listening(HOST, DNSMASQ_PORT), 10, "dnsmasq listens")
+            wait_until(lambda: listening(HOST, DNSMASQ_PORT), "dnsmasq listens")
             yield server.pid
         finally:
             server.kill()
@@ -124,7 +124,7 @@ def dns_rows(bench: Any) -> Iterator[Row]:
             send(dnsperf(directory, port, question, "-q", "20"), count)
             return float((cpu_seconds(servers[port]) - before) * 1e6 / count)
 
-        wait_until(lambda: all(map(has_records, QUESTIONS)), 10, "both servers have all records")
+        wait_until(lambda: all(map(has_records, QUESTIONS)), "both servers have all records")
         for question in QUESTIONS:
             runs = [[microseconds(port, question) for port in servers] for _ in range(bench.scale.runs)]
             cost, baseline_cost = map(statistics.median, zip(*runs))

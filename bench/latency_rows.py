@@ -76,7 +76,7 @@ def cserf_bus(bench: Any, count: int, **settings: int) -> Iterator[Bus]:
             stack.callback(members[-1].end)
             members[-1].start()
         wait_until(lambda: all(len(member.members()) == count for member in members),
-                   bench.cutoff(bench.scale.settle_cutoff), "the cluster converges")
+                   "the cluster converges")
         time.sleep(DRAIN_SECONDS)
         yield Bus([stack.enter_context(connect(member)) for member in members],
                   [stack.enter_context(watch(member)) for member in members],
@@ -106,7 +106,7 @@ def nats_bus(count: int) -> Iterator[Bus]:
         server = stack.enter_context(subprocess.Popen([program, "-a", NATS_ADDRESS[0], "-p", str(NATS_ADDRESS[1])],
                                                       stderr=subprocess.DEVNULL))
         stack.callback(server.kill)
-        wait_until(lambda: listening(*NATS_ADDRESS), TIMEOUT_SECONDS, "nats-server listens")
+        wait_until(lambda: listening(*NATS_ADDRESS), "nats-server listens")
         yield Bus([stack.enter_context(nats_client([b"reply"] if n == 0 else [])) for n in range(count)],
                   [stack.enter_context(nats_client([b"e", b"q"] if n == count - 1 else [b"e"])) for n in range(count)],
                   lambda body: b"PUB e %d\r\n%s\r\n" % (len(body), body), request_round_trip)

@@ -342,7 +342,7 @@ def file_bytes_per_member(bench, program):
         wait_known(reader, 1 + CHUNK)
         time.sleep(SETTLE_SECONDS)
         agent.process.send_signal(signal.SIGTERM)
-        agent.wait_exit(START_SECONDS)
+        agent.wait_exit()
         text = path.read_bytes()
         named = len({line.split()[1] for line in text.splitlines() if line.startswith(b"alive: ")})
         return round(len(text) / named, 1), 1 + CHUNK - named
@@ -510,7 +510,7 @@ def departure_times(bench, program, profile, count, cutoff, how):
                 lambda reader: all(reader.event(index, leaver) == event for index in who),
                 bench.cutoff(cutoff)))
             try:
-                leaver.wait_exit(START_SECONDS)
+                leaver.wait_exit()
             except AssertionError:
                 leaver.process.kill()
             time.sleep(SETTLE_SECONDS)

@@ -266,7 +266,7 @@ def singles(bench, program):
     with Cluster(bench.directory, program, scale.agents) as cluster:
         cluster.settle(bench.cutoff(scale.settle_cutoff))
         for agent in cluster.agents:
-            wait_until(partial(listening, agent.host, agent.rpc_port), scale.settle_cutoff,
+            wait_until(partial(listening, agent.host, agent.rpc_port),
                        f"{agent} listens for clients")
         time.sleep(scale.quiet_seconds)
         with contextlib.ExitStack() as stack:

@@ -107,7 +107,7 @@ def test_an_agent_follows_the_address_that_it_chose_itself(cluster, machine, fla
                    r"10\.5\.0\.1")
     assert agent.members()["first"]["addr"] == "10.5.0.2:7946"
     cluster.agent(OURS, "second", join=["10.5.0.2:7946"], port=7950, rpc_port=7374)
-    wait_until(lambda: "second" in agent.members(), 10, "the newcomer is known")
+    wait_until(lambda: "second" in agent.members(), "the newcomer is known")
 
 
 def test_an_agent_that_cannot_follow_its_address_says_why(cluster, machine):

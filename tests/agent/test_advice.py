@@ -236,7 +236,7 @@ def test_a_key_change_that_may_lock_members_out_needs_force_on_a_terminal(cluste
     lost = cluster.agent(OURS, "lost", f"-encrypt={keys[0]}", profile="local", join=[agent])
     lost.kill()
     cluster.wait_status("lost", "failed")
-    wait_until(lambda: agent.run("keys", f"-install={keys[1]}").returncode == 0, 10,
+    wait_until(lambda: agent.run("keys", f"-install={keys[1]}").returncode == 0,
                "a key command does without the failed member")  # a member that just failed would still miss the change
     status, text = on_a_terminal(agent, "keys", f"-use={keys[1]}")
     assert status == 1 and "lost;" in text and "-force" in text
@@ -286,4 +286,4 @@ def test_a_query_is_sent_on_a_terminal_when_the_member_list_is_unavailable(clust
         status, text = on_a_terminal(agent, "query", f"-rpc-addr={host}:{proxy.server_address[1]}", "-timeout=2s", "x")
         proxy.shutdown()
     assert status == 0, text
-    wait_until((tmp_path / "asked").exists, 10, "the handler has run")
+    wait_until((tmp_path / "asked").exists, "the handler has run")

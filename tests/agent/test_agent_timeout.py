@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, TIMEOUT_S, environment, run, wait_until
+from agents import OURS, environment, run, wait_until
 
 COMMANDS = {"watch": [], "render": ["-interval=0", "template", "/dev/stdout"], "status": ["-watch"]}
 serial = itertools.count()
@@ -39,10 +39,10 @@ class Command:
             values.append(f"n={next(serial)}x")
             self.agent.cli("tags", f"-set={values[-1]}")
             return any(value.encode() in self.read() for value in values), self.output
-        wait_until(shown, TIMEOUT_S, "the command shows a change")
+        wait_until(shown, "the command shows a change")
 
     def wait_exit(self):
-        wait_until(lambda: (self.read() and self.process.poll() is not None, self.output), 10, "the command exits")
+        wait_until(lambda: (self.read() and self.process.poll() is not None, self.output), "the command exits")
         return self.process.returncode
 
     def close(self):

@@ -23,7 +23,7 @@ def wait_tags(agent, **wanted):
         tags = next(member["tags"] for member in json.loads(agent.cli("members", "-format=json"))["members"]
                     if member["name"] == agent.name)
         return tags == wanted, tags
-    wait_until(seen, 20, f"tags {wanted}")
+    wait_until(seen, f"tags {wanted}")
 
 
 def checking(cluster, tmp_path, **checks):
@@ -41,7 +41,7 @@ def test_a_command_that_fails_twice_changes_the_tag_and_a_reload_keeps_it(cluste
     wait_tags(agent, role="web", health="failing")
     mark = agent.log_mark()
     agent.process.send_signal(1)
-    agent.wait_log("Reloading", 10, mark)
+    agent.wait_log("Reloading", since=mark)
     wait_tags(agent, role="web", health="failing")
     flag.touch()
     wait_tags(agent, role="web", health="passing")
@@ -184,7 +184,7 @@ def test_responses_are_read_as_curl_reads_them(cluster, raw_server):
         "unfinished": "HTTP 200 OK; timed out after 2s waiting for the rest of the response: half",
         "ssh": "the response is not HTTP/1", "echo": "HTTP 503 Service Unavailable: bad token ********"}
     assert {f"Host: {authority}", "X-Token: hush-hush"} <= set(raw_server.requests["echo"])
-    wait_until(lambda: "large" in raw_server.closed_cleanly, 10, "the large response is read without a reset")
+    wait_until(lambda: "large" in raw_server.closed_cleanly, "the large response is read without a reset")
 
 
 def test_a_name_is_resolved_on_every_run_and_all_its_addresses_are_tried(cluster, tmp_path):
@@ -231,7 +231,7 @@ def test_https_checks_verify_the_certificate_of_nginx(cluster, tmp_path):
         "misnamed": {"url": by_address, "tls_ca_file": f"{tmp_path}/other.pem"}}
     with subprocess.Popen(["nginx", "-p", tmp_path, "-c", "nginx.conf"]) as nginx:
         try:
-            wait_until(lambda: listening("127.0.0.1", port), 10, "nginx listens")
+            wait_until(lambda: listening("127.0.0.1", port), "nginx listens")
             agent = cluster.prepare(OURS, "web", config={"checks": checks, "check_interval": "1h"})
             agent.variables["SSL_CERT_FILE"] = trusted
             results = first_results(agent.start(), checks)
@@ -268,7 +268,7 @@ def test_a_hanging_command_is_killed_with_its_children(cluster, tmp_path, how):
     config.write_text(json.dumps({"checks": {"health": f"trap '' TERM; sleep 600 & echo $! >{pid_file}; wait"},
                                   "check_interval": "1h"}))
     agent = cluster.agent(OURS, "web", f"-config-file={config}")
-    pid = wait_until(lambda: pid_file.exists() and pid_file.read_text().strip(), 10, "the check runs")
+    pid = wait_until(lambda: pid_file.exists() and pid_file.read_text().strip(), "the check runs")
     assert agent.info()["tags"] == {"health": "failing"}, "there is no result yet"
     config.write_text("{}")
     agent.process.send_signal(signal.SIGHUP if how == "reload" else signal.SIGTERM)
@@ -278,7 +278,7 @@ def test_a_hanging_command_is_killed_with_its_children(cluster, tmp_path, how):
             return ") Z " in Path(f"/proc/{pid}/stat").read_text()
         except OSError:
             return True
-    wait_until(is_gone, 10, "the child of the check is killed")
+    wait_until(is_gone, "the child of the check is killed")
 
 
 def test_the_reason_is_in_the_log_the_status_the_findings_and_the_metrics(cluster):

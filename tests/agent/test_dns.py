@@ -87,7 +87,7 @@ def test_failed_members_are_omitted_and_an_isolated_agent_does_not_answer(cluste
     assert ask(first.host, "web.role.tag.serf").result == SERVFAIL
     assert ask(first.host, "db.role.tag.serf").texts == [first.host]
     cluster.agent(OURS, "third", join=[first], profile="local")
-    wait_until(lambda: ask(first.host, "web.role.tag.serf").result == NXDOMAIN, 10, "no such name")
+    wait_until(lambda: ask(first.host, "web.role.tag.serf").result == NXDOMAIN, "no such name")
 
 
 def test_an_agent_denies_nothing_until_it_has_joined(cluster):
@@ -96,7 +96,7 @@ def test_an_agent_denies_nothing_until_it_has_joined(cluster):
     assert ask(host, "db.role.tag.serf").result == SERVFAIL
     assert ask(host, "client.node.serf").texts == [host]
     agent.join(cluster.agent(OURS, "seed", host=seed))
-    wait_until(lambda: ask(host, "db.role.tag.serf").result == NXDOMAIN, 10, "the name is denied")
+    wait_until(lambda: ask(host, "db.role.tag.serf").result == NXDOMAIN, "the name is denied")
 
 
 def test_an_agent_denies_nothing_while_it_looks_for_the_peers_of_its_snapshot(cluster, first, tmp_path):
@@ -164,7 +164,7 @@ def test_a_reload_applies_the_ttl_and_the_rate_limit(cluster, tmp_path):
     assert ask(host, "web.node.serf").ttls == {0}
     config.write_text('{"dns_rate_limit": 0, "dns_ttl": "1m"}', "utf-8")
     agent.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: ask(host, "web.node.serf").ttls == {60}, 10, "the new TTL applies")
+    wait_until(lambda: ask(host, "web.node.serf").ttls == {60}, "the new TTL applies")
     assert not any(ask(host, "web.node.serf", source=REMOTE).truncated for _ in range(300))
 
 

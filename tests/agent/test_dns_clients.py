@@ -128,7 +128,7 @@ def test_dig_prints_what_the_first_example_shows(agent):
     protocol.exchange(agent, protocol.push_pull([
         protocol.node_state(name, host, meta=b"\xff" + protocol.pack(WEB))
         for name, host in (("web-1", "10.0.0.5"), ("web-2", "10.0.0.7"))]))
-    wait_until(lambda: len(agent.members()) == 3, 10, "the members are known")
+    wait_until(lambda: len(agent.members()) == 3, "the members are known")
     examples = re.findall(r"(?m)^\$ (dig .*)\n([^$`]+)", (REPOSITORY / "docs/dns.md").read_text("utf-8"))
     assert len(examples) == 2
     for command, output in examples:
@@ -183,7 +183,7 @@ def start_resolver(program, start, write):
             return bool(ask(host, "client.node.serf", port=53).texts)
         except OSError as error:
             return False, error
-    wait_until(answers, 10, f"{program} answers")
+    wait_until(answers, f"{program} answers")
     return host
 
 
@@ -212,7 +212,7 @@ def test_unbound_does_not_remember_that_a_service_was_missing(agent, start, writ
     resolver = start_resolver("unbound", start, write)
     assert ask(resolver, "_web._tcp.service.serf", SRV, port=53).result == NXDOMAIN
     announce(agent, 1, WEB)
-    wait_until(lambda: ask(resolver, "_web._tcp.service.serf", SRV, port=53).texts, 2, "unbound has the service")
+    wait_until(lambda: ask(resolver, "_web._tcp.service.serf", SRV, port=53).texts, "unbound has the service")
 
 
 def test_glibc_spreads_lookups_evenly_and_gets_large_answers_over_tcp(cluster, write):
@@ -239,7 +239,7 @@ class HAProxy:
     def __init__(self, start, write, config):
         path = write("haproxy.cfg", f"global\n  maxconn 200\n  nbthread 1\n  stats socket ipv4@{LOCALHOST}:9999\n{config}")
         start(installed("haproxy"), "-db", "-f", path)
-        wait_until(lambda: listening(LOCALHOST, 9999), 10, "HAProxy listens")
+        wait_until(lambda: listening(LOCALHOST, 9999), "HAProxy listens")
 
     @staticmethod
     def servers(column="srv_addr"):
@@ -250,7 +250,7 @@ class HAProxy:
         return sorted(row[column] for row in rows if row["srv_op_state"] == "2")
 
     def wait_servers(self, hosts):
-        wait_until(lambda: ((up := self.servers()) == sorted(hosts), up), 10, f"HAProxy has {len(hosts)} servers")
+        wait_until(lambda: ((up := self.servers()) == sorted(hosts), up), f"HAProxy has {len(hosts)} servers")
 
 
 @pytest.mark.parametrize("records", ["SRV", "A"])
@@ -278,12 +278,12 @@ def test_nginx_balances_over_100_backends_and_follows_their_health(agent, backen
     config = (f"daemon off; master_process off; pid {tmp_path}/nginx.pid; events {{}}\n"
               f"http {{ {recipe('nginx').replace('listen', 'access_log off; listen')} }}")
     start(installed("nginx"), "-e", "stderr", "-c", write("nginx.conf", nginx.without_privileges(config, tmp_path)))
-    wait_until(lambda: listening(LOCALHOST, 80), 10, "nginx listens")
+    wait_until(lambda: listening(LOCALHOST, 80), "nginx listens")
     seen = set()
-    wait_until(lambda: seen.update(backend_of_request() for _ in range(BACKENDS)) or seen == set(backends), 30,
+    wait_until(lambda: seen.update(backend_of_request() for _ in range(BACKENDS)) or seen == set(backends),
                "each backend has served a request")
     announce(agent, BACKENDS - 1, {"svc:web": "8080:maint"}, incarnation=2)
-    wait_until(lambda: {backend_of_request() for _ in range(10)} == {backends[-1]}, 10, "only one backend is used")
+    wait_until(lambda: {backend_of_request() for _ in range(10)} == {backends[-1]}, "only one backend is used")
 
 
 class Load:
@@ -302,7 +302,7 @@ class Load:
 
     def wait_served(self, count):
         goal = len(self.served) + count
-        wait_until(lambda: len(self.served) >= goal or self.failures, 30, f"{count} more requests are served")
+        wait_until(lambda: len(self.served) >= goal or self.failures, f"{count} more requests are served")
 
     def __enter__(self):
         for thread in self.threads:
@@ -371,14 +371,14 @@ def test_prometheus_discovers_and_scrapes_100_backends(agent, backends, start, w
     program = installed("prometheus")
     start(*with_resolver(start_resolver("dnsmasq", start, write), write), program, f"--config.file={config}",
           f"--storage.tsdb.path={tmp_path}/data", f"--web.listen-address={LOCALHOST}:9090")
-    wait_until(lambda: listening(LOCALHOST, 9090) and get(9090, "/-/ready")[0] == 200, 30, "Prometheus is ready")
+    wait_until(lambda: listening(LOCALHOST, 9090) and get(9090, "/-/ready")[0] == 200, "Prometheus is ready")
 
     def wait_scraped(hosts):
         def scraped():
             series = json.loads(get(9090, "/api/v1/query?query=backend")[1])["data"]["result"]
             seen = sorted(each["metric"]["address"] for each in series)
             return seen == sorted(hosts), seen
-        wait_until(scraped, 30, f"Prometheus scrapes {len(hosts)} backends")
+        wait_until(scraped, f"Prometheus scrapes {len(hosts)} backends")
     wait_scraped(backends)
     announce(agent, 40, {"svc:web": "8080:failing"}, incarnation=2)
     wait_scraped(backends[40:])

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from agents import AGREE_SECONDS, OURS, wait_until
+from agents import OURS, wait_until
 
 NO_VOTES = r"\[WARN\] serf: nobody answered in name conflict resolution: staying"
 
@@ -14,7 +14,7 @@ def test_an_unanswered_name_conflict_vote_stops_no_agent(cluster):
     twins = [cluster.agent(OURS, "twin", profile="local")]
     twins.append(cluster.agent(OURS, "twin", profile="local"))
     twins[1].run("join", twins[0].address)
-    wait_until(lambda: any(twin.log_lines(NO_VOTES) for twin in twins), AGREE_SECONDS,
+    wait_until(lambda: any(twin.log_lines(NO_VOTES) for twin in twins),
                "the vote of one ends without answers")
     for twin in twins:
         assert twin.running and twin.statuses() == {"twin": "alive"}
@@ -42,7 +42,7 @@ def test_a_setting_disables_coordinates(cluster):
 @pytest.mark.parametrize("name", ["no_good", "n" * 129, "a b"])
 def test_a_setting_enables_validation_of_the_local_name(cluster, name):
     refused = cluster.prepare(OURS, name, config={"validate_node_names": True}).spawn()
-    assert refused.wait_exit(AGREE_SECONDS) == 1
+    assert refused.wait_exit() == 1
     assert "Error creating Serf: Node name " in refused.log()
 
 

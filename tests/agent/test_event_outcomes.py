@@ -94,7 +94,7 @@ def test_events_survive_a_kill_of_their_sender_right_after_the_response(cluster)
         for number in range(5):
             client.call("event", {"Name": f"last-{number}", "Payload": b"", "Coalesce": False})
         sender.kill()
-    wait_until(lambda: len(other.log_lines("user-event: last-")) == 5, 10, "all five events arrive")
+    wait_until(lambda: len(other.log_lines("user-event: last-")) == 5, "all five events arrive")
 
 
 def test_monitor_reports_the_events_that_it_was_too_slow_for(cluster, tmp_path):
@@ -111,11 +111,11 @@ def test_monitor_reports_the_events_that_it_was_too_slow_for(cluster, tmp_path):
     command = [OURS.path, "monitor", f"-rpc-addr={agent.rpc_address}", "-format=json", "-log-level=err"]
     with open(path, "wb") as output, subprocess.Popen(command, stdout=output, env=environment()) as monitor:
         try:
-            wait_until(lambda: agent.cli("event", "-coalesce=false", "ready") and records(), 10, "the stream is open")
+            wait_until(lambda: agent.cli("event", "-coalesce=false", "ready") and records(), "the stream is open")
             monitor.send_signal(signal.SIGSTOP)
             flood(agent, FLOOD, b"x" * 400)
             monitor.send_signal(signal.SIGCONT)
-            wait_until(flood_is_accounted_for, 30, "each event is printed or counted in a gap")
+            wait_until(flood_is_accounted_for, "each event is printed or counted in a gap")
         finally:
             monitor.kill()
     assert {record["reason"] for record in records() if record["event"] == "gap"} == {"slow-client"}
@@ -127,7 +127,7 @@ def test_events_that_a_full_handler_queue_drops_are_a_finding(cluster, tmp_path)
     with RpcClient(agent) as client:
         for name in ["block"] + ["flood"] * 4100:
             client.call("event", {"Name": name, "Payload": b"", "Coalesce": False})
-    wait_until(lambda: "Event handlers fell behind and missed 4 user events" in agent.run("status").stdout, 10,
+    wait_until(lambda: "Event handlers fell behind and missed 4 user events" in agent.run("status").stdout,
                "serf status shows the loss")
     (tmp_path / "go").touch()
 

@@ -37,7 +37,7 @@ def wait_for(agent, kind):
     def found():
         findings = ask(agent, "findings")
         return next((finding for finding in findings if finding["kind"] == kind), False), findings
-    return wait_until(found, 30, f"a finding {kind}")
+    return wait_until(found, f"a finding {kind}")
 
 
 def kinds(agent):
@@ -50,7 +50,7 @@ def test_a_rack_that_fails_is_one_finding_and_a_healthy_cluster_has_none(cluster
     members = [first] + [grow(cluster, f"web-{i}", f"-tag=rack={'b' if i > 3 else 'a'}", join=[first])
                          for i in range(1, 6)]
     cluster.wait_all_alive()
-    wait_until(lambda: not ask(first, "findings"), 10, "no findings")
+    wait_until(lambda: not ask(first, "findings"), "no findings")
     for member in members[4:]:
         member.kill()
     finding = wait_for(first, "failed-together")
@@ -58,7 +58,7 @@ def test_a_rack_that_fails_is_one_finding_and_a_healthy_cluster_has_none(cluster
     assert sorted(finding["members"]) == ["web-4", "web-5"] and finding["count"] == 2
     assert finding["urgent"] and finding["since"] and finding["remedy"]
     wait_until(lambda: sorted(entry["name"] for entry in ask(first, "history?since=1h")
-                              if entry["event"] == "member-failed") == ["web-4", "web-5"], 10, "both in the history")
+                              if entry["event"] == "member-failed") == ["web-4", "web-5"], "both in the history")
     told = json.loads(first.cli("history", "-format=json"))["history"]
     assert told == ask(first, "history")
     assert "web-5 failed\n" in first.cli("history")
@@ -67,7 +67,7 @@ def test_a_rack_that_fails_is_one_finding_and_a_healthy_cluster_has_none(cluster
     members[2].kill()
     members[2].start()
     members[2].join(first)
-    wait_until(lambda: all(member["since"] for member in ask(members[2], "members")), 10,
+    wait_until(lambda: all(member["since"] for member in ask(members[2], "members")),
                "a restarted agent learns since when others have failed")
 
 
@@ -91,7 +91,7 @@ def test_an_old_key_is_reported_before_the_failure_it_causes_and_the_fix_works(c
     cluster.wait_status("other", "failed", agents=[first])
     for step in steps:
         key = KEYS[step != "remove"]
-        wait_until(lambda: first.run("keys", f"-{step}={key}").returncode == 0, 10, f"{step} a key")
+        wait_until(lambda: first.run("keys", f"-{step}={key}").returncode == 0, f"{step} a key")
     other.process.send_signal(signal.SIGCONT)
     wait_for(first, "key-differs")
     cluster.wait_status("other", "failed", agents=[first])
@@ -100,7 +100,7 @@ def test_an_old_key_is_reported_before_the_failure_it_causes_and_the_fix_works(c
     other.run("keys", f"-install={KEYS[1]}")  # the others don't answer yet
     other.run("keys", f"-use={KEYS[1]}")
     cluster.wait_all_alive()
-    wait_until(lambda: not any(finding["urgent"] for finding in ask(first, "findings")), 60, "nothing is urgent")
+    wait_until(lambda: not any(finding["urgent"] for finding in ask(first, "findings")), "nothing is urgent")
 
 
 def test_a_duplicate_name_is_reported_by_the_other_members(cluster):
@@ -113,7 +113,7 @@ def test_a_duplicate_name_is_reported_by_the_other_members(cluster):
     assert finding["members"] == ["twin"]
     assert holder.host in finding["what"] and second.host in finding["what"]
     second.kill()
-    wait_until(lambda: "name-taken" not in kinds(first) | kinds(holder), 10, "the finding ends with the duplicate")
+    wait_until(lambda: "name-taken" not in kinds(first) | kinds(holder), "the finding ends with the duplicate")
 
 
 def test_a_file_that_cannot_be_saved_and_a_pause_are_found(cluster, tmp_path):
@@ -126,7 +126,7 @@ def test_a_file_that_cannot_be_saved_and_a_pause_are_found(cluster, tmp_path):
     assert [finding["kind"] for finding in ask(agent, "findings")] == ["file-unsaved"]
     agent.process.send_signal(signal.SIGSTOP)
     try:
-        wait_until(lambda: process_state(agent.process.pid) == "T", 5, "it stands still")
+        wait_until(lambda: process_state(agent.process.pid) == "T", "it stands still")
     finally:
         signal.sigtimedwait([], 3)
         agent.process.send_signal(signal.SIGCONT)
@@ -148,7 +148,7 @@ def test_a_clock_that_is_a_day_ahead_is_found(cluster, tmp_path):
     assert wait_for(moved, "clock-off")["what"] == "The clock of this machine is 24 h ahead"
     assert "24 h" in wait_for(first, "clock-off")["what"]
     clock.set(0)
-    wait_until(lambda: not any("clock-off" in kinds(agent) for agent in (first, second, moved)), 60,
+    wait_until(lambda: not any("clock-off" in kinds(agent) for agent in (first, second, moved)),
                "the corrected clock is no longer reported")
 
 
@@ -178,8 +178,8 @@ def test_a_restart_at_a_new_address_is_not_a_duplicate_name(cluster):
         assert "name-taken" not in kinds(first) | kinds(new)
         member = first.members()["mover"]
         return (member["addr"], member["status"]) == (new.address, "alive")
-    wait_until(moved, 30, "the member has its new address")
-    wait_until(lambda: not kinds(first) | kinds(new), 10, "no findings")
+    wait_until(moved, "the member has its new address")
+    wait_until(lambda: not kinds(first) | kinds(new), "no findings")
 
 
 def test_a_single_agent_is_healthy_unless_it_cannot_reach_its_seeds(cluster):
@@ -193,7 +193,7 @@ def test_a_single_agent_is_healthy_unless_it_cannot_reach_its_seeds(cluster):
     assert finding["urgent"] and seed.address in finding["what"] and "refused" in finding["what"]
     assert not kinds(single)
     seed.start()
-    wait_until(lambda: not kinds(lost), 30, "the finding ends with the join")
+    wait_until(lambda: not kinds(lost), "the finding ends with the join")
 
 
 def test_a_refused_tag_change_is_no_finding_while_the_file_has_the_current_tags(cluster, tmp_path):
@@ -202,7 +202,7 @@ def test_a_refused_tag_change_is_no_finding_while_the_file_has_the_current_tags(
     agent = grow(cluster, "one", f"-tags-file={path}")
     resource.prlimit(agent.process.pid, resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))  # every write fails
     assert agent.run("tags", "-set", "a=b").returncode == 1
-    wait_until(lambda: not kinds(agent), 10, "no findings")
+    wait_until(lambda: not kinds(agent), "no findings")
     path.write_text('{"role": "db"}\n', "utf-8")
     assert agent.run("tags", "-set", "a=b").returncode == 1
     wait_for(agent, "file-unsaved")
@@ -251,7 +251,7 @@ def test_a_member_that_fails_again_and_again_is_found(cluster):
     for failures in (1, 2, 3):
         cluster.wait_all_alive()
         other.kill()
-        wait_until(lambda: sum(entry["event"] == "member-failed" for entry in ask(first, "history")) == failures, 30,
+        wait_until(lambda: sum(entry["event"] == "member-failed" for entry in ask(first, "history")) == failures,
                    f"{failures} failures")
         other.start()
         other.join(first)
@@ -278,7 +278,7 @@ def test_unanswered_probes_are_a_finding_before_members_are_declared_failed(clus
     assert wait_for(first, "cut-off")["what"].startswith("None of the last ")
     for other in others:
         other.process.send_signal(signal.SIGCONT)
-    wait_until(lambda: not any(finding["kind"] == "cut-off" for finding in ask(first, "findings")), 30, "they answer")
+    wait_until(lambda: not any(finding["kind"] == "cut-off" for finding in ask(first, "findings")), "they answer")
 
 
 def test_cpu_starvation_is_a_finding(cluster):

@@ -25,7 +25,7 @@ class HandlerDirectory:
         def read():
             text = self.seen.read_text("utf-8") if self.seen.exists() else ""
             return line in text.splitlines(), text
-        wait_until(read, 10, f"a script has written {line!r}")
+        wait_until(read, f"a script has written {line!r}")
 
 
 @pytest.fixture

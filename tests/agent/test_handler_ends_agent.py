@@ -41,9 +41,9 @@ def test_a_handler_that_stops_its_agent_outlives_it(cluster, how, limit):
     agent.start()
     agent.left = True
     agent.cli("event", "-coalesce=false", "restart")
-    assert agent.wait_exit(50) == (1 if how == "TERM" else 0)
+    assert agent.wait_exit() == (1 if how == "TERM" else 0)
     assert not agent.log_lines("still run")
-    wait_until(done.exists, 20, "the script goes on, though its output is read by nobody")
+    wait_until(done.exists, "the script goes on, though its output is read by nobody")
 
 
 @pytest.mark.parametrize("kind", ["IPv6", "all addresses", "a Unix socket"])
@@ -61,9 +61,9 @@ def test_a_handler_that_runs_serf_leave_is_recognized_over_tcp_and_unix_sockets(
         agent.process = subprocess.Popen([OURS.path, *agent.arguments()], stdin=subprocess.DEVNULL,
                                          stdout=log, stderr=log, env=environment())
     agent.left = True
-    assert agent.wait_exit(50) == 0
+    assert agent.wait_exit() == 0
     assert agent.log_lines("requested the shutdown and is not waited for$")
-    wait_until(done.exists, 20, "the script goes on")
+    wait_until(done.exists, "the script goes on")
 
 
 def test_a_script_that_asks_the_service_manager_outlives_its_agent(cluster):
@@ -75,10 +75,10 @@ def test_a_script_that_asks_the_service_manager_outlives_its_agent(cluster):
                  WAIT.format(done=done).replace("$PPID_OF_AGENT", "$2"))
     agent.start()
     agent.cli("event", "-coalesce=false", "upgrade")
-    wait_until(asked.exists, 20, "the manager is asked")
-    assert agent.interrupt(50) == 0
+    wait_until(asked.exists, "the manager is asked")
+    assert agent.interrupt() == 0
     assert agent.log_lines("Script 'PATH=.*requested the shutdown and is not waited for$")
-    wait_until(done.exists, 20, "the script goes on")
+    wait_until(done.exists, "the script goes on")
 
 
 ENDS = {
@@ -107,7 +107,7 @@ def test_events_sent_just_before_shutdown_reach_their_handlers(cluster, how):
         agent.cli("leave")
     else:
         agent.process.send_signal(number)
-    assert agent.wait_exit(30) == status
+    assert agent.wait_exit() == status
     expected = {"user held", "user first", "user second"} | ({"member-leave"} if not status else set())
     assert {line.strip() for line in diary.read_text("utf-8").splitlines()} == expected
 
@@ -115,9 +115,9 @@ def test_events_sent_just_before_shutdown_reach_their_handlers(cluster, how):
 def test_a_slow_handler_does_not_delay_a_shutdown_without_leave(cluster):
     agent = cluster.agent(OURS, "hanging", "-event-handler=user=sleep 600", "-leave-timeout=1s")
     agent.cli("event", "-coalesce=false", "hang")
-    agent.wait_log("slow, execution exceeding 1s", 20)
+    agent.wait_log("slow, execution exceeding 1s")
     agent.process.terminate()
-    assert agent.wait_exit(30) == 1
+    assert agent.wait_exit() == 1
     assert not agent.log_lines("Waiting for script|still run")
 
 
@@ -129,9 +129,9 @@ def test_a_member_leave_handler_may_request_shutdown_again(cluster):
                  f"agent=$PPID\nkill -INT $agent\n{OURS.path} leave -rpc-addr={agent.rpc_address}\n"
                  + WAIT.format(done=done).replace("$PPID_OF_AGENT", "$agent"))
     agent.start()
-    assert agent.interrupt(50) == 0
+    assert agent.interrupt() == 0
     assert not agent.log_lines("still run")
-    wait_until(done.exists, 20, "the script goes on")
+    wait_until(done.exists, "the script goes on")
 
 
 def test_a_script_can_start_another_agent_after_serf_leave(cluster):
@@ -167,9 +167,9 @@ def test_streams_carry_the_last_events(cluster):
         process = subprocess.Popen([OURS.path, "monitor", f"-rpc-addr={agent.rpc_address}"],
                                    stdout=out, stderr=out)
     wait_until(lambda: b"Event Info" in monitor.read_bytes() or b"[INFO]" in monitor.read_bytes(),
-               20, "the monitor streams")
+               "the monitor streams")
     agent.cli("event", "held")
-    assert agent.interrupt(30) == 0
+    assert agent.interrupt() == 0
     assert process.wait(20) is not None
     text = monitor.read_text("utf-8")
     assert "Name: \"held\"" in text and "member-leave" in text
@@ -178,7 +178,7 @@ def test_streams_carry_the_last_events(cluster):
 def test_the_log_names_the_script_that_is_waited_for(cluster):
     agent = cluster.agent(OURS, "waiting", "-event-handler=user=sleep 600", "-leave-timeout=5s")
     agent.cli("event", "-coalesce=false", "hang")
-    agent.wait_log("slow, execution exceeding 1s", 20)
-    assert agent.interrupt(30) == 0
+    agent.wait_log("slow, execution exceeding 1s")
+    assert agent.interrupt() == 0
     assert agent.log_lines(r"\[INFO\] agent: Waiting for script 'sleep 600'$")
     assert agent.log_lines(r"\[WARN\] agent: Script 'sleep 600' still runs and is not waited for$")

@@ -57,7 +57,7 @@ class Restarts:
         return [found["event"] for found in findings if found["kind"] == "handler-interrupted" and found["urgent"]]
 
     def wait_for(self, *runs):
-        wait_until(lambda: (set(runs) <= set(self.runs()), self.runs()), 30, f"the runs {runs}")
+        wait_until(lambda: (set(runs) <= set(self.runs()), self.runs()), f"the runs {runs}")
 
 
 @pytest.fixture
@@ -131,7 +131,7 @@ def test_a_handler_that_stops_its_agent_is_neither_repeated_nor_reported(restart
     handlers = restarts.handler("stop", then=f"kill -TERM $PPID; until [ -e {restarts.directory}/go ]; do sleep 0.1; done")
     restarts.start(handlers)
     restarts.send("1")
-    restarts.agent.wait_exit(20)
+    restarts.agent.wait_exit()
     restarts.start(handlers.replace("user=", "user:deploy=", 1), restarts.handler("other", "user:other"))
     restarts.sender.cli("event", "-until-complete", "-coalesce=false", "other", "2")
     assert (restarts.runs(), restarts.interrupted()) == (["stop 1", "other 2"], [])
@@ -145,7 +145,7 @@ def test_a_handler_that_kills_its_agent_gets_two_attempts(restarts):
     for _ in range(2):
         restarts.agent.killed = True
         restarts.unblock()
-        restarts.agent.wait_exit(20)
+        restarts.agent.wait_exit()
         restarts.start(*handlers)
     restarts.wait_for("last 1")
     assert restarts.runs() == ["first 1", "kills 1", "kills 1", "last 1"]
@@ -159,9 +159,9 @@ def test_a_handler_is_told_the_age_of_its_event_with_the_time_in_the_queue(resta
     restarts.send("missed")
     time.sleep(2)  # the event has to age
     restarts.start(handler)
-    wait_until(restarts.runs, 30, "the missed event runs")
+    wait_until(restarts.runs, "the missed event runs")
     restarts.send("queued", "behind")
-    wait_until(lambda: len(restarts.runs()) == 3, 30, "the others run")
+    wait_until(lambda: len(restarts.runs()) == 3, "the others run")
     ages = {payload: int(age) for age, payload in map(str.split, restarts.runs())}
     assert ages["missed"] >= 2 and ages["queued"] + 1 <= ages["behind"] < 100
 
@@ -198,7 +198,7 @@ def test_a_finished_handler_is_soon_on_record_on_the_disk(cluster, disk):
         kept = subprocess.run(["debugfs", "-R", "cat snapshot", copy], capture_output=True, check=False).stdout
         return kept.startswith(last_record), kept
     began = time.monotonic()
-    wait_until(survives, 10, "the image has the records")
+    wait_until(survives, "the image has the records")
     assert time.monotonic() - began < 25, "only the kernel's own writeback, after 30 s, has saved them"
 
 
@@ -224,7 +224,7 @@ def test_a_start_that_fails_leaves_the_snapshot_as_it_was(cluster, tmp_path, fla
     assert failed.returncode == 1 and "address already in use" in failed.stdout + failed.stderr
     assert (snapshot.read_bytes(), snapshot.stat().st_mtime_ns) == before
     cluster.agent(OURS, "a", *flags)
-    wait_until(lambda: (tmp_path / "failed").exists() and (tmp_path / "failed").read_text() == "gone\n", 10, "it is delivered")
+    wait_until(lambda: (tmp_path / "failed").exists() and (tmp_path / "failed").read_text() == "gone\n", "it is delivered")
 
 
 def test_a_failed_join_keeps_the_failures_whose_handler_has_not_started(cluster, tmp_path):
@@ -234,4 +234,4 @@ def test_a_failed_join_keeps_the_failures_whose_handler_has_not_started(cluster,
                  f"-join={next_host()}", "-leave-timeout=1s", f"{handler}; sleep 5")
     assert failed.returncode == 1
     cluster.agent(OURS, "a", f"-snapshot={snapshot}", handler)
-    wait_until(lambda: (tmp_path / "failed").read_text() == "first\nsecond\n", 10, "each failure is delivered once")
+    wait_until(lambda: (tmp_path / "failed").read_text() == "first\nsecond\n", "each failure is delivered once")

@@ -31,7 +31,7 @@ def test_a_leaving_agent_delivers_the_events_it_was_coalescing(cluster, handled,
     for _ in range(others):
         peer = cluster.grow(OURS, "first", join=[agent])
         assert peer.interrupt() == 0
-        wait_until(lambda: "member-leave" in lines(diary), 10, "the first one has left")
+        wait_until(lambda: "member-leave" in lines(diary), "the first one has left")
     agent.cli("event", "deploy")
     assert agent.interrupt() == 0
     assert lines(diary) == ["member-leave"] * (1 + others) + ["user deploy"]
@@ -48,9 +48,9 @@ def test_an_agent_that_restarts_right_after_an_event_runs_its_handler_once(clust
     agent.wait_log("messageUserEventType: deploy")
     getattr(agent, end)()
     again = cluster.agent(OURS, "restarted", *flags, host=agent.host)
-    wait_until(lambda: lines(diary), 10, "the handler has run")
+    wait_until(lambda: lines(diary), "the handler has run")
     peer.cli("event", "-coalesce=false", "deploy", "again")
-    wait_until(lambda: len(lines(diary)) > 1, 10, "the handler has run for the next event")
+    wait_until(lambda: len(lines(diary)) > 1, "the handler has run for the next event")
     assert again.interrupt() == 0
     assert lines(diary) == ["member-leave", "user deploy", "user deploy"]
 
@@ -65,7 +65,7 @@ def test_an_agent_that_is_killed_right_after_its_first_join_loses_no_event(clust
     agent.wait_log("messageUserEventType: deploy")
     agent.kill()
     cluster.agent(OURS, "killed", *flags, host=agent.host)
-    wait_until(lambda: lines(diary), 10, "the handler has run")
+    wait_until(lambda: lines(diary), "the handler has run")
 
 
 def test_an_agent_that_restarts_right_after_a_member_left_runs_its_handler_once(cluster, handled,
@@ -79,7 +79,7 @@ def test_an_agent_that_restarts_right_after_a_member_left_runs_its_handler_once(
     agent.wait_log("EventMemberLeave: leaver")
     agent.terminate()
     again = cluster.agent(OURS, "restarted", *flags, host=agent.host)
-    wait_until(lambda: lines(diary), 10, "the handler has run")
+    wait_until(lambda: lines(diary), "the handler has run")
     again.wait_log("EventMemberJoin: peer")
     assert again.interrupt() == 0
     assert lines(diary) == ["member-leave", "member-leave"]  # the other member's leave, and its own
@@ -96,12 +96,12 @@ def test_an_agent_that_crashes_after_its_handler_has_run_does_not_run_it_again(c
     peer = cluster.agent(OURS, "peer")
     agent = cluster.grow(OURS, "crashed", *flags, join=[peer])
     peer.cli(*command, "first")
-    wait_until(lambda: lines(diary), 10, "the handler has run")
+    wait_until(lambda: lines(diary), "the handler has run")
     agent.kill()
     again = cluster.agent(OURS, "crashed", *flags, host=agent.host)
     again.wait_log("EventMemberJoin: peer")
     peer.cli(*command, "second")
-    wait_until(lambda: "second" in lines(diary), 10, "the handler has run again")
+    wait_until(lambda: "second" in lines(diary), "the handler has run again")
     assert lines(diary) == ["first", "second"]
 
 
@@ -115,9 +115,9 @@ def restart_and_read(agent, peer, flags, diary):
     """Restarts the agent, waits until a new event reaches it, and returns everything its handlers recorded."""
     before = lines(diary)
     again = agent.cluster.agent(OURS, agent.name, *flags, host=agent.host)
-    wait_until(lambda: lines(diary) != before, 10, "what was missed has come")  # else gossip may overtake it
+    wait_until(lambda: lines(diary) != before, "what was missed has come")  # else gossip may overtake it
     peer.cli("event", "-coalesce=false", "last")
-    wait_until(lambda: "last" in lines(diary), 10, "the handler has run for the last event")
+    wait_until(lambda: "last" in lines(diary), "the handler has run for the last event")
     assert again.interrupt() == 0
     return lines(diary)
 
@@ -156,7 +156,7 @@ exec sleep 600
     peer = cluster.agent(OURS, "peer")
     agent = cluster.grow(OURS, "restarted", *flags, join=[peer])
     send(peer, agent, "hangs", "first", "second")
-    wait_until(diary.exists, 10, "the script runs")
+    wait_until(diary.exists, "the script runs")
     ready.touch()
     if not ends_agent:
         agent.process.terminate()
@@ -173,14 +173,14 @@ def test_members_lost_while_a_handler_hangs_are_reported_after_the_restart(clust
     agent = cluster.grow(OURS, "restarted", *flags, join=[peer])
     leaver = cluster.grow(OURS, "leaver", join=[peer])
     peer.cli("event", "hangs")
-    wait_until(diary.exists, 10, "the script runs")
+    wait_until(diary.exists, "the script runs")
     assert leaver.interrupt() == 0
     agent.wait_log("Received event: member-leave")
     agent.process.terminate()
     assert agent.wait_exit() == 1
     assert agent.log_lines("1 queued member event will be handled after the next start$")
     cluster.agent(OURS, "restarted", *flags, host=agent.host)
-    wait_until(lambda: "leaver" in diary.read_text("utf-8"), 10, "the handler has heard of the leaver")
+    wait_until(lambda: "leaver" in diary.read_text("utf-8"), "the handler has heard of the leaver")
 
 
 @pytest.mark.parametrize("end", ["serf leave", "TERM", "a join of nobody"])
@@ -191,7 +191,7 @@ def test_an_agent_stopped_during_a_join_runs_its_handlers(cluster, end, tmp_path
     agent = cluster.prepare(OURS, "joins", f"-event-handler=user={script}",
                             f"-join={silent.getsockname()[0]}", "-leave-timeout=60s")
     agent.spawn()
-    wait_until(lambda: agent.run("event", "-coalesce=false", "first").returncode == 0, 10, "RPC is there")
+    wait_until(lambda: agent.run("event", "-coalesce=false", "first").returncode == 0, "RPC is there")
     agent.cli("event", "-coalesce=false", "second")
     agent.left = True
     if end == "serf leave":
@@ -202,5 +202,5 @@ def test_an_agent_stopped_during_a_join_runs_its_handlers(cluster, end, tmp_path
     else:
         silent.close()
     done.touch()
-    assert agent.wait_exit(30) == (0 if end == "serf leave" else 1)
+    assert agent.wait_exit() == (0 if end == "serf leave" else 1)
     assert lines(diary) == ["first", "second"]

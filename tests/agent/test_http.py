@@ -50,7 +50,7 @@ class Http:
 
     def wait_ready(self):
         wait_until(lambda: (self.ask("/health/ready")[0] == 200, self.ask("/health/ready")[1]),
-                   AGREE_SECONDS, f"{self.agent} is ready")
+                   f"{self.agent} is ready")
 
 
 def start(cluster, *flags, **options):
@@ -73,7 +73,7 @@ def test_members_and_stats_match_the_command_line(cluster):
     assert stats["agent"] == info["agent"] and stats["serf"]["members"] == "2"
     assert "secret" not in json.dumps(stats)
     wait_until(lambda: {entry["name"] for entry in web.json("/v1/coordinates")["coordinates"]}
-               == set(listed), AGREE_SECONDS, "both members have a position")
+               == set(listed), "both members have a position")
     assert web.ask("/v1/members", "HEAD")[1] == ""
     assert web.ask("/nowhere")[0] == 404
     assert web.ask("/metrics", "POST")[0] == 405
@@ -95,7 +95,7 @@ def announce_members(agent, count):
     names = {f"told-{number:04}-{'x' * 40}" for number in range(count)}
     protocol.exchange(agent, protocol.push_pull(
         [protocol.node_state(name, "127.9.9.9") for name in names]))
-    wait_until(lambda: len(agent.statuses()) == count + 1, AGREE_SECONDS, "it has believed that")
+    wait_until(lambda: len(agent.statuses()) == count + 1, "it has believed that")
     return names
 
 
@@ -139,12 +139,12 @@ def test_a_client_that_stops_reading_costs_little_memory_and_is_disconnected(clu
     assert whole > 450_000
     before = resident_kib(agent)
     clients = [ask_without_reading(agent, web) for _ in range(60)]
-    wait_until(lambda: (all(socket_has_bytes(client) for client in clients), None), AGREE_SECONDS,
+    wait_until(lambda: (all(socket_has_bytes(client) for client in clients), None),
                "each has the beginning of its answer")
     assert web.ask("/health/live")[0] == 200
     if not OURS.is_sanitized:  # AddressSanitizer quarantines freed memory
         assert resident_kib(agent) - before < 6_000
-    wait_until(lambda: (connections_of(agent, web) == 0, None), AGREE_SECONDS, "all are cut off")
+    wait_until(lambda: (connections_of(agent, web) == 0, None), "all are cut off")
     for client in clients:
         assert len(received(client)) < whole
         client.close()
@@ -181,7 +181,7 @@ def test_probes_and_scrapes_log_nothing(cluster):
 
 def test_a_probe_sent_while_the_agent_was_paused_is_answered(cluster):
     def wait_state(process, state):
-        wait_until(lambda: process_state(process.pid) == state, 10, f"the process is in state {state}")
+        wait_until(lambda: process_state(process.pid) == state, f"the process is in state {state}")
 
     agent, web = start(cluster)
     agent.process.send_signal(signal.SIGSTOP)
@@ -227,7 +227,7 @@ def test_a_client_that_never_finishes_its_request_is_disconnected(cluster):
     silent, slow = (socket.create_connection((agent.host, web.port)) for _ in range(2))
     slow.send(b"GET /")
     silent.settimeout(AGREE_SECONDS)
-    wait_until(lambda: closed_by_peer(slow), AGREE_SECONDS, "the slow one is cut off")
+    wait_until(lambda: closed_by_peer(slow), "the slow one is cut off")
     assert silent.recv(1) == b""
     assert web.ask("/health/live")[0] == 200
     silent.close()
@@ -240,7 +240,7 @@ def test_the_metrics_are_well_formed(cluster):
     agent.cli("event", "zwölf\u2028")
     agent.cli("query", "-timeout=100ms", "load")
     page = wait_until(lambda: ("serf_agent_invoke_seconds" in web.page() and web.page(),
-                               sorted(web.page())), AGREE_SECONDS, "the handler has run")
+                               sorted(web.page())), "the handler has run")
     events = page["serf_events_total"]
     assert events.kind == "counter" and events.value(name='de"ploy\\') == 1
     assert events.value(name="zwölf\u2028") == 1
@@ -273,7 +273,7 @@ def test_per_peer_metrics_are_exported_when_enabled(cluster):
         return found == {(other.name, other.address, "alive"),
                          (third.name, third.address, "left")} and other.name in placed and page, \
             (found, placed)
-    page = wait_until(seen, AGREE_SECONDS, "both others are told of, and how far the live one is")
+    page = wait_until(seen, "both others are told of, and how far the live one is")
     assert 0 < page["serf_peer_round_trip_seconds"].value(peer=other.name) < 60
     assert page["serf_peers_left_out"].value() == 0
 
@@ -296,7 +296,7 @@ def test_other_routes_answer_only_under_allowed_host_names(cluster, tmp_path):
         assert web.ask("/v1/members", headers={"Host": host})[0] == 200, host
     file.write_text('{"http_allowed_hosts": ["serf.example.com"]}')
     agent.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: web.ask("/v1/members", headers=proxied)[0] == 200, AGREE_SECONDS, "the name is allowed")
+    wait_until(lambda: web.ask("/v1/members", headers=proxied)[0] == 200, "the name is allowed")
     assert web.ask("/v1/members", headers={"Host": "other.example.com"})[0] == 421
 
 
@@ -313,7 +313,7 @@ def test_a_reload_toggles_per_peer_metrics(cluster, tmp_path):
     assert "serf_peers_left_out" not in web.page()
     file.write_text('{"metrics_per_peer": true}')
     agent.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: ("serf_peers_left_out" in web.page(), agent.log()), AGREE_SECONDS,
+    wait_until(lambda: ("serf_peers_left_out" in web.page(), agent.log()),
                "the reload is done")
     assert not agent.log_lines("only a restart applies")
 
@@ -378,7 +378,7 @@ def test_a_member_stays_ready_when_the_others_are_gone(cluster):
     second, web = start(cluster, f"-retry-join={first.address}")
     web.wait_ready()
     first.kill()
-    wait_until(lambda: second.statuses()[first.name] == "failed", AGREE_SECONDS, "it is missed")
+    wait_until(lambda: second.statuses()[first.name] == "failed", "it is missed")
     assert web.ask("/health/ready")[0] == 200
 
 
@@ -387,7 +387,7 @@ def test_failed_discovery_does_not_make_an_agent_ready(cluster):
     for place in ("members.invalid", "127.0.0.99"):
         agent, web = start(cluster, f"-retry-join={place}", "-retry-interval=1s")
         wait_until(lambda: (len(agent.log_lines("agent: Join failed")) >= 5, agent.log()),
-                   AGREE_SECONDS, "five tries have failed")
+                   "five tries have failed")
         assert web.ask("/health/ready")[:2] == (503, "not joined yet\n")
         assert web.ask("/health/live")[0] == 200
 
@@ -397,7 +397,7 @@ def test_an_agent_that_is_joined_between_two_lookups_is_ready(cluster):
     second, web = start(cluster, f"-retry-join={first.address}")
     cluster.wait_all_alive()
     first.kill()
-    wait_until(lambda: second.statuses()[first.name] == "failed", AGREE_SECONDS, "it is missed")
+    wait_until(lambda: second.statuses()[first.name] == "failed", "it is missed")
     web.wait_ready()
 
 
@@ -412,11 +412,11 @@ def test_a_leaving_agent_is_not_ready(cluster):
     agent.wait_log("Received event: user-event: hold")
     agent.left = True
     agent.process.send_signal(signal.SIGINT)
-    wait_until(lambda: web.ask("/health/ready")[:2] == (503, "leaving\n"), AGREE_SECONDS,
+    wait_until(lambda: web.ask("/health/ready")[:2] == (503, "leaving\n"),
                "it says that it leaves")
     assert web.ask("/health/live")[0] == 200
     file.touch()
-    assert agent.wait_exit(AGREE_SECONDS) == 0
+    assert agent.wait_exit() == 0
 
 
 def test_idle_http_clients_do_not_lock_out_rpc_clients(cluster):
@@ -425,7 +425,7 @@ def test_idle_http_clients_do_not_lock_out_rpc_clients(cluster):
     assert agent.statuses() == {agent.name: "alive"}
     for connection in idle:
         connection.close()
-    wait_until(lambda: try_live(web), AGREE_SECONDS, "there is room again")
+    wait_until(lambda: try_live(web), "there is room again")
 
 
 def try_live(web):
@@ -447,5 +447,5 @@ def test_http_is_off_without_http_addr(cluster):
     ("127.0.0.1:x", "Invalid http_addr: .*port")])
 def test_an_invalid_http_addr_fails_the_start(cluster, address, reason):
     agent = cluster.prepare(OURS, None, f"-http-addr={address}").spawn()
-    assert agent.wait_exit(30) == 1
+    assert agent.wait_exit() == 1
     assert re.search(f"==> {reason}", agent.log())

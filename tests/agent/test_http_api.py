@@ -203,7 +203,7 @@ def test_a_watcher_gets_the_events_that_coalescing_keeps_from_handlers(cluster, 
     with RpcClient(agent) as client:
         for key in keys:
             client.call("event", {"Name": "invalidate", "Payload": key.encode(), "Coalesce": True})
-    wait_until(lambda: (tmp_path / "ran").exists() and keys[-1] in (tmp_path / "ran").read_text(), 10, "the handler has run")
+    wait_until(lambda: (tmp_path / "ran").exists() and keys[-1] in (tmp_path / "ran").read_text(), "the handler has run")
     api.ok("POST", "/v1/event/end", "end")
     assert sorted(iter(lambda: watcher.next("user")["payload"], "end")) == keys
     assert (tmp_path / "ran").read_text().split() != keys
@@ -231,7 +231,7 @@ def test_a_watcher_is_reset_after_a_pause_in_which_its_member_was_declared_faile
     b = join(cluster, agent, "b")
     watcher = open_watch(api)
     agent.process.send_signal(signal.SIGSTOP)
-    wait_until(lambda: b.statuses()["a"] == "failed", 30, "b declares a failed")
+    wait_until(lambda: b.statuses()["a"] == "failed", "b declares a failed")
     agent.process.send_signal(signal.SIGCONT)
     assert watcher.next("reset")["reason"] == "dropped"
 
@@ -359,7 +359,7 @@ def test_a_heartbeat_moves_the_id_past_the_events_that_a_filter_has_left_out(api
     narrow, wide = open_watch(api, "?event=rare"), open_watch(api)
     api.ok("POST", "/v1/event/common")
     wide.next()
-    wait_until(lambda: narrow.next_block() == {"": "heartbeat", "id": wide.last_id}, 10, "a heartbeat has the new ID")
+    wait_until(lambda: narrow.next_block() == {"": "heartbeat", "id": wide.last_id}, "a heartbeat has the new ID")
 
 
 @pytest.mark.parametrize("version, chunked", [("1.1", True), ("1.0", False)])
@@ -404,7 +404,7 @@ def test_a_query_for_a_service_runs_only_on_its_healthy_instances(cluster, agent
             b.cli("maint", "-enable")
         else:
             Api(b).ok("PATCH", "/v1/tags", json.dumps(tags))
-        wait_until(lambda: agent.members()["b"]["tags"] == b.members()["b"]["tags"], 10, "a has the tags of b")
+        wait_until(lambda: agent.members()["b"]["tags"] == b.members()["b"]["tags"], "a has the tags of b")
         assert sorted(api.start_query(f"/v1/query/q?{LONG}&service=WEB")()) == list(asked), tags
         api.ok("POST", f"/v1/query/end?{LONG}&node=b")
         assert list(iter(lambda: b_watcher.next("query")["name"], "end")) == ["q"] * asked.count("b"), tags
@@ -416,14 +416,14 @@ def test_a_query_for_a_service_fits_however_many_instances_it_has(agent, api):
     meta = protocol.EMPTY_TAGS[:1] + protocol.pack({"svc:web": "80:passing"})
     protocol.exchange(agent, protocol.push_pull(
         [protocol.node_state(f"instance-{number}", "127.9.9.9", meta=meta) for number in range(200)]))
-    wait_until(lambda: len(agent.statuses()) == 201, 10, "the agent lists the instances")
+    wait_until(lambda: len(agent.statuses()) == 201, "the agent lists the instances")
     assert len(api.ok("POST", "/v1/query/q?timeout=1ms&service=web")) == 200
 
 
 def test_a_query_names_the_members_that_did_not_answer(cluster, agent, api):
     b = join(cluster, agent, "b", "-event-handler=query:fails=exit 3")
     assert wait_until(lambda: api.start_query("/v1/query/fails?timeout=1s")() == {
-        "a": {"error": "timeout"}, "b": {"error": "no-response", "status": 3}}, 10, "b reports its exit status")
+        "a": {"error": "timeout"}, "b": {"error": "no-response", "status": 3}}, "b reports its exit status")
     watcher = open_watch(api)
     result = api.start_query(f"/v1/query/size?{LONG}&node=b")
     b.kill()

@@ -31,7 +31,7 @@ class Example:
         def printed():
             text = self.path.read_text(encoding="utf-8")
             return re.compile(f"^{pattern}$", re.M).search(text, self.seen), text
-        self.seen = wait_until(printed, 30, f"the example prints /{pattern}/").end()
+        self.seen = wait_until(printed, f"the example prints /{pattern}/").end()
 
     def close(self):
         self.process.stdin.close()

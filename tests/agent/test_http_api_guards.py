@@ -136,7 +136,7 @@ def test_streams_are_limited_and_end_with_their_clients(agent, method, target):
     assert api.call(method, target).error == (429, "busy")
     responses.pop().close()
     connections.pop().close()
-    wait_until(lambda: api.start(method, target, connection=api.connect()).status == 200, 10, "a place is free")
+    wait_until(lambda: api.start(method, target, connection=api.connect()).status == 200, "a place is free")
 
 
 def test_idle_connections_cannot_lock_out_commands_or_displace_a_watcher(cluster):
@@ -203,7 +203,7 @@ def chromium(directory, *flags):
 
 def visit(browser, url, text):
     browser.open(url)
-    wait_until(lambda: text in (browser.evaluate("document.body?.textContent") or ""), 30, f"{url} shows {text!r}")
+    wait_until(lambda: text in (browser.evaluate("document.body?.textContent") or ""), f"{url} shows {text!r}")
 
 
 def test_no_web_page_can_use_the_api(agent, tmp_path):

@@ -95,15 +95,15 @@ def test_each_member_has_a_failure_count_and_the_time_of_its_last_change(cluster
     other = cluster.agent(OURS, join=[agent], profile="local")
     entry = wait_until(lambda: (listed(agent, port).get(other.name, {}).get("since")
                                 and listed(agent, port)[other.name], agent.log()),
-                       AGREE_SECONDS, "the event about its join has come")
+                       "the event about its join has come")
     assert entry["failures"] == 0 and re.fullmatch(TIME, entry["since"])
     other.kill()
     entry = wait_until(lambda: (listed(agent, port)[other.name]["failures"] == 1
                                 and listed(agent, port)[other.name], agent.log()),
-                       AGREE_SECONDS, "its failure is counted")
+                       "its failure is counted")
     assert entry["status"] == "failed" and re.fullmatch(TIME, entry["since"])
     agent.cli("force-leave", "-prune", other.name)
-    wait_until(lambda: (other.name not in listed(agent, port), agent.log()), AGREE_SECONDS,
+    wait_until(lambda: (other.name not in listed(agent, port), agent.log()),
                "it is forgotten")
 
 
@@ -120,4 +120,4 @@ def test_at_most_sixteen_clients_read_the_events_and_others_are_served(cluster):
     for client in idle:
         client.close()
     wait_until(lambda: (Events(agent.host, port).head.startswith(b"HTTP/1.1 200 "), agent.log()),
-               AGREE_SECONDS, "there is room again")
+               "there is room again")

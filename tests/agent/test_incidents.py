@@ -20,7 +20,7 @@ def wait_output(agent, pattern, *command):
     def matches():
         output = agent.run(*command).stdout
         return re.search(pattern, output) and output, output
-    return wait_until(matches, 30, f"{pattern} in serf {' '.join(command)}")
+    return wait_until(matches, f"{pattern} in serf {' '.join(command)}")
 
 
 def entries(agent, event):
@@ -51,7 +51,7 @@ def test_a_crash_loop_is_a_finding_but_a_few_restarts_are_not(cluster):
         crashing.kill()
         crashing.start()
         crashing.join(first)
-        wait_until(lambda: len(entries(first, "member-restart")) == count, 10, f"{count} restarts")
+        wait_until(lambda: len(entries(first, "member-restart")) == count, f"{count} restarts")
         assert ("restarted" in first.cli("status")) == (count >= 5)
     assert re.search(rf"web-09 restarted 6 times in (a minute|2 minutes) \(since {TIME}\)\n", first.cli("status"))
     history = first.cli("history")

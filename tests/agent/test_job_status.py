@@ -48,5 +48,5 @@ def test_a_job_that_runs_nowhere_is_reported(cluster):
     with Watches() as watch:
         watch(member(cluster, "db-1", first), *BACKUP, "-alive=3", "-run=sleep 100")
         wait_output(first, r"\n  backup +no runner; 1 candidate is waiting\n", "status")
-        wait_until(lambda: findings(first), 60, "a finding")
+        wait_until(lambda: findings(first), "a finding")
         assert reported(first) == [("job-failing", "backup", ["db-1"], True)] and gauges(web) == (0, 1)

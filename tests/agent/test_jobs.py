@@ -33,7 +33,7 @@ def tag_of(agent):
 
 
 def wait_tag(agent, value):
-    wait_until(lambda: ((seen := tag_of(agent)) == value, seen), 20, f"{agent} has the tag {value}")
+    wait_until(lambda: ((seen := tag_of(agent)) == value, seen), f"{agent} has the tag {value}")
 
 
 def wrapped(wrapper, lock, trap=":"):
@@ -55,10 +55,10 @@ def test_processes_that_leave_the_group_die_with_the_supervisor(cluster, watch, 
     leader = watch(cluster.agent(OURS, "db-1", profile="local"), "-delay=0", wrapped("timeout", tmp_path / "lock"))
     leader.wait("first", "started")
     descriptors = Path(f"/proc/{leader.worker()}/fd")
-    wait_until(lambda: sum("pipe:" in os.path.realpath(each) for each in descriptors.iterdir()) >= 4, 10,
+    wait_until(lambda: sum("pipe:" in os.path.realpath(each) for each in descriptors.iterdir()) >= 4,
                "the supervisor has a lifeline for each of the two groups")
     os.kill(leader.worker(), signal.SIGKILL)
-    wait_until(lambda: not is_locked(tmp_path / "lock"), 5, "the job is gone")
+    wait_until(lambda: not is_locked(tmp_path / "lock"), "the job is gone")
 
 
 @pytest.mark.parametrize("prefix", ["", "setsid"])
@@ -66,7 +66,7 @@ def test_what_a_job_leaves_behind_is_stopped_before_its_restart(cluster, watch, 
     agent = cluster.agent(OURS, "db-1", profile="local")
     leader = watch(agent, "-key=backup", "-delay=0",
                    f"-run=exec 9>{tmp_path}/lock; flock -n 9 && echo alone || echo beside; {prefix} sleep 100 &")
-    wait_until(lambda: len(leader.lines()) >= 4, 20, "the job has run several times")
+    wait_until(lambda: len(leader.lines()) >= 4, "the job has run several times")
     assert set(leader.lines()) - {"not-first"} == {"first", "alone"}
 
 

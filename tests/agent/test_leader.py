@@ -40,7 +40,7 @@ def test_a_command_runs_when_this_member_gains_and_loses_leadership(cluster, tmp
     with subprocess.Popen([OURS.path, "watch", f"-rpc-addr={second.rpc_address}", "-first", "-tag=role=db",
                            f"-exec=echo $SERF_EVENT >>{seen}"], env=environment()) as watch:
         def wait(*events):
-            wait_until(lambda: seen.exists() and seen.read_text().split() == list(events), 10, " ".join(events))
+            wait_until(lambda: seen.exists() and seen.read_text().split() == list(events), " ".join(events))
         wait("first")
         first = cluster.agent(OURS, "db-1", "-tag=role=db", profile="local", join=[second])
         wait("first", "not-first")
@@ -81,7 +81,7 @@ def test_a_member_is_not_first_before_it_has_joined(cluster, watch):
     leader.wait_error("until its agent has joined")
     assert [json.loads(line)["event"] for line in leader.lines()] == ["not-first"]
     seed.start()
-    wait_until(lambda: json.loads(leader.lines()[-1])["event"] == "first", 20, "it is first after the join")
+    wait_until(lambda: json.loads(leader.lines()[-1])["event"] == "first", "it is first after the join")
 
 
 def test_a_command_for_first_that_hangs_does_not_hold_back_not_first(cluster, watch):
@@ -116,7 +116,7 @@ def test_a_job_moves_between_the_members_that_run_it_without_overlap(cluster, wa
     assert standby.lines()[-1] == "not-first"
     leader.process.kill()
     standby.wait("not-first", "first", "started")
-    wait_until(lambda: not first.members()["db-1"]["tags"], 10, "the candidacy has ended")
+    wait_until(lambda: not first.members()["db-1"]["tags"], "the candidacy has ended")
     assert not (tmp_path / "overlaps").exists()
 
 
@@ -141,7 +141,7 @@ def test_a_successor_waits_for_the_job_of_a_lost_agent(cluster, watch, tmp_path,
             first.process.send_signal(signal.SIGCONT)
     leader.wait_error("did not exit within 2s")
     if fate == "hang":  # the agent has missed the claim of its successor
-        wait_until(lambda: leader.lines().count("started") == 2, 60, "the job returns")
+        wait_until(lambda: leader.lines().count("started") == 2, "the job returns")
     assert not (tmp_path / "overlaps").exists()
 
 
@@ -157,7 +157,7 @@ def test_a_job_and_its_candidacy_end_with_the_supervisor(cluster, watch, tmp_pat
     twin.process.terminate()
     assert twin.process.wait(TIMEOUT_S) == 0 and twin.lines() == ["not-first"]
     os.kill(leader.worker(), signal.SIGKILL)
-    wait_until(lambda: is_stopped(tmp_path) and agent.members()["db-1"]["tags"] == {"a": "b"}, 10, "both are gone")
+    wait_until(lambda: is_stopped(tmp_path) and agent.members()["db-1"]["tags"] == {"a": "b"}, "both are gone")
 
 
 def test_a_job_needs_its_quorum_and_is_restarted_with_backoff(cluster, watch):

@@ -35,7 +35,7 @@ def test_the_only_seed_node_waits_for_its_cluster_after_a_reboot(cluster, tmp_pa
     seed.start()
     assert (state(seed), first(seed)) == ("not-joined", (1, ""))
     other.join(seed)
-    wait_until(lambda: state(seed) == "usable", 10, "the list is usable")
+    wait_until(lambda: state(seed) == "usable", "the list is usable")
 
 
 @pytest.mark.slow
@@ -51,6 +51,6 @@ def test_only_a_seed_node_whose_other_seeds_are_down_acts_alone(cluster):
     waiting = [start("refused", foreign.address), start("no-seed", next_host(), is_seed=False)]
     survivor = start("survivor", next_host())
     assert state(survivor) == "not-joined" and not is_ready(survivor)
-    wait_until(lambda: state(survivor) == "isolated", 90, "it stops waiting")
+    wait_until(lambda: state(survivor) == "isolated", "it stops waiting", 90)
     assert first(survivor) == (0, "survivor\n") and is_ready(survivor)
     assert [(state(agent), is_ready(agent)) for agent in waiting] == [("not-joined", False)] * 2

@@ -17,7 +17,7 @@ def start_cluster(cluster, tmp_path, *names):
         config = {"snapshot_path": str(tmp_path / name), "retry_join": [agent.address for agent in agents[:1]]}
         agents.append(cluster.agent(OURS, name, profile="local", config=config))
     wait_until(lambda: all(f"alive: {other} " in (tmp_path / name).read_text() for name in names for other in names
-                           if other != name), 30, "every snapshot lists every member")
+                           if other != name), "every snapshot lists every member")
     return agents
 
 
@@ -33,13 +33,13 @@ def test_a_member_that_stays_down_after_a_power_loss_is_missing_until_it_returns
     alder.start()
     birch.start()
     assert not missing(alder), "machines boot at different speeds"
-    wait_until(lambda: missing(alder) == missing(birch) == ["poplar", "willow"], GRACE_SECONDS + 30, "both are missing")
+    wait_until(lambda: missing(alder) == missing(birch) == ["poplar", "willow"], "both are missing")
     check = birch.run("status", "-all", "-check")
     assert check.returncode == 2 and check.stdout.startswith("2 members have not returned") and "willow" in check.stdout
     poplar.start()
-    wait_until(lambda: missing(alder) == missing(birch) == ["willow"], 30, "poplar has returned")
+    wait_until(lambda: missing(alder) == missing(birch) == ["willow"], "poplar has returned")
     alder.cli("force-leave", "-prune", willow.name)
-    wait_until(lambda: not any(map(missing, (alder, birch, poplar))), 30, "pruning ends the finding everywhere")
+    wait_until(lambda: not any(map(missing, (alder, birch, poplar))), "pruning ends the finding everywhere")
 
 
 @pytest.mark.slow
@@ -52,7 +52,7 @@ def test_a_member_that_was_removed_while_this_agent_was_down_is_not_missing(clus
     for agent in (long, removed):  # as if it had been reaped, days ago
         first.cli("force-leave", "-prune", agent.name)
     os.utime(tmp_path / "long", (time.time() - 3 * 86400,) * 2)
-    wait_until(lambda: set(first.statuses()) == {"first", "brief"}, 30, "they are pruned")
+    wait_until(lambda: set(first.statuses()) == {"first", "brief"}, "they are pruned")
     brief.start()
     long.start()
     time.sleep(GRACE_SECONDS + 2)

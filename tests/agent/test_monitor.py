@@ -28,7 +28,7 @@ class Monitor:
         return self.text.decode()
 
     def wait(self, words):
-        wait_until(lambda: (words in self.read(), self.text), 10, f"serf monitor shows {words}")
+        wait_until(lambda: (words in self.read(), self.text), f"serf monitor shows {words}")
 
     def objects(self):
         return [json.loads(line) for line in self.read().splitlines()]

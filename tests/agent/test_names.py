@@ -205,7 +205,7 @@ def test_metrics_go_to_the_ipv4_address_of_a_name(cluster, machine):
     agent.start()
     try:
         for name, listener in listeners.items():
-            wait_until(listener.names, 30, f"{name} receives metrics")
+            wait_until(listener.names, f"{name} receives metrics")
     finally:
         for listener in listeners.values():
             listener.close()

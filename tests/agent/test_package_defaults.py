@@ -20,7 +20,7 @@ def start(cluster, tmp_path, machine, *flags, **options):
     agent = cluster.prepare(OURS, "packaged", f"-rpc-addr={SOCKET}", *flags, **options)
     agent.launcher = machine
     agent.spawn()
-    wait_until((tmp_path / "lib/serf/rpc.sock").exists, 10, "the agent listens")
+    wait_until((tmp_path / "lib/serf/rpc.sock").exists, "the agent listens")
     return agent
 
 
@@ -41,11 +41,11 @@ def test_long_running_commands_find_the_socket_again_after_a_restart(cluster, tm
     agent = start(cluster, tmp_path, machine, "-tag=run=first")
     with subprocess.Popen([*machine, OURS.path, command, *words], env=environment(), stdout=subprocess.DEVNULL) as process:
         try:
-            wait_until(lambda: "first" in seen.read_text(), 10, "it has connected")
+            wait_until(lambda: "first" in seen.read_text(), "it has connected")
             agent.terminate()
             seen.write_text("")
             start(cluster, tmp_path, machine, "-tag=run=first-again")
-            wait_until(lambda: "first" in seen.read_text(), 10, "it has connected again")
+            wait_until(lambda: "first" in seen.read_text(), "it has connected again")
         finally:
             process.terminate()
 

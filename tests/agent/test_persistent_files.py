@@ -82,7 +82,7 @@ def test_unsaved_changes_are_reported_and_saved_when_the_directory_returns(clust
     assert refused.returncode == 1 and "Failed to write tags file: " in refused.stdout
     refused = peer.run("keys", f"-install={NEW}")
     assert refused.returncode == 1 and "Failed to write keyring file: " in refused.stdout
-    wait_until(lambda: (unsaved(web) == set(disk.paths), unsaved(web)), AGREE_SECONDS,
+    wait_until(lambda: (unsaved(web) == set(disk.paths), unsaved(web)),
                "all three files are unsaved")
     status, text, _ = web.ask("/health/ready")
     assert status == 200 and text.startswith("ready\nthe keyring file could not be saved: open ")
@@ -92,7 +92,7 @@ def test_unsaved_changes_are_reported_and_saved_when_the_directory_returns(clust
     agent.wait_log(r"\[ERR\] agent: The keyring file lacks the latest keys: .*Do not restart")
 
     disk.bring_back()
-    wait_until(lambda: (unsaved(web) == set(), unsaved(web)), AGREE_SECONDS, "all is saved")
+    wait_until(lambda: (unsaved(web) == set(), unsaved(web)), "all is saved")
     assert disk.saved("keyring") == [OLD, NEW] and disk.saved("tags") == {}
     assert f"alive: peer {peer.address}\n" in disk.paths["snapshot"].read_text()
     for words in ("The keyring file is complete again", "The tags file is complete again",
@@ -105,7 +105,7 @@ def test_an_unsaved_maintenance_file_is_reported_wherever_the_others_are(cluster
     agent, web, _ = start_two(cluster, disk)
     disk.lose()
     agent.run("maint", "-enable")
-    wait_until(lambda: ("maintenance" in unsaved(web), unsaved(web)), AGREE_SECONDS, "the metric has the file")
+    wait_until(lambda: ("maintenance" in unsaved(web), unsaved(web)), "the metric has the file")
     assert "\nthe maintenance file could not be saved: " in web.ask("/health/ready")[1]
     assert " the maintenance file could not be saved: " in agent.cli("status").partition("\nFiles")[2]
     status = json.loads(agent.cli("status", "-format=json"))
@@ -122,7 +122,7 @@ def test_a_hung_disk_does_not_block_gossip(
     assert refused.returncode == 1 and "the disk is too slow" in refused.stdout
     with subprocess.Popen([OURS.path, "tags", f"-rpc-addr={agent.rpc_address}", "-set=role=db"],
                           stdout=subprocess.PIPE, text=True) as waiting:
-        wait_until(lambda: (unsaved(web) >= {"keyring"}, unsaved(web)), AGREE_SECONDS,
+        wait_until(lambda: (unsaved(web) >= {"keyring"}, unsaved(web)),
                    "the keyring file lacks a key")
         assert agent.statuses() == peer.statuses() == {"saver": "alive", "peer": "alive"}
         assert waiting.poll() is None and "role" not in agent.members()["saver"]["tags"]
@@ -130,7 +130,7 @@ def test_a_hung_disk_does_not_block_gossip(
         assert waiting.wait(AGREE_SECONDS) == 0
     assert disk.saved("tags") == {"role": "db"}
     wait_until(lambda: (disk.saved("keyring") == [OLD, NEW], disk.saved("keyring")),
-               AGREE_SECONDS, "the new key is in the file")
+               "the new key is in the file")
     disk.held.touch()
     peer.cli("keys", f"-install={NEW}")  # again: now there is nothing to wait for
     assert cluster.failures_logged() == []
@@ -160,7 +160,7 @@ def test_a_snapshot_on_a_hung_disk_blocks_nothing_and_is_complete_later(
     cluster.wait_all_alive()
     assert unsaved(web) == {"snapshot"}
     disk.held_snapshot.unlink()
-    wait_until(lambda: f"alive: late {late.address}\n" in disk.paths["snapshot"].read_text(), AGREE_SECONDS,
+    wait_until(lambda: f"alive: late {late.address}\n" in disk.paths["snapshot"].read_text(),
                "the snapshot has the member that came meanwhile")
     assert cluster.failures_logged() == []
 
@@ -172,7 +172,7 @@ def test_changes_that_come_faster_than_the_disk_are_all_saved(cluster, disk,
     waiting = [subprocess.Popen([OURS.path, "tags", f"-rpc-addr={agent.rpc_address}",
                                  f"-set=t{number}=1"], stdout=subprocess.DEVNULL)
                for number in range(10)]
-    wait_until(lambda: len(agent.log_lines("Accepted client")) >= len(waiting), AGREE_SECONDS,
+    wait_until(lambda: len(agent.log_lines("Accepted client")) >= len(waiting),
                "all have asked")
     disk.held.unlink()
     assert [client.wait(AGREE_SECONDS) for client in waiting] == [0] * 10
@@ -199,7 +199,7 @@ def test_shutdown_gives_up_on_a_hung_disk_and_logs_what_is_lost(
     peer.run("keys", f"-install={NEW}")
     agent.left = True
     agent.process.terminate()
-    agent.wait_exit(60)
+    agent.wait_exit()
     assert agent.log_lines(r"\[ERR\] agent: The keyring file lacks the latest keys: the disk does "
                            r"not answer\. Before this agent starts again, copy the keyring file")
     assert [path.name for path in disk.paths["keyring"].parent.iterdir()] == ["file"]

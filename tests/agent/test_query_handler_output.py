@@ -24,7 +24,7 @@ def test_the_output_of_a_failed_handler_can_be_hidden_and_a_reload_applies_it(cl
         def check():
             status = ask(agent, "fails")["Statuses"]["web-1"]
             return status["Status"] == 3 and ("hunter2" in status["Output"]) == wanted, status
-        wait_until(check, 30, f"the output is sent: {wanted}")
+        wait_until(check, f"the output is sent: {wanted}")
 
     assert ask(agent, "fails")["Statuses"] == {"web-1": {"Status": 3, "Output": ""}}
     agent.wait_log("Event 'query' script output: .*hunter2")

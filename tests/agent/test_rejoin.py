@@ -14,7 +14,7 @@ def wait_events(agent):
         log = agent.log()
         missing = [event for event in EVENTS if f"Received event: user-event: {event}\n" not in log]
         return not missing, f"{agent} misses {missing}"
-    wait_until(heard, 75, f"{agent} has heard all events")
+    wait_until(heard, f"{agent} has heard all events")
 
 
 def three(cluster):
@@ -49,7 +49,7 @@ def test_a_member_that_leaves_during_a_join_is_not_marked_failed(cluster):
     with socket.create_server((next_host(), GOSSIP_PORT)) as silent:
         agent = cluster.prepare(OURS, "joiner", f"-join={silent.getsockname()[0]}").spawn()
         agent.wait_log("Joining cluster")
-        wait_until(lambda: agent.run("leave").returncode == 0, 10, "the agent takes the command")
+        wait_until(lambda: agent.run("leave").returncode == 0, "the agent takes the command")
         assert agent.wait_exit() == 0
 
 

@@ -30,7 +30,7 @@ def test_a_reload_with_an_invalid_setting_changes_nothing(cluster, tmp_path, inv
     agent = cluster.agent(OURS, "a", f"-config-file={file}", log_level=None, profile=None)
     file.write_text(json.dumps({**settings("new"), "log_level": "err", "leave_on_terminate": True, **invalid}))
     agent.process.send_signal(signal.SIGHUP)
-    agent.wait_log("Failed to reload configs", 10)
+    agent.wait_log("Failed to reload configs")
     info = agent.info()
     assert info["tags"] == {"version": "old"} and list(info["event_handlers"].values()) == ["echo old"]
     agent.terminate()

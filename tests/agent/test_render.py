@@ -37,10 +37,10 @@ class Render:
         def same():
             found = self.path.read_text("utf-8") if self.path.exists() else None
             return found == text, f"{found}\n{self.log.read_text('utf-8')}"
-        wait_until(same, 10, f"the file is {text!r}")
+        wait_until(same, f"the file is {text!r}")
 
     def wait_log(self, words):
-        wait_until(lambda: (words in self.log.read_text("utf-8"), self.log.read_text("utf-8")), 15, f"it says {words}")
+        wait_until(lambda: (words in self.log.read_text("utf-8"), self.log.read_text("utf-8")), f"it says {words}")
 
     def stop(self):
         self.process.terminate()
@@ -70,7 +70,7 @@ def test_the_file_follows_the_members_and_a_command_runs_after_each_change(clust
     agent.cli("tags", "-set=a=b")  # a change that the file does not show
     other.leave()
     render.wait("web-1\n")
-    wait_until(lambda: len(runs.read_text("utf-8").splitlines()) == 3, 10, "three changes")
+    wait_until(lambda: len(runs.read_text("utf-8").splitlines()) == 3, "three changes")
     assert set(runs.read_text("utf-8").splitlines()) == {str(tmp_path / "names")}
     assert render.stop() == 0
 
@@ -78,12 +78,12 @@ def test_the_file_follows_the_members_and_a_command_runs_after_each_change(clust
 def test_a_command_that_failed_runs_again_though_the_file_stays_the_same(cluster, agent, names, tmp_path):
     runs = tmp_path / "runs"
     render = Render(agent, names, tmp_path / "names", f'-run=echo run >> {runs}; [ -e {tmp_path}/repaired ]')
-    wait_until(lambda: runs.exists() and runs.read_text() == "run\n", 10, "the command fails")
+    wait_until(lambda: runs.exists() and runs.read_text() == "run\n", "the command fails")
     (tmp_path / "repaired").touch()
     agent.cli("tags", "-set=unused=1")
-    wait_until(lambda: runs.read_text() == "run\n" * 2, 10, "it runs again")
+    wait_until(lambda: runs.read_text() == "run\n" * 2, "it runs again")
     cluster.agent(OURS, "web-2", profile="local", join=[agent])
-    wait_until(lambda: runs.read_text() == "run\n" * 3, 10, "it runs for the next change only")
+    wait_until(lambda: runs.read_text() == "run\n" * 3, "it runs for the next change only")
     render.stop()
 
 
@@ -91,7 +91,7 @@ def test_a_file_that_fails_the_check_does_not_replace_the_old_one(cluster, agent
     render = Render(agent, names, tmp_path / "names", '-check=! grep bad "$1"')
     render.wait("web-1\n")
     bad = cluster.agent(OURS, "bad", profile="local", join=[agent])
-    wait_until(lambda: "the new contents were refused" in render.log.read_text("utf-8"), 10,
+    wait_until(lambda: "the new contents were refused" in render.log.read_text("utf-8"),
                "the refusal is said")
     assert (tmp_path / "names").read_text("utf-8") == "web-1\n"
     bad.leave()
@@ -106,11 +106,11 @@ def test_the_file_outlives_an_agent_that_restarts(cluster, agent, names, tmp_pat
     render = Render(agent, names, tmp_path / "names", "-alive=2")
     render.wait("web-1\nweb-2\n")
     agent.kill()
-    wait_until(lambda: "until the agent answers" in render.log.read_text("utf-8"), 10,
+    wait_until(lambda: "until the agent answers" in render.log.read_text("utf-8"),
                "the lost agent is said")
     other.leave()
     agent.start()  # alone: fewer than two are alive
-    wait_until(lambda: "members alive: 1, required by -alive: 2" in render.log.read_text("utf-8"), 10,
+    wait_until(lambda: "members alive: 1, required by -alive: 2" in render.log.read_text("utf-8"),
                "too few members are said")
     assert (tmp_path / "names").read_text("utf-8") == "web-1\nweb-2\n"
     assert render.stop() == 0
@@ -275,7 +275,7 @@ def test_being_stopped_before_the_first_write_is_a_failure(agent, names, tmp_pat
     process = subprocess.Popen([OURS.path, "render", f"-rpc-addr={agent.rpc_address}", "-once",
                                 f"-check=touch {begun}; exec sleep 30", names, tmp_path / "names"],
                                env=environment())
-    wait_until(begun.exists, 10, "the check runs")
+    wait_until(begun.exists, "the check runs")
     process.terminate()
     assert process.wait(10) == 128 + signal.SIGTERM
     assert not (tmp_path / "names").exists()
@@ -290,7 +290,7 @@ def test_the_file_is_kept_until_a_restarted_agent_has_joined(cluster, agent, nam
     balancer.join(agent)
     flags = ["-service=web", f'-run=cat "$1" >> {tmp_path}/loaded']
     render = Render(balancer, names, tmp_path / "names", *flags)
-    wait_until(lambda: (tmp_path / "loaded").exists(), 10, "the first reload")
+    wait_until(lambda: (tmp_path / "loaded").exists(), "the first reload")
     balancer.leave()
     balancer.start()
     render.wait_log("the agent has not joined yet")
@@ -330,7 +330,7 @@ def test_an_isolated_agent_does_not_lose_its_backends_one_by_one(cluster, agent,
     render.wait(everyone)
     for backend in backends:
         backend.kill()
-    wait_until(lambda: "failed" in balancer.statuses().values(), 60, "the first backend is declared failed")
+    wait_until(lambda: "failed" in balancer.statuses().values(), "the first backend is declared failed")
     render.wait_log("the agent is isolated")
     assert render.path.read_text() == everyone
     render.stop()
@@ -388,7 +388,7 @@ def test_service_selects_the_same_members_in_every_command(cluster, names, tmp_p
                         ("d-sick", "svc:web=80:passing", "health=failing"), ("e-other", "svc:web2=80:passing")]:
         cluster.agent(SERF if program is SERF else OURS, name, *[f"-tag={tag}" for tag in tags], profile="local",
                       join=[asked])
-    wait_until(lambda: len(asked.members()) == 5, 10, "all have joined")
+    wait_until(lambda: len(asked.members()) == 5, "all have joined")
     assert asked.cli("members", "-service=WEB", "-format={{name}}{{tab}}{{service.port}}",
                      program=OURS) == "c-good\t81\n"
     assert asked.cli("members", "-service=web", "-first", "-format={{name}}", program=OURS) == "c-good\n"
@@ -452,14 +452,14 @@ def test_a_real_balancer_fails_no_request_while_its_agent_restarts(cluster, tmp_
     balancer, reload = start_balancer(name, path, port, tmp_path)
     render = Render(agent, template, path, f"-run={reload}")
     try:
-        wait_until(lambda: listening("127.0.0.1", port), 10, "the balancer listens")
+        wait_until(lambda: listening("127.0.0.1", port), "the balancer listens")
         agent.leave()
         first.process.send_signal(signal.SIGSTOP)  # a seed node that is slow to answer
         agent.start()
-        wait_until(lambda: request() and "has not joined yet" in render.log.read_text(), 10, "the file is kept")
+        wait_until(lambda: request() and "has not joined yet" in render.log.read_text(), "the file is kept")
         first.process.send_signal(signal.SIGCONT)
         second = add_backend(first)
-        wait_until(lambda: request() == second.host, 20, "the new backend gets requests")
+        wait_until(lambda: request() == second.host, "the new backend gets requests")
     finally:
         first.process.send_signal(signal.SIGCONT)
         render.stop()

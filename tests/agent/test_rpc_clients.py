@@ -93,7 +93,7 @@ class Readers:
             assert self.problem is None, self.problem
             behind = [listener.next for listener in self.listeners if listener.next < count]
             return not behind, f"{len(behind)} readers have less, the last one {min(behind, default=0)}"
-        wait_until(all_have, AGREE_SECONDS, f"every reader has {count} events")
+        wait_until(all_have, f"every reader has {count} events")
 
     def stop(self):
         self._stop.set()
@@ -111,7 +111,7 @@ def send_event(client, name):
                 raise
             return False
         return True
-    wait_until(accepted, AGREE_SECONDS, f"the event {name} is accepted")
+    wait_until(accepted, f"the event {name} is accepted")
 
 
 def test_clients_that_never_read_use_bounded_memory_and_do_not_affect_others(cluster):
@@ -121,7 +121,7 @@ def test_clients_that_never_read_use_bounded_memory_and_do_not_affect_others(clu
     listeners = [Listener(agent, monitor=number % 4 < 2, reads=number % 2 == 0)
                  for number in range(CLIENTS)]
     readers = Readers(listeners[::2])
-    wait_until(lambda: len(agent.log_lines("Accepted client")) >= CLIENTS, AGREE_SECONDS,
+    wait_until(lambda: len(agent.log_lines("Accepted client")) >= CLIENTS,
                "every client is accepted")
     started, sent, dropping = time.monotonic(), 0, 0
     with RpcClient(agent, AGREE_SECONDS) as sender:
@@ -187,7 +187,7 @@ def test_an_agent_serves_more_clients_than_its_soft_limit_of_descriptors(cluster
     for watcher in watchers:
         assert watcher.next_record()["Name"] == b"deploy"
         watcher.socket.close()
-    wait_until(lambda: limit.exists() and limit.read_text("utf-8") == f"{DESCRIPTORS}\n", 10,
+    wait_until(lambda: limit.exists() and limit.read_text("utf-8") == f"{DESCRIPTORS}\n",
                "a script has the limit that the agent began with")
 
 
@@ -217,7 +217,7 @@ def test_every_command_works_over_a_unix_socket(cluster, tmp_path):
     agent.wait_log(r"agent\.ipc: Accepted client: unix pid \d+ uid \d+$")
     assert run(OURS, "leave", flag).returncode == 0
     agent.left = True
-    assert agent.wait_exit(AGREE_SECONDS) == 0
+    assert agent.wait_exit() == 0
     assert not path.exists()
 
 

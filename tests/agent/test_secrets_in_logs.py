@@ -42,7 +42,7 @@ def boot(tmp_path):
                 [program, f"-bind={next_host()}", "-rpc-addr=none", *words], stdout=output, stderr=output,
                 env={"SERF_CONFDIR": "/nonexistent", **variables}) as process:
             try:
-                wait_until(lambda: process.poll() is not None or b"EventMemberJoin" in log.read_bytes(), 30,
+                wait_until(lambda: process.poll() is not None or b"EventMemberJoin" in log.read_bytes(),
                            "the agent is up")
             finally:
                 process.terminate()

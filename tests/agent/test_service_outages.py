@@ -69,15 +69,15 @@ def test_a_service_that_was_shut_down_is_reported_unless_that_was_intended(clust
     wait_output(first, "old-1 is in maintenance", "status")
     retired.leave()
     database.leave()
-    wait_until(lambda: (gauges(web, "db") == (0, 1), gauges(web, "db")), 30, "the metrics show the outage")
+    wait_until(lambda: (gauges(web, "db") == (0, 1), gauges(web, "db")), "the metrics show the outage")
     assert gauges(web, "old") == (None, None)
-    wait_until(lambda: findings(first), 60, "a finding")
+    wait_until(lambda: findings(first), "a finding")
     assert [(found["kind"], found["service"], found["members"]) for found in findings(first)] == [
         ("service-down", "db", ["db-1"])]
     check = first.run("status", "-all", "-check")
     assert check.returncode == 2 and check.stdout.startswith("Service db has no healthy instance: db-1 left the cluster")
     first.cli("force-leave", "-prune", "db-1")
-    wait_until(lambda: (not findings(first), findings(first)), 30, "pruning ends the finding")
+    wait_until(lambda: (not findings(first), findings(first)), "pruning ends the finding")
 
 
 @pytest.mark.parametrize("stop", ["interrupt", "kill"])
@@ -132,7 +132,7 @@ def test_the_log_has_the_start_and_the_end_of_an_outage_and_the_history_has_each
     (tmp_path / "up").unlink()
     outage = "Service db is failing on db-1; 0 of 1 instance is healthy"
     first.wait_log(rf"\[WARN\] agent: Problem began \(service-failing\): {outage}$")
-    wait_until(lambda: "service db passing -> failing" in str(entries(first, "member-update")), 30, "the released detail")
+    wait_until(lambda: "service db passing -> failing" in str(entries(first, "member-update")), "the released detail")
     (tmp_path / "up").touch()
     first.wait_log(rf"\[WARN\] agent: Problem ended after \d+s \(service-failing\): {outage}$")
     for agent, reason in ((first, ""), (database, ": exit status 1")):

@@ -14,14 +14,14 @@ def wait_tags(observer, name, wanted):
     def seen():
         tags = observer.members().get(name, {}).get("tags")
         return tags == wanted, tags
-    wait_until(seen, 20, f"{name} has the tags {wanted}")
+    wait_until(seen, f"{name} has the tags {wanted}")
 
 
 def reload(agent, path, settings):
     mark = agent.log_mark()
     path.write_text(json.dumps(settings))
     agent.process.send_signal(signal.SIGHUP)
-    agent.wait_log("Reloading", 10, mark)
+    agent.wait_log("Reloading", since=mark)
     return agent.info()["tags"]
 
 
@@ -207,7 +207,7 @@ def test_maintenance_survives_reloads_and_is_in_effect_from_the_start(cluster, t
     agent.kill()
     seen.write_text("")
     agent = cluster.agent(OURS, "a", *agent.extra, host=agent.host)
-    wait_until(lambda: "serf:maint=on,svc:web=80:maint" in seen.read_text(), 10, "its own join has the tags")
+    wait_until(lambda: "serf:maint=on,svc:web=80:maint" in seen.read_text(), "its own join has the tags")
     assert agent.cli("maint", "-format=json") == listed
     agent.cli("maint", "-disable")
     agent.kill()

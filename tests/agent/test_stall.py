@@ -28,5 +28,5 @@ def test_a_handler_that_fails_is_counted(cluster):
     agent, web = start(cluster, "-event-handler=user:bad=exit 3", "-event-handler=user:good=true")
     agent.cli("event", "good")
     agent.cli("event", "bad")
-    wait_until(lambda: web.page()["serf_agent_handler_failures_total"].value() == 1, 10,
+    wait_until(lambda: web.page()["serf_agent_handler_failures_total"].value() == 1,
                "the failure is counted")

@@ -24,7 +24,7 @@ def test_a_signal_while_join_waits_for_a_second_seed_leaves(cluster, silent_seed
     agent = cluster.prepare(OURS, "joiner", f"-join={seed.address}", f"-join={silent_seed}", config=config).spawn()
     cluster.wait_status("joiner", "alive", agents=[seed])
     agent.process.send_signal(number)
-    assert agent.wait_exit(30) == 0
+    assert agent.wait_exit() == 0
     assert "Join completed" not in agent.log()
     cluster.wait_status("joiner", "left", agents=[seed])
 
@@ -37,7 +37,7 @@ def test_a_signal_before_any_seed_has_answered_gives_the_usual_status(cluster, s
     agent = cluster.prepare(OURS, "joiner", f"-join={silent_seed}", config=config).spawn()
     agent.wait_log("Joining cluster")
     agent.process.send_signal(number)
-    assert agent.wait_exit(30) == status
+    assert agent.wait_exit() == status
 
 
 def test_a_hangup_while_the_configuration_is_read_is_a_reload_after_the_start(cluster, tmp_path):
@@ -50,7 +50,7 @@ def test_a_hangup_while_the_configuration_is_read_is_a_reload_after_the_start(cl
             return os.open(pipe, os.O_WRONLY | os.O_NONBLOCK)
         except OSError:
             return None
-    with os.fdopen(wait_until(open_pipe, 20, "the agent reads its configuration"), "w") as writer:
+    with os.fdopen(wait_until(open_pipe, "the agent reads its configuration"), "w") as writer:
         agent.process.send_signal(signal.SIGHUP)
         json.dump({}, writer)
     agent.wait_log("Reloading configuration")

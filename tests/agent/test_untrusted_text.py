@@ -90,7 +90,7 @@ def test_the_log_and_its_monitor_show_a_name_in_one_line(agent, hostile):
             [OURS.path, "monitor", f"-rpc-addr={agent.rpc_address}", "-log-level=debug"],
             stdin=subprocess.DEVNULL, stdout=out, stderr=out, env=environment()) as monitor:
         try:
-            wait_until(lambda: f"EventMemberFailed: {SHOWN}" in path.read_text("utf-8"), 10,
+            wait_until(lambda: f"EventMemberFailed: {SHOWN}" in path.read_text("utf-8"),
                        "the monitor repeats the log")
         finally:
             monitor.kill()
@@ -110,7 +110,7 @@ def test_json_output_escapes_control_and_bidirectional_characters(cluster):
     name = "a\u009b\u202eb"
     agent = cluster.agent(OURS, name, f"-tag=role={name}", "-event-handler=query:q=cat")
     agent.cli("event", "-coalesce=false", name)
-    wait_until(lambda: "user" in agent.cli("history", "-format=json"), 10, "the event is in the history")
+    wait_until(lambda: "user" in agent.cli("history", "-format=json"), "the event is in the history")
     for words in (["members"], ["info"], ["history"], ["status"], ["status", "-all"],
                   ["query", "-until-complete", "-timeout=60s", "q", name]):
         text = shown(agent, words[0], "-format=json", *words[1:])
@@ -122,5 +122,5 @@ def test_json_output_escapes_control_and_bidirectional_characters(cluster):
 def test_status_all_includes_a_member_whose_name_is_not_utf8(cluster):
     first = cluster.agent(OURS, "first")
     cluster.agent(OURS, "second", "-node=caf\udce9", join=[first])
-    wait_until(lambda: r"caf\xe9" in first.cli("members"), 10, "it has joined")
+    wait_until(lambda: r"caf\xe9" in first.cli("members"), "it has joined")
     assert json.loads(first.cli("status", "-all", "-format=json"))[r"caf\xe9"]["alive"] >= 1

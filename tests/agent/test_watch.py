@@ -26,7 +26,7 @@ class Watch:
 
     def wait_line(self, pattern):
         wait_until(lambda: (any(re.search(pattern, line) for line in self.lines()), self.lines()),
-                   10, f"serf watch shows /{pattern}/")
+                   f"serf watch shows /{pattern}/")
 
     def stop(self):
         self.process.send_signal(signal.SIGINT)
@@ -47,7 +47,7 @@ def watches(agent, *flags):
         begun.tries += 1
         return watch.lines()
     begun.tries = 0
-    wait_until(begun, 10, "serf watch has begun")
+    wait_until(begun, "serf watch has begun")
     return watch
 
 
@@ -92,7 +92,7 @@ def test_it_continues_after_its_agent_restarts(cluster, agent):
     watch.wait_line("waiting for the agent")
     agent.start()
     wait_until(lambda: agent.cli("tags", f"-set=later={len(watch.lines())}") and
-               any("later=" in line for line in watch.lines()), 10, "serf watch goes on")
+               any("later=" in line for line in watch.lines()), "serf watch goes on")
     assert watch.stop() == 0
 
 
@@ -106,7 +106,7 @@ def test_a_stream_ends_when_its_output_cannot_be_written(agent, command):
             agent.cli("tags", f"-set=n={next(changes)}")
             return running.poll() is not None
         try:
-            wait_until(ended, 10, f"serf {command} ends after a change that it can't show")
+            wait_until(ended, f"serf {command} ends after a change that it can't show")
         finally:
             running.kill()
         assert "cannot write to standard output: No space left on device" in running.stderr.read()

@@ -56,7 +56,7 @@ class Page:
         def seen():
             value = self.browser.evaluate(expression)
             return value == wanted, (value, self.browser.complaints, self.agent.log())
-        wait_until(seen, AGREE_SECONDS, f"the page shows {wanted!r}")
+        wait_until(seen, f"the page shows {wanted!r}")
 
     def wait_texts(self, selector, wanted):
         self.wait(f"[...document.querySelectorAll({selector!r})].map(element => element.textContent)", wanted)

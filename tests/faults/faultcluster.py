@@ -83,7 +83,7 @@ class FaultCluster(Cluster):
                 if seen != wanted:
                     return False, f"{agent} has {seen}"
             return True
-        wait_until(agreed, seconds, f"all agents list {wanted}")
+        wait_until(agreed, f"all agents list {wanted}", seconds)
         took = time.monotonic() - began
         if took > 1:
             self.note("all agree after seconds:", round(took, 1))

@@ -57,7 +57,7 @@ class FaultyNetwork(NamespaceNetwork):
         address = f"{self.pod_prefix}.{number // 250}.{number % 250 + 2}"
         self.hosts[address] = Pod(number, address, address)
         self.add(self.hosts[address])
-        wait_until(lambda: _answers(address), 20, f"the wire to {address} carries packets")
+        wait_until(lambda: _answers(address), f"the wire to {address} carries packets")
         return address
 
     def remove_host(self, address):

@@ -29,7 +29,7 @@ def test_stepping_the_clock_causes_no_failure(cluster, kind, tmp_path):
         mark = moved.log_mark()
         time.sleep(WATCH_SECONDS if offset else 1)
         moved.cli("join", steady.address)
-        line = moved.wait_log(r"agent: joining: ", 10, mark)[0]
+        line = moved.wait_log(r"agent: joining: ", since=mark)[0]
         assert clock.shows(line), f"{line} is not {offset} s away"
         cluster.healthy_after()
     assert cluster.failures_logged() == []

@@ -61,7 +61,7 @@ def test_an_agent_without_descriptors_stays_in_its_cluster(cluster, hashicorp_se
     cluster.healthy_after()
     mark, spent, began = poor.log_mark(), processor_seconds(poor), time.monotonic()
     with Holder(poor, poor.address, poor.rpc_address):
-        poor.wait_log("too many open files", 20, mark)
+        poor.wait_log("too many open files", since=mark)
         time.sleep(WATCH_SECONDS)
         spent, took = processor_seconds(poor) - spent, time.monotonic() - began
         told = [len(refusals_at(poor, place, mark)) for place in (poor.address, poor.rpc_address)]

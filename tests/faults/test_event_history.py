@@ -76,7 +76,7 @@ class Experiment:
                 if not wanted.items() <= seen.items():
                     return False, f"{member.agent} has {seen} after {self.faults}"
             return True
-        wait_until(agreed, HEALED_SECONDS, "all members list each other")
+        wait_until(agreed, "all members list each other", HEALED_SECONDS)
         for member in self.current():
             member.history.joined = min(member.history.joined, uptime())
 
@@ -156,8 +156,8 @@ class Experiment:
 def test_every_handler_runs_once_for_every_event_under_random_faults(cluster, seed):
     experiment = Experiment(cluster, seed)
     experiment.run()
-    wait_until(lambda: (not (found := experiment.violations()), "\n".join(found)), HEALED_SECONDS,
-               f"the history is correct after the faults {experiment.faults}")
+    wait_until(lambda: (not (found := experiment.violations()), "\n".join(found)),
+               f"the history is correct after the faults {experiment.faults}", HEALED_SECONDS)
     deliveries = sum(len(owed(member.history, experiment.events)) for member in experiment.members)
     assert deliveries > FAULT_SECONDS, "too few events were confirmed to prove anything"
     cluster.note("deliveries checked:", deliveries)

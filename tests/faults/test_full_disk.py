@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from agents import AGREE_SECONDS, OURS, wait_until
+from agents import OURS, wait_until
 from localcluster import kernel
 
 DISK_BYTES = 64 * 1024
@@ -63,7 +63,7 @@ def test_tags_that_cannot_be_saved_are_rejected_and_the_old_ones_stay(cluster, d
     refused = agent.run("tags", "-set", "role=" + "x" * 300)
     reason = f"Failed to write tags file: write {path}: no space left on device"
     assert refused.returncode == 1 and reason in refused.stdout + refused.stderr
-    agent.wait_log(r"\[ERR\] agent: " + reason, 5)
+    agent.wait_log(r"\[ERR\] agent: " + reason)
     assert json.loads(path.read_text()) == {"role": "web"}
     assert sorted(os.listdir(disk.directory)) == ["ballast", "tags.json"]
     cluster.healthy_after()
@@ -72,7 +72,7 @@ def test_tags_that_cannot_be_saved_are_rejected_and_the_old_ones_stay(cluster, d
     disk.free_space()
     agent.cli("tags", "-set", "role=db")
     assert json.loads(path.read_text()) == {"role": "db"}
-    wait_until(lambda: peer.members()["tagged"]["tags"] == {"role": "db"}, 20, "the peer knows")
+    wait_until(lambda: peer.members()["tagged"]["tags"] == {"role": "db"}, "the peer knows")
     cluster.healthy_after()
 
 
@@ -111,10 +111,10 @@ def test_a_key_rotated_on_a_full_disk_is_saved_when_space_is_freed(cluster, disk
     disk.fill()
     for change in (f"-install={new}", f"-use={new}", f"-remove={old}"):
         peer.run("keys", change)
-    agent.wait_log(r"\[ERR\] agent: The keyring file lacks the latest keys: ", 10)
+    agent.wait_log(r"\[ERR\] agent: The keyring file lacks the latest keys: ")
     assert json.loads(path.read_text()) == [old]
     disk.free_space()
-    wait_until(lambda: json.loads(path.read_text()) == [new], AGREE_SECONDS, "the key is saved")
+    wait_until(lambda: json.loads(path.read_text()) == [new], "the key is saved")
     assert agent.interrupt() == 0
     again = cluster.agent(OURS, "full", f"-keyring-file={path}", host=agent.host, join=[peer])
     cluster.healthy_after(agents=[peer, again])
@@ -137,9 +137,9 @@ def test_a_full_disk_rejects_tag_changes_and_delays_saving_keys(cluster, disk):
     assert agent.members()["full"]["tags"] == {"role": "web"}
 
     disk.free_space()
-    wait_until(lambda: json.loads(paths["keyring"].read_text()) == [old, new], AGREE_SECONDS, "the key is saved")
+    wait_until(lambda: json.loads(paths["keyring"].read_text()) == [old, new], "the key is saved")
     assert json.loads(paths["tags"].read_text()) == {"role": "web"}
-    agent.wait_log("agent: The keyring file is complete again: ", 5)
+    agent.wait_log("agent: The keyring file is complete again: ")
     assert agent.interrupt() == 0
     again = cluster.agent(OURS, "full", *files, host=agent.host, join=[peer])
     assert again.members()["full"]["tags"] == {"role": "web"}
@@ -161,7 +161,7 @@ def test_bind_mounted_files_are_saved(cluster, disk, tmp_path):
     peer = cluster.agent(OURS, "peer", f"-encrypt={old}", join=[agent])
     cluster.healthy_after()
     wait_until(lambda: f"alive: peer {peer.address}\n" in files["snapshot"].read_text(),
-               AGREE_SECONDS, "the peer is recorded")
+               "the peer is recorded")
     disk.fill()
     peer.cli("keys", f"-install={new}")
     agent.cli("tags", "-set=role=db")
@@ -189,24 +189,24 @@ def test_a_snapshot_on_a_full_disk_causes_a_warning_and_is_complete_later(cluste
     path = disk.directory / "snapshot"
     agent = cluster.agent(OURS, "saver", f"-snapshot={path}")
     peer = cluster.agent(OURS, "peer", join=[agent])
-    wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(), AGREE_SECONDS,
+    wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(),
                "the peer is recorded")
     with open(path, "ab", buffering=0) as file:  # what comes next does not fit the last page
         file.write(b"#" * (PAGE_BYTES - 2 - path.stat().st_size) + b"\n")
     disk.fill()
     third = cluster.agent(OURS, "third", join=[peer])
     agent.wait_log(rf"\[ERR\] serf: Failed to update snapshot: write {path}: "
-                   r"no space left on device; trying again in 30s$", AGREE_SECONDS)
+                   r"no space left on device; trying again in 30s$")
     cluster.healthy_after()
     assert len(agent.log_lines("Failed to update snapshot")) == 1
 
     disk.free_space()
-    agent.wait_log("serf: Snapshot is being kept again$", AGREE_SECONDS)
+    agent.wait_log("serf: Snapshot is being kept again$")
     for other in (peer, third):
         assert f"alive: {other.name} {other.address}\n" in path.read_text()
     agent.kill()
     again = cluster.agent(OURS, "saver", f"-snapshot={path}", host=agent.host)
-    again.wait_log("serf: Re-joined to previously known node: ", AGREE_SECONDS)
+    again.wait_log("serf: Re-joined to previously known node: ")
     cluster.healthy_after()
 
 
@@ -214,13 +214,13 @@ def test_a_leave_is_recorded_although_the_disk_was_full_before(cluster, disk):
     path = disk.directory / "snapshot"
     peer = cluster.agent(OURS, "peer")
     agent = cluster.agent(OURS, "saver", f"-snapshot={path}", join=[peer])
-    wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(), AGREE_SECONDS,
+    wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(),
                "the peer is recorded")
     with open(path, "ab", buffering=0) as file:
         file.write(b"#" * (PAGE_BYTES - 2 - path.stat().st_size) + b"\n")
     disk.fill()
     cluster.agent(OURS, "third", join=[peer])
-    agent.wait_log(r"\[ERR\] serf: Failed to update snapshot: ", AGREE_SECONDS)
+    agent.wait_log(r"\[ERR\] serf: Failed to update snapshot: ")
     disk.free_space()
     assert agent.leave() == 0
     assert "alive: " not in path.read_text().rpartition("leave\n")[2]
@@ -231,7 +231,7 @@ def test_a_leave_on_a_full_disk_prevents_a_rejoin_and_repeats_no_event(cluster, 
     options = [f"-snapshot={path}", f"-event-handler=user=cat >> {runs}"]
     peer = cluster.agent(OURS, "peer")
     agent = cluster.agent(OURS, "keeper", *options, join=[peer])
-    wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(), AGREE_SECONDS, "the peer is recorded")
+    wait_until(lambda: f"alive: peer {peer.address}\n" in path.read_text(), "the peer is recorded")
     with open(path, "ab", buffering=0) as file:
         file.write(b"#" * (PAGE_BYTES - 2 - path.stat().st_size) + b"\n")
     disk.fill()
@@ -259,7 +259,7 @@ def test_a_log_on_a_full_disk_blocks_nothing_and_is_complete_later(cluster, disk
     cluster.healthy_after()
     assert len(agent.log_lines("Accepted client: ", before)) < lines
     disk.free_space()
-    wait_until(lambda: len(agent.log_lines("Accepted client: ", before)) >= lines, 10, "all lines are there")
+    wait_until(lambda: len(agent.log_lines("Accepted client: ", before)) >= lines, "all lines are there")
     assert not agent.log_lines("dropped here")
     cluster.healthy_after()
     assert cluster.failures_logged() == []

@@ -92,4 +92,4 @@ def test_a_removed_machine_loses_its_link(network, pair):
     def wires():
         links = subprocess.run(["ip", "-o", "link"], capture_output=True, text=True, check=True).stdout
         return [line for line in links.splitlines() if ": pod" in line]
-    wait_until(lambda: (len(wires()) == 1, wires()), 5, "one wire is left")
+    wait_until(lambda: (len(wires()) == 1, wires()), "one wire is left")

@@ -28,7 +28,7 @@ def findings(agent):
 
 def wait_for(agent, kind, subject):
     """Returns the text of the agent's only finding about the network."""
-    found = wait_until(lambda: findings(agent), SECONDS, f"{agent} reports {kind}")
+    found = wait_until(lambda: findings(agent), f"{agent} reports {kind}", SECONDS)
     assert [(finding["kind"], finding["members"]) for finding in found] == [(kind, [subject.name])], found
     return found[0]["what"]
 
@@ -37,7 +37,7 @@ def wait_for_none(agents):
     def none():
         left = [finding["what"] for agent in agents for finding in findings(agent)]
         return not left, left
-    wait_until(none, SECONDS, "no findings about the network")
+    wait_until(none, "no findings about the network", SECONDS)
 
 
 def grow(cluster, *programs):
@@ -81,7 +81,7 @@ def test_an_mtu_black_hole(cluster, network, program, request):
             first.cli("event", "-coalesce=false", "large", os.urandom(220).hex())
         first.cli("query", "-timeout=100ms", "large", os.urandom(400).hex())
         return findings(first)
-    wait_until(send_until_reported, SECONDS, "a finding")
+    wait_until(send_until_reported, "a finding", SECONDS)
     assert wait_for(first, "mtu-black-hole", third) == \
         "n3 loses large packets, but not small ones: datagrams of 1371 bytes from n1 are not answered"
     network.heal()

@@ -38,7 +38,7 @@ def test_tcp_fallback_covers_one_way_udp_loss(cluster, kind):
     left, right = halves(cluster, kind)
     cluster.network.cut_datagrams(left, right)
     for agent in cluster.agents:
-        agent.wait_log(r"\[WARN\] memberlist: Was able to connect to ", 40)
+        agent.wait_log(r"\[WARN\] memberlist: Was able to connect to ")
     cluster.network.heal()
     cluster.healthy_after()
     assert cluster.failures_logged() == []

@@ -56,7 +56,7 @@ def test_a_rolling_restart_and_planned_maintenance_fire_no_alert(cluster, machin
         agent.interrupt()
         time.sleep(3)  # long enough to be scraped
         agent.spawn()
-        wait_until(lambda agent=agent: agent.run("members").returncode == 0, 15, f"{agent} answers")
+        wait_until(lambda agent=agent: agent.run("members").returncode == 0, f"{agent} answers")
         cluster.wait_all_alive()
     machines["lb"].cli("maint", "-enable")
     for name in ("db-1", "db-2"):
@@ -130,7 +130,7 @@ def test_the_loss_of_all_agents_fires_an_alert(machines, prometheus, stop):
 
 
 def test_a_machine_that_stays_down_after_a_power_loss_fires_an_alert(machines, prometheus, tmp_path):
-    wait_until(lambda: all("web-2" in (tmp_path / f"{name}.snapshot").read_text("utf-8") for name in machines), 30,
+    wait_until(lambda: all("web-2" in (tmp_path / f"{name}.snapshot").read_text("utf-8") for name in machines),
                "all snapshots have the member")
     for agent in machines.values():
         agent.kill()
@@ -150,7 +150,7 @@ def test_local_faults_fire_their_alerts(cluster, machines, prometheus, tmp_path)
                               join=[machines["monitor"]], log_level="warn")
         with RpcClient(worker) as client:
             for _ in range(HANDLER_QUEUE_EVENTS_MAX + 100):
-                wait_until(lambda: not client.ask("event", {"Name": "work", "Payload": b"", "Coalesce": False})[0], 10,
+                wait_until(lambda: not client.ask("event", {"Name": "work", "Payload": b"", "Coalesce": False})[0],
                            "the event is accepted")
         prometheus.wait_firing("SerfEventsMissed", "kind", "events-dropped")
         worker.kill()

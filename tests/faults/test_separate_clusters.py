@@ -37,7 +37,7 @@ def keep_apart(cluster, red_settings, blue_settings):
         for joiner in mine:
             assert joiner.run("join", theirs[0].address).returncode == 1
     for agent in red:
-        agent.wait_log(rf"serf: attempting reconnect to {lost.name} {lost.address}", 20)
+        agent.wait_log(rf"serf: attempting reconnect to {lost.name} {lost.address}")
     time.sleep(WATCH_SECONDS)
 
     cluster.healthy_after(agents=red, gone={lost.name: "failed"})

@@ -137,8 +137,8 @@ class Experiment:
             yield from self.errors_of(member)
 
     def settle(self, may_overlap):
-        wait_until(lambda: (not (error := next(self.errors(), None)), error), HEALED_SECONDS,
-                   f"everything is true again after {self.faults}")
+        wait_until(lambda: (not (error := next(self.errors(), None)), error),
+                   f"everything is true again after {self.faults}", HEALED_SECONDS)
         for key, job in self.jobs.items():
             if may_overlap and key != "quorum":
                 self.excused[key] = len(job.overlaps())
@@ -198,8 +198,8 @@ class Experiment:
     def wait_for_runners(self, majority):
         """A job without -alive may instead stay on a member that the majority still lists as alive."""
         self.jobs["quorum"].wait_runner(majority, HEALED_SECONDS)
-        wait_until(lambda: all(job.runners() for job in self.jobs.values()), HEALED_SECONDS,
-                   f"every job runs during {self.faults}")
+        wait_until(lambda: all(job.runners() for job in self.jobs.values()),
+                   f"every job runs during {self.faults}", HEALED_SECONDS)
 
     def disturb_network(self, fault):
         """In half of the cases, the runner's side also gets a fault of a process, such as a graceful handover."""

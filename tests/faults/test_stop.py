@@ -36,10 +36,10 @@ def test_packets_received_during_a_stall_are_handled_before_expired_timers(clust
     sleeper = cluster.agent(OURS, "sleeper", profile="local")
     peer = cluster.grow(program, "peer", join=[sleeper], profile="local")
     peer.stop()
-    sleeper.wait_log("memberlist: Suspect peer has failed", 20)
+    sleeper.wait_log("memberlist: Suspect peer has failed")
     sleeper.stop()
     peer.resume()
-    peer.wait_log("memberlist: Refuting a suspect message", 20)
+    peer.wait_log("memberlist: Refuting a suspect message")
     # Both suspicions last 3 s, because no other member can confirm them, and the peer's started later.
     cluster.wait_failed([sleeper], [peer])
     sleeper.resume()

@@ -24,7 +24,7 @@ def test_a_leave_during_heavy_packet_loss_is_not_a_failure(cluster, kind):
     first, *_ = cluster.four(kind, **OPTIONS)
     leaver = cluster.grow(first.program, "leaver", join=[first], **OPTIONS)
     cluster.network.storm(**STORM)
-    assert leaver.interrupt(30) == 0
+    assert leaver.interrupt() == 0
     cluster.gone["leaver"] = "left"
     cluster.network.heal()
     cluster.healthy_after()

@@ -52,7 +52,7 @@ class Link:
         self._hosts.append(namespace)
         self._wires.append(wire)
         self._ip(f"link set {wire} master lan0", f"link set {wire} up")
-        wait_until(lambda: self._answers(address), 20, f"the wire to {address} carries packets")
+        wait_until(lambda: self._answers(address), f"the wire to {address} carries packets")
         return address, ["nsenter", f"--net=/proc/{os.getpid()}/fd/{namespace}", "--"]
 
     @staticmethod

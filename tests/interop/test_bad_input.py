@@ -354,7 +354,7 @@ def test_two_hundred_idle_connections_do_not_block_joins(pair):
     try:
         assert target.join(target.address) is not None
         survives(target, foreign, before)
-        wait_until(lambda: closes(idle[0], 1), 10, "idle connections are closed")
+        wait_until(lambda: closes(idle[0], 1), "idle connections are closed")
     finally:
         for stream in idle:
             stream.close()

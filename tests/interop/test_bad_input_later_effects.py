@@ -32,7 +32,7 @@ def test_a_leave_after_forged_lamport_times_is_still_a_leave(pair):
     foreign.wait_handled()
     assert target.statuses() == {"target": "alive", "watcher": "alive"}
     assert target.interrupt() == 0
-    cluster.wait_status("target", "left", 20)
+    cluster.wait_status("target", "left")
     assert cluster.failures_logged() == []
 
 
@@ -42,7 +42,7 @@ def test_a_leave_of_another_after_forged_lamport_times_is_still_a_leave(pair):
     foreign.wait_handled()
     watcher = cluster.agents[1]
     assert watcher.interrupt() == 0
-    cluster.wait_status("watcher", "left", 20)
+    cluster.wait_status("watcher", "left")
 
 
 def test_our_own_name_in_a_list_of_those_who_left_is_refuted(pair):
@@ -70,13 +70,13 @@ def test_suspect_messages_near_the_maximum_incarnation_leave_numbers_for_refutin
         node = p.exchange(target)[0]["target"]
         assert node["State"] == p.STATE_ALIVE and 0 < node["Incarnation"] < p.U32_MAX
     target.cli("tags", "-set=after=all")
-    wait_until(lambda: watcher.members()["target"]["tags"] == {"after": "all"}, 10,
+    wait_until(lambda: watcher.members()["target"]["tags"] == {"after": "all"},
                "the Serf agent sees a change of tags after the accusations")
     mark, last = target.log_mark(), p.exchange(target)[0]["target"]["Incarnation"]
     foreign.send(p.suspect("target", last))
     target.wait_log(r"Refuting a suspect message", since=mark)
     assert p.exchange(target)[0]["target"]["Incarnation"] > last
-    cluster.wait_all_alive(5)
+    cluster.wait_all_alive()
     assert cluster.failures_logged() == []
 
 
@@ -120,7 +120,7 @@ def test_unsolicited_responses_are_ignored(pair):
         foreign.send(p.message(p.ACK, {"Payload": b"\x01\xc1\xff", "SeqNo": number}),
                      p.message(p.NACK, {"SeqNo": number}))
     foreign.wait_handled()
-    cluster.wait_all_alive(1)
+    cluster.wait_all_alive()
 
 
 class Trickle(threading.Thread):
@@ -160,7 +160,7 @@ def test_slow_streams_do_not_keep_a_serf_agent_from_joining(pair):
         assert time.monotonic() - started < 5
     finally:
         trickle.stop()
-    cluster.wait_all_alive(5)
+    cluster.wait_all_alive()
 
 
 def test_a_truncated_push_pull_is_not_merged(pair):
@@ -198,8 +198,8 @@ def test_connections_that_end_at_once_leave_nothing_behind(pair):
                 stream.send(b"\x06")
     foreign.wait_handled()
     assert target.resident_kib() - before < 8 * 1024 * (8 if OURS.is_sanitized else 1)
-    wait_until(lambda: open_files(target) < 40, 10, "the connections are closed")
-    cluster.wait_all_alive(5)
+    wait_until(lambda: open_files(target) < 40, "the connections are closed")
+    cluster.wait_all_alive()
 
 
 def open_files(agent):

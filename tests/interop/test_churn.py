@@ -55,7 +55,7 @@ def test_a_killed_member_fails_once_for_each_kind(mixed_cluster, program):
     witnesses = [first, *(mixed_cluster.grow(SERF, join=[first]) for _ in range(2))]
     victim = mixed_cluster.grow(program, "victim", join=[first])
     victim.kill()
-    mixed_cluster.wait_status("victim", "failed", 30)
+    mixed_cluster.wait_status("victim", "failed")
     for witness in witnesses:
         assert len(witness.log_lines("EventMemberFailed: victim ")) == 1
         assert len(witness.log_lines("EventMemberJoin: victim ")) == 1
@@ -67,9 +67,9 @@ def test_a_failed_member_is_forced_to_left_and_pruned_for_both_kinds(mixed_clust
     watcher = mixed_cluster.grow(other(program), "watcher", join=[commander])
     failed = mixed_cluster.grow(program, "gone", join=[watcher])
     failed.kill()
-    mixed_cluster.wait_status("gone", "failed", 30)
+    mixed_cluster.wait_status("gone", "failed")
     commander.cli("force-leave", "-prune", "gone")
-    mixed_cluster.wait_members({"commander": "alive", "watcher": "alive"}, 10)
+    mixed_cluster.wait_members({"commander": "alive", "watcher": "alive"})
     for witness in (commander, watcher):
         assert witness.log_lines(r"\[INFO\] serf: EventMemberLeave \(forced\): gone ")
         assert witness.log_lines(r"\[INFO\] serf: EventMemberReap \(forced\): gone ")
@@ -102,7 +102,7 @@ def test_a_failed_name_is_free_for_a_member_at_another_address(mixed_cluster, pr
     ref = mixed_cluster.grow(SERF, "ref", join=[ours])
     old = mixed_cluster.grow(program, "moved", join=[ref])
     old.kill()
-    mixed_cluster.wait_status("moved", "failed", 30)
+    mixed_cluster.wait_status("moved", "failed")
     new = mixed_cluster.agent(program, "moved", join=[ours])
     ours.wait_log(r"\[INFO\] memberlist: Updating address for left or failed node moved from "
                   rf"{old.address} to {new.address}$")
@@ -143,7 +143,7 @@ def test_a_start_join_with_the_wrong_key_exits_with_1(mixed_cluster, program):
     contact = mixed_cluster.agent(other(program), "contact", f"-encrypt={KEYS['red']}")
     joiner = mixed_cluster.prepare(program, "joiner", f"-encrypt={KEYS['blue']}", join=[contact])
     joiner.spawn()
-    assert joiner.wait_exit(15) == 1
+    assert joiner.wait_exit() == 1
     assert re.search(r"[Nn]o installed keys could decrypt the message", joiner.log())
 
 
@@ -154,8 +154,8 @@ def test_clusters_with_different_keys_stay_apart(mixed_cluster):
         second = mixed_cluster.agent(SERF, f"{name}-ref", f"-encrypt={key}", join=[first])
         groups[name] = (first, second)
     for first, second in groups.values():
-        mixed_cluster.wait_members({first.name: "alive", second.name: "alive"}, 10,
-                                   [first, second])
+        mixed_cluster.wait_members({first.name: "alive", second.name: "alive"},
+                                   agents=[first, second])
     for mine, theirs in ((groups["red"], groups["blue"]), (groups["blue"], groups["red"])):
         for joiner in mine:
             for contact in theirs:
@@ -163,8 +163,8 @@ def test_clusters_with_different_keys_stay_apart(mixed_cluster):
     # A few rounds of gossip and probes, in which nothing may leak.
     time.sleep(1.5)
     for first, second in groups.values():
-        mixed_cluster.wait_members({first.name: "alive", second.name: "alive"}, 1,
-                                   [first, second])
+        mixed_cluster.wait_members({first.name: "alive", second.name: "alive"},
+                                   agents=[first, second])
 
 
 @KINDS
@@ -173,7 +173,7 @@ def test_a_node_that_lost_its_peer_finds_it_again_by_reconnecting(mixed_cluster,
     finder = mixed_cluster.agent(program, "finder", config=config)
     lost = mixed_cluster.grow(other(program), "lost", join=[finder])
     lost.kill()
-    mixed_cluster.wait_status("lost", "failed", 30)
+    mixed_cluster.wait_status("lost", "failed")
     # A peer that returns at once would receive the gossip about its own failure, and refute that instead.
     finder.wait_log(rf"\[INFO\] serf: attempting reconnect to lost {lost.address}")
     mixed_cluster.agent(other(program), "lost", host=lost.host)
@@ -189,9 +189,9 @@ def test_failed_and_left_members_are_reaped_after_their_time(mixed_cluster, prog
     assert leaver.interrupt() == 0
     reaper.wait_log("EventMemberLeave: leaver")
     failed = mixed_cluster.prepare(other(program), "crasher", join=[reaper]).start()
-    mixed_cluster.wait_status("crasher", "alive", 10, [reaper])
+    mixed_cluster.wait_status("crasher", "alive", agents=[reaper])
     failed.kill()
-    mixed_cluster.wait_members({"reaper": "alive"}, 45)
+    mixed_cluster.wait_members({"reaper": "alive"})
     for name in ("leaver", "crasher"):
         assert reaper.log_lines(rf"\[INFO\] serf: EventMemberReap: {name}$")
 

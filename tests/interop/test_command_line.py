@@ -202,7 +202,7 @@ def test_leave_waits_and_the_agent_exits_with_0(mixed_cluster, agent_kind,
     mixed_cluster.wait_all_alive()
     assert agent.cli("leave", program=command_line) == "Graceful leave complete\n"
     assert agent.wait_exit() == 0
-    mixed_cluster.wait_status("leaver", "left", 10)
+    mixed_cluster.wait_status("leaver", "left")
     assert agent.log_lines(r"\[INFO\] agent\.ipc: Graceful leave triggered")
     assert mixed_cluster.failures_logged() == []
 
@@ -213,13 +213,13 @@ def test_force_leave_is_silent_and_turns_failed_into_left(mixed_cluster, agent_k
     peer = mixed_cluster.grow(other(agent_kind), "peer", join=[agent])
     victim = mixed_cluster.grow(other(command_line), "victim", join=[agent])
     victim.kill()
-    mixed_cluster.wait_status("victim", "failed", 30)
+    mixed_cluster.wait_status("victim", "failed")
     assert agent.cli("force-leave", "victim", program=command_line) == ""
-    mixed_cluster.wait_status("victim", "left", 10)
+    mixed_cluster.wait_status("victim", "left")
     for witness in (agent, peer):
         assert witness.log_lines(rf"serf: EventMemberLeave \(forced\): victim {victim.host}$")
     assert agent.cli("force-leave", "-prune", "victim", program=command_line) == ""
-    mixed_cluster.wait_members({"agent": "alive", "peer": "alive"}, 10)
+    mixed_cluster.wait_members({"agent": "alive", "peer": "alive"})
     assert agent.cli("force-leave", "unknown-node", program=command_line) == ""
 
 
@@ -237,8 +237,8 @@ class Monitor:
     def text(self):
         return self.path.read_text(encoding="utf-8", errors="replace")
 
-    def wait_for(self, pattern, seconds=10):
-        wait_until(lambda: (re.search(pattern, self.text()), self.text()), seconds,
+    def wait_for(self, pattern):
+        wait_until(lambda: (re.search(pattern, self.text()), self.text()),
                    f"the monitor shows /{pattern}/")
 
     def stop(self):

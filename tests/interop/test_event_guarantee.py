@@ -25,7 +25,7 @@ def start(cluster, program, name, directory, *extra, **options):
 
 def wait_ran(directory, name, events):
     path = directory / f"{name}.ran"
-    wait_until(lambda: path.exists() and sorted(path.read_text().split()) == sorted(events), 20,
+    wait_until(lambda: path.exists() and sorted(path.read_text().split()) == sorted(events),
                f"{name} has run exactly {events}")
 
 
@@ -42,7 +42,7 @@ def test_a_restarted_member_gets_missed_events_from_a_serf_agent(mixed_cluster, 
     send(peer, tmp_path, events, "before-the-join")
     member = start(mixed_cluster, OURS, "member", tmp_path, join=[peer])
     send(peer, tmp_path, events, "seen")
-    wait_until(lambda: "# event-done: 2 " in (tmp_path / "member.snapshot").read_text(), 10, "the event is finished")
+    wait_until(lambda: "# event-done: 2 " in (tmp_path / "member.snapshot").read_text(), "the event is finished")
     getattr(member, stop)()
     send(peer, tmp_path, events, "missed")
     start(mixed_cluster, OURS, "member", tmp_path, host=member.host, join=[peer])
@@ -67,7 +67,7 @@ def test_a_member_runs_each_event_once_across_an_upgrade_and_a_rollback(mixed_cl
 
 def wait_until_broadcasts_have_ended(agent):
     """An event that is still being gossiped or retransmitted would reach a starting member as a new one."""
-    wait_until(lambda: agent.info()["serf"]["event_queue"] == "0", 20, "the event queue is empty")
+    wait_until(lambda: agent.info()["serf"]["event_queue"] == "0", "the event queue is empty")
     time.sleep(1.5)
 
 
@@ -79,7 +79,7 @@ def test_a_migrated_member_that_has_seen_no_event_does_not_run_the_history(mixed
     send(peer, tmp_path, events, "history")
     wait_until_broadcasts_have_ended(other)
     member = start(mixed_cluster, SERF, "member", tmp_path, join=[peer])
-    wait_until(lambda: member.info()["serf"]["intent_queue"] == "0", 20, "the join has been announced")
+    wait_until(lambda: member.info()["serf"]["intent_queue"] == "0", "the join has been announced")
     member.terminate()
     send(peer, tmp_path, events, "during-the-swap")
     wait_until_broadcasts_have_ended(peer)
@@ -132,7 +132,7 @@ def test_a_returning_member_reports_an_expired_event_in_its_status_and_runs_a_re
     member = start(cluster, OURS, "member", tmp_path, host=member.host, join=[peer], **options)
     member.wait_log("Missed at least 1 user event ")
     wait_ran(tmp_path, "member", ["recent"])
-    wait_until(lambda: "events-missed" in member.run("status", "-format=json").stdout, 10, "there is a finding")
+    wait_until(lambda: "events-missed" in member.run("status", "-format=json").stdout, "there is a finding")
 
 
 def test_identical_events_are_one_for_an_older_member_and_do_not_keep_the_cluster_synchronizing(

@@ -77,7 +77,7 @@ def recorders(mixed_cluster):
 def wait_for_events(recorders, event, member):
     """Waits for each change separately, so that both programs coalesce the same way."""
     wait_until(lambda: all(event in {line[0] for line in recorder.lines_about(member)}
-                           for recorder in recorders), 70, f"{event} of {member} is told")
+                           for recorder in recorders), f"{event} of {member} is told")
 
 
 def test_member_events_reach_handlers_as_in_serf(mixed_cluster, recorders):
@@ -108,7 +108,7 @@ def tell(sender, watchers, name, payload=""):
     marks = [(watcher, watcher.log_mark()) for watcher in watchers]
     sender.cli("event", "-coalesce=false", name, payload)
     for watcher, mark in marks:
-        watcher.wait_log(rf"messageUserEventType: {name}$", 20, mark)
+        watcher.wait_log(rf"messageUserEventType: {name}$", since=mark)
 
 
 PAYLOADS = ["", "plain", "line\n", "two\nlines", "tab\there", "\n", "é\x01"]
@@ -124,7 +124,7 @@ def test_user_events_and_queries_reach_handlers_as_in_serf(recorders):
             def told():  # a query that waits for the handler of another one may miss its deadline
                 seen = [len(recorder.runs_for(event)) for recorder in recorders]
                 return seen == [number + 1] * 2, seen
-            wait_until(told, 30, f"{event} {number} is recorded")
+            wait_until(told, f"{event} {number} is recorded")
 
         def by_time(recorder):
             return sorted((sorted(variables.items()), text)
@@ -171,7 +171,7 @@ def test_handlers_are_logged_as_in_serf(mixed_cluster):
     def alike():
         theirs, own = script_lines(hashicorp_serf), script_lines(ours)
         return theirs == own and "exit status 127" in str(own), (theirs, own)
-    wait_until(alike, 30, "both logs have the same lines about scripts")
+    wait_until(alike, "both logs have the same lines about scripts")
     assert "[ERR] agent: Error invoking script 'kill -9 $$': signal: killed" in script_lines(ours)
 
 
@@ -196,7 +196,7 @@ def test_a_handler_runs_once_for_each_filter_and_in_the_order_of_the_list(mixed_
             found = [line for line in text.splitlines() if re.search(r" [abc]$", line)]
             return found == ["1 a", "2 a", "3 a", "4 a", "1 b", "1 b", "2 b", "4 b", "1 c", "2 c",
                              "3 c", "4 c"], found
-        wait_until(lines, 20, f"{agent} runs them in order")
+        wait_until(lines, f"{agent} runs them in order")
 
 
 def test_a_query_is_answered_by_the_first_handler_with_output(mixed_cluster):
@@ -214,9 +214,9 @@ def test_a_query_is_answered_by_the_first_handler_with_output(mixed_cluster):
     assert not ask("big")["Responses"] and not ask("bad")["Responses"]
     for agent in (hashicorp_serf, ours):
         agent.wait_log(r"\[WARN\] agent: Failed to respond to query 'query: load': failed to respond "
-                       r"to key query: response already sent$", 5)
+                       r"to key query: response already sent$")
         agent.wait_log(r"\[WARN\] agent: Failed to respond to query 'query: big': failed to respond "
-                       r"to key query: response exceeds limit of 1024 bytes$", 5)
+                       r"to key query: response exceeds limit of 1024 bytes$")
 
 
 def test_queries_and_events_of_ours_reach_the_handlers_of_both(mixed_cluster):
@@ -228,7 +228,7 @@ def test_queries_and_events_of_ours_reach_the_handlers_of_both(mixed_cluster):
     assert answer["Responses"] == {"ours": "ours-now", "ref": "ref-now"}
     ours.cli("event", "-coalesce=false", "deploy", "version 7")
     for agent in (ours, hashicorp_serf):
-        agent.wait_log(r"\[DEBUG\] agent: Event 'user' script output: version 7$", 20)
+        agent.wait_log(r"\[DEBUG\] agent: Event 'user' script output: version 7$")
 
 
 def test_info_shows_the_handlers_as_serf_does(cluster, hashicorp_serf):
@@ -254,8 +254,8 @@ def test_excessive_output_is_truncated_and_logged(mixed_cluster, sender):
         join=[sender])
     sender.cli("event", "-coalesce=false", "flood")
     flooding.wait_log(r"\[WARN\] agent: Script 'head .*' generated 8000004 bytes of output, truncated "
-                      r"to 8192$", 30)
-    flooding.wait_log(r"\[DEBUG\] agent: Event 'user' script output: x{7000}", 5)
+                      r"to 8192$")
+    flooding.wait_log(r"\[DEBUG\] agent: Event 'user' script output: x{7000}")
     assert mixed_cluster.failures_logged() == [] and ours.running
 
 
@@ -263,11 +263,11 @@ def test_a_hung_script_delays_only_later_scripts(mixed_cluster, sender):
     ours = mixed_cluster.grow(OURS, "ours", "-event-handler=user:hang=sleep 6; echo over",
                               "-event-handler=user=echo got $SERF_USER_EVENT", join=[sender])
     sender.cli("event", "-coalesce=false", "hang")
-    ours.wait_log(r"\[WARN\] agent: Script 'sleep 6; echo over' slow, execution exceeding 1s$", 10)
+    ours.wait_log(r"\[WARN\] agent: Script 'sleep 6; echo over' slow, execution exceeding 1s$")
     sender.cli("event", "-coalesce=false", "later")
-    ours.wait_log(r"Received event: user-event: later$", 3)
+    ours.wait_log(r"Received event: user-event: later$")
     assert ours.statuses() == {"ours": "alive", "sender": "alive"}
-    ours.wait_log(r"script output: got later$", 20)
+    ours.wait_log(r"script output: got later$")
     order = [line.split("output: ")[1] for line in ours.log_lines("Event 'user' script output")]
     assert order == ["over", "got hang", "got later"]
 
@@ -278,7 +278,7 @@ def test_handlers_run_concurrently_when_configured(mixed_cluster, sender):
                               "-event-handler=user=echo got $SERF_USER_EVENT", join=[sender])
     for name in ("first", "second", "third"):
         sender.cli("event", "-coalesce=false", name)
-        ours.wait_log(rf"script output: got {name}$", 20)
+        ours.wait_log(rf"script output: got {name}$")
     assert not ours.log_lines("script output: $")
 
 
@@ -298,12 +298,11 @@ def test_a_timeout_kills_the_script_and_its_children(mixed_cluster, sender):
         f"-event-handler=user:hang=sleep 599 & echo $! >{started}; trap '' TERM; sleep 600; sleep 600",
         join=[sender])
     sender.cli("event", "-coalesce=false", "hang")
-    ours.wait_log(r"\[WARN\] agent: Script '.*' runs longer than handler_timeout \(5s\), stopping it$",
-                  10)
-    ours.wait_log(r"Error invoking script '.*': signal: killed$", 20)
+    ours.wait_log(r"\[WARN\] agent: Script '.*' runs longer than handler_timeout \(5s\), stopping it$")
+    ours.wait_log(r"Error invoking script '.*': signal: killed$")
     assert len(ours.log_lines("handler_timeout")) == 1
     child = int(started.read_text("ascii"))
-    wait_until(lambda: not runs(child, "sleep"), 10, "what the script started has ended too")
+    wait_until(lambda: not runs(child, "sleep"), "what the script started has ended too")
 
 
 # PIDs are allocated in sequence, and the last one can be set. That gives an unrelated process the first free PID from
@@ -334,13 +333,13 @@ def test_a_timeout_never_kills_an_unrelated_process_that_reused_the_pid(cluster)
             [*prefix, "sh", "-c", TAKE_THE_NUMBER, OURS.path, *agent.arguments()],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             env={**environment(), "DIRECTORY": str(cluster.directory)})
-    agent.wait_log("runs longer than handler_timeout", 30)
+    agent.wait_log("runs longer than handler_timeout")
     assert (cluster.directory / "outsider").exists(), "it is there before the time limit"
-    agent.wait_log("Event 'member-join' script output", 30)
+    agent.wait_log("Event 'member-join' script output")
     shown = subprocess.run(["pgrep", "-x", "-f", "sleep 598"], capture_output=True, text=True,
                            check=False).stdout
     assert shown.strip(), "the outsider lives"
-    assert agent.leave(20) == 0
+    assert agent.leave() == 0
 
 
 def test_a_change_of_members_waits_for_a_script_that_hangs(mixed_cluster, sender):
@@ -355,7 +354,7 @@ def test_a_change_of_members_waits_for_a_script_that_hangs(mixed_cluster, sender
     mixed_cluster.wait_status("failing", "failed")
     assert not seen.exists()
     go.touch()
-    wait_until(lambda: seen.exists() and seen.read_text("utf-8") == "failing\n", 20,
+    wait_until(lambda: seen.exists() and seen.read_text("utf-8") == "failing\n",
                "the failure is told")
     assert ours.running
 
@@ -371,19 +370,19 @@ def test_a_full_queue_drops_user_events_but_no_member_events(mixed_cluster, send
     with RpcClient(ours) as client:
         client.call("event", {"Name": "block", "Payload": b"", "Coalesce": False})
         failing = mixed_cluster.agent(SERF, "failing", join=[sender])
-        wait_until(lambda: ours.statuses().get("failing") == "alive", 20, "ours knows the newcomer")
-        ours.wait_log("Received event: member-join$", 20)
+        wait_until(lambda: ours.statuses().get("failing") == "alive", "ours knows the newcomer")
+        ours.wait_log("Received event: member-join$")
         for number in range(4500):
             client.call("event", {"Name": f"e{number}", "Payload": b"", "Coalesce": False})
     failing.kill()
     mixed_cluster.wait_status("failing", "failed", agents=[ours])
     ours.wait_log(r"\[WARN\] agent: Event handlers are too slow: dropped the oldest \d+ user events "
-                  r"and 0 queries \(\d+ in all\); at most 4096 events wait for a handler$", 30)
+                  r"and 0 queries \(\d+ in all\); at most 4096 events wait for a handler$")
     assert len(ours.log_lines("too slow: dropped")) < 10
     assert sender.statuses()["ours"] == "alive"
     go.touch()  # the script runs for each of 4,096 events first
-    wait_until(lambda: seen.exists() and "member-failed failing" in seen.read_text("utf-8"), 300,
-               "the failure is told")
+    wait_until(lambda: seen.exists() and "member-failed failing" in seen.read_text("utf-8"),
+               "the failure is told", 300)
     assert "member-join failing" in seen.read_text("utf-8")
     assert not sender.log_lines("EventMemberFailed: ours ")
 
@@ -395,19 +394,19 @@ def test_a_reload_replaces_the_handlers(mixed_cluster, sender):
     ours = mixed_cluster.grow(OURS, "ours", config={"event_handlers": ["user=echo old"]},
                               join=[sender])
     sender.cli("event", "-coalesce=false", "one")
-    ours.wait_log("script output: old$", 10)
+    ours.wait_log("script output: old$")
     path = next(word.split("=", 1)[1] for word in ours.process.args if "config-file" in str(word))
     Path(path).write_text(json.dumps({"event_handlers": ["user:two=echo new"]}), "utf-8")
     ours.process.send_signal(signal.SIGHUP)
-    ours.wait_log("Reloading configuration", 5)
-    wait_until(lambda: ours.info()["event_handlers"] == {"user:two": "echo new"}, 5, "info shows it")
+    ours.wait_log("Reloading configuration")
+    wait_until(lambda: ours.info()["event_handlers"] == {"user:two": "echo new"}, "info shows it")
     sender.cli("event", "-coalesce=false", "two")
-    ours.wait_log("script output: new$", 10)
+    ours.wait_log("script output: new$")
     Path(path).write_text(json.dumps({"event_handlers": ["bogus=echo newer"]}), "utf-8")
     ours.process.send_signal(signal.SIGHUP)
-    ours.wait_log("Failed to reload configs", 5)
+    ours.wait_log("Failed to reload configs")
     sender.cli("event", "-coalesce=false", "two")
-    wait_until(lambda: len(ours.log_lines("script output: new$")) == 2, 10, "the old ones stay")
+    wait_until(lambda: len(ours.log_lines("script output: new$")) == 2, "the old ones stay")
     assert len(ours.log_lines("script output: old$")) == 1
 
 
@@ -416,8 +415,8 @@ def test_a_reload_with_a_wrong_log_level_says_that_the_old_one_stays(mixed_clust
     path = next(word.split("=", 1)[1] for word in ours.process.args if "config-file" in str(word))
     Path(path).write_text(json.dumps({"log_level": "inof", "tags": {"role": "new"}}), "utf-8")
     ours.process.send_signal(signal.SIGHUP)
-    ours.wait_log("Invalid log level: INOF.*The log level stays as it was", 5)
-    ours.wait_log("Failed to reload configs", 5)
+    ours.wait_log("Invalid log level: INOF.*The log level stays as it was")
+    ours.wait_log("Failed to reload configs")
     assert ours.info()["tags"] == {"role": "old"}
 
 
@@ -427,28 +426,28 @@ def test_a_graceful_exit_waits_for_running_handlers(mixed_cluster, sender, how):
     ours = mixed_cluster.grow(OURS, "ours", f"-event-handler=user=sleep 4; touch {done}",
                               join=[sender])
     sender.cli("event", "-coalesce=false", "work")
-    ours.wait_log("user-event: work$", 10)
-    assert (ours.interrupt(20) if how == "signal" else ours.leave(20)) == 0
+    ours.wait_log("user-event: work$")
+    assert (ours.interrupt() if how == "signal" else ours.leave()) == 0
     assert done.exists()
 
 
 def test_a_graceful_exit_does_not_wait_for_ever(mixed_cluster, sender):
     ours = mixed_cluster.grow(OURS, "ours", "-event-handler=user=sleep 600", join=[sender])
     sender.cli("event", "-coalesce=false", "work")
-    ours.wait_log("user-event: work$", 10)
-    assert ours.interrupt(25) == 0
-    ours.wait_log(r"\[WARN\] agent: 1 event handlers still run; not waiting any longer$", 1)
+    ours.wait_log("user-event: work$")
+    assert ours.interrupt() == 0
+    ours.wait_log(r"\[WARN\] agent: 1 event handlers still run; not waiting any longer$")
 
 
 def test_a_second_signal_ends_the_wait_for_handlers(mixed_cluster, sender):
     ours = mixed_cluster.grow(OURS, "ours", "-event-handler=user=sleep 600", join=[sender])
     sender.cli("event", "-coalesce=false", "work")
-    ours.wait_log("user-event: work$", 10)
+    ours.wait_log("user-event: work$")
     ours.left = True
     ours.process.send_signal(signal.SIGINT)
-    mixed_cluster.wait_status("ours", "left", 10, [sender])
+    mixed_cluster.wait_status("ours", "left", agents=[sender])
     ours.process.send_signal(signal.SIGINT)
-    assert ours.wait_exit(5) == 1
+    assert ours.wait_exit() == 1
 
 
 def test_invalid_specifications_are_refused_alike(hashicorp_serf):
@@ -490,7 +489,7 @@ def test_a_handler_has_default_signals_and_no_descriptors_of_the_agent(cluster):
     finally:
         os.close(77)
         os.close(inherited)
-    wait_until(found.exists, 20, "the handler has run")
+    wait_until(found.exists, "the handler has run")
     text = found.read_text("utf-8")
     assert json.loads(text.splitlines()[0])[:3] == [0, 1, 2]
     assert len(json.loads(text.splitlines()[0])) == 4  # plus the directory being listed
@@ -521,13 +520,13 @@ def test_as_process_1_a_thousand_double_forking_handlers_leave_no_zombie(cluster
         agent.process = subprocess.Popen([*prefix, OURS.path, *agent.arguments()],
                                          stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                          env=environment())
-    agent.wait_log("script output: forked 1000$", 60)
+    agent.wait_log("script output: forked 1000$")
     children = Path(f"/proc/{agent.process.pid}/task/{agent.process.pid}/children")
     first = int(children.read_text("ascii").split()[0])
 
     def left():
         remaining = Path(f"/proc/{first}/task/{first}/children").read_text("ascii").split()
         return not remaining, f"{len(remaining)} children"
-    wait_until(left, 30, "process 1 has no children, dead or alive")
+    wait_until(left, "process 1 has no children, dead or alive")
     os.kill(first, signal.SIGINT)
-    assert agent.wait_exit(20) == 0
+    assert agent.wait_exit() == 0

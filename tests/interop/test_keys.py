@@ -69,7 +69,7 @@ def test_a_key_is_rotated_from_either_agent_and_saved_by_both(mixed_cluster, pro
         assert agent.interrupt() == 0
         mixed_cluster.wait_left(agent)
         agent.start()
-        wait_until(lambda: listening(agent.host, agent.rpc_port), 10, f"{agent} is back")
+        wait_until(lambda: listening(agent.host, agent.rpc_port), f"{agent} is back")
         agent.join(agents[2])
     mixed_cluster.wait_all_alive()
 
@@ -108,7 +108,7 @@ def test_an_unwritable_keyring_is_reported_to_the_client(mixed_cluster):
         f"failed:  ours  Failed to write keyring file: open {path}: no such file or directory"]
     assert done.stdout.endswith("\nError installing key: 1/2 nodes reported failure\n")
     assert listed(ref) == {OLD: "[2/2]", NEW: "[2/2]"}  # in memory it is there
-    ours.wait_log(r"\[ERR\] serf: Failed to write keyring file: ", 5)
+    ours.wait_log(r"\[ERR\] serf: Failed to write keyring file: ")
 
 
 @KINDS
@@ -117,14 +117,14 @@ def test_a_rotation_while_events_flow_loses_none(mixed_cluster, program):
     agents = grow_with_files(mixed_cluster, OURS, SERF, OURS, SERF, profile="wan")
     askers = [agent for agent in agents if agent.program is program]
     load = Load(agents)
-    wait_until(lambda: len(load.names) > 20, 20, "events flow")
+    wait_until(lambda: len(load.names) > 20, "events flow")
     old = OLD
     for turn, new in enumerate((NEW, LONG)):
         for agent, word in zip(itertools.cycle(askers), (f"-install={new}", f"-use={new}",
                                                          f"-remove={old}")):
             sent = len(load.names)
             agent.cli("keys", word)
-            wait_until(lambda: len(load.names) > sent + 10, 20, "events flow on")
+            wait_until(lambda: len(load.names) > sent + 10, "events flow on")
         old = new
         assert listed(askers[turn]) == {new: "[4/4]"}
     names = load.stop()
@@ -140,7 +140,7 @@ def test_each_step_of_a_rotation_names_the_members_that_missed_it(cluster):
     asker, lost = grow_with_files(cluster, OURS, OURS)
     lost.kill()
     cluster.wait_status(lost.name, "failed", agents=[asker])
-    wait_until(lambda: asker.run("keys", "-list").returncode == 0, 10, "its answer is not awaited")
+    wait_until(lambda: asker.run("keys", "-list").returncode == 0, "its answer is not awaited")
     for step, remedy in ((f"-install={NEW}", "install it again"), (f"-use={NEW}", "install and use it on them"),
                          (f"-remove={OLD}", "install and use the new one on them")):
         done = asker.run("keys", step)

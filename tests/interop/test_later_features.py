@@ -47,10 +47,10 @@ def test_queries_are_acknowledged_and_answered_by_every_serf_agent(five):
     def all_answer():  # gossip misses a member now and then
         first = answer(refs[0])
         return names <= set(first["Acks"]) and names <= set(first["Responses"]) and first
-    first = wait_until(all_answer, 20, "all agents of Serf answer")
+    first = wait_until(all_answer, "all agents of Serf answer")
     assert {first["Responses"][name] for name in names} == {"42"}
     wait_until(lambda: set(answer(refs[1], "-node=ref-3", "-relay-factor=3")["Responses"]) == {"ref-3"},
-               20, "the member that is meant answers alone")
+               "the member that is meant answers alone")
 
 
 def test_other_internal_queries_do_no_harm(five):
@@ -61,7 +61,7 @@ def test_other_internal_queries_do_no_harm(five):
         """A Serf agent learns a member's coordinate when it first probes it."""
         done = refs[0].run("rtt", "ours-1", "ref-1", timeout=20)
         return done.returncode == 0 and done.stdout, done
-    assert wait_until(estimated, 70, "ref-1 has probed ours-1").startswith("Estimated ours-1 <-> ref-1 rtt: ")
+    assert wait_until(estimated, "ref-1 has probed ours-1").startswith("Estimated ours-1 <-> ref-1 rtt: ")
 
 
 def test_an_event_passes_through_ours_between_agents_that_cannot_reach_each_other(mixed_cluster):
@@ -72,7 +72,7 @@ def test_an_event_passes_through_ours_between_agents_that_cannot_reach_each_othe
     for sender, receiver in (ends, ends[::-1]):
         sender.cli("event", "-coalesce=false", f"from-{sender.name}", "x" * 100)
         # Well before the next push/pull, which would carry it too.
-        receiver.wait_log(rf"Received event: user-event: from-{sender.name}$", 10)
+        receiver.wait_log(rf"Received event: user-event: from-{sender.name}$")
     assert mixed_cluster.complaints([bridge]) == []
 
 
@@ -82,7 +82,7 @@ def test_a_query_passes_through_ours_between_agents_that_cannot_reach_each_other
     ends = [mixed_cluster.grow(SERF, name, join=[bridge]) for name in ("one", "two")]
     cut_datagrams(*ends)
     ends[0].cli("query", "-timeout=1s", "anybody")
-    ends[1].wait_log(r"\[DEBUG\] serf: messageQueryType: anybody$", 10)
+    ends[1].wait_log(r"\[DEBUG\] serf: messageQueryType: anybody$")
 
 
 def test_intents_pass_through_ours_between_agents_that_cannot_reach_each_other(mixed_cluster):
@@ -92,7 +92,7 @@ def test_intents_pass_through_ours_between_agents_that_cannot_reach_each_other(m
     ends = [mixed_cluster.grow(SERF, name, join=[bridge]) for name in ("one", "two")]
     cut_datagrams(*ends)
     assert ends[0].interrupt() == 0
-    mixed_cluster.wait_status("one", "left", 10)
+    mixed_cluster.wait_status("one", "left")
     assert mixed_cluster.failures_logged("one", forgiving=False) == []
 
 
@@ -104,5 +104,5 @@ def test_an_encrypted_mixed_cluster_carries_events_as_well(mixed_cluster):
     one.cli("event", "-coalesce=false", "secret", "whisper")
     two.wait_log(r"Received event: user-event: secret$")
     one.run("keys", "-list", timeout=20)
-    wait_until(lambda: ours.running and ours.statuses() == one.statuses(), 5, "ours is well")
+    wait_until(lambda: ours.running and ours.statuses() == one.statuses(), "ours is well")
     assert mixed_cluster.complaints() == []

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from agents import AGREE_SECONDS, BOTH, OURS, REPOSITORY, wait_until
+from agents import BOTH, OURS, REPOSITORY, wait_until
 from library import MEMBER, RPC, ExampleMember, run_rpc
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
@@ -43,7 +43,7 @@ def test_a_member_inside_a_program_answers_queries_and_notices_a_failure(mixed_c
         mixed_cluster.wait_members({"agent": "alive", "embedded": "alive"})
         wait_until(lambda: re.search(r"^Response from 'embedded': \d+$",
                                      agent.cli("query", "-timeout=1s", "time"), re.M),
-                   AGREE_SECONDS, "the embedded member answers")
+                   "the embedded member answers")
         agent.kill()
         member.wait_line(f"member-failed agent {agent.address}")
 

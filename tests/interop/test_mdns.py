@@ -90,7 +90,7 @@ def test_an_agent_alone_on_its_network_is_ready(cluster, link):
     health = [*agent.launcher, OURS.path, "health"]
     wait_until(lambda: subprocess.run(health, capture_output=True, text=True,
                                       check=False).stdout == "ready\n",
-               FOUND_SECONDS, "it knows that it is the first")
+               "it knows that it is the first", FOUND_SECONDS)
 
 
 def test_an_agent_without_multicast_logs_it_and_is_not_ready(cluster):

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from agents import AGREE_SECONDS, BOTH, OURS, REPOSITORY, wait_until
+from agents import BOTH, OURS, REPOSITORY, wait_until
 from metrics_listener import Listener
 
 # These describe Go's garbage collector, and have no equivalent in cserf.
@@ -55,7 +55,7 @@ class Observed:
             for role in ("leaver", "victim"))
 
     def wait_status(self, name, status):
-        wait_until(lambda: self.agent.statuses().get(name) == status, AGREE_SECONDS,
+        wait_until(lambda: self.agent.statuses().get(name) == status,
                    f"{self.agent} has {name} as {status}")
 
     def members_tag(self, name):
@@ -76,7 +76,7 @@ def act_in_parallel(both):
         observed.agent.cli("event", "a b:c", "payload")
         observed.agent.cli("query", "-timeout=2s", "uptime")
         observed.leaver.cli("tags", "-set", "role=web")
-        wait_until(lambda: observed.members_tag(observed.leaver.name) == "web", AGREE_SECONDS,
+        wait_until(lambda: observed.members_tag(observed.leaver.name) == "web",
                    f"{observed.agent} sees the tag")
         observed.leaver.leave()
     for observed in both:
@@ -95,7 +95,7 @@ def test_every_metric_of_serf_has_a_counterpart(mixed_cluster, listeners):
     def told():
         left = {observed.agent.name: observed.missing() for observed in both}
         return not any(names for sinks in left.values() for names in sinks.values()), left
-    wait_until(told, AGREE_SECONDS, "both sinks of both agents have heard of everything")
+    wait_until(told, "both sinks of both agents have heard of everything")
     ours, theirs = both
     for sink in ("statsd", "statsite"):
         mine, hashicorp_serf = getattr(ours, sink), getattr(theirs, sink)
@@ -113,7 +113,7 @@ def test_the_sizes_of_member_lists_are_reported(cluster, listeners):
     first = cluster.agent(OURS, config={"statsd_addr": statsd.text})
     cluster.agent(OURS, join=[first])
     wait_until(lambda: {"memberlist.size.local", "memberlist.size.remote"} <= statsd.names(),
-               AGREE_SECONDS, "both are told")
+               "both are told")
     assert statsd.seen["memberlist.size.local"] == {"g"}
     assert statsd.seen["memberlist.size.remote"] == {"ms"}
 
@@ -126,7 +126,7 @@ def test_a_sink_that_starts_late_receives_the_sum(cluster, listeners):
         agent.cli("event", "deploy")
     agent.wait_log(r"\[WARN\] agent: statsite at .* can't be reached: dial tcp .*refused")
     late = listeners(True, port=statsite.address[1])
-    wait_until(lambda: late.sums.get("serf.events.deploy") == 5, AGREE_SECONDS,
+    wait_until(lambda: late.sums.get("serf.events.deploy") == 5,
                "the late sink hears of all events")
     agent.wait_log(r"\[INFO\] agent: statsite at .* is reached")
 
@@ -137,26 +137,26 @@ def test_a_sink_receives_what_it_missed_during_an_outage(cluster, listeners, str
     first = listeners(stream)
     agent = cluster.agent(OURS, config={f"{name}_addr": first.text}, profile="local")
     agent.cli("event", "deploy")
-    wait_until(lambda: first.sums.get("serf.events.deploy") == 1, AGREE_SECONDS, "it hears of one")
+    wait_until(lambda: first.sums.get("serf.events.deploy") == 1, "it hears of one")
     first.close()
     for _ in range(3):
         agent.cli("event", "deploy")
-    agent.wait_log(rf"\[WARN\] agent: {name} at .* can't be reached: ", AGREE_SECONDS)
+    agent.wait_log(rf"\[WARN\] agent: {name} at .* can't be reached: ")
     agent.cli("event", "deploy")
     second = listeners(stream, port=first.address[1])
-    wait_until(lambda: second.sums.get("serf.events.deploy") == 4, AGREE_SECONDS,
+    wait_until(lambda: second.sums.get("serf.events.deploy") == 4,
                "it hears of the other four")
-    agent.wait_log(rf"\[INFO\] agent: {name} at .* is reached", AGREE_SECONDS)
+    agent.wait_log(rf"\[INFO\] agent: {name} at .* is reached")
 
 
 def test_the_last_counts_of_an_agent_are_sent(cluster, listeners):
     sinks = statsd, statsite = listeners(False), listeners(True)
     agent = cluster.agent(OURS, config={"statsd_addr": statsd.text, "statsite_addr": statsite.text})
-    wait_until(lambda: all(sink.names() for sink in sinks), AGREE_SECONDS, "both are told")
+    wait_until(lambda: all(sink.names() for sink in sinks), "both are told")
     for _ in range(3):
         agent.cli("event", "-coalesce=false", "last")
     agent.terminate()
-    wait_until(lambda: all(sink.sums.get("serf.events.last") == 3 for sink in sinks), AGREE_SECONDS,
+    wait_until(lambda: all(sink.sums.get("serf.events.last") == 3 for sink in sinks),
                "both have heard of the last events")
 
 
@@ -165,7 +165,7 @@ def test_the_port_of_a_sink_is_8125_unless_given(cluster, listeners, address):
     host = "::1" if ":" in address else "127.0.0.1"
     sinks = [listeners(stream, port=8125, host=host) for stream in (False, True)]
     cluster.agent(OURS, config={"statsd_addr": address, "statsite_addr": address})
-    wait_until(lambda: all(sink.names() for sink in sinks), AGREE_SECONDS, "both are told")
+    wait_until(lambda: all(sink.names() for sink in sinks), "both are told")
 
 
 @pytest.mark.parametrize("address", ["nohost.invalid:8125", "127.0.0.1:1", "a:b:c"])

@@ -46,7 +46,7 @@ def test_a_newcomer_to_a_large_cluster_gets_the_whole_list_from_its_join(mixed_c
         stream.send(push_pull([node_state(f"m{number}", contact.host, port=20000 + number) for number in range(300)]))
         contact.wait_log("EventMemberJoin: m299 ")
     joiner = mixed_cluster.agent(OURS, "joiner", join=[contact])
-    wait_until(lambda: (len(joiner.log_lines("EventMemberJoin: m[0-9]+ ")) == 300, joiner.log()), 10,
+    wait_until(lambda: (len(joiner.log_lines("EventMemberJoin: m[0-9]+ ")) == 300, joiner.log()),
                "300 members in the newcomer's log")
     assert not contact.log_lines("Failed push/pull merge")
 
@@ -76,7 +76,7 @@ def test_each_kind_reads_the_coordinates_of_the_other(mixed_cluster, program):
     """cserf stores 32-bit floats and Serf 64-bit ones. The error is at most 1.5, and the height at least 10 us."""
     peer = mixed_cluster.agent(other(program))
     with RpcClient(mixed_cluster.agent(program, join=[peer])) as client:
-        wait_until(lambda: client.call("get-coordinate", {"Node": peer.name})["Ok"], 30, "it has a coordinate")
+        wait_until(lambda: client.call("get-coordinate", {"Node": peer.name})["Ok"], "it has a coordinate")
         coordinate = client.call("get-coordinate", {"Node": peer.name})["Coord"]
     assert 0 < coordinate["Error"] <= 1.5 and 9.9e-6 < coordinate["Height"] < 10 and len(coordinate["Vec"]) == 8
 
@@ -100,7 +100,7 @@ def test_a_killed_agent_of_either_kind_is_failed_for_all_others(mixed_cluster):
         agent.kill()
     expected = {agent.name: "alive" for agent in mixed_cluster.running()}
     expected.update({agent.name: "failed" for agent in killed})
-    mixed_cluster.wait_members(expected, 40)
+    mixed_cluster.wait_members(expected)
     for witness in mixed_cluster.running():
         for agent in killed:
             assert witness.log_lines(rf"serf: EventMemberFailed: {agent.name} {agent.host}$")
@@ -133,7 +133,7 @@ def test_an_agent_terminated_without_a_leave_is_failed(mixed_cluster, program):
     mixed_cluster.wait_all_alive()
     assert second.terminate() == 1
     assert second.log_lines(r"serf: Shutdown without a Leave")
-    mixed_cluster.wait_status(second.name, "failed", 20)
+    mixed_cluster.wait_status(second.name, "failed")
 
 
 @KINDS
@@ -149,7 +149,7 @@ def test_an_agent_restarted_under_its_name_comes_back_alive(mixed_cluster, progr
     else:
         agent.kill()
     if end == "failed":
-        mixed_cluster.wait_status("phoenix", "failed", 40)
+        mixed_cluster.wait_status("phoenix", "failed")
     reborn = mixed_cluster.agent(program, "phoenix", join=[contact], host=agent.host)
     mixed_cluster.wait_all_alive()
     assert reborn.members() == contact.members()
@@ -180,9 +180,9 @@ def test_an_agent_that_was_asleep_refutes_its_suspicion(mixed_cluster, program):
     try:
         # In turn, so that the sleeper is woken as soon as any of them has noticed.
         wait_until(lambda: any(watcher.log_lines(r"memberlist: Suspect sleeper has failed")
-                               for watcher in watchers), 15, "a member suspects the sleeper")
+                               for watcher in watchers), "a member suspects the sleeper")
     finally:
         sleeper.process.send_signal(signal.SIGCONT)
-    sleeper.wait_log(r"\[WARN\] memberlist: Refuting a suspect message", 10)
+    sleeper.wait_log(r"\[WARN\] memberlist: Refuting a suspect message")
     mixed_cluster.wait_all_alive()
     assert mixed_cluster.failures_logged() == []

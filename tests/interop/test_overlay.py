@@ -25,7 +25,7 @@ def test_events_of_each_kind_reach_all_of_both_kinds_once(mixed_cluster):
                 client.call("event", {"Name": f"flow-{sender.name}-{number}", "Payload": b"x",
                                       "Coalesce": False})
     for agent in agents:
-        wait_until(lambda: len(received(agent)) >= 2 * EVENTS, 60, f"{agent} has all events")
+        wait_until(lambda: len(received(agent)) >= 2 * EVENTS, f"{agent} has all events")
         assert len(set(received(agent))) == len(received(agent)) == 2 * EVENTS
 
 

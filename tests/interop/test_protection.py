@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from agents import AGREE_SECONDS, OURS, SERF, wait_until
+from agents import OURS, SERF, wait_until
 
 KEY = "MDEyMzQ1Njc4OWFiY2RlZg=="
 SIZE = 3
@@ -36,7 +36,7 @@ def hear_each_other(members):
         def answered():
             answer = json.loads(member.cli("query", "-format=json", "-until-complete", "who"))
             return set(answer["Responses"]) == names, answer["Responses"]
-        wait_until(answered, AGREE_SECONDS, f"all answer {member}")
+        wait_until(answered, f"all answer {member}")
     for member in members:
         for name in names:
             member.wait_log(f"user-event: from-{name}$")

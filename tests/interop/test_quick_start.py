@@ -45,7 +45,7 @@ def wait_for(command, wanted):
         shown = output_of(command)
         return lines(shown) == lines(wanted), shown
 
-    wait_until(check, AGREE_SECONDS, f"`{command}` prints\n{wanted}")
+    wait_until(check, f"`{command}` prints\n{wanted}")
 
 
 @pytest.fixture
@@ -56,7 +56,7 @@ def start(tmp_path):
         log = tmp_path / f"agent-{len(running)}.log"
         with open(log, "wb") as out:
             running.append(subprocess.Popen(words(command), stdout=out, stderr=out, env=environment(**variables)))
-        wait_until(lambda: (LOGS_FLOW in log.read_text(), log.read_text()), AGREE_SECONDS, f"`{command}` runs")
+        wait_until(lambda: (LOGS_FLOW in log.read_text(), log.read_text()), f"`{command}` runs")
         return running[-1]
 
     yield run

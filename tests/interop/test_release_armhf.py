@@ -85,9 +85,9 @@ def test_an_arm_agent_works_in_an_encrypted_mixed_cluster(cluster, hashicorp_ser
             name: f"from-{name}" for name in ("arm", "native", "serf")}
 
     serf.cli("event", "deploy", "v42")
-    wait_until(lambda: events.exists() and "v42" in events.read_text("utf-8"), 30, "the ARM agent runs its handler")
+    wait_until(lambda: events.exists() and "v42" in events.read_text("utf-8"), "the ARM agent runs its handler")
     agent.cli("tags", "-set", "cpu=armv7")
-    wait_until(lambda: "armv7" in serf.cli("members"), 30, "Serf sees the new tag")
+    wait_until(lambda: "armv7" in serf.cli("members"), "Serf sees the new tag")
 
     agent.interrupt()
     assert agent.process.returncode == 0

@@ -20,6 +20,6 @@ def test_seed_node_is_joined_again_after_a_leave_but_a_foreign_agent_is_not(mixe
     mixed_cluster.wait_left(seed)
     foreign = mixed_cluster.agent(program, "foreign", host=seed.host)
     finding = f"An agent outside this cluster answers at the seed address {seed.address} instead of seed"
-    wait_until(lambda: finding in " ".join(members[0].run("status").stdout.split()), 30, "the finding foreign-seed")
+    wait_until(lambda: finding in " ".join(members[0].run("status").stdout.split()), "the finding foreign-seed")
     assert foreign.statuses() == {"foreign": "alive"}
     assert all("foreign" not in member.statuses() for member in members)

@@ -8,7 +8,7 @@ def test_serf_agents_see_services_and_offer_their_own(mixed_cluster):
     theirs = mixed_cluster.agent(SERF, "theirs", "-tag=svc:web=8080:passing", join=[ours])
     ours.cli("wait", "-service=web", "-alive=2", "-timeout=30s")
     ours.cli("maint", "-enable", "-service=web")
-    wait_until(lambda: theirs.members()["ours"]["tags"] == {"svc:web": "80:maint:2"}, 30, "Serf shows the maintenance")
+    wait_until(lambda: theirs.members()["ours"]["tags"] == {"svc:web": "80:maint:2"}, "Serf shows the maintenance")
     assert list(ours.members("-service=web", program=OURS)) == ["theirs"]
     refused = theirs.run("maint", "-enable", program=OURS)
     assert refused.returncode == 1 and "requires an agent running cserf" in refused.stdout

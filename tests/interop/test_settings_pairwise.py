@@ -54,7 +54,7 @@ def test_two_kinds_form_one_cluster_under_these_settings(mixed_cluster, case):
     # A long, repetitive role compresses, fits every protocol version, and spreads by datagram.
     for agent, peer, value in ((ours, ref, "o" * 200), (ref, ours, "r" * 200)):
         agent.cli("tags", "-set", f"role={value}")
-        wait_until(lambda: peer.members()[agent.name]["tags"].get("role") == value, 10,
+        wait_until(lambda: peer.members()[agent.name]["tags"].get("role") == value,
                    f"{peer} sees the new role of {agent}")
     # Each has probed the other by now, or does so within a second: no probe needed its fallback.
     assert mixed_cluster.complaints(forgiving=False) == []
@@ -99,9 +99,9 @@ def test_an_indirect_probe_keeps_members_alive_that_cannot_reach_each_other(
         # In a cluster of three Serf now and then draws no relay, and asks over TCP.
         saved = rf"Was able to connect to {peer.name} "
         wait_until(lambda: len(agent.log_lines(failed)) >= 3 and
-                   len(agent.log_lines(saved)) < len(agent.log_lines(failed)) - 1, 30,
+                   len(agent.log_lines(saved)) < len(agent.log_lines(failed)) - 1,
                    f"direct probes of {peer} by {agent} fail, and indirect ones succeed")
     # If the indirect probe fails too, a process got no CPU time.
     assert helper.log_lines(r"Failed (UDP )?ping: ") or not [
         line for agent in mixed_cluster.agents for line in agent.log_lines(r"memberlist: Suspect ")]
-    mixed_cluster.wait_all_alive(1)
+    mixed_cluster.wait_all_alive()

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from agents import AGREE_SECONDS, BOTH, OURS, SERF, next_host, wait_until
+from agents import BOTH, OURS, SERF, next_host, wait_until
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 PAIRS = pytest.mark.parametrize("before, after", [(a, b) for a in BOTH for b in BOTH],
@@ -19,7 +19,7 @@ def grown(cluster, program, path, *extra):
     if program.is_hashicorp_serf:
         return agent, peers  # its last lines stay in memory until it ends
     wait_until(lambda: all(f"alive: {peer.name} {peer.address}\n" in path.read_text()
-                           for peer in peers), 5, f"the snapshot of {agent} names its peers")
+                           for peer in peers), f"the snapshot of {agent} names its peers")
     return agent, peers
 
 
@@ -35,7 +35,7 @@ def test_a_restarted_agent_finds_the_members_that_its_snapshot_names(mixed_clust
     again = mixed_cluster.agent(after, "third", f"-snapshot={path}", host=agent.host)
     # A member that starts a push/pull with the restarted one at this moment leaves nothing to rejoin.
     asked_first = r"memberlist: Stream connection from="
-    again.wait_log(rf"\[INFO\] serf: Re-joined to previously known node: (one|two): |{asked_first}", 10)
+    again.wait_log(rf"\[INFO\] serf: Re-joined to previously known node: (one|two): |{asked_first}")
     assert again.log_lines(asked_first) or again.log_lines(
         r"\[INFO\] serf: Attempting re-join to previously known node: (one|two): 127\.[0-9.]+:7946$")
     mixed_cluster.wait_all_alive()
@@ -59,7 +59,7 @@ def test_an_agent_that_left_stays_alone_unless_it_is_told_to_rejoin(mixed_cluste
         assert alone.log_lines(r"\[INFO\] serf: Not rejoining from the snapshot after a leave; rejoin_after_leave")
     alone.terminate()
     again = mixed_cluster.agent(after, "third", f"-snapshot={path}", "-rejoin", host=agent.host)
-    again.wait_log(r"\[INFO\] serf: Re-joined to previously known node", 10)
+    again.wait_log(r"\[INFO\] serf: Re-joined to previously known node")
     assert again.log_lines(r"\[INFO\] serf: Ignoring previous leave in snapshot$")
     mixed_cluster.wait_members({name: "alive" for name in ("one", "two", "third")},
                                agents=[*peers, again])
@@ -70,7 +70,7 @@ def test_a_failed_rejoin_is_a_warning(mixed_cluster, tmp_path, program):
     path = tmp_path / "snapshot"
     path.write_text(f"alive: gone {next_host()}:7946\nclock: 4\n")
     agent = mixed_cluster.agent(program, "alone", f"-snapshot={path}")
-    agent.wait_log(r"\[WARN\] serf: Failed to re-join any previously known node$", 15)
+    agent.wait_log(r"\[WARN\] serf: Failed to re-join any previously known node$")
     assert agent.info()["serf"]["member_time"] == "5"
 
 
@@ -93,13 +93,13 @@ def test_a_cluster_that_saw_itself_fail_is_found_again(mixed_cluster, tmp_path, 
     peer = mixed_cluster.grow(program, "peer")
     agent = mixed_cluster.grow(OURS, "third", f"-snapshot={path}", join=[peer])
     peer.kill()
-    mixed_cluster.wait_status("peer", "failed", AGREE_SECONDS)
+    mixed_cluster.wait_status("peer", "failed")
     failed = rf"(?m)^# failed: peer {re.escape(peer.address)} \d+$"
-    wait_until(lambda: re.search(failed, path.read_text()), AGREE_SECONDS, "the failure is recorded")
+    wait_until(lambda: re.search(failed, path.read_text()), "the failure is recorded")
     agent.kill()
     again = [mixed_cluster.agent(program, "peer", host=peer.host),
              mixed_cluster.agent(OURS, "third", f"-snapshot={path}", host=agent.host)]
-    again[1].wait_log(r"\[INFO\] serf: Re-joined to previously known node: peer: ", AGREE_SECONDS)
+    again[1].wait_log(r"\[INFO\] serf: Re-joined to previously known node: peer: ")
     mixed_cluster.wait_members({"peer": "alive", "third": "alive"}, agents=again)
 
 
@@ -109,9 +109,9 @@ def test_a_foreign_node_at_a_remembered_address_is_not_joined(mixed_cluster, tmp
     foreign = mixed_cluster.grow(program, "outsider")
     path.write_text(f"alive: friend {foreign.address}\n")
     agent = mixed_cluster.agent(OURS, "third", f"-snapshot={path}")
-    agent.wait_log(r"\[INFO\] serf: Attempting re-join to previously known node: friend: ", 70)
-    agent.wait_log(r"\[WARN\] serf: Failed to re-join any previously known node$", 70)
-    foreign.wait_log("Got ping for unexpected node '?friend'?", 70)
+    agent.wait_log(r"\[INFO\] serf: Attempting re-join to previously known node: friend: ")
+    agent.wait_log(r"\[WARN\] serf: Failed to re-join any previously known node$")
+    foreign.wait_log("Got ping for unexpected node '?friend'?")
     assert agent.statuses() == {"third": "alive"}
     assert foreign.statuses() == {"outsider": "alive"}
     agent.join(foreign)  # an explicit join is honored
@@ -125,7 +125,7 @@ def test_rejoin_works_with_encryption(mixed_cluster, tmp_path, program):
     peer = mixed_cluster.grow(program, "peer", key)
     path.write_text(f"alive: peer {peer.address}\n")
     agent = mixed_cluster.agent(OURS, "third", f"-snapshot={path}", key)
-    agent.wait_log(r"\[INFO\] serf: Re-joined to previously known node: peer: ", AGREE_SECONDS)
+    agent.wait_log(r"\[INFO\] serf: Re-joined to previously known node: peer: ")
     mixed_cluster.wait_members({"peer": "alive", "third": "alive"}, agents=[peer, agent])
 
 
@@ -147,9 +147,9 @@ def test_both_kinds_record_the_same(mixed_cluster, tmp_path):
     assert leaver.interrupt() == 0
     mixed_cluster.wait_left(leaver)
     killed.kill()
-    mixed_cluster.wait_status("killed", "failed", 40)
+    mixed_cluster.wait_status("killed", "failed")
     savers[1].cli("event", "deploy", "x")
-    savers[0].wait_log("messageUserEventType: deploy", 5)
+    savers[0].wait_log("messageUserEventType: deploy")
     for saver in savers:
         assert saver.terminate() in (0, 1)
 

@@ -56,7 +56,7 @@ def test_json_has_null_for_what_an_agent_does_not_report(mixed, program):
         """The event comes after the status, and one query in a hundred reaches one member only."""
         report = json.loads(mixed[program].cli("status", "-keys", "-format=json", program=OURS))
         return report["failed"][0]["failures"] != 0 and report["keys"][0]["members"] == 2 and report
-    report = wait_until(told, 10, "the agent has seen the failure, and all keys")
+    report = wait_until(told, "the agent has seen the failure, and all keys")
     assert report["members"] == {"total": 3, "alive": 2, "leaving": 0, "left": 0, "failed": 1}
     (lost,) = report["failed"]
     assert (lost["name"], lost["failures"]) == ("lost", 1 if program is OURS else None)
@@ -91,7 +91,7 @@ def test_an_unsaved_file_is_shown_with_its_reason(cluster, tmp_path):
     agent = cluster.agent(OURS, "web-1", f"-tags-file={directory}/tags.json", profile="local")
     directory.rmdir()
     assert agent.run("tags", "-set=a=b").returncode == 1
-    wait_until(lambda: "the tags file could not be saved: " in agent.cli("status"), 10,
+    wait_until(lambda: "the tags file could not be saved: " in agent.cli("status"),
                "serf status shows the unsaved tags file")
     assert list(json.loads(agent.cli("status", "-format=json"))["unsaved"]) == ["tags"]
 
@@ -125,7 +125,7 @@ def test_all_members_are_asked_and_only_what_differs_is_shown(mixed_cluster, tmp
         "All 2 others agree, and find nothing wrong\n")
     directory.rmdir()
     full.run("tags", "-set=a=b")
-    wait_until(lambda: "file-unsaved, reported by web-2\n" in first.cli("status", "-all"), 10, "the full disk of another member")
+    wait_until(lambda: "file-unsaved, reported by web-2\n" in first.cli("status", "-all"), "the full disk of another member")
     told = json.loads(first.cli("status", "-all", "-format=json"))
     assert told["old"] is None and told["web-2"]["findings"] == ["file-unsaved"]
 
@@ -169,7 +169,7 @@ class Terminal:
         return re.sub(r"\x1b\[\d*[a-zA-Z]|\r", "", complete[-1])
 
     def wait(self, pattern):
-        wait_until(lambda: (re.search(pattern, self.screen()), self.screen()), 10,
+        wait_until(lambda: (re.search(pattern, self.screen()), self.screen()),
                    f"the screen shows /{pattern}/")
 
     def press(self, keys):

@@ -39,7 +39,7 @@ def receive(listener, until):
         except TimeoutError:
             pass
         return any(until in frame for frame in frames), frames
-    wait_until(found, 20, f"the system log gets '{until}'")
+    wait_until(found, f"the system log gets '{until}'")
     return frames
 
 

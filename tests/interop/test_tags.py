@@ -57,7 +57,7 @@ def test_tags_changed_at_run_time_are_an_update_for_the_other_kind(mixed_cluster
                      program=command_line)
     assert (done.returncode, done.stdout) == (0, "Successfully updated agent tags\n")
     expected = {"role": "db", "new": "ü"}
-    wait_until(lambda: (tags_of(watcher, "owner") == expected, tags_of(watcher, "owner")), 10,
+    wait_until(lambda: (tags_of(watcher, "owner") == expected, tags_of(watcher, "owner")),
                "the watcher has the new tags")
     assert tags_of(owner, "owner") == expected
     for agent in (watcher, owner):
@@ -82,7 +82,7 @@ def test_the_longest_metadata_passes_and_one_byte_more_is_refused(mixed_cluster,
     mixed_cluster.wait_all_alive()
     longest = "y" * LONGEST_VALUE
     owner.cli("tags", f"-set=long={longest}")
-    wait_until(lambda: tags_of(watcher, "owner") == {"long": longest}, 10,
+    wait_until(lambda: tags_of(watcher, "owner") == {"long": longest},
                "the watcher has the longest value")
     refused = owner.run("tags", f"-set=long={longest}y")
     assert refused.returncode == 1
@@ -109,7 +109,7 @@ def test_protocol_2_carries_only_the_role(mixed_cluster, program):
     assert tags_of(watcher, "owner") == {"role": "web"}
     assert watcher.members()["owner"]["protocol"] == {"max": 5, "min": 2, "version": 2}
     owner.cli("tags", "-set=role=db")
-    wait_until(lambda: tags_of(watcher, "owner") == {"role": "db"}, 10,
+    wait_until(lambda: tags_of(watcher, "owner") == {"role": "db"},
                "the watcher has the new role")
 
 
@@ -120,4 +120,4 @@ def test_tags_of_a_restarted_agent_replace_the_old_ones(mixed_cluster):
     first.kill()
     mixed_cluster.agent(OURS, "owner", "-tag=version=2", host=first.host, join=[watcher])
     wait_until(lambda: (tags_of(watcher, "owner") == {"version": "2"}, tags_of(watcher, "owner")),
-               10, "the watcher has the tags of the second life")
+               "the watcher has the tags of the second life")

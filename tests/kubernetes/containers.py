@@ -87,7 +87,7 @@ class Container:
         return int(podman("inspect", "--format={{.State.ExitCode}}", self.name, text=True).stdout)
 
     def wait_log(self, text):
-        wait_until(lambda: (text in self.log(), self.log()), 70, f"{self.name} logs {text!r}")
+        wait_until(lambda: (text in self.log(), self.log()), f"{self.name} logs {text!r}")
 
 
 class Containers:

@@ -148,7 +148,7 @@ def test_the_agent_outlives_a_server_that_fails(pods, fault, reason):
     pods.server.fault = fault
     first = pods.start("first")
     failure(first, re.escape(reason))
-    wait_until(lambda: len(pods.server.requests) > 1, 70, "the agent asks again")
+    wait_until(lambda: len(pods.server.requests) > 1, "the agent asks again")
     pods.server.fault = None
     pods.start("second")
     pods.cluster.wait_all_alive()
@@ -223,7 +223,7 @@ def test_an_agent_that_has_joined_asks_once_in_thirty_seconds(pods):
         lists, seconds = len(pods.lists(mark)), time.monotonic() - began
         assert lists <= 1 + seconds / 30, f"{lists} lists in {seconds:.0f} s"
         return lists > 0
-    wait_until(asked_again, 70, "another list is asked for")
+    wait_until(asked_again, "another list is asked for")
 
 
 def test_running_outside_a_pod_is_explained(pods):

@@ -356,7 +356,7 @@ def test_the_test_s_script_finds_a_cluster_and_leaves(cluster):
                           capture_output=True, timeout=150, env=environment(**variables),
                           check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    wait_until(lambda: member.statuses().get("test") == "left", 70, "the member sees it as left")
+    wait_until(lambda: member.statuses().get("test") == "left", "the member sees it as left")
 
 
 def sections(values, path=()):

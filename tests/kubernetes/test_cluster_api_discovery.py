@@ -2,7 +2,7 @@
 
 import pytest
 
-from agents import AGREE_SECONDS, wait_until
+from agents import wait_until
 from testcluster.flavors import API
 
 RECOVER_SECONDS = 120
@@ -13,7 +13,7 @@ FAULTS = {"refuses": ("status", 403, "Forbidden", "no"),
 
 def wait_tries(pods, count=2):
     for pod in pods:
-        wait_until(lambda: len(pod.log_lines(r"agent: joining: \[")) >= count, AGREE_SECONDS,
+        wait_until(lambda: len(pod.log_lines(r"agent: joining: \[")) >= count,
                    f"{pod} tries")
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from agents import AGREE_SECONDS, wait_until
+from agents import wait_until
 from testcluster.flavors import BASE
 from testcluster.cluster_dns import GOSSIP_PORT_NAME, srv_name
 
@@ -13,7 +13,7 @@ NOBODY = ["10.2.1.240", "10.2.2.240"]  # no pod ever has them
 def wait_tries(pods, count=3):
     """Waits until each pod has made this many discovery attempts."""
     for pod in pods:
-        wait_until(lambda: len(pod.log_lines(r"agent: joining: \[")) >= count, AGREE_SECONDS,
+        wait_until(lambda: len(pod.log_lines(r"agent: joining: \[")) >= count,
                    f"{pod} tries")
 
 

@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from agents import AGREE_SECONDS, OURS, run, wait_until
+from agents import OURS, run, wait_until
 from testcluster.flavors import COPY_MOUNT, ENCRYPTED, KEYRING, KEYRING_SECRET, SECRET_MOUNT, on_volumes
 from testcluster.job import RotationJob
 
@@ -23,7 +23,7 @@ def tell(pods, name):
     """Sends an event and waits until every member has received it."""
     pods[0].cli("event", name)
     for pod in pods:
-        pod.wait_log(rf"agent: Received event: user-event: {name}$", AGREE_SECONDS)
+        pod.wait_log(rf"agent: Received event: user-event: {name}$")
 
 
 def test_pods_that_are_down_meanwhile_come_back_with_the_new_key(clusters):
@@ -51,11 +51,11 @@ def test_pods_that_are_down_meanwhile_come_back_with_the_new_key(clusters):
     late = cluster.create()[0]
     assert keyring_of(late, SECRET_MOUNT) == [new]
     cluster.wait_one_cluster()
-    wait_until(lambda: (seen := key_counts(late)) == {new: "[5/5]"} or (False, seen), AGREE_SECONDS,
+    wait_until(lambda: (seen := key_counts(late)) == {new: "[5/5]"} or (False, seen),
                "all members have the new key alone")
     assert all(keyring_of(pod, COPY_MOUNT) == [new] for pod in cluster.pods)
     for pod in stay:
-        pod.wait_log(rf"serf: EventMemberLeave: {job.member.name} ", AGREE_SECONDS)
+        pod.wait_log(rf"serf: EventMemberLeave: {job.member.name} ")
     down = (first_down.name, second_down.name)
     assert not [line for line in cluster.failures_logged(forgiving=False)
                 if not any(f"EventMemberFailed: {name} " in line for name in down)]

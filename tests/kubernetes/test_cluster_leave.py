@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from agents import AGREE_SECONDS, wait_until
+from agents import wait_until
 from testcluster.flavors import FLAVORS
 
 FIFTY_SECONDS = 150  # on a machine that is busy
@@ -14,12 +14,12 @@ def leave(cluster, pod, note):
     began = time.monotonic()
     cluster.terminate([pod])
     for other in cluster.pods:
-        other.wait_log(rf"serf: EventMemberLeave: {pod.name} {pod.host}$", AGREE_SECONDS)
+        other.wait_log(rf"serf: EventMemberLeave: {pod.name} {pod.host}$")
     note("logged by all after seconds:", round(time.monotonic() - began, 1))
     cluster.wait_ended([pod])
     note("deleted after seconds:", round(time.monotonic() - began, 1))
     cluster.all_left([pod])
-    wait_until(lambda: {other.members().get(pod.name, {}).get("status") for other in cluster.pods} == {"left"}, 30,
+    wait_until(lambda: {other.members().get(pod.name, {}).get("status") for other in cluster.pods} == {"left"},
                "all answer that it has left")
 
 

@@ -2,7 +2,6 @@
 
 import pytest
 
-from agents import AGREE_SECONDS
 from testcluster.flavors import BASE, SEED
 
 RETURN_SECONDS = 150  # reconnects are 30 s apart, push/pulls as well, and one may miss
@@ -22,10 +21,10 @@ def test_a_node_that_was_lost_comes_back(clusters, record_property, flavor, faul
     (cluster.network.cut_node if fault == "uplink" else cluster.network.unplug_node)(1)
     for pod in rest:
         for gone in lost:
-            pod.wait_log(rf"serf: EventMemberFailed: {gone.name} ", AGREE_SECONDS)
+            pod.wait_log(rf"serf: EventMemberFailed: {gone.name} ")
     for pod in lost:
         for gone in rest:
-            pod.wait_log(rf"serf: EventMemberFailed: {gone.name} ", AGREE_SECONDS)
+            pod.wait_log(rf"serf: EventMemberFailed: {gone.name} ")
     cluster.network.heal()
     cluster.network.plug_node(1)
     took = cluster.wait_one_cluster(seconds=RETURN_SECONDS, without_failed=True)
@@ -43,4 +42,4 @@ def test_a_destroyed_node_is_replaced(clusters):
     cluster.wait_one_cluster(seconds=RETURN_SECONDS)
     for pod in cluster.pods[:4]:
         for gone in lost:
-            pod.wait_log(rf"serf: EventMemberFailed: {gone.name} ", AGREE_SECONDS)
+            pod.wait_log(rf"serf: EventMemberFailed: {gone.name} ")

@@ -1,6 +1,6 @@
 """Pod names are never reused, so departed members are reaped after the timeouts."""
 
-from agents import AGREE_SECONDS, wait_until
+from agents import wait_until
 from testcluster.flavors import BASE
 
 ROLLS = 20
@@ -28,6 +28,6 @@ def test_after_many_rollouts_the_table_shrinks_again(clusters, record_property):
     def shrunk():
         table = set(witness.members())
         return table == expected, sorted(table)
-    wait_until(shrunk, AGREE_SECONDS, f"the table is {sorted(expected)}")
+    wait_until(shrunk, f"the table is {sorted(expected)}")
     assert len(witness.log_lines("serf: EventMemberReap: ")) == 2 * ROLLS
     cluster.assert_no_member_failed()

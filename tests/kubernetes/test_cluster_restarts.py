@@ -40,7 +40,7 @@ def held(cluster, name, status):
     def all_do():
         seen = {pod.name: pod.members().get(name, {}).get("status") for pod in cluster.pods}
         return set(seen.values()) == {status}, seen
-    wait_until(all_do, RETURN_SECONDS, f"everybody holds {name} {status}")
+    wait_until(all_do, f"everybody holds {name} {status}", RETURN_SECONDS)
 
 
 @pytest.mark.parametrize("state", ["alive", "failed"])

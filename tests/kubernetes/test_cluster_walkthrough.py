@@ -2,7 +2,6 @@
 
 import pytest
 
-from agents import AGREE_SECONDS
 from testcluster.flavors import BASE, SEED
 
 SCALE_SECONDS = 150  # for fifty on a machine that is busy
@@ -10,7 +9,7 @@ SCALE_SECONDS = 150  # for fifty on a machine that is busy
 
 def wait_joins_logged(cluster, pod, others):
     for other in others:
-        pod.wait_log(rf"serf: EventMemberJoin: {other.name} {other.host}$", AGREE_SECONDS)
+        pod.wait_log(rf"serf: EventMemberJoin: {other.name} {other.host}$")
 
 
 @pytest.mark.parametrize("flavor", [SEED, BASE], ids=lambda flavor: flavor.name)
@@ -29,7 +28,7 @@ def test_one_pod_becomes_five_then_fifty_then_three(clusters, record_property, f
     cluster.all_left(leaving)
     cluster.wait_one_cluster(without_failed=True)
     for pod in leaving:
-        first.wait_log(rf"serf: EventMemberLeave: {pod.name} {pod.host}$", AGREE_SECONDS)
+        first.wait_log(rf"serf: EventMemberLeave: {pod.name} {pod.host}$")
     cluster.assert_no_member_failed()
 
 

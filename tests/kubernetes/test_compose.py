@@ -79,8 +79,8 @@ def test_the_balancer_follows_the_members(run, balancer_root, tmp_path):
     def servers():
         path = tmp_path / "haproxy.cfg"
         return re.findall(r"server member-(\d) ", path.read_text("utf-8")) if path.exists() else []
-    wait_until(lambda: servers() == ["1", "2", "3"], 70, "the balancer's file has the three members")
-    wait_until(is_answered, 70, "a member answers through the balancer")
+    wait_until(lambda: servers() == ["1", "2", "3"], "the balancer's file has the three members")
+    wait_until(is_answered, "a member answers through the balancer")
     podman("stop", "compose-2")
-    wait_until(lambda: servers() == ["1", "3"], 70, "the member that left is not in the file")
-    wait_until(is_answered, 70, "a member answers through the balancer")
+    wait_until(lambda: servers() == ["1", "3"], "the member that left is not in the file")
+    wait_until(is_answered, "a member answers through the balancer")

@@ -63,7 +63,7 @@ def wait_for_five_members(what):
         except OSError as error:
             return False, error
         return [member["status"] for member in members] == ["alive"] * 5, members
-    wait_until(look, 70, what)
+    wait_until(look, what)
 
 
 def test_compose_up_builds_the_image_and_serves_a_cluster_of_five_on_localhost(compose):
@@ -114,7 +114,7 @@ def test_the_application_of_the_tutorial_serves_pages_as_an_unprivileged_user(pr
             done = subprocess.run(["curl", "--silent", "--noproxy", "*", "http://127.0.0.1:8080/report"], capture_output=True,
                                   text=True, check=False)
             return "no report yet" in done.stdout, podman("logs", container, text=True)
-        wait_until(look, 70, "the application answers")
+        wait_until(look, "the application answers")
         assert output_of("podman", "exec", container, "id", "-u") == "65534\n"
     finally:
         podman("rm", "--force", "--time=1", container)

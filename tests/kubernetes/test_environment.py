@@ -33,13 +33,13 @@ def test_a_pod_s_settings_come_from_its_environment(cluster):
     def known():
         member = first.members().get("serf-abc12")
         return member and member["status"] == "alive", first.members()
-    wait_until(known, 70, "the pod is a member under its own name")
+    wait_until(known, "the pod is a member under its own name")
     assert first.members()["serf-abc12"]["tags"] == {"namespace": "default"}
     assert "Warning" not in pod.log()
     pod.process.terminate()
     pod.left = True
     assert pod.wait_exit() == 0
-    wait_until(lambda: first.statuses()["serf-abc12"] == "left", 70, "the pod is known to have left")
+    wait_until(lambda: first.statuses()["serf-abc12"] == "left", "the pod is known to have left")
 
 
 def test_an_unknown_setting_is_named_once(cluster):
@@ -56,7 +56,7 @@ def test_a_handler_does_not_see_the_key(cluster):
     agent = prepare(cluster, "first", SERF_AGENT_ENCRYPT_KEY="cg8StVXbQJ0gPvMd9o7yrg==",
                     SERF_AGENT_EVENT_HANDLERS=f"member-join=env >{found}.new; mv {found}.new {found}")
     agent.start()
-    wait_until(found.exists, 70, "the handler has run")
+    wait_until(found.exists, "the handler has run")
     text = found.read_text("utf-8")
     assert "SERF_AGENT_NODE_NAME=serf-abc12" in text and "cg8StVXb" not in text
     assert json.loads(agent.cli("info", "-format=json"))["serf"]["encrypted"] == "true"

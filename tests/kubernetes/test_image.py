@@ -106,12 +106,12 @@ def test_three_form_a_cluster_and_one_that_is_stopped_has_left(containers):
             return all(view == status for view in seen.values()), seen
         return look
     everybody = dict.fromkeys(members, "alive")
-    wait_until(agreed(members, everybody), 70, "three containers are one cluster")
+    wait_until(agreed(members, everybody), "three containers are one cluster")
     for name, host in members.items():
         health = pods[name].run("serf", "health", f"-http-addr={host}")
         assert (health.returncode, health.stdout) == (0, "ready\n"), health.stderr
     assert pods["pod-3"].stop() == 0
-    wait_until(agreed(("pod-1", "pod-2"), {**everybody, "pod-3": "left"}), 70,
+    wait_until(agreed(("pod-1", "pod-2"), {**everybody, "pod-3": "left"}),
                "the others know that it left")
     assert "serf: EventMemberFailed" not in pods["pod-1"].log()
 
@@ -122,7 +122,7 @@ def test_the_minimal_image_reports_its_health_without_a_shell(containers):
     def ready():
         done = pod.run("serf", "health")
         return done.returncode == 0, done.stdout + done.stderr
-    wait_until(ready, 70, "the agent is ready")
+    wait_until(ready, "the agent is ready")
 
 
 def test_handlers_run_in_the_default_one(containers):

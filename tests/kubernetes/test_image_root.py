@@ -85,7 +85,7 @@ def test_the_agent_starts_runs_a_handler_and_leaves(default_root, tmp_path, priv
     with open(log, "wb") as output:
         launcher = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
                                     env=ENVIRONMENT)
-    wait_until(lambda: ("script output: 7946\\npod" in log.read_text(), log.read_text()), 70,
+    wait_until(lambda: ("script output: 7946\\npod" in log.read_text(), log.read_text()),
                "the handler has run")
     text = log.read_text()
     assert "SERF_AGENT_RPC_AUTH=********\n" in text and "precious" not in text

@@ -91,7 +91,7 @@ class Pods:
             seen = {agent.name: {name for name, status in agent.statuses().items()
                                  if status == "alive"} for agent in self.alive()}
             return all(view == names for view in seen.values()), seen
-        wait_until(agreed, 70, f"{sorted(names)} are one cluster")
+        wait_until(agreed, f"{sorted(names)} are one cluster")
 
     def command(self, *words, **variables):
         return subprocess.Popen(
@@ -134,7 +134,7 @@ class Pods:
         assert key not in self.keys
         count = len(self.alive())
         wait_until(lambda: (seen := self.listed(self.members[0])) == {key: f"[{count}/{count}]"} or
-                   (False, seen), 70, "all members have the new key alone")
+                   (False, seen), "all members have the new key alone")
         found = self.server.answer("GET", f"/api/v1/namespaces/{NAMESPACE}/secrets/{SECRET}", {},
                                    {"Authorization": f"Bearer {self.server.token}"}, b"")
         assert not found["metadata"].get("annotations")
@@ -238,7 +238,7 @@ def test_members_keep_the_old_keys_when_the_secret_is_written_back(pods, place, 
     assert ("not in its list" if annotated else "is missing in the Secret") in output
     assert "continues from here" not in output
     assert "have removed all others" not in output
-    wait_until(lambda: set(pods.keys) <= set(pods.listed(pods.members[0]) or ()), 10, "the old keys are still there")
+    wait_until(lambda: set(pods.keys) <= set(pods.listed(pods.members[0]) or ()), "the old keys are still there")
 
 
 def test_a_secret_that_is_written_back_before_the_last_change_is_an_error(pods):

@@ -7,7 +7,7 @@ from manifests import DIRECTORY, must, parse, require_tools
 LABEL = {"SERF_AGENT_LABEL": "default/serf", "SERF_AGENT_LEAVE_ON_TERMINATE": "true"}
 
 
-def wait_one_cluster(agents, seconds=70):
+def wait_one_cluster(agents):
     """Waits until every agent lists exactly these agents as alive."""
     expected = {agent.name for agent in agents}
 
@@ -15,7 +15,7 @@ def wait_one_cluster(agents, seconds=70):
         seen = {agent.name: {name for name, status in agent.statuses().items()
                              if status == "alive"} for agent in agents}
         return all(view == expected for view in seen.values()), seen
-    wait_until(agreed, seconds, f"{sorted(expected)} are one cluster")
+    wait_until(agreed, f"{sorted(expected)} are one cluster")
 
 
 def start(cluster, name, peers, **variables):
@@ -49,7 +49,7 @@ def test_the_original_members_are_replaced_by_those_of_the_base(cluster):
         base.append(start(cluster, f"accept-{i}", seed, SERF_AGENT_LABEL_MODE="accept", **LABEL))
     wait_one_cluster(seed + base)
     for old in seed:
-        assert old.terminate(20) == 0
+        assert old.terminate() == 0
     wait_one_cluster(base)
     base = roll(cluster, base, "send", SERF_AGENT_LABEL_MODE="send")
     base = roll(cluster, base, "strict")

@@ -86,7 +86,7 @@ def test_rules_and_dashboard_use_metrics_that_the_agent_exports(agent):
         names = samples(page)
         return {"serf_events_total", "serf_queries_total",
                 "serf_agent_invoke_seconds_count"} <= set(names) and names, page
-    told = wait_until(counted, 70, "an event, a query and a run of a handler are counted")
+    told = wait_until(counted, "an event, a query and a run of a handler are counted")
     text = "\n".join(expressions())
     asked = set(NAME.findall(text))
     assert len(asked) > 20 and asked <= set(told), asked - set(told)
@@ -107,7 +107,7 @@ def test_every_path_that_a_manifest_asks_for_is_answered(agent):
               for kind in ("startup", "readiness", "liveness")}
     assert paths == {"/metrics", "/health/live", "/health/ready"}
     for path in paths:
-        wait_until(lambda: (ask(agent.host, agent.http_port, path)[0] == 200, path), 70,
+        wait_until(lambda: (ask(agent.host, agent.http_port, path)[0] == 200, path),
                    f"{path} is answered")
 
 

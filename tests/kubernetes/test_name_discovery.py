@@ -51,7 +51,7 @@ def test_a_truncated_answer_is_retried_over_tcp(names):
     names.server.addresses["members.test"] = [
         f"127.200.0.{number}" for number in range(1, 60)] + [first.host, second.host]
     second.start()
-    wait_until(lambda: ("members.test", 1, 65535) in names.server.questions, 70,
+    wait_until(lambda: ("members.test", 1, 65535) in names.server.questions,
                "a question over TCP")
     names.server.addresses["members.test"] = [first.host, second.host]
     names.cluster.wait_all_alive()

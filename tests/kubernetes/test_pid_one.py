@@ -54,8 +54,8 @@ def test_a_signal_during_the_start_is_not_lost(cluster, first_of):
     os.mkfifo(pipe)
     process, log = first_of(OURS.path, "agent", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:7399",
                             f"-config-file={pipe}")
-    writer = wait_until(lambda: open_for_writing(pipe), 20, "the agent reads its configuration")
-    agent = wait_until(lambda: child_of(process), 20, "the agent is process 1 of its namespace")
+    writer = wait_until(lambda: open_for_writing(pipe), "the agent reads its configuration")
+    agent = wait_until(lambda: child_of(process), "the agent is process 1 of its namespace")
     os.kill(int(agent), signal.SIGTERM)
     os.write(writer, b'{"leave_on_terminate": true}')
     os.close(writer)
@@ -77,8 +77,8 @@ def agent(cluster):
     ["render", "/dev/null", "/dev/stdout"]], ids=lambda words: words[0])
 def test_a_command_ends_with_its_pod(agent, first_of, words):
     process, log = first_of(OURS.path, words[0], f"-rpc-addr={agent.rpc_address}", *words[1:])
-    agent.wait_log("agent.ipc: Accepted client: ", 20)
-    os.kill(int(wait_until(lambda: child_of(process), 20, "it is process 1")), signal.SIGTERM)
+    agent.wait_log("agent.ipc: Accepted client: ")
+    os.kill(int(wait_until(lambda: child_of(process), "it is process 1")), signal.SIGTERM)
     assert process.wait(5) == (0 if words[0] == "render" else 128 + signal.SIGTERM), log.read_text()
 
 
@@ -91,12 +91,12 @@ def test_a_command_reaps_the_orphans_of_its_scripts(agent, first_of, tmp_path, c
     words = {"render": [f"-run={script}", "-interval=0s", template, tmp_path / "file"],
              "watch": [f"-exec={script}"]}[command]
     process, log = first_of(OURS.path, command, f"-rpc-addr={agent.rpc_address}", *words)
-    agent.wait_log("agent.ipc: Accepted client: ", 20)
-    first = int(wait_until(lambda: child_of(process), 20, "it is process 1"))
+    agent.wait_log("agent.ipc: Accepted client: ")
+    first = int(wait_until(lambda: child_of(process), "it is process 1"))
     for version in range(3):
         agent.cli("tags", f"-set=version={version}")
-        wait_until(lambda: ended.exists() and len(ended.read_text().split()) > version, 20,
+        wait_until(lambda: ended.exists() and len(ended.read_text().split()) > version,
                    f"a script ran: {log.read_text()}")
     with open(f"/proc/{first}/task/{first}/children", encoding="ascii") as file:
-        wait_until(lambda: file.seek(0) == 0 and len(file.read().split()) == 1, 20,
+        wait_until(lambda: file.seek(0) == 0 and len(file.read().split()) == 1,
                    "only the command itself is left")

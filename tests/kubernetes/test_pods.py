@@ -70,7 +70,7 @@ def test_the_example_s_handler_writes_the_members_that_are_alive(cluster):
     def both():
         text = alive.read_text("utf-8") if alive.exists() else ""
         return "pod" in text and "other" in text, text
-    wait_until(both, 70, "the file names both members")
+    wait_until(both, "the file names both members")
 
 
 def test_a_fully_featured_agent_stays_below_its_memory_request(pods, record_property):  # noqa: F811

@@ -81,12 +81,12 @@ def test_peers_follow_the_application(namespace, tmp_path, record_property):
 
     def expect(what, condition):
         began = time.monotonic()
-        wait_until(lambda: (condition(member := member_seen_by(address, pod)), member), 20, what)
+        wait_until(lambda: (condition(member := member_seen_by(address, pod)), member), what)
         record_property(f"seconds until {what}:", round(time.monotonic() - began, 1))
 
     def has_state(state):
         return lambda member: member.get("tags", {}).get("svc:web") == f"8080:{state}"
-    wait_until(lambda: has_state("failing")(member_seen_by(address, pod)), 20, "an application that is not ready is failing")
+    wait_until(lambda: has_state("failing")(member_seen_by(address, pod)), "an application that is not ready is failing")
     for command, state in (("touch", "passing"), ("rm", "failing"), ("touch", "passing")):
         namespace.must("exec", pod, "--container=web", "--", command, "/tmp/ready")
         expect(f"the peer sees {state}", has_state(state))
@@ -132,7 +132,7 @@ def test_the_library_chart_forms_a_cluster(namespace, tmp_path):
     done = helm(namespace, "install", "my", chart)
     assert done.returncode == 0, done.stderr
     pods = namespace.pods("app=shop")
-    wait_until(lambda: all(set(namespace.members(pod)) == set(pods) for pod in pods), 60, "the pods know each other")
+    wait_until(lambda: all(set(namespace.members(pod)) == set(pods) for pod in pods), "the pods know each other")
 
 
 def test_the_gossip_port_of_a_release_can_change(namespace):
@@ -179,7 +179,7 @@ def wait_own_cluster(namespace, name):
         answers = ask_agent(namespace, pod, *(f"owner/{key}?service=web" for key in KEYS))
         return {(answer["owner"] or {}).get("name") for answer in answers}
     for pod in pods:
-        wait_until(lambda pod=pod: ((seen := owners(pod)) == set(pods), seen), 60, f"the pods of {name} own its keys")
+        wait_until(lambda pod=pod: ((seen := owners(pod)) == set(pods), seen), f"the pods of {name} own its keys")
         assert all(member.startswith(name) for member in namespace.members(pod))
         assert "Encrypted: true" in namespace.must("logs", pod, "--container=serf")
     return pods
@@ -190,7 +190,7 @@ def check_invalidations(namespace, pods, pages):
         def seen(pod=pod):
             found = re.findall(r"invalidated: (\S+)", namespace.must("logs", pod, "--container=webapp"))
             return found == pages, found
-        wait_until(seen, 30, f"{pod} has invalidated exactly {pages}")
+        wait_until(seen, f"{pod} has invalidated exactly {pages}")
 
 
 def test_two_applications_share_a_restricted_namespace_with_a_quota(namespace, tmp_path):
@@ -206,7 +206,7 @@ def test_two_applications_share_a_restricted_namespace_with_a_quota(namespace, t
         states = [status["state"] for pod in namespace.pods("cserf/cluster").values()
                   for status in pod["status"].get("initContainerStatuses", [])]
         return [state.get("waiting", {}).get("reason") for state in states] == ["CreateContainerConfigError"] * 4, states
-    wait_until(waiting, 120, "all pods are admitted, and wait for their keys")
+    wait_until(waiting, "all pods are admitted, and wait for their keys", 120)
     reader = Reader(namespace, "docs/sidecar.md", tmp_path)
     for name in ("shop", "blog"):
         reader.run(reader.commands[0].replace("shop", name))
@@ -232,7 +232,7 @@ def test_two_applications_share_a_restricted_namespace_with_a_quota(namespace, t
 def test_the_base_runs_under_a_quota(namespace):
     namespace.create(QUOTA)
     namespace.must("apply", "-k", "kubernetes/base")
-    wait_until(lambda: len(namespace.pods()) == 3, 30, "all pods are admitted")
+    wait_until(lambda: len(namespace.pods()) == 3, "all pods are admitted")
     namespace.wait_one_cluster()
 
 
@@ -253,7 +253,7 @@ def follow_tutorial(reader, kubernetes):
         if command.startswith("kubectl rollout status") and len(outputs[command]) == 1:
             # A reader takes longer to type the next command than the checks take to pass.
             wait_until(lambda: len(reader.run("kubectl exec deployment/webapp -c serf -- serf members -service=web")
-                                   .splitlines()) == 3, 30, "all replicas are healthy")
+                                   .splitlines()) == 3, "all replicas are healthy")
     return outputs
 
 
@@ -319,13 +319,13 @@ def test_a_rolling_update_loses_no_invalidation_without_a_reset(kubernetes, name
     sender.start()
     try:
         namespace.must("rollout", "restart", "deployment/webapp")
-        wait_until(lambda: len(pods := observe()) == 3 and not pods.keys() & old.keys(), 150, "all pods are replaced")
+        wait_until(lambda: len(pods := observe()) == 3 and not pods.keys() & old.keys(), "all pods are replaced", 150)
         final = sender.count + 10
-        wait_until(lambda: sender.count > final, 30, "more invalidations are sent")
+        wait_until(lambda: sender.count > final, "more invalidations are sent")
         sender.stopping.set()
         sender.join()
         for name in observe():
-            wait_until(lambda name=name: sender.count - 1 in runs_of(name)[-1], 30, f"{name} has the last invalidation")
+            wait_until(lambda name=name: sender.count - 1 in runs_of(name)[-1], f"{name} has the last invalidation")
     finally:
         sender.stopping.set()
         for process in followers.values():

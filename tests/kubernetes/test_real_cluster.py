@@ -113,7 +113,7 @@ def test_a_pod_whose_sandbox_dies_comes_back_at_a_new_address_without_a_leave(ba
     def is_back():
         address = base.pods()[name]["status"].get("podIP")
         return address not in (None, before[name]), address
-    wait_until(is_back, 60, f"{name} has a new address")
+    wait_until(is_back, f"{name} has a new address")
     base.wait_rolled_out()
     base.wait_one_cluster()
     assert not [line for other in others for line in base.events(other, "Leave", name)]

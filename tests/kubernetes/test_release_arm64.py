@@ -46,7 +46,7 @@ def test_an_encrypted_agent_starts_and_leaves(tmp_path, private_network):
                                   "-rpc-addr=127.0.9.1:7373", f"-encrypt={qemu('keygen').stdout.strip()}"],
                                  stdin=subprocess.DEVNULL, stdout=output, stderr=output,
                                  env=environment())
-    wait_until(lambda: (LOGS_FLOW in log.read_text("utf-8"), log.read_text("utf-8")), 70,
+    wait_until(lambda: (LOGS_FLOW in log.read_text("utf-8"), log.read_text("utf-8")),
                "the agent runs")
     members = qemu("members", "-rpc-addr=127.0.9.1:7373")
     assert members.stdout.split()[:3] == ["arm", "127.0.9.1:7946", "alive"], members.stderr

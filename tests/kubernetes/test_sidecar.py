@@ -301,8 +301,8 @@ def test_peers_follow_the_application_and_the_hook_withdraws_it(cluster, applica
                                      SERF_AGENT_RETRY_JOIN=peer.address)
 
     def serves(expected):
-        wait_until(lambda: ("shop-1" in peer.cli("members", "-service=web")) == expected, 20, f"it serves: {expected}")
-    wait_until(lambda: peer.statuses().get("shop-1") == "alive", 20, "the sidecar has joined")
+        wait_until(lambda: ("shop-1" in peer.cli("members", "-service=web")) == expected, f"it serves: {expected}")
+    wait_until(lambda: peer.statuses().get("shop-1") == "alive", "the sidecar has joined")
     for status in (503, 200, 503, 200):
         application.status = status
         serves(status == 200)
@@ -315,7 +315,7 @@ def test_the_documented_timeout_lets_a_slow_application_pass(cluster, applicatio
     application.status, application.delay = 200, 1.5
     annotations = parse(block_of_page("deployment.yaml: a slow check").replace("8080", str(application.server_port)))[0]
     agent, _ = start_sidecar(cluster, tmp_path, annotations)
-    wait_until(lambda: agent.members("-service=web"), 20, "the service passes")
+    wait_until(lambda: agent.members("-service=web"), "the service passes")
 
 
 def test_the_probes_find_the_agent_at_the_address_of_its_settings(cluster, tmp_path):

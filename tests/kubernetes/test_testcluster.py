@@ -107,7 +107,7 @@ def test_the_service_leads_to_any_endpoint_and_hairpin_traffic_comes_from_the_br
             for host in hosts:
                 callers[host] += host.callers()
         return all(callers.values())
-    wait_until(all_endpoints_reached, 20, "each endpoint was drawn")
+    wait_until(all_endpoints_reached, "each endpoint was drawn")
     gateway = network.gateway(network.node_of(hosts[0].address))
     assert set(callers[hosts[0]]) == {gateway}
     assert set(callers[hosts[1]] + callers[hosts[2]]) == {hosts[0].address}
@@ -179,7 +179,7 @@ def wait_named(names, name, kind, expected):
     def named():
         said = ask(names.address, name, kind, stream=True)
         return said and sorted(said[2]) == sorted(expected), said
-    wait_until(named, 20, f"{name} is {expected}")
+    wait_until(named, f"{name} is {expected}")
 
 
 @FAMILY
@@ -200,7 +200,7 @@ def test_the_dns_cache_remembers_negative_answers(make_names):
     names = make_names(remember=3600)
     assert ask(names.address, NAME, TYPE_A, timeout=20)[0] == NO_SUCH_NAME
     names.publish(SERVICE, ["10.2.1.2"])
-    wait_until(lambda: ask("127.0.0.53", NAME, TYPE_A, port=5300)[2], 20, "the authority has it")
+    wait_until(lambda: ask("127.0.0.53", NAME, TYPE_A, port=5300)[2], "the authority has it")
     assert ask(names.address, NAME, TYPE_A, timeout=20) == (NO_SUCH_NAME, False, [])
     fresh = next(iter(service_records(SERVICE, ["10.2.1.2"])))
     assert ask(names.address, f"other.{fresh}", TYPE_A, timeout=20)[0] == NO_SUCH_NAME
@@ -316,5 +316,5 @@ def test_a_partition_is_detected(clusters):
     two = cluster.create(flavor=SEED.with_settings(SERF_AGENT_LABEL="other"))[0]
     for pod in (one, two):
         pod.wait_started()
-        wait_until(pod.alive, 20, f"{pod} answers")
+        wait_until(pod.alive, f"{pod} answers")
     assert sorted(map(sorted, cluster.partitions())) == sorted([[one.name], [two.name]])

@@ -71,7 +71,7 @@ class Machine:
                  "--keep-unit", f"--network-bridge={BRIDGE}", "--resolv-conf=off", "--timezone=off",
                  "--link-journal=no", "--console=read-only"],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=self._enter_cgroups)
-        wait_until(self._has_booted, TIMEOUT_S, f"{self.name} has booted")
+        wait_until(self._has_booted, f"{self.name} has booted")
 
     def _has_booted(self):
         assert self.process.poll() is None, self.log.read_text("utf-8", "replace")

@@ -99,7 +99,7 @@ def registry(private_network, tmp_path):
     with open(log, "wb") as output, subprocess.Popen(["docker-registry", "serve", tmp_path / "registry.yml"], stdout=output,
                                                      stderr=output) as server:
         try:
-            wait_until(lambda: ("listening on" in log.read_text("utf-8"), log.read_text("utf-8")), 30, "the registry listens")
+            wait_until(lambda: ("listening on" in log.read_text("utf-8"), log.read_text("utf-8")), "the registry listens")
             yield address, {**os.environ, "HOME": str(tmp_path), "REGISTRY_AUTH_FILE": f"{tmp_path}/auth.json"}
         finally:
             server.kill()

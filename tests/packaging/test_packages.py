@@ -384,7 +384,7 @@ def other_member(debian, key, log):
             debian.words("serf", "agent", "-node=other", "-bind=127.0.0.2", OTHER, f"-encrypt={key}"),
             stdin=subprocess.DEVNULL, stdout=file, stderr=subprocess.STDOUT) as other:
         try:
-            wait_until(lambda: debian.run("serf", "members", OTHER).returncode == 0, TIMEOUT_S, "the other agent runs")
+            wait_until(lambda: debian.run("serf", "members", OTHER).returncode == 0, "the other agent runs")
             yield
         finally:
             other.terminate()
@@ -409,7 +409,7 @@ def test_upgrade_and_rollback_keep_configuration_state_and_membership(debian, tm
     log = tmp_path / "log"
 
     def wait_logged(kind, times):
-        wait_until(lambda: log.read_text().count(f"EventMember{kind}: this") == times, 60, f"the other sees {kind}")
+        wait_until(lambda: log.read_text().count(f"EventMember{kind}: this") == times, f"the other sees {kind}")
 
     def seen_tags():
         return json.loads(debian.must("serf", "members", OTHER, "-name=this", "-format=json"))["members"][0]["tags"]
@@ -423,10 +423,10 @@ def test_upgrade_and_rollback_keep_configuration_state_and_membership(debian, tm
         assert dict(listed) == dict.fromkeys(keys, "2/2")
         tags[step] = "done"
         debian.must("serf", "tags", f"-set={step}=done")
-        wait_until(lambda: (seen_tags() == tags, seen_tags()), 30, f"the other sees the tags {tags}")
+        wait_until(lambda: (seen_tags() == tags, seen_tags()), f"the other sees the tags {tags}")
         events.append(step)
         debian.must("serf", "event", OTHER, "-coalesce=false", step)
-        wait_until(lambda: step in debian.read("var/lib/serf/events"), 30, f"the handler runs for {step}")
+        wait_until(lambda: step in debian.read("var/lib/serf/events"), f"the handler runs for {step}")
         assert debian.read("var/lib/serf/events").split() == events
 
     with other_member(debian, keys[0], log):

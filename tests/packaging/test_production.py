@@ -62,7 +62,7 @@ class Site:
     def wait_serving(self, *names):
         def serving():
             return self.servers() == list(names) and status_of_page() == 200, (self.servers(), self.lb.journal())
-        wait_until(serving, 60, f"HAProxy has the servers {names}")
+        wait_until(serving, f"HAProxy has the servers {names}")
 
     def wait_healthy(self):
         def healthy():
@@ -70,7 +70,7 @@ class Site:
             return done.returncode == 0, done.stdout
         self.lb.must("sudo serf wait -alive=3 && sudo serf wait -service=web -alive=2")
         self.wait_serving("web-1", "web-2")
-        wait_until(healthy, 60, "the cluster is healthy")
+        wait_until(healthy, "the cluster is healthy")
 
 
 def status_of_page():
@@ -147,7 +147,7 @@ def test_the_rolling_restart_has_run_the_handler_on_each_machine(site):
 def test_restarting_each_agent_fails_no_request_and_fires_no_alert(site):
     def query(expression):
         return site.lb.run(f"promtool query instant http://localhost:9090 '{expression}'").stdout.strip()
-    wait_until(lambda: "=> 3 @" in query("sum(up)"), 60, "Prometheus scrapes the agents")
+    wait_until(lambda: "=> 3 @" in query("sum(up)"), "Prometheus scrapes the agents")
     with no_request_fails():
         for machine in site.machines:
             machine.must("sudo systemctl restart serf")

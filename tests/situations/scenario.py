@@ -150,7 +150,7 @@ class Site:
             machine.becomes(UP)
         for name in names if wait else ():
             agent = self.machines[name].agent
-            wait_until(lambda: LOGS_FLOW in agent.log() or not agent.running, 20, f"{agent} has started")
+            wait_until(lambda: LOGS_FLOW in agent.log() or not agent.running, f"{agent} has started")
 
     def _watch_findings(self, machine):
         source = over_rpc(lambda: self.network.client(machine.host)) if machine.agent.program == OURS else None
@@ -165,7 +165,7 @@ class Site:
         """Adds machines one at a time, waiting until all agents list each. They run the program `before`."""
         for _ in range(count):
             self.start(f"m{len(self.machines) + 1}", program=self.before)
-            wait_until(lambda: is_right(self), 70, "all agents list each other")
+            wait_until(lambda: is_right(self), "all agents list each other")
 
     def stop(self, *names, by=signal.SIGTERM):
         """Stops these agents at the same time. SIGINT causes a graceful leave."""

@@ -85,7 +85,7 @@ def test_a_real_finding_without_a_known_cause_fails_the_check(cluster):
         checker.assert_settled()
         lax = cluster.agent(OURS, "lax", "-encrypt=AAECAwQFBgcICQoLDA0ODw==", "-encrypt-verify-incoming=false")
         checker.watch(lax, over_rpc(lambda: RpcClient(lax)))
-        wait_until(lambda: checker.latest("lax"), 10, "the checker has polled the agent")
+        wait_until(lambda: checker.latest("lax"), "the checker has polled the agent")
         lax.terminate()
         with pytest.raises(AssertionError, match="false alarms:\n.* lax reports plaintext-accepted"):
             checker.assert_settled()

@@ -128,7 +128,7 @@ class Soak:
 
     def start(self, agent: Agent) -> None:
         self.spawn(agent)
-        wait_until(partial(self.answers, agent), TIMEOUT_S, f"{agent} answers")
+        wait_until(partial(self.answers, agent), f"{agent} answers")
 
     def begin(self) -> None:
         rng = Random(self.seed)
@@ -137,7 +137,7 @@ class Soak:
             self.configure(agent, rng)
             self.spawn(agent)
         for agent in self.agents:
-            wait_until(partial(self.answers, agent), TIMEOUT_S, f"{agent} answers")
+            wait_until(partial(self.answers, agent), f"{agent} answers")
         self.agree()
         self.flood = self.findings.begin(FLOODED)
 
@@ -218,7 +218,7 @@ class Soak:
         self.agree()
         with RpcClient(agent, TIMEOUT_S) as client:
             for command, which in (("install-key", key), ("use-key", key), ("remove-key", old)):
-                wait_until(partial(self.run_on_all, client, command, which), TIMEOUT_S,
+                wait_until(partial(self.run_on_all, client, command, which),
                            f"{command} succeeds at every member")
         self.key = key
         return f"{agent.name}: new key"
@@ -269,7 +269,7 @@ class Soak:
             if not agent.running:
                 self.start(agent)
         for agent in observers:
-            wait_until(partial(self.serves, agent, service, len(ways)), TIMEOUT_S, f"{agent} sees {service} recover")
+            wait_until(partial(self.serves, agent, service, len(ways)), f"{agent} sees {service} recover")
         self.findings.end(broken)
         return f"{service} is down by {', '.join(ways.values())}, and is back"
 
@@ -311,7 +311,7 @@ class Soak:
         self.findings.assert_settled()
         self.findings.close()
         for agent in self.agents:
-            wait_until(partial(self.has_closed_clients, agent), TIMEOUT_S,
+            wait_until(partial(self.has_closed_clients, agent),
                        f"{agent} has closed what its clients left")
         for agent in self.agents:
             agent.interrupt()

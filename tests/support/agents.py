@@ -21,9 +21,8 @@ GOSSIP_PORT = 7946
 RPC_PORT = 7373
 PR_SET_PDEATHSIG = 1
 POLL_INTERVAL = 0.1
-# The minimum timeout of any wait. It costs nothing when a test passes, and test machines sometimes stall for seconds.
+# The default timeout of a wait. It costs nothing when a test passes, and test machines sometimes stall for seconds.
 TIMEOUT_S = 75
-START_SECONDS = 15
 LOGS_FLOW = "Log data will now stream in as it occurs"
 SANITIZER = re.compile(r"AddressSanitizer|LeakSanitizer|runtime error:|Assertion .* failed|"
                        r"^panic:|fatal error:", re.M)
@@ -84,11 +83,9 @@ def run(program, *arguments, timeout=TIMEOUT_S, env=None, launcher=()):
                           env=env or environment(), preexec_fn=guard, check=False)
 
 
-def wait_until(predicate, seconds, what):
+def wait_until(predicate, what, seconds=TIMEOUT_S):
     """Polls until `predicate` returns something true, and returns it. The predicate may return (False, seen), so that a
-    failure can show what was last seen. `seconds` is the worst case by design; the timeout is never shorter than
-    TIMEOUT_S."""
-    seconds = max(seconds, TIMEOUT_S)
+    failure can show what was last seen."""
     deadline = time.monotonic() + seconds
     while True:
         answer = predicate()
@@ -201,15 +198,14 @@ class Agent:
                 raise AssertionError(f"{self} ended with status {self.process.returncode} instead "
                                      f"of starting:\n{self.log()}")
             return LOGS_FLOW in self.log()
-        wait_until(started, START_SECONDS, f"{self} is running")
+        wait_until(started, f"{self} is running")
         return self
 
     @property
     def running(self):
         return self.process is not None and self.process.poll() is None
 
-    def wait_exit(self, seconds=10):
-        seconds = max(seconds, TIMEOUT_S)
+    def wait_exit(self, seconds=TIMEOUT_S):
         try:
             self.exit_status = self.process.wait(seconds)
         except subprocess.TimeoutExpired:
@@ -221,22 +217,22 @@ class Agent:
         self.process.kill()
         return self.wait_exit()
 
-    def interrupt(self, seconds=10):
+    def interrupt(self):
         """SIGINT: a graceful leave. Returns the exit status."""
         self.left = True
         self.process.send_signal(signal.SIGINT)
-        return self.wait_exit(seconds)
+        return self.wait_exit()
 
-    def terminate(self, seconds=10):
+    def terminate(self):
         self.left = bool(self.config and self.config.get("leave_on_terminate"))
         self.process.terminate()
-        return self.wait_exit(seconds)
+        return self.wait_exit()
 
-    def leave(self, seconds=15, program=None):
+    def leave(self, program=None):
         """The graceful leave by command. Returns the agent's exit status."""
         self.left = True
         self.cli("leave", program=program)
-        return self.wait_exit(seconds)
+        return self.wait_exit()
 
     def dispose(self):
         """Stops the agent at the end of a test, and checks its log for sanitizer reports and other forbidden lines."""
@@ -283,9 +279,9 @@ class Agent:
         """A place in the log, for `since`."""
         return len(self.log())
 
-    def wait_log(self, pattern, seconds=AGREE_SECONDS, since=0):
-        return wait_until(lambda: self.log_lines(pattern, since), seconds,
-                          f"{self} logs /{pattern}/")
+    def wait_log(self, pattern, seconds=TIMEOUT_S, since=0):
+        return wait_until(lambda: self.log_lines(pattern, since),
+                          f"{self} logs /{pattern}/", seconds)
 
     def run(self, command, *arguments, program=None, timeout=TIMEOUT_S):
         """A client command against this agent, by its own command line or by `program`'s."""
@@ -306,7 +302,7 @@ class Agent:
 
     def keep_joining(self, peer):
         """Repeats the join until it succeeds: on a busy machine one may exceed its time limit."""
-        wait_until(lambda: self.run("join", peer.address).returncode == 0, 10,
+        wait_until(lambda: self.run("join", peer.address).returncode == 0,
                    f"{self} joins {peer}")
 
     def members(self, *arguments, program=None):
@@ -361,7 +357,7 @@ class Cluster:
     def running(self):
         return [agent for agent in self.agents if agent.running]
 
-    def wait_members(self, expected, seconds=AGREE_SECONDS, agents=None):
+    def wait_members(self, expected, seconds=TIMEOUT_S, agents=None):
         """Waits until every running agent lists exactly these members with these states."""
         watchers = self.running() if agents is None else agents
 
@@ -371,9 +367,9 @@ class Cluster:
                 if seen != expected:
                     return False, f"{agent} has {seen}"
             return True
-        wait_until(agreed, seconds, f"all agents list {expected}")
+        wait_until(agreed, f"all agents list {expected}", seconds)
 
-    def wait_status(self, name, status, seconds=AGREE_SECONDS, agents=None):
+    def wait_status(self, name, status, seconds=TIMEOUT_S, agents=None):
         watchers = self.running() if agents is None else agents
 
         def agreed():
@@ -382,7 +378,7 @@ class Cluster:
                 if seen != status:
                     return False, f"{agent} has {name} {seen}"
             return True
-        wait_until(agreed, seconds, f"all agents list {name} as {status}")
+        wait_until(agreed, f"all agents list {name} as {status}", seconds)
 
     def wait_caught_up(self):
         """Waits for the anti-entropy push/pulls that follow new members, because a push/pull delivers state differently
@@ -397,15 +393,14 @@ class Cluster:
             if (now := made()) != seen:
                 seen, since = now, time.monotonic()
             return time.monotonic() - since > 3
-        wait_until(quiet, TIMEOUT_S, "no more push/pulls are made because members came")
+        wait_until(quiet, "no more push/pulls are made because members came")
 
     def wait_left(self, agent):
         """Waits until all members know that the agent has left. cserf sends its leave to each member. Serf only gossips
         it, which may miss another Serf agent until the next push/pull."""
-        self.wait_status(agent.name, "left",
-                         AGREE_SECONDS if agent.program.is_hashicorp_serf else 10)
+        self.wait_status(agent.name, "left")
 
-    def wait_all_alive(self, seconds=AGREE_SECONDS):
+    def wait_all_alive(self, seconds=TIMEOUT_S):
         """All running agents, and no other, are alive in every table."""
         self.wait_members({agent.name: "alive" for agent in self.running()}, seconds)
 

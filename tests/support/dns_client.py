@@ -94,5 +94,5 @@ def announce(agent, count, tags, incarnation=1):
     protocol.exchange(agent, protocol.push_pull(
         [protocol.node_state(f"web-{number:04}", host, incarnation, meta=b"\xff" + protocol.pack(tags))
          for number, host in enumerate(hosts)]))
-    wait_until(lambda: agent.members().get(f"web-{count - 1:04}", {}).get("tags") == tags, 10, "the members are known")
+    wait_until(lambda: agent.members().get(f"web-{count - 1:04}", {}).get("tags") == tags, "the members are known")
     return hosts

@@ -171,7 +171,7 @@ class FindingsChecker:
                     if not may_remain(truth, watched.instance, finding, watched.answered):
                         return False, self._describe(watched.instance, finding, watched.answered)
             return True
-        wait_until(is_settled, SETTLE_SECONDS, "no finding remains after its cause")
+        wait_until(is_settled, "no finding remains after its cause", SETTLE_SECONDS)
 
     def timeline(self, lines=60):
         """Returns the end of the truth as text, for a failure's output."""

@@ -20,10 +20,10 @@ class Watch:
         return self.out.read_text().splitlines()
 
     def wait(self, *last):
-        wait_until(lambda: (self.lines()[-len(last):] == list(last), self.lines()), 30, f"it prints {last}")
+        wait_until(lambda: (self.lines()[-len(last):] == list(last), self.lines()), f"it prints {last}")
 
     def wait_error(self, words):
-        wait_until(lambda: (words in self.err.read_text(), self.err.read_text()), 30, f"it says {words}")
+        wait_until(lambda: (words in self.err.read_text(), self.err.read_text()), f"it says {words}")
 
     def worker(self):
         return int(Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text())
@@ -80,9 +80,9 @@ class Job:
         path = self.directory / "overlaps"
         return path.read_text().split() if path.exists() else []
 
-    def wait_runner(self, agents, seconds=60):
+    def wait_runner(self, agents, seconds=TIMEOUT_S):
         """Waits until the job runs on exactly one member, which is among `agents`, and returns that agent."""
         def runner():
             names = self.runners()
             return next((agent for agent in agents if [agent.name] == names), None), names
-        return wait_until(runner, seconds, f"{self.key} runs on one of {agents}")
+        return wait_until(runner, f"{self.key} runs on one of {agents}", seconds)

@@ -40,7 +40,7 @@ class ExampleMember:
         return self.path.read_text("utf-8").splitlines()
 
     def wait_line(self, line):
-        wait_until(lambda: (line in self.lines(), self.lines()), AGREE_SECONDS,
+        wait_until(lambda: (line in self.lines(), self.lines()),
                    f"{self.name} prints {line!r}")
 
     def wait_exit(self):

@@ -68,7 +68,7 @@ class OutageChecker:
         browser = Browser(self.directory / "chromium")
         try:
             browser.open(f"http://{agent.host}:{HTTP_PORT}/")
-            page = wait_until(lambda: browser.evaluate(PAGE), 30, "the web UI has loaded")
+            page = wait_until(lambda: browser.evaluate(PAGE), "the web UI has loaded")
         finally:
             browser.close()
         assert set(page["red"]) == down and (page["level"] == "bad" or not down), f"{down} are down, but the web UI has {page}"

@@ -53,7 +53,7 @@ class PrometheusServer:
                 return (seen := self.query(expression, label)) == expected, seen
             except OSError as error:  # still starting
                 return False, error
-        wait_until(matches, 120, f"{expression} is {expected}")
+        wait_until(matches, f"{expression} is {expected}", 120)
 
     def wait_firing(self, alert, label="job", value="cluster"):
         """Waits until the alert fires for this value of the label, and for no other."""

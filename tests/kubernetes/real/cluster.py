@@ -96,7 +96,7 @@ class KubernetesCluster:
             done = self.run("kubectl", "get", "nodes", "--output=jsonpath={range .items[*]}"
                             "{.status.conditions[?(@.type=='Ready')].status}{.spec.taints}{'\\n'}{end}")
             return done.stdout.split() == ["True"] * len(self.nodes), done.stdout + done.stderr
-        wait_until(ready, 150, "all nodes are ready, without a taint")
+        wait_until(ready, "all nodes are ready, without a taint", 150)
 
     def run(self, program, *words, **more):
         """A command of the cluster's administrator."""
@@ -154,4 +154,4 @@ class KubernetesCluster:
             host.kill()
             host.wait()
         for group in self._groups:
-            wait_until(lambda group=group: control_groups.remove(group), 20, f"{group} is empty")
+            wait_until(lambda group=group: control_groups.remove(group), f"{group} is empty")

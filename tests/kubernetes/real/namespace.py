@@ -58,7 +58,7 @@ class Namespace:
                 if sorted(seen) != sorted(map(str, wanted.values())):
                     return False, f"{name} lists {seen}, and there are {wanted}"
             return wanted
-        return wait_until(agree, 60, f"the pods of {self.name} are one cluster")
+        return wait_until(agree, f"the pods of {self.name} are one cluster")
 
     def keys(self, secret, name):
         return json.loads(base64.b64decode(self.get("secret", secret)["data"][name]))

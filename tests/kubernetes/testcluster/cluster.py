@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from agents import AGREE_SECONDS, OURS, Cluster, wait_until
+from agents import OURS, Cluster, wait_until
 from findings_checker import FindingsChecker
 from findings_truth import CUT, NO_SEEDS
 from localcluster.namespaces import NamespacesImpossible
@@ -254,7 +254,7 @@ class KubeTestCluster(Cluster):
         """What a rollout waits for: the probe, where the flavor has one."""
         pod.wait_started()
         if pod.flavor.has_probes:
-            wait_until(pod.ready, AGREE_SECONDS, f"{pod} is ready")
+            wait_until(pod.ready, f"{pod} is ready")
 
     def roll(self, pods=None, min_ready_seconds=0):
         """Replaces all pods, or the given ones, and returns the new pods. A Deployment (maxSurge 1, maxUnavailable 0)
@@ -280,7 +280,7 @@ class KubeTestCluster(Cluster):
                 if pod.process and not pod.running]
         assert not dead, dead
 
-    def wait_one_cluster(self, pods=None, seconds=AGREE_SECONDS, without_failed=False):
+    def wait_one_cluster(self, pods=None, seconds=TIMEOUT_S, without_failed=False):
         """Waits until every pod lists exactly these pods as alive, at their addresses. Returns the seconds since pods
         were last started. With `without_failed`, no member may be listed as failed. If these are all pods, it also
         asserts that no finding has been wrong, and that none remains."""
@@ -306,7 +306,7 @@ class KubeTestCluster(Cluster):
             if not waiting:  # and all of them still do
                 waiting[:] = [pod for pod in pods if agrees(pod)]
             return not waiting, [complaint for _, complaint in complaints if complaint][:3]
-        wait_until(agreed, seconds, f"{len(pods)} pods are one cluster (seed {self.seed})")
+        wait_until(agreed, f"{len(pods)} pods are one cluster (seed {self.seed})", seconds)
         took = time.monotonic() - self.began
         if is_whole:
             self.findings.assert_settled()

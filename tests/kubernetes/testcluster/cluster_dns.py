@@ -74,7 +74,7 @@ class _Server:
         def answers():
             assert process.poll() is None, (self.directory / "name-service.log").read_text("utf-8")
             return ask(address, f"nobody.{DOMAIN}", TYPE_A, port=port) is not None
-        wait_until(answers, 20, f"DNS answers at {address}")
+        wait_until(answers, f"DNS answers at {address}")
 
     def close(self):
         for process in self._processes:

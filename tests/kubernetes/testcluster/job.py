@@ -34,7 +34,7 @@ class RotationJob:
         def has_printed():
             assert words in self.said() or self._process.poll() is None, self.said()
             return words in self.said()
-        wait_until(has_printed, 70, f"the job says {words!r}")
+        wait_until(has_printed, f"the job says {words!r}")
 
     def finish(self):
         """The command ends, and then the member. Returns the command's exit status."""

@@ -162,7 +162,7 @@ class ClusterNetwork(NamespaceNetwork):
             with socket.socket(socket.AF_INET6 if ":" in pod.address else socket.AF_INET) as probe:
                 probe.settimeout(0.1)
                 return probe.connect_ex((pod.address, DISCARD_PORT)) == errno.ECONNREFUSED
-        wait_until(answers, 20, f"the wire to {pod.address} carries packets")
+        wait_until(answers, f"the wire to {pod.address} carries packets")
 
     def remove(self, pod):
         """Removes a pod and flushes its neighbor entries, as a network plugin does, because its address may be reused

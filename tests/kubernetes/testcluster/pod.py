@@ -97,7 +97,7 @@ class Pod(Agent):
         def started():
             assert self.running, f"{self} ended with {self.process.returncode}:\n{self.log()}"
             return LOGS_FLOW in self.log()
-        wait_until(started, 20, f"{self} is running")
+        wait_until(started, f"{self} is running")
 
     def terminate(self):
         self.left = True
