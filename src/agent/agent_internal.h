@@ -51,7 +51,7 @@ struct agent {
     struct event_handlers *handlers;
     struct rpc_server *rpc;
     struct api_server *api;
-    struct http_api *http;
+    struct http_endpoints *http;
     struct dns_server *dns;
     struct diagnosis diagnosis;
     struct agent_metrics metrics;

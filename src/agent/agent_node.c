@@ -2,7 +2,7 @@
 #include "agent_internal.h"
 
 #include "api_server.h"
-#include "http_api.h"
+#include "http_endpoints.h"
 #include "kube_discovery.h"
 #include "node_settings.h"
 #include "plural.h"
@@ -117,7 +117,7 @@ static void on_event(void *context, const struct effect *event)
         return;
     }
     diagnosis_record_event(&agent->diagnosis, event);
-    http_api_send_event(agent->http, event);
+    http_endpoints_send_event(agent->http, event);
     rpc_server_send(agent->rpc, event);
     event_handlers_enqueue(agent->handlers, event);
 }

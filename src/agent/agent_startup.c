@@ -7,7 +7,7 @@
 #include "api_server.h"
 #include "config_address.h"
 #include "dns_server.h"
-#include "http_api.h"
+#include "http_endpoints.h"
 #include "mdns.h"
 #include "mdns_service.h"
 #include "metric_sinks.h"
@@ -350,7 +350,7 @@ static const char *unready_reason(void *context)
 
 static bool open_http(struct agent *agent, const struct endpoint *address, struct buffer *error)
 {
-    const struct http_api_config config = {
+    const struct http_endpoints_config config = {
         .loop = agent->loop,
         .log = agent->log,
         .address = *address,
@@ -367,7 +367,7 @@ static bool open_http(struct agent *agent, const struct endpoint *address, struc
         .stats = agent_stats,
         .metric_sources = agent_metric_sources,
     };
-    agent->http = http_api_new(&config, error);
+    agent->http = http_endpoints_new(&config, error);
     return agent->http != NULL;
 }
 

@@ -3,7 +3,7 @@
  * Connections are not reused: requests are about half a minute apart, and an idle connection would
  * have to be monitored and replaced when the token changes.
  *
- * A request waits for any Retry-After delay, reads the files, and then becomes an HTTP exchange.
+ * A request waits for any Retry-After delay, reads the files, and then becomes an HTTP call.
  * finish() must be the last thing that a step does, because the callback may free the whole client. */
 #include "kube_api.h"
 
@@ -12,7 +12,7 @@
 #include <time.h>
 
 #include "files.h"
-#include "http_exchange.h"
+#include "http_call.h"
 #include "list.h"
 #include "resolver.h"
 #include "time_units.h"
@@ -35,7 +35,7 @@ struct request {
     struct buffer body;
 
     struct kube_server server;
-    struct http_exchange *exchange;
+    struct http_call *call;
 };
 
 struct kube_api {
@@ -53,7 +53,7 @@ static void request_free(struct request *request)
     LIST_REMOVE(request);
     request->api->request_count--;
     loop_timer_fini(&request->timer);
-    http_exchange_cancel(request->exchange);
+    http_call_cancel(request->call);
     buffer_wipe(&request->text);
     buffer_wipe(&request->body);
     free(request->path);
@@ -92,7 +92,7 @@ static void finish(struct request *request, unsigned status, struct span body, c
 static void on_done(void *context, const struct http_response *response, const char *reason)
 {
     struct request *request = context;
-    request->exchange = NULL;
+    request->call = NULL;
     note_retry_after(request->api, response);
     if (!reason) {
         finish(request, response->status, buffer_span(&response->body), NULL);
@@ -161,9 +161,9 @@ static void serialize_request(struct request *request, struct span token)
     buffer_append_span(text, buffer_span(&request->body));
 }
 
-/* Reads the current token and certificates, and starts the exchange. Returns false with the reason
+/* Reads the current token and certificates, and starts the call. Returns false with the reason
  * in `error`. */
-static bool start_exchange(struct request *request, struct buffer *error)
+static bool start_call(struct request *request, struct buffer *error)
 {
     const struct kube_config *config = &request->api->config;
     SECRET_BUFFER(token, KUBE_TOKEN_SIZE_MAX);
@@ -178,18 +178,18 @@ static bool start_exchange(struct request *request, struct buffer *error)
     serialize_request(request, buffer_span(&token));
     if (request->text.failed)
         return buffer_refuse(error, "out of memory");
-    const struct http_exchange_config exchange = {
+    const struct http_call_config call = {
         .host = request->server.host,
         .port = request->server.port,
         .timeout = config->timeout,
         .tls = tls_client_new(buffer_span(&certificates), request->server.host, &wrong),
         .request = buffer_span(&request->text),
         .body_max = config->answer_size_max};
-    if (!exchange.tls)
+    if (!call.tls)
         return buffer_refuse(error, "%s/ca.crt: %s", directory_of(config), buffer_text(&wrong));
-    request->exchange = http_exchange_start(request->api->loop, &exchange, on_done, request);
+    request->call = http_call_start(request->api->loop, &call, on_done, request);
     buffer_wipe(&request->text);
-    return request->exchange || buffer_refuse(error, "out of memory");
+    return request->call || buffer_refuse(error, "out of memory");
 }
 
 static void on_timer(void *context)
@@ -201,7 +201,7 @@ static void on_timer(void *context)
     }
     BUFFER(error, 4096);
     if (!kube_server_find(&request->server, request->api->config.server, &error) ||
-        !start_exchange(request, &error))
+        !start_call(request, &error))
         finish(request, 0, SPAN_EMPTY, error.size > 0 ? buffer_text(&error) : "out of memory");
 }
 

@@ -37,7 +37,7 @@ PLAIN_AGENTS = ("test_clock.py", "test_persistent_files.py", "test_key_rotation.
 # These files mostly wait for protocol timers, and other tests cover the same code under sanitizers.
 SLOW = ("test_testcluster.py", "test_cluster_isolation.py", "test_cluster_reaping.py", "test_cluster_node_failures.py",
         "test_cluster_restarts.py", "test_cluster_rolling_update.py", "test_cluster_cold_start.py", "test_cluster_walkthrough.py",
-        "test_crash.py", "test_separate_clusters.py", "test_long_partition.py", "test_network.py", "test_new_address.py",
+        "test_killed_agents.py", "test_separate_clusters.py", "test_long_partition.py", "test_network.py", "test_new_address.py",
         "test_partition.py", "test_storm.py")
 
 
@@ -61,7 +61,7 @@ def group(path: str) -> str:
         return "features"
     with open(os.path.join(ROOT, path), encoding="utf-8") as file:
         needs_kubernetes_tools = "require_tools" in file.read()
-    return "packaging" if needs_kubernetes_tools or path.startswith(("tests/packaging/", "tests/system/")) else "features"
+    return "packaging" if needs_kubernetes_tools or path.startswith(("tests/packaging/", "tests/tools/")) else "features"
 
 
 def jobs(paths: Sequence[str], sanitized: bool = False, tree: str = ROOT) -> Iterator[Job]:

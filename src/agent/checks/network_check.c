@@ -2,7 +2,7 @@
  * headers and then hangs is not healthy, and closing early would fill its log with resets. */
 #include "network_check.h"
 
-#include "http_exchange.h"
+#include "http_call.h"
 
 #include <stdlib.h>
 
@@ -14,14 +14,14 @@ enum {
 struct network_check {
     check_done *done;
     void *context;
-    struct http_exchange *exchange;
+    struct http_call *call;
 };
 
 void network_check_cancel(struct network_check *run)
 {
     if (!run)
         return;
-    http_exchange_cancel(run->exchange);
+    http_call_cancel(run->call);
     free(run);
 }
 
@@ -45,7 +45,7 @@ static void on_done(void *context, const struct http_response *response, const c
 struct network_check *network_check_start(struct loop *loop, const struct check_spec *spec,
                                           check_done *done, void *context, struct buffer *error)
 {
-    struct http_exchange_config config = {.host = spec->host,
+    struct http_call_config config = {.host = spec->host,
                                           .port = spec->port,
                                           .timeout = spec->timeout,
                                           .request = buffer_span(&spec->request),
@@ -59,8 +59,8 @@ struct network_check *network_check_start(struct loop *loop, const struct check_
     if (spec->kind == CHECK_HTTPS)
         config.tls = tls_client_new_trusting(spec->trust, spec->server_name, error);
     if (spec->kind != CHECK_HTTPS || config.tls) {
-        run->exchange = http_exchange_start(loop, &config, on_done, run);
-        if (run->exchange)
+        run->call = http_call_start(loop, &config, on_done, run);
+        if (run->call)
             return run;
         buffer_append_text(error, "out of memory");
     }

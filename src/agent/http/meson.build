@@ -1,7 +1,7 @@
 http_sources = files(
   'event_feed.c',
   'host_check.c',
-  'http_api.c',
+  'http_endpoints.c',
   'member_lists.c',
 )
 http_includes = include_directories('.')

@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from agents import OURS, Cluster, wait_until
+from agents import OURS, TIMEOUT_S, Cluster, wait_until
 from findings_checker import FindingsChecker
 from findings_truth import CUT, NO_SEEDS
 from localcluster.namespaces import NamespacesImpossible

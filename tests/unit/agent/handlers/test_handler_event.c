@@ -183,7 +183,6 @@ TEST(an_unknown_age_is_empty_even_if_the_agent_has_inherited_one)
     const struct effect undated = {.kind = EFFECT_USER_EVENT,
                                    .user = {.name = span_text("e"), .age = EVENT_AGE_UNKNOWN}};
     struct handler_event *event = handler_event_new(&undated);
-    BUFFER(error, 1024);
     setenv("SERF_USER_AGE", "3", 1);
     char **environment = handler_environment(event, "n1", &(struct text_map){0}, &error);
     unsetenv("SERF_USER_AGE");

@@ -10,8 +10,8 @@
  *     /v1/events        a stream of events (event_feed.h)
  *     /v1/findings      current problems (diagnosis.h)
  *     /v1/history       recent events (diagnosis.h) */
-#ifndef HTTP_HTTP_API_H
-#define HTTP_HTTP_API_H
+#ifndef HTTP_HTTP_ENDPOINTS_H
+#define HTTP_HTTP_ENDPOINTS_H
 
 #include "diagnosis.h"
 #include "flags.h"
@@ -23,7 +23,7 @@
 enum { HTTP_DEFAULT_PORT = 7374 };
 
 /* All pointers are borrowed for the life of the server. */
-struct http_api_config {
+struct http_endpoints_config {
     struct loop *loop;
     struct agent_log *log;
     struct endpoint address;
@@ -46,14 +46,14 @@ struct http_api_config {
     void (*metric_sources)(void *context, struct metric_sources *sources);
 };
 
-struct http_api;
+struct http_endpoints;
 
 /* Starts listening. Returns NULL with the reason in `error`. */
-struct http_api *http_api_new(const struct http_api_config *config, struct buffer *error);
+struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *config, struct buffer *error);
 /* Closes all connections. Accepts NULL. */
-void http_api_free(struct http_api *api);
+void http_endpoints_free(struct http_endpoints *endpoints);
 
 /* Sends a member event, user event or query to the clients of /v1/events. Accepts a NULL `api`. */
-void http_api_send_event(struct http_api *api, const struct effect *event);
+void http_endpoints_send_event(struct http_endpoints *endpoints, const struct effect *event);
 
 #endif

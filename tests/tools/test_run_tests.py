@@ -36,13 +36,13 @@ def tree(tmp_path, monkeypatch):
     (tmp_path / "meson.build").write_text(
         "project('nothing')\ncustom_target(output: 'product', command: ['echo'], capture: true)\n")
     (tmp_path / "meson_options.txt").touch()
-    (tmp_path / "tests/system").mkdir(parents=True)
+    (tmp_path / "tests/tools").mkdir(parents=True)
     (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers = slow: later\n")
     return tmp_path
 
 
 def write(tree, name, text):
-    (tree / "tests/system" / name).write_text(text)
+    (tree / "tests/tools" / name).write_text(text)
 
 
 def run(tree, *stages):
@@ -54,7 +54,7 @@ def test_failures_are_reported_at_once_and_can_be_rerun_alone(tree):
     write(tree, "test_one.py", "def test_good():\n    pass\n\ndef test_bad():\n    assert 1 == 2\n")
     done = run(tree, "suites")
     assert done.returncode == 1
-    assert "FAILED tests/system/test_one.py: test_bad  " in done.stdout
+    assert "FAILED tests/tools/test_one.py: test_bad  " in done.stdout
     assert done.stdout.endswith("\n1 passed, 1 failed, 0 skipped\n")
     assert "to rerun only the failures: tools/run-tests failed\n" in done.stdout
     write(tree, "test_one.py", "def test_good():\n    pass\n\ndef test_bad():\n    pass\n")
@@ -86,7 +86,7 @@ def test_a_failure_during_a_stall_is_retried(tree):
     write(tree, "test_late.py", STALLS_ONCE)
     done = run(tree, "suites")
     assert done.stdout.endswith("\n1 passed, 0 failed, 0 skipped\n"), done.stdout
-    assert re.search(r"\nran again: tests/system/test_late\.py: test_when_the_process_got_no_cpu failed while the machine "
+    assert re.search(r"\nran again: tests/tools/test_late\.py: test_when_the_process_got_no_cpu failed while the machine "
                      r"stalled for [1-9]\.\d s\n", done.stdout), done.stdout
 
 
@@ -123,9 +123,9 @@ int main(void) { pthread_t t; pthread_create(&t, 0, add, 0); add(0); return pthr
 
 def test_shards_run_each_test_exactly_once(tree):
     write(tree, "test_long.py", "import pytest\n\n@pytest.mark.parametrize('n', range(7))\ndef test_n(n):\n    pass\n")
-    (tree / "tests/durations.json").write_text('{"tests/system/test_long.py": 225}')
+    (tree / "tests/durations.json").write_text('{"tests/tools/test_long.py": 225}')
     done = run(tree, "suites")
-    assert "tests/system/test_long.py 3/3: 2 passed" in done.stdout
+    assert "tests/tools/test_long.py 3/3: 2 passed" in done.stdout
     assert done.stdout.endswith("\n7 passed, 0 failed, 0 skipped\n")
 
 
@@ -149,7 +149,7 @@ def test_a_failed_build_skips_the_jobs_that_depend_on_it(tree):
     (tree / "meson.build").write_text("project('nothing', 'c')\nerror('no')\n")
     done = run(tree, "suites")
     assert done.returncode == 1
-    assert "skipped: tests/system/test_one.py: build failed\n" in done.stdout
+    assert "skipped: tests/tools/test_one.py: build failed\n" in done.stdout
 
 
 def test_only_the_builds_stage_may_succeed_without_a_test(tree):
@@ -175,7 +175,7 @@ def test_skipped_tests_are_reported_in_one_line_per_reason(tree):
     done = run(tree, "suites")
     assert done.returncode == 0
     assert re.findall(r"(?m)^skipped: (.*)", done.stdout) == [
-        "6 tests in test_chart, test_values: helm is missing", "tests/system/test_root.py: test_a: it needs root"]
+        "6 tests in test_chart, test_values: helm is missing", "tests/tools/test_root.py: test_a: it needs root"]
 
 
 def add_tool(tree, name, script=""):
@@ -193,7 +193,7 @@ def test_the_packaging_stage_always_builds_and_tests_the_release_but_no_other_ar
         done = run(tree, "packaging")
         assert done.returncode == link_status, done.stdout + done.stderr
         assert re.findall(r"(?m)^failed: (.*)", done.stdout) == ["release"] * link_status
-        assert ("tests/system/test_release.py: 1 passed" in done.stdout) == (link_status == 0)
+        assert ("tests/tools/test_release.py: 1 passed" in done.stdout) == (link_status == 0)
 
 
 @pytest.fixture

@@ -1,6 +1,6 @@
 /* The routes of the HTTP server. Each handler responds before it returns; the long responses are
  * then produced piece by piece as the client reads them. */
-#include "http_api.h"
+#include "http_endpoints.h"
 
 #include "duration.h"
 #include "event_feed.h"
@@ -25,8 +25,8 @@ enum {
 #define JSON_TYPE "application/json"
 #define TEXT_TYPE "text/plain; charset=utf-8"
 
-struct http_api {
-    struct http_api_config config;
+struct http_endpoints {
+    struct http_endpoints_config config;
     struct http_server *server;
     struct http_streams *event_streams;
     struct text_list local_names; /* see host_check.h */
@@ -52,7 +52,7 @@ static void respond_buffer(struct http_exchange *exchange, const char *type,
 
 /* --- health and metrics --- */
 
-static void get_live(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_live(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
     (void)api;
     (void)query;
@@ -61,13 +61,13 @@ static void get_live(struct http_api *api, struct http_exchange *exchange, struc
 
 /* A state file that could not be saved is mentioned but does not make the agent unready: it works
  * until its next restart. */
-static void get_ready(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_ready(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
-    const char *reason = api->config.unready_reason(api->config.context);
+    const char *reason = endpoints->config.unready_reason(endpoints->config.context);
     struct local_health health;
     BUFFER(text, TEXT_SIZE_MAX);
     (void)query;
-    api->config.local_health(api->config.context, &health);
+    endpoints->config.local_health(endpoints->config.context, &health);
     buffer_append_text(&text, reason ? reason : "ready");
     for (enum state_file_kind kind = 0; kind < STATE_FILE_KINDS; kind++)
         if (health.unsaved.reasons[kind])
@@ -76,15 +76,15 @@ static void get_ready(struct http_api *api, struct http_exchange *exchange, stru
     respond_text(exchange, reason ? 503 : 200, buffer_text(&text));
 }
 
-static void get_metrics(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_metrics(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
     struct metric_sources sources;
-    const struct findings *findings = diagnosis_find(api->config.diagnosis);
+    const struct findings *findings = diagnosis_find(endpoints->config.diagnosis);
     BUFFER(page, METRIC_PAGE_SIZE_MAX);
     (void)query;
-    api->config.metric_sources(api->config.context, &sources);
-    sources.census = &api->config.diagnosis->census;
-    sources.jobs = &api->config.diagnosis->jobs;
+    endpoints->config.metric_sources(endpoints->config.context, &sources);
+    sources.census = &endpoints->config.diagnosis->census;
+    sources.jobs = &endpoints->config.diagnosis->jobs;
     sources.finding_counts = findings->counts;
     metric_page_write(&sources, &page);
     respond_buffer(exchange, METRIC_PAGE_TYPE, &page);
@@ -131,12 +131,12 @@ static void convert_stats(struct span stats, struct buffer *out)
     buffer_append_u8(out, '\n');
 }
 
-static void get_stats(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_stats(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
     BUFFER(stats, STATS_SIZE_MAX);
     BUFFER(json, 4 * STATS_SIZE_MAX);
     (void)query;
-    api->config.stats(api->config.context, &stats);
+    endpoints->config.stats(endpoints->config.context, &stats);
     convert_stats(buffer_span(&stats), &json);
     json.failed |= stats.failed;
     respond_buffer(exchange, JSON_TYPE, &json);
@@ -144,7 +144,7 @@ static void get_stats(struct http_api *api, struct http_exchange *exchange, stru
 
 /* --- members and events --- */
 
-static void respond_list(struct http_api *api, struct http_exchange *exchange,
+static void respond_list(struct http_endpoints *endpoints, struct http_exchange *exchange,
                          enum member_list_kind kind)
 {
     struct member_list *list = malloc(sizeof *list);
@@ -153,28 +153,28 @@ static void respond_list(struct http_api *api, struct http_exchange *exchange,
         return;
     }
     *list = (struct member_list){.kind = kind,
-                                 .serf = api->config.serf,
-                                 .metrics = api->config.metrics,
-                                 .state = api->config.member_list(api->config.context)};
+                                 .serf = endpoints->config.serf,
+                                 .metrics = endpoints->config.metrics,
+                                 .state = endpoints->config.member_list(endpoints->config.context)};
     http_respond_chunked(exchange, JSON_TYPE, member_list_write_chunk, list);
 }
 
-static void get_members(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_members(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
     (void)query;
-    respond_list(api, exchange, MEMBER_LIST_STATUS);
+    respond_list(endpoints, exchange, MEMBER_LIST_STATUS);
 }
 
-static void get_coordinates(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_coordinates(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
     (void)query;
-    respond_list(api, exchange, MEMBER_LIST_COORDINATES);
+    respond_list(endpoints, exchange, MEMBER_LIST_COORDINATES);
 }
 
-static void get_events(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_events(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
     (void)query;
-    if (!http_streams_subscribe(api->event_streams, exchange, "text/event-stream",
+    if (!http_streams_subscribe(endpoints->event_streams, exchange, "text/event-stream",
                                 span_text(EVENT_FEED_HEARTBEAT)))
         respond_text(exchange, 503, "too many clients are streaming events from this agent");
 }
@@ -184,11 +184,11 @@ static void write_to_streams(void *streams, struct span message)
     http_streams_write(streams, message);
 }
 
-void http_api_send_event(struct http_api *api, const struct effect *event)
+void http_endpoints_send_event(struct http_endpoints *endpoints, const struct effect *event)
 {
-    if (api && http_streams_count(api->event_streams) > 0)
-        event_feed_format(event, time(NULL), *api->config.event_payloads, write_to_streams,
-                          api->event_streams);
+    if (api && http_streams_count(endpoints->event_streams) > 0)
+        event_feed_format(event, time(NULL), *endpoints->config.event_payloads, write_to_streams,
+                          endpoints->event_streams);
 }
 
 static void on_stream_dropped(void *log, const char *client)
@@ -211,7 +211,7 @@ static uint64_t parse_since(struct span query)
     return valid ? (uint64_t)since / NANOSECONDS_PER_S : 0;
 }
 
-static void respond_report(struct http_api *api, struct http_exchange *exchange, const char *name,
+static void respond_report(struct http_endpoints *endpoints, struct http_exchange *exchange, const char *name,
                            struct span query)
 {
     uint64_t seconds = parse_since(query);
@@ -220,21 +220,21 @@ static void respond_report(struct http_api *api, struct http_exchange *exchange,
         respond_text(exchange, 400, "since must be a duration of at least one second, such as 1h");
         return;
     }
-    diagnosis_write_report(api->config.diagnosis, span_text(name), seconds, &json);
+    diagnosis_write_report(endpoints->config.diagnosis, span_text(name), seconds, &json);
     respond_buffer(exchange, JSON_TYPE, &json);
 }
 
-static void get_findings(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_findings(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
-    respond_report(api, exchange, "findings", query);
+    respond_report(endpoints, exchange, "findings", query);
 }
 
-static void get_history(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_history(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
-    respond_report(api, exchange, "history", query);
+    respond_report(endpoints, exchange, "history", query);
 }
 
-static void get_web_ui(struct http_api *api, struct http_exchange *exchange, struct span query)
+static void get_web_ui(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
 {
     (void)api;
     (void)query;
@@ -245,7 +245,7 @@ static void get_web_ui(struct http_api *api, struct http_exchange *exchange, str
 
 static const struct route {
     const char *path;
-    void (*get)(struct http_api *api, struct http_exchange *exchange, struct span query);
+    void (*get)(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query);
     bool any_host; /* skips the Host check, so that probes and scrapers work behind any proxy */
 } routes[] = {
     {"/", get_web_ui, false},
@@ -271,55 +271,55 @@ static const struct route *find_route(struct span path)
 static void on_request(void *context, struct http_exchange *exchange,
                        const struct http_request *request)
 {
-    struct http_api *api = context;
+    struct http_endpoints *endpoints = context;
     const struct route *route = find_route(request->path);
     if (!(route && route->any_host) && http_exchange_is_loopback(exchange) &&
-        !host_is_allowed(request->host, &api->local_names, api->config.allowed_hosts))
+        !host_is_allowed(request->host, &endpoints->local_names, endpoints->config.allowed_hosts))
         respond_text(
             exchange, 421,
             "this host name is not allowed on a loopback address, to prevent DNS rebinding; "
             "add it to the agent's setting http_allowed_hosts, or send \"Host: localhost\"");
     else if (route)
-        route->get(api, exchange, request->query);
+        route->get(endpoints, exchange, request->query);
     else
         respond_text(exchange, 404,
                      "not found; there are /, /health/live, /health/ready, /metrics, /v1/members, "
                      "/v1/stats, /v1/coordinates, /v1/events, /v1/findings and /v1/history");
 }
 
-struct http_api *http_api_new(const struct http_api_config *config, struct buffer *error)
+struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *config, struct buffer *error)
 {
-    struct http_api *api = allocate_or_refuse(sizeof *api, error);
-    if (!api)
+    struct http_endpoints *endpoints = allocate_or_refuse(sizeof *endpoints, error);
+    if (!endpoints)
         return NULL;
-    api->config = *config;
-    api->event_streams =
+    endpoints->config = *config;
+    endpoints->event_streams =
         http_streams_new(&(struct http_streams_config){.loop = config->loop,
                                                        .heartbeat = EVENT_FEED_HEARTBEAT,
                                                        .context = config->log,
                                                        .dropped = on_stream_dropped});
-    if (api->event_streams && local_names_read(&api->local_names) &&
-        text_list_append(&api->local_names, span_text(config->node_name)))
-        api->server = http_server_new(&(struct http_server_config){.loop = config->loop,
+    if (endpoints->event_streams && local_names_read(&endpoints->local_names) &&
+        text_list_append(&endpoints->local_names, span_text(config->node_name)))
+        endpoints->server = http_server_new(&(struct http_server_config){.loop = config->loop,
                                                                    .address = config->address,
                                                                    .headers = web_ui_headers,
-                                                                   .context = api,
+                                                                   .context = endpoints,
                                                                    .requested = on_request},
                                       error);
     else
         buffer_append_text(error, "out of memory");
-    if (api->server)
-        return api;
-    http_api_free(api);
+    if (endpoints->server)
+        return endpoints;
+    http_endpoints_free(endpoints);
     return NULL;
 }
 
-void http_api_free(struct http_api *api)
+void http_endpoints_free(struct http_endpoints *endpoints)
 {
-    if (!api)
+    if (!endpoints)
         return;
-    http_server_free(api->server);
-    http_streams_free(api->event_streams);
-    text_list_fini(&api->local_names);
-    free(api);
+    http_server_free(endpoints->server);
+    http_streams_free(endpoints->event_streams);
+    text_list_fini(&endpoints->local_names);
+    free(endpoints);
 }
