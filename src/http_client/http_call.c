@@ -145,8 +145,7 @@ static void advance_tls(struct http_call *call, struct span received)
     SECRET_BUFFER(plain, TLS_BUFFER_SIZE);
     BUFFER(outgoing, CONNECTION_WRITE_MAX);
     BUFFER(error, REASON_SIZE_MAX);
-    enum tls_progress progress =
-        tls_client_step(call->tls, received, &plain, &outgoing, &error);
+    enum tls_progress progress = tls_client_step(call->tls, received, &plain, &outgoing, &error);
     if (progress == TLS_OK && !call->request_sent && tls_client_is_open(call->tls)) {
         call->request_sent = true;
         progress = tls_client_write(call->tls, buffer_span(&call->request), &error)
@@ -214,9 +213,8 @@ static void connect_next(struct http_call *call)
     uint64_t now = loop_now(), left = call->address_count - call->next_address;
     uint64_t share = call->deadline > now ? (call->deadline - now) / left : 0;
     uint64_t deadline = now + (share > CONNECT_TIMEOUT_MIN_NS ? share : CONNECT_TIMEOUT_MIN_NS);
-    call->connection =
-        connection_open(call->loop, &call->addresses[call->next_address++],
-                        left > 1 ? deadline : TIMER_NEVER, &callbacks);
+    call->connection = connection_open(call->loop, &call->addresses[call->next_address++],
+                                       left > 1 ? deadline : TIMER_NEVER, &callbacks);
     if (!call->connection)
         fail(call, "out of memory");
 }
@@ -235,21 +233,20 @@ static void on_resolved(void *context, const struct endpoint *endpoints, size_t 
     connect_next(call);
 }
 
-struct http_call *http_call_start(struct loop *loop,
-                                          const struct http_call_config *config,
-                                          http_call_done *done, void *context)
+struct http_call *http_call_start(struct loop *loop, const struct http_call_config *config,
+                                  http_call_done *done, void *context)
 {
     struct http_call *call = calloc(1, sizeof *call);
     if (call)
         *call = (struct http_call){.loop = loop,
-                                           .done = done,
-                                           .context = context,
-                                           .timeout = config->timeout,
-                                           .deadline = loop_now() + config->timeout,
-                                           .tls = config->tls,
-                                           .request = {.maximum = config->request.size},
-                                           .lenient = config->lenient,
-                                           .reason = {.maximum = REASON_SIZE_MAX}};
+                                   .done = done,
+                                   .context = context,
+                                   .timeout = config->timeout,
+                                   .deadline = loop_now() + config->timeout,
+                                   .tls = config->tls,
+                                   .request = {.maximum = config->request.size},
+                                   .lenient = config->lenient,
+                                   .reason = {.maximum = REASON_SIZE_MAX}};
     if (!call || !loop_timer_init(&call->timer, loop, on_timeout, call)) {
         tls_client_free(config->tls);
         free(call);
@@ -260,11 +257,9 @@ struct http_call *http_call_start(struct loop *loop,
     if (config->lenient)
         http_response_make_lenient(&call->response, config->head_request);
     /* The lookup must not give up before the call does. */
-    call->resolver =
-        resolver_new(loop, &(struct resolver_config){.timeout = 2 * config->timeout});
+    call->resolver = resolver_new(loop, &(struct resolver_config){.timeout = 2 * config->timeout});
     if (call->resolver && buffer_append_span(&call->request, config->request) &&
-        resolver_lookup(call->resolver, span_text(config->host), config->port, on_resolved,
-                        call))
+        resolver_lookup(call->resolver, span_text(config->host), config->port, on_resolved, call))
         return call;
     http_call_cancel(call);
     return NULL;

@@ -14,8 +14,8 @@ struct http_call_config {
     uint16_t port;
     uint64_t timeout;       /* nanoseconds, from the lookup to the end of the response */
     struct tls_client *tls; /* NULL for plain HTTP */
-    struct span request; /* serialized; if it is empty, the call ends once it has connected */
-    size_t body_max;     /* see http_response_init */
+    struct span request;    /* serialized; if it is empty, the call ends once it has connected */
+    size_t body_max;        /* see http_response_init */
     /* Accepts what curl accepts (see http_response_make_lenient), including a body that ends with
      * the connection although TLS was not shut down, and so may have been truncated. */
     bool lenient;
@@ -25,14 +25,12 @@ struct http_call_config {
 /* Called once, from the loop. `error` is NULL if the response is complete. Otherwise `response` has
  * what arrived before the failure. Both are borrowed. The call frees itself afterward, so the
  * callback must not cancel it. */
-typedef void http_call_done(void *context, const struct http_response *response,
-                                const char *error);
+typedef void http_call_done(void *context, const struct http_response *response, const char *error);
 
 /* Starts a call. It takes over `config->tls`, even on failure, and copies the rest. Returns
  * NULL if memory runs out, and `done` is then never called. */
-struct http_call *http_call_start(struct loop *loop,
-                                          const struct http_call_config *config,
-                                          http_call_done *done, void *context);
+struct http_call *http_call_start(struct loop *loop, const struct http_call_config *config,
+                                  http_call_done *done, void *context);
 
 /* Frees a call without calling back. Accepts NULL. */
 void http_call_cancel(struct http_call *call);

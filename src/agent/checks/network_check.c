@@ -46,12 +46,12 @@ struct network_check *network_check_start(struct loop *loop, const struct check_
                                           check_done *done, void *context, struct buffer *error)
 {
     struct http_call_config config = {.host = spec->host,
-                                          .port = spec->port,
-                                          .timeout = spec->timeout,
-                                          .request = buffer_span(&spec->request),
-                                          .body_max = BODY_KEPT_SIZE,
-                                          .lenient = true,
-                                          .head_request = spec->head_request};
+                                      .port = spec->port,
+                                      .timeout = spec->timeout,
+                                      .request = buffer_span(&spec->request),
+                                      .body_max = BODY_KEPT_SIZE,
+                                      .lenient = true,
+                                      .head_request = spec->head_request};
     struct network_check *run = allocate_or_refuse(sizeof *run, error);
     if (!run)
         return NULL;

@@ -52,7 +52,8 @@ static void respond_buffer(struct http_exchange *exchange, const char *type,
 
 /* --- health and metrics --- */
 
-static void get_live(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_live(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                     struct span query)
 {
     (void)api;
     (void)query;
@@ -61,7 +62,8 @@ static void get_live(struct http_endpoints *endpoints, struct http_exchange *exc
 
 /* A state file that could not be saved is mentioned but does not make the agent unready: it works
  * until its next restart. */
-static void get_ready(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_ready(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                      struct span query)
 {
     const char *reason = endpoints->config.unready_reason(endpoints->config.context);
     struct local_health health;
@@ -76,7 +78,8 @@ static void get_ready(struct http_endpoints *endpoints, struct http_exchange *ex
     respond_text(exchange, reason ? 503 : 200, buffer_text(&text));
 }
 
-static void get_metrics(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_metrics(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                        struct span query)
 {
     struct metric_sources sources;
     const struct findings *findings = diagnosis_find(endpoints->config.diagnosis);
@@ -131,7 +134,8 @@ static void convert_stats(struct span stats, struct buffer *out)
     buffer_append_u8(out, '\n');
 }
 
-static void get_stats(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_stats(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                      struct span query)
 {
     BUFFER(stats, STATS_SIZE_MAX);
     BUFFER(json, 4 * STATS_SIZE_MAX);
@@ -159,19 +163,22 @@ static void respond_list(struct http_endpoints *endpoints, struct http_exchange 
     http_respond_chunked(exchange, JSON_TYPE, member_list_write_chunk, list);
 }
 
-static void get_members(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_members(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                        struct span query)
 {
     (void)query;
     respond_list(endpoints, exchange, MEMBER_LIST_STATUS);
 }
 
-static void get_coordinates(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_coordinates(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                            struct span query)
 {
     (void)query;
     respond_list(endpoints, exchange, MEMBER_LIST_COORDINATES);
 }
 
-static void get_events(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_events(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                       struct span query)
 {
     (void)query;
     if (!http_streams_subscribe(endpoints->event_streams, exchange, "text/event-stream",
@@ -211,8 +218,8 @@ static uint64_t parse_since(struct span query)
     return valid ? (uint64_t)since / NANOSECONDS_PER_S : 0;
 }
 
-static void respond_report(struct http_endpoints *endpoints, struct http_exchange *exchange, const char *name,
-                           struct span query)
+static void respond_report(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                           const char *name, struct span query)
 {
     uint64_t seconds = parse_since(query);
     BUFFER(json, REPORT_SIZE_MAX);
@@ -224,17 +231,20 @@ static void respond_report(struct http_endpoints *endpoints, struct http_exchang
     respond_buffer(exchange, JSON_TYPE, &json);
 }
 
-static void get_findings(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_findings(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                         struct span query)
 {
     respond_report(endpoints, exchange, "findings", query);
 }
 
-static void get_history(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_history(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                        struct span query)
 {
     respond_report(endpoints, exchange, "history", query);
 }
 
-static void get_web_ui(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query)
+static void get_web_ui(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                       struct span query)
 {
     (void)api;
     (void)query;
@@ -245,7 +255,8 @@ static void get_web_ui(struct http_endpoints *endpoints, struct http_exchange *e
 
 static const struct route {
     const char *path;
-    void (*get)(struct http_endpoints *endpoints, struct http_exchange *exchange, struct span query);
+    void (*get)(struct http_endpoints *endpoints, struct http_exchange *exchange,
+                struct span query);
     bool any_host; /* skips the Host check, so that probes and scrapers work behind any proxy */
 } routes[] = {
     {"/", get_web_ui, false},
@@ -287,7 +298,8 @@ static void on_request(void *context, struct http_exchange *exchange,
                      "/v1/stats, /v1/coordinates, /v1/events, /v1/findings and /v1/history");
 }
 
-struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *config, struct buffer *error)
+struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *config,
+                                          struct buffer *error)
 {
     struct http_endpoints *endpoints = allocate_or_refuse(sizeof *endpoints, error);
     if (!endpoints)
@@ -301,11 +313,11 @@ struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *co
     if (endpoints->event_streams && local_names_read(&endpoints->local_names) &&
         text_list_append(&endpoints->local_names, span_text(config->node_name)))
         endpoints->server = http_server_new(&(struct http_server_config){.loop = config->loop,
-                                                                   .address = config->address,
-                                                                   .headers = web_ui_headers,
-                                                                   .context = endpoints,
-                                                                   .requested = on_request},
-                                      error);
+                                                                         .address = config->address,
+                                                                         .headers = web_ui_headers,
+                                                                         .context = endpoints,
+                                                                         .requested = on_request},
+                                            error);
     else
         buffer_append_text(error, "out of memory");
     if (endpoints->server)

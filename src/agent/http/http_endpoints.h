@@ -49,7 +49,8 @@ struct http_endpoints_config {
 struct http_endpoints;
 
 /* Starts listening. Returns NULL with the reason in `error`. */
-struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *config, struct buffer *error);
+struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *config,
+                                          struct buffer *error);
 /* Closes all connections. Accepts NULL. */
 void http_endpoints_free(struct http_endpoints *endpoints);
 

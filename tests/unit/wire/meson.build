@@ -4,14 +4,14 @@ foreach name : [
     'crc32', 'dns_message', 'keyring', 'lzw', 'message', 'message_tolerance', 'msgpack', 'packet', 'serf_message',
     'rendezvous', 'service_tags', 'stream',
   ]
-  test(name,
+  test('test_' + name,
     executable('test_' + name, 'test_' + name + '.c', link_with: wire_test_support,
       dependencies: [wire, cmocka]),
     suite: 'wire')
 endforeach
 
 # Every allocation of the modules under test goes through the wrappers in test_allocation.c.
-test('allocation',
+test('test_allocation',
   executable('test_allocation', 'test_allocation.c', link_with: wire_test_support,
     link_args: ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc'],
     dependencies: [wire, cmocka]),

@@ -1,5 +1,5 @@
 foreach name : ['api_request', 'event_backlog']
-  test('agent_' + name,
+  test('test_' + name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [api, cmocka]),
     suite: 'agent')
 endforeach

@@ -1,5 +1,5 @@
 foreach name : ['check_result', 'check_spec', 'check_url', 'service_checks']
-  test('agent_' + name,
+  test('test_' + name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [checks, cmocka]),
     suite: 'agent')
 endforeach

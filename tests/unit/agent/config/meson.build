@@ -3,7 +3,7 @@ config_test_arguments = ['-Wno-write-strings',
   '-DDOCS_DIRECTORY="@0@"'.format(meson.project_source_root() / 'docs')]
 
 foreach name : ['config', 'config_environment']
-  test('agent_' + name,
+  test('test_' + name,
     executable('test_agent_' + name, 'test_' + name + '.c', dependencies: [agent, cmocka],
       c_args: config_test_arguments),
     suite: 'config')

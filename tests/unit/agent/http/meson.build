@@ -1,5 +1,5 @@
 foreach name : ['event_feed', 'host_check']
-  test('agent_' + name,
+  test('test_' + name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [http, cmocka]),
     suite: 'agent')
 endforeach
