@@ -55,7 +55,7 @@ static void respond_buffer(struct http_exchange *exchange, const char *type,
 static void get_live(struct http_endpoints *endpoints, struct http_exchange *exchange,
                      struct span query)
 {
-    (void)api;
+    (void)endpoints;
     (void)query;
     respond_text(exchange, 200, "live");
 }
@@ -193,7 +193,7 @@ static void write_to_streams(void *streams, struct span message)
 
 void http_endpoints_send_event(struct http_endpoints *endpoints, const struct effect *event)
 {
-    if (api && http_streams_count(endpoints->event_streams) > 0)
+    if (endpoints && http_streams_count(endpoints->event_streams) > 0)
         event_feed_format(event, time(NULL), *endpoints->config.event_payloads, write_to_streams,
                           endpoints->event_streams);
 }
@@ -246,7 +246,7 @@ static void get_history(struct http_endpoints *endpoints, struct http_exchange *
 static void get_web_ui(struct http_endpoints *endpoints, struct http_exchange *exchange,
                        struct span query)
 {
-    (void)api;
+    (void)endpoints;
     (void)query;
     http_respond(exchange, 200, "text/html; charset=utf-8", span_make(web_ui_bytes, web_ui_size));
 }
