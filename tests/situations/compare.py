@@ -21,14 +21,16 @@ from scenario import Site
 # By how much a cell of cserf may exceed that of Serf: so many units, and so many times. Events and failures are
 # counted exactly. Lists are read five times a second, and an agent that was told to do something may get a CPU
 # late, so times differ by a second even between two runs of one program. In a situation of a few seconds, single
-# exchanges make a difference in bytes: cserf compares lists after many arrivals, to complete them early. On a busy
-# machine, a burst of events among four members costs it up to 1.7 times the bytes of Serf.
+# exchanges make a difference in bytes: cserf compares lists after many arrivals, to complete them early.
 Tolerance = namedtuple("Tolerance", "units times")
 TOLERANCES = {"lost": Tolerance(0, 1), "extra": Tolerance(0, 1), "failures": Tolerance(0, 1),
               "wrong": Tolerance(1, 1.25), "agree": Tolerance(1, 1.25), "kilobytes": Tolerance(25, 1.5)}
 # cserf sends extra pings to diagnose a faulty network path (docs/design.md, "Path checks"), which Serf does not do.
 # Twelve checks at two pings per second send about this much in 15 s, including the acks.
 PATH_CHECK_KILOBYTES = 75
+# cserf forwards each event at once, while Serf packs a burst into a few datagrams. Among four members, the headers of an
+# event's separate datagrams add about this much.
+UNBATCHED_EVENT_KILOBYTES = 0.6
 EXACT = {"lost", "extra", "failures"}
 TITLES = {"lost": "events lost", "extra": "extra", "failures": "false failures", "wrong": "wrong state, s",
           "agree": "all agree, s", "kilobytes": "kB sent"}
@@ -103,12 +105,12 @@ class Comparison:
         self.directory, self.title, self.rows = directory, title, rows
         self.runs = 0
 
-    def __call__(self, situation, *arguments, members=4, before=None, runs=2, faulty_paths=False, **settings):
+    def __call__(self, situation, *arguments, members=4, before=None, runs=2, faulty_paths=False, burst=0, **settings):
         """Runs `situation(site, *arguments)`. It starts with `members` members, which on the cserf side run the program
         `before`. `settings` are passed to Site. If only times or bytes are worse, the situation is run up to `runs`
         times, because even a quiet machine can be late once. It fails if every run is worse. `faulty_paths` allows for the
-        traffic of path checks."""
-        allowance = PATH_CHECK_KILOBYTES if faulty_paths else 0
+        traffic of path checks, and `burst` for that of so many events in quick succession."""
+        allowance = (PATH_CHECK_KILOBYTES if faulty_paths else 0) + burst * UNBATCHED_EVENT_KILOBYTES
         ours, theirs = self._run_once(situation, arguments, members, before, settings)
         worse = worse_cells(ours, theirs, allowance)
         for _ in range(runs - 1):

@@ -11,4 +11,4 @@ def burst(site):
 
 
 def test_events_during_restart(compare):
-    compare(burst, snapshots=True)
+    compare(burst, snapshots=True, burst=100)

@@ -54,7 +54,7 @@ struct http_endpoints *http_endpoints_new(const struct http_endpoints_config *co
 /* Closes all connections. Accepts NULL. */
 void http_endpoints_free(struct http_endpoints *endpoints);
 
-/* Sends a member event, user event or query to the clients of /v1/events. Accepts a NULL `api`. */
+/* Sends a member event, user event or query to the clients of /v1/events. Accepts NULL. */
 void http_endpoints_send_event(struct http_endpoints *endpoints, const struct effect *event);
 
 #endif
