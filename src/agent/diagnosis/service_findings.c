@@ -35,6 +35,19 @@ static void find_failing_check(const struct diagnose_input *input, const struct 
     snprintf(finding->check, sizeof finding->check, "%s", check->title);
 }
 
+/* A service is expected to be stopped during maintenance, so its checks are expected to fail. */
+static bool is_in_maintenance(const struct diagnose_input *input, const struct check_status *check)
+{
+    struct member_view self;
+    struct service service;
+    if (!serf_find_member(input->serf, input->node_name, &self))
+        return false;
+    struct member_health health = member_health_of_meta(true, self.meta);
+    return health.state == HEALTH_MAINTENANCE ||
+           (member_health_find_service(&health, span_text(check->service), &service) &&
+            service.state == HEALTH_MAINTENANCE);
+}
+
 static void write_if_it_fits(struct json_writer *json, const struct buffer *text, size_t size_max)
 {
     const struct json_writer before = *json;
@@ -195,9 +208,11 @@ static void find_failing_machines(const struct diagnose_input *input, struct fin
 void find_service_problems(const struct diagnose_input *input, struct findings *findings)
 {
     const struct service_census *census = input->census;
-    for (size_t i = 0; i < input->local.services.check_count; i++)
-        if (check_is_a_problem(&input->local.services.checks[i]))
-            find_failing_check(input, &input->local.services.checks[i], findings);
+    for (size_t i = 0; i < input->local.services.check_count; i++) {
+        const struct check_status *check = &input->local.services.checks[i];
+        if (check_is_a_problem(check) && !is_in_maintenance(input, check))
+            find_failing_check(input, check, findings);
+    }
     for (size_t i = 0, reported = 0; i < census->service_count && reported < SERVICES_MAX; i++) {
         const struct service_count *service = &census->services[i];
         size_t before = findings->count;

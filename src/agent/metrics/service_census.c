@@ -12,6 +12,9 @@
 /* A restart and its tags are gossiped separately, and may arrive this far apart. */
 enum { RESTART_SKEW_S = 3 };
 
+/* If this agent meets its first peers within this time, they were probably there before it. */
+#define FIRST_JOIN_NS (5 * NANOSECONDS_PER_S)
+
 /* For a failing instance, `time` is the end of its grace period. For a service that is down, it is
  * the start of the outage. Otherwise it is 0. */
 struct census_record {
@@ -92,17 +95,24 @@ static bool has_just_restarted(const struct census_input *input, struct span mem
     return entry && entry->restarts > 0 && input->unix_now - entry->last_restart <= RESTART_SKEW_S;
 }
 
+/* Returns the grace period of the instances that this agent finds at its start. If its own checks
+ * are still running, checks are slow here, and the others may have started at the same time. */
+static uint64_t found_grace(const struct census_input *input)
+{
+    for (size_t i = 0; i < input->local.check_count; i++)
+        if (!input->local.checks[i].has_result)
+            return SERVICE_START_GRACE_NS;
+    return input->joined_at_start ? 0 : SERVICE_FOUND_GRACE_NS;
+}
+
 /* Returns when the grace period of a failing instance ends. One that has passed before gets none. */
 static uint64_t grace_end(const struct builder *builder, const struct member_view *member,
                           uint64_t key)
 {
     const struct census_input *input = builder->input;
     const struct census_record *record = recall(builder, key);
-    if (input->joined_at_start && builder->previous->machines.instance_count <= 1 &&
-        input->uptime < SERVICE_FOUND_GRACE_NS)
-        return input->now;
-    if (!record && input->uptime < SERVICE_FOUND_GRACE_NS)
-        return input->now + SERVICE_FOUND_GRACE_NS - input->uptime;
+    if (builder->previous->machines.instance_count <= 1 && input->uptime < FIRST_JOIN_NS)
+        return input->now + found_grace(input);
     bool has_rejoined = member->age < input->now - builder->previous->taken;
     if (!record || (record->time == 0 && (has_rejoined || has_just_restarted(input, member->name))))
         return input->now + SERVICE_START_GRACE_NS;

@@ -19,9 +19,9 @@
 /* How long an instance may take to pass its checks after its member has joined or restarted, it has
  * been added, or its maintenance has ended. */
 #define SERVICE_START_GRACE_NS (30 * NANOSECONDS_PER_S)
-/* The same for the instances that this agent finds within this time of its own start. Most of them
- * are not new, so a long grace period would hide an outage. */
-#define SERVICE_FOUND_GRACE_NS (5 * NANOSECONDS_PER_S)
+/* The same for the instances that this agent finds at its own start. Most of them are not new, so a
+ * long grace period would hide an outage. This is the default timeout of a check. */
+#define SERVICE_FOUND_GRACE_NS (10 * NANOSECONDS_PER_S)
 
 /* Tags come from peers and can name any number of services. Reports and metrics have this many. */
 enum { SERVICES_REPORTED_MAX = 2000 };
@@ -84,7 +84,7 @@ struct census_input {
     uint64_t now, uptime; /* nanoseconds: loop_now, and the time since this agent started */
     uint32_t unix_now;
     /* The agent could only start by joining a running cluster (`start_join`), so the instances that
-     * it finds there get no grace period. */
+     * it finds there get no grace period, unless its own checks are still running. */
     bool joined_at_start;
 };
 

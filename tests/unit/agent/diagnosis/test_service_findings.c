@@ -167,6 +167,18 @@ TEST_F(a_service_that_is_wholly_in_maintenance_is_not_down, set_up, tear_down)
     expect_report("'state':'maintenance','instances':0,'healthy':0");
 }
 
+TEST_F(a_check_may_fail_during_maintenance, set_up, tear_down)
+{
+    const struct check_status checks[] = {
+        {.service = "db", .name = "default", .title = "Db", .reason = "refused", .output = ""},
+        {.name = "disk", .title = "Disk", .reason = "full", .output = ""}};
+    local = (struct local_services){.checks = checks, .check_count = 2};
+    set('a', STATUS_ALIVE, "svc:db=1:maint disk=failing");
+    expect_after(1, "Disk is failing: full\nService db is in maintenance on a");
+    set('a', STATUS_ALIVE, "svc:db=1:failing disk=failing serf:maint=on");
+    expect_after(1, "a is in maintenance");
+}
+
 TEST_F(findings_and_the_report_count_instances_alike, set_up, tear_down)
 {
     set('b', STATUS_ALIVE, "svc:DB=1:of-a-later-version");
@@ -243,7 +255,31 @@ TEST_F(an_agent_that_has_just_started_does_not_overlook_an_outage_for_long, set_
     now = 0;
     set('b', STATUS_ALIVE, "svc:db=1:failing");
     expect_after(1, "");
-    expect_after(4, B_FAILS);
+    expect_after(9, "");
+    expect_after(1, B_FAILS);
+}
+
+TEST_F(a_member_that_joins_soon_after_this_agent_gets_the_whole_30_seconds, set_up, tear_down)
+{
+    service_census_fini(&census);
+    now = 0;
+    expect_after(1, "");
+    set('d', STATUS_ALIVE, "svc:web=1:failing");
+    expect_after(3, "");
+    expect_after(29, "");
+    expect_after(1, "!Service web is failing on d; 0 of 1 instance is healthy");
+}
+
+TEST_F(members_that_start_together_with_slow_checks_get_the_whole_30_seconds, set_up, tear_down)
+{
+    const struct check_status check = {.service = "web", .name = "default", .reason = ""};
+    local = (struct local_services){.checks = &check, .check_count = 1};
+    service_census_fini(&census);
+    now = 0;
+    set('b', STATUS_ALIVE, "svc:db=1:failing");
+    expect_after(1, "");
+    expect_after(29, "");
+    expect_after(1, B_FAILS);
 }
 
 TEST_F(the_only_instance_cannot_be_starting_for_longer_by_restarting, set_up, tear_down)
