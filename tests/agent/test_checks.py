@@ -255,6 +255,12 @@ def test_a_command_does_not_find_itself_in_the_process_list(cluster):
     assert results == {"absent": "exit status 2", "present": "passing", "quoting": "passing"}
 
 
+def test_checks_that_search_the_process_list_do_not_find_each_other(cluster):
+    checks = {f"absent-{i}": f"pgrep -f worker-{os.getpid()}-c > /dev/null" for i in range(8)}
+    results = first_results(cluster.agent(OURS, "web", config={"checks": checks}), checks)
+    assert set(results.values()) == {"exit status 1"}
+
+
 def test_a_late_command_fails_even_if_it_exits_with_0(cluster):
     checks = {"late": {"command": "trap 'exit 0' TERM; echo waiting; sleep 60 & wait", "timeout": "1s"},
               "background": {"command": "sleep 60 &", "timeout": "2s"}}

@@ -124,6 +124,16 @@ static bool invoke(struct command_check *run, const struct command_runner *runne
     return run->invocation != NULL;
 }
 
+bool command_check_must_wait(const struct command_runner *runner, const struct check_spec *spec)
+{
+    if (!strstr(spec->command, "pgrep"))
+        return false;
+    for (const struct command_check *other = runner->runs; other; other = other->next)
+        if (other->done && strstr(other->command, "pgrep"))
+            return true;
+    return false;
+}
+
 struct command_check *command_check_start(struct command_runner *runner,
                                           const struct check_spec *spec, check_done *done,
                                           void *context, struct buffer *error)

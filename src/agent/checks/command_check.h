@@ -18,6 +18,10 @@ struct command_runner {
 /* Kills all commands, with their process groups, and frees their runs without calling back. */
 void command_runner_fini(struct command_runner *runner);
 
+/* Returns whether the command has to wait for another. Two runs of pgrep at the same time would find
+ * the pattern in each other's arguments, and pass. */
+bool command_check_must_wait(const struct command_runner *runner, const struct check_spec *spec);
+
 /* Starts a run, which copies what it needs from `spec`. `done` is called once, from the loop, and
  * the run must not be used afterward. Returns NULL with the reason in `error`. */
 struct command_check *command_check_start(struct command_runner *runner,

@@ -11,6 +11,8 @@
 
 enum { TEXT_SIZE_MAX = 2048 };
 
+#define COMMAND_RETRY_NS (50 * NANOSECONDS_PER_MS) /* for a command that has to wait for another */
+
 /* Allocated on its own, because timers and runs point to it and it can outlive a reload. */
 struct check {
     struct checks *checks;
@@ -120,6 +122,11 @@ static void start_run(void *context)
     struct check *check = context;
     struct checks *checks = check->checks;
     BUFFER(error, TEXT_SIZE_MAX);
+    if (check->spec->kind == CHECK_COMMAND &&
+        command_check_must_wait(checks->commands, check->spec)) {
+        loop_timer_set(&check->timer, loop_now() + COMMAND_RETRY_NS);
+        return;
+    }
     if (check->spec->kind == CHECK_COMMAND)
         check->command_run =
             command_check_start(checks->commands, check->spec, on_result, check, &error);
