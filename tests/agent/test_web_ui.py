@@ -287,8 +287,9 @@ def test_markup_in_tags_and_findings_stays_text(start):
 
 
 def test_the_tag_of_a_failing_check_is_highlighted(start):
-    _, _, page = start("-tag=health=failing", "-tag=disk=passing")
+    _, _, page = start("-tag=health=failing", "-tag=disk=passing", "-tag=leader=failing")
     page.wait("[...document.querySelectorAll('.tag.bad')].map(tag => tag.textContent)", ["health failing"])
+    page.wait_texts(".tag.failing:not(.bad)", ["leader failing"])
 
 
 def test_the_keyboard_finds_a_member(cluster, start):

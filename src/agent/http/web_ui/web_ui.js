@@ -221,6 +221,8 @@ function makeRow(name) {
 const STATE_TEXTS = {unhealthy: "failing", standby: "on standby", maintenance: "in maintenance"};
 const stateText = ({status, state}) => state === status ? status : `${status}, ${state}`;
 const serviceText = ({state}) => state === "alive" ? "passing" : STATE_TEXTS[state] || "unavailable";
+// Only `health` is known to be a problem. Another check may select a role, and fail by design.
+const tagClass = (tag, value) => value !== "failing" ? "tag" : /^health$/i.test(tag) ? "tag failing bad" : "tag failing";
 
 function fillRow(row, member) {
   const [state, name, address, rtt, since, failures, tags] = row.cells;
@@ -237,7 +239,7 @@ function fillRow(row, member) {
   update(tags, [
     ...member.services.map(service => make("span", "service", mark(service.state,
       service.name + (STATE_TEXTS[service.state] ? " " + serviceText(service) : "")))),
-    ...plainTags(member).map(([tag, value]) => make("span", value === "failing" ? "tag bad" : "tag", make("i", "", tag + " "), value))]);
+    ...plainTags(member).map(([tag, value]) => make("span", tagClass(tag, value), make("i", "", tag + " "), value))]);
 }
 
 function drawList() {
