@@ -174,6 +174,7 @@ static void member_joined(struct serf *serf, uint32_t member)
     seed_members_member_joined(serf, member);
     members_handle_join(serf, member);
     collectors_member_joined(serf, member);
+    direct_query_announce_clock(serf);
     unsent_events_member_joined(serf);
 }
 

@@ -213,3 +213,28 @@ TEST(restarted_target_and_sender_answer_a_member_that_saw_no_direct_query)
     assert_int_equal(answers(network, 4), 2);
     network_free(network);
 }
+
+/* An earlier release writes the time of a direct query to its snapshot. */
+TEST(restarted_target_that_has_recorded_direct_queries_answers_other_members)
+{
+    for (uint64_t downtime = 0; downtime <= 20; downtime += 20) {
+        struct network *network = cluster(12);
+        struct serf_config config = settings();
+        config.swim.push_pull_interval = 0;
+        config.reports_restarts = true;
+        for (int i = 0; i < 50; i++)
+            ask(network, 0, "n2");
+        network_run(network, round_trip);
+        network_kill(network, &network->hosts[1]);
+        buffer_append_text(&network->hosts[1].snapshot, "query-clock: 50\n");
+        network_run(network, SECONDS(downtime));
+        network_start(network, 1, "n2", &config)->answer = "pong";
+        network_run(network, SECONDS(2));
+        for (uint32_t i = 2; i < 12; i++) {
+            ask(network, i, "n2");
+            network_run(network, round_trip);
+            assert_int_equal(answers(network, i), 1);
+        }
+        network_free(network);
+    }
+}

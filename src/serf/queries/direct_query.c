@@ -101,6 +101,8 @@ bool direct_query_send(struct serf *serf, struct direct_query *direct,
         swim_send_user_message(serf->swim, &to, buffer_span(&message));
         measure(&serf->metrics.messages_sent, message.size);
     }
+    if (count > 0)
+        serf->responder.direct_ltime = query->ltime;
     return true;
 }
 
@@ -124,6 +126,28 @@ void direct_query_fall_back(struct serf *serf, struct direct_query *direct, uint
         release_target(serf, direct, i);
     }
     assert(direct->pending == 0);
+}
+
+void direct_query_announce_clock(struct serf *serf)
+{
+    if (serf->responder.direct_ltime <= serf->responder.broadcast_ltime)
+        return;
+    BUFFER(message, USER_MESSAGE_MAX);
+    struct endpoint own = member_endpoint(&serf->core.table, serf->core.self);
+    const struct query_message query = {.ltime = serf->clocks.query,
+                                        .id = random_u32(&serf->core.random) >> 1,
+                                        .address = span_make(own.address, own.address_size),
+                                        .port = own.port,
+                                        .source_node =
+                                            member_name(&serf->core.table, serf->core.self),
+                                        .name = span_text("_serf_ping")};
+    write_copy(&message, (struct serf_query_parameters){0}, query, span_text(""));
+    if (message.failed)
+        return;
+    lamport_witness(&serf->clocks.query, query.ltime);
+    query_remember(serf, &query);
+    serf->responder.broadcast_ltime = query.ltime;
+    overlay_broadcast(serf, &serf->queues.queries, buffer_span(&message), false);
 }
 
 void direct_query_fini(struct serf *serf, struct direct_query *direct)

@@ -8,7 +8,9 @@
  * The rest of the cluster does not witness the Lamport time of a direct query, and members drop a
  * query that is too far behind their clock or their snapshot. So a query is broadcast whenever the
  * clock has run too far ahead of the last broadcast, and snapshots leave direct queries out. A
- * HashiCorp Serf agent would record them, so a query that names one is broadcast too. */
+ * HashiCorp Serf agent would record them, so a query that names one is broadcast too. Earlier
+ * releases record them as well but cannot be recognized, so the sender broadcasts its clock when a
+ * member joins or restarts. */
 #ifndef SERF_DIRECT_QUERY_H
 #define SERF_DIRECT_QUERY_H
 
@@ -40,6 +42,10 @@ void direct_query_confirm(struct serf *serf, struct direct_query *direct, struct
 /* Broadcasts the copies of the pending targets. `ltime` and `id` are those of the query. */
 void direct_query_fall_back(struct serf *serf, struct direct_query *direct, uint64_t ltime,
                             uint32_t id);
+
+/* Broadcasts a query that selects no member, if the last local direct query is newer than the last
+ * broadcast. Call it when another member may have restarted from a snapshot. */
+void direct_query_announce_clock(struct serf *serf);
 
 void direct_query_fini(struct serf *serf, struct direct_query *direct);
 

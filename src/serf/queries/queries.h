@@ -44,6 +44,7 @@ struct query_responder {
     struct ring_slot *ring;   /* recent query ids; owned, allocated for the first query */
     uint64_t min_ltime;       /* earlier queries were seen by the previous instance */
     uint64_t broadcast_ltime; /* of the newest query that was broadcast (direct_query.h) */
+    uint64_t direct_ltime;    /* of the newest local query that was not */
 };
 
 /* Accepts a local or remote query. Returns true if it is new and should be rebroadcast. */
