@@ -49,6 +49,46 @@ TEST(member_that_was_away_runs_the_recent_events_and_reports_the_rest_once)
     }
 }
 
+/* Only the wall clock advances during a suspend, so by the core's clock both events predate the
+ * join. */
+TEST(resumed_machine_runs_the_recent_events_and_reports_the_rest)
+{
+    struct serf_config config = short_timeout();
+    struct network *network = cluster(2, &config);
+    struct host *host = &network->hosts[1];
+    network->clock_ahead += UINT64_C(3) * TIMEOUT;
+    network_run(network, SECONDS(1));
+    struct user_event_message event = {
+        .ltime = 1, .name = span_text("expired"), .age = SECONDS(2 * TIMEOUT) / NANOSECONDS_PER_US};
+    host_hears(network, host, &event);
+    event = (struct user_event_message){
+        .ltime = 2, .name = span_text("recent"), .age = SECONDS(TIMEOUT / 2) / NANOSECONDS_PER_US};
+    host_hears(network, host, &event);
+    network_run(network, SECONDS(10));
+    assert_int_equal(runs(host, "expired"), 0);
+    assert_int_equal(runs(host, "recent"), 1);
+    assert_int_equal(host->events_missed, 1);
+    network_free(network);
+}
+
+TEST(step_of_the_wall_clock_admits_no_event_from_before_the_join)
+{
+    struct network *network = cluster(2, NULL);
+    send_many(network, &network->hosts[0], "history", 3);
+    network_run(network, SECONDS(20));
+    struct host *host = start(network, 2, NULL);
+    join(network, host, 0);
+    network_run(network, SECONDS(1));
+    network->clock_ahead += TIMEOUT;
+    network_run(network, SECONDS(1));
+    const struct user_event_message late = {
+        .ltime = 2, .name = span_text("history"), .age = SECONDS(23) / NANOSECONDS_PER_US};
+    host_hears(network, host, &late);
+    network_run(network, SECONDS(100));
+    assert_int_equal(runs(host, "history"), 0);
+    network_free(network);
+}
+
 TEST(interrupted_event_expires_too)
 {
     struct serf_config config = short_timeout();

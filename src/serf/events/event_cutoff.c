@@ -48,6 +48,16 @@ bool event_cutoff_has_expired(const struct event_cutoff *cutoff, const struct us
     return now - (uint64_t)event->sent_at > cutoff->max_age;
 }
 
+/* The jump may also be a correction of the wall clock. So met_at stays, and still excludes the
+ * events from before the join by their Lamport times. */
+void event_cutoff_note_suspend(struct event_cutoff *cutoff, uint64_t duration)
+{
+    if (!cutoff->joined || duration <= ROUNDING_SECONDS * NANOSECONDS_PER_S)
+        return;
+    if (__builtin_sub_overflow(cutoff->joined_at, duration, &cutoff->joined_at))
+        cutoff->joined_at = INT64_MIN;
+}
+
 /* --- across restarts --- */
 
 /* Converts a recorded Unix time, erring toward the past. If the wall clock is unknown or has gone

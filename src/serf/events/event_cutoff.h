@@ -111,6 +111,9 @@ struct snapshot_membership event_cutoff_save(const struct event_cutoff *cutoff,
 enum meeting_result event_cutoff_meet(struct event_cutoff *cutoff,
                                       const struct cluster_meeting *meeting);
 
+/* Notes that the wall clock has jumped ahead of the core's clock, which stops during a suspend. */
+void event_cutoff_note_suspend(struct event_cutoff *cutoff, uint64_t duration);
+
 /* Raises reused_below. */
 void event_cutoff_note_reuse(struct event_cutoff *cutoff, uint64_t below);
 
