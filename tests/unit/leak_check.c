@@ -31,7 +31,7 @@
 
 /* Heap blocks and bytes currently allocated. */
 static atomic_long live_blocks, live_bytes;
-static _Thread_local bool uncounted;
+static _Thread_local _Alignas(16) bool uncounted; /* aligned for mold, as in system_error.c */
 
 #ifdef SANITIZER_ALLOCATES
 
