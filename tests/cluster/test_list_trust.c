@@ -133,6 +133,14 @@ TEST_F(a_member_that_was_in_a_cluster_waits_for_it_after_each_restart, begin, en
     }
 }
 
+TEST_F(leaving_does_not_end_the_wait_for_the_former_cluster, begin, end)
+{
+    struct host *host = start_pair();
+    network_kill(network, &network->hosts[1]);
+    host_leave(network, reboot(host, false));
+    assert_int_equal(state_after(host, 0), MEMBER_LIST_NOT_JOINED);
+}
+
 TEST_F(leading_only_to_itself_does_not_end_the_wait_for_the_former_cluster, begin, end)
 {
     struct host *host = reboot(start_pair(), true);

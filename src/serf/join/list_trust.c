@@ -48,7 +48,7 @@ static enum member_list_state state_before_meeting(const struct serf *serf)
         return MEMBER_LIST_ISOLATED;
     if (serf->retry_join.seeds.count > 0 && !trust->is_first)
         return MEMBER_LIST_NOT_JOINED;
-    if (!trust->left_a_cluster && !serf_is_rejoining(serf))
+    if (!trust->left_a_cluster && serf->known_peers.count == 0)
         return MEMBER_LIST_USABLE;
     return serf->core.now - serf->started < LIST_TRUST_WAIT_NS ? MEMBER_LIST_NOT_JOINED
                                                                : MEMBER_LIST_ISOLATED;
