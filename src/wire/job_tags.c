@@ -6,6 +6,7 @@
 
 #define RUNNING "running"
 #define STOPPED "stopped"
+#define WAITING "waiting"
 
 static const char *const conditions[] = {
     [JOB_READY] = "standby", [JOB_DRAINED] = "drained", [JOB_FAILING] = "failing"};
@@ -50,7 +51,10 @@ struct job_state job_state_parse(struct span value)
         state.role = JOB_ROLE_STOPPED;
     } else if (digits.size > 0 && span_equal_text(word, RUNNING)) {
         state.role = JOB_ROLE_RUNNER;
-        find_condition(take_field(&value), &state.condition);
+        word = take_field(&value);
+        if (find_condition(word, &state.condition))
+            word = take_field(&value);
+        state.is_waiting = span_equal_text(word, WAITING);
     } else if (digits.size > 0 && find_condition(word, &state.condition)) {
         state.role = JOB_ROLE_CANDIDATE;
     }
@@ -61,14 +65,15 @@ const char *job_state_text(struct job_state state, char text[JOB_TAG_VALUE_SIZE]
 {
     assert(state.role != JOB_ROLE_NONE && state.stop_seconds <= STOP_TIMEOUT_MAX_S);
     const char *condition = conditions[state.condition];
+    const char *waiting = state.is_waiting ? ":" WAITING : "";
     unsigned seconds = state.stop_seconds % (STOP_TIMEOUT_MAX_S + 1); /* a bound for the compiler */
     if (state.role == JOB_ROLE_STOPPED)
         snprintf(text, JOB_TAG_VALUE_SIZE, STOPPED);
     else if (state.role == JOB_ROLE_CANDIDATE)
         snprintf(text, JOB_TAG_VALUE_SIZE, "%.7s:%u", condition, seconds);
     else if (state.condition == JOB_READY)
-        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u", seconds);
+        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u%s", seconds, waiting);
     else
-        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u:%.7s", seconds, condition);
+        snprintf(text, JOB_TAG_VALUE_SIZE, RUNNING ":%u:%.7s%s", seconds, condition, waiting);
     return text;
 }

@@ -5,6 +5,7 @@
  *     job:KEY=failing:5          one on which the job keeps failing
  *     job:KEY=running:5          it has claimed the job
  *     job:KEY=running:5:failing  the same for a candidate that is failing, or "drained"
+ *     job:KEY=running:5:waiting  the claim has been kept from starting; this follows any condition
  *     job:KEY=stopped            it has stopped the job, and is no candidate for now
  *
  * A reader that knows only "standby" and "running" takes the other words for "stopped", and ignores
@@ -18,7 +19,7 @@
 
 enum {
     STOP_TIMEOUT_MAX_S = 3600,
-    JOB_TAG_VALUE_SIZE = sizeof "running:3600:failing",
+    JOB_TAG_VALUE_SIZE = sizeof "running:3600:failing:waiting",
 };
 
 enum job_role {
@@ -35,12 +36,13 @@ struct job_state {
     enum job_role role;
     enum job_condition condition;
     uint32_t stop_seconds; /* at most STOP_TIMEOUT_MAX_S */
+    bool is_waiting;       /* only for JOB_ROLE_RUNNER */
 };
 
 struct job_state job_state_parse(struct span value);
 
-/* Writes the value of the tag, and returns `text`. The role must not be JOB_ROLE_NONE. A claim in
- * the condition JOB_READY is as long as the value of any candidate, so there is always space. */
+/* Writes the value of the tag, and returns `text`. The role must not be JOB_ROLE_NONE. A claim that
+ * is JOB_READY and not waiting is as long as the value of any candidate, so there is always space. */
 const char *job_state_text(struct job_state state, char text[JOB_TAG_VALUE_SIZE]);
 
 #endif

@@ -50,3 +50,14 @@ def test_a_job_that_runs_nowhere_is_reported(cluster):
         wait_output(first, r"\n  backup +no runner; 1 candidate is waiting\n", "status")
         wait_until(lambda: findings(first), "a finding")
         assert reported(first) == [("job-failing", "backup", ["db-1"], True)] and gauges(web) == (0, 1)
+
+
+@pytest.mark.slow
+def test_a_job_that_waits_for_its_lease_is_not_shown_as_running(cluster):
+    first, web = observer(cluster)
+    with Watches() as watch:
+        waiting = watch(member(cluster, "db-1", first), *BACKUP, "-alive=2", "-stop-timeout=1h", "-run=sleep 100")
+        waiting.wait_error("no other member can have the lease")
+        wait_until(lambda: first.members()["db-1"]["tags"].get("job:backup") == "running:3600:waiting", "it says so", 60)
+        wait_output(first, r"\n  backup +no runner; 1 candidate is waiting\n", "status")
+        assert gauges(web)[0] == 0

@@ -24,6 +24,8 @@ static bool add_member(struct job_census *census, const struct member_view *memb
         if (!span_cut_start(key, JOB_TAG_PREFIX, &entry.job) || entry.job.size == 0)
             continue;
         entry.state = job_state_parse(value);
+        if (entry.state.is_waiting)
+            entry.state.role = JOB_ROLE_CANDIDATE;
         bool was_exiting = !entry.is_alive && entry.state.role == JOB_ROLE_STOPPED;
         if (entry.state.role != JOB_ROLE_NONE && !was_exiting &&
             !array_append(&census->members, &census->member_count, &entry, sizeof entry))

@@ -31,7 +31,7 @@
 /* A successor sees new tags once their event is delivered, which takes up to 3 seconds. */
 #define HANDOVER_MAX_NS (4 * NANOSECONDS_PER_S)
 #define REFETCH_NS      (30 * NANOSECONDS_PER_S) /* Serf agents drop records without telling */
-/* How long a leader waits for the previous runner before it says so. */
+/* How long a leader waits for the previous runner or its lease before it says so. */
 #define PENDING_WARNING_NS (15 * NANOSECONDS_PER_S)
 
 enum { RECONNECT_INTERVAL_MS = 200 };
@@ -47,7 +47,7 @@ struct watch {
     struct job_lease lease;
     struct job_state published; /* the tag that the connection holds, or JOB_ROLE_NONE */
     bool refused;               /* the agent has refused the tag, and that has been said */
-    bool short_claims;          /* there is no space for the condition in a claim */
+    bool short_claims;          /* there is no space for the details of a claim */
     bool said_not_joined, said_pending, said_cut_off, said_denied;
 };
 
@@ -141,6 +141,11 @@ static bool is_tag_lost(const struct watch *watch)
     return self && !member_find_tag(self, span_text(watch->election->tag), &value);
 }
 
+static bool is_overdue(const struct election *election)
+{
+    return loop_now() - election->chosen_at >= election->delay + PENDING_WARNING_NS;
+}
+
 static struct job_state own_state(const struct watch *watch, bool is_chosen)
 {
     const struct leader_duty *duty = watch->duty;
@@ -156,6 +161,7 @@ static struct job_state own_state(const struct watch *watch, bool is_chosen)
         state.role = JOB_ROLE_STOPPED;
     if (state.role == JOB_ROLE_RUNNER && watch->short_claims)
         return state;
+    state.is_waiting = is_chosen && !is_leading(watch) && is_overdue(watch->election);
     if (duty->health.is_failing || duty->is_stuck)
         state.condition = JOB_FAILING;
     else if (self && member_health_of(self).state == HEALTH_MAINTENANCE)
@@ -169,7 +175,7 @@ static bool publish(struct watch *watch, bool is_chosen, struct buffer *error)
 {
     struct job_state state = own_state(watch, is_chosen);
     if (state.role == watch->published.role && state.condition == watch->published.condition &&
-        !is_tag_lost(watch))
+        state.is_waiting == watch->published.is_waiting && !is_tag_lost(watch))
         return true;
     if (send_tag(watch, state, error)) {
         watch->published = state;
@@ -178,7 +184,7 @@ static bool publish(struct watch *watch, bool is_chosen, struct buffer *error)
     }
     if (rpc_client_failure(watch->client) != RPC_CLIENT_REFUSED)
         return false;
-    if (state.role == JOB_ROLE_RUNNER && state.condition != JOB_READY) {
+    if (state.role == JOB_ROLE_RUNNER && (state.condition != JOB_READY || state.is_waiting)) {
         watch->short_claims = true;
         buffer_reset(error);
         return true;
@@ -222,8 +228,7 @@ static void explain_waiting(struct watch *watch, bool pending)
 {
     const struct election *election = watch->election;
     bool not_joined = watch->view.state == MEMBER_LIST_NOT_JOINED;
-    bool blocked = pending && election->claims.count > 0 &&
-                   loop_now() - election->chosen_at >= election->delay + PENDING_WARNING_NS;
+    bool blocked = pending && election->claims.count > 0 && is_overdue(election);
     bool cut_off = job_lease_is_cut_off(&watch->lease);
     bool denied = pending && watch->lease.last_result == LEASE_DENIED;
     if (not_joined && !watch->said_not_joined)

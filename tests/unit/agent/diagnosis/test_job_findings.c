@@ -103,6 +103,14 @@ TEST_F(a_job_without_a_runner_is_reported_after_30_seconds, NULL, tear_down)
     expect_after(1, "");
 }
 
+TEST_F(a_claim_that_is_waiting_is_not_a_runner, NULL, tear_down)
+{
+    set('a', STATUS_ALIVE, "running:5:waiting");
+    set('b', STATUS_ALIVE, "running:5:drained:waiting");
+    expect_after(0, "");
+    expect_after(30, "!Job x has no runner: 2 candidates are waiting");
+}
+
 TEST_F(a_job_that_was_stopped_on_purpose_is_not_reported, NULL, tear_down)
 {
     set('a', STATUS_ALIVE, "drained:5");
