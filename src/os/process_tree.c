@@ -130,6 +130,7 @@ bool process_tree_start(struct process_tree *tree, const struct process_group_op
 {
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     tree->started = tree->next_scan = loop_now();
+    tree->survivor.pid = 0;
     return process_group_start(&tree->command, options);
 }
 

@@ -26,7 +26,7 @@ struct process_tree {
     struct {
         pid_t pid; /* 0 if it is not known */
         char name[16];
-    } survivor; /* a process that the last stop has left */
+    } survivor; /* a process that was still there when this tree was last signaled */
 };
 
 /* Returns false and sets errno on failure. */

@@ -68,6 +68,7 @@ def test_what_a_job_leaves_behind_is_stopped_before_its_restart(cluster, watch, 
                    f"-run=exec 9>{tmp_path}/lock; flock -n 9 && echo alone || echo beside; {prefix} sleep 100 &")
     wait_until(lambda: len(leader.lines()) >= 4, "the job has run several times")
     assert set(leader.lines()) - {"not-first"} == {"first", "alone"}
+    assert "a job must stay in the foreground" in leader.err.read_text()
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="switching users needs root and setpriv")
@@ -106,6 +107,7 @@ def test_a_job_that_exits_with_0_is_not_failing(pair, watch):
     leader = watch(pair[0], *QUICK, "-key=backup", "-run=true")
     leader.wait_error("restarting it in 4s")
     assert "keeps failing" not in leader.err.read_text() and tag_of(pair[0]) == "running:2"
+    assert "foreground" not in leader.err.read_text()
 
 
 def test_a_machine_in_maintenance_runs_the_job_only_if_no_other_can(pair, watch, tmp_path):

@@ -122,7 +122,11 @@ static void supervise_job(struct leader_duty *duty)
             start_job(duty);
     } else if (process_tree_poll(&duty->job)) {
         uint64_t run_time = loop_now() - duty->job.started;
-        stop_job(duty); /* what it has left behind would run beside the next instance */
+        /* What it has left behind would run beside the next instance. */
+        if (stop_job(duty) && duty->job.survivor.pid > 0)
+            advise("the job left process %d (%s) behind, which has been stopped; a job must stay "
+                   "in the foreground",
+                   (int)duty->job.survivor.pid, duty->job.survivor.name);
         schedule_restart(duty, duty->job.command.status != 0, run_time);
         advise("the job exited with status %d; restarting it in %s", duty->job.command.status,
                DURATION_TEXT((int64_t)duty->backoff));
