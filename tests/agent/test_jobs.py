@@ -147,6 +147,19 @@ def test_a_job_with_a_quorum_runs_in_a_mixed_cluster(cluster, watch, own, others
     assert ("does not support leases" in leader.err.read_text()) == (own is SERF)
 
 
+def test_a_lease_that_could_not_be_released_at_first_does_not_block_the_job(cluster, watch):
+    agent = cluster.agent(OURS, "db-1", profile="local")
+    others = [cluster.agent(OURS, name, profile="local", join=[agent]) for name in ("web-1", "web-2")]
+    leader = watch(agent, "-key=backup", "-alive=2", "-delay=0", "-stop-timeout=1h", "-run=sleep 100")
+    leader.wait("first")
+    agent.kill()
+    agent.log_path.unlink()
+    agent.start()
+    leader.wait_error("until its agent has joined")
+    agent.join(*others)
+    leader.wait("first", "not-first", "first")
+
+
 def test_tags_that_a_job_hides_cannot_keep_the_agent_from_starting(cluster, watch, tmp_path):
     agent = cluster.agent(OURS, "db-1", profile="local", config={"tags_file": str(tmp_path / "tags")})
     agent.cli("tags", "-set=job:backup=" + "x" * 400)

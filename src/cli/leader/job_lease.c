@@ -102,6 +102,7 @@ bool job_lease_update(struct job_lease *lease, struct rpc_client *client, bool w
     if (!lease->is_enforced || began < lease->next_request || (!wanted && lease->misses == 0))
         return true;
     struct lease_request *request = &lease->request;
+    wanted = wanted && !lease->is_releasing;
     request->action = began < lease->valid_until ? LEASE_RENEW : LEASE_ACQUIRE;
     if (!wanted || !lease->is_exclusive)
         request->action = LEASE_ROLL_CALL;
@@ -128,7 +129,11 @@ bool job_lease_release(struct job_lease *lease, struct rpc_client *client, uint6
         return true;
     request.action = LEASE_RELEASE;
     request.duration = 0;
-    lease->request.token = 0;
-    return call(client, &request, timeout, &result, error) ||
-           is_still_connected(lease, client, error);
+    lease->is_releasing = true;
+    if (!call(client, &request, timeout, &result, error))
+        return is_still_connected(lease, client, error);
+    lease->is_releasing = result != LEASE_GRANTED;
+    if (!lease->is_releasing)
+        lease->request.token = 0;
+    return true;
 }

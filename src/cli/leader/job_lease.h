@@ -21,6 +21,7 @@ struct job_lease {
     struct lease_request request; /* the token is 0 unless members may have votes for it */
     bool is_exclusive;            /* there is a job */
     bool is_enforced;             /* a quorum is required, and the agent supports leases */
+    bool is_releasing;            /* no quorum has confirmed the release of the token yet */
     uint64_t valid_until;         /* on the clock of loop_now */
     uint64_t next_request;
     enum lease_result last_result;
@@ -50,7 +51,9 @@ bool job_lease_is_cut_off(const struct job_lease *lease);
 bool job_lease_update(struct job_lease *lease, struct rpc_client *client, bool wanted,
                       uint64_t timeout, struct buffer *error);
 
-/* Frees the votes of the members, if they may have any. No process of the job must be left. */
+/* Frees the votes of the members, if they may have any. No process of the job must be left. Until
+ * a quorum has answered, each call tries again and the lease is not acquired: the old votes would
+ * keep every member, including this one, from running the job until they expire. */
 bool job_lease_release(struct job_lease *lease, struct rpc_client *client, uint64_t timeout,
                        struct buffer *error);
 
