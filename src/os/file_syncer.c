@@ -26,7 +26,7 @@ static void sync_file(void *context)
 {
     struct file_syncer *syncer = context;
     int descriptor = open(syncer->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    syncer->error_number = 0;
+    syncer->error_number = descriptor < 0 && errno != ENOENT ? errno : 0;
     if (descriptor < 0)
         return;
     if (fdatasync(descriptor) != 0 && errno != EINVAL)

@@ -17,7 +17,7 @@ struct known_peers {
     uint32_t count;
     uint32_t next;           /* the peers before this index were contacted in the current sweep */
     struct hash_index index; /* by name */
-    bool outdated; /* the snapshot is so old that the cluster has reaped whoever is gone */
+    bool outdated; /* the snapshot is so old that the cluster has reaped the missing members */
 };
 
 /* Copies the snapshot's peers in random order, those that were alive before those that had failed.

@@ -88,3 +88,19 @@ TEST(a_disk_that_hangs_blocks_the_caller_only_until_its_deadline)
     file_syncer_free(syncer);
     loop_free(loop);
 }
+
+TEST(a_file_that_cannot_be_opened_is_reported_unless_it_is_gone)
+{
+    const char *paths[] = {"/nonexistent", "/dev/null/file"};
+    const int expected[] = {0, ENOTDIR};
+    struct loop *loop = loop_new();
+    for (size_t i = 0; i < 2; i++) {
+        reported = 0;
+        struct file_syncer *syncer = file_syncer_new(loop, paths[i], on_failed, NULL);
+        file_syncer_request(syncer);
+        file_syncer_wait(syncer, loop_now() + LOOP_TIMEOUT_NS);
+        assert_int_equal(reported, expected[i]);
+        file_syncer_free(syncer);
+    }
+    loop_free(loop);
+}
