@@ -56,13 +56,13 @@ def test_a_reload_reads_the_directory_again(cluster, directory):
 
     directory.add("member-faild")
     agent.process.send_signal(1)
-    agent.wait_log(r'Invalid handler_dir: ".*/member-faild": its name is no event')
+    agent.wait_log(r'Invalid handler_dir: ".*/member-faild": it is not named after an event')
     agent.wait_log("Failed to reload configs")
     agent.cli("event", "-coalesce=false", "deploy", "v2")
     directory.wait("user-deploy v2")
 
 
-@pytest.mark.parametrize("name, mode, reason", [("deploy", 0o755, "its name is no event"),
+@pytest.mark.parametrize("name, mode, reason", [("deploy", 0o755, "it is not named after an event"),
                                                 ("user-x", 0o644, "it is not executable")])
 def test_an_agent_does_not_start_with_a_script_that_would_never_run(directory, name, mode, reason):
     directory.add(name, mode)
