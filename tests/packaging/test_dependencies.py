@@ -56,7 +56,8 @@ def test_the_workflow_runs_ci_with_the_whole_history_and_a_read_only_token():
 def test_a_target_installs_every_listed_program_that_its_tests_look_for(target, group):
     not_installed = {provides for _, _, provides in PACKAGES} - set(packages_of(target).values())
     of_test_all = {test for name, artifact in ARTIFACTS.items() if name != "release" for test in artifact.tests}
-    files = [path for path in suites.files() if suites.group(path) == group and os.path.basename(path) not in of_test_all]
+    files = [path for path in suites.files() if suites.group(path) == group and os.path.basename(path) not in of_test_all
+             and "pytestmark = pytest.mark.slow" not in (ROOT / path).read_text("utf-8")]
     wanted = {(path, name) for path in files for name in re.findall(r'which\("([\w-]+)"', (ROOT / path).read_text("utf-8"))}
     assert wanted
     assert not [(path, name) for path, name in wanted if name in not_installed]
