@@ -38,7 +38,7 @@ static bool check_arguments(struct rpc_client *client, char **words, int count,
                             struct buffer *error)
 {
     SCOPED(member_list_fini) struct member_list list = {0};
-    struct pair_list agent;
+    SCOPED(pair_list_fini) struct pair_list agent = {0};
     if (!client_read_members(client, &list, error) ||
         !client_read_section(client, "agent", &agent, error))
         return false;
