@@ -2,7 +2,7 @@
 #ifndef DIAGNOSIS_CLOCK_FINDINGS_H
 #define DIAGNOSIS_CLOCK_FINDINGS_H
 
-#include "diagnose.h"
+#include "diagnose_input.h"
 
 /* Assumes that the majority has the correct time. Without a majority, neither side is blamed. */
 void find_clock_skew(const struct diagnose_input *input, struct findings *findings);

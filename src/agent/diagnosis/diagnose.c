@@ -1,5 +1,4 @@
-/* The order of the diagnosis rules, and the helpers that they share. The rules themselves are in the
- * *_findings.c files, one for each subject. */
+/* The order of the diagnosis rules, which are in the *_findings.c files, one for each subject. */
 #include "diagnose.h"
 
 #include "clock_findings.h"
@@ -12,37 +11,6 @@
 #include "process_findings.h"
 #include "rejection_findings.h"
 #include "service_findings.h"
-
-#include <time.h>
-
-int64_t unix_time_of(uint64_t time)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return ((int64_t)now.tv_sec * (int64_t)NANOSECONDS_PER_S + now.tv_nsec -
-            (int64_t)(loop_now() - time)) /
-           (int64_t)NANOSECONDS_PER_S;
-}
-
-bool is_recent(uint64_t time, uint64_t period)
-{
-    return time > 0 && loop_now() - time <= period;
-}
-
-struct member_view member_at_address(const struct serf *serf, const struct endpoint *at)
-{
-    struct member_view member, found = {.status = STATUS_NONE};
-    for (uint32_t position = 0; serf_next_member(serf, &position, &member);) {
-        if (!endpoint_address_equal(&member.endpoint, at) ||
-            (at->port != 0 && at->port != member.endpoint.port))
-            continue;
-        if (member.status == STATUS_ALIVE)
-            return member;
-        if (found.status == STATUS_NONE || member.age < found.age)
-            found = member;
-    }
-    return found;
-}
 
 void diagnose(const struct diagnose_input *input, struct findings *findings)
 {

@@ -5,76 +5,10 @@
 #ifndef DIAGNOSIS_DIAGNOSE_H
 #define DIAGNOSIS_DIAGNOSE_H
 
-#include "check_status.h"
-#include "findings.h"
-#include "job_census.h"
-#include "member_history.h"
-#include "node.h"
-#include "serf_metrics.h"
-#include "service_census.h"
-#include "state_file_kinds.h"
-#include "time_units.h"
-
-/* The problems of the agent itself that the protocol core cannot know about. */
-struct local_health {
-    struct unsaved_files unsaved;
-    struct local_services services;
-    size_t blocked_handler_runs; /* runs that are queued behind a stuck event handler */
-    bool accepts_plaintext;      /* encryption is on, but encrypt_verify_incoming is off */
-    bool joined_at_start;        /* see struct census_input */
-    bool not_joined;             /* it is meant to join a cluster, and has met no member yet */
-};
-
-/* How long lost user events are reported after the last of them. */
-#define EVENT_LOSS_REPORTED_NS (10 * NANOSECONDS_PER_MINUTE)
-
-/* The latest run of lost user events, in which no pause exceeded EVENT_LOSS_REPORTED_NS. */
-struct event_loss {
-    uint64_t count;
-    uint64_t first, last; /* on the loop_now clock; 0 if there has been no loss */
-};
-
-/* The handler runs that a previous instance left unfinished, and that were given up. */
-struct interrupted_runs {
-    struct event_loss runs;
-    char event[128]; /* the name of the latest one's event, shortened if necessary */
-};
-
-struct diagnose_input {
-    const struct serf *serf;
-    const struct node_metrics *node_metrics;
-    const struct member_history *member_history;
-    const struct service_census *census;
-    const struct job_census *jobs; /* or NULL */
-    struct span node_name;
-    uint32_t now;            /* Unix time */
-    uint64_t probe_interval; /* nanoseconds */
-    struct local_health local;
-    struct event_loss missed;  /* events that never reached this agent */
-    struct event_loss dropped; /* handler runs that were dropped from a full queue */
-    struct interrupted_runs interrupted;
-};
-
-/* Adds `count` events that were lost at `now`. */
-void event_loss_add(struct event_loss *loss, uint64_t count, uint64_t now);
-void interrupted_runs_add(struct interrupted_runs *interrupted, struct span event, uint64_t now);
+#include "diagnose_input.h"
 
 /* Applies every rule and appends the results to `findings`, likely causes before their effects.
  * A finding is urgent if the cluster is losing members, data or a whole service. */
 void diagnose(const struct diagnose_input *input, struct findings *findings);
-
-/* --- for the rules --- */
-
-/* Converts a loop_now time to Unix time. It computes in nanoseconds, so that the result does not
- * vary by a second from one request to the next. */
-int64_t unix_time_of(uint64_t time);
-
-/* Returns whether a loop_now time is set, and at most `period` nanoseconds ago. */
-bool is_recent(uint64_t time, uint64_t period);
-
-/* Looks up the member at `at`, where port 0 matches any port. Addresses are reused, so a live
- * member is preferred, and then the one that departed last. Its status is STATUS_NONE if there is
- * none. */
-struct member_view member_at_address(const struct serf *serf, const struct endpoint *at);
 
 #endif

@@ -2,7 +2,7 @@
 #ifndef DIAGNOSIS_FAILURE_FINDINGS_H
 #define DIAGNOSIS_FAILURE_FINDINGS_H
 
-#include "diagnose.h"
+#include "diagnose_input.h"
 
 /* Appends them, the newest failure first. */
 void find_failures(const struct diagnose_input *input, struct findings *findings);

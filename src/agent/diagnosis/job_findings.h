@@ -3,7 +3,7 @@
 #ifndef DIAGNOSIS_JOB_FINDINGS_H
 #define DIAGNOSIS_JOB_FINDINGS_H
 
-#include "diagnose.h"
+#include "diagnose_input.h"
 
 void find_job_problems(const struct diagnose_input *input, struct findings *findings);
 

@@ -2,31 +2,14 @@
 #include "local_findings.h"
 
 #include "plural.h"
-#include "utf8.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 enum { LONG_QUEUE = 1024 }; /* queued broadcasts */
 
 #define STALL_REPORTED_NS (2 * NANOSECONDS_PER_MINUTE)
 /* The average timer delay that indicates CPU starvation. A single stall does not reach it. */
 #define SLOW_NS (100 * NANOSECONDS_PER_MS)
-
-void event_loss_add(struct event_loss *loss, uint64_t count, uint64_t now)
-{
-    if (loss->last == 0 || now - loss->last > EVENT_LOSS_REPORTED_NS)
-        *loss = (struct event_loss){.first = now};
-    loss->count += count;
-    loss->last = now;
-}
-
-void interrupted_runs_add(struct interrupted_runs *interrupted, struct span event, uint64_t now)
-{
-    struct span name = utf8_prefix(event, sizeof interrupted->event - 1);
-    event_loss_add(&interrupted->runs, 1, now);
-    snprintf(interrupted->event, sizeof interrupted->event, "%.*s", SPAN_PRINT(name));
-}
 
 static void find_interrupted_runs(const struct interrupted_runs *interrupted,
                                   struct findings *findings)

@@ -3,7 +3,7 @@
 #ifndef DIAGNOSIS_MEMBER_FINDINGS_H
 #define DIAGNOSIS_MEMBER_FINDINGS_H
 
-#include "diagnose.h"
+#include "diagnose_input.h"
 
 /* Appends a finding if this agent is meant to be part of a cluster, but has not joined. */
 void find_failed_join(const struct diagnose_input *input, struct findings *findings);

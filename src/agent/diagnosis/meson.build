@@ -1,6 +1,7 @@
 diagnosis_sources = files(
   'clock_findings.c',
   'diagnose.c',
+  'diagnose_input.c',
   'diagnosis.c',
   'failure_findings.c',
   'failure_groups.c',

@@ -2,7 +2,7 @@
 #ifndef DIAGNOSIS_NETWORK_FINDINGS_H
 #define DIAGNOSIS_NETWORK_FINDINGS_H
 
-#include "diagnose.h"
+#include "diagnose_input.h"
 
 /* Appends them, likely causes before their effects. */
 void find_network_problems(const struct diagnose_input *input, struct findings *findings);

@@ -6,7 +6,7 @@
 #ifndef DIAGNOSIS_PATH_FINDINGS_H
 #define DIAGNOSIS_PATH_FINDINGS_H
 
-#include "diagnose.h"
+#include "diagnose_input.h"
 
 /* Appends them. They can be the reason why a member has failed, so they should precede failures. */
 void find_path_problems(const struct diagnose_input *input, struct findings *findings);

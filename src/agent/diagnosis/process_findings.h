@@ -2,7 +2,7 @@
 #ifndef DIAGNOSIS_PROCESS_FINDINGS_H
 #define DIAGNOSIS_PROCESS_FINDINGS_H
 
-#include "diagnose.h"
+#include "diagnose_input.h"
 
 enum {
     LOOP_RESTARTS_MIN = 5, /* restarts, each within RESTART_PERIOD_S of the last, that are a loop */

@@ -2,7 +2,7 @@
 #ifndef DIAGNOSIS_REJECTION_FINDINGS_H
 #define DIAGNOSIS_REJECTION_FINDINGS_H
 
-#include "diagnose.h"
+#include "diagnose_input.h"
 
 /* Members with the wrong key are declared failed. Returns whether that explains at least half of
  * the failures. */

@@ -2,7 +2,7 @@
 #ifndef DIAGNOSIS_SERVICE_FINDINGS_H
 #define DIAGNOSIS_SERVICE_FINDINGS_H
 
-#include "diagnose.h"
+#include "diagnose_input.h"
 
 /* How long a service may have no healthy instance, as during a restart or a failover, before that is
  * a finding even though no check fails. */
