@@ -1,5 +1,7 @@
 """Owners, DNS, templates and jobs follow one state of the member list. tests/cluster/test_list_trust.c has the rule."""
 
+import signal
+
 import pytest
 
 from agents import OURS, next_host, run, wait_until
@@ -32,8 +34,12 @@ def test_the_only_seed_node_waits_for_its_cluster_after_a_reboot(cluster, tmp_pa
     cluster.wait_all_alive()
     seed.leave()
     seed.log_path.unlink()
-    seed.start()
-    assert (state(seed), first(seed)) == ("not-joined", (1, ""))
+    other.process.send_signal(signal.SIGSTOP)  # or it might find its seed node again before the assertion
+    try:
+        seed.start()
+        assert (state(seed), first(seed)) == ("not-joined", (1, ""))
+    finally:
+        other.process.send_signal(signal.SIGCONT)
     other.join(seed)
     wait_until(lambda: state(seed) == "usable", "the list is usable")
 
