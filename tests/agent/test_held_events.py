@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from agents import GOSSIP_PORT, OURS, environment, next_host, run, wait_until
+from agents import GOSSIP_PORT, OURS, environment, next_host, run, wait_until, wait_until_it_has_slept
 
 
 @pytest.fixture
@@ -97,6 +97,8 @@ def test_an_agent_that_crashes_after_its_handler_has_run_does_not_run_it_again(c
     agent = cluster.grow(OURS, "crashed", *flags, join=[peer])
     peer.cli(*command, "first")
     wait_until(lambda: lines(diary), "the handler has run")
+    agent.wait_log(f"Event '{kind}' script output")  # A crash before the agent has seen the exit may repeat the run.
+    wait_until_it_has_slept(agent.process.pid)
     agent.kill()
     again = cluster.agent(OURS, "crashed", *flags, host=agent.host)
     again.wait_log("EventMemberJoin: peer")
