@@ -271,7 +271,7 @@ class Agent:
 
     def log_lines(self, pattern, since=0):
         """Returns the matching lines. Stall warnings, which a busy machine causes, are omitted unless requested."""
-        found, asked = re.compile(pattern), "stalled" in pattern
+        found, asked = re.compile(pattern), "process stalled" in pattern
         return [line for line in self.log()[since:].splitlines()
                 if found.search(line) and (asked or "This process stalled" not in line)]
 
