@@ -201,7 +201,7 @@ def test_recent_changes_are_in_words_and_have_each_check_result_once(cluster, st
     changes = """[...document.querySelectorAll('#changes li > div')].map(item => item.textContent)
       .filter(text => /db-1/.test(text) && !/joined$/.test(text))"""
     other = cluster.agent(OURS, "db-1", "-tag=job:backup=standby:5", "-tag=svc:db=1:passing", join=[first], profile="local")
-    page.wait("/db-1.* joined/.test(document.querySelector('#changes').textContent)", True)
+    page.wait("/db-1.* joined/.test(document.querySelector('#changes')?.textContent)", True)
     other.cli("tags", "-set=svc:db=1:failing")
     first.wait_log("Received event: member-update")
     page.wait(LEVEL, "bad")

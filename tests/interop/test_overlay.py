@@ -56,7 +56,7 @@ def test_a_query_for_a_named_member_passes_no_other_unless_it_is_a_serf_agent(mi
         for program, name in ((OURS, "ours"), (SERF, "ref")):
             mixed_cluster.grow(program, name, "-event-handler=query=printf pong", join=[asker])
             assert client.query(f"for-{name}", nodes=[name], acks=False) == ([], {name: b"pong"})
-    assert set(re.findall(r"messageQueryType: (\S+)", bystander.log())) == {"for-ref"}
+    assert set(re.findall(r"messageQueryType: (for-\S+)", bystander.log())) == {"for-ref"}
 
 
 def test_the_overlay_capability_bit_is_not_shown_to_clients(mixed_cluster):
