@@ -180,7 +180,7 @@ def test_services_are_counted_by_the_rules_of_their_tags(cluster, start):
     join("replica", "svc:web=80:standby")
     join("drained", web, "serf:maint=on")
     sick, dead, gone = join("sick", web), join("dead", web), join("gone", web, "svc:db=5432:passing")
-    page.wait("document.querySelector('#service-list').innerText.includes('4 of 5 healthy')", True)
+    page.wait("document.querySelector('#service-list')?.innerText.includes('4 of 5 healthy')", True)
     sick.cli("tags", "-set=health=failing")
     dead.kill()
     gone.leave()
