@@ -425,7 +425,7 @@ def test_idle_http_clients_do_not_lock_out_rpc_clients(cluster):
     assert agent.statuses() == {agent.name: "alive"}
     for connection in idle:
         connection.close()
-    wait_until(lambda: try_live(web), "there is room again")
+    wait_until(lambda: try_live(web), "a new HTTP client is accepted")
 
 
 def try_live(web):

@@ -120,4 +120,4 @@ def test_at_most_sixteen_clients_read_the_events_and_others_are_served(cluster):
     for client in idle:
         client.close()
     wait_until(lambda: (Events(agent.host, port).head.startswith(b"HTTP/1.1 200 "), agent.log()),
-               "there is room again")
+               "a new HTTP client is accepted")
