@@ -158,14 +158,14 @@ void seed_members_member_joined(struct serf *serf, uint32_t member)
 {
     const struct member_table *table = &serf->core.table;
     EACH_SEED (entry, serf) {
+        bool has_its_name = entry->known.name &&
+                            span_equal(member_name(table, member), atom_span(entry->known.name));
         /* After a leave, these are the only names by which a rebuilt cluster can be recognized. */
-        if (!serf->exchange.has_met && entry->known.name &&
-            span_equal(member_name(table, member), atom_span(entry->known.name)))
+        if (has_its_name && !serf->exchange.has_met)
             serf->cutoff.found_known_peer = true;
         bool is_indirect = !endpoint_equal(&entry->known.seed, &entry->known.address);
         if (member_is_at(table, member, &entry->known.seed) ||
-            (is_indirect && (member_is_at(table, member, &entry->known.address) ||
-                             span_equal(member_name(table, member), atom_span(entry->known.name)))))
+            (is_indirect && (has_its_name || member_is_at(table, member, &entry->known.address))))
             remember(serf, entry, member);
     }
 }

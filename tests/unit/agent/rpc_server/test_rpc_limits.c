@@ -301,8 +301,8 @@ TEST(a_lease_request_gets_its_result_and_is_denied_if_it_fails)
         finish(ok, LEASE_GRANTED, ok ? "" : "leaving");
         expect_header(&peer, peer.seq, ok ? "" : "leaving");
         struct span body;
-        assert_true(peer_next(&peer, &body) &&
-                    rpc_read(body, &rpc_lease_response_structure, &response));
+        assert_true(peer_next(&peer, &body));
+        assert_true(rpc_read(body, &rpc_lease_response_structure, &response));
         assert_int_equal(response.result, ok ? LEASE_GRANTED : LEASE_DENIED);
     }
     peer_close(&peer);
