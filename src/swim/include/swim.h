@@ -141,7 +141,8 @@ bool swim_update_meta(struct swim *swim, struct span meta, uint64_t timeout);
  * with nothing changed, if memory runs out. */
 bool swim_set_address(struct swim *swim, const struct endpoint *address);
 
-/* Prepares for swim_leave: stops any address change in progress, and speeds up gossip. */
+/* Prepares for swim_leave: sends recently changed metadata directly to each member, stops any
+ * address change in progress, and speeds up gossip. */
 void swim_prepare_leave(struct swim *swim);
 
 /* Announces that the local member leaves, both directly to each member and by gossip.

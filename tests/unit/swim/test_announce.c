@@ -35,6 +35,23 @@ static void update_tags(struct swim_node *node, const char *meta)
     swim_node_drain(node);
 }
 
+TEST(only_recently_changed_tags_are_sent_to_every_member_before_a_leave)
+{
+    for (int is_recent = 0; is_recent < 2; is_recent++) {
+        struct swim_node *node = node_with_peers(10, false);
+        update_tags(node, "drained");
+        swim_node_run(node, node->swim->config.gossip_to_the_dead_time - (is_recent ? S(1) : 0));
+        swim_node_clear(node);
+        swim_prepare_leave(node->swim);
+        swim_node_drain(node);
+        assert_int_equal(swim_node_count_sent(node, MESSAGE_ALIVE, 1), is_recent ? 9 : 0);
+        swim_node_clear(node);
+        leave(node);
+        assert_int_equal(swim_node_count_sent(node, MESSAGE_ALIVE, 1), 0);
+        swim_node_free(node);
+    }
+}
+
 TEST(leave_is_sent_directly_to_every_live_member)
 {
     struct swim_node *node = node_with_peers(10, false);
