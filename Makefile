@@ -130,7 +130,7 @@ test-asan: ## the unit tests and real agents under the address, undefined behavi
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests sanitizers
 
-test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; up to 90 minutes
+test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; about 100 minutes
 	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
 	@tools/install-kubernetes-tools --optional
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."
