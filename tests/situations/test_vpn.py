@@ -11,4 +11,4 @@ def start_behind_tunnel(site):
 
 
 def test_vpn(compare):
-    compare(start_behind_tunnel)
+    compare(start_behind_tunnel, faulty_paths=True, burst=20)
