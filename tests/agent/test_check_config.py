@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 import socket
 import subprocess
 
@@ -9,7 +10,7 @@ import pytest
 
 import agents
 from agents import OURS, next_host
-from namespace import NEEDS_ROOT, can_switch_user
+from namespace import NEEDS_ROOT, NOBODY, can_switch_user
 
 KEY = "MDEyMzQ1Njc4OWFiY2RlZg=="
 
@@ -171,8 +172,12 @@ def test_the_container_s_entry_point_runs_other_commands(tmp_path, words):
 def test_check_config_detects_missing_permissions(tmp_path, flag):
     host = next_host()
     words = [f"-bind={host}", f"-rpc-addr={host}:7373", flag.format(host=host, dir=tmp_path)]
-    checked, started = (subprocess.run([OURS.path, "agent", *extra, *words], capture_output=True, text=True, timeout=20,
-                                       check=False, user=65534, group=65534, extra_groups=[], cwd="/")
+    # Another user may have no access to the checkout, so it starts a copy, by a relative path.
+    shutil.copy(OURS.path, tmp_path / "serf")
+    (tmp_path / "serf").chmod(0o755)
+    tmp_path.chmod(0o711)
+    checked, started = (subprocess.run(["./serf", "agent", *extra, *words], capture_output=True, text=True, timeout=20,
+                                       check=False, user=NOBODY, group=NOBODY, extra_groups=[], cwd=tmp_path)
                         for extra in (["-check-config"], []))
     assert started.returncode == checked.returncode == 1
     assert "permission denied" in answer(checked)
