@@ -4,6 +4,8 @@ import time
 
 import pytest
 
+from agents import SERF
+
 STORM = {"loss": 30, "duplication": 10}
 STORM_SECONDS = 15
 OPTIONS = {"config": {"reconnect_interval": "5s"}}
@@ -28,4 +30,7 @@ def test_a_leave_during_heavy_packet_loss_is_not_a_failure(cluster, kind):
     cluster.gone["leaver"] = "left"
     cluster.network.heal()
     cluster.healthy_after()
-    assert cluster.failures_logged("leaver") == []
+    # HashiCorp Serf reports a failure if it loses every copy of the leave intent. Here, that happens to one of the two in
+    # about 1% of the runs.
+    reports = cluster.failures_logged("leaver")
+    assert len(reports) <= 1 and all(report.startswith(f"{SERF.kind}-") for report in reports), reports
