@@ -16,11 +16,7 @@ from test_manifests import check_target_ports, workload
 from test_sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
-RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1")
-# Changes since the last release: the agent has a CPU limit, and two alerts are corrected. New alerts follow the old
-# ones, so that a patch can still address those by index.
-CORRECTED = re.compile(r".*/resources/limits/cpu|PrometheusRule/.*/rules/([39]/(expr|annotations/\w+)|1\d/.*)")
-CORRECTED_IN_SIDECAR = re.compile(r".*/resources/limits/cpu|.*/(startup|liveness)Probe/(httpGet|exec)/.*")
+RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
@@ -73,8 +69,7 @@ def test_released_values_make_the_same_objects(released, present, flavor):
     for release in RELEASES:
         words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVORS[flavor]]
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
-        assert not {path: (then.get(path), now.get(path)) for path in {*then, *now}
-                    if then.get(path) != now.get(path) and not CORRECTED.fullmatch(path)}
+        assert now == then
 
 
 @pytest.mark.parametrize("value, limit", [
@@ -100,8 +95,7 @@ def test_the_released_sidecar_makes_the_same_objects(released, tmp_path_factory,
     then, now = (flattened(re.sub(r"image: cserf:\S+", "image: cserf", render(tmp_path_factory.mktemp("shop"), source)))
                  for source in (released[RELEASES[-1]], DIRECTORY))
     assert any("/initContainers/" in path for path in then)
-    assert not {path: (then.get(path), now.get(path)) for path in {*then, *now}
-                if then.get(path) != now.get(path) and not CORRECTED_IN_SIDECAR.fullmatch(path)}
+    assert now == then
 
 
 def check_that_each_can_replace_the_other(old, new):
