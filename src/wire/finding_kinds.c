@@ -68,9 +68,9 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "or `handler_concurrency`.",
         .properties = FINDING_IS_INCIDENT},
     [FINDING_SLOW] = {.name = "slow", .fix =
-        "Remove its CPU limit, and check the load of its machine."},
+        "Raise its CPU limit if it has one, and check the load on its machine."},
     [FINDING_PAUSED] = {.name = "paused", .fix =
-        "Remove its CPU limit, and check the load of its machine.",
+        "Raise its CPU limit if it has one, and check the load on its machine.",
         .properties = FINDING_IS_INCIDENT},
     [FINDING_QUEUE_LONG] = {.name = "queue-long", .fix =
         "Send fewer user events and queries, or raise `event_bandwidth`."},
