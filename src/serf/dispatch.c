@@ -82,6 +82,18 @@ static void receive_query(struct serf *serf, const struct endpoint *from, struct
         overlay_broadcast(serf, &serf->queues.queries, message, false);
 }
 
+static void receive_response(struct serf *serf, struct span message)
+{
+    struct query_response_message response;
+    if (!message_read(span_from(message, 1), &query_response_structure, &response)) {
+        log_malformed(serf, "query response message");
+        return;
+    }
+    serf_log(serf, LOG_LEVEL_DEBUG, "serf: messageQueryResponseType: %.*s",
+             SPAN_PRINT(response.from));
+    handle_query_response(serf, &response);
+}
+
 /* Forwards a query response to the member that sent the query. Only responses are relayed;
  * otherwise any peer could send arbitrary messages from this member's address. */
 static void receive_relay(struct serf *serf, struct span message)
@@ -101,22 +113,15 @@ static void receive_relay(struct serf *serf, struct span message)
     if (inner.size < 2 || inner.data[0] != SERF_QUERY_RESPONSE ||
         inner.size > swim_gossip_limit(serf->swim))
         return;
+    /* A responder may pick the member that asked as its relay. */
+    if (member_is_at(&serf->core.table, serf->core.self, &to)) {
+        receive_response(serf, inner);
+        return;
+    }
     char text[ENDPOINT_TEXT_SIZE];
     serf_log(serf, LOG_LEVEL_DEBUG, "serf: Relaying response to addr: %s",
              endpoint_text(&to, text));
     swim_send_user_message(serf->swim, &to, inner);
-}
-
-static void receive_response(struct serf *serf, struct span message)
-{
-    struct query_response_message response;
-    if (!message_read(span_from(message, 1), &query_response_structure, &response)) {
-        log_malformed(serf, "query response message");
-        return;
-    }
-    serf_log(serf, LOG_LEVEL_DEBUG, "serf: messageQueryResponseType: %.*s",
-             SPAN_PRINT(response.from));
-    handle_query_response(serf, &response);
 }
 
 static void receive_message(struct serf *serf, const struct endpoint *from, struct span message)

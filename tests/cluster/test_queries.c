@@ -608,6 +608,41 @@ TEST(members_without_encryption_have_no_keys)
     network_free(network);
 }
 
+static void fail_if_sent_to_sender(void *context, const struct host *from,
+                                   const struct effect *effect)
+{
+    (void)context;
+    assert_false(endpoint_equal(&effect->packet.to, &from->endpoint));
+}
+
+/* Behind NAT without hairpinning, a member cannot reach its own advertised address. */
+TEST(replies_to_a_members_own_queries_do_not_cross_the_network)
+{
+    struct keyring *keyrings[3];
+    struct network *network = locked_cluster(3, keyrings);
+    struct host *host = &network->hosts[0];
+    host->answer = host->name;
+    network->look = fail_if_sent_to_sender;
+    assert_non_null(strstr(key_command(network, KEY_LIST, ""), "nodes=3 responses=3 errors=0"));
+    assert_non_null(
+        strstr(key_command(network, KEY_INSTALL, key_two), "nodes=3 responses=3 errors=0"));
+
+    const struct serf_query_parameters parameters = {
+        .name = span_text("load"), .acknowledge = true, .relay_factor = 2};
+    buffer_reset(&host->answers);
+    ask(network, host, &parameters);
+    assert_int_equal(occurrences(&host->answers, " n1\n"), 2); /* the ack and the response */
+    network_run(network, SECONDS(5));
+
+    /* A member that stays silent while most others respond is asked again. */
+    for (uint32_t i = 0; i < 3; i++)
+        network->hosts[i].answer = i == 0 ? NULL : "low";
+    ask(network, host, &parameters);
+    network_run(network, SECONDS(5));
+    assert_int_equal(occurrences(&host->answers, " low\n"), 2);
+    unlock(network, keyrings);
+}
+
 TEST(a_member_that_is_silent_is_missed_in_the_report)
 {
     struct keyring *keyrings[3];

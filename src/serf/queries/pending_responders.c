@@ -46,7 +46,8 @@ void pending_responders_retry(struct serf *serf, const struct collector *collect
     uint32_t begin = (uint32_t)random_below(&serf->core.random, table->slot_count), sent = 0;
     for (uint32_t i = 0; i < table->slot_count && sent < RETRY_TARGETS_MAX; i++) {
         uint32_t member = (begin + i) % table->slot_count;
-        if (!member_is_live(&table->records[member]) || has_replied(serf, collector, member))
+        if (member == serf->core.self || !member_is_live(&table->records[member]) ||
+            has_replied(serf, collector, member))
             continue;
         struct endpoint endpoint = member_endpoint(table, member);
         swim_send_user_message(serf->swim, &endpoint, atom_span(collector->retry_message));

@@ -100,6 +100,19 @@ static bool filters_select(struct serf *serf, struct span filters)
 
 /* --- answering --- */
 
+/* A reply to a local query is queued as if it had been received, because a member behind NAT may
+ * not be able to reach its own advertised address. It is not handled right away, since the owner of
+ * the query may still be starting it. */
+static void send_to_origin(struct serf *serf, const struct open_query *query, struct span message)
+{
+    if (query->is_local)
+        outbox_add(&serf->core.outbox,
+                   (struct effect){.kind = EFFECT_SWIM_USER_MESSAGE,
+                                   .payload = {.from = query->origin, .bytes = message}});
+    else
+        swim_send_user_message(serf->swim, &query->origin, message);
+}
+
 static bool may_relay(const void *context, uint32_t member)
 {
     const struct serf *serf = context;
@@ -114,7 +127,8 @@ static bool may_relay(const void *context, uint32_t member)
 static bool relay_answer(struct serf *serf, const struct open_query *query, struct span answer,
                          struct buffer *error)
 {
-    if (query->relay_factor == 0 || serf->core.table.serf_count < query->relay_factor + 1u)
+    if (query->is_local || query->relay_factor == 0 ||
+        serf->core.table.serf_count < query->relay_factor + 1u)
         return true;
     const struct endpoint *origin = &query->origin;
     struct relay_address destination = {.address = span_make(origin->address, origin->address_size),
@@ -164,7 +178,7 @@ static void send_ack(struct serf *serf, const struct open_query *query)
         serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR,
                          "serf: failed to send ack: out of memory");
     } else {
-        swim_send_user_message(serf->swim, &query->origin, buffer_span(&message));
+        send_to_origin(serf, query, buffer_span(&message));
         if (!relay_answer(serf, query, buffer_span(&message), &error))
             serf_log_limited(serf, LIMITED_USER_MESSAGE, LOG_LEVEL_ERR,
                              "serf: failed to relay ack: %s", buffer_text(&error));
@@ -192,7 +206,7 @@ static bool query_answer(struct serf *serf, struct open_query *query, struct spa
     } else if (serf->core.now > query->timer.deadline) {
         buffer_append_text(error, "response is past the deadline");
     } else {
-        swim_send_user_message(serf->swim, &query->origin, buffer_span(&message));
+        send_to_origin(serf, query, buffer_span(&message));
         good = relay_answer(serf, query, buffer_span(&message), error);
         query->answered = good;
         if (good)
@@ -243,7 +257,7 @@ static void send_status(struct serf *serf, struct open_query *query, uint8_t sta
     if (query_response_encode(serf, query,
                               QUERY_FLAG_STATUS | (uint32_t)status << QUERY_STATUS_SHIFT, output,
                               &message)) {
-        swim_send_user_message(serf->swim, &query->origin, buffer_span(&message));
+        send_to_origin(serf, query, buffer_span(&message));
         relay_answer(serf, query, buffer_span(&message), &error);
         remember_answer(serf, query, buffer_span(&message));
     }
@@ -381,6 +395,9 @@ static struct open_query *open_query(struct serf *serf, const struct query_messa
     query->query_id = message->id;
     query->origin = *origin;
     query->origin_name = name;
+    query->is_local =
+        member_is_at(&serf->core.table, serf->core.self, origin) &&
+        span_equal(message->source_node, member_name(&serf->core.table, serf->core.self));
     query->relay_factor = message->relay_factor;
     query->wants_status = message->flags & QUERY_FLAG_STATUS;
     timer_set(&serf->core.timers, &query->timer, deadline);
@@ -466,7 +483,7 @@ static void answer_again(struct serf *serf, const struct query_message *message)
         if (message->flags & QUERY_FLAG_ACK)
             send_ack(serf, query);
         if (query->answer)
-            swim_send_user_message(serf->swim, &query->origin, atom_span(query->answer));
+            send_to_origin(serf, query, atom_span(query->answer));
         return;
     }
 }

@@ -3,7 +3,8 @@
  * A new query is rebroadcast whether or not its filters select this member. If they do, it is
  * acknowledged on request and stays open until its deadline. Internal queries, whose names start
  * with "_serf_", are answered by the core; the others go to the application. A response goes
- * directly to the member that asked, and also through `relay_factor` random members. */
+ * directly to the member that asked, and also through `relay_factor` random members. Replies to a
+ * member's own queries never cross the network. */
 #ifndef SERF_QUERIES_H
 #define SERF_QUERIES_H
 
@@ -31,6 +32,7 @@ struct open_query {
     struct endpoint origin;
     struct atom *origin_name; /* reference held */
     uint8_t relay_factor;
+    bool is_local;     /* this member asked */
     bool wants_status; /* see serf_report_status */
     bool answered;
     /* The response or status that was sent (reference held), or NULL. It is sent again if the
