@@ -1,7 +1,10 @@
-/* Reads and writes the value of a job's tag (see job_tags.h). */
+/* Names a job's tag, and reads and writes its value (see job_tags.h). */
 #include "job_tags.h"
 
+#include "rendezvous.h"
+
 #include <assert.h>
+#include <ctype.h>
 #include <stdio.h>
 
 #define RUNNING "running"
@@ -10,6 +13,31 @@
 
 static const char *const conditions[] = {
     [JOB_READY] = "standby", [JOB_DRAINED] = "drained", [JOB_FAILING] = "failing"};
+
+static bool is_plain(const char *key)
+{
+    size_t size = strlen(key);
+    for (size_t i = 0; i < size; i++)
+        if (!isalnum((unsigned char)key[i]) && !strchr("_.-", key[i]))
+            return false;
+    return size < JOB_NAME_SIZE;
+}
+
+const char *job_name_of_hash(struct span first, struct span second, char name[JOB_NAME_SIZE])
+{
+    struct rendezvous_score hash = rendezvous_score(first, second);
+    snprintf(name, JOB_NAME_SIZE, "#%02x%02x%02x%02x", hash.bytes[0], hash.bytes[1], hash.bytes[2],
+             hash.bytes[3]);
+    return name;
+}
+
+const char *job_name_of_key(const char *key, char name[JOB_NAME_SIZE])
+{
+    if (!is_plain(key))
+        return job_name_of_hash(span_text(key), SPAN_EMPTY, name);
+    snprintf(name, JOB_NAME_SIZE, "%s", key);
+    return name;
+}
 
 /* Removes the first field and its colon from `rest`, and returns the field. */
 static struct span take_field(struct span *rest)

@@ -19,6 +19,7 @@
 
 enum {
     STOP_TIMEOUT_MAX_S = 3600,
+    JOB_NAME_SIZE = 33,
     JOB_TAG_VALUE_SIZE = sizeof "running:3600:failing:waiting",
 };
 
@@ -38,6 +39,12 @@ struct job_state {
     uint32_t stop_seconds; /* at most STOP_TIMEOUT_MAX_S */
     bool is_waiting;       /* only for JOB_ROLE_RUNNER */
 };
+
+/* Writes the name that follows JOB_TAG_PREFIX for the job with this -key, and returns `name`. All
+ * tags of a member share 512 bytes, so anything but a short, plain key is hashed. */
+const char *job_name_of_key(const char *key, char name[JOB_NAME_SIZE]);
+/* Writes a name of the form "#1a2b3c4d", which is a hash of both texts, and returns `name`. */
+const char *job_name_of_hash(struct span first, struct span second, char name[JOB_NAME_SIZE]);
 
 struct job_state job_state_parse(struct span value);
 

@@ -3,34 +3,16 @@
 
 #include <ctype.h>
 
-enum { PLAIN_KEY_SIZE_MAX = 32 };
-
 /* --- the job's tag --- */
 
-static bool is_plain(const char *key)
-{
-    size_t size = strlen(key);
-    for (size_t i = 0; i < size; i++)
-        if (!isalnum((unsigned char)key[i]) && !strchr("_.-", key[i]))
-            return false;
-    return size <= PLAIN_KEY_SIZE_MAX;
-}
-
-/* All tags of a member share 512 bytes, so anything but a short, plain key is hashed. */
 void election_job_tag(const char *key, const char *service, struct span filters,
                       char tag[JOB_TAG_SIZE])
 {
-    char lower[SERVICE_NAME_SIZE_MAX + 1] = "";
-    if (key && is_plain(key)) {
-        snprintf(tag, JOB_TAG_SIZE, JOB_TAG_PREFIX "%s", key);
-        return;
-    }
+    char lower[SERVICE_NAME_SIZE_MAX + 1] = "", name[JOB_NAME_SIZE];
     for (size_t i = 0; service && service[i] && i < SERVICE_NAME_SIZE_MAX; i++)
         lower[i] = (char)tolower((unsigned char)service[i]);
-    struct rendezvous_score hash = key ? rendezvous_score(span_text(key), SPAN_EMPTY)
-                                       : rendezvous_score(span_text(lower), filters);
-    snprintf(tag, JOB_TAG_SIZE, JOB_TAG_PREFIX "#%02x%02x%02x%02x", hash.bytes[0], hash.bytes[1],
-             hash.bytes[2], hash.bytes[3]);
+    snprintf(tag, JOB_TAG_SIZE, JOB_TAG_PREFIX "%s",
+             key ? job_name_of_key(key, name) : job_name_of_hash(span_text(lower), filters, name));
 }
 
 static struct span job_value(const struct election *election, const struct rpc_member *member)
