@@ -193,5 +193,7 @@ void agent_local_health(void *context, struct local_health *health)
         .accepts_plaintext = agent->keyring.keys && !agent->config.encrypt_verify_incoming,
         .joined_at_start = agent->config.start_join.count > 0,
         .not_joined = has_yet_to_join(agent),
+        .expected_services = agent->config.expects_services ? &agent->config.expect_services : NULL,
+        .expected_jobs = agent->config.expects_jobs ? &agent->config.expect_jobs : NULL,
     };
 }

@@ -130,6 +130,9 @@ const struct config_key config_keys[] = {
     KEY("checks", NULL, CONFIG_MAP, checks, RELOAD_APPLIES, .commands = true, .objects = true),
     KEY("check_interval", NULL, CONFIG_DURATION, check_interval, RELOAD_APPLIES,
         .initial = 10 * SECOND, .smallest = SECOND, .largest = HOUR),
+    KEY("expect_services", NULL, CONFIG_MAP, expect_services, RELOAD_APPLIES, .objects = true,
+        .counts = true, .empty_is_value = true),
+    KEY("expect_jobs", NULL, CONFIG_LIST, expect_jobs, RELOAD_APPLIES, .empty_is_value = true),
     KEY("dns_addr", "dns-addr", CONFIG_STRING, dns_addr, RELOAD_RESTART, .word = true),
     KEY("dns_domain", NULL, CONFIG_STRING, dns_domain, RELOAD_RESTART, .initial_text = "serf",
         .word = true),
@@ -337,7 +340,8 @@ static bool load(struct agent_config *config, const struct agent_flags *given, s
     return agent_flags_check(given, error) && config_set_initial_texts(config) &&
            read_files(config, given, error) &&
            agent_config_read_environment(config, environ, error) &&
-           agent_flags_apply(given, config) && finish(config, error);
+           agent_flags_apply(given, config) && config_finish_expectations(config, error) &&
+           finish(config, error);
 }
 
 enum config_status agent_config_load(struct agent_config *config, int argc, char **argv,

@@ -18,6 +18,8 @@ enum {
     CONFIG_KEYS_MAX = 128,
     HANDLER_CONCURRENCY_MAX = 256,
     QUEUE_DEPTH_MAX = 1024 * 1024,
+    EXPECTATIONS_MAX = 1000, /* names in expect_services, and in expect_jobs */
+    EXPECTED_INSTANCES_MAX = 1000000,
 };
 
 /* Where a value, or one element of it, was set. */
@@ -97,6 +99,8 @@ struct agent_config {
     struct text_list http_allowed_hosts;
     struct text_map services, checks; /* each value is JSON text */
     int64_t check_interval;
+    struct text_map expect_services; /* each value is a decimal number after agent_config_load */
+    struct text_list expect_jobs;
     char *dns_addr;
     char *dns_domain;
     int64_t dns_ttl;
@@ -106,6 +110,9 @@ struct agent_config {
     bool disable_coordinates;
     bool validate_node_names;
     bool msgpack_use_new_time_format; /* accepted as in Serf, and ignored */
+
+    /* Whether expect_services and expect_jobs are set, even if they are empty. */
+    bool expects_services, expects_jobs;
 
     bool check_only;                /* -check-config: validate, and start nothing */
     const char *ignored;            /* borrowed: the first argument that is not a flag, or NULL */
@@ -148,11 +155,13 @@ struct config_key {
     int64_t raised_to;         /* a shorter duration is raised to this, with a warning */
     const char *unit;          /* for range errors, such as "bytes" */
     bool zero_is_value;        /* an explicit 0 replaces the default or an earlier value */
+    bool empty_is_value;       /* an empty list or map differs from none (see config_is_set) */
     bool flag_is_opposite;     /* the flag negates the key */
     bool word;                 /* surrounding whitespace and quotes are stripped */
     bool secret;               /* never logged or given to handlers; has a _FILE variable */
     bool commands;  /* holds command lines, which may contain credentials, so boot masks it */
     bool objects;   /* a map whose values may be objects, and are stored as JSON text */
+    bool counts;    /* with `objects`: in a file, the values must be numbers */
     bool addresses; /* elements are also split at spaces, commas and semicolons */
     /* For an enumeration: the valid values, NULL-terminated. The error for any other value is
      * `error_prefix`, the value, and `fix`. */

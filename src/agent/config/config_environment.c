@@ -143,6 +143,7 @@ static bool set_value(struct agent_config *config, const struct config_key *key,
                       const char *value, struct buffer *error)
 {
     bool formed;
+    config_note_set(config, key);
     switch (key->type) {
     case CONFIG_STRING:
         return strcmp(key->name, "advertise") == 0 ? set_address(config, key, value)

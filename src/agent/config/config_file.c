@@ -27,16 +27,23 @@ static const char *const expectations[] = {
     [CONFIG_SECTION] = "an object",
 };
 
+static const char *expected_form(const struct config_key *key)
+{
+    if (key->counts)
+        return "an object of numbers without quotes, such as " EXPECT_SERVICES_EXAMPLE;
+    return key->objects ? "an object with a key for each name" : expectations[key->type];
+}
+
 static bool refuse(struct buffer *error, const struct config_key *key,
                    const struct json_value *value)
 {
     buffer_printf(error, "line %zu: '%s' expected %s, got ", value->line, key->name,
-                  key->objects ? "an object with a key for each name" : expectations[key->type]);
+                  expected_form(key));
     if (key->secret || (key->commands && value->kind == JSON_IS_STRING))
         buffer_append_text(error, key->secret ? "another type of value" : "a string");
     else
         json_describe(error, value);
-    if (key->objects)
+    if (key->objects && !key->counts)
         buffer_append_text(error, "; write a service and its check as " SERVICES_EXAMPLE);
     return false;
 }
@@ -84,12 +91,19 @@ static bool name_tag(struct buffer *error, struct span name)
     return false;
 }
 
+static bool is_valid_entry(const struct config_key *key, enum json_kind kind)
+{
+    if (key->counts)
+        return kind == JSON_IS_NUMBER || kind == JSON_IS_NULL;
+    return key->objects || kind == JSON_IS_STRING || kind == JSON_IS_NULL;
+}
+
 /* As in Serf, a null value is the empty string. */
 static bool decode_map(struct agent_config *config, const struct config_key *key,
                        const struct json_value *map, struct buffer *error)
 {
     for (const struct json_value *v = map->first; v; v = v->next)
-        if (v->kind != JSON_IS_STRING && v->kind != JSON_IS_NULL && !key->objects)
+        if (!is_valid_entry(key, v->kind))
             return refuse(error, key, v) || name_tag(error, v->name);
     for (const struct json_value *v = map->first; v; v = v->next) {
         config->line = v->line;
@@ -120,6 +134,7 @@ static bool decode_value(struct agent_config *config, const struct config_key *k
         return buffer_refuse(error, "line %zu: '%s' cannot contain a NUL byte; remove \\u0000",
                              nul->line, key->name);
     config->line = value->line;
+    config_note_set(config, key);
     switch (key->type) {
     case CONFIG_STRING:
         return config_set_string(config, key, (const char *)value->text.data) ||

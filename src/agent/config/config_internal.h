@@ -16,6 +16,10 @@ void config_note_source(struct agent_config *config, const struct config_key *ke
 /* Returns whether config->origin has already set this element. */
 bool config_source_has_set(const struct agent_config *config, const struct config_key *key,
                            const char *element);
+/* Records that config->origin has a value for this key, if that matters (`empty_is_value`). */
+void config_note_set(struct agent_config *config, const struct config_key *key);
+/* Returns whether that has been recorded since the key was last reset. */
+bool config_is_set(const struct agent_config *config, const struct config_key *key);
 void config_forget_sources(struct agent_config *config, const struct config_key *key);
 /* Appends the origin of the value: "default", a path or "flag -node". A list can have several. */
 void agent_config_append_source(const struct config_key *key, const struct agent_config *config,
@@ -71,6 +75,14 @@ bool config_read_objects(struct agent_config *config, const struct config_key *k
                          struct span text, struct buffer *error);
 /* Appends a stored value without the headers, bodies and URL queries of its checks. */
 void config_append_masked_object(struct buffer *out, const char *text);
+
+/* --- expect_services and expect_jobs (config_expectations.c) --- */
+
+#define EXPECT_SERVICES_EXAMPLE "{\"web\": 2, \"db\": 1}"
+
+/* Validates both settings once all sources are merged, normalizes the counts, and sets
+ * `expects_services` and `expects_jobs`. Returns false with one line in `error`. */
+bool config_finish_expectations(struct agent_config *config, struct buffer *error);
 
 /* --- files (config_file.c, config_path.c) --- */
 

@@ -1,6 +1,6 @@
-/* The maps whose values can be objects: `services` and `checks`. Each value is stored as JSON text
- * and interpreted by the checks module. A later source replaces an entry as a whole, and null
- * removes it. */
+/* The maps whose values need not be strings: `services`, `checks` and `expect_services`. Each value
+ * is stored as JSON text, and interpreted later. A later source replaces an entry as a whole, and
+ * null removes it. */
 #include "config_internal.h"
 
 #include "json_writer.h"

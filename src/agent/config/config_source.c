@@ -27,14 +27,14 @@ static void append_list(struct buffer *out, const struct text_list *list)
     buffer_append_u8(out, ']');
 }
 
-static void append_map(struct buffer *out, const struct text_map *map, bool objects)
+static void append_map(struct buffer *out, const struct text_map *map, const struct config_key *key)
 {
     buffer_append_u8(out, '{');
     for (size_t i = 0; i < map->count; i++) {
         buffer_append_text(out, i > 0 ? ", " : "");
         json_append_string(out, span_text(map->pairs[i].key));
         buffer_append_text(out, ": ");
-        if (objects)
+        if (key->objects)
             config_append_masked_object(out, map->pairs[i].value);
         else
             json_append_string(out, span_text(map->pairs[i].value));
@@ -66,7 +66,7 @@ static void append_value(struct buffer *out, const struct config_key *key,
         append_list(out, value);
         break;
     case CONFIG_MAP:
-        append_map(out, value, key->objects);
+        append_map(out, value, key);
         break;
     case CONFIG_SECTION:
         break;
@@ -147,6 +147,19 @@ bool config_source_has_set(const struct agent_config *config, const struct confi
 {
     const struct config_source *source = find_source(config, key, element);
     return source && config->origin && strcmp(source->origin, config->origin) == 0;
+}
+
+#define WHOLE_VALUE "\n" /* the `element` under which config_note_set records the origin */
+
+void config_note_set(struct agent_config *config, const struct config_key *key)
+{
+    if (key->empty_is_value)
+        config_note_source(config, key, span_text(WHOLE_VALUE));
+}
+
+bool config_is_set(const struct agent_config *config, const struct config_key *key)
+{
+    return find_source(config, key, WHOLE_VALUE) != NULL;
 }
 
 enum origin { FROM_FILE, FROM_VARIABLE, FROM_FLAG }; /* in order of precedence */

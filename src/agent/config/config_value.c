@@ -162,6 +162,8 @@ void agent_config_exchange_applied(struct agent_config *config, struct agent_con
         memcpy(agent_config_value(key, config), agent_config_value(key, fresh), size);
         memcpy(agent_config_value(key, fresh), before, size);
     }
+    config->expects_services = fresh->expects_services;
+    config->expects_jobs = fresh->expects_jobs;
 }
 
 void agent_config_fini(struct agent_config *config)

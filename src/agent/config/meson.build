@@ -3,6 +3,7 @@ config_sources = files(
   'config_address.c',
   'config_check.c',
   'config_environment.c',
+  'config_expectations.c',
   'config_file.c',
   'config_flags.c',
   'config_list.c',

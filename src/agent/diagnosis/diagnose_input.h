@@ -20,6 +20,9 @@ struct local_health {
     bool accepts_plaintext;      /* encryption is on, but encrypt_verify_incoming is off */
     bool joined_at_start;        /* see struct census_input */
     bool not_joined;             /* it is meant to join a cluster, and has met no member yet */
+    /* The settings expect_services and expect_jobs, or NULL for one that is not set. */
+    const struct text_map *expected_services;
+    const struct text_list *expected_jobs;
 };
 
 /* How long lost user events are reported after the last of them. */

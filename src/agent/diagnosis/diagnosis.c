@@ -159,6 +159,7 @@ static bool take_census(struct diagnosis *diagnosis, const struct diagnose_input
                                .history = input->member_history,
                                .node_name = input->node_name,
                                .local = input->local.services,
+                               .expected = input->local.expected_services,
                                .now = now,
                                .uptime = now - diagnosis->started,
                                .unix_now = input->now,
@@ -182,8 +183,13 @@ static void apply_rules(struct diagnosis *diagnosis, struct findings *findings)
         .interrupted = diagnosis->interrupted,
     };
     config->local_health(config->context, &input.local);
+    if (input.local.not_joined) { /* it cannot know what is running */
+        input.local.expected_services = NULL;
+        input.local.expected_jobs = NULL;
+    }
     *findings = (struct findings){.incomplete = !take_census(diagnosis, &input)};
-    findings->incomplete |= !job_census_take(&diagnosis->jobs, input.serf, loop_now());
+    findings->incomplete |=
+        !job_census_take(&diagnosis->jobs, input.serf, input.local.expected_jobs, loop_now());
     diagnose(&input, findings);
 }
 

@@ -52,11 +52,25 @@ static void append_members(struct buffer *text, const struct job_count *job, job
 static void append_vacancy_reason(struct buffer *text, const struct job_count *job)
 {
     size_t waiting = job->member_count - job->departed;
-    if (waiting == 0)
+    if (job->member_count == 0)
+        buffer_append_text(text, "no member is a candidate");
+    else if (waiting == 0)
         buffer_append_text(text, "all candidates have failed or left");
     else
         buffer_printf(text, "%zu %s waiting", waiting,
                       plural(waiting, "candidate is", "candidates are"));
+}
+
+/* The name of a job differs from its key if that had to be hashed. */
+static void append_expectation(struct buffer *text, const struct job_count *job)
+{
+    if (!job->expected_key)
+        return;
+    buffer_append_text(text, "; expected one");
+    if (!span_equal_text(job->name, job->expected_key)) {
+        buffer_append_text(text, " for the key ");
+        buffer_append_quoted(text, span_text(job->expected_key));
+    }
 }
 
 static void find_job_problem(const struct job_count *job, struct findings *findings)
@@ -68,6 +82,7 @@ static void find_job_problem(const struct job_count *job, struct findings *findi
     if (job->is_abandoned) {
         buffer_append_text(&text, " has no runner: ");
         append_vacancy_reason(&text, job);
+        append_expectation(&text, job);
     } else {
         buffer_append_text(&text, " keeps failing on ");
         append_members(&text, job, is_failing);
@@ -78,7 +93,11 @@ static void find_job_problem(const struct job_count *job, struct findings *findi
         select_members(job, job->is_abandoned ? is_any : is_failing, names), "%s",
         buffer_text(&text));
     finding_set_subject(finding, job->name);
-    if (finding && job->is_abandoned)
+    if (finding && job->is_abandoned && job->expected_key)
+        finding->fix =
+            "Start a candidate, or meet the job's -alive, -service and -tag. If the name "
+            "is wrong or the job is meant to be gone, correct `expect_jobs` and reload.";
+    else if (finding && job->is_abandoned)
         finding->fix = "Start a candidate, or meet the job's -alive, -service and -tag. If it is "
                        "meant to be gone, run `serf force-leave -prune NAME` for each member that "
                        "had it.";
@@ -140,6 +159,8 @@ static void write_job(const struct job_count *job, struct json_writer *json)
         json_write_string(json, names[i]);
     json_end_array(json);
     json_field_uint(json, "candidates", job->candidates);
+    if (job->expected_key)
+        json_field_bool(json, "expected", true);
     json_field_string(json, "summary", buffer_span(&summary));
     json_field_string(json, "detail", buffer_span(&detail));
     json_end_object(json);

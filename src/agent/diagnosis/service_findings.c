@@ -98,6 +98,12 @@ static void append_members(struct buffer *text, const struct name_list *list)
         buffer_printf(text, "%u members", list->total);
 }
 
+static void append_expectation(struct buffer *text, const struct service_count *service)
+{
+    if (service->expected > 0)
+        buffer_printf(text, "; expected %u", service->expected);
+}
+
 static void find_failing_service(const struct diagnose_input *input,
                                  const struct service_count *service, struct findings *findings)
 {
@@ -106,11 +112,12 @@ static void find_failing_service(const struct diagnose_input *input,
     uint32_t healthy = service->counts[INSTANCE_HEALTHY];
     BUFFER(text, TEXT_SIZE_MAX);
     append_members(&text, &failing);
-    struct finding *finding =
-        findings_add(findings, FINDING_SERVICE_FAILING, healthy == 0, 0, members_of(&failing),
-                     "Service %.*s is failing on %s; %u of %u %s healthy",
-                     SPAN_PRINT(service->name), buffer_text(&text), healthy, service->total,
-                     plural(service->total, "instance is", "instances are"));
+    buffer_printf(&text, "; %u of %u %s healthy", healthy, service->total,
+                  plural(service->total, "instance is", "instances are"));
+    append_expectation(&text, service);
+    struct finding *finding = findings_add(findings, FINDING_SERVICE_FAILING, healthy == 0, 0,
+                                           members_of(&failing), "Service %.*s is failing on %s",
+                                           SPAN_PRINT(service->name), buffer_text(&text));
     finding_set_subject(finding, service->name);
     if (check && check->service && finding && finding_names_member(finding, input->node_name))
         finding_set_reason(finding, span_text(check->reason));
@@ -124,11 +131,14 @@ static void find_missing_service(const struct service_count *service, struct fin
         [INSTANCE_LEFT] = {"left the cluster", "left the cluster"},
         [INSTANCE_STARTING] = {"is still starting", "are still starting"},
         [INSTANCE_STANDBY] = {"is on standby", "are on standby"},
+        [INSTANCE_MAINTENANCE] = {"is in maintenance", "are in maintenance"},
     };
     struct name_list all = {0};
+    uint32_t total = 0;
     BUFFER(text, TEXT_SIZE_MAX);
     for (enum instance_state state = 0; state < INSTANCE_STATES; state++) {
-        if (!verbs[state][0] || service->counts[state] == 0)
+        if (!verbs[state][0] || service->counts[state] == 0 ||
+            (state == INSTANCE_MAINTENANCE && service->expected == 0))
             continue;
         const struct name_list list = members_in(service, state);
         buffer_append_text(&text, text.size > 0 ? ", " : "");
@@ -136,14 +146,40 @@ static void find_missing_service(const struct service_count *service, struct fin
         buffer_printf(&text, " %s", verbs[state][list.total > 1]);
         for (size_t i = 0; i < list.count; i++)
             add_name(&all, list.names[i]);
+        total += list.total;
     }
-    all.total = service->total;
+    all.total = total;
+    buffer_append_text(&text, total == 0 ? "no live member declares it" : "");
+    append_expectation(&text, service);
     struct finding *finding = findings_add(
         findings, FINDING_SERVICE_DOWN, true, unix_time_of(service->down_since), members_of(&all),
         "Service %.*s has no healthy instance: %s", SPAN_PRINT(service->name), buffer_text(&text));
     finding_set_subject(finding, service->name);
     if (finding && service->counts[INSTANCE_STANDBY] + service->counts[INSTANCE_STARTING] > 0)
         finding->fix = "No instance passes its checks. The log of each member has the results.";
+    else if (finding && service->expected > 0)
+        finding->fix = "Start an instance, or end its maintenance. If the name is wrong or the "
+                       "service is meant to be gone, correct `expect_services` and reload.";
+}
+
+/* Some instances are healthy and no check fails, but there are fewer than expected. */
+static void find_shortage(const struct service_count *service, struct findings *findings)
+{
+    const struct name_list failed = members_in(service, INSTANCE_DOWN);
+    uint32_t healthy = service->counts[INSTANCE_HEALTHY];
+    struct finding *finding =
+        findings_add(findings, FINDING_SERVICE_FAILING, false, unix_time_of(service->short_since),
+                     members_of(&failed), "Service %.*s has %u healthy %s; expected %u",
+                     SPAN_PRINT(service->name), healthy, plural(healthy, "instance", "instances"),
+                     service->expected);
+    finding_set_subject(finding, service->name);
+    if (finding)
+        finding->fix = "Start more instances, or lower the number in `expect_services` and reload.";
+}
+
+static bool has_lasted(const struct service_census *census, uint64_t since)
+{
+    return since > 0 && census->taken - since >= SERVICE_DOWN_NS;
 }
 
 /* Only this agent knows the reason for one of its services. A machine's is also in its tags. */
@@ -218,9 +254,10 @@ void find_service_problems(const struct diagnose_input *input, struct findings *
         size_t before = findings->count;
         if (service->counts[INSTANCE_UNHEALTHY] > 0)
             find_failing_service(input, service, findings);
-        else if (service->condition == SERVICE_DOWN &&
-                 census->taken - service->down_since >= SERVICE_DOWN_NS)
+        else if (has_lasted(census, service->down_since))
             find_missing_service(service, findings);
+        else if (has_lasted(census, service->short_since))
+            find_shortage(service, findings);
         find_maintenance(input, service, findings);
         reported += findings->count > before;
     }

@@ -4,12 +4,12 @@
 
 #include "diagnose_input.h"
 
-/* How long a service may have no healthy instance, as during a restart or a failover, before that is
- * a finding even though no check fails. */
+/* How long a service may have no healthy instance, or fewer than expected, as during a restart or a
+ * failover, before that is a finding even though no check fails. */
 #define SERVICE_DOWN_NS (30 * NANOSECONDS_PER_S)
 
 /* Appends the failing checks of this agent with their reasons, and then what the census shows:
- * services that fail or are gone, failing machines, and maintenance. */
+ * services that fail, are gone or have too few instances, failing machines, and maintenance. */
 void find_service_problems(const struct diagnose_input *input, struct findings *findings);
 
 /* Writes an array of sentences with the reasons for this agent's maintenance, for as long as the

@@ -24,6 +24,7 @@ static void append_detail(struct buffer *out, const struct service_count *servic
         [INSTANCE_STARTING] = "starting",
         [INSTANCE_STANDBY] = "on standby",
         [INSTANCE_MAINTENANCE] = "in maintenance",
+        [INSTANCE_MISSING] = "missing",
     };
     for (enum instance_state state = 0; state < INSTANCE_STATES; state++)
         if (words[state] && service->counts[state] > 0)
@@ -44,6 +45,8 @@ static void write_service(const struct service_count *service, struct json_write
     json_field_text(json, "state", conditions[service->condition]);
     json_field_uint(json, "instances", service->total);
     json_field_uint(json, "healthy", service->counts[INSTANCE_HEALTHY]);
+    if (service->expected > 0)
+        json_field_uint(json, "expected", service->expected);
     json_key(json, "members");
     write_healthy_members(service, json);
     json_field_string(json, "detail", buffer_span(&detail));

@@ -2,12 +2,15 @@
  * the web UI and the metrics all show this, so they always agree.
  *
  * Members that have failed or left still have their tags. They are the only evidence of a job whose
- * candidates are all gone, unless maintenance has marked that as intended. */
+ * candidates are all gone, unless maintenance has marked that as intended. If the operator states
+ * which jobs to expect, no such evidence is needed: an expected job is always in the census, and any
+ * other disappears with its last live candidate. */
 #ifndef AGENT_JOB_CENSUS_H
 #define AGENT_JOB_CENSUS_H
 
 #include "job_tags.h"
 #include "serf.h"
+#include "text_map.h"
 #include "time_units.h"
 
 /* How long a job may be without a runner before that is a problem. A successor claims the job as
@@ -20,7 +23,11 @@ enum { JOBS_REPORTED_MAX = 2000 };
 struct job_member {
     struct span job, member;
     struct job_state state;
-    bool is_alive;
+    bool is_alive, has_left;
+    bool is_retired; /* it was in maintenance when it left or failed */
+    uint64_t age;    /* nanoseconds since its status last changed */
+    /* In an entry that stands for an expectation instead of a member, the job's key. */
+    const char *expected_key;
 };
 
 /* Ordered from worst to best. */
@@ -34,6 +41,7 @@ enum job_status {
 struct job_count {
     struct span name; /* the key of the tag, without its prefix */
     enum job_status status;
+    const char *expected_key; /* the job as the operator has listed it, or NULL */
     /* Live members. The candidates include the others. There are two runners during a handover. */
     uint32_t candidates, runners, failing;
     uint32_t departed;
@@ -43,20 +51,24 @@ struct job_count {
     size_t member_count;
 };
 
-/* Zero-initialize before use. The spans are valid until the next call into the core. */
+/* Zero-initialize before use. The spans are valid until the next call into the core, or until
+ * the expectations change. */
 struct job_census {
     struct job_count *jobs; /* owned; the worst first, and then by name */
     size_t job_count;
 
     struct job_member *members; /* owned */
     size_t member_count;
+    char (*expected_names)[JOB_NAME_SIZE]; /* owned */
     struct job_vacancy *vacancies; /* owned: what the next census needs to know of this one */
     size_t vacancy_count;
 };
 
-/* Replaces the census with that at `now`, which is not 0. Returns false if memory runs out, and the
- * census is then empty. */
-bool job_census_take(struct job_census *census, const struct serf *serf, uint64_t now);
+/* Replaces the census with that at `now`, which is not 0. `expected` has the keys or the names of the
+ * jobs that must run, and is NULL if the operator has stated none. Returns false if memory runs out,
+ * and the census is then empty. */
+bool job_census_take(struct job_census *census, const struct serf *serf,
+                     const struct text_list *expected, uint64_t now);
 void job_census_fini(struct job_census *census);
 
 /* Returns whether the job has a `job-failing` finding. */

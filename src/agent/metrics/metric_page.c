@@ -217,7 +217,8 @@ static void write_service_gauge(struct page *page, const struct service_census *
 static void write_services(struct page *page, const struct service_census *census)
 {
     write_service_gauge(page, census, "serf_service_instances",
-                        "Instances of each service in the cluster, except those in maintenance.",
+                        "Instances of each service in the cluster, except those in maintenance; "
+                        "includes expected ones that are missing.",
                         false);
     write_service_gauge(page, census, "serf_service_healthy_instances",
                         "Healthy instances of each service in the cluster.", true);

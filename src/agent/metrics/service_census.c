@@ -15,8 +15,13 @@ enum { RESTART_SKEW_S = 3 };
 /* If this agent meets its first peers within this time, they were probably there before it. */
 #define FIRST_JOIN_NS (5 * NANOSECONDS_PER_S)
 
-/* For a failing instance, `time` is the end of its grace period. For a service that is down, it is
- * the start of the outage. Otherwise it is 0. */
+enum record_kind {
+    RECORD_INSTANCE,    /* the time is the end of its grace period if it is failing, otherwise 0 */
+    RECORD_MAINTENANCE, /* of an instance; this and the following have the time when they began */
+    RECORD_OUTAGE,
+    RECORD_SHORTAGE,
+};
+
 struct census_record {
     uint64_t key, time;
 };
@@ -31,13 +36,13 @@ struct builder {
 /* --- records --- */
 
 /* `member` is empty for the record of a whole service. */
-static uint64_t record_key(struct span service, struct span member)
+static uint64_t record_key(enum record_kind kind, struct span service, struct span member)
 {
     static const struct siphash_key key;
     uint8_t name[SERVICE_NAME_SIZE_MAX];
     for (size_t i = 0; i < service.size; i++)
         name[i] = (uint8_t)tolower(service.data[i]);
-    return 3 * siphash(&key, span_make(name, service.size)) + siphash(&key, member);
+    return 3 * siphash(&key, span_make(name, service.size)) + siphash(&key, member) + kind;
 }
 
 static int by_key(const void *left, const void *right)
@@ -60,6 +65,17 @@ static void remember(struct builder *builder, uint64_t key, uint64_t time)
     const struct census_record record = {key, time};
     builder->failed |=
         !array_append(&builder->next.records, &builder->next.record_count, &record, sizeof record);
+}
+
+/* Records a condition that holds now, and returns since when it has held in every census. */
+static uint64_t holds_since(struct builder *builder, enum record_kind kind, struct span service,
+                            struct span member)
+{
+    uint64_t key = record_key(kind, service, member);
+    const struct census_record *record = recall(builder, key);
+    uint64_t since = record ? record->time : builder->input->now;
+    remember(builder, key, since);
+    return since;
 }
 
 /* --- instances --- */
@@ -124,8 +140,8 @@ static enum instance_state live_state(struct builder *builder, const struct memb
 {
     const struct census_input *input = builder->input;
     if (health == HEALTH_MAINTENANCE)
-        return INSTANCE_MAINTENANCE; /* it gets no record, so it counts as new afterward */
-    uint64_t key = record_key(service, member->name);
+        return INSTANCE_MAINTENANCE; /* without a RECORD_INSTANCE, it counts as new afterward */
+    uint64_t key = record_key(RECORD_INSTANCE, service, member->name);
     uint64_t grace = health == HEALTH_FAILING ? grace_end(builder, member, key) : 0;
     remember(builder, key, grace);
     if (health != HEALTH_FAILING)
@@ -136,17 +152,28 @@ static enum instance_state live_state(struct builder *builder, const struct memb
     return is_starting ? INSTANCE_STARTING : INSTANCE_UNHEALTHY;
 }
 
+static void append_instance(struct builder *builder, const struct service_instance *instance)
+{
+    builder->failed |= !array_append(&builder->next.instances, &builder->next.instance_count,
+                                     instance, sizeof *instance);
+}
+
 static void add_instance(struct builder *builder, const struct member_view *member,
                          struct service_instance instance, enum health_state health)
 {
     if (member->status == STATUS_ALIVE)
         instance.state = live_state(builder, member, instance.service, health);
-    else if (health == HEALTH_MAINTENANCE || instance.service.size == 0)
+    else if (instance.service.size == 0)
         return;
+    else if (health == HEALTH_MAINTENANCE)
+        instance.state = INSTANCE_RETIRED;
     else
         instance.state = member->status == STATUS_FAILED ? INSTANCE_DOWN : INSTANCE_LEFT;
-    builder->failed |= !array_append(&builder->next.instances, &builder->next.instance_count,
-                                     &instance, sizeof instance);
+    instance.age = health != HEALTH_MAINTENANCE
+                       ? member->age
+                       : builder->input->now - holds_since(builder, RECORD_MAINTENANCE,
+                                                           instance.service, member->name);
+    append_instance(builder, &instance);
 }
 
 static void add_member(struct builder *builder, const struct member_view *member)
@@ -159,6 +186,18 @@ static void add_member(struct builder *builder, const struct member_view *member
         instance.service = service.name;
         add_instance(builder, member, instance, service.state);
     }
+}
+
+/* Each entry has no member, so it is sorted before the instances of its service. */
+static void add_expectations(struct builder *builder)
+{
+    const struct text_map *expected = builder->input->expected;
+    for (size_t i = 0; expected && i < expected->count; i++)
+        append_instance(builder,
+                        &(struct service_instance){
+                            .service = span_text(expected->pairs[i].key),
+                            .state = INSTANCE_MISSING,
+                            .expected = (uint32_t)strtoul(expected->pairs[i].value, NULL, 10)});
 }
 
 /* --- services --- */
@@ -185,20 +224,59 @@ static int by_condition_and_name(const void *left, const void *right)
     return order != 0 ? order : compare_service_names(a->name, b->name);
 }
 
+/* A deploy takes instances through maintenance and their start, so those count too. */
+static bool has_too_few(const struct service_count *service)
+{
+    const uint32_t *counts = service->counts;
+    if (counts[INSTANCE_HEALTHY] == 0)
+        return service->expected > 0;
+    return counts[INSTANCE_HEALTHY] + counts[INSTANCE_MAINTENANCE] + counts[INSTANCE_STARTING] <
+           service->expected;
+}
+
 static enum service_condition condition_of(const struct service_count *service)
 {
     const uint32_t *counts = service->counts;
     if (counts[INSTANCE_HEALTHY] == 0)
         return service->total > 0 ? SERVICE_DOWN : SERVICE_IN_MAINTENANCE;
-    return counts[INSTANCE_DOWN] + counts[INSTANCE_UNHEALTHY] > 0 ? SERVICE_DEGRADED
-                                                                  : SERVICE_HEALTHY;
+    return counts[INSTANCE_DOWN] + counts[INSTANCE_UNHEALTHY] > 0 || has_too_few(service)
+               ? SERVICE_DEGRADED
+               : SERVICE_HEALTHY;
+}
+
+/* Returns whether every member that has left did so before an instance went into maintenance. */
+static bool maintenance_came_last(const struct service_count *service)
+{
+    uint64_t left_age = UINT64_MAX, maintenance_age = UINT64_MAX;
+    for (size_t i = 0; i < service->instance_count; i++) {
+        const struct service_instance *each = &service->instances[i];
+        bool paused = each->state == INSTANCE_MAINTENANCE || each->state == INSTANCE_RETIRED;
+        if (each->state == INSTANCE_LEFT && each->age < left_age)
+            left_age = each->age;
+        else if (paused && each->age < maintenance_age)
+            maintenance_age = each->age;
+    }
+    return maintenance_age <= left_age;
+}
+
+static void add_missing_instances(struct service_count *service)
+{
+    uint32_t *counts = service->counts;
+    uint32_t known = service->total + counts[INSTANCE_MAINTENANCE];
+    counts[INSTANCE_MISSING] = service->expected > known ? service->expected - known : 0;
+    service->total += counts[INSTANCE_MISSING];
+    /* SerfServiceDown ignores a service whose total is 0. */
+    if (counts[INSTANCE_HEALTHY] == 0 && service->total < service->expected)
+        service->total = service->expected;
 }
 
 /* Counts the service that begins at `first`, and ends no later than `end`. */
-static struct service_count count_service(const struct service_instance *first,
+static struct service_count count_service(const struct census_input *input,
+                                          const struct service_instance *first,
                                           const struct service_instance *end)
 {
-    struct service_count service = {.name = first->service, .instances = first};
+    struct service_count service = {
+        .name = first->service, .expected = first->expected, .instances = first};
     uint32_t *counts = service.counts;
     for (; first < end && service_name_equal(first->service, service.name); first++) {
         counts[first->state]++;
@@ -206,21 +284,24 @@ static struct service_count count_service(const struct service_instance *first,
     }
     uint32_t running = counts[INSTANCE_HEALTHY] + counts[INSTANCE_UNHEALTHY] +
                        counts[INSTANCE_STARTING] + counts[INSTANCE_STANDBY];
-    if (running > 0)
+    if (running > 0 || maintenance_came_last(&service))
         counts[INSTANCE_LEFT] = 0;
+    if (running == 0 && input->expected && service.expected == 0)
+        counts[INSTANCE_LEFT] = counts[INSTANCE_DOWN] = 0;
     service.total = running + counts[INSTANCE_DOWN] + counts[INSTANCE_LEFT];
+    add_missing_instances(&service);
     service.condition = condition_of(&service);
     return service;
 }
 
 static void add_service(struct builder *builder, struct service_count *service)
 {
-    if (service->condition == SERVICE_DOWN) {
-        uint64_t key = record_key(service->name, SPAN_EMPTY);
-        const struct census_record *record = recall(builder, key);
-        service->down_since = record ? record->time : builder->input->now;
-        remember(builder, key, service->down_since);
-    }
+    if (service->total + service->counts[INSTANCE_MAINTENANCE] == 0)
+        return;
+    if (service->condition == SERVICE_DOWN)
+        service->down_since = holds_since(builder, RECORD_OUTAGE, service->name, SPAN_EMPTY);
+    if (has_too_few(service))
+        service->short_since = holds_since(builder, RECORD_SHORTAGE, service->name, SPAN_EMPTY);
     builder->failed |= !array_append(&builder->next.services, &builder->next.service_count, service,
                                      sizeof *service);
 }
@@ -238,10 +319,11 @@ bool service_census_take(struct service_census *census, const struct census_inpu
     struct member_view member;
     for (uint32_t position = 0; serf_next_member(input->serf, &position, &member);)
         add_member(&builder, &member);
+    add_expectations(&builder);
     sort(next->instances, next->instance_count, sizeof *next->instances, by_service_and_member);
     for (size_t i = 0; i < next->instance_count;) {
         struct service_count service =
-            count_service(next->instances + i, next->instances + next->instance_count);
+            count_service(input, next->instances + i, next->instances + next->instance_count);
         i += service.instance_count;
         if (service.name.size == 0)
             next->machines = service;

@@ -4,7 +4,12 @@
  * An instance is a service on a live or failed member. Maintenance marks an absence as intended, so
  * such instances are not part of the total. Members that have left count only once no instance is
  * running any more: a rollout leaves many of them behind, but they are also the only evidence of a
- * service that has been shut down completely.
+ * service that has been shut down completely. Those that left before an instance went into
+ * maintenance were a scale-down, and never count.
+ *
+ * If the operator states which services to expect, no such evidence is needed. An expected service
+ * is always in the census, and its total includes the instances that are missing. Any other service
+ * disappears with its last live member.
  *
  * A check counts as failing until it first passes, and the tags do not tell that from a real
  * failure. The census therefore remembers which instances it has seen before, and gives a new one a
@@ -14,6 +19,7 @@
 
 #include "check_status.h"
 #include "member_history.h"
+#include "text_map.h"
 #include "time_units.h"
 
 /* How long an instance may take to pass its checks after its member has joined or restarted, it has
@@ -34,6 +40,8 @@ enum instance_state {
     INSTANCE_STARTING,  /* it has not passed its checks yet, and its grace period is running */
     INSTANCE_STANDBY,   /* see HEALTH_STANDBY */
     INSTANCE_MAINTENANCE,
+    INSTANCE_RETIRED, /* it was in maintenance when its member left or failed */
+    INSTANCE_MISSING, /* it is expected, and no member has it */
     INSTANCE_STATES
 };
 
@@ -41,28 +49,33 @@ struct service_instance {
     struct span service, member;
     enum instance_state state;
     bool machine_in_maintenance; /* as opposed to the service alone */
+    uint64_t age; /* nanoseconds since its member left, or since it was first seen in maintenance */
+    uint32_t expected; /* for INSTANCE_MISSING: one such entry has the number for its service */
 };
 
 /* Ordered from worst to best. */
 enum service_condition {
-    SERVICE_DOWN,           /* it has instances, but no healthy one */
-    SERVICE_DEGRADED,       /* some instances are down or unhealthy */
+    SERVICE_DOWN,           /* it has instances or is expected, but none is healthy */
+    SERVICE_DEGRADED,       /* some instances are down or unhealthy, or there are too few */
     SERVICE_IN_MAINTENANCE, /* all instances are */
     SERVICE_HEALTHY,
 };
 
 struct service_count {
-    struct span name; /* as the first member in alphabetical order spells it */
+    struct span name; /* as the expectation spells it, or else the first member by name */
     enum service_condition condition;
     uint32_t counts[INSTANCE_STATES];
-    uint32_t total;      /* all but those in maintenance */
-    uint64_t down_since; /* when it was first seen as SERVICE_DOWN; otherwise 0 */
+    uint32_t total;       /* all but those in maintenance */
+    uint32_t expected;    /* or 0 */
+    uint64_t down_since;  /* when it was first seen as SERVICE_DOWN; otherwise 0 */
+    uint64_t short_since; /* when it was first seen with fewer instances than expected, or 0 */
     /* Sorted by member. Those that have left are included even if they are not counted. */
     const struct service_instance *instances;
     size_t instance_count;
 };
 
-/* Zero-initialize before use. The spans are valid until the next call into the core. */
+/* Zero-initialize before use. The spans are valid until the next call into the core, or until
+ * the expectations change. */
 struct service_census {
     struct service_count *services; /* owned; the worst first, and then by name */
     size_t service_count;
@@ -81,6 +94,9 @@ struct census_input {
     const struct member_history *history;
     struct span node_name;
     struct local_services local;
+    /* Valid service names, each with its expected number of instances in decimal. NULL if the
+     * operator has stated none. */
+    const struct text_map *expected;
     uint64_t now, uptime; /* nanoseconds: loop_now, and the time since this agent started */
     uint32_t unix_now;
     /* The agent could only start by joining a running cluster (`start_join`), so the instances that

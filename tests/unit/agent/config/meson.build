@@ -2,7 +2,7 @@
 config_test_arguments = ['-Wno-write-strings',
   '-DDOCS_DIRECTORY="@0@"'.format(meson.project_source_root() / 'docs')]
 
-foreach name : ['config', 'config_environment']
+foreach name : ['config', 'config_environment', 'config_expectations']
   test('test_' + name,
     executable('test_agent_' + name, 'test_' + name + '.c', dependencies: [agent, cmocka],
       c_args: config_test_arguments),

@@ -61,7 +61,7 @@ TEST_F(every_key_has_a_variable, set_up, tear_down)
         const struct config_key *key = &config_keys[i];
         static const char *const samples[] = {
             [CONFIG_STRING] = "x",    [CONFIG_BOOL] = "true", [CONFIG_INTEGER] = "77",
-            [CONFIG_DURATION] = "7s", [CONFIG_LIST] = "x",    [CONFIG_MAP] = "x=y",
+            [CONFIG_DURATION] = "7s", [CONFIG_LIST] = "x",    [CONFIG_MAP] = "x=1",
         };
         char name[80] = "SERF_AGENT_";
         struct agent_config nothing;

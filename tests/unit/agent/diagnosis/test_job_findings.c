@@ -9,6 +9,7 @@ static struct member_view members[MEMBERS_MAX];
 static struct buffer metas[MEMBERS_MAX];
 static uint64_t now = NANOSECONDS_PER_S;
 static struct job_census census;
+static const struct text_list *expectations;
 
 bool serf_next_member(const struct serf *serf, uint32_t *position, struct member_view *member)
 {
@@ -47,7 +48,7 @@ static void expect_after(uint32_t seconds, const char *expected)
     SCOPED(findings_fini) struct findings findings = {0};
     BUFFER(text, 4096);
     now += seconds * NANOSECONDS_PER_S;
-    assert_true(job_census_take(&census, NULL, now));
+    assert_true(job_census_take(&census, NULL, expectations, now));
     find_job_problems(&(struct diagnose_input){.jobs = &census}, &findings);
     for (size_t i = 0; i < findings.count; i++)
         buffer_printf(&text, "%s%s", findings.items[i].urgent ? "!" : "", findings.items[i].what);
@@ -66,6 +67,7 @@ static int tear_down(void **state)
 {
     (void)state;
     job_census_fini(&census);
+    expectations = NULL;
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         buffer_fini(&metas[i]);
         members[i].status = STATUS_NONE;
@@ -118,6 +120,63 @@ TEST_F(a_job_that_was_stopped_on_purpose_is_not_reported, NULL, tear_down)
     expect_after(100, "");
     set('a', STATUS_LEFT, "running:5:drained");
     set('b', STATUS_LEFT, "stopped");
+    expect_after(100, "");
+    assert_int_equal(census.job_count, 0);
+}
+
+TEST_F(maintenance_of_the_last_candidate_after_a_scale_down_is_not_reported, NULL, tear_down)
+{
+    set('a', STATUS_LEFT, "standby:5");
+    set('b', STATUS_LEFT, "running:5:drained");
+    members[0].age = 60 * NANOSECONDS_PER_S;
+    expect_after(0, "");
+    expect_after(100, "");
+    members[1].age = 120 * NANOSECONDS_PER_S; /* now `a` was the last one */
+    expect_after(0, "");
+    expect_after(30, "!Job x has no runner: all candidates have failed or left");
+}
+
+/* --- expected jobs --- */
+
+TEST_F(an_expected_job_needs_a_runner_whatever_the_cause, NULL, tear_down)
+{
+    char key[] = "x", *keys[] = {key, key};
+    expectations = &(struct text_list){keys, 2};
+    expect_after(0, "");
+    expect_in_report("\"state\":\"no-runner\",\"runners\":[],\"candidates\":0,\"expected\":true");
+    expect_after(29, "");
+    expect_after(1, "!Job x has no runner: no member is a candidate; expected one");
+    set('a', STATUS_ALIVE, "drained:5");
+    expect_after(1, "!Job x has no runner: 1 candidate is waiting; expected one");
+    set('a', STATUS_LEFT, "drained:5");
+    expect_after(1, "!Job x has no runner: no member is a candidate; expected one");
+    set('b', STATUS_ALIVE, "running:5");
+    expect_after(1, "");
+    assert_int_equal(census.job_count, 1);
+}
+
+TEST_F(a_job_is_expected_by_its_key_or_by_its_hashed_name, NULL, tear_down)
+{
+    char key[] = "nightly backup", name[JOB_NAME_SIZE], *keys[] = {name, key};
+    BUFFER(message, 4096);
+    buffer_printf(&message, "!Job %s has no runner: no member is a candidate; expected one",
+                  job_name_of_key(key, name));
+    expectations = &(struct text_list){keys, 1};
+    expect_after(0, "");
+    expect_after(30, buffer_text(&message));
+    expectations = &(struct text_list){keys + 1, 1};
+    buffer_append_text(&message, " for the key \"nightly backup\"");
+    expect_after(0, buffer_text(&message));
+}
+
+TEST_F(a_job_that_is_not_listed_may_go_away_but_not_fail, NULL, tear_down)
+{
+    expectations = &(struct text_list){0};
+    set('a', STATUS_ALIVE, "running:5:failing");
+    set('b', STATUS_LEFT, "standby:5");
+    expect_after(0, "!Job x keeps failing on a");
+    set('a', STATUS_FAILED, "running:5");
+    expect_after(0, "");
     expect_after(100, "");
     assert_int_equal(census.job_count, 0);
 }

@@ -16,6 +16,8 @@ static uint32_t changed_at[MEMBERS_MAX], member_count;
 static uint32_t now; /* seconds since the agent started */
 static struct member_history history;
 static struct local_services local;
+static struct text_map expectations;
+static bool has_expectations;
 static struct service_census census;
 static struct findings findings;
 
@@ -73,6 +75,7 @@ static void expect_after(uint32_t seconds, const char *expected)
         &census, &(struct census_input){.history = &history,
                                         .node_name = span_text("a"),
                                         .local = local,
+                                        .expected = has_expectations ? &expectations : NULL,
                                         .now = (UNIX_START + now) * NANOSECONDS_PER_S,
                                         .uptime = now * NANOSECONDS_PER_S,
                                         .unix_now = UNIX_START + now}));
@@ -117,6 +120,8 @@ static int tear_down(void **state)
     findings_fini(&findings);
     service_census_fini(&census);
     member_history_fini(&history);
+    text_map_fini(&expectations);
+    has_expectations = false;
     return 0;
 }
 
@@ -167,6 +172,30 @@ TEST_F(a_service_that_is_wholly_in_maintenance_is_not_down, set_up, tear_down)
     expect_report("'state':'maintenance','instances':0,'healthy':0");
 }
 
+TEST_F(maintenance_after_a_scale_down_is_not_an_outage, set_up, tear_down)
+{
+    set('c', STATUS_LEFT, "svc:db=1:passing");
+    expect_after(1, "");
+    set('b', STATUS_ALIVE, "svc:db=1:maint");
+    expect_after(1, "Service db is in maintenance on b");
+    expect_after(60, "Service db is in maintenance on b");
+    expect_report("'state':'maintenance','instances':0");
+    set('b', STATUS_LEFT, "svc:db=1:maint");
+    expect_after(1, "");
+    expect_after(60, "");
+    assert_int_equal(census.service_count, 0);
+}
+
+TEST_F(earlier_maintenance_does_not_excuse_the_loss_of_the_last_instance, set_up, tear_down)
+{
+    set('b', STATUS_LEFT, "svc:db=1:maint");
+    expect_after(1, "");
+    now++;
+    set('c', STATUS_LEFT, "svc:db=1:passing");
+    expect_after(1, "");
+    expect_after(30, "!Service db has no healthy instance: c left the cluster");
+}
+
 TEST_F(a_check_may_fail_during_maintenance, set_up, tear_down)
 {
     const struct check_status checks[] = {
@@ -196,6 +225,87 @@ TEST_F(the_worst_service_comes_first, set_up, tear_down)
     set('d', STATUS_FAILED, "svc:web=1:passing");
     expect_after(1, "");
     expect_report("[{'name':'web'");
+}
+
+/* --- expected services --- */
+
+static void state_expectation(const char *service, const char *count)
+{
+    has_expectations = true;
+    assert_true(text_map_set(&expectations, span_text(service), span_text(count)));
+}
+
+TEST_F(an_expected_service_that_no_member_declares_is_down_after_30_seconds, set_up, tear_down)
+{
+    state_expectation("dbb", "2");
+    expect_after(1, "");
+    expect_report("{'name':'dbb','state':'down','instances':2,'healthy':0,'expected':2,"
+                  "'members':[],'detail':'2 missing'}");
+    expect_after(29, "");
+    expect_after(1, "!Service dbb has no healthy instance: no live member declares it; expected 2");
+    assert_int_equal(findings.items[0].kind, FINDING_SERVICE_DOWN);
+    assert_int_equal(findings.items[0].members.count, 0);
+    text_map_remove(&expectations, span_text("dbb"));
+    expect_after(1, "");
+}
+
+TEST_F(maintenance_does_not_excuse_the_outage_of_an_expected_service, set_up, tear_down)
+{
+    state_expectation("DB", "1");
+    set('b', STATUS_ALIVE, "svc:db=1:maint");
+    set('c', STATUS_LEFT, "svc:db=1:maint");
+    expect_after(1, "Service DB is in maintenance on b");
+    expect_after(30, "!Service DB has no healthy instance: b is in maintenance; expected 1\n"
+                     "Service DB is in maintenance on b");
+    expect_report("'state':'down','instances':1,'healthy':0");
+    set('b', STATUS_LEFT, "svc:db=1:maint");
+    expect_after(1, "!Service DB has no healthy instance: no live member declares it; expected 1");
+}
+
+TEST_F(fewer_instances_than_expected_are_a_warning_after_30_seconds, set_up, tear_down)
+{
+    state_expectation("db", "2");
+    expect_after(60, "");
+    set('c', STATUS_LEFT, "svc:db=1:passing");
+    expect_after(1, "");
+    expect_report("'state':'degraded','instances':2,'healthy':1,'expected':2,'members':['b'],"
+                  "'detail':'1 missing'");
+    expect_after(29, "");
+    expect_after(1, "Service db has 1 healthy instance; expected 2");
+    assert_int_equal(findings.items[0].kind, FINDING_SERVICE_FAILING);
+    set('c', STATUS_ALIVE, "svc:db=1:standby");
+    expect_after(1, "Service db has 1 healthy instance; expected 2");
+    set('c', STATUS_ALIVE, "svc:db=1:failing");
+    expect_after(1, "Service db is failing on c; 1 of 2 instances are healthy; expected 2");
+    set('c', STATUS_ALIVE, "svc:db=1:passing");
+    expect_after(1, "");
+}
+
+TEST_F(a_rolling_deploy_of_an_expected_service_raises_nothing_new, set_up, tear_down)
+{
+    state_expectation("db", "2");
+    set('b', STATUS_ALIVE, "svc:db=1:maint");
+    expect_after(1, "Service db is in maintenance on b");
+    expect_after(600, "Service db is in maintenance on b");
+    set('b', STATUS_LEFT, "svc:db=1:maint");
+    expect_after(1, "");
+    expect_after(20, "");
+    set('b', STATUS_ALIVE, "svc:db=1:failing");
+    expect_after(1, "");
+    expect_after(20, "");
+    expect_report("'state':'healthy','instances':2,'healthy':1");
+}
+
+TEST_F(a_service_that_is_not_listed_may_go_away_but_not_fail, set_up, tear_down)
+{
+    has_expectations = true;
+    set('b', STATUS_ALIVE, "svc:db=1:failing");
+    set('c', STATUS_FAILED, "svc:db=1:passing");
+    expect_after(1, "!Service db is failing on b; 0 of 2 instances are healthy");
+    set('b', STATUS_LEFT, "svc:db=1:failing");
+    expect_after(1, "");
+    expect_after(60, "");
+    assert_int_equal(census.service_count, 0);
 }
 
 /* --- starting --- */
