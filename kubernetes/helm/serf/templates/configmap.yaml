@@ -36,6 +36,8 @@ data:
   {{- end }}
   SERF_HTTP_ADDR: {{ include "serf.httpAddress" . | quote }}
   SERF_AGENT_LABEL: {{ include "serf.clusterLabel" . | quote }}
+  {{- /* An empty list would become an empty variable, which means that the setting is absent. */}}
+  {{- if eq (toJson $settings.expect_jobs) "[]" }}{{ $_ := set $settings "expect_jobs" "[]" }}{{ end }}
   {{- range $key, $value := omit $settings "mdns" }}
   {{- if not (kindIs "invalid" $value) }}
   SERF_AGENT_{{ upper $key }}: {{ include "serf.settingText" $value | quote }}
