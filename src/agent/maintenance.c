@@ -1,6 +1,8 @@
-/* Keeps the maintenance entries and their file, which holds the array of maintenance_write_json. */
+/* Keeps the maintenance entries and their file, which holds the array of maintenance_write_json
+ * without the temporary entries. Version 0.4.0 saved those too, so they are also skipped on load. */
 #include "maintenance.h"
 
+#include "rpc_message.h"
 #include "service_tags.h"
 #include "time_units.h"
 #include "utf8.h"
@@ -31,6 +33,11 @@ static const char expected[] =
 
 /* --- entries --- */
 
+static bool is_temporary(struct span reason)
+{
+    return span_equal_text(reason, RPC_MAINTENANCE_TERMINATING);
+}
+
 static size_t index_of(const struct maintenance *maintenance, struct span service)
 {
     size_t i = 0;
@@ -60,7 +67,8 @@ static bool add_entry(struct maintenance *maintenance, struct span service, stru
         return buffer_refuse(error, "%d services are in maintenance; disable it for one of them",
                              MAINTENANCE_ENTRIES_MAX);
     bool exists = i < maintenance->count;
-    if (exists && reason.size == 0)
+    if (exists && !is_temporary(span_text(maintenance->entries[i].reason)) &&
+        (reason.size == 0 || is_temporary(reason)))
         return true;
     struct maintenance_entry entry = {.service = service.size > 0 ? span_copy_text(service) : NULL,
                                       .reason = span_copy_text(reason),
@@ -95,10 +103,13 @@ static void log_entry(const struct maintenance *maintenance, const struct mainte
                      state, *reason ? ": " : "", reason);
 }
 
-void maintenance_write_json(const struct maintenance *maintenance, struct json_writer *json)
+static void write_entries(const struct maintenance *maintenance, bool with_temporary,
+                          struct json_writer *json)
 {
     json_begin_array(json);
     for (size_t i = 0; i < maintenance->count; i++) {
+        if (!with_temporary && is_temporary(span_text(maintenance->entries[i].reason)))
+            continue;
         json_begin_object(json);
         json_field_text(json, "service", maintenance->entries[i].service);
         json_field_text(json, "reason", maintenance->entries[i].reason);
@@ -106,6 +117,11 @@ void maintenance_write_json(const struct maintenance *maintenance, struct json_w
         json_end_object(json);
     }
     json_end_array(json);
+}
+
+void maintenance_write_json(const struct maintenance *maintenance, struct json_writer *json)
+{
+    write_entries(maintenance, true, json);
 }
 
 /* --- changes --- */
@@ -150,7 +166,7 @@ static void on_change_completed(void *context, struct state_change *change, cons
 static bool write_contents(void *context, struct buffer *out)
 {
     struct json_writer json = json_writer_make(out, JSON_STYLE_INDENTED);
-    maintenance_write_json(context, &json);
+    write_entries(context, false, &json);
     return buffer_append_u8(out, '\n') && !out->failed;
 }
 
@@ -169,12 +185,13 @@ static bool read_entries(struct maintenance *maintenance, const struct json_valu
         return false;
     for (const struct json_value *entry = list->first; entry; entry = entry->next) {
         struct span service = text_field(entry, "service"), since = text_field(entry, "since");
+        struct span reason = utf8_prefix(text_field(entry, "reason"), MAINTENANCE_REASON_SIZE_MAX);
         struct tm parts = {0};
         bool dated = since.data && strptime((const char *)since.data, "%Y-%m-%dT%H:%M:%SZ", &parts);
-        if (!service.data || (service.size > 0 && !service_name_is_valid(service)) ||
-            !add_entry(maintenance, service,
-                       utf8_prefix(text_field(entry, "reason"), MAINTENANCE_REASON_SIZE_MAX),
-                       dated ? timegm(&parts) : time(NULL), IGNORED_ERROR))
+        if (!service.data || (service.size > 0 && !service_name_is_valid(service)))
+            return false;
+        if (!is_temporary(reason) && !add_entry(maintenance, service, reason,
+                                                dated ? timegm(&parts) : time(NULL), IGNORED_ERROR))
             return false;
     }
     return true;

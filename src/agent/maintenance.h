@@ -3,7 +3,10 @@
  *
  * The state is kept in a small file next to the snapshot or the tags file, and is loaded before the
  * member first announces itself. Unlike a change of tags, a change here takes effect even if it
- * cannot be saved, because a broken disk is a good reason for maintenance. */
+ * cannot be saved, because a broken disk is a good reason for maintenance.
+ *
+ * An entry with the reason RPC_MAINTENANCE_TERMINATING is temporary: it drains a pod that is
+ * shutting down, and must not outlive the process even though the pod's volume does. */
 #ifndef AGENT_MAINTENANCE_H
 #define AGENT_MAINTENANCE_H
 
@@ -48,8 +51,9 @@ const struct maintenance_entry *maintenance_find(const struct maintenance *maint
                                                  struct span service);
 
 /* Switches maintenance on or off for a service, or for the machine if `service` is empty. Enabling
- * it again replaces the reason, unless the new one is empty. `done` is called once the change is
- * saved and broadcast, or has failed; that may be before this returns. */
+ * it again replaces the reason, unless the new one is empty. A temporary entry never replaces a
+ * lasting one, and always yields to one. `done` is called once the change is saved and broadcast,
+ * or has failed; that may be before this returns. */
 void maintenance_set(struct maintenance *maintenance, struct span service, bool enable,
                      struct span reason, node_done *done, void *context);
 

@@ -162,6 +162,10 @@ struct rpc_report {
     uint64_t seconds; /* for the history: how far back to go */
 };
 
+/* Maintenance with this reason ends when the agent exits. The preStop hooks of all released
+ * manifests give it. */
+#define RPC_MAINTENANCE_TERMINATING "terminating"
+
 struct rpc_maintenance {
     bool enable;
     struct span reason;

@@ -34,7 +34,9 @@ static const char help[] =
     "                            status 1 if it is not.\n"
     "  -service=NAME             Apply to this service only. Default: the whole\n"
     "                            machine.\n"
-    "  -reason=TEXT              With -enable, a note for other operators.\n"
+    "  -reason=TEXT              With -enable, a note for other operators. With\n"
+    "                            the reason \"terminating\", maintenance ends when\n"
+    "                            the agent exits.\n"
     "  -format=text              Output format: text or json.\n" CLIENT_OPTIONS_HELP;
 
 enum { TEXT_SIZE_MAX = 1024 * 1024, POLL_INTERVAL_MS = 200 };
@@ -120,7 +122,8 @@ static void append_outcome(struct buffer *out, const struct maint_options *optio
     buffer_append_text(out, options->enable ? " is in maintenance\n" : " is out of maintenance\n");
     if (options->disable && json_array_size(entries) > 0)
         append_list(out, entries);
-    if (options->enable && !json_is_true(json_object_get(report, "maintenance_persists")))
+    if (options->enable && !json_is_true(json_object_get(report, "maintenance_persists")) &&
+        !span_equal_text(span_text(options->reason), RPC_MAINTENANCE_TERMINATING))
         advise(
             "restarting the agent ends maintenance; to persist it, set snapshot_path or tags_file");
 }
