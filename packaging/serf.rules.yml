@@ -4,11 +4,14 @@
 groups:
   - name: serf
     rules:
+      # Agents are scraped at different moments, so during a rollout their latest samples never agree. This compares
+      # each agent's best view in the last two minutes with the agents that were running throughout.
       - alert: SerfClusterSplit
         expr: >-
-          min by (job) (serf_members{status="alive"})
-          < count by (job) (count by (job, instance) (serf_build_info))
-        for: 10m
+          min by (job) (max_over_time(serf_members{status="alive"}[2m]) and serf_members offset 2m)
+          < count by (job) (count by (job, instance) (serf_build_info and serf_build_info offset 2m)
+          unless on (job, instance) max by (job, instance) (min_over_time(up[2m])) == 0)
+        for: 8m
         labels:
           severity: critical
         annotations:
@@ -16,17 +19,20 @@ groups:
           description: >-
             The cluster is partitioned, or a member is unreachable. Compare `serf members` on
             several machines, and check firewalls, cluster labels and keys.
+      # Views are compared only once they have stopped changing, for the same reason.
       - alert: SerfViewsDiffer
         expr: >-
           max by (job) (serf_members{status="alive"})
           - min by (job) (serf_members{status="alive"}) > 0
-        for: 10m
+          unless on (job) changes(serf_members{status="alive"}[2m]) > 0
+        for: 8m
         labels:
           severity: warning
         annotations:
           summary: Members of {{ $labels.job }} disagree on the number of live members.
           description: Views normally converge within two minutes. Some members are not receiving gossip.
       # Silent once the cluster is back to the size it had before the failure, because the machines have been replaced.
+      # Only a new failure starts it again, and a later scale-down does not.
       # The window covers the longest default reconnect_timeout, which is 24 hours.
       - alert: SerfMembersFailed
         expr: >-
@@ -34,6 +40,9 @@ groups:
           unless max by (job) (serf_members{status="alive"}) >= last_over_time((
           max by (job) (serf_members{status="alive"})
           and max by (job) (serf_members{status="failed"}) == 0)[25h:1m])
+          unless (max by (job) (serf_members{status="failed"})
+          <= max by (job) (serf_members{status="failed"} offset 15m)
+          unless on (job) ALERTS{alertname="SerfMembersFailed"})
         for: 10m
         labels:
           severity: warning
@@ -66,9 +75,11 @@ groups:
         annotations:
           summary: "{{ $value }} messages wait in the {{ $labels.queue }} queue of {{ $labels.instance }}."
           description: Messages are queued faster than they are sent. At max_queue_depth, the oldest are dropped.
+      # An agent that gets the address of another cluster's failed member is contacted until that member is reaped,
+      # which takes 15 minutes with the Kubernetes manifests. The wait is longer than that plus the window.
       - alert: SerfStrangers
-        expr: max by (job, instance) (increase(serf_labels_refused_total[15m])) > 0
-        for: 15m
+        expr: max by (job, instance) (increase(serf_labels_refused_total[5m])) > 0
+        for: 25m
         labels:
           severity: warning
         annotations:
@@ -94,12 +105,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't write its {{ $labels.file }} file."
           description: A restart would lose the latest changes. /health/ready and the log give the reason.
-      # Every kind of finding, except maintenance and those that have an alert of their own.
+      # Every kind of finding, except those of planned work and those that have an alert of their own.
+      # In a rollout, one instance after another fails its checks while it starts. The wait for these findings therefore
+      # starts over whenever an instance recovers, unless another one was already failing 15 minutes ago.
       - alert: SerfFinding
         expr: >-
-          max by (job, kind) (serf_findings{kind!="maintenance",
+          max by (job, kind) (serf_findings{kind!~"maintenance|versions-mixed",
           kind!~"cut-off|failed|failed-together|flapping|queue-long|label-differs|plaintext-accepted|file-unsaved",
           kind!~"service-down|job-failing|events-missed|events-dropped|handler-interrupted"}) > 0
+          unless on (job, kind) (serf_findings{kind=~"check-failing|service-failing"}
+          and on (job) (serf_findings{kind="check-failing"} offset 2m > 0 unless serf_findings > 0)
+          unless on (job) (serf_findings{kind="check-failing"} offset 15m > 0 and serf_findings > 0))
         for: 15m
         labels:
           severity: warning
@@ -135,12 +151,11 @@ groups:
         annotations:
           summary: A member of {{ $labels.job }} has lost user events ({{ $labels.kind }}).
           description: "`serf status -all` names it. Send the events again, or repeat their work on that member."
-      # A cluster is a scrape job that has had an agent, or that is named serf. If its targets are gone too, it may have
-      # been removed on purpose, so the alert ends after an hour.
+      # A cluster is a scrape job that has had an agent, or that is named serf. One without targets has been removed or
+      # scaled to zero, which is not an outage.
       - alert: SerfAgentsDown
         expr: >-
-          group by (job) (up{job="serf"} or last_over_time(serf_build_info[1h])
-          or up and on (job) last_over_time(serf_build_info[1d]))
+          group by (job) (up{job="serf"} or up and on (job) last_over_time(serf_build_info[1d]))
           unless group by (job) (serf_build_info)
         for: 5m
         labels:

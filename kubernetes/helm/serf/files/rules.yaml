@@ -1,12 +1,15 @@
 groups:
   - name: serf
     rules:
-      # Counts pods rather than targets, because a dual-stack pod has two targets.
+      # Agents are scraped at different moments, so during a rollout their latest samples never agree. This compares
+      # each agent's best view in the last two minutes with the agents that were running throughout.
+      # It counts pods rather than targets, because a dual-stack pod has two targets.
       - alert: SerfClusterSplit
         expr: >-
-          min by (namespace, job) (serf_members{status="alive"})
-          < count by (namespace, job) (count by (namespace, job, pod) (serf_build_info))
-        for: 10m
+          min by (namespace, job) (max_over_time(serf_members{status="alive"}[2m]) and serf_members offset 2m)
+          < count by (namespace, job) (count by (namespace, job, pod) (serf_build_info and serf_build_info offset 2m)
+          unless on (namespace, job, pod) max by (namespace, job, pod) (min_over_time(up[2m])) == 0)
+        for: 8m
         labels:
           severity: critical
         annotations:
@@ -14,17 +17,20 @@ groups:
           description: >-
             The cluster is partitioned, or a member is unreachable. Compare `serf members` in
             several pods, and check network policies, cluster labels and keys.
+      # Views are compared only once they have stopped changing, for the same reason.
       - alert: SerfViewsDiffer
         expr: >-
           max by (namespace, job) (serf_members{status="alive"})
           - min by (namespace, job) (serf_members{status="alive"}) > 0
-        for: 10m
+          unless on (namespace, job) changes(serf_members{status="alive"}[2m]) > 0
+        for: 8m
         labels:
           severity: warning
         annotations:
           summary: Members of {{ $labels.namespace }}/{{ $labels.job }} disagree on the number of live members.
           description: Views normally converge within two minutes. Some members are not receiving gossip.
       # Silent once the cluster is back to the size it had before the failure, because the pods have been replaced.
+      # Only a new failure starts it again, and a later scale-down does not.
       # The window covers the longest default reconnect_timeout, which is 24 hours.
       - alert: SerfMembersFailed
         expr: >-
@@ -32,6 +38,9 @@ groups:
           unless max by (namespace, job) (serf_members{status="alive"}) >= last_over_time((
           max by (namespace, job) (serf_members{status="alive"})
           and max by (namespace, job) (serf_members{status="failed"}) == 0)[25h:1m])
+          unless (max by (namespace, job) (serf_members{status="failed"})
+          <= max by (namespace, job) (serf_members{status="failed"} offset 15m)
+          unless on (namespace, job) ALERTS{alertname="SerfMembersFailed"})
         for: 10m
         labels:
           severity: warning
@@ -64,9 +73,11 @@ groups:
         annotations:
           summary: "{{ $value }} messages wait in the {{ $labels.queue }} queue of {{ $labels.namespace }}/{{ $labels.pod }}."
           description: Messages are queued faster than they are sent. At max_queue_depth, the oldest are dropped.
+      # An agent that gets the address of another cluster's failed member is contacted until that member is reaped,
+      # which takes 15 minutes with the Kubernetes manifests. The wait is longer than that plus the window.
       - alert: SerfStrangers
-        expr: max by (namespace, job, pod) (increase(serf_labels_refused_total[15m])) > 0
-        for: 15m
+        expr: max by (namespace, job, pod) (increase(serf_labels_refused_total[5m])) > 0
+        for: 25m
         labels:
           severity: warning
         annotations:
@@ -92,12 +103,17 @@ groups:
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} can't write its {{ $labels.file }} file."
           description: A restart would lose the latest changes. /health/ready and the log give the reason.
-      # Every kind of finding, except maintenance and those that have an alert of their own.
+      # Every kind of finding, except those of planned work and those that have an alert of their own.
+      # In a rollout, one instance after another fails its checks while it starts. The wait for these findings therefore
+      # starts over whenever an instance recovers, unless another one was already failing 15 minutes ago.
       - alert: SerfFinding
         expr: >-
-          max by (namespace, job, kind) (serf_findings{kind!="maintenance",
+          max by (namespace, job, kind) (serf_findings{kind!~"maintenance|versions-mixed",
           kind!~"cut-off|failed|failed-together|flapping|queue-long|label-differs|plaintext-accepted|file-unsaved",
           kind!~"service-down|job-failing|events-missed|events-dropped|handler-interrupted"}) > 0
+          unless on (namespace, job, kind) (serf_findings{kind=~"check-failing|service-failing"}
+          and on (namespace, job) (serf_findings{kind="check-failing"} offset 2m > 0 unless serf_findings > 0)
+          unless on (namespace, job) (serf_findings{kind="check-failing"} offset 15m > 0 and serf_findings > 0))
         for: 15m
         labels:
           severity: warning
@@ -133,12 +149,11 @@ groups:
         annotations:
           summary: A member of {{ $labels.namespace }}/{{ $labels.job }} has lost user events ({{ $labels.kind }}).
           description: "`serf status -all` names it. Send the events again, or repeat their work on that member."
-      # A cluster is a scrape job that has had an agent, or that is named serf. If its targets are gone too, it may have
-      # been removed on purpose, so the alert ends after an hour.
+      # A cluster is a scrape job that has had an agent, or that is named serf. One without targets has been removed or
+      # scaled to zero, which is not an outage.
       - alert: SerfAgentsDown
         expr: >-
-          group by (namespace, job) (up{job="serf"} or last_over_time(serf_build_info[1h])
-          or up and on (namespace, job) last_over_time(serf_build_info[1d]))
+          group by (namespace, job) (up{job="serf"} or up and on (namespace, job) last_over_time(serf_build_info[1d]))
           unless group by (namespace, job) (serf_build_info)
         for: 5m
         labels:
