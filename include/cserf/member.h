@@ -49,7 +49,10 @@ CSERF_API void cserf_config_set_name(struct cserf_config *config, const char *na
 /* Address for gossip, over UDP and TCP: "ADDRESS", "ADDRESS:PORT" or ":PORT". The address must be
  * numeric, and an IPv6 address with a port needs brackets. With port 0, the system chooses a port.
  * Two members or agents on one machine need different addresses or ports. Default: all IPv4 and
- * IPv6 addresses, port 7946. */
+ * IPv6 addresses, port 7946.
+ *
+ * A subnet, such as "10.1.0.0/24", "10.1.0.0/24:8000" or "[fd00:1::/64]:8000", stands for this
+ * machine's address in it. cserf_member_new looks that up once, and fails if there is none. */
 CSERF_API void cserf_config_set_bind(struct cserf_config *config, const char *address);
 
 /* Address that the other members use to reach this one, in the same form. Default: the bound

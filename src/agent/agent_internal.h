@@ -6,6 +6,7 @@
 #ifndef AGENT_AGENT_INTERNAL_H
 #define AGENT_AGENT_INTERNAL_H
 
+#include "address_check.h"
 #include "address_watch.h"
 #include "agent_address.h"
 #include "agent_keyring.h"
@@ -40,7 +41,8 @@ struct agent {
     struct node *node;
     struct agent_tags tags;
     struct agent_keyring keyring;
-    struct address_watch address_watch;
+    struct address_watch bind_watch, advertise_watch; /* the first may follow both addresses */
+    struct address_check address_check;
     struct readiness readiness;
     struct kube_discovery *kube_discovery; /* created on first use */
     struct mdns *mdns;
@@ -71,6 +73,9 @@ bool agent_create_components(struct agent *agent, struct buffer *error);
 
 /* Creates the node, which binds its sockets, and routes its events to the other components. */
 bool agent_create_node(struct agent *agent, struct buffer *error);
+
+/* Starts following the addresses that the agent has chosen itself. */
+void agent_watch_addresses(struct agent *agent);
 
 /* --- agent_services.c --- */
 

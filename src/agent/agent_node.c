@@ -70,6 +70,9 @@ static void on_member_event(struct agent *agent, enum member_event_type type,
     readiness_on_members(&agent->readiness, agent->config.node_name, members, count);
     if (type == MEMBER_EVENT_JOIN || type == MEMBER_EVENT_UPDATE)
         warn_about_shared_address(agent, members, count);
+    address_watch_on_members_changed(&agent->bind_watch);
+    address_watch_on_members_changed(&agent->advertise_watch);
+    address_check_on_members_changed(&agent->address_check);
     systemd_on_members_changed(&agent->systemd);
 }
 
@@ -246,4 +249,21 @@ bool agent_create_node(struct agent *agent, struct buffer *error)
                                                      .context = agent,
                                                      .local_health = agent_local_health},
                           &settings, profile);
+}
+
+void agent_watch_addresses(struct agent *agent)
+{
+    const struct agent_addresses *addresses = &agent->addresses;
+    const struct address_watch_config common = {
+        .loop = agent->loop, .log = agent->log, .node = agent->node, .settings = &agent->config};
+    struct address_watch_config bind = common, advertise = common;
+    bind.scope = (struct address_scope){agent->config.interface, addresses->bind_subnet};
+    bind.rebinds = addresses->chose_interface || subnet_is_set(&addresses->bind_subnet);
+    bind.advertises = addresses->advertise.address_size == 0;
+    if (bind.rebinds)
+        address_watch_start(&agent->bind_watch, &bind);
+    advertise.scope.subnet = addresses->advertise_subnet;
+    advertise.advertises = true;
+    if (subnet_is_set(&addresses->advertise_subnet) || agent_addresses_are_automatic(addresses))
+        address_watch_start(&agent->advertise_watch, &advertise);
 }

@@ -39,6 +39,21 @@ static bool open_system_log(struct agent *agent, struct buffer *error)
     return agent_config_append_origin(error, config, "enable_syslog", NULL);
 }
 
+static void log_chosen_addresses(struct agent *agent)
+{
+    const struct agent_addresses *addresses = &agent->addresses;
+    if (addresses->chose_interface)
+        agent_log_notice(agent->log, "Using interface '%s' address '%s'", agent->config.interface,
+                         ADDRESS_TEXT(&addresses->bind));
+    if (subnet_is_set(&addresses->bind_subnet))
+        agent_log_notice(agent->log, "Binding to %s, this machine's address in %s",
+                         ADDRESS_TEXT(&addresses->bind), SUBNET_TEXT(&addresses->bind_subnet));
+    if (subnet_is_set(&addresses->advertise_subnet))
+        agent_log_notice(agent->log, "Advertising %s, this machine's address in %s",
+                         ADDRESS_TEXT(&addresses->advertise),
+                         SUBNET_TEXT(&addresses->advertise_subnet));
+}
+
 static bool apply_config(struct agent *agent, struct buffer *error)
 {
     struct agent_config *config = &agent->config;
@@ -59,9 +74,7 @@ static bool apply_config(struct agent *agent, struct buffer *error)
     if (!open_system_log(agent, error) || !agent_addresses_find(&agent->addresses, config, error))
         return false;
     agent_addresses_notices(&agent->addresses, config, config_notice_to_log, agent->log);
-    if (agent->addresses.chose_interface)
-        agent_log_notice(agent->log, "Using interface '%s' address '%s'", config->interface,
-                         ADDRESS_TEXT(&agent->addresses.bind));
+    log_chosen_addresses(agent);
     return agent_config_check_key(config, error) &&
            agent_config_check_word(config, "profile", error);
 }
@@ -207,6 +220,19 @@ static bool start_handlers(struct agent *agent, struct buffer *error)
     if (!agent->handlers)
         return buffer_refuse(error, "%s", out_of_memory);
     return handlers_apply_config(agent->handlers, &agent->config, error);
+}
+
+/* --- the address --- */
+
+static bool check_address(struct agent *agent, struct buffer *error)
+{
+    const struct address_check_config config = {.loop = agent->loop,
+                                                .log = agent->log,
+                                                .node = agent->node,
+                                                .settings = &agent->config,
+                                                .addresses = &agent->addresses};
+    return address_check_start(&agent->address_check, &config) ||
+           buffer_refuse(error, "%s", out_of_memory);
 }
 
 /* --- mDNS --- */
@@ -461,6 +487,7 @@ bool agent_create_components(struct agent *agent, struct buffer *error)
         {agent_load_services, ""},
         {start_handlers, ""},
         {agent_create_node, "Failed to start the Serf agent: Error creating Serf: "},
+        {check_address, ""},
         {start_lifecycle, ""},
         {start_mdns, "Error starting mDNS listener: "},
         {start_rpc, "Error starting RPC listener: "},

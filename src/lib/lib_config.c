@@ -6,9 +6,11 @@
 
 #include "address_text.h"
 #include "base64.h"
+#include "interfaces.h"
 #include "lib_error.h"
 #include "lib_config.h"
 #include "saved_text.h"
+#include "socket_address.h"
 
 struct cserf_config *cserf_config_new(void)
 {
@@ -131,17 +133,19 @@ static bool read_endpoint(const char *text, uint16_t port, struct endpoint *endp
 
 /* Sets an address, or its default if `text` is NULL. If it is invalid, records the error and
  * returns false. */
-static bool set_endpoint(struct cserf_config *config, struct endpoint *place, const char *what,
-                         const char *text, uint16_t port)
+static bool set_endpoint(struct cserf_config *config, struct endpoint *place, struct subnet *subnet,
+                         const char *what, const char *text, uint16_t port)
 {
-    if (!text) {
-        *place = (struct endpoint){.port = port};
+    *place = (struct endpoint){.port = port};
+    *subnet = (struct subnet){0};
+    if (!text)
         return true;
-    }
     BUFFER(error, 1024);
     buffer_printf(&error, "Invalid %s address: ", what);
-    bool good = read_endpoint(text, port, place, &error);
-    if (good && address_is_link_local(place))
+    bool good = subnet_is_meant(span_text(text))
+                    ? subnet_read(span_text(text), subnet, &place->port, &error)
+                    : read_endpoint(text, port, place, &error);
+    if (good && (address_is_link_local(place) || address_is_link_local(&subnet->address)))
         good = buffer_refuse(&error, "%s%s", text, link_local_reason);
     if (!good)
         fail(config, CSERF_INVALID, buffer_text(&error));
@@ -150,14 +154,38 @@ static bool set_endpoint(struct cserf_config *config, struct endpoint *place, co
 
 void cserf_config_set_bind(struct cserf_config *config, const char *address)
 {
-    set_endpoint(config, &config->bind, "bind", address, BIND_PORT_DEFAULT);
+    set_endpoint(config, &config->bind, &config->bind_subnet, "bind", address, BIND_PORT_DEFAULT);
 }
 
 void cserf_config_set_advertise(struct cserf_config *config, const char *address)
 {
     struct endpoint *place = &config->advertise;
-    if (set_endpoint(config, place, "advertise", address, 0) && address && place->address_size == 0)
+    struct subnet *subnet = &config->advertise_subnet;
+    if (set_endpoint(config, place, subnet, "advertise", address, 0) && address &&
+        place->address_size == 0 && !subnet_is_set(subnet))
         fail(config, CSERF_INVALID, "the advertise address has a port but no host");
+}
+
+static bool find_in_subnet(const struct subnet *subnet, const char *what, struct endpoint *address,
+                           struct buffer *error)
+{
+    size_t start = error->size;
+    return !subnet_is_set(subnet) || subnet_address_find(subnet, NULL, address, error) ||
+           buffer_introduce(error, start, "Invalid %s address: ", what);
+}
+
+bool lib_config_addresses(const struct cserf_config *config, struct endpoint *bind,
+                          struct endpoint *advertise, struct buffer *error)
+{
+    *bind = config->bind;
+    *advertise = config->advertise;
+    if (!find_in_subnet(&config->bind_subnet, "bind", bind, error))
+        return false;
+    if (endpoint_is_any(bind) || !subnet_contains(&config->advertise_subnet, bind))
+        return find_in_subnet(&config->advertise_subnet, "advertise", advertise, error);
+    *advertise = *bind; /* of all matches, only this one is listened on */
+    advertise->port = config->advertise.port;
+    return true;
 }
 
 /* --- tags and keys --- */

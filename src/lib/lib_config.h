@@ -4,6 +4,7 @@
 
 #include "endpoint.h"
 #include "keyring.h"
+#include "subnet.h"
 #include "text_map.h"
 
 #include <cserf/member.h>
@@ -14,8 +15,9 @@ enum {
 };
 
 struct cserf_config {
-    char *name, *label, *snapshot_path; /* owned; NULL for the default */
-    struct endpoint bind, advertise;    /* address_size is 0 for the default */
+    char *name, *label, *snapshot_path;          /* owned; NULL for the default */
+    struct endpoint bind, advertise;             /* address_size is 0 for the default */
+    struct subnet bind_subnet, advertise_subnet; /* if set, the endpoint has only the port */
     bool rejoin_after_leave, retry_watch;
     enum cserf_profile profile;
     struct text_map tags;    /* at most CONFIG_TAGS_MAX, unless `error` is set */
@@ -32,6 +34,11 @@ struct cserf_config {
     void *keys_context;
     struct cserf_error error; /* the first error from a setter */
 };
+
+/* Gets the addresses to bind and advertise, with each subnet replaced by this machine's current
+ * address in it. Returns false with the reason in `error` if there is none. */
+bool lib_config_addresses(const struct cserf_config *config, struct endpoint *bind,
+                          struct endpoint *advertise, struct buffer *error);
 
 /* Returns a keyring with the same keys, or NULL if memory runs out. */
 struct keyring *keyring_copy(const struct keyring *keyring);

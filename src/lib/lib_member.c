@@ -49,7 +49,6 @@ static void fill(struct node_config *node, struct cserf_member *member,
                  const struct cserf_config *config)
 {
     choose_profile(&node->serf, config->profile);
-    node->serf.swim.advertise = config->advertise;
     node->serf.swim.keyring = member->keyring;
     node->serf.swim.label = span_text(member->label);
     node->serf.swim.log_level = config->on_log ? (enum log_level)config->log_level : LOG_LEVEL_NONE;
@@ -82,9 +81,12 @@ static enum cserf_code start_node(struct cserf_member *member, const struct cser
     BUFFER(meta, META_SIZE_MAX);
     if (!config->name)
         gethostname(host, sizeof host - 1);
-    if (config->bind.address_size > 0)
-        endpoint_address_text(&config->bind, bind);
     fill(&node, member, config);
+    struct endpoint bound;
+    if (!lib_config_addresses(config, &bound, &node.serf.swim.advertise, reason))
+        return CSERF_SYSTEM;
+    if (bound.address_size > 0)
+        endpoint_address_text(&bound, bind);
     node.bind_address = bind;
     node.serf.swim.name = span_text(config->name ? config->name : host);
     if (encode_tags(config, &meta)) {

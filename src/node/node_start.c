@@ -107,6 +107,23 @@ bool node_rebind(struct node *node, const struct endpoint *address, struct buffe
     return true;
 }
 
+static void warn_if_public(struct node *node, bool encrypted)
+{
+    if (address_is_public(&node->advertised) && !encrypted)
+        node_log(node, LOG_LEVEL_WARN, "memberlist: Binding to public address without encryption!");
+}
+
+void node_advertise(struct node *node, const struct endpoint *address)
+{
+    struct serf_stats stats;
+    uint16_t port = node->advertised.port;
+    node->advertised = *address;
+    node->advertised.port = port;
+    serf_stats(node_serf(node), &stats);
+    warn_if_public(node, stats.encrypted);
+    serf_set_address(node_core(node), loop_now(), &node->advertised);
+}
+
 static bool find_private_address(struct endpoint *address, struct buffer *error)
 {
     struct interface_table table;
@@ -140,8 +157,7 @@ static bool choose_advertise(struct node *node, const struct node_config *config
     if (swim->advertise.port == 0)
         swim->advertise.port = node->bound.port;
     node->advertised = swim->advertise;
-    if (!address_is_private(&swim->advertise) && keyring_count(swim->keyring) == 0)
-        node_log(node, LOG_LEVEL_WARN, "memberlist: Binding to public address without encryption!");
+    warn_if_public(node, keyring_count(swim->keyring) > 0);
     return true;
 }
 

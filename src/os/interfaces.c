@@ -11,29 +11,24 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "address_text.h"
 #include "files.h"
 #include "sockets.h"
 #include "words.h"
 
-enum { ROUTES_SIZE_MAX = 1024 * 1024 };
+enum { ROUTES_SIZE_MAX = 1024 * 1024, LISTED_ADDRESSES_MAX = 32 };
 
 #define ROUTE_UP     0x1u   /* RTF_UP */
 #define ROUTE_REJECT 0x200u /* RTF_REJECT */
 
-struct network {
-    uint8_t address[16];
-    uint8_t address_size;
-    uint8_t prefix_length;
-};
-
-#define V4(a, b, c, d, length)                                                                     \
-    {                                                                                              \
-        {a, b, c, d}, 4, length                                                                    \
-    }
+/* clang-format off */
+#define V4(a, b, c, d, length) {{{a, b, c, d}, 4, 0}, length}
+#define V6(length, ...)        {{{__VA_ARGS__}, 16, 0}, length}
+/* clang-format on */
 
 /* From the memberlist specification, 9.4. IPv4-mapped addresses have already been converted to
  * IPv4. */
-static const struct network private_networks[] = {
+static const struct subnet private_networks[] = {
     V4(0, 0, 0, 0, 8),
     V4(10, 0, 0, 0, 8),
     V4(100, 64, 0, 0, 10),
@@ -48,16 +43,16 @@ static const struct network private_networks[] = {
     V4(198, 51, 100, 0, 24),
     V4(203, 0, 113, 0, 24),
     V4(240, 0, 0, 0, 4),
-    {{0}, 16, 127}, /* :: and ::1 */
-    {{0x00, 0x64, 0xff, 0x9b}, 16, 96},
-    {{0x01}, 16, 64},
-    {{0x20, 0x01}, 16, 16},
-    {{0x20, 0x02}, 16, 16},
-    {{0xfc}, 16, 7},
-    {{0xfe, 0x80}, 16, 10},
+    V6(127, 0), /* :: and ::1 */
+    V6(96, 0x00, 0x64, 0xff, 0x9b),
+    V6(64, 0x01),
+    V6(16, 0x20, 0x01),
+    V6(16, 0x20, 0x02),
+    V6(7, 0xfc),
+    V6(10, 0xfe, 0x80),
 };
 
-static const struct network not_forwardable_networks[] = {
+static const struct subnet not_forwardable_networks[] = {
     V4(0, 0, 0, 0, 8),
     V4(127, 0, 0, 0, 8),
     V4(169, 254, 0, 0, 16),
@@ -66,32 +61,21 @@ static const struct network not_forwardable_networks[] = {
     V4(198, 51, 100, 0, 24),
     V4(203, 0, 113, 0, 24),
     V4(240, 0, 0, 0, 4),
-    {{0}, 16, 127}, /* :: and ::1 */
-    {{0x20, 0x01, 0x0d, 0xb8}, 16, 32},
-    {{0x20, 0x01, 0x00, 0x10}, 16, 28},
-    {{0xfe, 0x80}, 16, 10},
+    V6(127, 0), /* :: and ::1 */
+    V6(32, 0x20, 0x01, 0x0d, 0xb8),
+    V6(28, 0x20, 0x01, 0x00, 0x10),
+    V6(10, 0xfe, 0x80),
 };
 
-static const struct network link_local_networks[] = {
+static const struct subnet link_local_networks[] = {
     V4(169, 254, 0, 0, 16),
-    {{0xfe, 0x80}, 16, 10},
+    V6(10, 0xfe, 0x80),
 };
 
-static bool in_network(const struct endpoint *address, const struct network *network)
-{
-    if (address->address_size != network->address_size)
-        return false;
-    unsigned whole = network->prefix_length / 8, rest = network->prefix_length % 8;
-    if (memcmp(address->address, network->address, whole) != 0)
-        return false;
-    uint8_t mask = (uint8_t)(0xff00u >> rest);
-    return rest == 0 || ((address->address[whole] ^ network->address[whole]) & mask) == 0;
-}
-
-static bool in_list(const struct endpoint *address, const struct network *networks, size_t count)
+static bool in_list(const struct endpoint *address, const struct subnet *networks, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (in_network(address, &networks[i]))
+        if (subnet_contains(&networks[i], address))
             return true;
     }
     return false;
@@ -102,6 +86,12 @@ static bool in_list(const struct endpoint *address, const struct network *networ
 bool address_is_private(const struct endpoint *address)
 {
     return IN_LIST(address, private_networks);
+}
+
+bool address_is_public(const struct endpoint *address)
+{
+    static const struct subnet global_unicast = V6(3, 0x20);
+    return !address_is_private(address) || subnet_contains(&global_unicast, address);
 }
 
 /* --- choosing an address --- */
@@ -154,13 +144,20 @@ bool private_address_choose(const struct interface_table *table, struct endpoint
     return best != NULL;
 }
 
+const struct interface_address *interface_table_find(const struct interface_table *table,
+                                                     const struct endpoint *address)
+{
+    const struct interface_address *found = NULL;
+    for (size_t i = 0; i < table->count && !(found && found->up); i++)
+        if (endpoint_address_equal(&table->addresses[i].address, address))
+            found = &table->addresses[i];
+    return found;
+}
+
 bool interface_is_bridge(const struct interface_table *table, const struct endpoint *address)
 {
-    for (size_t i = 0; i < table->count; i++)
-        if (endpoint_address_equal(&table->addresses[i].address, address) &&
-            is_container_bridge(table->addresses[i].interface))
-            return true;
-    return false;
+    const struct interface_address *entry = interface_table_find(table, address);
+    return entry && is_container_bridge(entry->interface);
 }
 
 static bool is_on(const struct interface_address *address, const char *interface)
@@ -198,7 +195,88 @@ bool interface_exists(const char *name)
     return if_nametoindex(name) != 0;
 }
 
+/* --- subnets --- */
+
+/* Other machines cannot use these, so a wide subnet such as 0.0.0.0/0 must not select them. */
+static bool is_local_only(const struct endpoint *address)
+{
+    return endpoint_is_loopback(address) || IN_LIST(address, link_local_networks);
+}
+
+bool subnet_address_choose(const struct interface_table *table, const struct subnet *subnet,
+                           const char *interface, struct endpoint *address)
+{
+    const struct interface_address *best = NULL;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct interface_address *candidate = &table->addresses[i];
+        if (!candidate->up || !subnet_contains(subnet, &candidate->address) ||
+            (interface && !is_on(candidate, interface)) ||
+            (is_local_only(&candidate->address) && !is_local_only(&subnet->address)))
+            continue;
+        bool is_named = endpoint_address_equal(&candidate->address, &subnet->address);
+        if (!best || is_named || better(candidate, best))
+            best = candidate;
+        if (is_named)
+            break;
+    }
+    if (best)
+        *address = best->address;
+    return best != NULL;
+}
+
+/* Appends a list such as "10.0.0.5/24 on eth0, 172.17.0.1/16 on docker0 (down)". */
+static void append_addresses(struct buffer *out, const struct interface_table *table)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct interface_address *entry = &table->addresses[i];
+        if (address_is_link_local(&entry->address) || count++ >= LISTED_ADDRESSES_MAX)
+            continue;
+        buffer_printf(out, "%s%s/%u on %s%s", count > 1 ? ", " : "", ADDRESS_TEXT(&entry->address),
+                      entry->prefix_length, entry->label, entry->up ? "" : " (down)");
+    }
+    if (count == 0)
+        buffer_append_text(out, "no addresses");
+    if (count > LISTED_ADDRESSES_MAX)
+        buffer_printf(out, " and %zu more", count - LISTED_ADDRESSES_MAX);
+}
+
+bool subnet_address_find(const struct subnet *subnet, const char *interface,
+                         struct endpoint *address, struct buffer *error)
+{
+    struct interface_table table;
+    uint16_t port = address->port;
+    size_t start = error->size;
+    if (!interface_table_read(&table, error))
+        return buffer_introduce(error, start, "failed to get interface addresses: ");
+    bool found = subnet_address_choose(&table, subnet, interface, address);
+    address->port = port;
+    if (!found) {
+        buffer_printf(error, "this machine has no address in %s%s%s; it has ", SUBNET_TEXT(subnet),
+                      interface ? " on " : "", interface ? interface : "");
+        append_addresses(error, &table);
+    }
+    interface_table_fini(&table);
+    return found;
+}
+
 /* --- routes --- */
+
+/* Connecting a UDP socket makes the kernel look up the route, and sends nothing. */
+bool route_source(const struct endpoint *destination, struct endpoint *source)
+{
+    union socket_address to;
+    int family = destination->address_size == 4 ? AF_INET : AF_INET6;
+    socklen_t size = socket_address_make(&to, family, destination);
+    int descriptor = socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (descriptor < 0)
+        return false;
+    bool routed = connect(descriptor, &to.any, size) == 0;
+    *source = bound_socket_endpoint(descriptor);
+    source->port = 0;
+    close(descriptor);
+    return routed && !endpoint_is_any(source);
+}
 
 enum { ROUTE_FIELDS = 11 };
 
@@ -319,7 +397,8 @@ uint32_t interface_index_of(const struct endpoint *address)
 int interface_changes_open(void)
 {
     struct sockaddr_nl changes = {.nl_family = AF_NETLINK,
-                                  .nl_groups = RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR};
+                                  .nl_groups =
+                                      RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR};
     int descriptor = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
     if (descriptor < 0 || bind(descriptor, (struct sockaddr *)&changes, sizeof changes) == 0)
         return descriptor;

@@ -7,6 +7,7 @@
 
 #include "buffer.h"
 #include "endpoint.h"
+#include "subnet.h"
 
 enum { INTERFACE_ADDRESSES_MAX = 1024 };
 
@@ -29,6 +30,10 @@ struct interface_table {
 bool interface_table_read(struct interface_table *table, struct buffer *error);
 void interface_table_fini(struct interface_table *table);
 
+/* Returns the entry for an address, preferably on an interface that is up, or NULL. */
+const struct interface_address *interface_table_find(const struct interface_table *table,
+                                                     const struct endpoint *address);
+
 bool interface_exists(const char *name);
 
 /* Returns the index of the interface that has this IPv6 address, or 0 if there is none. The kernel
@@ -44,7 +49,7 @@ bool interface_first_address(const struct interface_table *table, const char *in
 bool interface_has_address(const struct interface_table *table, const char *interface,
                            const struct endpoint *address);
 
-/* Returns a netlink socket that becomes readable when an address is added or removed, or -1. */
+/* Returns a netlink socket that becomes readable when an address or an interface changes, or -1. */
 int interface_changes_open(void);
 
 /* Chooses the address to advertise for a member that is bound to all addresses. The candidates are
@@ -55,12 +60,31 @@ int interface_changes_open(void);
  * candidate. */
 bool private_address_choose(const struct interface_table *table, struct endpoint *address);
 
-/* Returns whether the address belongs to such a bridge. */
+/* Chooses among the addresses in `subnet` whose interface is up, and is `interface` unless that is
+ * NULL. The address that the subnet was written with comes first, and the rest are in the order
+ * above. Loopback and link-local addresses match only their own subnets. Returns false if there is
+ * no match. */
+bool subnet_address_choose(const struct interface_table *table, const struct subnet *subnet,
+                           const char *interface, struct endpoint *address);
+/* The same for this machine's current addresses, keeping the port of `address`. If there is no
+ * match, `error` lists them. */
+bool subnet_address_find(const struct subnet *subnet, const char *interface,
+                         struct endpoint *address, struct buffer *error);
+
+/* Returns whether the address belongs to a bridge to local containers or virtual machines. */
 bool interface_is_bridge(const struct interface_table *table, const struct endpoint *address);
 
 /* Returns whether the address is in one of the special-purpose ranges of RFC 6890, as Serf lists
  * them. */
 bool address_is_private(const struct endpoint *address);
+
+/* Returns whether the address may be reachable from the internet. Some addresses are both public
+ * and private, because Serf's list includes 2001::/16 and 2002::/16, which providers assign. */
+bool address_is_public(const struct endpoint *address);
+
+/* Finds the local address from which packets to `destination` leave, without sending any. Returns
+ * false if there is no route. */
+bool route_source(const struct endpoint *destination, struct endpoint *source);
 
 /* Finds the interface of the default route with the lowest metric, given the contents of
  * /proc/net/route and /proc/net/ipv6_route. IPv4 takes precedence. Returns false if there is no

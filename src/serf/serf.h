@@ -406,6 +406,10 @@ struct foreign_seed {
 /* Iterates over those addresses. `position` starts at 0. Returns false after the last one. */
 bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct foreign_seed *seed);
 
+/* Iterates over the addresses that the seed nodes have resolved to in the background, up to
+ * SNAPSHOT_SEEDS_MAX. `position` starts at 0. Returns false after the last one. */
+bool serf_next_seed_address(const struct serf *serf, uint32_t *position, struct endpoint *address);
+
 /* Returns why the last attempt to join through the seed nodes found no other member, and sets
  * `since` to the time of the first such attempt in a row. Returns NULL if it succeeded, or if there
  * was no error. The text is valid until the next call into the core. */

@@ -8,6 +8,7 @@
 #include "duration.h"
 #include "resolver.h"
 #include "serf.h"
+#include "subnet.h"
 #include "handler_spec.h"
 #include "interfaces.h"
 #include "kube_provider.h"
@@ -306,6 +307,22 @@ static bool check_server(const struct agent_config *config, const char *key, con
     return agent_config_append_origin(error, config, key, NULL);
 }
 
+/* Like check_server, for the settings that also accept a subnet. */
+static bool check_gossip_address(const struct agent_config *config, const char *key,
+                                 const char *address, struct buffer *error)
+{
+    struct span text = span_text(text_or_empty(address));
+    struct subnet subnet;
+    size_t start = error->size;
+    uint16_t port;
+    if (!subnet_is_meant(text))
+        return check_server(config, key, address, error);
+    if (subnet_read(text, &subnet, &port, error))
+        return true;
+    buffer_introduce(error, start, "Invalid %s: ", key);
+    return agent_config_append_origin(error, config, key, NULL);
+}
+
 static bool check_allowed_hosts(const struct agent_config *config, struct buffer *error)
 {
     for (size_t i = 0; i < config->http_allowed_hosts.count; i++) {
@@ -401,8 +418,8 @@ bool agent_config_check_remaining(const struct agent_config *config, struct buff
     return agent_config_check_word(config, "log_format", error) &&
            agent_config_check_word(config, "profile", error) &&
            (!config->enable_syslog || agent_config_check_word(config, "syslog_facility", error)) &&
-           check_server(config, "bind", config->bind, error) &&
-           check_server(config, "advertise", config->advertise, error) &&
+           check_gossip_address(config, "bind", config->bind, error) &&
+           check_gossip_address(config, "advertise", config->advertise, error) &&
            agent_config_check_key(config, error) && check_key_size(config, error) &&
            agent_config_check_key_source(config, error) &&
            agent_config_check_limits(config, error) &&

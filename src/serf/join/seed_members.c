@@ -310,6 +310,18 @@ void seed_members_probe_done(struct serf *serf, uint32_t probe, bool answered)
         }
 }
 
+bool serf_next_seed_address(const struct serf *serf, uint32_t *position, struct endpoint *address)
+{
+    while (*position < serf->seed_members.count) {
+        const struct seed_member *entry = &serf->seed_members.entries[(*position)++];
+        if (entry->listed) {
+            *address = entry->known.seed;
+            return true;
+        }
+    }
+    return false;
+}
+
 bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct foreign_seed *seed)
 {
     while (*position < serf->seed_members.count) {

@@ -54,12 +54,10 @@ static void say_protection(struct node *node)
     say(node, text);
 }
 
-bool node_set_address(struct node *node, const struct endpoint *address, struct buffer *error)
+void node_advertise(struct node *node, const struct endpoint *address)
 {
     (void)address;
-    (void)error;
     say(node, "fake: new address");
-    return true;
 }
 
 static void change_keyring(void *context)
@@ -442,6 +440,14 @@ const char *serf_join_failure(const struct serf *serf, uint64_t *since)
     (void)serf;
     *since = 0;
     return NULL;
+}
+
+bool serf_next_seed_address(const struct serf *serf, uint32_t *position, struct endpoint *address)
+{
+    (void)serf;
+    (void)position;
+    (void)address;
+    return false;
 }
 
 bool serf_next_foreign_seed(const struct serf *serf, uint32_t *position, struct foreign_seed *seed)

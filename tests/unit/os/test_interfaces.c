@@ -176,3 +176,53 @@ TEST(the_machine_has_a_loopback_interface)
     interface_table_fini(&table);
     buffer_fini(&error);
 }
+
+static const char *chosen_in(const char *text, const char *interface)
+{
+    static char result[ADDRESS_TEXT_SIZE];
+    struct interface_address entries[] = {
+        entry("lo", "127.0.0.1", 8, true, false),    entry("cni0", "10.42.0.1", 16, true, false),
+        entry("eth1", "10.1.0.9", 32, true, false),  entry("eth1", "10.1.0.5", 24, true, false),
+        entry("eth1", "10.1.0.6", 24, true, false),  entry("eth1", "fd00:1::5", 64, true, false),
+        entry("eth2", "10.2.0.5", 24, false, false),
+    };
+    struct interface_table table = {entries, sizeof entries / sizeof *entries};
+    struct subnet subnet;
+    struct endpoint choice;
+    uint16_t port;
+    assert_true(subnet_read(span_text(text), &subnet, &port, IGNORED_ERROR));
+    if (!subnet_address_choose(&table, &subnet, interface, &choice))
+        return "none";
+    return endpoint_address_text(&choice, result);
+}
+
+TEST(a_subnet_matches_addresses_of_interfaces_that_are_up)
+{
+    assert_string_equal(chosen_in("fd00:1::/64", NULL), "fd00:1::5");
+    assert_string_equal(chosen_in("10.2.0.0/24", NULL), "none");
+    assert_string_equal(chosen_in("10.0.0.0/8", "cni0"), "10.42.0.1");
+    assert_string_equal(chosen_in("10.1.0.0/24", "cni0"), "none");
+}
+
+TEST(among_several_matches_bridges_and_floating_addresses_come_last)
+{
+    assert_string_equal(chosen_in("10.0.0.0/8", NULL), "10.1.0.5");
+    assert_string_equal(chosen_in("10.1.0.6/24", NULL), "10.1.0.6");
+}
+
+TEST(loopback_matches_only_its_own_subnet)
+{
+    assert_string_equal(chosen_in("0.0.0.0/0", NULL), "10.1.0.5");
+    assert_string_equal(chosen_in("127.0.0.0/8", NULL), "127.0.0.1");
+}
+
+TEST(global_ipv6_addresses_are_public_even_if_serf_counts_them_as_private)
+{
+    static const char *const public[] = {"2001:470::5", "2002:808:808::1", "2a00::1", "8.8.8.8"};
+    static const char *const private[] = {"fd00::1", "::1", "10.0.0.1", "100.100.7.3"};
+    for (size_t i = 0; i < 4; i++) {
+        struct endpoint first = address(public[i]), second = address(private[i]);
+        assert_true(address_is_public(&first));
+        assert_false(address_is_public(&second));
+    }
+}
