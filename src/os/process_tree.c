@@ -19,8 +19,9 @@
 
 /* Wrappers make their groups at the start, so the time between scans grows with the tree's age. */
 #define SCAN_INTERVAL_MAX_NS (10 * NANOSECONDS_PER_S)
-/* SIGKILL is repeated, because a process may fork between the scan and the signal. */
-#define KILL_INTERVAL_NS (100 * NANOSECONDS_PER_MS)
+/* While the tree stops, the scan is repeated: it finds new orphans for SIGTERM, and processes that
+ * were forked just before a SIGKILL. */
+#define SIGNAL_INTERVAL_NS (100 * NANOSECONDS_PER_MS)
 
 enum { POLL_STEP_MAX_MS = 32 };
 
@@ -162,28 +163,79 @@ bool process_tree_poll(struct process_tree *tree)
 
 /* --- stopping --- */
 
-/* Each process gets the signal once. SIGCONT lets a stopped one act on it. */
-static void signal_all(struct process_tree *tree, int number)
+static void note_survivor(struct process_tree *tree, const struct processes *descendants)
 {
-    SCOPED(processes_fini) struct processes descendants = {0};
-    find_descendants(&descendants);
-    bool has_group = !tree->command.exited || descendants.count == 0;
-    if (has_group) {
-        kill(-tree->command.id, number);
-        kill(-tree->command.id, SIGCONT);
-    }
     tree->survivor.pid = 0;
-    for (size_t i = 0; i < descendants.count; i++) {
-        const struct process_entry *process = &descendants.entries[i];
-        if (!has_group || process->group != tree->command.id) {
-            kill(process->pid, number);
-            kill(process->pid, SIGCONT);
-        }
+    for (size_t i = 0; i < descendants->count; i++) {
+        const struct process_entry *process = &descendants->entries[i];
         if (!process->ended) {
             tree->survivor.pid = process->pid;
             snprintf(tree->survivor.name, sizeof tree->survivor.name, "%s", process->name);
         }
     }
+}
+
+/* SIGCONT lets a stopped process act on the signal. */
+static void send_signal(pid_t target, int number)
+{
+    kill(target, number);
+    kill(target, SIGCONT);
+}
+
+/* Signals the group as a whole only while its ID is known to be the command's, or if /proc is of no
+ * use. Any other group could also contain processes that are not ours. */
+static void signal_group(const struct process_tree *tree, const struct processes *descendants,
+                         pid_t group, int number)
+{
+    if (group == tree->command.id && (!tree->command.exited || descendants->count == 0)) {
+        send_signal(-group, number);
+        return;
+    }
+    for (size_t i = 0; i < descendants->count; i++)
+        if (descendants->entries[i].group == group)
+            send_signal(descendants->entries[i].pid, number);
+}
+
+/* Many programs take a second SIGTERM as a request to abort, so each group gets only one. */
+static void terminate_group(struct process_tree *tree, const struct processes *descendants,
+                            pid_t group)
+{
+    for (size_t i = 0; i < tree->terminated_count; i++)
+        if (tree->terminated[i] == group)
+            return;
+    if (!array_append(&tree->terminated, &tree->terminated_count, &group, sizeof group))
+        return;
+    note_survivor(tree, descendants);
+    signal_group(tree, descendants, group, SIGTERM);
+}
+
+static bool has_own_group(const struct process_tree *tree)
+{
+    return kill(-tree->command.id, 0) == 0 || errno != ESRCH;
+}
+
+/* Sends SIGTERM to the groups whose turn has come. An orphan is a child of ours. */
+static void terminate_outermost(struct process_tree *tree)
+{
+    SCOPED(processes_fini) struct processes descendants = {0};
+    find_descendants(&descendants);
+    terminate_group(tree, &descendants, tree->command.id);
+    if (has_own_group(tree))
+        return;
+    pid_t self = getpid();
+    for (size_t i = 0; i < descendants.count; i++)
+        if (descendants.entries[i].parent == self && !descendants.entries[i].ended)
+            terminate_group(tree, &descendants, descendants.entries[i].group);
+}
+
+static void kill_all(struct process_tree *tree)
+{
+    SCOPED(processes_fini) struct processes descendants = {0};
+    find_descendants(&descendants);
+    note_survivor(tree, &descendants);
+    signal_group(tree, &descendants, tree->command.id, SIGKILL);
+    for (size_t i = 0; i < descendants.count; i++)
+        kill(descendants.entries[i].pid, SIGKILL);
 }
 
 /* Returns whether the tree is gone by the deadline, and forgets it if so. */
@@ -196,16 +248,26 @@ static bool wait_until_gone(struct process_tree *tree, uint64_t deadline)
     }
     while (tree->group_count > 0)
         untie_group(tree, 0);
+    free(tree->terminated);
+    tree->terminated = NULL;
+    tree->terminated_count = 0;
     process_group_release(&tree->command);
     return true;
 }
 
-bool process_tree_terminate(struct process_tree *tree, uint64_t grace)
+bool process_tree_terminate(struct process_tree *tree, uint64_t timeout)
 {
+    uint64_t deadline = loop_now() + timeout;
     if (tree->command.id == 0 || wait_until_gone(tree, 0))
         return true;
-    signal_all(tree, SIGTERM);
-    return wait_until_gone(tree, loop_now() + grace);
+    do {
+        if (tree->terminated_count == 0 || !has_own_group(tree))
+            terminate_outermost(tree);
+        uint64_t next = loop_now() + SIGNAL_INTERVAL_NS;
+        if (wait_until_gone(tree, next < deadline ? next : deadline))
+            return true;
+    } while (loop_now() < deadline);
+    return false;
 }
 
 bool process_tree_kill(struct process_tree *tree, uint64_t timeout)
@@ -214,8 +276,8 @@ bool process_tree_kill(struct process_tree *tree, uint64_t timeout)
     if (tree->command.id == 0)
         return true;
     do {
-        signal_all(tree, SIGKILL);
-        if (wait_until_gone(tree, timeout > 0 ? loop_now() + KILL_INTERVAL_NS : 0))
+        kill_all(tree);
+        if (wait_until_gone(tree, timeout > 0 ? loop_now() + SIGNAL_INTERVAL_NS : 0))
             return true;
     } while (loop_now() < deadline);
     return false;

@@ -3,7 +3,11 @@
  *
  * The calling process becomes a subreaper, so an orphan stays its descendant, and the tree is gone
  * exactly when it has no children left. It must therefore have no other children. If it dies
- * without stopping the tree, the kernel kills the process groups that it has seen there. */
+ * without stopping the tree, the kernel kills the process groups that it has seen there.
+ *
+ * A graceful stop goes from the outside in, one process group at a time. A worker that runs each
+ * task in a group of its own can then let the task finish. What a wrapper has started gets its
+ * SIGTERM as soon as the wrapper has exited. */
 #ifndef OS_PROCESS_TREE_H
 #define OS_PROCESS_TREE_H
 
@@ -23,6 +27,8 @@ struct process_tree {
     uint64_t next_scan; /* for new process groups */
     struct tied_group groups[TREE_GROUPS_MAX];
     size_t group_count;
+    pid_t *terminated; /* owned until the tree is gone; the groups that have been sent SIGTERM */
+    size_t terminated_count;
     struct {
         pid_t pid; /* 0 if it is not known */
         char name[16];
@@ -36,12 +42,13 @@ bool process_tree_start(struct process_tree *tree, const struct process_group_op
  * then in `command.status`. It does not block. Call it about once a second. */
 bool process_tree_poll(struct process_tree *tree);
 
-/* Sends SIGTERM to every process, and waits up to `grace` nanoseconds. Returns whether they are
- * gone, and with them the tree. */
-bool process_tree_terminate(struct process_tree *tree, uint64_t grace);
+/* Sends SIGTERM to the command's group. Once that is empty, it does the same for every other group
+ * as soon as one of its processes is orphaned. Returns whether the tree is gone within `timeout`
+ * nanoseconds. If not, another call continues the stop, and signals no group twice. */
+bool process_tree_terminate(struct process_tree *tree, uint64_t timeout);
 
-/* The same with SIGKILL. A process survives that if it belongs to another user or is in
- * uninterruptible sleep; see `survivor`. */
+/* Sends SIGKILL to every process, and returns whether the tree is gone within `timeout`. A process
+ * survives that if it belongs to another user or is in uninterruptible sleep; see `survivor`. */
 bool process_tree_kill(struct process_tree *tree, uint64_t timeout);
 
 #endif

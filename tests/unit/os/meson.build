@@ -5,7 +5,7 @@ wrapped = {'http': later_clock, 'service_manager': later_clock, 'tcp': later_clo
 
 foreach name : ['background', 'child', 'child_threads', 'file_syncer', 'files', 'files_durability', 'hosts_file',
     'http', 'http_response', 'interfaces', 'loop', 'multicast', 'persistent_file', 'process',
-    'resolver', 'resolver_settings', 'service_manager', 'sockets', 'tcp', 'udp', 'unix_socket']
+    'process_tree', 'resolver', 'resolver_settings', 'service_manager', 'sockets', 'tcp', 'udp', 'unix_socket']
   test('test_' + name,
     executable('test_' + name, 'test_' + name + '.c', dependencies: [os, cmocka],
       link_args: wrapped.get(name, [])),
