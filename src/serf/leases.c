@@ -78,6 +78,13 @@ static struct lease_vote *add_vote(struct serf *serf)
     return &votes[leases->vote_count++];
 }
 
+/* Returns whether a local holder that is still stopping its job may have been unable to say so. A
+ * member that is leaving no longer accepts such a request. */
+static bool may_miss_a_holder(const struct serf *serf)
+{
+    return serf->core.now - serf->started < LEASE_RECLAIM_NS || serf->state != SERF_ALIVE;
+}
+
 static enum ballot cast_vote(struct serf *serf, const struct lease_request *request)
 {
     if (request->action == LEASE_ROLL_CALL)
@@ -92,13 +99,16 @@ static enum ballot cast_vote(struct serf *serf, const struct lease_request *requ
             vote->expires = expires;
         return BALLOT_YES;
     }
+    bool is_tentative =
+        request->action == LEASE_ACQUIRE && serf->core.now - serf->started < request->duration;
+    if (is_tentative && may_miss_a_holder(serf))
+        return BALLOT_NO;
     if (vote ? !is_holder : !(vote = add_vote(serf)))
         return BALLOT_NO;
     vote->request = *request;
     if (expires > vote->expires)
         vote->expires = expires;
-    bool may_have_forgotten = serf->core.now - serf->started < request->duration;
-    return request->action == LEASE_ACQUIRE && may_have_forgotten ? BALLOT_TENTATIVE : BALLOT_YES;
+    return is_tentative ? BALLOT_TENTATIVE : BALLOT_YES;
 }
 
 static uint64_t read_number(const uint8_t *bytes)

@@ -9,9 +9,11 @@
  *
  * Votes are kept only in memory. A member that has run for less than the requested duration may
  * have forgotten one, so its vote is tentative. That is enough for a renewal, since the holder's
- * valid lease rules out any other. It is also enough if 2 * quorum - 1 members agree, because the
- * quorum is a majority only if there are no more. A cluster can therefore start and do a rolling
- * restart without waiting.
+ * valid lease rules out any other. It is also enough if 2 * quorum - 1 members agree. The quorum is
+ * a majority only if there are no more, so they include the member of any earlier holder, which
+ * would object. If that member has restarted, the holder reclaims its vote while the job is still
+ * stopping. To give it time, a member votes for no new holder in its first LEASE_RECLAIM_NS. A
+ * cluster can therefore start, or do a rolling restart, without waiting for a whole lease.
  *
  * A request travels in a ping and the vote in its ack (swim_ask). An agent that does not know
  * leases acknowledges the ping all the same. That counts as a vote, so jobs run in mixed clusters,

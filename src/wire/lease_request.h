@@ -13,11 +13,14 @@
 /* Members refuse to vote for longer than this. It covers the longest -stop-timeout. */
 #define LEASE_DURATION_MAX_NS (120 * NANOSECONDS_PER_MINUTE)
 
+/* The time that a holder has to reclaim the vote of its own member after that has restarted. */
+#define LEASE_RECLAIM_NS (3 * NANOSECONDS_PER_S)
+
 /* The numbers are used on the wire and in RPC. */
 enum lease_action {
     LEASE_ROLL_CALL = 0, /* only checks that a quorum answers */
     LEASE_ACQUIRE = 1,
-    LEASE_RENEW = 2,   /* only while the holder's lease is still valid */
+    LEASE_RENEW = 2,   /* only while the holder's lease is valid, or its job is still stopping */
     LEASE_RELEASE = 3, /* shortens the votes to `duration`, which is usually 0 */
 };
 

@@ -113,10 +113,55 @@ TEST_F(a_leave_shortens_the_lease_to_its_stop_time, NULL, end)
     assert_int_equal(ask(1, LEASE_ACQUIRE), LEASE_GRANTED);
 }
 
-TEST_F(a_complete_cluster_need_not_wait_after_its_start, NULL, end)
+TEST_F(a_complete_cluster_need_not_wait_for_a_whole_lease_after_its_start, NULL, end)
 {
-    start_cluster(4, SIZE, 0);
+    start_cluster(4, SIZE, LEASE_RECLAIM_NS);
     assert_int_equal(ask(0, LEASE_ACQUIRE), LEASE_GRANTED);
+}
+
+/* What a watch sends to its restarted agent while the job is still stopping. */
+static void reclaim(uint32_t number, uint64_t token, uint64_t duration)
+{
+    const struct lease_request request = {LEASE_RENEW, JOB, token, 1, duration, duration};
+    uint32_t command = serf_lease(network->hosts[number].serf, network->now, &request);
+    host_drain(network, &network->hosts[number]);
+    assert_int_equal(result_of(number, command), LEASE_GRANTED);
+}
+
+TEST_F(a_holder_has_time_to_reclaim_its_lease_after_all_members_have_restarted, NULL, end)
+{
+    start_cluster(8, SIZE, DURATION);
+    assert_int_equal(ask(4, LEASE_ACQUIRE), LEASE_GRANTED);
+    for (uint32_t i = 0; i < 4; i++)
+        restart(i);
+    network_run(network, LEASE_RECLAIM_NS);
+    restart(4);
+    network_run(network, LEASE_RECLAIM_NS - SECONDS(2));
+    assert_true(network_agrees(network));
+    assert_int_equal(ask(0, LEASE_ACQUIRE), LEASE_DENIED);
+    reclaim(4, 4, DURATION);
+    network_run(network, SECONDS(2));
+    assert_int_equal(ask(0, LEASE_ACQUIRE), LEASE_DENIED);
+    assert_int_equal(ask(4, LEASE_RELEASE), LEASE_GRANTED);
+    assert_int_equal(ask(0, LEASE_ACQUIRE), LEASE_GRANTED);
+}
+
+TEST_F(no_quorum_grants_a_lease_without_the_local_vote, NULL, end)
+{
+    start_cluster(9, SIZE, DURATION);
+    reclaim(0, 99, DURATION);
+    assert_int_equal(ask(0, LEASE_ACQUIRE), LEASE_DENIED);
+    assert_int_equal(ask(1, LEASE_ACQUIRE), LEASE_GRANTED);
+}
+
+/* The first vote takes longer than one try, so the voter is asked again and answers twice. */
+TEST_F(a_repeated_ack_counts_as_one_vote, NULL, end)
+{
+    start_cluster(10, SIZE, DURATION);
+    for (uint32_t i = 2; i < SIZE; i++)
+        network_cut(network, &network->hosts[0], &network->hosts[i], true, true);
+    network->delay = LEASE_ROUND_NS / 7;
+    assert_int_equal(ask(0, LEASE_ACQUIRE), LEASE_NO_QUORUM);
 }
 
 TEST_F(members_that_have_restarted_renew_a_lease_but_grant_no_new_one, NULL, end)

@@ -102,10 +102,13 @@ static bool is_leader(struct election *election, const struct agent_view *view)
     return choice.leader && span_equal_text(choice.leader->name, view->name);
 }
 
-/* An isolated agent still counts the members that it has yet to declare failed. Without -alive, it
- * may lead: it cannot be told from the last survivor. */
+/* A lease outlasts a short stall or a restart of a voter, so it alone decides whether a job goes on.
+ * Otherwise an isolated agent counts only itself, because it still lists the members that it has yet
+ * to declare failed. Without -alive, it may lead: it cannot be told from the last survivor. */
 static bool has_quorum(const struct election *election, const struct agent_view *view)
 {
+    if (election->has_lease)
+        return election->tag || view->alive >= election->quorum;
     return (view->state == MEMBER_LIST_ISOLATED ? 1 : view->alive) >= election->quorum;
 }
 

@@ -35,6 +35,7 @@ struct election {
     uint64_t quorum; /* -alive */
     uint64_t delay;
 
+    bool has_lease; /* a quorum has confirmed this member as the leader; set before each update */
     bool chosen;
     uint64_t chosen_at;
     struct text_map claims;    /* the other live members that claim the job: name to tag value */

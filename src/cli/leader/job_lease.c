@@ -66,9 +66,14 @@ void job_lease_check_agent(struct job_lease *lease, const struct client_options 
     lease->said_unsupported = !lease->is_enforced;
 }
 
+bool job_lease_is_valid(const struct job_lease *lease)
+{
+    return loop_now() < lease->valid_until;
+}
+
 bool job_lease_permits(const struct job_lease *lease)
 {
-    return !lease->is_enforced || loop_now() < lease->valid_until;
+    return !lease->is_enforced || job_lease_is_valid(lease);
 }
 
 bool job_lease_is_cut_off(const struct job_lease *lease)
@@ -117,6 +122,18 @@ bool job_lease_update(struct job_lease *lease, struct rpc_client *client, bool w
     else if (wanted)
         lease->next_request = loop_now() + (request->token >> 1) % RETRY_DELAY_MAX_NS;
     return true;
+}
+
+/* With a quorum of one, the agent answers at once, even before it has rejoined its cluster. */
+bool job_lease_reclaim(const struct job_lease *lease, struct rpc_client *client, uint64_t timeout,
+                       struct buffer *error)
+{
+    struct lease_request request = lease->request;
+    enum lease_result result;
+    request.action = request.token != 0 ? LEASE_RENEW : LEASE_ROLL_CALL;
+    request.quorum = 1;
+    request.duration = request.stop_time;
+    return call(client, &request, timeout, &result, error);
 }
 
 bool job_lease_release(struct job_lease *lease, struct rpc_client *client, uint64_t timeout,

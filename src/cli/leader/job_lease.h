@@ -39,6 +39,9 @@ void job_lease_init(struct job_lease *lease, const char *tag, uint64_t quorum, u
 void job_lease_check_agent(struct job_lease *lease, const struct client_options *options,
                            uint64_t timeout);
 
+/* Returns whether a quorum has granted the lease, and it has not expired. */
+bool job_lease_is_valid(const struct job_lease *lease);
+
 /* Returns whether this member may lead now. That always holds if the lease is not enforced. */
 bool job_lease_permits(const struct job_lease *lease);
 
@@ -46,10 +49,17 @@ bool job_lease_permits(const struct job_lease *lease);
 bool job_lease_is_cut_off(const struct job_lease *lease);
 
 /* Acquires or renews the lease if it is `wanted`, and otherwise checks whether a member that is cut
- * off still is. It does nothing if that is not due. The next two functions return false, with the
- * reason in `error`, if the connection is lost or the agent takes longer than `timeout`. */
+ * off still is. It does nothing if that is not due. Like job_lease_release, it returns false, with
+ * the reason in `error`, if the connection is lost or the agent takes longer than `timeout`. */
 bool job_lease_update(struct job_lease *lease, struct rpc_client *client, bool wanted,
                       uint64_t timeout, struct buffer *error);
+
+/* Restores the vote of an agent that may have restarted, for as long as the job can take to stop.
+ * That vote keeps other members from acquiring the lease early. If no lease is held, it only checks
+ * the agent. Returns false with the reason in `error`, whose code is ERROR_UNSUPPORTED_COMMAND if the
+ * agent does not support leases. */
+bool job_lease_reclaim(const struct job_lease *lease, struct rpc_client *client, uint64_t timeout,
+                       struct buffer *error);
 
 /* Frees the votes of the members, if they may have any. No process of the job must be left. Until
  * a quorum has answered, each call tries again and the lease is not acquired: the old votes would

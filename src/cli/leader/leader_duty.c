@@ -17,6 +17,7 @@
 /* How long "not-first" waits for the command of "first" to finish. */
 #define HANDLER_GRACE_NS NANOSECONDS_PER_S
 #define KILL_WAIT_NS     NANOSECONDS_PER_S
+#define STOP_STEP_NS     (200 * NANOSECONDS_PER_MS) /* between calls of `while_stopping` */
 
 static const struct span no_input;
 
@@ -88,6 +89,20 @@ static void start_job(struct leader_duty *duty)
            DURATION_TEXT((int64_t)duty->backoff));
 }
 
+/* Returns whether the job has exited within the stop timeout. */
+static bool terminate_job(struct leader_duty *duty)
+{
+    uint64_t deadline = loop_now() + duty->stop_timeout;
+    for (;;) {
+        uint64_t now = loop_now(), left = now < deadline ? deadline - now : 0;
+        if (process_tree_terminate(&duty->job, left < STOP_STEP_NS ? left : STOP_STEP_NS))
+            return true;
+        if (loop_now() >= deadline)
+            return false;
+        duty->while_stopping(duty->context, deadline);
+    }
+}
+
 /* Returns whether no process of the job is left. */
 static bool stop_job(struct leader_duty *duty)
 {
@@ -97,7 +112,7 @@ static bool stop_job(struct leader_duty *duty)
             advise("the last process of the job has exited");
         return !duty->is_stuck;
     }
-    if (process_tree_terminate(&duty->job, duty->stop_timeout))
+    if (terminate_job(duty))
         return true;
     duty->is_stuck = !process_tree_kill(&duty->job, KILL_WAIT_NS);
     if (!duty->is_stuck)

@@ -9,12 +9,17 @@
 
 enum leadership { LEADERSHIP_UNKNOWN, LEADERSHIP_FIRST, LEADERSHIP_NOT_FIRST };
 
-/* Set the first five fields and zero the rest. At most one of `exec` and `run` is set. */
+/* Set the fields up to `context` and zero the rest. At most one of `exec` and `run` is set. */
 struct leader_duty {
     const char *exec, *run;
     bool json;
     uint64_t stop_timeout;        /* nanoseconds between SIGTERM and SIGKILL */
     struct shell_command handler; /* runs `exec` */
+
+    /* Called several times a second while the job is slow to stop. It must return by `deadline`,
+     * when the job is due to be killed. */
+    void (*while_stopping)(void *context, uint64_t deadline);
+    void *context;
 
     enum leadership reported;
     bool output_failed;

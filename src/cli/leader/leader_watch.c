@@ -10,7 +10,7 @@
 #include "leader_watch.h"
 
 #include "agent_outage.h"
-#include "job_lease.h"
+#include "job_claim.h"
 #include "loop.h"
 
 #include <errno.h>
@@ -45,6 +45,7 @@ struct watch {
     struct agent_view view;
     uint64_t refetch_at;
     struct job_lease lease;
+    struct job_claim claim;
     struct job_state published; /* the tag that the connection holds, or JOB_ROLE_NONE */
     bool refused;               /* the agent has refused the tag, and that has been said */
     bool short_claims;          /* there is no space for the details of a claim */
@@ -106,21 +107,9 @@ static uint64_t within_lease(const struct watch *watch, uint64_t timeout)
 /* Sets the tag, or removes it for JOB_ROLE_NONE. */
 static bool send_tag(struct watch *watch, struct job_state state, struct buffer *error)
 {
-    char value[JOB_TAG_VALUE_SIZE];
-    bool removes = state.role == JOB_ROLE_NONE;
-    BUFFER(set, 256);
-    BUFFER(deleted, 256);
-    msgpack_write_map(&set, !removes);
-    if (!removes) {
-        msgpack_write_string_text(&set, watch->election->tag);
-        msgpack_write_string_text(&set, job_state_text(state, value));
-    }
-    rpc_write_texts(&deleted, &watch->election->tag, removes);
-    const struct rpc_tags body = {
-        .delete_tags = buffer_span(&deleted), .tags = buffer_span(&set), .hold = true};
     watch->view.stale = true;
-    return rpc_client_call(watch->client, RPC_TAGS, &body, within_lease(watch, TAG_TIMEOUT_NS),
-                           NULL, error);
+    return job_tag_send(watch->client, watch->election->tag, state,
+                        within_lease(watch, TAG_TIMEOUT_NS), error);
 }
 
 /* Returns NULL if the list does not show this member as alive. */
@@ -150,11 +139,8 @@ static struct job_state own_state(const struct watch *watch, bool is_chosen)
 {
     const struct leader_duty *duty = watch->duty;
     const struct rpc_member *self = own_member(watch);
-    struct job_state state = {
-        .role = JOB_ROLE_CANDIDATE,
-        .stop_seconds =
-            (uint32_t)((duty->stop_timeout + NANOSECONDS_PER_S - 1) / NANOSECONDS_PER_S),
-    };
+    struct job_state state = {.role = JOB_ROLE_CANDIDATE,
+                              .stop_seconds = watch->claim.stop_seconds};
     if (is_chosen || is_leading(watch))
         state.role = JOB_ROLE_RUNNER;
     else if (watch->election->quarantine_until != 0 || job_lease_is_cut_off(&watch->lease))
@@ -209,7 +195,8 @@ static void hand_over(struct watch *watch)
     if (!job_lease_release(&watch->lease, watch->client, LEASE_TIMEOUT_NS, IGNORED_ERROR))
         return;
     uint64_t deadline = loop_now() + HANDOVER_MAX_NS;
-    bool waiting = watch->published.role == JOB_ROLE_RUNNER && watch->election->rivals > 0 &&
+    bool may_have_rivals = watch->election->rivals > 0 || !watch->election->has_history;
+    bool waiting = watch->published.role == JOB_ROLE_RUNNER && may_have_rivals &&
                    send_tag(watch, (struct job_state){.role = JOB_ROLE_STOPPED}, IGNORED_ERROR);
     while (waiting && loop_now() < deadline) {
         poll(NULL, 0, loop_milliseconds_until(loop_now() + HANDOVER_POLL_NS));
@@ -292,6 +279,7 @@ static bool step(struct watch *watch, bool *pending, struct buffer *error)
     if (has_job && !has_tag && !watch->refused)
         return publish(watch, false, error); /* the next step sees it in the list */
     bool eligible = (!has_job || has_tag) && !job_lease_is_cut_off(&watch->lease);
+    watch->election->has_lease = job_lease_is_valid(&watch->lease);
     enum election_result result =
         election_update(watch->election, &watch->view, eligible, loop_now());
     if (should_exit(watch))
@@ -330,8 +318,30 @@ static bool follow(struct watch *watch, struct buffer *error)
 
 /* --- outages --- */
 
+static void restore_claim(void *context, uint64_t deadline)
+{
+    struct watch *watch = context;
+    job_claim_restore(&watch->claim, watch->client, deadline);
+}
+
+/* Continues on the connection that was opened while the job stopped, if there is one. */
+static bool adopt_connection(struct watch *watch)
+{
+    struct job_state published;
+    struct rpc_client *client = job_claim_take(&watch->claim, &published);
+    if (!client)
+        return false;
+    rpc_client_free(watch->client);
+    watch->client = client;
+    watch->published = published;
+    return true;
+}
+
 static void step_down(struct watch *watch)
 {
+    rpc_client_free(watch->client);
+    watch->client = NULL;
+    watch->published.role = JOB_ROLE_NONE;
     /* A job is stopped before anything is printed, because standard error could block. */
     if (watch->duty->run)
         leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
@@ -341,9 +351,6 @@ static void step_down(struct watch *watch)
     election_interrupt(watch->election);
     if (watch->refused) /* another client of the same agent may still be stopping the job */
         watch->election->clear_at = loop_now() + watch->duty->stop_timeout + ELECTION_MARGIN_NS;
-    rpc_client_free(watch->client);
-    watch->client = NULL;
-    watch->published.role = JOB_ROLE_NONE;
 }
 
 /* Returns false, after printing the reason, if -agent-timeout expires or the agent rejects us. */
@@ -353,6 +360,8 @@ static bool reconnect(struct watch *watch, struct buffer *error)
         struct rpc_open_failure failure;
         if (agent_outage_is_expired(&watch->outage))
             return agent_outage_give_up(&watch->outage, error) == 0;
+        if (adopt_connection(watch))
+            break;
         agent_outage_pause(&watch->outage, RECONNECT_INTERVAL_MS);
         leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
         buffer_reset(error);
@@ -389,6 +398,7 @@ static int run_watch(struct watch *watch)
         return 1;
     bool good = follow_across_outages(watch);
     leader_duty_finish(watch->duty);
+    adopt_connection(watch);
     if (watch->client && watch->published.role != JOB_ROLE_NONE && !watch->duty->is_stuck)
         hand_over(watch);
     rpc_client_free(watch->client);
@@ -436,6 +446,15 @@ int leader_watch(const struct client_options *client, int64_t agent_timeout,
                           .outage = {.timeout = agent_timeout}};
     job_lease_init(&watch.lease, election->tag, election->quorum,
                    duty->stop_timeout + ELECTION_MARGIN_NS);
+    watch.claim = (struct job_claim){
+        .options = client,
+        .lease = &watch.lease,
+        .tag = election->tag,
+        .stop_seconds =
+            (uint32_t)((duty->stop_timeout + NANOSECONDS_PER_S - 1) / NANOSECONDS_PER_S),
+    };
+    duty->while_stopping = restore_claim;
+    duty->context = &watch;
     catch_signals();
     if (duty->run)
         return run_in_worker(&watch);

@@ -124,6 +124,20 @@ TEST(no_member_leads_before_joining_or_without_the_quorum)
     assert_int_equal(vote(&election, 0, "c", "left", NULL), ELECTION_LOST);
 }
 
+TEST(while_a_runner_has_its_lease_the_member_list_need_not_show_a_quorum)
+{
+    SCOPED(election_fini) struct election election = job_election();
+    election.delay = 0;
+    election.quorum = 2;
+    election.has_lease = true;
+    list_state = MEMBER_LIST_ISOLATED;
+    assert_int_equal(vote(&election, 0, "c", "alive", NULL), ELECTION_WON);
+    assert_int_equal(vote(&election, 0, "c", "left", NULL), ELECTION_WON);
+    election.tag = NULL;
+    assert_int_equal(vote(&election, 0, "c", "alive", NULL), ELECTION_WON);
+    assert_int_equal(vote(&election, 0, "c", "left", NULL), ELECTION_LOST);
+}
+
 TEST(a_job_is_identified_by_its_key_or_else_its_filters)
 {
     char tag[JOB_TAG_SIZE], other[JOB_TAG_SIZE];
