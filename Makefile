@@ -42,6 +42,7 @@ check: ## quick tests that need no privileges: unit tests and simulations
 
 test: ## unit tests, simulations and every feature with real agents, in about ten minutes
 	@tools/install-packages $(test_packages)
+	@tools/unpack-serf
 	@$(PYTHON) tools/run-tests
 
 up: ## start a local cluster of five replicas behind one service address
@@ -122,28 +123,32 @@ lint: ## check formatting, the project's own rules and the documentation, and ru
 
 test-packaging: ## test the static release, `make install`, the manifests, the charts and the project's tools
 	@tools/install-packages $(test_packages) install-test
+	@tools/unpack-serf
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests packaging
 
 test-asan: ## the unit tests and real agents under the address, undefined behavior and thread sanitizers
 	@tools/install-packages $(test_packages)
-	@tools/install-kubernetes-tools --optional
+	@tools/unpack-serf
 	@$(PYTHON) tools/run-tests sanitizers
 
 test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; about 100 minutes
 	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
+	@tools/unpack-serf
 	@tools/install-kubernetes-tools --optional
 	@tools/install-kubernetes || echo "The tests on a real Kubernetes cluster will be skipped."
 	@TEST_ALL=1 $(PYTHON) tools/run-tests all
 
 release-check: ## check versions and upgrade notes, then run the last release's tests on this build
 	@tools/install-packages $(test_packages) install-test
+	@tools/unpack-serf
 	@tools/release-check
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests released
 
 bench: ## benchmark against HashiCorp Serf, in about 20 minutes: make bench ROW=packets QUICK=1
 	@tools/install-packages build cluster bench
+	@tools/unpack-serf
 	@bench/run $(if $(QUICK),--quick) $(if $(OUTPUT),--output $(OUTPUT)) $(ROW)
 
 screenshot: ## capture the web UI of a real cluster for the README, as docs/web-ui.png
@@ -159,6 +164,7 @@ fuzz: ## run each fuzzer for T seconds: make fuzz T=3600
 
 soak: ## random clients, reloads, crashes and key changes for T seconds: make soak T=3600 SEED=7
 	@tools/install-packages build cluster bench
+	@tools/unpack-serf
 	@SOAK_SECONDS=$(or $(T),60) SOAK_SEED=$(or $(SEED),$$(date +%s)) $(PYTHON) tools/run-tests soak
 
 sim-search: ## simulate random scenarios for T seconds (600): make sim-search T=3600
@@ -168,7 +174,7 @@ sim-search: ## simulate random scenarios for T seconds (600): make sim-search T=
 bed-search: ## start 5 and 20 pods at once, N times per discovery method: make bed-search N=50
 	@tools/install-packages build cluster test
 	@$(MAKE) --no-print-directory build
-	@tests/kubernetes/testcluster/search.py --starts $(N)
+	@tests/support/testcluster/search.py --starts $(N)
 
 # ROOM is the released name of MODULE.
 mutate: ## list mutations of a module that no test detects: make mutate MODULE=swim T=600

@@ -31,7 +31,7 @@ def built():
 def hashicorp_serf():
     """Skips the test if HashiCorp Serf is not installed."""
     if not os.access(SERF.path, os.X_OK):
-        pytest.skip(f"{SERF.path} is not here: apt-get install serf")
+        pytest.skip(f"{SERF.path} is missing; run: tools/unpack-serf")
 
 
 @pytest.fixture
@@ -48,6 +48,14 @@ def shared_cluster(tmp_path_factory, private_network, built):
     started = Cluster(tmp_path_factory.mktemp("shared"))
     yield started
     started.dispose()
+
+
+@pytest.fixture
+def pods(cluster):
+    """Starts agents that have a service account, and a fake API server that lists them."""
+    from pods import with_api_server  # It needs python3-cryptography, which `make lint` does not install.
+    with with_api_server(cluster) as made:
+        yield made
 
 
 @pytest.hookimpl(hookwrapper=True)

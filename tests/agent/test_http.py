@@ -14,51 +14,9 @@ from pathlib import Path
 import pytest
 
 import protocol
-from agents import AGREE_SECONDS, OURS, listening, next_host, next_port, process_state, run, wait_until
+from agents import AGREE_SECONDS, OURS, listening, next_host, process_state, run, wait_until
 from http_api import Api
-from prometheus import parse_page
-
-
-class Http:
-    def __init__(self, agent, port):
-        self.agent, self.port = agent, port
-        self.address = f"{agent.host}:{port}"
-
-    def ask(self, path, method="GET", headers=None):
-        """(status, body, headers)"""
-        connection = http.client.HTTPConnection(self.agent.host, self.port, timeout=20)
-        try:
-            connection.request(method, path, headers=headers or {})
-            answer = connection.getresponse()
-            return answer.status, answer.read().decode(), answer.headers
-        finally:
-            connection.close()
-
-    def json(self, path):
-        status, body, headers = self.ask(path)
-        assert status == 200 and headers["Content-Type"] == "application/json"
-        return json.loads(body)
-
-    def page(self):
-        """{name: Family} of /metrics."""
-        status, body, _ = self.ask("/metrics")
-        assert status == 200
-        return parse_page(body.encode())
-
-    def health(self, *flags):
-        return run(OURS, "health", f"-http-addr={self.address}", *flags)
-
-    def wait_ready(self):
-        wait_until(lambda: (self.ask("/health/ready")[0] == 200, self.ask("/health/ready")[1]),
-                   f"{self.agent} is ready")
-
-
-def start(cluster, *flags, **options):
-    port = next_port()
-    agent = cluster.prepare(OURS, None, *flags, profile="local", **options)
-    agent.extra.append(f"-http-addr={agent.host}:{port}")
-    agent.start()
-    return agent, Http(agent, port)
+from http_endpoints import start
 
 
 def test_members_and_stats_match_the_command_line(cluster):

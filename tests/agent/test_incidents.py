@@ -1,6 +1,5 @@
 """`serf history` explains what has happened, and `serf status -all` what is wrong now, after real faults."""
 
-import json
 import os
 import re
 import resource
@@ -10,22 +9,10 @@ from contextlib import ExitStack
 from datetime import datetime
 
 from agents import OURS, next_port, wait_until
+from diagnosis import entries, wait_output
 
 KEYS = ["AAECAwQFBgcICQoLDA0ODw==", "DwsNDAsKCQgHBgUEAwIBAA=="]
 TIME = r"\d\d:\d\d:\d\d"
-
-
-def wait_output(agent, pattern, *command):
-    """Waits until the output of a command matches, and returns it."""
-    def matches():
-        output = agent.run(*command).stdout
-        return re.search(pattern, output) and output, output
-    return wait_until(matches, f"{pattern} in serf {' '.join(command)}")
-
-
-def entries(agent, event):
-    history = json.loads(agent.cli("history", "-format=json"))["history"]
-    return [entry for entry in history if entry["event"] == event]
 
 
 def test_the_history_says_which_tag_changed_by_command_or_by_restart(cluster):

@@ -5,9 +5,8 @@ import json
 import pytest
 
 from agents import wait_until
+from diagnosis import findings, member, observer, wait_output
 from jobs import Watches
-from test_incidents import wait_output
-from test_service_outages import findings, member, observer
 
 BACKUP = ["-key=backup", "-delay=0"]
 

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from agents import OURS, wait_until
-from test_service_outages import findings
+from diagnosis import findings
 
 GRACE_SECONDS = 30
 

@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 from agents import AGREE_SECONDS, OURS, next_port, wait_until
-from test_http import Http
+from http_endpoints import Http
+
+pytestmark = pytest.mark.unsanitized  # it preloads a library
 
 OLD, NEW = (base64.b64encode(bytes(range(start, start + 16))).decode() for start in (0, 50))
 LIMIT_BYTES = 3000

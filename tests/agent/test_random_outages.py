@@ -8,8 +8,8 @@ from random import Random
 import pytest
 
 from agents import OURS
+from diagnosis import wait_output
 from outage_checker import HTTP_PORT, OutageChecker, missing_tools
-from test_incidents import wait_output
 
 SERVICES = ("api", "cache", "db", "mail", "queue", "search", "web")
 HARMLESS = ("keeps running", "restarts")

@@ -15,6 +15,8 @@ import protocol
 from agents import AGREE_SECONDS, OURS, environment, run, wait_until
 from rpc import RpcClient, RpcError
 
+pytestmark = pytest.mark.unsanitized  # it measures the agent's memory
+
 CLIENTS = 200
 UNREAD_MIB = 1  # buffered by the agent per client (RPC_UNREAD_SIZE_MAX)
 BATCH = 250

@@ -6,27 +6,8 @@ import re
 
 import pytest
 
-from agents import OURS, next_port, wait_until
-from test_http import Http
-from test_incidents import entries, wait_output
-
-BUSY_MACHINE = ("slow", "paused")
-
-
-def observer(cluster):
-    agent = cluster.prepare(OURS, "lb-1", profile="local")
-    web = Http(agent, next_port())
-    agent.extra.append(f"-http-addr={web.address}")
-    return agent.start(), web
-
-
-def member(cluster, name, seed, **config):
-    return cluster.agent(OURS, name, profile="local", config={"retry_join": [seed.address], **config})
-
-
-def findings(agent):
-    found = json.loads(agent.cli("status", "-format=json"))["findings"]
-    return [finding for finding in found if finding["kind"] not in BUSY_MACHINE]
+from agents import wait_until
+from diagnosis import BUSY_MACHINE, entries, findings, member, observer, wait_output
 
 
 def begun(agent):

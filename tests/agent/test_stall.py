@@ -4,7 +4,7 @@ is flapping."""
 import signal
 
 from agents import OURS, wait_until
-from test_http import start
+from http_endpoints import start
 
 STOOD_STILL = r"\[WARN\] memberlist: This process stalled for [1-9]\d*\.?\d*m?s, so others may"
 

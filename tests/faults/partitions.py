@@ -1,6 +1,10 @@
-"""Network partitions of different shapes around one agent, in a cluster of five.
+"""Network partitions of different shapes: around one agent in a cluster of five, and between two halves.
 
-Each function breaks the network, and returns the agents that can still exchange packets with a majority."""
+Each function of the first kind breaks the network, and returns the agents that can still exchange packets with a
+majority."""
+
+OPTIONS = {"profile": "local", "config": {"reconnect_interval": "5s"}}
+GOSSIP_TO_THE_DEAD_SECONDS = 15
 
 
 def isolation(network, victim, others):
@@ -43,3 +47,14 @@ def no_datagrams(network, victim, others):
 
 
 SHAPES = {shape.__name__: shape for shape in (isolation, split, deaf, mute, bridge, two_majorities, no_datagrams)}
+
+
+def halves(cluster, kind):
+    """In a mixed cluster either half has both kinds."""
+    agents = cluster.four(kind, **OPTIONS)
+    return agents[:2], agents[2:]
+
+
+def wait_until_each_half_is_alone(cluster, left, right):
+    cluster.wait_failed(right, left)
+    cluster.wait_failed(left, right)

@@ -8,6 +8,8 @@ import pytest
 from agents import OURS, SERF
 from moved_clock import MovedClock
 
+pytestmark = pytest.mark.unsanitized  # it preloads a library
+
 WATCH_SECONDS = 7  # longer than a probe round and the shortest suspicion together
 HOUR = 3600
 

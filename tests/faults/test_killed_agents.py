@@ -2,7 +2,11 @@
 
 import time
 
+import pytest
+
 from agents import OURS
+
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
 
 # Longer than a probe round of four members and the shortest suspicion together.
 WATCH_SECONDS = 9

@@ -4,7 +4,9 @@ import time
 
 import pytest
 
-from test_partition import GOSSIP_TO_THE_DEAD_SECONDS, halves, wait_until_each_half_is_alone
+from partitions import GOSSIP_TO_THE_DEAD_SECONDS, halves, wait_until_each_half_is_alone
+
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
 
 
 @pytest.mark.parametrize("kind", ["ours", "mixed"], indirect=True)

@@ -9,6 +9,8 @@ import pytest
 from agents import TIMEOUT_S, wait_until
 from network_faults import has_netem
 
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
+
 COUNT = 1000
 # Receives until its standard input closes and nothing is in flight. Its socket buffer must hold everything, because it
 # may get no CPU for a while. Only root can set a buffer that large.

@@ -3,19 +3,11 @@
 Once gossip to dead members has stopped, healing takes up to two reconnect intervals: the first push/pull tells each
 side that it is considered failed, and the second carries the refutations. The interval is 5 s here instead of 30."""
 
-OPTIONS = {"profile": "local", "config": {"reconnect_interval": "5s"}}
-GOSSIP_TO_THE_DEAD_SECONDS = 15
+import pytest
 
+from partitions import halves, wait_until_each_half_is_alone
 
-def halves(cluster, kind):
-    """In a mixed cluster either half has both kinds."""
-    agents = cluster.four(kind, **OPTIONS)
-    return agents[:2], agents[2:]
-
-
-def wait_until_each_half_is_alone(cluster, left, right):
-    cluster.wait_failed(right, left)
-    cluster.wait_failed(left, right)
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
 
 
 def test_a_full_partition_heals(cluster, kind):

@@ -9,6 +9,8 @@ import pytest
 import protocol
 from agents import BOTH, OURS, SERF
 
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
+
 RED, BLUE = (base64.b64encode(bytes([number]) * 32).decode() for number in (1, 2))
 OPTIONS = {"profile": "local", "config": {"reconnect_interval": "1s"}}
 PROGRAMS = {"ours": (OURS, OURS), "serf": (SERF, SERF), "mixed": (OURS, SERF)}

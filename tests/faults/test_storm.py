@@ -6,6 +6,8 @@ import pytest
 
 from agents import SERF
 
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
+
 STORM = {"loss": 30, "duplication": 10}
 STORM_SECONDS = 15
 OPTIONS = {"config": {"reconnect_interval": "5s"}}

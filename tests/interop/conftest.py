@@ -22,5 +22,5 @@ def mixed_cluster(cluster, hashicorp_serf):
 def shared_mixed_cluster(shared_cluster):
     """A module-scoped cluster for tests that also need HashiCorp Serf."""
     if not os.access(SERF.path, os.X_OK):
-        pytest.skip(f"{SERF.path} is not here: apt-get install serf")
+        pytest.skip(f"{SERF.path} is missing; run: tools/unpack-serf")
     return shared_cluster

@@ -14,6 +14,8 @@ from agents import AGREE_SECONDS, OURS, POLL_INTERVAL, SERF, REPOSITORY, run
 from command_masks import masked
 from command_runner import Stage, run_row
 
+pytestmark = pytest.mark.unsharded_in_test_all
+
 DIFFERENCES = REPOSITORY / "tests/interop/differences.md"
 FLAG = re.compile(r"(?m)^\s+-([a-z][a-z0-9-]*)")
 ATTEMPTS = 3

@@ -130,7 +130,7 @@ def test_the_page_about_services_does_what_it_says(tmp_path, private_network):
 
 def test_settings_to_remove_before_a_rollback_are_those_that_serf_rejects(tmp_path):
     if not os.path.exists(SERF.path):
-        pytest.skip(f"{SERF.path} is not here: apt-get install serf")
+        pytest.skip(f"{SERF.path} is missing; run: tools/unpack-serf")
     settings = output_of("serf agent -check-config -bind=127.0.0.1")
     keys = {key.partition(".")[0] for key in re.findall(r"(?m)^([\w.]+) {2,}", settings)}
     file = tmp_path / "all.json"

@@ -9,6 +9,8 @@ import pytest
 
 from agents import OURS, REPOSITORY, SERF, Program, run, wait_until
 
+pytestmark = pytest.mark.artifact("armhf")
+
 BINARY = REPOSITORY / "dist/serf-armhf"
 CROSS_FILE = REPOSITORY / "build/sysroot-armhf/meson-cross.ini"
 BUILD = REPOSITORY / "build/tests-armhf"

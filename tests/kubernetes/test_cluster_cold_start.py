@@ -9,6 +9,8 @@ import pytest
 from testcluster.flavors import FLAVORS
 from pairwise import pairwise
 
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
+
 STARTS = int(os.environ.get("BED_STARTS", "3"))
 BOUND_SECONDS = 120
 FACTORS = {"flavor": list(FLAVORS), "replicas": [5, 20], "hairpin": [True, False],

@@ -6,6 +6,8 @@ import pytest
 
 from testcluster.flavors import BASE, SEED
 
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
+
 APART_SECONDS = 15  # the initial phase of frequent discovery is long over
 # Each member repeats discovery about once a minute, and may reach its own side.
 MERGE_SECONDS = 400

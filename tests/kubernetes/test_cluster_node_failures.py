@@ -4,6 +4,8 @@ import pytest
 
 from testcluster.flavors import BASE, SEED
 
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
+
 RETURN_SECONDS = 150  # reconnects are 30 s apart, push/pulls as well, and one may miss
 
 

@@ -1,7 +1,11 @@
 """Pod names are never reused, so departed members are reaped after the timeouts."""
 
+import pytest
+
 from agents import wait_until
 from testcluster.flavors import BASE
+
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
 
 ROLLS = 20
 FORGET_SECONDS = 5  # reaping runs every 15 s

@@ -5,6 +5,8 @@ import pytest
 from agents import OURS, SERF, wait_until
 from testcluster.flavors import BASE, FLAVORS, SEED, STATEFUL
 
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
+
 RETURN_SECONDS = 150  # reconnects are 30 s apart, push/pulls as well, and one may miss
 SERF_SECONDS = 200  # Serf needs about 60 s to accept a name that it has marked failed
 

@@ -4,6 +4,8 @@ import pytest
 
 from testcluster.flavors import FLAVORS
 
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
+
 REPLICAS = 10
 
 

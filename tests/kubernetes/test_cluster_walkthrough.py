@@ -4,6 +4,8 @@ import pytest
 
 from testcluster.flavors import BASE, SEED
 
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
+
 SCALE_SECONDS = 150  # for fifty on a machine that is busy
 
 

@@ -11,6 +11,8 @@ from agents import OURS, TIMEOUT_S, environment, run, wait_until
 from api_server import ApiServer
 from moved_clock import MovedClock
 
+pytestmark = pytest.mark.unsanitized  # it would take ten minutes
+
 NAMESPACE, SECRET = "prod", "serf-keyring"
 SETTLE, WAIT = "1s", "2s"
 FOR_NOW = "-wait=600s"  # it is killed before

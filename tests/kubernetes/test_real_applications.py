@@ -19,7 +19,9 @@ from real import cluster
 from real.findings import PodFindings
 from real.namespace import POLICY, Namespace
 from real.reader import Reader
-from test_sidecar import SELECTED, application_chart, example, write_application, write_kustomization
+from sidecar import SELECTED, application_chart, example, write_application, write_kustomization
+
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
 IMAGE = f"cserf:{version()}"
 ARCHIVE = REPOSITORY / f"dist/cserf-image-{version()}.tar"

@@ -19,6 +19,8 @@ from real.findings import PodFindings
 from real.namespace import Namespace
 from testrunner.released import accepted
 
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
+
 BASE = "kubernetes/base"
 CHART = "kubernetes/helm/serf"
 OVERLAYS = {"api-discovery": "deployment/serf", "daemonset": "daemonset/serf", "encrypted": "deployment/serf",

@@ -3,20 +3,18 @@
 import errno
 import socket
 import subprocess
-from types import SimpleNamespace
 
 import pytest
 
 from agents import wait_until
-from testcluster.flavors import API, BASE, ENCRYPTED, FLAVORS, FROM_SEED, JOB, KEYRING_SECRET, SEED, \
-    STATEFUL, allowed, pod_fields, pod_labels
-from testcluster.cluster_dns import TYPE_A, TYPE_AAAA, TYPE_SRV, ClusterDns, FaultyClusterDns, ask, \
-    full_name, service_records, srv_name
-from testcluster.network import FAMILIES, ClusterNetwork, has_ipv6
 from localcluster.namespaces import NamespacesImpossible
 from localcluster.pods import PORT
-from manifests import parse, must, require_tools
-from test_manifests import agent_of, filled_in, settings, workload
+from testcluster.cluster_dns import (TYPE_A, TYPE_AAAA, TYPE_SRV, ClusterDns, FaultyClusterDns, ask, full_name,
+                                     service_records, srv_name)
+from testcluster.flavors import FLAVORS, SEED
+from testcluster.network import FAMILIES, ClusterNetwork, has_ipv6
+
+pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
 
 NO_ERROR, NO_SUCH_NAME, SERVER_FAILURE = 0, 3, 2
 TRIES = 60  # the chance that one of three endpoints is never picked is 1e-10
@@ -242,35 +240,6 @@ def test_the_faulty_dns_server_injects_each_fault(make_names):
 
 
 # --- pods ---
-
-
-def rendered(flavor):
-    require_tools()
-    return parse(must("kubectl", "kustomize", f"kubernetes/{flavor.directory}"))
-
-
-@pytest.mark.parametrize("flavor", [BASE, STATEFUL, API, FROM_SEED, ENCRYPTED, JOB],
-                         ids=lambda flavor: flavor.name)
-def test_settings_are_those_that_kubectl_renders(flavor):
-    objects, kind = rendered(flavor), "CronJob" if flavor is JOB else None
-    pod = SimpleNamespace(name="serf-1", address="10.2.1.2", node=1)
-    values = settings(objects, kind)
-    values.update({entry["name"]: pod_fields(pod)[entry["valueFrom"]["fieldRef"]["fieldPath"]]
-                   for entry in agent_of(objects, kind)["env"] if "valueFrom" in entry})
-    assert flavor.settings(pod) == {key: filled_in(value, values) for key, value in values.items()}
-
-
-@pytest.mark.parametrize("flavor,rules", [
-    (API, [("list", "pods", None)]),
-    (ENCRYPTED, [("get", "secrets", KEYRING_SECRET), ("patch", "secrets", KEYRING_SECRET)])],
-    ids=lambda value: getattr(value, "name", ""))
-def test_the_api_server_allows_what_the_roles_do(flavor, rules):
-    assert allowed(flavor.directory) == rules
-    assert sum(item["kind"] == "Role" for item in rendered(flavor)) == 1
-
-
-def test_pods_have_the_labels_that_kubectl_renders():
-    assert pod_labels() == workload(rendered(BASE))["spec"]["template"]["metadata"]["labels"]
 
 
 def test_a_pod_sees_what_kubernetes_injects(clusters):

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-PLACES = ("bench/**/*", "examples/**/*", "src/**/*", "tests/**/*", "tools/*", "tools/sim/*", "tools/testrunner/*")
+PLACES = ("bench/**/*", "examples/**/*", "src/**/*", "tests/**/*", "tools/**/*")
 NOT_LINTED = {line for line in Path(__file__).with_name("not_linted.txt").read_text(encoding="utf-8").splitlines()
               if not line.startswith("#")}
 

@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -198,3 +199,10 @@ def test_log_lines_keep_the_words_that_alerts_look_for():
     lines = read(os.path.join(ROOT, "tests/lint/log_lines.txt")).splitlines()[1:]
     assert len(lines) > 100
     assert not [line for line in lines if f'"{line}' not in joined]
+
+
+def test_pytest_files_have_unique_names_and_do_not_import_each_other():
+    """pytest cannot collect two files of one name together. What several files need belongs in tests/support."""
+    paths = list(Path(ROOT).glob("tests/*/test_*.py"))
+    assert [name for name, count in Counter(path.name for path in paths).items() if count > 1] == []
+    assert [path.name for path in paths if re.search(r"(?m)^\s*(from|import) test_", path.read_text("utf-8"))] == []

@@ -14,6 +14,8 @@ import yaml
 from agents import REPOSITORY, wait_until
 from testrunner.artifacts import DIST_IMAGE
 
+pytestmark = pytest.mark.artifact("dist")
+
 RELEASE = REPOSITORY / "dist/release"
 VERSION = (REPOSITORY / "meson.build").read_text("utf-8").partition("  version: '")[2].partition("'")[0]
 IMAGE = f"{DIST_IMAGE}:{VERSION}"

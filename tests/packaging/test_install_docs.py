@@ -1,25 +1,14 @@
 """Tests of tools/install-docs, which lays out the documentation of the Debian packages."""
 
-import re
 import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from page_links import broken_links, links
+
 ROOT = Path(__file__).resolve().parents[2]
-
-
-def links(page):
-    """Returns the relative paths that a page's links and images lead to."""
-    prose = re.sub(r"(?ms)^```.*?^```", "", page.read_text("utf-8"))
-    return {markdown or html for markdown, html in re.findall(
-        r'\]\((?![a-z]+:)([^)#\s]+)|<(?:img|a) [^>]*?(?:src|href)="(?![a-z]+:)([^"#]+)', prose)}
-
-
-def broken_links(directory):
-    return [f"{page.relative_to(directory)}: {link}" for page in directory.rglob("*.md") for link in links(page)
-            if not (page.parent / link).exists()]
 
 
 @pytest.mark.parametrize("package", ["cserf", "libcserf-dev"])

@@ -149,7 +149,7 @@ def test_make_in_container_sends_the_source_and_fetches_the_results(system, tmp_
     assert (tmp_path / "calls").read_text("utf-8").split() == (["run", "rm"] if status else ["run", "cp", "rm"])
 
 
-# --- Docker; tests/kubernetes/test_dockerfile.py runs these files ---
+# --- Docker; test_dockerfile.py runs these files ---
 
 
 def test_the_readme_shows_the_docker_command_beside_its_two_commands():

@@ -18,8 +18,11 @@ import sys
 import pytest
 
 from agents import wait_until
+from debian_packages import package, packages
 from namespace import can_switch_user
-from test_install_docs import broken_links, links
+from page_links import broken_links, links
+
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded]
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 TAR = os.path.join(ROOT, "build", "debian-root.tar")
@@ -33,19 +36,6 @@ TIMEOUT_S = 70
 # Files that installing any package changes.
 NOT_OURS = re.compile(r"(dev|proc|sys|tmp|run)(/|$)|var/(lib/dpkg|log|cache)/|"
                       r"etc/(passwd|group|shadow|gshadow|subuid|subgid)-?$|var/lib/systemd")
-
-
-def packages():
-    directory = os.path.join(ROOT, "dist")
-    names = sorted(os.listdir(directory)) if os.path.isdir(directory) else []
-    return [os.path.join(directory, name) for name in names if name.endswith(".deb")]
-
-
-def package(name):
-    found = [path for path in packages() if os.path.basename(path).startswith(name + "_")]
-    if not found:
-        pytest.skip("dist/ has no packages: make deb")
-    return found[0]
 
 
 def released_packages():

@@ -16,11 +16,11 @@ from pathlib import Path
 import pytest
 
 from agents import REPOSITORY, wait_until
+from debian_packages import package
 from machine import USER, Machine, create_bridge
 from namespace import NEEDS_ROOT, can_switch_user
-from test_packages import package
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
 TAR = REPOSITORY / "build/debian-machine.tar"
 ADDRESSES = {"lb-1": "10.0.0.1", "web-1": "10.0.0.2", "web-2": "10.0.0.3"}

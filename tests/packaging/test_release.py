@@ -9,6 +9,8 @@ import time
 
 import pytest
 
+pytestmark = pytest.mark.artifact("release")
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 RELEASE = os.path.join(ROOT, "dist", "serf")
 

@@ -50,7 +50,7 @@ AGREE_SECONDS = 70
 LATE_ANSWER = re.compile(r"Refuting a suspect message|over TCP but UDP probes failed")
 GLUED = re.compile(r"(?<=[^\s])(?= {4}\d{4}/\d\d/\d\d \d\d:\d\d:\d\d \[)")
 
-SERF = Program("serf", os.environ.get("SERF_BINARY", "/usr/bin/serf"))
+SERF = Program("serf", os.environ.get("SERF_BINARY", str(REPOSITORY / "build/hashicorp/serf")))
 OURS = Program("cserf", os.environ.get("CSERF_BINARY", str(REPOSITORY / "build/serf")))
 BOTH = [OURS, SERF]
 # Waiting tests list the members many times a second. CSERF_CLIENT lets them use a client without sanitizers, which

@@ -1,7 +1,7 @@
 """A real Prometheus with the shipped alert rules, which finds the agents through the template in docs/render.md.
 
 So that a test takes a minute instead of a quarter of an hour, alerts that wait for minutes wait for HOLD_SECONDS here.
-The expressions are unchanged, and tests/kubernetes/test_alerts.py checks the real durations."""
+The expressions are unchanged, and tests/manifests/test_alerts.py checks the real durations."""
 
 import json
 import re

@@ -9,9 +9,8 @@ import urllib.request
 
 import pytest
 
+from agents import SERF
 from local_cluster import BINARY, LocalCluster, is_running, wait_for
-
-SERF = "/usr/bin/serf"
 
 
 def test_up_shows_one_replica_then_five(cluster):
@@ -116,15 +115,13 @@ def test_the_first_replica_finds_nobody_and_is_still_found_by_the_second(cluster
 
 
 @pytest.mark.parametrize("mode", ["namespaces", "loopback"])
-def test_a_reference_agent_started_by_hand_joins_and_is_seen(cluster, mode):
-    if not os.access(SERF, os.X_OK):
-        pytest.skip(f"{SERF} is not here: apt-get install serf")
+def test_a_reference_agent_started_by_hand_joins_and_is_seen(cluster, mode, hashicorp_serf):
     up = cluster.command("up", "--mode", mode, "--replicas", "2", "--binary", BINARY)
     if "can't be started" in up.stderr:
         pytest.skip(up.stderr.strip())
     observer = cluster.replicas()[0]
     words = [] if mode == "namespaces" else ["-bind", "{address}", "-rpc-addr", "127.0.0.1:7379"]
-    by_hand = cluster.start("run", "by-hand", "--", SERF, "agent", "-node", "{name}",
+    by_hand = cluster.start("run", "by-hand", "--", SERF.path, "agent", "-node", "{name}",
                             "-retry-join", "{service}", "-retry-interval", "1s", *words)
     wait_for(lambda: cluster.statuses(observer).get("by-hand") == "alive", "Serf is seen")
     by_hand.terminate()

@@ -5,6 +5,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.unsanitized  # it runs no agent
+
 ROOT = Path(__file__).resolve().parents[2]
 MUTATE = runpy.run_path(str(ROOT / "tools/mutate"))
 select_sources = MUTATE["select_sources"]

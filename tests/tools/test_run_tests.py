@@ -1,5 +1,6 @@
 """Tests of tools/run-tests, on a small source tree that takes no time to build."""
 
+import os
 import re
 import shutil
 import subprocess
@@ -11,6 +12,8 @@ import pytest
 from testrunner import schedule, suites, threads
 from testrunner.artifacts import ARTIFACTS
 from testrunner.tally import Tally
+
+pytestmark = pytest.mark.unsanitized  # it runs no agent
 
 TOOLS = Path(__file__).parents[2] / "tools"
 STALLS_ONCE = """
@@ -37,7 +40,7 @@ def tree(tmp_path, monkeypatch):
         "project('nothing')\ncustom_target(output: 'product', command: ['echo'], capture: true)\n")
     (tmp_path / "meson_options.txt").touch()
     (tmp_path / "tests/tools").mkdir(parents=True)
-    (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers = slow: later\n")
+    (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers =\n slow\n artifact\n unsanitized\n")
     return tmp_path
 
 
@@ -90,10 +93,39 @@ def test_a_failure_during_a_stall_is_retried(tree):
                      r"stalled for [1-9]\.\d s\n", done.stdout), done.stdout
 
 
-def test_every_file_that_the_runner_treats_specially_exists():
-    listed = {*suites.WHOLE, *suites.SIMULATOR, *suites.NO_AGENTS, *suites.PLAIN_AGENTS, *suites.SLOW,
-              *(name for artifact in ARTIFACTS.values() for name in artifact.tests + artifact.users)}
-    assert not listed - {Path(path).name for path in suites.files()}
+def test_every_artifact_has_tests_and_every_marker_names_one():
+    assert {suites.artifact(path) for path in suites.files()} == {None, *ARTIFACTS}
+
+
+def test_part_of_a_path_builds_and_then_runs_the_files_that_match_with_their_slow_tests(tree):
+    write(tree, "test_dns.py", "import os, pytest\n\ndef test_a():\n    assert os.path.exists('build/product')\n\n"
+                               "@pytest.mark.slow\ndef test_b():\n    pass\n")
+    write(tree, "test_other.py", "def test_a():\n    assert False\n")
+    for word, passed in (("dns", 2), ("./tests/tools/test_dns.py", 2), ("test_dns.py::test_b", 1)):
+        assert run(tree, word).stdout.endswith(f"\n{passed} passed, 0 failed, 0 skipped\n")
+    done = run(tree, "nothing")
+    assert done.returncode == 1 and "'nothing' is neither a stage nor part of a test file's path" in done.stderr
+
+
+def test_part_of_a_path_builds_and_runs_a_unit_test_program(tree):
+    (tree / "tests/test_lamport.c").write_text("int main(void) { return 0; }\n")
+    (tree / "meson.build").write_text((tree / "meson.build").read_text().replace("'nothing'", "'nothing', 'c'") +
+                                      "test('test_lamport', executable('t', 'tests/test_lamport.c'))\n"
+                                      "test('test_other', find_program('false'))\n")
+    assert run(tree, "lamport").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
+
+
+def test_the_last_lines_say_that_no_cluster_was_tested_without_namespaces(tree, monkeypatch):
+    add_tool(tree, "unshare", "echo 'unshare failed: Operation not permitted'; exit 1")
+    monkeypatch.setenv("PATH", f"{tree}/tools:{os.environ['PATH']}")
+    (tree / "namespace.py").write_text((TOOLS.parent / "tests/support/namespace.py").read_text() +
+                                       "def _unshare(flags):\n    raise OSError(1, 'refused')\n")
+    for number in range(5):
+        write(tree, f"test_{number}.py", "import namespace, pytest\n\ndef test_a():\n    pytest.skip(namespace.enter())\n")
+    last = "\n".join(run(tree, "suites").stdout.splitlines()[-8:])
+    for text in ("skipped: 5 tests in 5 files: ", "no cluster of real agents was tested", "Operation not permitted",
+                 "tools/make-in-container test"):
+        assert text in last
 
 
 def test_every_threaded_unit_test_exists():
@@ -186,9 +218,11 @@ def add_tool(tree, name, script=""):
 @pytest.mark.parametrize("link_status", [0, 1])
 def test_the_packaging_stage_always_builds_and_tests_the_release_but_no_other_artifact(tree, link_status):
     add_tool(tree, "build-release", f"touch release-was-built; exit {link_status}")
-    write(tree, "test_release.py", "import os\n\ndef test_it_runs():\n    os.remove('release-was-built')\n")
-    for name in ("test_packages.py", "test_compose.py", "test_real_cluster.py", "test_release_arm64.py"):
-        write(tree, name, "def test_belongs_to_test_all():\n    assert False\n")
+    write(tree, "test_release.py", "import os, pytest\n\npytestmark = pytest.mark.artifact('release')\n\n"
+                                   "def test_it_runs():\n    os.remove('release-was-built')\n")
+    for name in ("packages", "image", "arm64"):
+        write(tree, f"test_{name}.py", f'import pytest\n\npytestmark = [pytest.mark.slow, pytest.mark.artifact("{name}")]\n\n'
+                                       "assert False\n")
     for _ in range(2):  # The second run has no changed file.
         done = run(tree, "packaging")
         assert done.returncode == link_status, done.stdout + done.stderr
@@ -204,7 +238,7 @@ def whole_tree(tree):
     with open(tree / "meson.build", "a") as rules:
         rules.write("test('unit', find_program('true'))\n"
                     "configure_file(input: 'tools/sim-digests', output: 'serf-sim', copy: true)\n")
-    for path in ("agent/test_feature.py", "lint/test_rule.py", "packaging/test_install.py"):
+    for path in ("agent/test_feature.py", "lint/test_rule.py", "manifests/test_chart.py"):
         (tree / "tests" / path).parent.mkdir()
         (tree / "tests" / path).write_text("import os\n\ndef test_a():\n    with open('ran', 'a') as file:\n"
                                            "        print(__name__, os.environ['CSERF_BINARY'].split('/')[-2], file=file)\n")
@@ -221,15 +255,16 @@ def test_the_default_run_tests_the_features_with_a_single_build(whole_tree):
 
 def test_the_other_stages_of_ci_run_the_remaining_files_and_real_agents_under_sanitizers(whole_tree):
     (whole_tree / "tools/testrunner/threads.py").write_text("from testrunner.tally import Tally as threaded_tests\n")
+    (whole_tree / "tests/agent/test_plain.py").write_text("import pytest\npytestmark = pytest.mark.unsanitized\nassert False\n")
     done = run(whole_tree, "lint", "packaging", "sanitizers")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert (whole_tree / "ran").read_text() == "test_rule build\ntest_install build\ntest_feature build-asan\n"
+    assert (whole_tree / "ran").read_text() == "test_rule build\ntest_chart build\ntest_feature build-asan\n"
     assert "unit tests of build-asan: 1 passed" in done.stdout and "] ThreadSanitizer: " in done.stdout
 
 
 def test_a_machine_without_unshare_runs_the_tests_in_its_own_network(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert suites.own_network.__wrapped__() == []
+    assert suites.own_network.__wrapped__() == ([], "unshare is not installed")
 
 
 def test_tests_find_programs_in_sbin_with_the_path_of_an_ordinary_user(tree, monkeypatch):
@@ -247,8 +282,8 @@ def test_slow_tests_run_only_in_test_all(tree, monkeypatch):
 
 
 def test_a_stage_that_builds_nothing_ends_with_its_count(tree):
-    add_tool(tree, "mutate")
-    assert run(tree, "mutate").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
+    add_tool(tree, "run-fuzzers", "echo '  fuzz_dns 10 20'")
+    assert run(tree, "fuzz").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
 
 
 def test_the_static_analyzer_runs_only_in_its_own_stage(tree):

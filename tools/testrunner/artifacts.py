@@ -1,4 +1,4 @@
-"""The artifacts that the project ships, and the test files that need each one.
+"""Builds the artifacts that the project ships. A test file names the one that it needs with the marker `artifact`.
 
 `make test-packaging` builds and tests the static release. The others take minutes each, and most need root or Debian's
 archive, so they belong to `make test-all`."""
@@ -7,7 +7,6 @@ import os
 import platform
 import shutil
 from collections.abc import Callable
-from dataclasses import dataclass
 
 from testrunner.tally import ALL, Tally, log, run
 
@@ -62,23 +61,13 @@ def dist() -> Tally:
     return make("dist", command, ("podman", "mmdebstrap", "dh"), root=True)
 
 
-@dataclass(frozen=True)
-class Artifact:
-    make: Callable[[], Tally]
-    tests: tuple[str, ...]          # base names of the files that test it; they run only where it is built
-    users: tuple[str, ...] = ()     # other files that use it, and so wait for it if it is being built
-    after: tuple[str, ...] = ()     # artifacts that share build directories with it
+def cross_compiled(architecture: str, compiler: str) -> Tally:
+    return make(architecture, ["tools/build-release", architecture], (compiler, "mmdebstrap"))
 
 
-ARTIFACTS = {
-    "release": Artifact(lambda: make("release", ["tools/build-release"]), ("test_release.py",),
-                        users=("test_image_root.py", "test_service_manager.py")),
-    "arm64": Artifact(lambda: make("arm64", ["tools/build-release", "arm64"], ("aarch64-linux-gnu-gcc", "mmdebstrap")),
-                      ("test_release_arm64.py",)),
-    "armhf": Artifact(lambda: make("armhf", ["tools/build-release", "armhf"], ("arm-linux-gnueabihf-gcc", "mmdebstrap")),
-                      ("test_release_armhf.py",)),
-    "packages": Artifact(packages, ("test_packages.py", "test_production.py")),
-    "image": Artifact(images, ("test_compose.py", "test_dockerfile.py", "test_image.py", "test_image_root.py",
-                               "test_real_applications.py", "test_real_cluster.py")),
-    "dist": Artifact(dist, ("test_dist.py",), after=("release", "arm64", "armhf", "packages")),
-}
+ARTIFACTS: dict[str, Callable[[], Tally]] = {
+    "release": lambda: make("release", ["tools/build-release"]),
+    "arm64": lambda: cross_compiled("arm64", "aarch64-linux-gnu-gcc"),
+    "armhf": lambda: cross_compiled("armhf", "arm-linux-gnueabihf-gcc"),
+    "packages": packages, "image": images, "dist": dist}
+AFTER = {"dist": ("release", "arm64", "armhf", "packages")}  # It shares their build directories.

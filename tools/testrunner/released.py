@@ -1,71 +1,104 @@
 """Runs the tests of the last release against the current program, to show that nothing released has changed.
 
-The tests come from git, in the layout that they had then, and only their sentences for people are brought up to date
-(rewording.py). tests/accepted_differences.txt names the commit and the tests that may fail."""
+The tests come from git, in the layout that they had then. They are changed only as tests/accepted_differences.txt says,
+where a reviewer sees each change, and to know the fields that the HTTP API has gained."""
 
 import ast
 import dataclasses
 import fnmatch
+import json
 import os
 import re
 import shutil
+import sys
 from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
 from testrunner import suites
-from testrunner.rewording import with_current_sentences
 from testrunner.schedule import Job
-from testrunner.tally import ROOT, Tally, log, run
+from testrunner.tally import ROOT, Tally, run
 
 ACCEPTED = os.path.join(ROOT, "tests", "accepted_differences.txt")
 # These files test that release's source tree, developer tools or artifacts, and not the program.
-NOT_OF_THE_PROGRAM = (
-    "tests/lint/*", "tests/system/test_mechanisms.py", "tests/system/test_mutate.py", "tests/system/test_run_tests.py",
-    "tests/system/test_s*.py", "*/test_alerts.py", "*/test_base_and_chart.py", "*/test_chart*.py", "*/test_compose.py",
-    "*/test_dependencies.py", "*/test_image*.py", "*/test_install*.py", "*/test_manifests.py", "*/test_packages.py",
-    "*/test_production.py",
-    "*/test_protocol_pages.py", "*/test_real_*.py", "*/test_release*.py", "*/test_upgrades.py", "*/test_walkthrough.py",
-    "*/test_written_settings.py", "*/test_dist.py", "*/test_dockerfile.py", "*/test_other_systems.py", "*/test_publishing.py")
+NOT_OF_THE_PROGRAM = ("tests/lint/*", *(f"*/test_{name}.py" for name in """
+    alerts base_and_chart chart* compose dependencies dist dockerfile image* install* manifests mechanisms mutate
+    other_systems packages production protocol_pages publishing real_* release* rewording run_tests scenarios simulator
+    upgrades walkthrough written_settings""".split()))
 # These tests fail for any later version, because they compare its number or its complete list of symbols.
 OF_THAT_VERSION = ("test_what_is_installed_is_what_pkg_config_says", "test_the_library_shows_its_own_names_only",
                    "test_a_meson_subproject_provides_the_library_and_nothing_else")
+OPENAPI = "docs/openapi.json"
 LIBRARY = "tests/packaging/test_released_library.py"  # builds that release's C tests against the current libcserf
 
 
-def accepted() -> tuple[str, dict[str, str]]:
-    """Returns the commit of the last release, and its accepted differences as {PATH:LINE or PATH::TEST: reason}."""
+def accepted() -> tuple[str, list[tuple[str, str]]]:
+    """Returns the commit of the last release, and its accepted differences as (place, reason)."""
     with open(ACCEPTED, encoding="utf-8") as file:
         release, *lines = [line.strip() for line in file if line.strip() and not line.startswith("#")]
     entries = [re.split(r"\s{2,}", line, maxsplit=1) for line in lines]
-    return release.split()[-1], {test: "".join(reason) for test, *reason in entries}
+    return release.split()[-1], [(place, "".join(reason)) for place, *reason in entries]
 
 
-def without_statements(source: str, lines: Collection[int]) -> str:
-    """Replaces the statements that begin on these lines with `pass`. Every other statement keeps its line."""
+def without_statement(source: str, line: int) -> str:
+    """Replaces the statement of a test that begins on this line with `pass`. Every other statement keeps its line."""
     text = source.splitlines(keepends=True)
-    for node in ast.walk(ast.parse(source)):
-        if isinstance(node, ast.stmt) and node.lineno in lines:
-            end = node.end_lineno or node.lineno
-            text[node.lineno - 1:end] = [" " * node.col_offset + "pass\n"] + ["\n"] * (end - node.lineno)
-    return "".join(text)
+    tests = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.FunctionDef) and node.name.startswith("test_")]
+    for node in (node for test in tests for node in ast.walk(test) if node is not test):
+        if isinstance(node, ast.stmt) and node.lineno == line:
+            end = node.end_lineno or line
+            text[line - 1:end] = [" " * node.col_offset + "pass\n"] + ["\n"] * (end - line)
+            return "".join(text)
+    raise ValueError("no statement of a test begins there; code that several tests share cannot be excused")
 
 
-def bring_up_to_date(tree: str, differences: Collection[str]) -> None:
-    """Removes the excused statements from the tests in `tree`, and lets them expect the current wording of messages."""
+def reworded(source: str, change: str, frozen: Sequence[str]) -> str:
+    """Applies `OLD => NEW` to the string literals of a module. The `frozen` log lines must stay as they are."""
+    old, arrow, new = change.partition(" => ")
+    if not arrow:
+        raise ValueError("a rewording has the form OLD => NEW")
+    module = ast.parse(source)
+    literals = [node for node in ast.walk(module) if isinstance(node, ast.Constant) and isinstance(node.value, str)
+                and old in node.value]
+    if not literals:
+        raise ValueError(f"no string in that file contains '{old}'")
+    for node in literals:
+        before, node.value = node.value, node.value.replace(old, new)
+        if changed := [line for line in frozen if line in before and line not in node.value or before in line]:
+            raise ValueError(f"users search their logs for '{changed[0]}', so it cannot be reworded")
+    return ast.unparse(module)
+
+
+def add_new_fields(released: object, current: object) -> None:
+    """Copies into a released OpenAPI description the properties that it lacks. Everything that it has stays."""
+    if isinstance(released, list) and isinstance(current, list):
+        for pair in zip(released, current):
+            add_new_fields(*pair)
+    elif isinstance(released, dict) and isinstance(current, dict):
+        for key in released.keys() & current.keys():
+            add_new_fields(released[key], current[key])
+            if key in ("properties", "schemas"):  # A new property may refer to a new schema.
+                released[key] = {**current[key], **released[key]}
+
+
+def bring_up_to_date(tree: str, differences: Collection[tuple[str, str]]) -> None:
+    """Applies the accepted differences to the tests in `tree`. Exits if one of them does not fit."""
     frozen = Path(tree, "tests/lint/log_lines.txt").read_text("utf-8").splitlines()[1:]
-    for path in sorted(Path(tree).glob("tests/**/*.py")):
-        name = path.relative_to(tree)
-        moved = list(Path(ROOT).glob(f"tests/**/{path.name}"))
-        current = moved[0] if len(moved) == 1 else Path(ROOT, name)
-        if is_left_out(str(name)):
-            continue
-        excused = [int(found[1]) for place in differences if (found := re.fullmatch(rf"{name}:(\d+)", place))]
-        text, changes = with_current_sentences(without_statements(path.read_text("utf-8"), excused),
-                                               current.read_text("utf-8") if current.exists() else "", frozen)
-        path.write_text(text, "utf-8")
-        for old, new in changes:
-            log(f"reworded in {name}: {old!r} is now {new!r}")
+    # Rewording moves lines, so it comes last.
+    for place, reason in sorted(differences, key=lambda entry: entry[1].startswith("reworded: ")):
+        name, _, line = place.partition(":")
+        path = Path(tree, name)
+        try:
+            if reason.startswith("reworded: "):
+                path.write_text(reworded(path.read_text("utf-8"), reason.removeprefix("reworded: "), frozen), "utf-8")
+            elif not line.startswith(":"):
+                path.write_text(without_statement(path.read_text("utf-8"), int(line or 0)), "utf-8")
+        except (OSError, ValueError) as error:
+            sys.exit(f"tests/accepted_differences.txt: {place}: {error}")
+    if (path := Path(tree, OPENAPI)).exists():
+        description = json.loads(path.read_bytes())
+        add_new_fields(description, json.loads(Path(ROOT, OPENAPI).read_bytes()))
+        path.write_text(json.dumps(description), "utf-8")
 
 
 def is_left_out(path: str) -> bool:
@@ -74,7 +107,8 @@ def is_left_out(path: str) -> bool:
 
 def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
     """Returns the jobs for all tests of the last release, or only for those given as PATH::TEST."""
-    commit, reasons = accepted()
+    commit, differences = accepted()
+    reasons = dict(differences)
     tree = os.path.join(ROOT, "build", f"released-{commit[:7]}")
     shutil.rmtree(tree, ignore_errors=True)
     os.makedirs(tree)
@@ -86,7 +120,7 @@ def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
     # They use the current build, and some read earlier releases from the history.
     for name in ("build", ".git"):
         os.symlink(os.path.join(ROOT, name), os.path.join(tree, name))
-    bring_up_to_date(tree, reasons)
+    bring_up_to_date(tree, differences)
     if not only:
         yield suites.job(LIBRARY, "build")
     for path in suites.files(tree):

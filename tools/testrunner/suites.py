@@ -1,19 +1,22 @@
 """Turns the pytest files into jobs: one per file, or one per shard of a long file.
 
-Each file belongs to one make target (see group), and those that run agents also run under the sanitizers wherever that
-is possible and useful. Each job has its own network namespace, so parallel tests can use the same addresses."""
+A file's directory decides which make target runs it, and whether it also runs under the sanitizers. Its `pytestmark`
+has the exceptions, which pytest.ini lists. Each job has its own network namespace, so parallel tests can use the same
+addresses."""
 
+import ast
 import functools
 import glob
 import os
+import re
 import shutil
 import subprocess
 import sys
 import xml.etree.ElementTree
 from collections.abc import Iterator, Sequence
 from functools import partial
+from pathlib import Path
 
-from testrunner.artifacts import ARTIFACTS
 from testrunner.schedule import Job, known_durations
 from testrunner.tally import ALL, ROOT, Tally, log, run
 from testrunner.unit import SANITIZED, SANITIZERS
@@ -22,76 +25,67 @@ PYTEST = (sys.executable, "-m", "pytest")
 RESULTS = os.path.join(ROOT, "build", "test-results")
 FILE_TIMEOUT_S = 20 * 60
 PART_S = 75  # A file that takes longer is split into shards of about this length.
-# These files are never sharded: their tests share an expensive fixture, or check what the others have covered.
-WHOLE = ("test_chart.py", "test_chart_values.py", "test_manifests.py", "test_packages.py", "test_production.py",
-         "test_real_cluster.py", "test_real_applications.py", *(("test_command_table.py",) if ALL else ()))
-# These files of the project's own tools test the simulator, which is part of `make test`.
-SIMULATOR = ("test_mechanisms.py", "test_scenarios.py", "test_simulator.py")
-# These files run no agent, or only one from an artifact.
-NO_AGENTS = ("test_alerts.py", "test_base_and_chart.py", "test_chart.py", "test_chart_conventions.py",
-             "test_chart_upgrades.py", "test_chart_values.py", "test_manifests.py", "test_mutate.py", "test_rewording.py",
-             "test_run_tests.py", "test_walkthrough.py")
-# These files cannot use sanitizers, because they preload a library, measure something, or would take ten minutes.
-PLAIN_AGENTS = ("test_clock.py", "test_persistent_files.py", "test_key_rotation.py", "test_pods.py",
-                "test_rpc_clients.py", "test_mechanisms.py")
-# These files mostly wait for protocol timers, and other tests cover the same code under sanitizers.
-SLOW = ("test_testcluster.py", "test_cluster_isolation.py", "test_cluster_reaping.py", "test_cluster_node_failures.py",
-        "test_cluster_restarts.py", "test_cluster_rolling_update.py", "test_cluster_cold_start.py", "test_cluster_walkthrough.py",
-        "test_killed_agents.py", "test_separate_clusters.py", "test_long_partition.py", "test_network.py", "test_new_address.py",
-        "test_partition.py", "test_storm.py")
+# The stage of each directory under tests/ that is not part of `make test`.
+STAGE_OF_DIRECTORY = {"lint": "lint", "manifests": "packaging", "packaging": "packaging", "tools": "packaging"}
+# These directories hardly run the agent, or compare its timings with Serf's, which sanitizers would skew.
+UNSANITIZED_DIRECTORIES = ("lint", "manifests", "packaging", "situations")
 
 
 def files(tree: str = ROOT) -> list[str]:
     return sorted(glob.glob("tests/*/test_*.py", root_dir=tree))
 
 
-def is_plain(path: str) -> bool:
-    """Whether a file runs without sanitizers. The situations compare timings with Serf, which sanitizers would skew."""
-    return os.path.basename(path) in NO_AGENTS + PLAIN_AGENTS + SLOW or \
-        path.startswith(("tests/situations/", "tests/lint/", "tests/packaging/"))
+@functools.cache
+def markers(path: str) -> dict[str, str]:
+    """Returns the markers in a file's `pytestmark`, each with its first argument. The file is parsed, not imported."""
+    try:
+        module = ast.parse(Path(ROOT, path).read_bytes())
+    except (FileNotFoundError, SyntaxError):  # A released file may be gone, and pytest explains a syntax error.
+        return {}
+    written = " ".join(ast.unparse(statement.value) for statement in module.body
+                       if isinstance(statement, ast.Assign) and ast.unparse(statement.targets[0]) == "pytestmark")
+    return dict(re.findall(r"pytest\.mark\.(\w+)(?:\('(\w+)'\))?", written))
 
 
-def group(path: str) -> str:
-    """Returns "features" for the files of `make test`, "lint" for `make lint`, and "packaging" for `make test-packaging`.
-
-    The last includes the project's own tools, and every file that needs the tools of install-kubernetes-tools."""
-    if path.startswith("tests/lint/"):
-        return "lint"
-    if os.path.basename(path) in SIMULATOR:
-        return "features"
-    with open(os.path.join(ROOT, path), encoding="utf-8") as file:
-        needs_kubernetes_tools = "require_tools" in file.read()
-    return "packaging" if needs_kubernetes_tools or path.startswith(("tests/packaging/", "tests/tools/")) else "features"
+def artifact(path: str) -> str | None:
+    return markers(path).get("artifact")
 
 
-def jobs(paths: Sequence[str], sanitized: bool = False, tree: str = ROOT) -> Iterator[Job]:
+def stage(path: str) -> str:
+    return STAGE_OF_DIRECTORY.get(Path(path).parent.name, "features")
+
+
+def is_sanitized(path: str) -> bool:
+    return Path(path).parent.name not in UNSANITIZED_DIRECTORIES and "unsanitized" not in markers(path)
+
+
+def jobs(paths: Sequence[str], build: str = "build", tree: str = ROOT, slow: bool = ALL) -> Iterator[Job]:
     durations = known_durations()
-    build = SANITIZED if sanitized else "build"
     for path in paths:
-        name = os.path.basename(path)
-        # A file of the last release may have moved since.
-        seconds = durations.get(path, max((durations[key] for key in durations if key.endswith(f"/{name}")), default=0.0))
-        parts = 1 if name in WHOLE else max(1, round(seconds / PART_S))
+        whole = "unsharded" in markers(path) or slow and "unsharded_in_test_all" in markers(path)
+        parts = 1 if whole else max(1, round(durations.get(path, 0) / PART_S))
         for part in range(1, parts + 1):
-            yield job(path, build, part, parts, tree=tree)
+            yield job(path, build, part, parts, tests=[path] if slow else [], tree=tree)
 
 
 def job(path: str, build: str, part: int = 1, parts: int = 1, tests: Sequence[str] = (), tree: str = ROOT) -> Job:
-    """Returns the job for a test file in `tree`, for one shard of it, or for some of its tests (PATH::TEST)."""
-    needs = [name for name, artifact in ARTIFACTS.items() if os.path.basename(path) in artifact.tests + artifact.users]
+    """Returns the job for a test file in `tree`, or for one shard of it. Without `tests` (PATH or PATH::TEST), it runs
+    those that are not marked `slow`."""
     shard = f"{part}/{parts}" if parts > 1 else ""
-    return Job(f"{path} {shard}".rstrip(), partial(run_file, path, build, shard, tests, tree), after=(build, *needs),
-               parts=parts)
+    return Job(f"{path} {shard}".rstrip(), partial(run_file, path, build, shard, tests, tree),
+               after=(build, artifact(path) or build), parts=parts)
 
 
 @functools.cache
-def own_network() -> list[str]:
-    """Returns the command prefix that creates a network namespace, or an empty list if none can be created."""
+def own_network() -> tuple[list[str], str]:
+    """Returns the command prefix that creates a network namespace, or an empty list and the reason why none can be."""
     shell = ["sh", "-c", 'ip link set lo up && exec "$0" "$@"']
+    if not shutil.which("unshare"):
+        return [], "unshare is not installed"
     for launcher in (["unshare", "--net"], ["unshare", "--user", "--map-root-user", "--net"]):
-        if shutil.which("unshare") and run([*launcher, *shell, "true"]).returncode == 0:
-            return [*launcher, *shell]
-    return []
+        if (result := run([*launcher, *shell, "true"])).returncode == 0:
+            return [*launcher, *shell], ""
+    return [], result.stdout.strip()
 
 
 def run_file(path: str, build: str, shard: str, tests: Sequence[str], tree: str) -> Tally:
@@ -100,12 +94,12 @@ def run_file(path: str, build: str, shard: str, tests: Sequence[str], tree: str)
         os.unlink(old)
     os.makedirs(RESULTS, exist_ok=True)
     environment = {"CSERF_BINARY": os.path.join(ROOT, build, "serf"), "PYTHONPATH": os.path.join(ROOT, "tools"),
-                   "CSERF_CLIENT": os.path.join(ROOT, "build", "serf"), "PYTHONDONTWRITEBYTECODE": "1", "SHARD": shard}
+                   "CSERF_CLIENT": os.path.join(ROOT, "build", "serf"), "PYTHONDONTWRITEBYTECODE": "1", "SHARD": shard,
+                   "SERF_BINARY": os.environ.get("SERF_BINARY", os.path.join(ROOT, "build", "hashicorp", "serf"))}
     if build == SANITIZED:
         environment.update({name: f"{options}:log_path={stem}" for name, options in SANITIZERS.items()})
-    command = [*own_network(), *PYTEST, "-q", "-p", "no:cacheprovider", "-p", "testrunner.plugin",
-               "-o", "junit_family=xunit1", f"--junitxml={stem}.xml", *([] if ALL or tests else ["-m", "not slow"]),
-               *(tests or [path])]
+    command = [*own_network()[0], *PYTEST, "-q", "-p", "no:cacheprovider", "-p", "testrunner.plugin",
+               "-o", "junit_family=xunit1", f"--junitxml={stem}.xml", *(tests or ["-m", "not slow", path])]
     try:
         result = run(command, environment, timeout=FILE_TIMEOUT_S, directory=tree)
         output, status = result.stdout, str(result.returncode)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 CPUS = os.cpu_count() or 1
 ALL = bool(os.environ.get("TEST_ALL"))  # whether the tests that are marked `slow` also run
+FILES_NAMED_MAX = 4  # in the line for one reason to skip tests
 
 
 @dataclass
@@ -47,9 +48,9 @@ class Tally:
             groups.setdefault(" ".join(reason.split()), []).append(name)
         lines = []
         for reason, names in sorted(groups.items()):
-            files = ", ".join(sorted({os.path.basename(name.rsplit(": ", 1)[0].split(".py: ")[0]).removesuffix(".py").strip()
-                                      for name in names}))
-            lines.append(f"{names[0]}: {reason}" if len(names) == 1 else f"{len(names)} tests in {files}: {reason}")
+            files = sorted({os.path.basename(name.split(": ")[0]).removesuffix(".py") for name in names})
+            where = ", ".join(files) if len(files) <= FILES_NAMED_MAX else f"{len(files)} files"
+            lines.append(f"{names[0]}: {reason}" if len(names) == 1 else f"{len(names)} tests in {where}: {reason}")
         return lines
 
     def merged_tables(self) -> list[str]:

@@ -64,7 +64,7 @@ def run_programs(directory: str, only: Sequence[str], wrapper: Sequence[str]) ->
     if os.path.exists(log):
         os.unlink(log)
     options = ["--timeout-multiplier", TIMEOUT_MULTIPLIER, *(["--wrapper", " ".join(wrapper)] if wrapper else [])]
-    result = run([MESON, "test", "-C", directory, "--no-rebuild", *options, *only],
+    result = run([MESON, "test", "-C", directory, *options, *(only or ["--no-rebuild"])],
                  {**SANITIZERS, "CMOCKA_MESSAGE_OUTPUT": "TAP"})
     try:
         with open(log, encoding="utf-8") as lines:

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The API server of tests/kubernetes as a process of its own: api_process.py ADDRESS DIRECTORY
+"""The fake API server as a process of its own: api_process.py ADDRESS DIRECTORY
 
 It listens at ADDRESS:443, writes a service account's files into DIRECTORY, and then takes calls, one JSON
 list a line on standard input, each answered by a line of JSON:

@@ -2,9 +2,9 @@
 
 import pytest
 
+from chart import CHART, KEYRING
+from kube_objects import members_policy, settings
 from manifests import must, parse, require_tools, tool
-from test_chart import CHART, KEYRING
-from test_manifests import members_policy, settings
 from tool_server import ToolServer, plural
 
 PLAIN_IN, PLAIN_OUT = (f"settings.encrypt_verify_{way}=false" for way in ("incoming", "outgoing"))

@@ -10,6 +10,8 @@ from agents import REPOSITORY, wait_until
 from containers import (LIMITS, TIGHT, Containers, files_of, podman, require_image,
                         require_runtime, version)
 
+pytestmark = pytest.mark.artifact("image")
+
 DEFAULT = f"cserf:{version()}"
 MINIMAL = f"cserf:{version()}-minimal"
 MEGABYTE = 1_000_000

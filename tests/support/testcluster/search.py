@@ -22,7 +22,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 ROOT = Path(__file__).resolve().parents[3]
-sys.path[0:1] = [str(ROOT / "tests/kubernetes"), str(ROOT / "tests/support"), str(ROOT / "tools")]
+sys.path[0:1] = [str(ROOT / "tests/support"), str(ROOT / "tools")]
 
 import namespace  # noqa: E402
 import search_path  # noqa: E402

@@ -1,20 +1,16 @@
 """The values that users expect from any chart, and settings in the form of the configuration file."""
 
 import json
-import re
 import shutil
 
 import pytest
 
-from agents import OURS, environment, run
+from chart import CHART, DIGEST, FLAVORS, HELMS, KEYRING, ROTATION, SETTINGS, check_same_as_a_file, rendered
+from kube_objects import agent_of, named, settings, workload
 from manifests import containers_of, must, parse, pod_of, require_tools
-from test_chart import CHART, FLAVORS, KEYRING, ROTATION
-from test_chart_values import DIGEST, OLDER, needs_older, rendered
-from test_manifests import agent_of, named, settings, workload
 from tool_server import ToolServer
 
 WEB = {"name": "web", "image": "web"}
-HELMS = ["helm", pytest.param(OLDER, marks=needs_older)]
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -27,32 +23,6 @@ def pod_spec(objects):
 
 
 # --- settings ---
-
-SETTINGS = {
-    "checks": {"disk": "test -w /tmp", "db": {"url": "tcp://127.0.0.1:5432", "interval": "2s", "failure_threshold": 3}},
-    "services": {"web": {"port": 8080, "check": "http://127.0.0.1:8080/ready?a=1&b=2"}, "admin": "9000"},
-    "tags": {"Mixed.Case": "a=b", "shard": "7"},
-    "mdns": {"disable_ipv6": True},
-    "event_handlers": ["user:deploy=echo $$ $(HOME)\necho two", "member-join=true"],
-    "retry_join": ["[fd00::1]:7946", "10.0.0.1"],
-    "leave_timeout": "2500ms", "event_bandwidth": 1000000, "enable_compression": False, "MsgpackUseNewTimeFormat": True,
-}
-
-
-def effective(*words, **variables):
-    """Returns the values that -check-config reports for SETTINGS."""
-    done = run(OURS, "agent", "-check-config", "-bind=127.0.0.1", "-node=pod", *words, env=environment(**variables))
-    assert done.returncode == 0 and "Warning" not in done.stdout, done.stdout + done.stderr
-    report = {key: json.JSONDecoder().raw_decode(rest)[0] for key, rest in re.findall(r"(?m)^([\w.]+) +(.*)", done.stdout)
-              if key.partition(".")[0] in SETTINGS}
-    assert len(report) > len(SETTINGS)
-    return report
-
-
-def check_same_as_a_file(variables, tmp_path):
-    file = tmp_path / "serf.json"
-    file.write_text(json.dumps(SETTINGS), "utf-8")
-    assert effective(**{name: value for name, value in variables.items() if value}) == effective(f"-config-file={file}")
 
 
 def test_settings_mean_what_they_mean_in_a_configuration_file(tmp_path):

@@ -10,7 +10,8 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 SIMULATOR = Path(os.environ.get("CSERF_BINARY", ROOT / "build/serf")).with_name("serf-sim")
-pytestmark = pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not built beside the program")
+pytestmark = [pytest.mark.unsanitized,  # it would take ten minutes
+              pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not built beside the program")]
 
 MECHANISMS = sorted(path.stem.removeprefix("needs-") for path in ROOT.glob("tools/sim/scenarios/needs-*.scenario"))
 SEEDS = (1, 2, 3)  # several, so that neither outcome is one lucky run

@@ -7,9 +7,9 @@ import shutil
 
 import pytest
 
+from chart import CHART, FLAVORS, KEYRING, MONITORING, ROTATION
+from kube_objects import VOLUMES, fields, filled_in, selects
 from manifests import DIRECTORY, must, parse, pod_of, require_tools
-from test_chart import CHART, FLAVORS, KEYRING, MONITORING, ROTATION
-from test_manifests import filled_in
 
 ALIKE = {
     "base": [],
@@ -38,25 +38,11 @@ OWN_WAY = re.compile(r"""
     | ServiceMonitor/serf/spec/(jobLabel|endpoints/0/relabelings/.*)
     | .*/matchExpressions/.* | .*/env/SERF_DISCOVERY_ADDRESS/.*
     """, re.X)
-VOLUMES = {"serf-keyring": "keyring-secret", "serf-keyring-copy": "keyring"}
 
 
 @pytest.fixture(scope="module", autouse=True)
 def tools():
     require_tools()
-
-
-def fields(value, path):
-    """(path, value) of every scalar; elements of lists go by their names, if they have any."""
-    if isinstance(value, dict):
-        for key, inner in value.items():
-            yield from fields(inner, f"{path}/{key}")
-    elif isinstance(value, list):
-        for place, inner in enumerate(value):
-            name = inner.get("name") if isinstance(inner, dict) else None
-            yield from fields(inner, f"{path}/{VOLUMES.get(name, name) or place}")
-    else:
-        yield path, value
 
 
 def described(objects):
@@ -93,13 +79,6 @@ def test_manifests_and_chart_are_equal(directory):
 
 
 # --- a release and the manifests in one namespace ---
-
-
-def selects(selector, labels):
-    """As Kubernetes reads the two operators that the manifests use."""
-    wanted = {"Exists": True, "DoesNotExist": False}
-    return selector.get("matchLabels", {}).items() <= labels.items() and all(
-        (expression["key"] in labels) == wanted[expression["operator"]] for expression in selector.get("matchExpressions", []))
 
 
 def test_budget_policy_and_scraping_leave_out_the_pods_of_a_release():

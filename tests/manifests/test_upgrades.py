@@ -9,11 +9,11 @@ import shutil
 
 import pytest
 
+from chart import CHART, FLAVORS
+from kube_objects import fields, selects, workload
+from manifest_rules import check_target_ports
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, require_tools, unpack
-from test_base_and_chart import fields, selects
-from test_chart import CHART, FLAVORS
-from test_manifests import check_target_ports, workload
-from test_sidecar import KINDS, application_chart, user_workload, write_kustomization
+from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06")

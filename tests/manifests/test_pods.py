@@ -1,18 +1,13 @@
 """Agents with the settings that the manifests give their pods."""
 
-import json
 import urllib.request
 
 import pytest
 
 from agents import OURS, TIMEOUT_S, environment, run, wait_until
+from kube_objects import BUILT, agent_of, filled_in, settings
 from manifests import DIRECTORY, must, parse, require_tools
-from test_api_discovery import pods  # noqa: F401
-from test_manifests import BUILT, agent_of, filled_in, settings
-
-POD = {"metadata.name": "serf-7d4b9c-x2k5p", "metadata.namespace": "default",
-       "status.podIP": "127.0.0.2", "status.hostIP": "127.0.0.2", "spec.nodeName": "node-1",
-       "metadata.labels['topology.kubernetes.io/zone']": ""}
+from pods import POD, for_this_machine
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -27,17 +22,6 @@ def pod_environment(name, kind=None):
         if "valueFrom" in entry:
             values[entry["name"]] = POD[entry["valueFrom"]["fieldRef"]["fieldPath"]]
     return {key: filled_in(value, values) for key, value in values.items()}
-
-
-def for_this_machine(values, directory):
-    """Paths that are mounts in the pod become paths in a directory."""
-    keyring = directory / "keyring.json"
-    keyring.write_text(json.dumps([run(OURS, "keygen").stdout.strip()]), "utf-8")
-    keyring.chmod(0o600)
-    moved = {"SERF_AGENT_KEYRING_SOURCE": str(keyring),
-             "SERF_AGENT_KEYRING_FILE": str(directory / "copy.json"),
-             "SERF_AGENT_SNAPSHOT_PATH": str(directory / "snapshot")}
-    return {key: moved.get(key, value) if value else value for key, value in values.items()}
 
 
 @pytest.mark.parametrize("name, kind", [*((name, None) for name in BUILT),

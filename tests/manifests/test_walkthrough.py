@@ -10,8 +10,8 @@ import yaml
 
 from agents import OURS, REPOSITORY, environment
 from containers import version
+from kube_objects import agent_of
 from manifests import DIRECTORY, TOOLS, must, parse, require_tools
-from test_manifests import agent_of
 
 PAGES = ("docs/kubernetes.md", "docs/containers.md", "docs/encryption.md", "docs/from-serf.md", "kubernetes/README.md",
          "kubernetes/helm/serf/README.md")

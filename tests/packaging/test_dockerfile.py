@@ -15,6 +15,8 @@ import pytest
 from agents import REPOSITORY, wait_until
 from containers import LIMITS, TIGHT, podman, require_image, require_runtime, version
 
+pytestmark = pytest.mark.artifact("image")
+
 IMAGE = f"cserf:{version()}"
 # The other architecture, and its emulator.
 OTHER, QEMU = ("amd64", "qemu-x86_64-static") if platform.machine() == "aarch64" else ("arm64", "qemu-aarch64-static")

@@ -7,9 +7,10 @@ import pytest
 
 from agents import REPOSITORY
 from containers import version
+from kube_objects import agent_of
+from manifest_rules import check_spread
 from manifests import DIRECTORY, containers_of, must, parse, problems, require_tools, tool
-from test_manifests import agent_of, check_spread
-from test_sidecar import application_chart
+from sidecar import application_chart
 
 IMAGE = "registry.example:5000/team/cserf:9.1"
 DIGEST = f"sha256:{'0123456789abcdef' * 4}"

@@ -9,34 +9,16 @@ import subprocess
 import pytest
 
 from agents import OURS, environment, run, wait_until
+from chart import CHART, FLAVORS, KEYRING, ROTATION
 from containers import version
+from kube_objects import (HTTP_PORT, agent_of, filled_in, keys_of_the_agent, members_policy, service_of, settings,
+                          workload)
+from manifest_rules import (check_discovery, check_exposure, check_grace, check_policy, check_probes, check_replacing,
+                            check_rotation, check_spread, check_target_ports, check_timeouts)
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools, tool
-from test_manifests import (HTTP_PORT, agent_of, check_discovery, check_exposure, check_grace,
-                            check_policy, check_probes, check_replacing, check_rotation, check_spread,
-                            check_target_ports, check_timeouts, filled_in, keys_of_the_agent, members_policy,
-                            service_of, settings, workload)
-from test_pods import POD, for_this_machine
+from pods import POD, for_this_machine
 
-CHART = DIRECTORY / "helm/serf"
-KEYRING = "encryption.keyringSecret=serf-keyring"
-ROTATION = [f"--set={KEYRING}", "--set=encryption.rotation.enabled=true"]
-MONITORING = ("serviceMonitor", "prometheusRule", "dashboard")
-FLAVORS = {
-    "plain": [],
-    "statefulset": ["--set=kind=StatefulSet"],
-    "daemonset": ["--set=kind=DaemonSet", f"--set={KEYRING}"],
-    "encrypted": [f"--set={KEYRING}"],
-    "rotated": ROTATION,
-    "rotated daemonset": ["--set=kind=DaemonSet", "--set=gossip.port=7947", *ROTATION],
-    "api": ["--set=discovery=api"],
-    "all": ["--set=kind=StatefulSet", *ROTATION, "--set=discovery=api", "--set=persistence.storageClass=fast",
-            "--set=tags.dc=east", "--set=settings.user_event_size_limit=1000",
-            "--set=nodeSelector.disk=ssd", "--set=imagePullSecrets[0].name=pull",
-            "--set=podAnnotations.team=a", "--set=tolerations[0].operator=Exists",
-            "--set=affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution=null",
-            "--set-string=settings.retry_join=a\nb", *(f"--set=monitoring.{kind}.enabled=true"
-                                                       for kind in MONITORING)],
-}
+pytestmark = pytest.mark.unsharded
 
 
 @pytest.fixture(scope="module", autouse=True)

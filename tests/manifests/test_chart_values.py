@@ -6,26 +6,17 @@ import re
 
 import pytest
 
-from manifests import TOOLS, containers_of, must, parse, pod_of, problems, require_tools, tool
-from test_chart import CHART, FLAVORS, KEYRING, ROTATION
-from test_manifests import agent_of, named, settings, workload
+from chart import CHART, DIGEST, FLAVORS, KEYRING, OLDER, ROTATION, needs_older, rendered
+from kube_objects import agent_of, named, settings, workload
+from manifests import containers_of, must, parse, pod_of, require_tools, tool
 from tool_server import ToolServer
 
-DIGEST = f"sha256:{'0123456789abcdef' * 4}"
+pytestmark = pytest.mark.unsharded
 
 
 @pytest.fixture(scope="module", autouse=True)
 def tools():
     require_tools()
-
-
-def rendered(tmp_path, values, *words, release="my"):
-    """The objects of a release, which all are valid."""
-    file = tmp_path / "values.json"
-    file.write_text(json.dumps(values), "utf-8")
-    objects = parse(must("helm", "template", release, CHART, f"--values={file}", *words))
-    assert problems(objects) == []
-    return objects
 
 
 def labels_of(item):
@@ -165,10 +156,6 @@ def test_an_invalid_value_is_rejected_by_name(words, reason):
 
 
 # --- both versions of helm ---
-
-OLDER = "../older/bin/helm"
-needs_older = pytest.mark.skipif(not (TOOLS / "bin" / OLDER).exists(),
-                                 reason="the comparison of helm 3 and 4 needs micromamba, which installs both")
 
 
 @needs_older

@@ -12,6 +12,8 @@ import yaml
 from agents import REPOSITORY, wait_until
 from containers import LIMITS, podman, require_image, require_runtime, version
 
+pytestmark = pytest.mark.artifact("image")
+
 IMAGE = f"cserf:{version()}"
 EXAMPLES = REPOSITORY / "examples"
 SERVICES = yaml.safe_load((EXAMPLES / "compose.yaml").read_text("utf-8"))["services"]

@@ -9,11 +9,10 @@ import subprocess
 
 import pytest
 
+from kube_objects import agent_of, selects, workload
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools, tool
-from test_base_and_chart import selects
-from test_manifests import agent_of, workload
-from test_sidecar import (KINDS, application_chart, example, services_of, user_workload, variables_of, with_values,
-                          write_application)
+from sidecar import (KINDS, application_chart, example, services_of, user_workload, variables_of, with_values,
+                     write_application)
 
 
 @pytest.fixture(scope="module", autouse=True)

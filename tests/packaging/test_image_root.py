@@ -13,6 +13,8 @@ import pytest
 from agents import REPOSITORY, wait_until
 from namespace import NEEDS_ROOT, can_switch_user
 
+pytestmark = pytest.mark.artifact("image")
+
 APPLETS = (REPOSITORY / "image/applets").read_text("utf-8").split()
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from agents import LOGS_FLOW, REPOSITORY, environment, wait_until
 
+pytestmark = pytest.mark.artifact("arm64")
+
 BINARY = REPOSITORY / "dist/serf-arm64"
 QEMU = "qemu-aarch64-static"
 

@@ -7,9 +7,9 @@ import re
 import pytest
 
 from agents import OURS, next_port, wait_until
+from chart import CHART, MONITORING
+from kube_objects import agent_of, workload
 from manifests import DIRECTORY, must, parse, require_tools
-from test_chart import CHART, MONITORING
-from test_manifests import agent_of, workload
 
 COMPONENT = DIRECTORY / "components/monitoring"
 NAME = re.compile(r"\b(?:serf|process)_\w+")

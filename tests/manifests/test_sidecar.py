@@ -1,9 +1,7 @@
 """Adding the sidecar to a user's own workloads, with the kustomize component and with the library chart."""
 
-import copy
 import json
 import re
-import shutil
 import subprocess
 import threading
 import time
@@ -11,20 +9,13 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from agents import OURS, REPOSITORY, environment, next_port, wait_until
+from agents import OURS, environment, next_port, wait_until
+from chart import CHART, HELMS, SETTINGS, check_same_as_a_file
 from containers import version
+from kube_objects import agent_of, selects, settings, workload
 from manifests import DIRECTORY, must, parse, pod_of, problems, require_tools, tool
-from test_base_and_chart import selects
-from test_chart import CHART
-from test_chart_conventions import HELMS, SETTINGS, check_same_as_a_file
-from test_manifests import agent_of, filled_in, settings, workload
-
-LIBRARY = DIRECTORY / "helm/cserf-sidecar"
-PAGE = (REPOSITORY / "docs/sidecar.md").read_text("utf-8")
-KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
-SELECTED = {"cserf/sidecar": "true"}
-POD = {"metadata": {"labels": {"app.kubernetes.io/name": "shop"}},
-       "spec": {"initContainers": [{"name": "migrate", "image": "shop"}], "containers": [{"name": "shop", "image": "shop"}]}}
+from sidecar import (KINDS, PAGE, SELECTED, application_chart, block_of_page, example, services_of, user_workload,
+                     variables_of, with_values, write_kustomization)
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -32,84 +23,10 @@ def tools():
     require_tools()
 
 
-def user_workload(kind, name="shop", labels=SELECTED):
-    spec = {"template": copy.deepcopy(POD)}
-    if kind == "Pod":
-        return {"apiVersion": "v1", "kind": kind, "spec": POD["spec"], "metadata": {"name": name, "labels": labels}}
-    if kind == "CronJob":
-        spec = {"schedule": "@daily", "jobTemplate": {"spec": spec}}
-    elif kind != "Job":
-        spec["selector"] = {"matchLabels": POD["metadata"]["labels"]}
-    if kind == "StatefulSet":
-        spec["serviceName"] = name
-    return {"apiVersion": "batch/v1" if "Job" in kind else "apps/v1", "kind": kind, "spec": spec,
-            "metadata": {"name": name, "labels": labels}}
-
-
-def write_kustomization(directory, items, **more):
-    (directory / "cserf").symlink_to(REPOSITORY)
-    (directory / "items.yaml").write_text("\n---\n".join(map(json.dumps, items)), "utf-8")
-    (directory / "kustomization.yaml").write_text(json.dumps({
-        "resources": ["items.yaml"], "components": ["cserf/kubernetes/components/sidecar"], **more}), "utf-8")
-    return directory
-
-
 def kustomized(directory, items, **more):
     objects = parse(must("kubectl", "kustomize", write_kustomization(directory, items, **more)))
     assert problems(objects) == []
     return objects
-
-
-def block_of_page(title):
-    """Returns the example in the manual that starts with this comment. Of a diff, it returns the new version."""
-    form, text = re.search(rf"(?s)```(\w+)\n# {re.escape(title)}\n(.*?)```", PAGE).groups()
-    return re.sub(r"(?m)^[+ ]", "", text) if form == "diff" else text
-
-
-def example(title):
-    return parse(block_of_page(title))[0]
-
-
-def write_application(directory, name, items, **more):
-    """The manual's first recipe, for the application `name`. `more` replaces fields of the kustomization."""
-    directory.mkdir()
-    (directory / "cserf").symlink_to(REPOSITORY)
-    (directory / "deployment.yaml").write_text("\n---\n".join(map(json.dumps, items)), "utf-8")
-    (directory / "serf.yaml").write_text(block_of_page("serf.yaml").replace("shop", name), "utf-8")
-    (directory / "kustomization.yaml").write_text(json.dumps({**example("kustomization.yaml"), **more}), "utf-8")
-    return directory
-
-
-def application_chart(directory, library=LIBRARY):
-    """A user's chart, made of the examples in the manual."""
-    chart = directory / "shop"
-    (chart / "templates").mkdir(parents=True)
-    (chart / "charts").mkdir()
-    (shutil.copytree if library.is_dir() else shutil.copy)(library, chart / "charts" / library.name)
-    (chart / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n" + block_of_page("Chart.yaml"), "utf-8")
-    for name in ("templates/deployment.yaml", "templates/serf.yaml"):
-        (chart / name).write_text(block_of_page(name), "utf-8")
-    return chart
-
-
-def services_of(objects):
-    return [item for item in objects if item["kind"] == "Service"]
-
-
-def variables_of(objects, fields=()):
-    """The agent's environment as the kubelet computes it."""
-    fields = {"metadata.name": "shop-1", "metadata.namespace": "prod", **dict(fields)}
-    for section in ("labels", "annotations"):
-        fields.update({f"metadata.{section}['{key}']": value
-                       for key, value in pod_of(workload(objects))["metadata"].get(section, {}).items()})
-    maps = {item["metadata"]["name"]: item["data"] for item in objects if item["kind"] == "ConfigMap"}
-    values = {}
-    for source in agent_of(objects).get("envFrom", []):
-        values.update(maps.get(source.get("configMapRef", {}).get("name"), {}))
-    for entry in agent_of(objects)["env"]:
-        values[entry["name"]] = fields.get(entry["valueFrom"]["fieldRef"]["fieldPath"], "") if "valueFrom" in entry else \
-            "$".join(filled_in(part, values) for part in entry["value"].split("$$"))
-    return values
 
 
 # --- the component ---
@@ -191,14 +108,6 @@ def test_the_library_chart_renders_the_same_sidecar_as_the_component(tmp_path, h
         return ({key: value for key, value in agent_of(objects).items() if not key.startswith("env")}, values,
                 [specs[name] for name in seeds.split("|")], pod_of(workload(objects))["metadata"])
     assert described(chart) == described(component)
-
-
-def with_values(tmp_path, values, release="my", helm="helm"):
-    file = tmp_path / "values.json"
-    file.write_text(json.dumps({"cserf-sidecar": values}), "utf-8")
-    objects = parse(must(helm, "template", release, application_chart(tmp_path), f"--values={file}", "--namespace=prod"))
-    assert problems(objects) == []
-    return objects
 
 
 def test_library_settings_mean_what_they_mean_in_a_configuration_file(tmp_path):

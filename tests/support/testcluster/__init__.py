@@ -4,7 +4,7 @@ cluster.py      ties it all together, with the controllers that create and repla
 network.py      pod addresses on one bridge per node, and kube-proxy's rules for a Service
 cluster_dns.py  the cluster's DNS: dnsmasq with an optional cache, or a server that injects faults
 faulty_dns.py   that faulty server, as a separate program
-api_service.py  the API server of tests/kubernetes, in its own process (api_process.py)
+api_service.py  the fake API server, in its own process (api_process.py)
 flavors.py      the environment that each way of deploying gives a pod
 pod.py          a pod: its agent, its log, and how the kubelet stops it
 job.py          the key rotation pod

@@ -1,0 +1,99 @@
+"""Applications with the sidecar, written as docs/sidecar.md tells users to write them."""
+
+import copy
+import json
+import re
+import shutil
+
+from agents import REPOSITORY
+from kube_objects import agent_of, filled_in, workload
+from manifests import DIRECTORY, must, parse, pod_of, problems
+
+LIBRARY = DIRECTORY / "helm/cserf-sidecar"
+PAGE = (REPOSITORY / "docs/sidecar.md").read_text("utf-8")
+KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
+SELECTED = {"cserf/sidecar": "true"}
+POD = {"metadata": {"labels": {"app.kubernetes.io/name": "shop"}},
+       "spec": {"initContainers": [{"name": "migrate", "image": "shop"}], "containers": [{"name": "shop", "image": "shop"}]}}
+
+
+def user_workload(kind, name="shop", labels=SELECTED):
+    spec = {"template": copy.deepcopy(POD)}
+    if kind == "Pod":
+        return {"apiVersion": "v1", "kind": kind, "spec": POD["spec"], "metadata": {"name": name, "labels": labels}}
+    if kind == "CronJob":
+        spec = {"schedule": "@daily", "jobTemplate": {"spec": spec}}
+    elif kind != "Job":
+        spec["selector"] = {"matchLabels": POD["metadata"]["labels"]}
+    if kind == "StatefulSet":
+        spec["serviceName"] = name
+    return {"apiVersion": "batch/v1" if "Job" in kind else "apps/v1", "kind": kind, "spec": spec,
+            "metadata": {"name": name, "labels": labels}}
+
+
+def write_kustomization(directory, items, **more):
+    (directory / "cserf").symlink_to(REPOSITORY)
+    (directory / "items.yaml").write_text("\n---\n".join(map(json.dumps, items)), "utf-8")
+    (directory / "kustomization.yaml").write_text(json.dumps({
+        "resources": ["items.yaml"], "components": ["cserf/kubernetes/components/sidecar"], **more}), "utf-8")
+    return directory
+
+
+def block_of_page(title):
+    """Returns the example in the manual that starts with this comment. Of a diff, it returns the new version."""
+    form, text = re.search(rf"(?s)```(\w+)\n# {re.escape(title)}\n(.*?)```", PAGE).groups()
+    return re.sub(r"(?m)^[+ ]", "", text) if form == "diff" else text
+
+
+def example(title):
+    return parse(block_of_page(title))[0]
+
+
+def write_application(directory, name, items, **more):
+    """The manual's first recipe, for the application `name`. `more` replaces fields of the kustomization."""
+    directory.mkdir()
+    (directory / "cserf").symlink_to(REPOSITORY)
+    (directory / "deployment.yaml").write_text("\n---\n".join(map(json.dumps, items)), "utf-8")
+    (directory / "serf.yaml").write_text(block_of_page("serf.yaml").replace("shop", name), "utf-8")
+    (directory / "kustomization.yaml").write_text(json.dumps({**example("kustomization.yaml"), **more}), "utf-8")
+    return directory
+
+
+def application_chart(directory, library=LIBRARY):
+    """A user's chart, made of the examples in the manual."""
+    chart = directory / "shop"
+    (chart / "templates").mkdir(parents=True)
+    (chart / "charts").mkdir()
+    (shutil.copytree if library.is_dir() else shutil.copy)(library, chart / "charts" / library.name)
+    (chart / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n" + block_of_page("Chart.yaml"), "utf-8")
+    for name in ("templates/deployment.yaml", "templates/serf.yaml"):
+        (chart / name).write_text(block_of_page(name), "utf-8")
+    return chart
+
+
+def services_of(objects):
+    return [item for item in objects if item["kind"] == "Service"]
+
+
+def variables_of(objects, fields=()):
+    """The agent's environment as the kubelet computes it."""
+    fields = {"metadata.name": "shop-1", "metadata.namespace": "prod", **dict(fields)}
+    for section in ("labels", "annotations"):
+        fields.update({f"metadata.{section}['{key}']": value
+                       for key, value in pod_of(workload(objects))["metadata"].get(section, {}).items()})
+    maps = {item["metadata"]["name"]: item["data"] for item in objects if item["kind"] == "ConfigMap"}
+    values = {}
+    for source in agent_of(objects).get("envFrom", []):
+        values.update(maps.get(source.get("configMapRef", {}).get("name"), {}))
+    for entry in agent_of(objects)["env"]:
+        values[entry["name"]] = fields.get(entry["valueFrom"]["fieldRef"]["fieldPath"], "") if "valueFrom" in entry else \
+            "$".join(filled_in(part, values) for part in entry["value"].split("$$"))
+    return values
+
+
+def with_values(tmp_path, values, release="my", helm="helm"):
+    file = tmp_path / "values.json"
+    file.write_text(json.dumps({"cserf-sidecar": values}), "utf-8")
+    objects = parse(must(helm, "template", release, application_chart(tmp_path), f"--values={file}", "--namespace=prod"))
+    assert problems(objects) == []
+    return objects

@@ -1,0 +1,100 @@
+"""The release check changes the tests of the last release only as tests/accepted_differences.txt says."""
+
+import ast
+import copy
+import fnmatch
+import json
+import subprocess
+
+import pytest
+
+import http_api
+from agents import REPOSITORY
+from manifests import unpack
+from testrunner import released
+
+pytestmark = pytest.mark.unsanitized  # it runs no agent
+
+RELEASED = '''
+def shared(value):
+    assert value["weight"] == 1
+
+def test_status(agent):
+    assert agent.run("status").returncode == 1, (
+        "status")
+    assert f"{agent.name} is not there" in agent.run("members").stdout
+    assert agent.get("/metrics").type == "text/plain; version=0.0.4"
+    agent.wait_log("Decrypt packet failed: wrong key")
+'''
+
+
+@pytest.fixture
+def checked_as(tmp_path):
+    """Returns a function that applies accepted differences to RELEASED, and returns the result."""
+    (tmp_path / "tests/lint").mkdir(parents=True)
+    (tmp_path / "tests/lint/log_lines.txt").write_text("# Log lines\nDecrypt packet failed:\n")
+    (tmp_path / "tests/test_a.py").write_text(RELEASED)
+
+    def apply(*differences):
+        released.bring_up_to_date(tmp_path, differences)
+        return normal((tmp_path / "tests/test_a.py").read_text())
+    return apply
+
+
+def normal(source):
+    return ast.unparse(ast.parse(source))
+
+
+def test_without_an_entry_a_test_stays_as_it_was_released(checked_as):
+    assert checked_as() == normal(RELEASED)
+
+
+def test_entries_change_only_what_they_name(checked_as):
+    assert checked_as(("tests/test_a.py", "reworded: is not there => does not exist"),
+                      ("tests/test_a.py", "reworded: wrong key => no key fits"),
+                      ("tests/test_a.py:6", "correction: it is 2"),
+                      ("tests/test_a.py::test_status", "correction: it is gone")) == normal(
+        RELEASED.replace("is not there", "does not exist").replace("wrong key", "no key fits")
+        .replace('assert agent.run("status").returncode == 1, (\n        "status")', "pass"))
+
+
+@pytest.mark.parametrize("place, reason, problem", [
+    ("tests/test_a.py:3", "correction: it is a string", "code that several tests share cannot be excused"),
+    ("tests/test_a.py:5", "correction: all of it", "no statement of a test begins there"),
+    ("tests/test_a.py:7", "correction: its second line", "no statement of a test begins there"),
+    ("tests/test_a.py", "correction: the whole file", "no statement of a test begins there"),
+    ("tests/test_b.py:1", "correction: another file", "No such file"),
+    ("tests/test_a.py", "reworded: returncode == 1 => returncode == 2", "no string in that file contains"),
+    ("tests/test_a.py", "reworded: is not there", "has the form OLD => NEW"),
+    ("tests/test_a.py", "reworded: Decrypt packet => Cannot decrypt", "users search their logs")])
+def test_an_entry_that_does_not_fit_is_rejected(checked_as, place, reason, problem):
+    with pytest.raises(SystemExit, match=problem):
+        checked_as((place, reason))
+
+
+def test_the_entries_of_this_tree_fit_the_last_release(tmp_path):
+    commit, differences = released.accepted()
+    released.bring_up_to_date(unpack(commit, tmp_path, "tests", "docs"), differences)
+
+
+def test_every_released_file_that_is_left_out_exists():
+    listed = subprocess.run(["git", "ls-tree", "-r", "--name-only", released.accepted()[0], "tests"], cwd=REPOSITORY,
+                            capture_output=True, text=True, check=False).stdout.split()
+    if not listed:
+        pytest.skip("this clone does not have the last release")
+    assert [pattern for pattern in released.NOT_OF_THE_PROGRAM if not fnmatch.filter(listed, pattern)] == []
+
+
+def test_the_released_api_tests_accept_a_new_field_but_not_a_changed_one(monkeypatch):
+    old = {"components": {"schemas": {"Service": {
+        "type": "object", "required": ["weight"], "properties": {"weight": {"type": "integer"}}}}}}
+    new = json.loads(json.dumps(old).replace("integer", "string"))
+    new["components"]["schemas"]["Zone"] = {"type": "string"}
+    new["components"]["schemas"]["Service"].update(required=[], properties={
+        "weight": {"type": "string"}, "zone": {"$ref": "#/components/schemas/Zone"}})
+    description = copy.deepcopy(old)
+    released.add_new_fields(description, new)
+    monkeypatch.setattr(http_api, "OPENAPI", description)
+    assert [http_api.conforms(value, description["components"]["schemas"]["Service"]) for value in (
+        {"weight": 1, "zone": "a"}, {"weight": "1"}, {"zone": "a"}, {"weight": 1, "undocumented": 1})] == [
+        True, False, False, False]
