@@ -40,9 +40,11 @@ static void record_earlier_failures(struct agent *agent, uint32_t now)
 {
     struct member_view member;
     for (uint32_t position = 0; serf_next_member(node_serf(agent->node), &position, &member);)
-        if (member.status == STATUS_FAILED)
+        if (member.status == STATUS_FAILED) {
             member_history_event(&agent->metrics.members, MEMBER_EVENT_FAILED, &member, 1,
                                  now - (uint32_t)(member.age / NANOSECONDS_PER_S));
+            member_history_set_address(&agent->metrics.members, &member, &(struct endpoint){0});
+        }
 }
 
 static void warn_about_shared_address(struct agent *agent, const struct member_view *members,

@@ -187,6 +187,7 @@ void agent_local_health(void *context, struct local_health *health)
 {
     struct agent *agent = context;
     *health = (struct local_health){
+        .address = agent->address_check.doubt,
         .unsaved = unsaved_files(agent),
         .services = agent_local_services(agent),
         .blocked_handler_runs = event_handlers_blocked(agent->handlers),

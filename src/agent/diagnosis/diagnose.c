@@ -1,6 +1,7 @@
 /* The order of the diagnosis rules, which are in the *_findings.c files, one for each subject. */
 #include "diagnose.h"
 
+#include "address_findings.h"
 #include "clock_findings.h"
 #include "failure_findings.h"
 #include "job_findings.h"
@@ -17,6 +18,7 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     bool keys_first = keys_explain_failures(input);
     find_descriptor_limit(findings); /* first, because it causes all kinds of other problems */
     find_restart_loops(input, findings);
+    find_wrong_address(input, findings);
     find_path_problems(input, findings);
     if (keys_first)
         find_key_mismatches(input, findings);
@@ -35,5 +37,6 @@ void diagnose(const struct diagnose_input *input, struct findings *findings)
     find_service_problems(input, findings);
     find_job_problems(input, findings);
     find_local_problems(input, findings);
+    blame_wrong_address(input, findings);
     blame_descriptor_limit(findings);
 }

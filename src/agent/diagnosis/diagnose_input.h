@@ -2,6 +2,7 @@
 #ifndef DIAGNOSIS_DIAGNOSE_INPUT_H
 #define DIAGNOSIS_DIAGNOSE_INPUT_H
 
+#include "address_doubt.h"
 #include "check_status.h"
 #include "findings.h"
 #include "job_census.h"
@@ -14,6 +15,7 @@
 
 /* The problems of the agent itself that the protocol core cannot know about. */
 struct local_health {
+    struct address_doubt address;
     struct unsaved_files unsaved;
     struct local_services services;
     size_t blocked_handler_runs; /* runs that are queued behind a stuck event handler */

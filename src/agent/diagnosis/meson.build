@@ -1,4 +1,5 @@
 diagnosis_sources = files(
+  'address_findings.c',
   'clock_findings.c',
   'diagnose.c',
   'diagnose_input.c',

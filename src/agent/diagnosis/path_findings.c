@@ -198,7 +198,9 @@ void find_path_problems(const struct diagnose_input *input, struct findings *fin
         survey_member(&survey, &member);
     find_mixed_families(&survey);
     find_refusal(&survey);
-    uint32_t reported_locally = 0; /* a bit set of enum path_fault */
+    /* A bit set of enum path_fault. find_wrong_address may have reported one, with its cause. */
+    uint32_t reported_locally =
+        findings->counts[FINDING_ADVERTISE_UNREACHABLE] > 0 ? 1U << PATH_UNREACHABLE : 0;
     for (uint32_t i = 0; i < problems->count; i++) {
         const struct path_problem *problem = &problems->items[i];
         uint32_t fault = problem->is_local ? 1U << problem->fault : 0;

@@ -130,6 +130,20 @@ bool member_history_restart(struct member_history *history, struct span name, ui
     return true;
 }
 
+bool member_history_set_address(struct member_history *history, const struct member_view *member,
+                                struct endpoint *previous)
+{
+    struct member_history_entry *entry = find(history, siphash(&history->key, member->name));
+    if (!entry)
+        return false;
+    *previous = entry->address;
+    entry->address = member->endpoint;
+    if (previous->address_size == 0 || endpoint_equal(previous, &member->endpoint))
+        return false;
+    entry->flaps = 0;
+    return true;
+}
+
 void member_history_set_meta(struct member_history *history, struct span name, struct span meta)
 {
     struct member_history_entry *entry = find(history, siphash(&history->key, name));

@@ -1,5 +1,5 @@
 /* Per-member history: when each member's status last changed, how often it has failed or
- * restarted, and its last known tags.
+ * restarted, and its last known address and tags.
  *
  * There is one small entry for each member that the agent knows, removed when the member is reaped.
  * To keep entries a fixed size, a name is stored as a 64-bit keyed hash. */
@@ -22,6 +22,7 @@ struct member_history_entry {
     uint32_t restarts;
     uint32_t first_restart, last_restart; /* Unix times */
     uint32_t restart_id;                  /* the low bits of the last restart's id */
+    struct endpoint address;              /* address_size is 0 until it is set */
     uint8_t *meta; /* owned: a 16-bit size and the encoded tags, or NULL if they are not known */
 };
 
@@ -46,6 +47,11 @@ void member_history_event(struct member_history *history, enum member_event_type
  * entry. */
 bool member_history_restart(struct member_history *history, struct span name, uint64_t id,
                             uint32_t now);
+
+/* Stores the member's address, if it has an entry. If it had another one, returns true and sets
+ * `previous`. Its count of flaps then starts over, since the old address may have caused them. */
+bool member_history_set_address(struct member_history *history, const struct member_view *member,
+                                struct endpoint *previous);
 
 /* Stores a copy of the member's encoded tags, if it has an entry. */
 void member_history_set_meta(struct member_history *history, struct span name, struct span meta);

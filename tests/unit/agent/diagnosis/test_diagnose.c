@@ -544,3 +544,50 @@ TEST_F(a_clock_at_an_unknown_address_is_reported_unless_a_member_explains_it, NU
     assert_finding(FINDING_CLOCK_OFF, false, "The clock of c is 5 min ahead");
     assert_int_equal(findings.count, 1);
 }
+
+static void doubt_the_address(void)
+{
+    local.address = (struct address_doubt){.kind = ADDRESS_DOUBT_OTHER_NETWORK,
+                                           .address = {{192, 168, 1, 5}, 4, 0},
+                                           .seed = address(2),
+                                           .source = address(1),
+                                           .bind = "10.0.0.0/24"};
+}
+
+TEST_F(a_doubtful_address_is_reported_once_a_member_fails, NULL, tear_down)
+{
+    make_cluster(3, 0);
+    doubt_the_address();
+    assert_null(find(FINDING_ADVERTISE_UNREACHABLE));
+    members[2].status = STATUS_FAILED;
+    assert_finding(FINDING_ADVERTISE_UNREACHABLE, true,
+                   "a seems unreachable: it advertises 192.168.1.5, but its route to the seed node "
+                   "10.0.0.2 leaves from 10.0.0.1 (set `bind` to 10.0.0.0/24)");
+    assert_string_equal(find(FINDING_FAILED)->fix, "Correct the address of this agent first.");
+}
+
+TEST_F(a_failure_is_not_blamed_on_an_address_that_members_have_answered_at, NULL, tear_down)
+{
+    for (uint32_t answering = 1; answering <= 2; answering++) {
+        make_cluster(2, 1);
+        doubt_the_address();
+        members[answering].answered = true;
+        assert_null(find(FINDING_ADVERTISE_UNREACHABLE));
+    }
+}
+
+TEST_F(an_unreachable_agent_with_a_loopback_bind_is_told_to_change_that, NULL, tear_down)
+{
+    make_cluster(2, 0);
+    local.address = (struct address_doubt){.kind = ADDRESS_DOUBT_LOOPBACK,
+                                           .address = {{127, 0, 0, 1}, 4, 0},
+                                           .seed = address(1),
+                                           .setting = "bind"};
+    swim_counters.paths.items[swim_counters.paths.count++] = (struct path_problem){
+        .fault = PATH_UNREACHABLE, .name = span_text("b"), .address = address(1), .is_local = true};
+    assert_finding(FINDING_ADVERTISE_UNREACHABLE, true,
+                   "a is unreachable: `bind` selects the loopback address 127.0.0.1, but the seed "
+                   "node 10.0.0.1 is on another machine");
+    assert_null(strstr(findings.items[0].fix, "advertise"));
+    assert_int_equal(findings.count, 1);
+}
