@@ -61,18 +61,6 @@ bool unicode_is_hidden(uint32_t code)
     return false;
 }
 
-void utf8_append_quoted(struct buffer *out, struct span text, utf8_append *append)
-{
-    struct span rest = text;
-    buffer_append_u8(out, '"');
-    while (rest.size > 0) {
-        size_t size = utf8_size(rest.data, rest.size);
-        append(out, rest.data, size);
-        rest = span_from(rest, size > 0 ? size : 1);
-    }
-    buffer_append_u8(out, '"');
-}
-
 static bool is_continuation_byte(uint8_t byte)
 {
     return (byte & 0xc0) == 0x80;

@@ -34,9 +34,4 @@ size_t utf8_write(char out[4], uint32_t code);
  * several scripts need them. */
 bool unicode_is_hidden(uint32_t code);
 
-/* Appends `text` in double quotes, calling `append` to write or escape each character. `size` is 0
- * for a byte that is not part of a valid character. */
-typedef void utf8_append(struct buffer *out, const uint8_t *p, size_t size);
-void utf8_append_quoted(struct buffer *out, struct span text, utf8_append *append);
-
 #endif

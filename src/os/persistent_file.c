@@ -218,11 +218,6 @@ void persistent_file_free(struct persistent_file *file)
     free(file);
 }
 
-bool persistent_file_is_writing(const struct persistent_file *file)
-{
-    return file->job != NULL;
-}
-
 bool persistent_file_is_unsaved(const struct persistent_file *file)
 {
     return file->job || file->unsaved;

@@ -59,9 +59,6 @@ void persistent_file_restore(struct persistent_file *file);
  * if changes could not be saved. */
 bool persistent_file_finish(struct persistent_file *file, uint64_t deadline, struct buffer *error);
 
-/* Returns whether a write is in progress. */
-bool persistent_file_is_writing(const struct persistent_file *file);
-
 /* Returns whether there are changes that are waiting, being written, or could not be written. */
 bool persistent_file_is_unsaved(const struct persistent_file *file);
 
