@@ -12,7 +12,7 @@ import subprocess
 from agents import wait_until
 from localcluster.namespaces import NamespaceNetwork
 from localcluster.pods import Pod, gateway_of
-from network_faults import Detour, Netem, has_netem
+from network_faults import Detour
 
 DISCARD_PORT = 9  # nothing listens there
 RULES = """
@@ -101,8 +101,7 @@ class FaultyNetwork(NamespaceNetwork):
 
     def storm(self, **strength):
         """Starts losing, duplicating and reordering packets between machines (network_faults.py)."""
-        wires = [f"pod{host.index}" for host in self.hosts.values()]
-        faults = Netem(wires) if has_netem() else Detour(f"{self.pod_prefix}.0.0/16")
+        faults = Detour(f"{self.pod_prefix}.0.0/16")
         faults.begin(**strength)  # If this skips the test, heal() must have nothing to end.
         self.network_faults = faults
         return faults

@@ -1,11 +1,9 @@
 """Packet loss, duplication and reordering.
 
-netem does this in the kernel, on the router's links. On kernels without it, packets take a detour through this process,
-which reads them from a TUN interface and writes them back late, twice or not at all. nftables alone can drop and
-duplicate packets, but not reorder them. test_network.py measures whichever method is in use."""
+Packets take a detour through this process, which reads them from a TUN interface and writes them back late, twice or
+not at all. nftables alone cannot reorder packets, and not every kernel has netem. test_network.py measures the result."""
 
 import fcntl
-import functools
 import heapq
 import os
 import random
@@ -29,35 +27,6 @@ def _sh(*words, text=None):
     subprocess.run(words, input=text, text=True, check=True, capture_output=True)
 
 
-@functools.cache
-def has_netem():
-    """Tries netem on the router's loopback interface, which carries no traffic."""
-    try:
-        done = subprocess.run(["tc", "qdisc", "add", "dev", "lo", "root", "netem", "loss", "1%"],
-                              capture_output=True, check=False)
-    except FileNotFoundError:
-        return False
-    if done.returncode == 0:
-        _sh("tc", "qdisc", "del", "dev", "lo", "root")
-    return done.returncode == 0
-
-
-class Netem:
-    def __init__(self, wires):
-        self.wires = wires
-
-    def begin(self, loss, duplication):
-        for wire in self.wires:  # jitter above the interval between packets reorders them
-            _sh("tc", "qdisc", "add", "dev", wire, "root", "netem", "limit", "10000", "delay",
-                f"{DELAY_S * 1000}ms", f"{JITTER_S * 1000}ms", "loss", f"{loss}%", "duplicate",
-                f"{duplication}%")
-
-    def end(self):
-        for wire in self.wires:
-            subprocess.run(["tc", "qdisc", "del", "dev", wire, "root"], capture_output=True,
-                           check=False)
-
-
 class Detour:
     """Packets that arrive for another machine get a firewall mark, which routes them into the TUN interface. Packets
     that come out of it are unmarked and go on to their destination."""
@@ -69,7 +38,7 @@ class Detour:
         try:
             self.device = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
         except OSError as error:
-            pytest.skip(f"network faults cannot be injected: this kernel has no netem, and {error}")
+            pytest.skip(f"network faults cannot be injected: {error}")
         fcntl.ioctl(self.device, TUNSETIFF,
                     struct.pack("16sH22x", DEVICE.encode(), IFF_TUN | IFF_NO_PI))
         for name in ("all", DEVICE):

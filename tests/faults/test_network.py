@@ -7,7 +7,6 @@ from types import SimpleNamespace
 import pytest
 
 from agents import TIMEOUT_S, wait_until
-from network_faults import has_netem
 
 pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
 
@@ -74,8 +73,7 @@ def test_a_cut_is_one_way_and_ends(network, pair):
     assert send(network, there, back) == list(range(COUNT))
 
 
-def test_packet_faults_lose_duplicate_and_reorder_until_healed(network, pair, record_property):
-    record_property("by", "netem" if has_netem() else "the detour")
+def test_packet_faults_lose_duplicate_and_reorder_until_healed(network, pair):
     network.storm(loss=30, duplication=10)
     came = send(network, *pair)
     lost = COUNT - len(set(came))
