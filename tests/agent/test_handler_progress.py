@@ -175,7 +175,7 @@ def disk(tmp_path):
     def succeeds(*words):
         return subprocess.run(words, cwd=tmp_path, capture_output=True, check=False).returncode == 0
     (tmp_path / "disk").mkdir()
-    if os.geteuid() != 0 or not shutil.which("mkfs.ext4") or not (
+    if not shutil.which("mkfs.ext4") or not (
             succeeds("mkfs.ext4", "-q", "-b", "4096", "image", "16M") and
             succeeds("mount", "-o", "loop,commit=600", "image", "disk")):
         pytest.skip("this needs root, mkfs.ext4 and a loop device")

@@ -10,6 +10,7 @@ import pytest
 
 from agents import OURS, SERF, TIMEOUT_S, wait_until
 from jobs import Job, Watches, is_locked
+from namespace import NEEDS_ROOT, can_switch_user
 
 QUICK = ["-delay=300ms", "-stop-timeout=2s"]
 WRAPPERS = {"timeout": "timeout 100 {}; true", "session": "setsid -w {}; true", "daemon": "(setsid {} &); sleep 100"}
@@ -71,7 +72,7 @@ def test_what_a_job_leaves_behind_is_stopped_before_its_restart(cluster, watch, 
     assert "a job must stay in the foreground" in leader.err.read_text()
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="switching users needs root and setpriv")
+@pytest.mark.skipif(not can_switch_user() or not shutil.which("setpriv"), reason=NEEDS_ROOT)
 def test_the_claim_is_kept_while_a_process_of_the_job_cannot_be_stopped(pair, watch, tmp_path):
     preferred, other = pair
     script = tmp_path / "pid"

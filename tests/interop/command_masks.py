@@ -79,6 +79,10 @@ def resolver(text, _):
     return re.sub(r"(lookup [^:\n]*?)( on \S+)?: (?!unknown port).*", r"\1: ...", text)
 
 
+def localhost(text, _):
+    return text.replace("[::1]:", "127.0.0.1:")
+
+
 def advice(text, _):
     """Removes cserf's hint lines, and the note on where a setting came from."""
     text = re.sub(r"(?m)^serf: .*\n", "", text)
@@ -121,7 +125,7 @@ MASKS = {
     table.KEY: keys, table.TAGS: tags, table.BLOCKS: blocks, table.LISTS: lists,
     table.LEVELS: start_of_log, table.ANSWERS: answers, table.WORDS: changed_words,
     table.RESOLVER: resolver, table.HELD: held_log, table.LOG: log, table.NO_LOG: no_log,
-    table.ROWS: rows, table.ADVICE: advice,
+    table.LOCALHOST: localhost, table.ROWS: rows, table.ADVICE: advice,
 }
 
 

@@ -39,6 +39,7 @@ WORDS = "words that newer versions of the reference have changed"
 KEY = "random keys"
 LEVELS = "all log lines but those of the start, and of the records all fields"
 RESOLVER = "what the system's resolver says"
+LOCALHOST = "which of the addresses of localhost is tried first"
 ADVICE = "what ours says to a person on standard error"
 ANSWERS = "answers that came before the interrupt"
 
@@ -238,7 +239,8 @@ ROWS_OF_THE_TABLE = [
     *[same(f"members -rpc-addr={to}", NONE, RESOLVER, WORDS) for to in
       ("''", "foo", "127.0.0.1", "127.0.0.1:", "127.0.0.1:99999", "127.0.0.1:-1", "127.0.0.1:abc",
        "no-such-host.invalid:7373", "[::1]:7", "[::1", "[::1]x:7", "[127.0.0.1]:1", "256.1.1.1:1", "'a b:1'",
-       ":1", "localhost:1")],
+       ":1")],
+    same("members -rpc-addr=localhost:1", NONE, LOCALHOST),
     *[hints(f"members -rpc-addr={to}", NONE) for to in ("::1:7373", "127.0.0.1:1:2")],
     *[differs(BARE_ADDRESS, f"members -rpc-addr={to}", NONE) for to in ("::1", "[::1]")],
     *[same(call(name, "{closer}"), NONE) for name in CLIENTS],
