@@ -13,7 +13,7 @@ import sys
 from . import kernel, pods
 
 
-def listen():
+def listen() -> socket.socket:
     """Listens on the agent's default HTTP port, or on any free one. Call it before entering the namespace."""
     for port in (pods.HTTP_PORT, 0):
         listener = socket.socket()
@@ -28,7 +28,7 @@ def listen():
 
 
 class PortForward:
-    def __init__(self, listener_fd):
+    def __init__(self, listener_fd: int) -> None:
         with socket.socket(fileno=listener_fd) as listener:
             self.address = "127.0.0.1:%d" % listener.getsockname()[1]
             self._forwarder = subprocess.Popen(
@@ -36,6 +36,5 @@ class PortForward:
                 pass_fds=[listener_fd], start_new_session=True, text=True,
                 preexec_fn=kernel.die_with_parent)
 
-    def forward_to(self, pod_address):
-        self._forwarder.stdin.write(json.dumps([pod_address]) + "\n")
-        self._forwarder.stdin.flush()
+    def forward_to(self, pod_address: str) -> None:
+        print(json.dumps([pod_address]), file=self._forwarder.stdin, flush=True)

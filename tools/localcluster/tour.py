@@ -2,14 +2,16 @@
 
 import sys
 import time
+from collections.abc import Sequence
 
 from . import commands
 from .commands import Failure, ask_members, note, replicas_of, running, say
+from .state import State
 
 SEEN_TIMEOUT_S = 120
 
 
-def wait_until_seen(state, wanted, observers):
+def wait_until_seen(state: State, wanted: dict[str, str], observers: Sequence[str]) -> None:
     """Waits until every observer sees the wanted statuses, given as {name: status}."""
     content = running(state)
     deadline = time.monotonic() + SEEN_TIMEOUT_S
@@ -24,33 +26,33 @@ def wait_until_seen(state, wanted, observers):
             time.sleep(0.1)
 
 
-def names_of(state):
+def names_of(state: State) -> list[str]:
     return [pod["name"] for pod in replicas_of(running(state))]
 
 
-def cause(state, fault, names=()):
+def cause(state: State, fault: str, names: Sequence[str] = ()) -> None:
     state.ask({"do": "fault", "fault": fault, "names": list(names)})
 
 
-def join(state):
+def join(state: State) -> None:
     with state.lock(say):
         commands.grow_and_settle(state, len(names_of(state)) + 1)
 
 
-def send_event(state):
+def send_event(state: State) -> None:
     content = running(state)
     pod = replicas_of(content)[0]
     commands.run_in(state, content, pod, [state.path("bin", "serf"), "event", "deploy", "v2"])
 
 
-def crash(state):
+def crash(state: State) -> None:
     *others, last = names_of(state)
     cause(state, "kill", [last])
     wait_until_seen(state, {last: "failed"}, others)
     note(f"{last} was killed, and {len(others)} others have noticed")
 
 
-def split(state):
+def split(state: State) -> None:
     names = names_of(state)
     here, there = names[:-2], names[-2:]
     cause(state, "cut", there)
@@ -59,7 +61,7 @@ def split(state):
     note(f"{' and '.join(there)} are cut off: each side sees the other as failed")
 
 
-def heal(state):
+def heal(state: State) -> None:
     cause(state, "heal")
     names = names_of(state)
     wait_until_seen(state, dict.fromkeys(names, "alive"), names)
@@ -70,7 +72,7 @@ STEPS = [("A member joins", join), ("An event goes to all members", send_event),
          ("A member crashes", crash), ("The network is partitioned", split), ("The partition heals", heal)]
 
 
-def run(state, pause_s):
+def run(state: State, pause_s: float) -> int:
     """Runs all steps. One member joins and one crashes, so the number of replicas stays the same."""
     content = running(state)
     if len(replicas_of(content)) < 4:
