@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 
 from testrunner import stalls
-from testrunner.tally import ROOT, Tally, run
+from testrunner.tally import ROOT, Tally, log, run
 
 MESON = os.environ.get("MESON") or shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
 SANITIZED = "build-asan"
@@ -33,6 +33,8 @@ def build(directory: str, *targets: str) -> Tally:
         if result.returncode != 0:
             return Tally().fail(f"{directory}: the configuration", "build", result.stdout)
     result = run(["ninja", "-C", directory, *targets])
+    for warning in re.findall(r"(?m)^.*: warning: .*$", result.stdout):
+        log(warning)
     return Tally() if result.returncode == 0 else Tally().fail(f"{directory}: the build", "build", result.stdout)
 
 
