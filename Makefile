@@ -14,6 +14,8 @@ ARCH ?= native
 c_files = $(shell git ls-files '*.c' '*.h')
 search_seconds = $(if $(filter command line,$(origin T)),$(T),600)
 test_packages = build cluster test
+# `make up` installs Python, so no cluster can be running without it. The argument is the exit status.
+unless_no_python = command -v $(PYTHON) >/dev/null || { echo "no local cluster runs here; \`make up\` starts one"; exit $(1); };
 
 impossible := $(shell ARCH='$(ARCH)' tools/check-system $(or $(MAKECMDGOALS),build))
 ifneq ($(impossible),)
@@ -47,16 +49,16 @@ test: ## unit tests, simulations and every feature with real agents, in about te
 
 up: ## start a local cluster of five replicas behind one service address
 	@tools/install-packages build cluster
-	@$(MAKE) --no-print-directory build
+	@tools/quietly "Building cserf. The first build takes a minute or two." $(MAKE) --no-print-directory build
 	@$(PYTHON) tools/cluster up
 
 demo: ## tour the local cluster: a join, an event, a crash and a network partition
 	@tools/install-packages build cluster
-	@$(MAKE) --no-print-directory build
+	@tools/quietly "Building cserf. The first build takes a minute or two." $(MAKE) --no-print-directory build
 	@$(PYTHON) tools/cluster demo
 
 down: ## stop the local cluster
-	@$(PYTHON) tools/cluster down
+	@$(call unless_no_python,0) $(PYTHON) tools/cluster down
 
 install: build ## install under PREFIX (/usr/local), staged in DESTDIR
 	@PREFIX="$(PREFIX)" SYSCONFDIR="$(SYSCONFDIR)" DESTDIR="$(DESTDIR)" tools/install-built
@@ -72,13 +74,13 @@ help: ## show this list
 ##@ Local cluster
 
 scale: ## change the number of replicas: make scale N=8
-	@$(PYTHON) tools/cluster scale $(N)
+	@$(call unless_no_python,1) $(PYTHON) tools/cluster scale $(N)
 
 members: ## list the members, as one replica sees them
-	@$(PYTHON) tools/cluster members
+	@$(call unless_no_python,1) $(PYTHON) tools/cluster members
 
 logs: ## print the logs of all replicas, and follow them on a terminal
-	@$(PYTHON) tools/cluster logs
+	@$(call unless_no_python,1) $(PYTHON) tools/cluster logs
 
 ##@ Release artifacts
 

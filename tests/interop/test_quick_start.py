@@ -14,7 +14,7 @@ import pytest
 from agents import AGREE_SECONDS, LOGS_FLOW, OURS, SERF, REPOSITORY, environment, wait_until
 
 TEXT = (REPOSITORY / "docs/quick-start.md").read_text("utf-8")
-SAMPLES = re.findall(r"```console\n(.*?)```", TEXT, re.DOTALL)
+FINDING_SERF, *SAMPLES = re.findall(r"```console\n(.*?)```", TEXT, re.DOTALL)
 AGENTS = next(block for block in SAMPLES if "127.0.0.1" in block).splitlines()
 
 
@@ -63,6 +63,15 @@ def start(tmp_path):
     for process in running:
         process.kill()
         process.wait()
+
+
+def test_the_first_command_finds_cserf_even_if_another_serf_is_installed(tmp_path):
+    (tmp_path / "build").symlink_to(os.path.dirname(OURS.path))
+    (tmp_path / "serf").symlink_to("/bin/false")
+    ((command, _),) = steps(FINDING_SERF)
+    done = subprocess.run(["/bin/sh", "-c", f"{command}; serf version"], cwd=tmp_path, env={"PATH": str(tmp_path)},
+                          capture_output=True, text=True, check=True)
+    assert done.stdout == output_of("serf version")
 
 
 def test_the_quick_start_does_what_it_says(start):

@@ -1,6 +1,7 @@
 """Tests of what `make test` installs, and of the tools that install it. apt, sudo and npm are fakes here."""
 
 import os
+import pty
 import re
 import shutil
 import subprocess
@@ -10,7 +11,6 @@ import pytest
 import yaml
 
 from testrunner import suites
-from testrunner.artifacts import ARTIFACTS
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGES = [line.split()[:3] for line in (ROOT / "tools/packages.txt").read_text("utf-8").splitlines()
@@ -52,12 +52,11 @@ def test_the_workflow_runs_ci_with_the_whole_history_and_a_read_only_token():
     assert last["run"].split()[-1] == ".ci/run'"
 
 
-@pytest.mark.parametrize("target, group", [("test", "features"), ("lint", "lint"), ("test-packaging", "packaging")])
-def test_a_target_installs_every_listed_program_that_its_tests_look_for(target, group):
+@pytest.mark.parametrize("target, stage", [("test", "features"), ("lint", "lint"), ("test-packaging", "packaging")])
+def test_a_target_installs_every_listed_program_that_its_tests_look_for(target, stage):
     not_installed = {provides for _, _, provides in PACKAGES} - set(packages_of(target).values())
-    of_test_all = {test for name, artifact in ARTIFACTS.items() if name != "release" for test in artifact.tests}
-    files = [path for path in suites.files() if suites.group(path) == group and os.path.basename(path) not in of_test_all
-             and "pytestmark = pytest.mark.slow" not in (ROOT / path).read_text("utf-8")]
+    files = [path for path in suites.files() if suites.stage(path) == stage and suites.artifact(path) in (None, "release")
+             and "slow" not in suites.markers(path)]
     wanted = {(path, name) for path in files for name in re.findall(r'which\("([\w-]+)"', (ROOT / path).read_text("utf-8"))}
     assert wanted
     assert not [(path, name) for path, name in wanted if name in not_installed]
@@ -68,6 +67,12 @@ def test_make_lint_installs_the_linters_and_make_test_does_not():
     assert linters <= set(packages_of("lint"))
     assert not {"clang", *linters} & set(packages_of("test"))
     assert "install-kubernetes" not in commands_of("test")
+
+
+def test_no_target_installs_another_serf_on_the_path():
+    assert "serf" not in [name for name, _, _ in PACKAGES]
+    for target in ("test", "test-asan", "test-packaging", "test-all", "release-check", "bench", "soak"):
+        assert "tools/unpack-serf" in commands_of(target), target
 
 
 def test_make_test_pulls_in_no_init_system_desktop_or_packaging_tool():
@@ -177,6 +182,21 @@ def test_a_user_who_cannot_become_root_gets_the_command_instead_of_a_prompt(prog
     assert not (tmp_path / "prompted").exists()
 
 
+@pytest.mark.parametrize("missing, status, text", [
+    ("nftables", 0, "Continuing without the optional packages nftables, because sudo refused."),
+    ("python3", 1, "As root, run: apt-get update && apt-get install --no-install-recommends python3\n")])
+def test_a_user_whom_sudo_refuses_on_a_terminal_is_told_what_to_do(programs, missing, status, text):
+    programs("id", "echo 1000")
+    programs("sudo", "exit 1")
+    programs("apt-get")
+    programs("dpkg-query", f'[ "$4" = {missing} ] || echo installed')
+    leader, follower = pty.openpty()
+    with open(leader, "rb"), open(follower, "rb") as terminal:
+        done = subprocess.run([ROOT / "tools/install-packages", "cluster"], stdin=terminal, capture_output=True, text=True,
+                              check=False, env={"PATH": programs.path})
+    assert done.returncode == status and text in done.stdout + done.stderr
+
+
 def test_an_installed_alternative_is_enough(programs):
     programs("dpkg-query", '[ "$4" = chromium-headless-shell ] || echo installed')
     programs("apt-get")
@@ -207,9 +227,8 @@ def install_servers(programs, calls, group="test", init_scripts=True):
     return done, calls.read_text("utf-8").splitlines()
 
 
-@pytest.mark.parametrize("had, disabled", [("", ["serf", "haproxy", "nginx", "unbound"]),
-                                           ("serf", ["haproxy", "nginx", "unbound"]),
-                                           ("nginx", ["serf", "haproxy", "unbound"])])
+@pytest.mark.parametrize("had, disabled", [("", ["haproxy", "nginx", "unbound"]), ("haproxy", ["nginx", "unbound"]),
+                                           ("nginx", ["haproxy", "unbound"])])
 def test_new_servers_never_start_and_existing_ones_are_left_alone(programs, tmp_path, had, disabled):
     programs("dpkg-query", f'[ "$4" = "{had}" ] && echo installed')
     programs("apt-get", "/usr/sbin/policy-rc.d; [ $? = 101 ]")

@@ -37,7 +37,8 @@ class System:
         for name in BASIC_PROGRAMS:
             (self.bin / name).symlink_to(shutil.which(name))
         write_script(self.tree / "tools/install-packages", 'echo "installing $*"; exit 1')
-        for name in ("Makefile", "meson.build", "tools/check-system", "tools/build-release", "tools/make-in-container"):
+        for name in ("Makefile", "meson.build", "tools/check-system", "tools/build-release", "tools/make-in-container",
+                     "tools/quietly"):
             shutil.copy(ROOT / name, self.tree / name)
 
     def add(self, name, script=""):
@@ -129,6 +130,22 @@ def test_without_apt_only_the_targets_for_artifacts_stop(system):
     assert system.advice("release") == "docker build --target binary --output dist ."
     system.add("cc")
     assert system.advice("release") is None
+
+
+@pytest.mark.parametrize("target, succeeds", [("down", True), ("members", False), ("logs", False), ("scale", False)])
+def test_the_cluster_targets_need_no_python_to_say_that_no_cluster_runs(system, target, succeeds):
+    done = system.run("make", target)
+    assert (done.returncode == 0, done.stdout) == (succeeds, "no local cluster runs here; `make up` starts one\n")
+
+
+@pytest.mark.parametrize("status", [0, 1])
+def test_make_up_prints_the_build_log_into_a_pipe_only_if_the_build_fails(system, status):
+    write_script(system.tree / "tools/install-packages", "")
+    system.add("meson", "echo configured")
+    system.add("ninja", f"echo compiled; exit {status}")
+    system.add("python3", "echo the cluster is up")
+    done = system.run("make", "up")
+    assert ("compiled" in done.stdout + done.stderr, "the cluster is up" in done.stdout) == (status == 1, status == 0)
 
 
 def test_without_apt_meson_and_python_come_from_the_path(system):
