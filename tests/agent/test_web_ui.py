@@ -220,6 +220,22 @@ def test_each_job_is_shown_with_its_runner(cluster, start):
     page.wait(ROWS, ["db-1", "db-2"])
 
 
+def test_a_members_jobs_are_shown_in_words(start):
+    _, _, page = start()
+    values = ["standby:5", "running:5", "running:5:failing", "running:5:waiting", "drained:5", "stopped", "other"]
+    page.show([member("a", **{f"job:{number}": value for number, value in enumerate(values)})])
+    page.wait_texts("#rows td:last-child > span", [
+        "job 0 on standby", "job 1 running", "job 2 failing", "job 3 waiting", "job 4 in maintenance", "job 5 stopped",
+        "job:6 other"])
+
+
+def test_an_expected_service_is_shown_although_no_member_declares_it(cluster, start):
+    config = cluster.new_path("expect", ".json")
+    config.write_text(json.dumps({"expect_services": {"db": 2}}), "utf-8")
+    _, _, page = start(f"-config-file={config}")
+    page.wait_texts("#service-list span", ["db", "0 of 2 healthy", "2 missing"])
+
+
 def test_tags_match_exactly_and_a_dead_rack_stays_visible(start):
     _, _, page = start()
     page.show([member("a", rack="iad-1"), member("b", rack="iad-10"), member("c", rack="IAD-1"),

@@ -68,17 +68,31 @@ const plural = (count, word) => `${number(count)} ${word}${count === 1 ? "" : "s
 // The agent decides what is healthy. This only picks the mark for the member and each service.
 const MARKS = {passing: "alive", standby: "standby", failing: "unhealthy", maint: "maintenance"};
 
+// Returns the job that a tag stands for (job_tags.h) in a list, which is empty for any other tag.
+function readJob(key, value, {status}) {
+  const [role, , ...flags] = value.split(":"), has = word => role === word || flags.includes(word);
+  if (!/^job:./.test(key) || !/^((running|standby|drained|failing):\d+(:|$)|stopped$)/.test(value)) return [];
+  const [state, text] = status !== "alive" ? [status, "unavailable"]
+    : has("failing") ? ["unhealthy", "failing"]
+    : has("waiting") ? ["standby", "waiting"]
+    : role === "running" ? ["alive", "running"]
+    : role === "drained" ? ["maintenance", "in maintenance"]
+    : ["standby", role === "stopped" ? "stopped" : "on standby"];
+  return [{key, name: "job " + key.slice("job:".length), state, text}];
+}
+
 function readHealth(member) {
   const isAlive = member.status === "alive";
   const machine = member.healthy !== false ? "alive" : "serf:maint" in member.tags ? "maintenance" : "unhealthy";
   member.services = Object.entries(member.services || {}).map(([name, {port, state}]) =>
     ({key: "svc:" + name, name, port, state: isAlive ? MARKS[state] : member.status}));
+  member.jobs = Object.entries(member.tags).flatMap(([key, value]) => readJob(key, value, member));
   const states = [machine, ...member.services.map(service => service.state)].filter(state => state in ORDER);
   member.state = isAlive ? states.sort((a, b) => ORDER[a] - ORDER[b])[0] : member.status;
   return member;
 }
 
-const plainTags = member => Object.entries(member.tags).filter(([key]) => !member.services.some(service => service.key === key));
+const plainTags = member => Object.entries(member.tags).filter(([key]) => ![...member.services, ...member.jobs].some(item => item.key === key));
 const isIn = (member, wanted) => member.status === wanted || member.state === wanted;
 const present = () => [...members.values()].filter(member => member.status !== "left");
 const countOf = (wanted, list = [...members.values()]) => list.filter(member => isIn(member, wanted)).length;
@@ -239,6 +253,7 @@ function fillRow(row, member) {
   update(tags, [
     ...member.services.map(service => make("span", "service", mark(service.state,
       service.name + (STATE_TEXTS[service.state] ? " " + serviceText(service) : "")))),
+    ...member.jobs.map(({name, state, text}) => make("span", "service", mark(state, `${name} ${text}`))),
     ...plainTags(member).map(([tag, value]) => make("span", tagClass(tag, value), make("i", "", tag + " "), value))]);
 }
 
@@ -499,8 +514,10 @@ function drawDetails(member) {
     ["Status", stateText(member)], ["Since", member.since && moment(member.since)], ["Address", member.addr],
     ["Round trip", milliseconds(roundTrip(member))], ["Last failures", past.map(({time}) => moment(time)).join(", ")],
   ].filter(([, value]) => value)));
-  update($("details-services"), pairs(member.services.map(service =>
-    [service.name, mark(service.state, serviceText(service) + (service.port ? `, port ${service.port}` : ""))])));
+  update($("details-services"), pairs([
+    ...member.services.map(service =>
+      [service.name, mark(service.state, serviceText(service) + (service.port ? `, port ${service.port}` : ""))]),
+    ...member.jobs.map(({name, state, text}) => [name, mark(state, text)])]));
   update($("details-tags"), pairs(plainTags(member).map(([tag, value]) => [tag, filterButton(termFor(tag, value), "link", value || "(empty)")])));
   // People paste this command, so offer it only if the name needs no shell quoting. An isolated
   // agent sees healthy members as failed.
