@@ -248,7 +248,10 @@ static const uint64_t duplicate_probe_backoff = 30 * NANOSECONDS_PER_S;
 
 /* Sends three messages. The first revives the previous instance, because a dead member cannot
  * leave. The second is its leave, and the third announces the current instance. A Serf agent may
- * process them in any order if they arrive together, which is why they are repeated. */
+ * process them in any order if they arrive together, which is why they are repeated.
+ *
+ * Only Serf agents need the first. A cserf peer that has moved us already would take it for a claim
+ * by a second agent, and keep reporting a duplicate for as long as we answer at the old address. */
 static void send_proxy_leave(struct swim *swim, enum recipients recipients)
 {
     const struct local_conflict *conflict = &swim->address_conflict.local;
@@ -259,7 +262,7 @@ static void send_proxy_leave(struct swim *swim, enum recipients recipients)
     previous.port = old->port;
     struct suspect_message left = {
         .incarnation = previous.incarnation, .node = current.node, .from = current.node};
-    datagram_send_to_live(swim, recipients, MESSAGE_ALIVE, &alive_structure, &previous);
+    datagram_send_to_live(swim, RECIPIENTS_LEGACY, MESSAGE_ALIVE, &alive_structure, &previous);
     datagram_send_to_live(swim, recipients, MESSAGE_DEAD, &suspect_structure, &left);
     datagram_send_to_live(swim, recipients, MESSAGE_ALIVE, &alive_structure, &current);
 }
