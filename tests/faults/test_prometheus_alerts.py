@@ -129,6 +129,13 @@ def test_the_loss_of_all_agents_fires_an_alert(machines, prometheus, stop):
     prometheus.wait_firing("SerfAgentsDown")
 
 
+def test_a_cluster_that_is_removed_with_its_targets_fires_no_alert(prometheus):
+    prometheus.remove_targets()
+    prometheus.wait_for("serf_build_info", "instance", {})
+    time.sleep(SETTLE_SECONDS)
+    assert not prometheus.fired()
+
+
 def test_a_machine_that_stays_down_after_a_power_loss_fires_an_alert(machines, prometheus, tmp_path):
     wait_until(lambda: all("web-2" in (tmp_path / f"{name}.snapshot").read_text("utf-8") for name in machines),
                "all snapshots have the member")

@@ -3,6 +3,7 @@
 tests/faults/test_prometheus_alerts.py runs the rules in Prometheus, against real agents."""
 
 import json
+import re
 import subprocess
 
 import pytest
@@ -48,10 +49,10 @@ def check_query(tmp_path, inputs, query, expected, rules=(), minute=25):
     assert not complaint, complaint
 
 
-def check_alerts(tmp_path, inputs, expected, minute=25, during="25m"):
+def check_alerts(tmp_path, inputs, expected, minute=25, during="25m", rules=RULES):
     """Checks which alerts fired in the period before `minute`, by their names and subjects."""
     query = f'group by (alertname, kind, service, name) (last_over_time(ALERTS{{alertstate="firing"}}[{during}]))'
-    check_query(tmp_path, inputs, query, dict.fromkeys(expected, 1), [RULES], minute)
+    check_query(tmp_path, inputs, query, dict.fromkeys(expected, 1), [rules], minute)
 
 
 def on_all_pods(name, value, /, **labels):
@@ -129,12 +130,11 @@ def test_flapping_takes_repeated_failures_of_one_member(tmp_path, flapping, expe
 @pytest.mark.parametrize("job, up, agent, minute, fires", [
     ("shop", "1x9 0x90", "1x9 stale", 20, True),
     ("shop", "1x9 0x90", "1x9 stale", 90, True),
-    ("shop", "1x9 stale", "1x9 stale", 20, True),
-    ("shop", "1x9 stale", "1x9 stale", 90, False),
+    ("shop", "1x9 stale", "1x9 stale", 20, False),
     ("shop", "1x16 0 0 0 1x9", "1x16 stale _ _ 1x9", 19, False),
     ("serf", "0x90", "_", 20, True),
     ("nginx", "0x90", "_", 20, False),
-], ids=["down", "still down", "targets gone", "removed long ago", "restarted", "never up", "another program"])
+], ids=["down", "still down", "targets gone", "restarted", "never up", "another program"])
 def test_a_cluster_without_any_agent_raises_an_alert(tmp_path, job, up, agent, minute, fires):
     inputs = on_all_pods("up", up, job=job) + on_all_pods("serf_build_info", agent, job=job, version="1")
     check_alerts(tmp_path, inputs, ['alertname="SerfAgentsDown"'] * fires, minute, "30s")
@@ -180,3 +180,109 @@ def test_the_dashboard_counts_each_pod_once(tmp_path):
     check_query(tmp_path, cluster((3, 3, 3)), queries["Agents scraped"], {"": 3})
     check_query(tmp_path, cluster((3, 3, 3)), queries["Live members seen by each agent"],
                 {f'agent="{pod}"': 3 for pod in PODS})
+
+
+# --- routine operations ---
+
+
+def rollout(lives, finding=None, starting=0):
+    """The samples of a healthy cluster, where `lives` is {pod: [(the minute it joins, the minute it leaves)]}. Each
+    pod is scraped at its own second of the minute. It has `finding` for its first `starting` minutes."""
+    def alive(moment):
+        return sum(start <= moment < end for spans in lives.values() for start, end in spans)
+
+    def is_starting(pod, moment):
+        return any(0 < start <= moment < min(start + starting, end) for start, end in lives[pod])
+
+    inputs = []
+    for number, (pod, spans) in enumerate(lives.items()):
+        moments = [minute - number * 0.37 % 1 for minute in range(91)]
+        running = [any(start <= moment < end for start, end in spans) for moment in moments]
+
+        def add(name, value, *, pod=pod, moments=moments, running=running, **labels):
+            values = [str(int(value(moment))) if up else "stale" for moment, up in zip(moments, running)]
+            inputs.append(series(name, " ".join(values), pod, FAMILIES[0], **labels))
+        add("serf_build_info", lambda _: 1, version="1")
+        add("serf_members", alive, status="alive")
+        add("serf_members", lambda _: 0, status="failed")
+        if finding:
+            add("serf_findings", lambda moment, pod=pod: is_starting(pod, moment), kind=finding)
+            add("serf_findings", lambda moment: any(is_starting(other, moment) for other in lives), kind="service-failing")
+        if len(spans) > 1:  # It stays a target while it restarts.
+            inputs.append(series("up", " ".join(str(int(up)) for up in running), pod, FAMILIES[0]))
+    return inputs
+
+
+def replaced(count, minutes, overlap):
+    """A new pod starts every `minutes`, and an old one leaves `overlap` minutes after it."""
+    starts = [5 + number * minutes for number in range(count)]
+    return {**{f"old-{number}": [(-1, start + overlap)] for number, start in enumerate(starts)},
+            **{f"new-{number}": [(start, 99)] for number, start in enumerate(starts)}}
+
+
+ROUTINE = {
+    "rolling update": lambda: rollout(replaced(50, 0.7, 0.4)),
+    "rolling restart": lambda: rollout({f"serf-{n}": [(-1, 5 + n * 0.7), (5.6 + n * 0.7, 99)] for n in range(50)}),
+    "slow starts in turn": lambda: rollout(replaced(10, 4, 4), "check-failing", 4),
+    "overlapping slow starts": lambda: rollout(replaced(10, 5, 12), "check-failing", 12),
+    "scale-down": lambda: rollout({f"serf-{n}": [(-1, 5 + n * 0.7 if n else 99)] for n in range(50)}),
+    "scale-up": lambda: rollout({f"serf-{n}": [(5 + n * 0.3 if n else -1, 99)] for n in range(50)}),
+    "protocol upgrade": lambda: on_all_pods("serf_findings", "1x90", kind="versions-mixed"),
+    "maintenance": lambda: on_all_pods("serf_findings", "1x90", kind="maintenance"),
+    "removal": lambda: on_all_pods("up", "1x10 stale") + on_all_pods("serf_build_info", "1x10 stale", version="1"),
+    "scale-down after a replaced failure": lambda: (on_all_pods("serf_members", "9x10 8x3 9x20 5x60", status="alive")
+                                                    + on_all_pods("serf_members", "0x10 1x80", status="failed")),
+    "reused address": lambda: on_all_pods("serf_labels_refused_total", "0x5 8+8x15 128x70"),
+}
+
+
+@pytest.mark.parametrize("operation", ROUTINE)
+def test_a_routine_operation_raises_no_alert(tmp_path, operation):
+    check_alerts(tmp_path, ROUTINE[operation](), [], 90, "90m")
+
+
+def test_a_partition_raises_its_alert_within_ten_minutes_during_a_rollout(tmp_path):
+    isolated = [series("serf_build_info", "1x90", "isolated", FAMILIES[0], version="1"),
+                series("serf_members", "51x9 1x80", "isolated", FAMILIES[0], status="alive")]
+    check_alerts(tmp_path, rollout(replaced(50, 0.7, 0.4)) + isolated, ['alertname="SerfClusterSplit"'], 20, "30s")
+
+
+def test_views_that_have_settled_on_different_numbers_raise_an_alert(tmp_path):
+    check_alerts(tmp_path, cluster((3, 3, "3x9 4x20")), ['alertname="SerfViewsDiffer"'], 20, "30s")
+
+
+def test_an_instance_that_keeps_failing_raises_an_alert_during_a_rollout(tmp_path):
+    broken = series("serf_findings", "0x5 1x85", "broken", FAMILIES[0], kind="check-failing")
+    check_alerts(tmp_path, [*rollout(replaced(10, 4, 4), "check-failing", 4), broken],
+                 [f'alertname="SerfFinding", kind="{kind}"' for kind in ("check-failing", "service-failing")], 40, "30s")
+
+
+@pytest.mark.parametrize("alive, failed", [("9x10 8x80", "0x10 1x80"), ("9x10 8x3 9x20 8x60", "0x10 1x24 2x60"),
+                                           (f"9x10 8x30 {'_ ' * 8}8x50", f"0x10 1x30 {'_ ' * 8}1x50")],
+                         ids=["one failure", "after a replaced one", "after a gap in the samples"])
+def test_a_failed_member_raises_an_alert_until_it_is_replaced(tmp_path, alive, failed):
+    inputs = on_all_pods("serf_members", alive, status="alive") + on_all_pods("serf_members", failed, status="failed")
+    check_alerts(tmp_path, inputs, ['alertname="SerfMembersFailed"'], 80, "30s")
+
+
+def test_gossip_from_another_cluster_raises_an_alert_if_it_goes_on(tmp_path):
+    check_alerts(tmp_path, on_all_pods("serf_labels_refused_total", "0x5 2+2x40"), ['alertname="SerfStrangers"'], 35, "30s")
+
+
+def test_every_alert_waits_longer_than_its_window():
+    """Otherwise a single event fires it, after the event is over. last_over_time only looks up an earlier state."""
+    def minutes(duration):
+        return int(duration[:-1]) * {"s": 1 / 60, "m": 1, "h": 60, "d": 1440}[duration[-1]]
+    windows = [(rule["alert"], window, rule.get("for", "0s"))
+               for rule in yaml.safe_load(RULES.read_text("utf-8"))["groups"][0]["rules"]
+               for function, window in re.findall(r"(\w+)\([^()]*\[(\w+)\]", rule["expr"]) if function != "last_over_time"]
+    assert windows and not [alert for alert, window, wait in windows if minutes(wait) <= minutes(window)]
+
+
+@pytest.mark.parametrize("up, expected", [("1x30", []), ("1x9 stale", ['alertname="SerfClusterMissing"'])],
+                         ids=["running", "removed"])
+def test_the_documented_rule_reports_a_cluster_that_must_exist(tmp_path, up, expected):
+    page = (DIRECTORY.parent / "docs/monitoring.md").read_text("utf-8")
+    rules = tmp_path / "required.yaml"
+    rules.write_text(re.search(r"(?s)```yaml\n(groups:\n.*?)```", page)[1], "utf-8")
+    check_alerts(tmp_path, on_all_pods("up", up), expected, rules=rules)

@@ -17,6 +17,8 @@ from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06")
+# Since the last release, these alerts have stopped firing during routine operations.
+CORRECTED = re.compile(r"PrometheusRule/.*/rules/([016]/(expr|for)|(2|9|13)/expr)")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
@@ -69,7 +71,8 @@ def test_released_values_make_the_same_objects(released, present, flavor):
     for release in RELEASES:
         words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVORS[flavor]]
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
-        assert now == then
+        assert now.keys() == then.keys()
+        assert not {path: (then[path], now[path]) for path in then if then[path] != now[path] and not CORRECTED.fullmatch(path)}
 
 
 @pytest.mark.parametrize("value, limit", [

@@ -1,7 +1,7 @@
 """A real Prometheus with the shipped alert rules, which finds the agents through the template in docs/render.md.
 
-So that a test takes a minute instead of a quarter of an hour, alerts that wait for minutes wait for HOLD_SECONDS here.
-The expressions are unchanged, and tests/manifests/test_alerts.py checks the real durations."""
+So that a test takes a minute instead of a quarter of an hour, alerts that wait for minutes wait for HOLD_SECONDS here,
+and windows of two minutes last WINDOW_SECONDS. tests/manifests/test_alerts.py checks the real durations."""
 
 import json
 import re
@@ -13,6 +13,7 @@ import urllib.request
 from agents import OURS, REPOSITORY, environment, next_port, wait_until
 
 HOLD_SECONDS = 15
+WINDOW_SECONDS = 8  # four scrapes, as with the manifests
 # The longest time for which an alert is pending, and the time that Prometheus needs to notice a new target.
 SETTLE_SECONDS = 30 + 10
 
@@ -23,6 +24,7 @@ class PrometheusServer:
         self.directory, self.address = directory, f"127.0.0.1:{next_port()}"
         page = (REPOSITORY / "docs/render.md").read_text("utf-8")
         rules = (REPOSITORY / "packaging/serf.rules.yml").read_text("utf-8")
+        rules = re.sub(r"(\[|offset )2m", rf"\g<1>{WINDOW_SECONDS}s", rules)
         files = {
             "serf.json.tmpl": re.search(r"(?ms)^`serf.json.tmpl`:\n\n```\n(.*?)^```$", page)[1],
             "serf.rules.yml": re.sub(r"for: \d+[mh]", f"for: {HOLD_SECONDS}s", rules),
@@ -38,6 +40,12 @@ class PrometheusServer:
                                  "serf.json.tmpl", "serf.json"],
                                 ["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
                                  f"--web.listen-address={self.address}"])]
+
+    def remove_targets(self):
+        """Stops generating the targets, and empties their list."""
+        self._processes[0].terminate()
+        self._processes[0].wait()
+        (self.directory / "serf.json").write_text("[]", "utf-8")
 
     def query(self, expression, label):
         """Returns {the value of this label: the sample}."""
