@@ -112,6 +112,7 @@ static void on_reload_requested(void *context)
                                                   .log = agent->log,
                                                   .handlers = agent->handlers,
                                                   .tags = &agent->tags,
+                                                  .keyring = &agent->keyring,
                                                   .checks = &agent->checks,
                                                   .context = agent,
                                                   .new_checks = agent_new_checks,

@@ -2,6 +2,7 @@
 #ifndef AGENT_RELOAD_H
 #define AGENT_RELOAD_H
 
+#include "agent_keyring.h"
 #include "agent_tags.h"
 #include "config.h"
 #include "event_handlers.h"
@@ -12,7 +13,8 @@ struct reload_targets {
     struct agent_log *log;
     struct event_handlers *handlers;
     struct agent_tags *tags;
-    struct checks **checks; /* a reload replaces them */
+    const struct agent_keyring *keyring; /* is only compared with its file */
+    struct checks **checks;              /* a reload replaces them */
     void *context;
     /* Creates the checks of a configuration, or returns NULL with the reason in `error`. */
     struct checks *(*new_checks)(void *context, const struct agent_config *config,
@@ -23,7 +25,7 @@ struct reload_targets {
 /* Reads the flags, files and environment again. If the result is invalid, logs why and changes
  * nothing. Otherwise applies the reloadable settings, and logs the changed ones that need a
  * restart: an operator who sees "Reloading" would assume that they are in effect. Tags are left
- * alone if they come from a tags file. */
+ * alone if they come from a tags file. Either way, it then runs restart_check. */
 void reload_configuration(const struct reload_targets *targets, int argc, char **argv);
 
 /* Replaces the event handlers and their limits with those of `config`. Startup uses this too. On
