@@ -32,9 +32,15 @@ static bool position_of(const void *serf, struct span member, struct coordinate 
     return serf_coordinate(serf, member, position);
 }
 
+/* The local member counts as a survivor for as long as it runs. */
+static bool has_left(const struct survey *survey, const struct member_view *member)
+{
+    return member->status == STATUS_LEFT && !span_equal(member->name, survey->input->node_name);
+}
+
 static void survey_member(struct survey *survey, const struct member_view *member)
 {
-    if (member->status == STATUS_LEFT)
+    if (has_left(survey, member))
         return;
     const struct member_history_entry *history =
         member_history_find(survey->input->member_history, member->name);
@@ -95,8 +101,7 @@ static uint32_t count_left_since(const struct survey *survey, uint32_t time)
     struct member_view member;
     uint32_t count = 0;
     for (uint32_t position = 0; serf_next_member(survey->serf, &position, &member);)
-        count +=
-            member.status == STATUS_LEFT && member.age / NANOSECONDS_PER_S + time < survey->now;
+        count += has_left(survey, &member) && member.age / NANOSECONDS_PER_S + time < survey->now;
     return count;
 }
 

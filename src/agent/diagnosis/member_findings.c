@@ -36,7 +36,7 @@ void find_failed_join(const struct diagnose_input *input, struct findings *findi
                      "This agent has not found any member that its snapshot lists");
     else if (!failure && local_age(input) >= RETURN_GRACE_NS)
         findings_add(findings, FINDING_ALONE, false, 0, NO_MEMBERS,
-                     "This agent has not found its cluster since it started");
+                     "This agent has not found its cluster");
 }
 
 void find_missing_members(const struct diagnose_input *input, struct findings *findings)

@@ -48,6 +48,18 @@ static bool is_rejection_current(const struct rejection *rejection,
            rejection->confirmed || rejection->count > STRAY_PACKETS_MAX;
 }
 
+/* Returns whether a sender that is known only by its IP address, from an incoming stream, is also
+ * reported with a port. */
+static bool is_reported_with_port(const struct rejection *sources, const struct endpoint *sender)
+{
+    const struct member_view foreign = {.status = STATUS_NONE};
+    for (int i = 0; i < REJECTIONS_MAX; i++)
+        if (sources[i].from.port != 0 && endpoint_address_equal(&sources[i].from, sender) &&
+            is_recent(sources[i].last, RECENT_NS) && is_rejection_current(&sources[i], &foreign))
+            return true;
+    return false;
+}
+
 static void collect_rejected(const struct diagnose_input *input, enum rejection_reason reason,
                              struct rejected *rejected)
 {
@@ -61,6 +73,8 @@ static void collect_rejected(const struct diagnose_input *input, enum rejection_
             continue;
         bool is_member = member.status != STATUS_NONE && member.status != STATUS_LEFT;
         const struct endpoint *at = &sources[i].from;
+        if (!is_member && at->port == 0 && is_reported_with_port(sources, at))
+            continue;
         struct span from = is_member ? member.name
                            : at->port == 0
                                ? span_text(endpoint_address_text(at, rejected->texts[i]))

@@ -230,6 +230,18 @@ TEST_F(rejected_gossip_from_a_foreign_node_is_not_urgent, NULL, tear_down)
                    "Gossip with 10.0.0.99:7946 has no label or that of another cluster");
 }
 
+TEST_F(a_peer_that_is_rejected_in_both_directions_counts_once, NULL, tear_down)
+{
+    make_cluster(1, 0);
+    struct rejection *rejections = swim_counters.rejections[REJECTED_KEY];
+    reject_gossip(REJECTED_KEY, address(99));
+    rejections[1] = rejections[0];
+    rejections[0].from.port = 0; /* an incoming stream */
+    assert_finding(FINDING_KEY_DIFFERS, false, "Gossip with 10.0.0.99:7946 can't be decrypted");
+    rejections[1].last = 0;
+    assert_finding(FINDING_KEY_DIFFERS, false, "Gossip with 10.0.0.99 can't be decrypted");
+}
+
 TEST_F(rejected_gossip_from_a_member_is_urgent, NULL, tear_down)
 {
     make_cluster(3, 0);
@@ -297,6 +309,16 @@ TEST_F(a_partition_is_relative_to_the_cluster_at_that_time, NULL, tear_down)
     for (uint32_t i = 1; i < 4; i++)
         set_age(i, 400);
     assert_finding(FINDING_CUT_OFF, true, "This agent lost the only other member");
+}
+
+TEST_F(an_agent_that_has_left_still_counts_itself_as_a_survivor, NULL, tear_down)
+{
+    make_cluster(1, 1);
+    members[0].status = STATUS_LEFT;
+    assert_finding(FINDING_CUT_OFF, true, "This agent lost the only other member");
+    make_cluster(2, 3);
+    members[0].status = STATUS_LEFT;
+    assert_finding(FINDING_CUT_OFF, true, "This agent lost 3 of 4 other members");
 }
 
 TEST_F(old_failures_do_not_count_toward_a_partition, NULL, tear_down)
@@ -441,7 +463,7 @@ TEST_F(an_agent_that_waits_for_the_cluster_that_it_left_says_so, NULL, tear_down
     set_age(0, 29);
     assert_null(find(FINDING_ALONE));
     set_age(0, 30);
-    assert_finding(FINDING_ALONE, false, "This agent has not found its cluster since it started");
+    assert_finding(FINDING_ALONE, false, "This agent has not found its cluster");
 }
 
 TEST_F(members_of_the_snapshot_are_missing_if_they_do_not_return_in_30_seconds, NULL, tear_down)
