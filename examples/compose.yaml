@@ -21,7 +21,8 @@ services:
       - |
         until [ -s /shared/haproxy.cfg ]; do sleep 1; done
         exec haproxy -W -db -f /shared/haproxy.cfg
-    ports: ["8080:8080"]
+    # Only on the loopback interface, because the web UI behind it has no authentication.
+    ports: ["127.0.0.1:8080:8080"]
     volumes: ["shared:/shared"]
 
   # The local agent for `serf render`. It has no role=web tag, so it is not a backend.
