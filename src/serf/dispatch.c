@@ -174,7 +174,7 @@ static void shrink_received(struct serf *serf)
 
 static void member_joined(struct serf *serf, uint32_t member)
 {
-    serf->list_trust.has_met |= member != serf->core.self;
+    list_trust_member_joined(serf, member);
     reconnect_member_joined(serf, member);
     seed_members_member_joined(serf, member);
     members_handle_join(serf, member);

@@ -221,8 +221,11 @@ void members_reap(struct serf *serf)
             continue;
         serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberReap: %.*s",
                  SPAN_PRINT(member_name(table, member)));
-        if (member_at(table, member)->status == STATUS_FAILED)
+        bool has_failed = member_at(table, member)->status == STATUS_FAILED;
+        if (has_failed)
             record_member(serf, member, false);
         erase(serf, member);
+        if (has_failed)
+            list_trust_failed_member_reaped(serf);
     }
 }

@@ -159,3 +159,85 @@ TEST_F(the_last_member_to_leave_does_not_wait_after_its_restart, begin, end)
     network_run(network, SECONDS(10));
     assert_int_equal(state_after(reboot(host, true), 0), MEMBER_LIST_USABLE);
 }
+
+/* --- after the failed members have been reaped --- */
+
+/* Starts a pair whose first member reaps a failed peer after a minute. */
+static struct host *start_reaping_pair(void)
+{
+    struct serf_config config = network_config();
+    config.reconnect_timeout = SECONDS(60);
+    struct host *host = network_start(network, 0, "a", &config);
+    network_start(network, 1, "b", &config);
+    host_join(network, host, "10.0.0.2");
+    network_run(network, SECONDS(5));
+    return host;
+}
+
+static void isolate(struct host *host)
+{
+    network_run(network, SECONDS(30));
+    network_cut(network, host, &network->hosts[1], true, true);
+    assert_int_equal(state_after(host, 40), MEMBER_LIST_ISOLATED);
+}
+
+static void assert_isolated_until_the_network_heals(struct host *host)
+{
+    isolate(host);
+    for (int second = 0; second < 600; second++)
+        assert_int_equal(state_after(host, 1), MEMBER_LIST_ISOLATED);
+    assert_int_equal(host_sees(host, "b"), STATUS_NONE);
+    network_heal(network);
+    assert_int_equal(state_after(host, 60), MEMBER_LIST_USABLE);
+    host_leave(network, &network->hosts[1]);
+    assert_int_equal(state_after(host, 600), MEMBER_LIST_USABLE);
+}
+
+TEST_F(a_member_that_cannot_reach_its_seed_nodes_stays_isolated_after_reaping, begin, end)
+{
+    struct host *host = start_reaping_pair();
+    search(host, "10.0.0.1", "10.0.0.2");
+    assert_isolated_until_the_network_heals(host);
+}
+
+TEST_F(seed_nodes_that_were_joined_only_at_startup_also_keep_a_member_isolated, begin, end)
+{
+    struct host *host = start_reaping_pair();
+    const struct span seed = span_text("10.0.0.2");
+    serf_retry_join(host->serf, network->now, &seed, 1, &(struct retry_join){.joined = true});
+    host_drain(network, host);
+    assert_isolated_until_the_network_heals(host);
+}
+
+TEST_F(reaping_ends_the_isolation_of_a_member_without_other_seed_nodes, begin, end)
+{
+    for (int is_own_seed = 0; is_own_seed < 2; is_own_seed++) {
+        struct host *host = start_reaping_pair();
+        if (is_own_seed)
+            search(host, "10.0.0.1", NULL);
+        isolate(host);
+        assert_int_equal(state_after(host, 120), MEMBER_LIST_USABLE);
+        network_kill(network, host);
+        network_kill(network, &network->hosts[1]);
+        network_heal(network);
+    }
+}
+
+TEST_F(removing_the_failed_members_ends_the_isolation_for_good, begin, end)
+{
+    struct host *host = start_reaping_pair();
+    search(host, "10.0.0.2", NULL);
+    isolate(host);
+    host_force_leave(network, host, "b", true);
+    assert_int_equal(state_after(host, 600), MEMBER_LIST_USABLE);
+}
+
+TEST_F(removing_the_seed_nodes_ends_the_isolation_after_reaping, begin, end)
+{
+    struct host *host = start_reaping_pair();
+    search(host, "10.0.0.2", NULL);
+    isolate(host);
+    assert_int_equal(state_after(host, 120), MEMBER_LIST_ISOLATED);
+    serf_retry_join(host->serf, network->now, NULL, 0, &(struct retry_join){0});
+    assert_int_equal(state_after(host, 0), MEMBER_LIST_USABLE);
+}

@@ -24,6 +24,14 @@ void list_trust_attempt_ended(struct serf *serf, const struct join *join)
                             serf->core.now - trust->silent_since >= LIST_TRUST_WAIT_NS;
 }
 
+void list_trust_member_joined(struct serf *serf, uint32_t member)
+{
+    if (member == serf->core.self)
+        return;
+    serf->list_trust.has_met = true;
+    serf->list_trust.lost_cluster = false;
+}
+
 /* An isolated member declares the others failed one by one, which takes minutes in a large cluster.
  * Its list is wrong from the first of them, so isolation has to be recognized before that. */
 static bool is_losing_contact(const struct serf *serf)
@@ -39,6 +47,19 @@ static bool lists_other_members_as_present(const struct serf *serf)
     uint32_t gone = table->status_count[STATUS_FAILED] + table->status_count[STATUS_LEFT];
     bool has_left = member_at(table, serf->core.self)->status == STATUS_LEFT;
     return table->serf_count - gone > (has_left ? 0U : 1U);
+}
+
+void list_trust_failed_member_reaped(struct serf *serf)
+{
+    serf->list_trust.lost_cluster =
+        !lists_other_members_as_present(serf) && serf->core.table.status_count[STATUS_FAILED] == 0;
+}
+
+/* Addresses that only a join command has reached get no attempts, so their members stand in. */
+static bool has_other_seeds(const struct serf *serf)
+{
+    return serf->retry_join.seeds.count > 0 ? !serf_found_only_self(serf)
+                                            : seed_members_any_missing(serf);
 }
 
 static enum member_list_state state_before_meeting(const struct serf *serf)
@@ -58,7 +79,8 @@ enum member_list_state serf_member_list_state(const struct serf *serf)
 {
     if (lists_other_members_as_present(serf))
         return is_losing_contact(serf) ? MEMBER_LIST_ISOLATED : MEMBER_LIST_USABLE;
-    if (serf->core.table.status_count[STATUS_FAILED] > 0)
+    if (serf->core.table.status_count[STATUS_FAILED] > 0 ||
+        (serf->list_trust.lost_cluster && has_other_seeds(serf)))
         return MEMBER_LIST_ISOLATED;
     return serf->list_trust.has_met ? MEMBER_LIST_USABLE : state_before_meeting(serf);
 }

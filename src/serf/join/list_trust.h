@@ -2,9 +2,12 @@
  * and jobs all follow this one rule.
  *
  * A member that has met another one is isolated while it is losing contact with all of them, or
- * lists only failed ones. A member that has met none since it started may act alone only if it has
- * no reason to expect others. It has such a reason if it has seed addresses that lead elsewhere, or
- * if its snapshot shows that it was in a cluster.
+ * lists only failed ones. Reaping those does not end the isolation if it has other seed nodes, since
+ * the cluster may still be running behind them.
+ *
+ * A member that has met none since it started may act alone only if it has no reason to expect
+ * others. It has such a reason if it has seed addresses that lead elsewhere, or if its snapshot
+ * shows that it was in a cluster.
  *
  * Waiting for the others forever would turn the loss of one machine into an outage. So after
  * LIST_TRUST_WAIT_NS, a member that the others would come to, because it is a seed node or has no
@@ -28,6 +31,7 @@ struct serf;
 struct list_trust {
     bool left_a_cluster; /* a previous instance did, and has met no member since */
     bool has_met;        /* another member, since the start */
+    bool lost_cluster;   /* it has reaped the last of its failed peers, and met no member since */
     bool is_first;       /* the seed addresses have led only to this member */
     bool seeds_are_down; /* this is a seed node, and the others have stayed silent */
 
@@ -38,5 +42,11 @@ struct list_trust {
 
 /* Takes the result of a JOIN_ATTEMPT, after retry_join has counted it. */
 void list_trust_attempt_ended(struct serf *serf, const struct join *join);
+
+/* Notes a member that has joined, which may be the local one. */
+void list_trust_member_joined(struct serf *serf, uint32_t member);
+
+/* Call after a failed member has been erased because of reconnect_timeout. */
+void list_trust_failed_member_reaped(struct serf *serf);
 
 #endif

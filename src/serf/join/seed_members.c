@@ -170,6 +170,15 @@ void seed_members_member_joined(struct serf *serf, uint32_t member)
     }
 }
 
+bool seed_members_any_missing(const struct serf *serf)
+{
+    for (uint32_t i = 0; i < serf->seed_members.count; i++)
+        if (serf->seed_members.entries[i].listed &&
+            is_missing(serf, &serf->seed_members.entries[i]))
+            return true;
+    return false;
+}
+
 void seed_members_write(const struct serf *serf, struct buffer *out)
 {
     struct span own = member_name(&serf->core.table, serf->core.self);
