@@ -44,7 +44,8 @@ void evicted_events_fini(struct serf *serf);
 /* Prepares for the ids in a snapshot. Call it after event_membership_restore. */
 void evicted_events_restore(struct serf *serf, const struct snapshot *restored);
 
-/* Adds an entry that the window evicts. Only the ids of entries with a body are passed on. */
+/* Adds an entry that the window evicts. Only the ids of entries with a body are passed on, and
+ * of identical twins only the first. */
 void evicted_events_add(struct serf *serf, const struct window_entry *entry);
 
 /* Discards the ids before `ltime`, and stops learning about those times. */

@@ -54,6 +54,24 @@ TEST(only_an_unknown_id_that_was_owed_and_left_no_gap_is_missed_and_only_once)
     network_free(network);
 }
 
+/* Ids have no nonce, so a peer that knows both twins would find a duplicate, or an event that it
+ * seems to have missed. */
+TEST(id_of_a_twin_is_not_passed_on)
+{
+    struct network *network = cluster();
+    struct serf *serf = network->hosts[0].serf;
+    struct window_entry entry = *event_window_first(&serf->window, SENT);
+    for (int is_twin = 0; is_twin < 2; is_twin++) {
+        entry.ltime = SENT + 1 + (uint64_t)is_twin;
+        entry.is_twin = is_twin;
+        evicted_events_add(serf, &entry);
+        BUFFER(ids, 64);
+        evicted_events_write_ids(serf, (struct ltime_range){entry.ltime, entry.ltime + 1}, &ids);
+        assert_int_equal(ids.size > 0, !is_twin);
+    }
+    network_free(network);
+}
+
 TEST(malformed_ids_are_refused)
 {
     static const uint64_t lists[][6] = {
