@@ -133,6 +133,13 @@ void serf_node_add_peers(struct serf_node *node, uint32_t last)
     buffer_reset(&node->host->events);
 }
 
+struct serf_node *serf_node_with_peers(uint32_t last)
+{
+    struct serf_node *node = serf_node_new(NULL);
+    serf_node_add_peers(node, last);
+    return node;
+}
+
 /* --- incoming messages --- */
 
 static void deliver(struct serf_node *node, enum message_type type,

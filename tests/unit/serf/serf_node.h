@@ -46,6 +46,8 @@ void serf_node_free(struct serf_node *node);
 void serf_node_run(struct serf_node *node, uint64_t duration);
 /* Adds members m2 to m`last`, runs until their broadcasts have finished, and clears the records. */
 void serf_node_add_peers(struct serf_node *node, uint32_t last);
+/* Creates a node with the default settings, and adds m2 to m`last`. */
+struct serf_node *serf_node_with_peers(uint32_t last);
 
 void serf_node_receive_alive(struct serf_node *node, uint32_t member, uint32_t incarnation);
 /* Like serf_node_receive_alive, with metadata (the encoded tags). */

@@ -4,13 +4,6 @@
 
 #include "serf_node.h"
 
-static struct serf_node *node_with_peers(uint32_t last)
-{
-    struct serf_node *node = serf_node_new(NULL);
-    serf_node_add_peers(node, last);
-    return node;
-}
-
 static enum member_status status_of(const struct serf_node *node, const char *name)
 {
     return host_sees(node->host, name);
@@ -28,7 +21,7 @@ TEST(intent_is_applied_and_rebroadcast_only_if_newer)
                  {5, STATUS_ALIVE, true, false},   {6, STATUS_LEAVING, true, true},
                  {6, STATUS_LEAVING, true, false}, {6, STATUS_LEAVING, false, false},
                  {7, STATUS_ALIVE, false, true},   {7, STATUS_ALIVE, true, false}};
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
         node->sent_count = 0;
         if (steps[i].leaves)
@@ -44,7 +37,7 @@ TEST(intent_is_applied_and_rebroadcast_only_if_newer)
 
 TEST(death_after_a_leave_intent_is_a_leave_and_otherwise_a_failure)
 {
-    struct serf_node *node = node_with_peers(5);
+    struct serf_node *node = serf_node_with_peers(5);
     serf_node_receive_leave(node, "m2", 5, false);
     serf_node_receive_dead(node, 2, 1, 4);
     serf_node_receive_dead(node, 3, 1, 4);
@@ -56,7 +49,7 @@ TEST(death_after_a_leave_intent_is_a_leave_and_otherwise_a_failure)
 
 TEST(leave_intent_turns_a_failed_member_into_a_left_one)
 {
-    struct serf_node *node = node_with_peers(5);
+    struct serf_node *node = serf_node_with_peers(5);
     serf_node_receive_join(node, "m2", 5);
     serf_node_receive_dead(node, 2, 1, 4);
     serf_node_receive_leave(node, "m2", 5, false);
@@ -76,7 +69,7 @@ TEST(leave_intent_turns_a_failed_member_into_a_left_one)
 
 TEST(leave_intent_is_resent_to_a_live_member_stuck_in_leaving)
 {
-    struct serf_node *node = node_with_peers(3);
+    struct serf_node *node = serf_node_with_peers(3);
     serf_node_receive_leave(node, "m2", 5, false);
     serf_node_run(node, SECONDS(5));
     node->sent_count = 0;
@@ -129,7 +122,7 @@ TEST(intent_for_an_unknown_member_is_rebroadcast_only_if_newer)
 {
     static const uint64_t ltimes[] = {5, 5, 4, 6};
     static const bool is_new[] = {true, false, false, true};
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     for (int i = 0; i < 4; i++) {
         node->sent_count = 0;
         serf_node_receive_leave(node, "outsider", ltimes[i], false);
@@ -165,7 +158,7 @@ TEST(intent_for_an_unknown_member_expires_after_five_minutes)
 
 TEST(departed_member_is_pruned_immediately)
 {
-    struct serf_node *node = node_with_peers(5);
+    struct serf_node *node = serf_node_with_peers(5);
     serf_node_receive_dead(node, 2, 1, 4);
     serf_node_receive_dead(node, 3, 1, 3);
     serf_node_receive_leave(node, "m2", 5, true);
@@ -180,7 +173,7 @@ TEST(departed_member_is_pruned_immediately)
 
 TEST(live_member_is_pruned_only_after_it_had_time_to_leave)
 {
-    struct serf_node *node = node_with_peers(7);
+    struct serf_node *node = serf_node_with_peers(7);
     for (int i = 0; i < 4; i++) {
         static const char *const names[] = {"m2", "m3", "m4", "m1"};
         serf_node_receive_leave(node, names[i], 5, true);
@@ -204,7 +197,7 @@ TEST(live_member_is_pruned_only_after_it_had_time_to_leave)
 
 TEST(leave_intent_about_self_is_refuted_with_a_join_intent)
 {
-    struct serf_node *node = node_with_peers(6);
+    struct serf_node *node = serf_node_with_peers(6);
     serf_node_receive_leave(node, "m1", 20, false);
     assert_int_equal(status_of(node, "m1"), STATUS_ALIVE);
     assert_int_equal(serf_node_count_sent(node, SERF_JOIN, "m1"), 5); /* directly to each peer */
@@ -224,7 +217,7 @@ TEST(leave_intent_about_self_is_refuted_with_a_join_intent)
 
 TEST(leaving_member_does_not_refute_leave_intents)
 {
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     host_leave(node->network, node->host);
     assert_int_equal(status_of(node, "m1"), STATUS_LEAVING);
     assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, "m1"), 3);
@@ -237,7 +230,7 @@ TEST(leaving_member_does_not_refute_leave_intents)
 
 TEST(pending_prune_does_not_affect_a_member_that_rejoined)
 {
-    struct serf_node *node = node_with_peers(5);
+    struct serf_node *node = serf_node_with_peers(5);
     serf_node_receive_leave(node, "m2", 5, true); /* starts the prune timer */
     serf_node_receive_dead(node, 2, 1, 2);
     serf_node_receive_leave(node, "m2", 6, true);
@@ -256,7 +249,7 @@ TEST(intent_with_an_invalid_name_is_not_rebroadcast)
     memset(names[1], 'x', 256);
     memset(names[2], 'x', 255);
     for (int i = 0; i < 3; i++) {
-        struct serf_node *node = node_with_peers(4);
+        struct serf_node *node = serf_node_with_peers(4);
         serf_node_receive_leave(node, names[i], 5, false);
         serf_node_run(node, SECONDS(1));
         assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, NULL) > 0, i == 2);
@@ -266,7 +259,7 @@ TEST(intent_with_an_invalid_name_is_not_rebroadcast)
 
 TEST(leave_intent_older_than_the_last_join_is_not_refuted)
 {
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     serf_node_receive_join(node, "m1", 20);
     serf_node_run(node, SECONDS(5));
     node->sent_count = 0;
@@ -278,7 +271,7 @@ TEST(leave_intent_older_than_the_last_join_is_not_refuted)
 
 TEST(leave_intent_of_a_previous_instance_is_applied_only_once)
 {
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     serf_node_receive_state(node,
                             &(struct remote_state){.clock = 10, .member = "m2", .member_ltime = 8});
     serf_node_receive_leave(node, "m2", 9, false);

@@ -397,6 +397,13 @@ void swim_node_add_peers(struct swim_node *node, uint32_t last)
     swim_node_clear(node);
 }
 
+struct swim_node *swim_node_with_peers(uint32_t last, const struct swim_config *config)
+{
+    struct swim_node *node = swim_node_new(last, config);
+    swim_node_add_peers(node, last);
+    return node;
+}
+
 const struct member_record *swim_node_record(const struct swim_node *node, uint32_t member)
 {
     char name[16];

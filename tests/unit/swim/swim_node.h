@@ -71,6 +71,8 @@ void swim_node_drain(struct swim_node *node);
 
 /* Adds members m2 to m`last`, runs until their broadcasts have finished, and clears the records. */
 void swim_node_add_peers(struct swim_node *node, uint32_t last);
+/* Creates a node and adds m2 to m`last`, which from then on do not answer pings. */
+struct swim_node *swim_node_with_peers(uint32_t last, const struct swim_config *config);
 
 /* Delivers a message from member `by`. The functions below do the same for common messages. */
 void swim_node_receive(struct swim_node *node, uint32_t by, enum message_type type,

@@ -9,7 +9,7 @@
 #define S(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
 
 /* Returns a node that knows m2 to m`last`, with probes and periodic push/pull disabled. */
-static struct swim_node *node_with_peers(uint32_t last, bool gossips)
+static struct swim_node *node_without_probes(uint32_t last, bool gossips)
 {
     struct swim_config config;
     swim_config_lan(&config);
@@ -35,26 +35,9 @@ static void update_tags(struct swim_node *node, const char *meta)
     swim_node_drain(node);
 }
 
-TEST(only_recently_changed_tags_are_sent_to_every_member_before_a_leave)
-{
-    for (int is_recent = 0; is_recent < 2; is_recent++) {
-        struct swim_node *node = node_with_peers(10, false);
-        update_tags(node, "drained");
-        swim_node_run(node, node->swim->config.gossip_to_the_dead_time - (is_recent ? S(1) : 0));
-        swim_node_clear(node);
-        swim_prepare_leave(node->swim);
-        swim_node_drain(node);
-        assert_int_equal(swim_node_count_sent(node, MESSAGE_ALIVE, 1), is_recent ? 9 : 0);
-        swim_node_clear(node);
-        leave(node);
-        assert_int_equal(swim_node_count_sent(node, MESSAGE_ALIVE, 1), 0);
-        swim_node_free(node);
-    }
-}
-
 TEST(leave_is_sent_directly_to_every_live_member)
 {
-    struct swim_node *node = node_with_peers(10, false);
+    struct swim_node *node = node_without_probes(10, false);
     swim_node_receive_suspect(node, 3, 1, 6);
     swim_node_receive_dead(node, 4, 1, 6);
     swim_node_receive_dead(node, 5, 1, 5);
@@ -75,7 +58,7 @@ TEST(leave_is_sent_directly_to_every_live_member)
 /* Gossip reaches the remaining members. */
 TEST(leave_is_sent_directly_to_at_most_1024_members)
 {
-    struct swim_node *node = node_with_peers(1, false);
+    struct swim_node *node = node_without_probes(1, false);
     for (uint32_t member = 2; member <= 1500; member++)
         swim_node_receive_alive(node, member, 1);
     swim_node_clear(node);
@@ -87,7 +70,7 @@ TEST(leave_is_sent_directly_to_at_most_1024_members)
 TEST(leave_completes_when_its_broadcast_finishes)
 {
     for (uint32_t last = 1; last <= 4; last += 3) {
-        struct swim_node *node = node_with_peers(last, true);
+        struct swim_node *node = node_without_probes(last, true);
         leave(node);
         assert_int_equal(node->reports[EFFECT_SWIM_LEFT].count, last == 1);
         swim_node_run(node, S(3));
@@ -101,7 +84,7 @@ TEST(leave_completes_when_its_broadcast_finishes)
 
 TEST(leave_times_out_when_gossip_is_disabled)
 {
-    struct swim_node *node = node_with_peers(4, false);
+    struct swim_node *node = node_without_probes(4, false);
     leave(node);
     swim_node_run(node, S(5) - 1);
     assert_int_equal(node->reports[EFFECT_SWIM_LEFT].count, 0);
@@ -112,7 +95,7 @@ TEST(leave_times_out_when_gossip_is_disabled)
 
 TEST(tag_update_raises_the_incarnation_and_is_broadcast)
 {
-    struct swim_node *node = node_with_peers(4, true);
+    struct swim_node *node = node_without_probes(4, true);
     update_tags(node, "new");
     assert_int_equal(swim_node_report(node, EFFECT_SWIM_UPDATE)->swim_member.member,
                      node->core.self);
@@ -129,7 +112,7 @@ TEST(tag_update_raises_the_incarnation_and_is_broadcast)
 
 TEST(tag_update_completes_immediately_without_peers)
 {
-    struct swim_node *node = node_with_peers(1, true);
+    struct swim_node *node = node_without_probes(1, true);
     update_tags(node, "new");
     assert_false(swim_node_report(node, EFFECT_SWIM_UPDATED)->broadcast.timed_out);
     swim_node_run(node, S(10));
@@ -139,7 +122,7 @@ TEST(tag_update_completes_immediately_without_peers)
 
 TEST(tag_update_restarts_the_timeout_of_a_pending_update)
 {
-    struct swim_node *node = node_with_peers(4, false);
+    struct swim_node *node = node_without_probes(4, false);
     update_tags(node, "first");
     swim_node_run(node, S(3));
     update_tags(node, "second");

@@ -7,13 +7,6 @@
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 #define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-static struct swim_node *node_with_config(uint32_t last, const struct swim_config *config)
-{
-    struct swim_node *node = swim_node_new(last, config);
-    swim_node_add_peers(node, last);
-    return node;
-}
-
 TEST(push_pull_interval_grows_with_the_cluster)
 {
     static const struct {
@@ -23,7 +16,7 @@ TEST(push_pull_interval_grows_with_the_cluster)
         struct swim_config config;
         swim_config_lan(&config);
         config.probe_interval = 0;
-        struct swim_node *node = node_with_config(rows[i].last, &config);
+        struct swim_node *node = swim_node_with_peers(rows[i].last, &config);
         swim_node_run(node, S(130));
         swim_node_clear(node);
         swim_node_run(node, S(300));
@@ -40,7 +33,7 @@ TEST(periodic_push_pull_picks_only_alive_members)
     swim_config_lan(&config);
     config.probe_interval = 0;
     config.suspicion_time = S(1000);
-    struct swim_node *node = node_with_config(5, &config);
+    struct swim_node *node = swim_node_with_peers(5, &config);
     swim_node_receive_suspect(node, 2, 1, 5);
     swim_node_receive_dead(node, 3, 1, 5);
     swim_node_receive_dead(node, 4, 1, 4);

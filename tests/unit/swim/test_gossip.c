@@ -8,21 +8,6 @@
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 #define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* Returns a node that knows m2 to m`last`, which do not answer pings. */
-static struct swim_node *node_with_peers(uint32_t last)
-{
-    struct swim_node *node = swim_node_new(last, NULL);
-    swim_node_add_peers(node, last);
-    return node;
-}
-
-static struct swim_node *node_with_config(uint32_t last, const struct swim_config *config)
-{
-    struct swim_node *node = swim_node_new(last, config);
-    swim_node_add_peers(node, last);
-    return node;
-}
-
 /* --- gossip --- */
 
 TEST(retransmit_limit_grows_with_the_cluster)
@@ -34,7 +19,7 @@ TEST(retransmit_limit_grows_with_the_cluster)
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct swim_node *node = node_with_config(rows[i].last, &config);
+        struct swim_node *node = swim_node_with_peers(rows[i].last, &config);
         swim_node_receive_dead(node, 2, 1, 3);
         swim_node_run(node, S(10));
         assert_int_equal(swim_node_count_sent(node, MESSAGE_DEAD, 2), rows[i].times);
@@ -47,7 +32,7 @@ TEST(gossip_goes_to_three_members_per_interval)
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
-    struct swim_node *node = node_with_config(10, &config);
+    struct swim_node *node = swim_node_with_peers(10, &config);
     swim_node_receive_dead(node, 2, 1, 3);
     swim_node_run(node, S(10));
     assert_int_equal(node->sent_count, 8);
@@ -99,7 +84,7 @@ TEST(dead_members_get_their_dead_message_for_30_seconds_and_left_members_nothing
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
-    struct swim_node *node = node_with_config(5, &config);
+    struct swim_node *node = swim_node_with_peers(5, &config);
     swim_node_receive_dead(node, 2, 1, 4);
     swim_node_receive_dead(node, 3, 1, 3);
     swim_node_receive_suspect(node, 5, 1, 4);
@@ -119,7 +104,7 @@ TEST(member_can_return_with_any_incarnation_30_seconds_after_it_departed)
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
-    struct swim_node *node = node_with_config(5, &config);
+    struct swim_node *node = swim_node_with_peers(5, &config);
     swim_node_receive_dead(node, 2, 7, 2);
     swim_node_receive_dead(node, 3, 7, 4);
     swim_node_run(node, S(29));
@@ -137,7 +122,7 @@ TEST(member_can_return_with_any_incarnation_30_seconds_after_it_departed)
 
 TEST(new_broadcast_invalidates_the_queued_one_about_the_same_member)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     node->auto_ack = true;
     swim_node_receive_suspect(node, 2, 1, 3);
     swim_node_receive_alive(node, 2, 2);
@@ -158,7 +143,7 @@ TEST(gossip_has_a_checksum_only_for_peers_that_support_it)
     struct swim_config config;
     swim_config_lan(&config);
     config.probe_interval = config.push_pull_interval = 0;
-    struct swim_node *node = node_with_config(10, &config);
+    struct swim_node *node = swim_node_with_peers(10, &config);
     for (uint32_t member = 2; member <= 10; member += 2)
         swim_node_receive_alive_with(node, member, 2, 4, "");
     swim_node_clear(node);
@@ -175,7 +160,7 @@ TEST(checksum_mismatch_is_logged_as_a_warning)
     struct endpoint from;
     endpoint_from_text(&from, "10.0.0.2", 7946);
     for (enum log_level level = LOG_LEVEL_INFO; level <= LOG_LEVEL_ERR; level++) {
-        struct swim_node *node = node_with_peers(3);
+        struct swim_node *node = swim_node_with_peers(3, NULL);
         node->core.log_level = level;
         buffer_reset(&node->log);
         swim_packet(node->swim, &from, span_make(damaged, sizeof damaged));
@@ -190,7 +175,7 @@ TEST(checksum_mismatch_is_logged_as_a_warning)
 /* Pings have no checksum, so that every protocol version can read them. */
 TEST(broadcasts_are_piggybacked_on_pings)
 {
-    struct swim_node *node = node_with_peers(5);
+    struct swim_node *node = swim_node_with_peers(5, NULL);
     node->swim->config.gossip_interval = 0;
     swim_node_receive_alive(node, 2, 2);
     const struct sent_message *ping = swim_node_next_sent(node, MESSAGE_PING);

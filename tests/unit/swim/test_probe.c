@@ -11,21 +11,6 @@
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 #define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* Returns a node that knows m2 to m`last`, which do not answer pings. */
-static struct swim_node *node_with_peers(uint32_t last)
-{
-    struct swim_node *node = swim_node_new(last, NULL);
-    swim_node_add_peers(node, last);
-    return node;
-}
-
-static struct swim_node *node_with_config(uint32_t last, const struct swim_config *config)
-{
-    struct swim_node *node = swim_node_new(last, config);
-    swim_node_add_peers(node, last);
-    return node;
-}
-
 static uint32_t number_of(const char *name)
 {
     return (uint32_t)strtoul(name + 1, NULL, 10);
@@ -35,7 +20,7 @@ static uint32_t number_of(const char *name)
 
 TEST(failed_probe_without_helpers_raises_the_health_score_by_one)
 {
-    struct swim_node *node = node_with_peers(2);
+    struct swim_node *node = swim_node_with_peers(2, NULL);
     swim_node_next_sent(node, MESSAGE_PING);
     swim_node_run(node, MS(990));
     assert_int_equal(node->swim->local_member.health, 0);
@@ -48,7 +33,7 @@ TEST(failed_probe_without_helpers_raises_the_health_score_by_one)
 TEST(each_missing_nack_raises_the_health_score_by_one)
 {
     for (uint32_t nacks = 0; nacks <= 3; nacks++) {
-        struct swim_node *node = node_with_peers(6);
+        struct swim_node *node = swim_node_with_peers(6, NULL);
         uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
         swim_node_next_sent(node, MESSAGE_INDIRECT_PING);
         for (uint32_t i = 0; i < nacks; i++)
@@ -62,7 +47,7 @@ TEST(each_missing_nack_raises_the_health_score_by_one)
 
 TEST(surplus_nacks_do_not_lower_the_health_score)
 {
-    struct swim_node *node = node_with_peers(6);
+    struct swim_node *node = swim_node_with_peers(6, NULL);
     node->swim->local_member.health = 2;
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_next_sent(node, MESSAGE_INDIRECT_PING);
@@ -77,7 +62,7 @@ TEST(surplus_nacks_do_not_lower_the_health_score)
 
 TEST(nack_from_the_only_helper_leaves_the_health_score_unchanged)
 {
-    struct swim_node *node = node_with_peers(3);
+    struct swim_node *node = swim_node_with_peers(3, NULL);
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_next_sent(node, MESSAGE_INDIRECT_PING);
     swim_node_receive_nack(node, 3, sequence);
@@ -89,7 +74,7 @@ TEST(nack_from_the_only_helper_leaves_the_health_score_unchanged)
 
 TEST(ack_lowers_the_health_score_by_one)
 {
-    struct swim_node *node = node_with_peers(3);
+    struct swim_node *node = swim_node_with_peers(3, NULL);
     node->swim->local_member.health = 2;
     node->auto_ack = true;
     swim_node_next_sent(node, MESSAGE_PING);
@@ -102,7 +87,7 @@ TEST(ack_lowers_the_health_score_by_one)
 
 TEST(health_score_stays_below_the_maximum_multiplier)
 {
-    struct swim_node *node = node_with_peers(9);
+    struct swim_node *node = swim_node_with_peers(9, NULL);
     for (uint32_t i = 1; i <= 20; i++) {
         swim_node_receive_suspect(node, 1, local_incarnation(node->swim), 3);
         assert_int_equal(node->swim->local_member.health, i < 7 ? i : 7);
@@ -113,7 +98,7 @@ TEST(health_score_stays_below_the_maximum_multiplier)
 TEST(health_score_scales_the_probe_interval)
 {
     for (uint32_t health = 0; health < 8; health++) {
-        struct swim_node *node = node_with_peers(3);
+        struct swim_node *node = swim_node_with_peers(3, NULL);
         node->swim->local_member.health = health;
         uint64_t began = swim_node_next_sent(node, MESSAGE_PING)->at;
         uint32_t failed = node->swim->probe.member;
@@ -131,7 +116,7 @@ TEST(health_score_scales_the_probe_interval)
 
 TEST(each_member_is_probed_once_per_round_at_the_probe_interval)
 {
-    struct swim_node *node = node_with_peers(21);
+    struct swim_node *node = swim_node_with_peers(21, NULL);
     node->auto_ack = true;
     uint32_t key = node->swim->probe.order.keys[0];
     const struct sent_message *ping;
@@ -186,7 +171,7 @@ TEST(first_probe_and_first_push_pull_are_staggered)
 
 TEST(suspects_are_probed_but_dead_and_left_members_are_not)
 {
-    struct swim_node *node = node_with_peers(6);
+    struct swim_node *node = swim_node_with_peers(6, NULL);
     node->auto_ack = true;
     swim_node_receive_suspect(node, 2, 1, 6);
     swim_node_receive_dead(node, 3, 1, 6);
@@ -203,7 +188,7 @@ TEST(suspects_are_probed_but_dead_and_left_members_are_not)
 
 TEST(ping_to_a_suspect_carries_the_suspect_message)
 {
-    struct swim_node *node = node_with_peers(5);
+    struct swim_node *node = swim_node_with_peers(5, NULL);
     node->auto_ack = true;
     swim_node_receive_suspect(node, 2, 5, 6);
     swim_node_run(node, S(5)); /* The broadcast has finished by now. */
@@ -221,7 +206,7 @@ TEST(ping_to_a_suspect_carries_the_suspect_message)
 
 TEST(tick_during_a_probe_starts_the_next_probe_when_it_ends)
 {
-    struct swim_node *node = node_with_peers(5);
+    struct swim_node *node = swim_node_with_peers(5, NULL);
     node->swim->local_member.health = 3;
     swim_node_next_sent(node, MESSAGE_PING);
     uint32_t sequence = node->swim->probe.sequence;
@@ -238,7 +223,7 @@ TEST(tick_during_a_probe_starts_the_next_probe_when_it_ends)
 TEST(indirect_pings_are_sent_after_the_probe_timeout)
 {
     for (uint32_t last = 2; last <= 8; last++) {
-        struct swim_node *node = node_with_peers(last);
+        struct swim_node *node = swim_node_with_peers(last, NULL);
         uint32_t asked = 0;
         bool seen[9] = {false};
         const struct sent_message *ping = swim_node_next_sent(node, MESSAGE_PING);
@@ -273,7 +258,7 @@ TEST(indirect_checks_sets_the_number_of_helpers)
         swim_config_lan(&config);
         config.indirect_checks = rows[i][0];
         config.tcp_pings = i % 2;
-        struct swim_node *node = node_with_config(40, &config);
+        struct swim_node *node = swim_node_with_peers(40, &config);
         swim_node_next_sent(node, MESSAGE_PING);
         swim_node_run(node, MS(500));
         assert_int_equal(swim_node_count_sent(node, MESSAGE_INDIRECT_PING, 0), rows[i][1]);
@@ -284,7 +269,7 @@ TEST(indirect_checks_sets_the_number_of_helpers)
 
 TEST(only_alive_members_are_used_as_helpers)
 {
-    struct swim_node *node = node_with_peers(5);
+    struct swim_node *node = swim_node_with_peers(5, NULL);
     swim_node_receive_suspect(node, 2, 1, 5);
     swim_node_receive_dead(node, 3, 1, 5);
     swim_node_receive_dead(node, 4, 1, 4);
@@ -301,7 +286,7 @@ TEST(only_alive_members_are_used_as_helpers)
 
 TEST(indirect_ack_ends_the_probe_without_a_round_trip_sample)
 {
-    struct swim_node *node = node_with_peers(3);
+    struct swim_node *node = swim_node_with_peers(3, NULL);
     uint32_t before = node->round_trips;
     uint32_t sequence = swim_node_next_sent(node, MESSAGE_PING)->sequence;
     swim_node_run(node, MS(700));
@@ -323,7 +308,7 @@ TEST(indirect_ack_ends_the_probe_without_a_round_trip_sample)
 
 TEST(send_failure_triggers_indirect_pings_immediately)
 {
-    struct swim_node *node = node_with_peers(3);
+    struct swim_node *node = swim_node_with_peers(3, NULL);
     uint32_t target = swim_node_next_sent(node, MESSAGE_PING)->to;
     struct endpoint other, to;
     endpoint_from_text(&other, target == 2 ? "10.0.0.3" : "10.0.0.2", 7946);
@@ -339,7 +324,7 @@ TEST(send_failure_triggers_indirect_pings_immediately)
 
 TEST(member_that_refutes_during_a_failed_probe_is_not_suspected)
 {
-    struct swim_node *node = node_with_peers(2);
+    struct swim_node *node = swim_node_with_peers(2, NULL);
     swim_node_next_sent(node, MESSAGE_PING);
     swim_node_run(node, MS(800));
     swim_node_receive_alive(node, 2, 2);
@@ -352,7 +337,7 @@ TEST(member_that_refutes_during_a_failed_probe_is_not_suspected)
 /* Behind NAT, the source address of a ping is not the address to reply to. */
 TEST(pings_carry_the_reply_address)
 {
-    struct swim_node *node = node_with_peers(3);
+    struct swim_node *node = swim_node_with_peers(3, NULL);
     assert_int_equal(swim_node_next_sent(node, MESSAGE_PING)->source, 1);
     assert_int_equal(swim_node_next_sent(node, MESSAGE_INDIRECT_PING)->source, 1);
     swim_node_free(node);
@@ -363,7 +348,7 @@ TEST(pings_carry_the_reply_address)
 TEST(nacks_and_tcp_pings_depend_on_the_protocol_version)
 {
     for (uint8_t version = 2; version <= 5; version++) {
-        struct swim_node *node = node_with_peers(3);
+        struct swim_node *node = swim_node_with_peers(3, NULL);
         swim_node_receive_alive_with(node, 2, 2, version, "");
         swim_node_receive_alive_with(node, 3, 2, version, "");
         swim_node_next_sent(node, MESSAGE_PING);

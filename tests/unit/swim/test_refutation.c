@@ -8,20 +8,12 @@
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 #define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* Returns a node that knows m2 to m`last`, which do not answer pings. */
-static struct swim_node *node_with_peers(uint32_t last)
-{
-    struct swim_node *node = swim_node_new(last, NULL);
-    swim_node_add_peers(node, last);
-    return node;
-}
-
 TEST(suspect_or_dead_message_about_self_is_refuted_with_a_higher_incarnation)
 {
     static void (*const receive[])(struct swim_node *, uint32_t, uint32_t,
                                    uint32_t) = {swim_node_receive_suspect, swim_node_receive_dead};
     for (int i = 0; i < 2; i++) {
-        struct swim_node *node = node_with_peers(10);
+        struct swim_node *node = swim_node_with_peers(10, NULL);
         receive[i](node, 1, 7, 3);
         assert_int_equal(node->swim->local_member.health, 1);
         swim_node_run(node, MS(400));
@@ -38,7 +30,7 @@ TEST(suspect_or_dead_message_about_self_is_refuted_with_a_higher_incarnation)
 /* Covers alive messages about this node whose tags, versions or incarnation are wrong. */
 TEST(wrong_alive_message_about_self_is_refuted_unless_stale)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     swim_node_receive_suspect(node, 1, 4, 3);
     assert_int_equal(local_incarnation(node->swim), 5);
     swim_node_receive_alive_with(node, 1, 4, 5, "other");
@@ -55,7 +47,7 @@ TEST(wrong_alive_message_about_self_is_refuted_unless_stale)
 
 TEST(own_incarnation_never_wraps)
 {
-    struct swim_node *node = node_with_peers(3);
+    struct swim_node *node = swim_node_with_peers(3, NULL);
     for (int i = 0; i < 2; i++)
         local_raise_incarnation(node->swim, UINT32_MAX - 1);
     assert_int_equal(local_incarnation(node->swim), UINT32_MAX);
@@ -64,7 +56,7 @@ TEST(own_incarnation_never_wraps)
 
 TEST(leaving_member_does_not_refute)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     node->auto_ack = true;
     swim_leave(node->swim, S(5));
     swim_node_drain(node);

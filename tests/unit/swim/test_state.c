@@ -11,19 +11,11 @@
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 #define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* Returns a node that knows m2 to m`last`, which do not answer pings. */
-static struct swim_node *node_with_peers(uint32_t last)
-{
-    struct swim_node *node = swim_node_new(last, NULL);
-    swim_node_add_peers(node, last);
-    return node;
-}
-
 /* --- incarnations: stale messages change nothing --- */
 
 TEST(suspect_or_dead_message_with_an_old_incarnation_is_ignored)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     node->auto_ack = true;
     swim_node_receive_alive(node, 2, 5);
     swim_node_receive_suspect(node, 2, 4, 3);
@@ -43,7 +35,7 @@ TEST(suspect_or_dead_message_with_an_old_incarnation_is_ignored)
 
 TEST(only_a_higher_incarnation_revives_a_suspect_or_dead_member)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     node->auto_ack = true;
     swim_node_receive_suspect(node, 2, 1, 3);
     swim_node_receive_alive(node, 2, 1);
@@ -63,7 +55,7 @@ TEST(only_a_higher_incarnation_revives_a_suspect_or_dead_member)
 
 TEST(suspect_or_dead_message_raises_the_known_incarnation)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     swim_node_receive_suspect(node, 2, 7, 3);
     swim_node_receive_alive(node, 2, 7);
     assert_int_equal(swim_node_state_of(node, 2), NODE_SUSPECT);
@@ -79,7 +71,7 @@ TEST(suspect_or_dead_message_raises_the_known_incarnation)
 TEST(incarnation_too_high_to_refute_is_rejected)
 {
     static const enum node_state states[] = {NODE_SUSPECT, NODE_DEAD, NODE_LEFT};
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     swim_node_receive_suspect(node, 2, INCARNATION_SUSPECT_MAX + 1, 3);
     swim_node_receive_dead(node, 2, INCARNATION_SUSPECT_MAX + 1, 3);
     for (int i = 0; i < 3; i++)
@@ -107,7 +99,7 @@ TEST(incarnation_too_high_to_refute_is_rejected)
 
 TEST(dead_or_left_member_does_not_become_suspect)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     swim_node_receive_dead(node, 2, 1, 3);
     swim_node_receive_dead(node, 3, 1, 3);
     swim_node_receive_suspect(node, 2, 2, 4);
@@ -142,7 +134,7 @@ static uint8_t address_of(const struct swim_node *node, uint32_t member)
 /* The incarnation does not matter, because a new instance starts at 1. */
 TEST(left_member_can_rejoin_immediately_at_another_address)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     swim_node_receive_dead(node, 2, 5, 2);
     swim_node_receive_dead(node, 3, 5, 4);
     receive_alive_at(node, "m2", 102);
@@ -158,7 +150,7 @@ TEST(left_member_can_rejoin_immediately_at_another_address)
 
 static struct swim_node *node_listed_at_another_address(void)
 {
-    struct swim_node *node = node_with_peers(5);
+    struct swim_node *node = swim_node_with_peers(5, NULL);
     timer_cancel(&node->core.timers, &node->swim->probe.tick);
     receive_alive_at(node, "m1", 101);
     return node;
@@ -213,7 +205,7 @@ TEST(ipv4_address_is_advertised_in_mapped_form_on_request)
 
 TEST(suspect_states_from_push_pull_count_as_one_reporter)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     node->auto_ack = true;
     for (int i = 0; i < 5; i++)
         swim_node_receive_state(node, 2, 1, i % 2 ? NODE_DEAD : NODE_SUSPECT);
@@ -229,7 +221,7 @@ TEST(dead_state_from_push_pull_only_makes_a_member_suspect)
     static const enum node_state gossiped[] = {NODE_SUSPECT, NODE_DEAD, NODE_LEFT, NODE_ALIVE};
     static const enum node_state seen[] = {NODE_SUSPECT, NODE_SUSPECT, NODE_LEFT, NODE_ALIVE};
     for (int i = 0; i < 4; i++) {
-        struct swim_node *node = node_with_peers(10);
+        struct swim_node *node = swim_node_with_peers(10, NULL);
         swim_node_receive_state(node, 2, 1, gossiped[i]);
         assert_int_equal(swim_node_state_of(node, 2), seen[i]);
         swim_node_receive_state(node, 1, 3, gossiped[i]); /* the same state about the node itself */
@@ -246,7 +238,7 @@ TEST(alive_message_for_a_known_member_may_omit_versions)
     static const uint8_t address[4] = {10, 0, 0, 2};
     struct alive_message alive = {
         .incarnation = 2, .node = span_text("m2"), .address = span_make(address, 4), .port = 7946};
-    struct swim_node *node = node_with_peers(3);
+    struct swim_node *node = swim_node_with_peers(3, NULL);
     swim_node_receive(node, 2, MESSAGE_ALIVE, &alive_structure, &alive);
     assert_int_equal(swim_node_record(node, 2)->incarnation, 2);
     /* Unchanged. */
@@ -263,7 +255,7 @@ static bool is_known(const struct swim_node *node, const char *name)
 
 TEST(departed_member_is_reaped_after_gossip_to_the_dead_time)
 {
-    struct swim_node *node = node_with_peers(5);
+    struct swim_node *node = swim_node_with_peers(5, NULL);
     node->auto_ack = true;
     swim_node_receive_dead(node, 2, 9, 4);
     swim_node_receive_dead(node, 3, 9, 3);

@@ -8,21 +8,6 @@
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 #define S(n)  ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-/* Returns a node that knows m2 to m`last`, which do not answer pings. */
-static struct swim_node *node_with_peers(uint32_t last)
-{
-    struct swim_node *node = swim_node_new(last, NULL);
-    swim_node_add_peers(node, last);
-    return node;
-}
-
-static struct swim_node *node_with_config(uint32_t last, const struct swim_config *config)
-{
-    struct swim_node *node = swim_node_new(last, config);
-    swim_node_add_peers(node, last);
-    return node;
-}
-
 /* Returns the nanoseconds from the first suspect message until the member is declared dead. */
 static uint64_t suspicion_duration(uint32_t last, uint32_t reporters, bool same)
 {
@@ -30,7 +15,7 @@ static uint64_t suspicion_duration(uint32_t last, uint32_t reporters, bool same)
     swim_config_lan(&config);
     /* The node must not confirm the suspicion with a probe of its own. */
     config.probe_interval = 0;
-    struct swim_node *node = node_with_config(last, &config);
+    struct swim_node *node = swim_node_with_peers(last, &config);
     node->swim->config.probe_interval = S(1);
     uint64_t began = node->core.now;
     for (uint32_t i = 0; i < reporters; i++)
@@ -65,7 +50,7 @@ TEST(suspicion_timeout_is_independent_of_cluster_size)
 
 TEST(suspect_message_is_rebroadcast_once_per_counted_confirmation)
 {
-    struct swim_node *node = node_with_peers(10);
+    struct swim_node *node = swim_node_with_peers(10, NULL);
     static const char *const reporters[] = {"m3", "m4", "m5", "m5", "m5"};
     node->auto_ack = true;
     for (uint32_t i = 0; i < 5; i++) {

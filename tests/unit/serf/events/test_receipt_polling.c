@@ -13,7 +13,7 @@ static uint32_t await_event(struct serf_node *node, size_t size, uint64_t timeou
     return command;
 }
 
-static struct serf_node *node_with_peers(uint32_t last, bool in_overlay, uint64_t bandwidth)
+static struct serf_node *node_with_bandwidth(uint32_t last, bool in_overlay, uint64_t bandwidth)
 {
     struct serf_config config = serf_node_config();
     config.event_bandwidth = bandwidth;
@@ -43,7 +43,7 @@ static void assert_done(const struct serf_node *node, uint32_t command, bool ok)
 
 TEST(awaited_event_completes_with_the_round_that_sends_it)
 {
-    struct serf_node *node = node_with_peers(20, true, 200000);
+    struct serf_node *node = node_with_bandwidth(20, true, 200000);
     send_burst(node);
     uint32_t command = await_event(node, 1, SECONDS(9));
     serf_node_run(node, SECONDS(1) / 50);
@@ -59,7 +59,7 @@ TEST(awaited_event_completes_with_the_round_that_sends_it)
 
 TEST(awaited_event_waits_for_gossip_if_some_peers_depend_on_it)
 {
-    struct serf_node *node = node_with_peers(9, false, 10000000);
+    struct serf_node *node = node_with_bandwidth(9, false, 10000000);
     uint32_t command = await_event(node, 1, SECONDS(60));
     while (node->host->done_command == 0)
         serf_node_run(node, SECONDS(1) / 100);
@@ -73,10 +73,10 @@ TEST(awaited_event_waits_for_gossip_if_some_peers_depend_on_it)
 
 TEST(awaited_event_completes_immediately_without_peers)
 {
-    struct serf_node *node = node_with_peers(1, true, 10000000);
+    struct serf_node *node = node_with_bandwidth(1, true, 10000000);
     assert_done(node, await_event(node, 1, SECONDS(9)), true);
     serf_node_free(node);
-    node = node_with_peers(2, true, 10000000);
+    node = node_with_bandwidth(2, true, 10000000);
     await_event(node, 1, SECONDS(9));
     assert_int_equal(node->host->done_command, 0);
     serf_node_free(node);
@@ -84,7 +84,7 @@ TEST(awaited_event_completes_immediately_without_peers)
 
 TEST(awaited_event_that_times_out_fails_but_is_still_sent)
 {
-    struct serf_node *node = node_with_peers(20, true, 2000);
+    struct serf_node *node = node_with_bandwidth(20, true, 2000);
     send_burst(node);
     uint32_t command = await_event(node, 1, SECONDS(2));
     serf_node_run(node, SECONDS(2) - 1);
@@ -102,7 +102,7 @@ TEST(awaited_event_that_times_out_fails_but_is_still_sent)
 
 TEST(rejected_event_fails_immediately_with_the_reason)
 {
-    struct serf_node *node = node_with_peers(20, true, 10000000);
+    struct serf_node *node = node_with_bandwidth(20, true, 10000000);
     uint32_t command = await_event(node, 600, SECONDS(2));
     assert_done(node, command, false);
     assert_non_null(strstr(buffer_text(&node->host->done_error), "exceeds configured limit"));
@@ -151,7 +151,7 @@ TEST(event_too_large_for_gossip_is_sent_if_the_overlay_reaches_all_peers)
 
 TEST(sent_event_does_not_complete_a_pending_tag_update)
 {
-    struct serf_node *node = node_with_peers(20, true, 10000000);
+    struct serf_node *node = node_with_bandwidth(20, true, 10000000);
     struct tag tag = {span_text("role"), span_text("web")};
     uint32_t tags = serf_set_tags(node->serf, node->network->now, &tag, 1);
     uint32_t event = await_event(node, 1, SECONDS(9));
@@ -166,7 +166,7 @@ TEST(sent_event_does_not_complete_a_pending_tag_update)
 /* Gossip finishes with the event while it is still queued for the overlay. */
 TEST(awaited_event_times_out_if_only_gossip_has_sent_it)
 {
-    struct serf_node *node = node_with_peers(4, true, 200);
+    struct serf_node *node = node_with_bandwidth(4, true, 200);
     node->peers_in_overlay = false;
     for (uint32_t member = 5; member < 25; member++)
         serf_node_receive_alive(node, member, 1);
@@ -182,7 +182,7 @@ TEST(awaited_event_times_out_if_only_gossip_has_sent_it)
 
 TEST(later_events_do_not_delay_an_awaited_event)
 {
-    struct serf_node *node = node_with_peers(20, true, 2000);
+    struct serf_node *node = node_with_bandwidth(20, true, 2000);
     uint32_t command = await_event(node, 1, SECONDS(9));
     send_burst(node);
     serf_node_run(node, SECONDS(1) / 100);

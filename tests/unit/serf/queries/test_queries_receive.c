@@ -5,13 +5,6 @@
 
 enum { ORIGINATOR = 99 };
 
-static struct serf_node *node_with_peers(uint32_t last)
-{
-    struct serf_node *node = serf_node_new(NULL);
-    serf_node_add_peers(node, last);
-    return node;
-}
-
 /* Returns a query from 10.0.0.99, which is not a member. */
 static struct query_message sample_query(void)
 {
@@ -32,7 +25,7 @@ static void receive_query(struct serf_node *node, const struct query_message *qu
 
 TEST(query_is_acked_only_if_it_requests_an_ack)
 {
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     struct query_message query = sample_query();
     receive_query(node, &query);
     assert_int_equal(node->sent_count, 0);
@@ -51,7 +44,7 @@ TEST(query_is_acked_only_if_it_requests_an_ack)
 
 TEST(response_is_sent_to_the_originator)
 {
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     struct query_message query = sample_query();
     node->host->answer = "pong";
     receive_query(node, &query);
@@ -67,7 +60,7 @@ TEST(response_is_sent_to_the_originator)
 TEST(query_is_delivered_and_rebroadcast_once)
 {
     static const char line[] = "query q  from asker";
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     struct query_message query = sample_query();
     receive_query(node, &query);
     serf_node_run(node, SECONDS(2));
@@ -93,7 +86,7 @@ TEST(query_is_delivered_and_rebroadcast_once)
 
 TEST(retry_is_answered_again_but_a_duplicate_is_not)
 {
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     struct query_message query = sample_query();
     query.flags = QUERY_FLAG_ACK | QUERY_FLAG_NO_BROADCAST;
     node->host->answer = "pong";
@@ -119,7 +112,7 @@ TEST(retry_is_answered_again_but_a_duplicate_is_not)
 TEST(relay_factor_sets_the_number_of_relays)
 {
     for (uint8_t factor = 0; factor <= 4; factor++) {
-        struct serf_node *node = node_with_peers(4);
+        struct serf_node *node = serf_node_with_peers(4);
         struct query_message query = sample_query();
         bool seen[5] = {false};
         query.flags = QUERY_FLAG_ACK | QUERY_FLAG_NO_BROADCAST;
@@ -149,7 +142,7 @@ TEST(members_with_an_old_protocol_are_not_used_as_relays)
 {
     static const uint8_t versions[VERSIONS_SIZE] = {1, 4, 2, 2, 5, 5};
     static const uint8_t address[4] = {10, 0, 0, 3};
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     struct query_message query = sample_query();
     struct alive_message alive = {.incarnation = 2,
                                   .node = span_text("m3"),
@@ -172,7 +165,7 @@ TEST(members_with_an_old_protocol_are_not_used_as_relays)
 
 TEST(query_can_be_answered_until_its_deadline)
 {
-    struct serf_node *node = node_with_peers(2);
+    struct serf_node *node = serf_node_with_peers(2);
     struct query_message query = sample_query();
     struct buffer error;
     buffer_init(&error, 256);
@@ -189,7 +182,7 @@ TEST(query_can_be_answered_until_its_deadline)
 
 TEST(status_is_sent_only_on_request_and_only_without_a_response)
 {
-    struct serf_node *node = node_with_peers(4);
+    struct serf_node *node = serf_node_with_peers(4);
     struct query_message query = sample_query();
     struct buffer error;
     buffer_init(&error, 256);
@@ -256,7 +249,7 @@ TEST(query_timeout_is_capped_at_one_hour)
         int64_t timeout;
         uint64_t open;
     } rows[] = {{-5, 0}, {0, 0}, {5, 5}, {INT64_MAX, SECONDS(3600)}};
-    struct serf_node *node = node_with_peers(2);
+    struct serf_node *node = serf_node_with_peers(2);
     struct query_message query = sample_query();
     for (uint32_t i = 0; i < 4; i++) {
         query.id = i;
@@ -271,7 +264,7 @@ TEST(query_timeout_is_capped_at_one_hour)
 TEST(only_query_responses_are_relayed)
 {
     static const uint8_t address[4] = {10, 0, 0, 8};
-    struct serf_node *node = node_with_peers(2);
+    struct serf_node *node = serf_node_with_peers(2);
     struct relay_address destination = {.address = span_make(address, 4), .port = 7946};
     struct query_response_message response = {.ltime = 5, .id = 6, .from = span_text("m2")};
     struct leave_intent leave = {.ltime = 5, .node = span_text("m2")};

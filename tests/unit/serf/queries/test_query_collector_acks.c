@@ -6,13 +6,6 @@
 
 #define MS(n) ((uint64_t)(n)*NANOSECONDS_PER_MS)
 
-static struct serf_node *node_with_peers(uint32_t last)
-{
-    struct serf_node *node = serf_node_new(NULL);
-    serf_node_add_peers(node, last);
-    return node;
-}
-
 static void start_query(struct serf_node *node, const struct serf_query_parameters *parameters)
 {
     struct buffer error;
@@ -36,7 +29,7 @@ TEST(default_query_timeout_grows_with_the_cluster)
         uint64_t ms;
     } rows[] = {{1, 3200}, {9, 3200}, {10, 6400}, {99, 6400}, {100, 9600}};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct serf_node *node = node_with_peers(rows[i].members);
+        struct serf_node *node = serf_node_with_peers(rows[i].members);
         assert_true(serf_query_timeout(node->serf) == MS(rows[i].ms));
         serf_node_free(node);
     }
@@ -44,7 +37,7 @@ TEST(default_query_timeout_grows_with_the_cluster)
 
 TEST(responses_are_deduplicated_and_matched_by_query_id)
 {
-    struct serf_node *node = node_with_peers(3);
+    struct serf_node *node = serf_node_with_peers(3);
     struct serf_query_parameters parameters = {.name = span_text("q"), .acknowledge = true};
     start_query(node, &parameters);
     serf_node_run(node, MS(100));
@@ -69,7 +62,7 @@ TEST(responses_are_deduplicated_and_matched_by_query_id)
 
 TEST(unrequested_ack_is_not_delivered)
 {
-    struct serf_node *node = node_with_peers(3);
+    struct serf_node *node = serf_node_with_peers(3);
     struct serf_query_parameters parameters = {.name = span_text("q")};
     start_query(node, &parameters);
     serf_node_run(node, MS(100));
@@ -85,7 +78,7 @@ static bool is_retry(const struct sent_serf_message *sent)
 
 TEST(member_that_has_not_acked_gets_three_retries)
 {
-    struct serf_node *node = node_with_peers(5);
+    struct serf_node *node = serf_node_with_peers(5);
     struct serf_query_parameters parameters = {.name = span_text("q"), .acknowledge = true};
     uint64_t began = node->network->now;
     uint32_t times[6] = {0};
@@ -119,7 +112,7 @@ TEST(filtered_or_unacked_query_is_not_retried)
         {.name = span_text("q"), .acknowledge = true, .nodes = &peer, .node_count = 1},
         {.name = span_text("q")}};
     for (int i = 0; i < 2; i++) {
-        struct serf_node *node = node_with_peers(5);
+        struct serf_node *node = serf_node_with_peers(5);
         start_query(node, &rows[i]);
         serf_node_run(node, SECONDS(4));
         assert_true(serf_node_count_sent(node, SERF_QUERY, "q") > 0);
