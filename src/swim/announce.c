@@ -20,8 +20,8 @@ bool swim_update_meta(struct swim *swim, struct span meta, uint64_t timeout)
     member_table_set_identity(&core->table, core->self, identity);
     local_raise_incarnation(swim, 0);
     if (changed) {
-        local_note_meta_change(swim);
         swim_report_member(swim, EFFECT_SWIM_UPDATE, core->self);
+        direct_update_send(swim);
     }
     /* The new broadcast may replace that of an earlier update. That must not be reported as the end
      * of the wait, which now applies to this update. */
@@ -54,20 +54,9 @@ bool swim_set_address(struct swim *swim, const struct endpoint *address)
     return true;
 }
 
-/* A direct leave can overtake the gossip about our last update, and nothing corrects the metadata
- * of a member that has left. A peer would then never learn that the member was drained first. */
-static void send_recent_meta(struct swim *swim)
-{
-    if (!local_meta_is_recent(swim) || !swim_rule_enabled(swim, SWIM_RULE_DIRECT_LEAVE))
-        return;
-    struct alive_message alive = local_alive_message(swim);
-    datagram_send_to_live(swim, RECIPIENTS_ALL, MESSAGE_ALIVE, &alive_structure, &alive);
-}
-
 void swim_prepare_leave(struct swim *swim)
 {
-    if (local_leave_stage(swim) == LEAVE_NOT_STARTED)
-        send_recent_meta(swim);
+    direct_update_flush(swim);
     local_advance_leave(swim, LEAVE_PREPARING);
     address_conflict_stop_local(swim);
 }

@@ -32,8 +32,8 @@ void datagram_send(struct swim *swim, const struct endpoint *to);
 void datagram_send_to_member(struct swim *swim, uint32_t member);
 
 /* Sends one message, in a datagram of its own, directly to every other live member. It is for
- * updates that must arrive although the sender will not be there to repeat them, since gossip
- * occasionally misses a member. Overwrites swim->scratch. */
+ * updates that should not wait for gossip, or that the sender will not be there to repeat.
+ * Overwrites swim->scratch. */
 void datagram_send_to_live(struct swim *swim, enum recipients recipients, enum message_type type,
                            const struct msgpack_structure *structure, const void *message);
 

@@ -32,16 +32,6 @@ struct atom *local_identity_intern(struct swim *swim, struct span name, struct s
                            config->advertise.port, meta, config->versions);
 }
 
-void local_note_meta_change(struct swim *swim)
-{
-    swim->local_member.meta_recent_until = swim->core->now + swim->config.gossip_to_the_dead_time;
-}
-
-bool local_meta_is_recent(const struct swim *swim)
-{
-    return swim->core->now < swim->local_member.meta_recent_until;
-}
-
 uint32_t local_incarnation(const struct swim *swim)
 {
     return member_at(&swim->core->table, swim->core->self)->incarnation;

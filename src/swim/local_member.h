@@ -16,7 +16,6 @@ struct local_member {
     uint32_t health;   /* 0 is healthy; probes take (health + 1) probe intervals */
     bool sequence_is_randomized;
     enum local_leave_stage leave_stage;
-    uint64_t meta_recent_until;
 };
 
 /* The local member's entry in the table. The result is valid until its metadata or address
@@ -28,10 +27,6 @@ bool local_name_is(const struct swim *swim, struct span name);
 /* Interns an identity with this name and metadata at config.advertise. Returns a new reference, or
  * NULL if memory runs out. */
 struct atom *local_identity_intern(struct swim *swim, struct span name, struct span meta);
-
-/* Metadata is recent for as long after a change as some peer may still lack it. */
-void local_note_meta_change(struct swim *swim);
-bool local_meta_is_recent(const struct swim *swim);
 
 uint32_t local_incarnation(const struct swim *swim);
 

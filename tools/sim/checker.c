@@ -202,6 +202,7 @@ void checker_tags_changed(struct checker *checker, uint64_t now, uint32_t member
                           uint32_t tag_version)
 {
     view_table_set_tags(&checker->views, member, tag_version);
+    checker->instances[member].tags_changed = now;
     change(checker, now);
 }
 
@@ -297,6 +298,15 @@ static void check_resurrection(struct checker *checker, uint64_t now, uint32_t v
                         seconds(now - ended), seconds(checker->bounds.crash));
 }
 
+static void check_update(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t subject)
+{
+    uint64_t delay = now - checker->instances[subject].tags_changed;
+    if (checker->update_deadline > 0 && delay > checker->update_deadline)
+        checker_violate(checker, INVARIANT_EXPECTATION, now, viewer, subject,
+                        "new tags arrived after %.3f s; the scenario expects at most %.3f s",
+                        seconds(delay), seconds(checker->update_deadline));
+}
+
 void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer,
                           enum member_event_type type, uint32_t subject, uint32_t tag_version)
 {
@@ -317,6 +327,8 @@ void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer
         check_false_failure(checker, now, viewer, subject);
     else if (type == MEMBER_EVENT_JOIN)
         check_resurrection(checker, now, viewer, subject, before);
+    else if (type == MEMBER_EVENT_UPDATE)
+        check_update(checker, now, viewer, subject);
     note_detection(checker, now, subject);
     note_agreement(checker, now, viewer, subject);
 }

@@ -200,6 +200,7 @@ struct violation {
 
 struct checker_instance { /* a member's current or most recent instance */
     uint64_t started, ended;
+    uint64_t tags_changed;
     bool detected;      /* No member has listed it as alive since its crash. */
     uint64_t clocks[4]; /* last seen incarnation and three Lamport clocks */
 };
@@ -232,7 +233,8 @@ struct expectations {
 struct checker {
     uint32_t member_count;
     struct bounds bounds;
-    uint64_t settle_bound; /* 0 for the longer of the crash and healing bounds */
+    uint64_t settle_bound;    /* 0 for the longer of the crash and healing bounds */
+    uint64_t update_deadline; /* for a change of tags to reach each member; 0 for no limit */
     struct checker_limits limits;
     struct expectations expect;
     struct checker_instance *instances; /* owned */

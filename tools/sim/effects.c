@@ -39,9 +39,12 @@ void machine_send(struct simulation *simulation, const struct machine *machine, 
 {
     uint64_t delays[2];
     uint32_t copies = 0;
-    if (address < simulation->address_count && simulation->owner_of[address] < MEMBERS_MAX)
-        copies = links_send(&simulation->links, &simulation->random, machine->number,
-                            simulation->owner_of[address], delays);
+    if (address < simulation->address_count && simulation->owner_of[address] < MEMBERS_MAX) {
+        uint32_t to = simulation->owner_of[address];
+        copies = links_send(&simulation->links, &simulation->random, machine->number, to, delays);
+        simulation->counts.distant_datagrams +=
+            links_cross_regions(&simulation->links, machine->number, to);
+    }
     for (uint32_t i = 0; i < copies; i++)
         simulation_push(simulation, simulation->now + delays[i], SIM_EVENT_DATAGRAM,
                         datagram_new(machine->address, address, bytes));

@@ -47,6 +47,19 @@ void links_place(struct links *links, struct random *random, uint64_t side)
             (struct link_place){random_below(random, side / 2), random_below(random, side / 2)};
 }
 
+void links_place_in_regions(struct links *links, const uint64_t *round_trips, uint32_t count)
+{
+    links->region_count = count;
+    links->places = sim_allocate(links->member_count, sizeof *links->places);
+    for (uint32_t i = 0; i < links->member_count; i++)
+        links->places[i].x = round_trips[i % count] / 2;
+}
+
+bool links_cross_regions(const struct links *links, uint32_t from, uint32_t to)
+{
+    return links->region_count > 0 && from % links->region_count != to % links->region_count;
+}
+
 /* Returns the one-way latency that the distance between two members adds, in nanoseconds. */
 static uint64_t links_distance(const struct links *links, uint32_t from, uint32_t to)
 {

@@ -93,6 +93,7 @@ static void put_counts(json_t *result, const struct simulation_counts *counts,
     put(result, "datagrams", counts->datagrams);
     put(result, "datagram_bytes", counts->datagram_bytes);
     put(result, "datagrams_lost", counts->datagrams_lost);
+    put(result, "distant_datagrams", counts->distant_datagrams);
     put(result, "streams", counts->streams);
     put(result, "stream_bytes", counts->stream_bytes);
     put(result, "joins", totals->joins);

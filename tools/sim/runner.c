@@ -373,6 +373,7 @@ static void set_bounds(const struct scenario *scenario, struct checker *checker)
     }
     checker->settle_bound = scenario->settle_bound;
     checker->expect = scenario->expect;
+    checker->update_deadline = scenario->update_deadline;
     checker->deliveries.event_deadline = scenario->event_deadline;
 }
 

@@ -39,6 +39,7 @@ static const struct value scenario_values[] = {
     VALUE(scenario, healing_bound),
     VALUE(scenario, settle_bound),
     VALUE(scenario, event_deadline),
+    VALUE(scenario, update_deadline),
     VALUE(scenario, plane),
     VALUE(scenario, names_lag),
     VALUE(scenario, run),
@@ -109,6 +110,7 @@ void scenario_read(struct scenario *scenario, const json_t *object)
 {
     const json_t *actions = json_object_get(object, "actions");
     const json_t *profiles = json_object_get(object, "profiles");
+    const json_t *regions = json_object_get(object, "regions");
     *scenario = (struct scenario){.name = json_string_value(json_object_get(object, "name")),
                                   .swim = json_object_get(object, "swim"),
                                   .without = json_string_value(json_object_get(object, "without"))};
@@ -121,6 +123,9 @@ void scenario_read(struct scenario *scenario, const json_t *object)
         rule->profile = (enum profile)json_integer_value(json_object_get(from, "profile"));
         read_set(json_object_get(from, "set"), &rule->set);
     }
+    for (; scenario->region_count < json_array_size(regions); scenario->region_count++)
+        scenario->regions[scenario->region_count] =
+            (uint64_t)json_integer_value(json_array_get(regions, scenario->region_count));
     scenario->actions = sim_allocate(json_array_size(actions), sizeof *scenario->actions);
     for (; scenario->action_count < json_array_size(actions); scenario->action_count++)
         read_action(json_array_get(actions, scenario->action_count),
@@ -211,6 +216,8 @@ static uint64_t longest_delay(const struct scenario *scenario)
 {
     /* Adds the one-way latency along the diagonal of the plane. */
     uint64_t longest = scenario->link.delay_max + scenario->plane * 3 / 4;
+    for (uint32_t i = 0; i < scenario->region_count; i++)
+        longest = larger(longest, scenario->link.delay_max + scenario->regions[i] / 2);
     for (uint32_t i = 0; i < scenario->action_count; i++)
         if (scenario->actions[i].kind == ACTION_SLOW)
             longest = larger(longest, scenario->actions[i].amount);
@@ -245,6 +252,8 @@ void scenario_setup(const struct scenario *scenario, struct simulation_config *c
     }
     config->link = scenario->link;
     config->plane = scenario->plane;
+    config->regions = scenario->regions;
+    config->region_count = scenario->region_count;
     config->names_lag = scenario->names_lag;
     config->profile_of = profile_of;
     config->bounds = widest_bounds(config, used, longest_delay(scenario));

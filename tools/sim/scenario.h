@@ -111,13 +111,16 @@ struct scenario {
     const json_t *swim;  /* borrowed; overrides of the profile, or NULL */
     const char *without; /* borrowed; the name of a mechanism to disable, or NULL */
     struct expectations expect;
-    uint64_t event_deadline; /* see struct deliveries */
-    uint64_t plane;          /* see links_place; 0 disables it */
-    uint64_t names_lag;      /* how far the DNS records of "headless" lag behind */
-    uint64_t run;            /* fixed duration, or 0 to use the two fields below */
-    bool run_until_settled;  /* Run until every bound has passed (the default). */
-    uint64_t agreed_for;     /* Otherwise, until all views have agreed this long. */
-    struct action *actions;  /* owned */
+    uint64_t event_deadline;            /* see struct deliveries */
+    uint64_t update_deadline;           /* see struct checker */
+    uint64_t plane;                     /* see links_place; 0 disables it */
+    uint64_t regions[LINK_REGIONS_MAX]; /* see links_place_in_regions */
+    uint32_t region_count;
+    uint64_t names_lag;     /* how far the DNS records of "headless" lag behind */
+    uint64_t run;           /* fixed duration, or 0 to use the two fields below */
+    bool run_until_settled; /* Run until every bound has passed (the default). */
+    uint64_t agreed_for;    /* Otherwise, until all views have agreed this long. */
+    struct action *actions; /* owned */
     uint32_t action_count;
 };
 

@@ -16,6 +16,7 @@ EVENT_WINDOW = 4096  # the default of event_buffer in src/serf/serf_config.c
 PROFILE_RULES_MAX = 8  # as in scenario.h, like SIDES_MAX and SET_ITEMS_MAX
 SIDES_MAX = 6
 SET_ITEMS_MAX = 32
+REGIONS_MAX = 8  # LINK_REGIONS_MAX in simulation.h
 UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
 SWIM_RULE_STATE_DIGESTS = 8192  # see enum swim_rule
 PROFILES = ("lan", "wan", "local", "serf")
@@ -199,12 +200,22 @@ class Reader:
             return fields | ({"event_deadline": self.positive_duration()} if word == "events" and self.take("within") else {})
         if self.take("coordinates"):
             return {f"expect_{word}": self.want(word) and self.share() for word in ("median", "most")}
+        if self.take("updates"):
+            return {"update_deadline": self.want("within") and self.positive_duration()}
         if self.take("guarantee"):
             return {"expect_guarantee": True}
-        self.take("no") or self.expected('"no failures", "events", "guarantee", "answers" or "coordinates"')
+        self.take("no") or self.expected('"no failures", "events", "updates", "guarantee", "answers" or "coordinates"')
         word = self.take("failures", "suspicions", "resurrections", "leaving") or self.expected(
             '"failures", "suspicions", "resurrections" or "leaving"')
         return {f"expect_no_{word}": True}
+
+    def regions(self) -> list[int]:
+        regions = [0]
+        while len(regions) == 1 or self.words and len(regions) < REGIONS_MAX:
+            regions.append(self.value(
+                lambda text: time if (time := nanoseconds(text)) and time <= 10**10 else None,
+                "a round trip of up to 10s, from the first region to another"))
+        return regions
 
     def run(self) -> dict[str, Any]:
         fields: dict[str, Any] = {"run": 0, "agreed_for": 0, "run_until_settled": False}
@@ -242,6 +253,8 @@ class Reader:
             scenario["plane"] = self.value(
                 lambda text: side if (side := nanoseconds(text)) and 10**6 <= side <= 10**10 else None,
                 "a round trip from 1ms to 10s, along the side of the plane")
+        elif self.take("regions"):
+            scenario["regions"] = self.regions()
         elif self.take("expect"):
             scenario |= self.expectation()
         elif self.take("run"):
@@ -249,8 +262,8 @@ class Reader:
         elif self.take("at"):
             scenario["actions"].append(self.action())
         else:
-            self.expected("members, profile, suspicion, link, plane, names lag, crash bound, healing bound, settle within, "
-                          "expect, run or at")
+            self.expected("members, profile, suspicion, link, plane, regions, names lag, crash bound, healing bound, "
+                          "settle within, expect, run or at")
         if self.words:
             self.expected("the end of the line")
 
@@ -278,6 +291,8 @@ def scenario_of(name: str, text: str, members: int = 0) -> dict[str, Any]:
     scenario = reader.scenario
     if not scenario["member_count"]:
         reader.expected('a line "members N" somewhere')
+    if "plane" in scenario and "regions" in scenario:
+        raise Failure(f"{name}: a scenario has either a plane or regions")
     members = scenario["member_count"] = members or scenario["member_count"]
     for rule in scenario["profiles"]:
         fit(rule["set"], members, f"{name}: a profile")

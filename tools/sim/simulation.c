@@ -55,6 +55,8 @@ struct simulation *simulation_new(const struct simulation_config *config)
     links_init(&simulation->links, config->member_count, &config->link);
     if (config->plane > 0)
         links_place(&simulation->links, &simulation->random, config->plane);
+    else if (config->region_count > 0)
+        links_place_in_regions(&simulation->links, config->regions, config->region_count);
     simulation->names_lag = config->names_lag;
     memcpy(simulation->profiles, config->profiles, sizeof simulation->profiles);
     struct checker_limits limits = limits_for(&config->profiles[0], config->member_count);

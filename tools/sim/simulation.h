@@ -30,6 +30,7 @@
 enum {
     LINK_BLOCKS_MAX = 32,     /* simultaneous one-way blocks */
     LINK_GROUPS_MAX = 250,    /* sides of a partition */
+    LINK_REGIONS_MAX = 8,     /* scenario.py enforces this limit */
     LINK_RETRANSMITS_MAX = 8, /* consecutive losses of one stream segment */
     LINK_REORDER_STRETCH = 4, /* maximum reordering delay, in multiples of delay_max */
 };
@@ -50,6 +51,7 @@ struct link_place { /* a point in the plane, in nanoseconds of one-way delay */
 struct links {
     uint32_t member_count;
     struct link_place *places; /* owned; one per member, or NULL if distance is not simulated */
+    uint32_t region_count;     /* 0 unless the places are regions */
     struct link normal;        /* the state that links_heal restores */
     struct link present;
     struct link special; /* applies to the members in `is_special` */
@@ -66,6 +68,9 @@ void links_fini(struct links *links);
 /* Places each member at a random point in a square whose side has a round-trip time of `side`
  * nanoseconds. The distance between two members adds to the latency of their link. */
 void links_place(struct links *links, struct random *random, uint64_t side);
+/* Deals the members in turn to `count` regions along a line. `round_trips` has each region's
+ * round-trip time from the start of the line, in nanoseconds. */
+void links_place_in_regions(struct links *links, const uint64_t *round_trips, uint32_t count);
 /* Returns the mean round-trip time between two members on normal links. */
 uint64_t links_round_trip(const struct links *links, uint32_t a, uint32_t b);
 
@@ -79,6 +84,7 @@ void links_degrade(struct links *links, const struct link *link, const uint8_t *
 void links_heal(struct links *links);
 bool links_are_healthy(const struct links *links);
 
+bool links_cross_regions(const struct links *links, uint32_t from, uint32_t to);
 bool links_blocked(const struct links *links, uint32_t from, uint32_t to);
 
 /* Returns how many copies of a datagram arrive (0 to 2), and stores their delays. */
@@ -162,8 +168,10 @@ struct simulation_config {
     uint32_t member_count; /* 1 to MEMBERS_MAX */
     uint64_t seed;
     struct link link;
-    uint64_t plane;     /* see links_place; 0 disables it */
-    uint64_t names_lag; /* how far the DNS records of "headless" lag behind */
+    uint64_t plane;          /* see links_place; 0 disables it */
+    const uint64_t *regions; /* borrowed; see links_place_in_regions */
+    uint32_t region_count;   /* 0 disables them */
+    uint64_t names_lag;      /* how far the DNS records of "headless" lag behind */
     /* Settings by profile, except for the name, tags and address. */
     struct serf_config profiles[PROFILES_MAX];
     const uint8_t *profile_of; /* borrowed; one index per member, or NULL for profile 0 */
@@ -172,6 +180,7 @@ struct simulation_config {
 
 struct simulation_counts {
     uint64_t datagrams, datagram_bytes, datagrams_lost;
+    uint64_t distant_datagrams; /* sent from one region to another */
     uint64_t streams, stream_bytes;
     uint64_t steps; /* calls into the core */
 };

@@ -146,7 +146,7 @@ bool user_event_send(struct serf *serf, struct span name, struct span payload, b
     if (unsent_events_add(serf, event.ltime))
         return true;
     struct atom *gossiped =
-        overlay_broadcast(serf, &serf->queues.events, buffer_span(&message), command != NULL);
+        overlay_originate(serf, &serf->queues.events, buffer_span(&message), command != NULL);
     if (!command && serf->config.hands_off_events && core_other_live_count(&serf->core) > 0)
         event_handoff_add(serf, buffer_span(&message));
     if (gossiped)

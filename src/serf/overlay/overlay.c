@@ -11,7 +11,7 @@ enum {
     ROUND_DATAGRAMS = 16, /* per target; the rest waits until the sockets have been read */
     QUIET_MESSAGES = 4,   /* with at most this many queued, legacy peers get a third copy */
     FLUSH_DATAGRAMS = 64, /* at shutdown: about 90 kB per target */
-    TARGETS_MAX = (1 + LEGACY_COPIES) * NEIGHBORS_MAX,
+    TARGETS_MAX = (2 + LEGACY_COPIES) * NEIGHBORS_MAX, /* with successors and regional members */
     INITIAL_CAPACITY = 16,
     LATENESS_FACTOR = 4, /* a late round costs this multiple of its lateness */
     LOCAL_DIVISOR = 2,   /* local messages may fill half of the queue */
@@ -24,6 +24,8 @@ static const uint64_t max_round_cost = 1 * NANOSECONDS_PER_S;
 /* What each packet takes from it in a cluster with legacy peers, which drop what they cannot handle
  * in time. Every member pays, so that none outruns those that deliver to them. */
 static const uint64_t legacy_packet_cost = 5 * NANOSECONDS_PER_MS;
+/* What a regional copy takes from it: about as much as each of the three copies of a round. */
+static const uint64_t regional_copy_cost = 150 * NANOSECONDS_PER_US;
 
 /* --- the send queue --- */
 
@@ -154,6 +156,12 @@ static uint64_t round_cost(uint64_t late)
     return late * LATENESS_FACTOR > min_round_cost ? late * LATENESS_FACTOR : min_round_cost;
 }
 
+/* Returns whether a round is so late that it will empty the CPU bucket. */
+static bool is_overloaded(uint64_t late)
+{
+    return late >= OVERLAY_BURST / LATENESS_FACTOR;
+}
+
 /* Collects the successors and the legacy peers that this member delivers to, and returns their
  * number.
  *
@@ -166,7 +174,7 @@ static uint32_t gather_targets(struct serf *serf, uint64_t late, uint32_t target
     overlay_refresh(serf);
     bool is_quiet =
         overlay->count <= QUIET_MESSAGES && overlay_pacer_is_quiet(&overlay->pacer, serf->core.now);
-    bool serves[LEGACY_COPIES] = {true, late < OVERLAY_BURST / LATENESS_FACTOR, is_quiet};
+    bool serves[LEGACY_COPIES] = {true, !is_overloaded(late), is_quiet};
     uint32_t count = neighbors_collect_live(serf, &overlay->topology.successors, targets);
     for (int i = 0; i < LEGACY_COPIES; i++)
         if (serves[i])
@@ -175,16 +183,49 @@ static uint32_t gather_targets(struct serf *serf, uint64_t late, uint32_t target
     return count;
 }
 
+/* Returns how many members could be sent the whole queue at once, within event_bandwidth. */
+static uint64_t affordable_targets(const struct serf *serf)
+{
+    const struct overlay *overlay = &serf->overlay;
+    size_t limit = swim_gossip_limit(serf->swim);
+    size_t bytes = overlay->bytes + (size_t)overlay->count * USER_MESSAGE_OVERHEAD;
+    bytes += (bytes / limit + 1) * (serf->config.swim.udp_buffer_size - limit);
+    return overlay_pacer_spare_bytes(&overlay->pacer, serf->core.now,
+                                     serf->config.event_bandwidth) /
+           bytes;
+}
+
+/* Appends members of this region to the `count` targets, as many as the rate limit can spare, and
+ * returns how many. */
+static uint32_t add_regional_targets(const struct serf *serf, uint64_t late,
+                                     uint32_t targets[TARGETS_MAX], uint32_t count)
+{
+    const struct overlay *overlay = &serf->overlay;
+    const struct neighbors *regional = &overlay->topology.regional;
+    uint32_t wanted = overlay->has_local ? regional->count : overlay->topology.regional_successors;
+    if (wanted == 0 || is_overloaded(late) ||
+        !overlay_pacer_is_quiet(&overlay->pacer, serf->core.now))
+        return 0;
+    uint64_t affordable = affordable_targets(serf);
+    uint32_t added = 0;
+    for (uint32_t i = 0; i < wanted && count + added < affordable; i++)
+        if (overlay_is_live_peer(serf, regional->members[i]))
+            targets[count + added++] = regional->members[i];
+    return added;
+}
+
 void overlay_round(struct serf *serf, uint64_t late)
 {
     struct overlay *overlay = &serf->overlay;
     uint64_t now = serf->core.now;
     uint32_t targets[TARGETS_MAX];
     uint32_t count = gather_targets(serf, late, targets);
+    uint32_t regional = add_regional_targets(serf, late, targets, count);
+    overlay->has_local = false;
     uint64_t packet_cost = overlay->topology.legacy_count > 0 ? legacy_packet_cost : 0, paid = 0;
     for (int i = 0; i < ROUND_DATAGRAMS && overlay->count > 0; i++) {
-        send_packet(serf, targets, count);
-        overlay_pacer_charge_cpu(&overlay->pacer, now, packet_cost);
+        send_packet(serf, targets, count + regional);
+        overlay_pacer_charge_cpu(&overlay->pacer, now, packet_cost + regional * regional_copy_cost);
         paid += packet_cost;
         if (overlay_pacer_next_send(&overlay->pacer, now) > now)
             break;
@@ -289,6 +330,14 @@ struct atom *overlay_broadcast(struct serf *serf, struct broadcast_queue *queue,
         return NULL;
     struct atom *queued = queue_message(serf, queue, message, notify && only_gossip);
     return notify && only_gossip ? queued : NULL;
+}
+
+struct atom *overlay_originate(struct serf *serf, struct broadcast_queue *queue,
+                               struct span message, bool notify)
+{
+    struct atom *queued = overlay_broadcast(serf, queue, message, notify);
+    serf->overlay.has_local = serf->overlay.count > 0;
+    return queued;
 }
 
 void overlay_fini(struct serf *serf)

@@ -11,6 +11,9 @@
  * starts as soon as the driver has read its sockets, unless the member is short of bandwidth or CPU
  * (overlay_pacer.h). Only then do messages wait, and share packets.
  *
+ * In a cluster that spans regions, packets also go to members of this region (overlay_topology.h).
+ * Those copies use only what the rate limit has to spare, so they stop before anything has to wait.
+ *
  * HashiCorp Serf agents, called legacy peers here, do not forward overlay messages. They are
  * recognized by the absence of VSN_FLAG_OVERLAY, and receive their copies from nearby overlay
  * members, or by gossip if there are too many of them (queues.h). */
@@ -45,6 +48,7 @@ struct overlay {
     uint32_t queries;       /* how many of `count` are queries */
     size_t bytes;           /* the total size of the queued messages */
     uint64_t events_queued; /* user events queued since the start */
+    bool has_local;         /* a message of this member has been queued since the last round */
 };
 
 /* Broadcasts a user event or query on the overlay, and also through the gossip queue `queue` if the
@@ -54,6 +58,11 @@ struct overlay {
  * (borrowed), and command_broadcast_finished is called when it has been sent. Otherwise returns
  * NULL. */
 struct atom *overlay_broadcast(struct serf *serf, struct broadcast_queue *queue,
+                               struct span message, bool notify);
+
+/* Like overlay_broadcast, for a new message of this member. In a cluster that spans regions, it
+ * also goes directly to the members of this region. */
+struct atom *overlay_originate(struct serf *serf, struct broadcast_queue *queue,
                                struct span message, bool notify);
 
 /* Returns whether the send queue can take one more local message. Local messages may fill only half

@@ -32,6 +32,17 @@ bool overlay_pacer_is_quiet(const struct overlay_pacer *pacer, uint64_t now)
     return pacer->cpu_full_at <= now + OVERLAY_BURST / 2;
 }
 
+uint64_t overlay_pacer_spare_bytes(const struct overlay_pacer *pacer, uint64_t now,
+                                   uint64_t bandwidth)
+{
+    uint64_t used = later(pacer->bandwidth_full_at, now) - now;
+    if (used >= OVERLAY_BURST)
+        return 0;
+    /* In two steps, so that no bandwidth overflows. */
+    return bandwidth / (NANOSECONDS_PER_S / NANOSECONDS_PER_MS) *
+           ((OVERLAY_BURST - used) / NANOSECONDS_PER_MS);
+}
+
 bool overlay_pacer_is_cpu_bound(const struct overlay_pacer *pacer)
 {
     return pacer->cpu_full_at > pacer->bandwidth_full_at;

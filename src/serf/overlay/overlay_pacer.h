@@ -30,6 +30,10 @@ uint64_t overlay_pacer_next_send(const struct overlay_pacer *pacer, uint64_t now
 /* Returns whether the CPU bucket is at least half full. */
 bool overlay_pacer_is_quiet(const struct overlay_pacer *pacer, uint64_t now);
 
+/* Returns the bytes that can be sent now without emptying the bandwidth bucket. */
+uint64_t overlay_pacer_spare_bytes(const struct overlay_pacer *pacer, uint64_t now,
+                                   uint64_t bandwidth);
+
 /* Returns whether the CPU bucket is the emptier one, so that more bandwidth would not help. */
 bool overlay_pacer_is_cpu_bound(const struct overlay_pacer *pacer);
 

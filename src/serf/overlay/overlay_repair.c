@@ -78,19 +78,27 @@ static uint64_t *find_receipt(struct serf *serf, struct span message, bool creat
     return bucket;
 }
 
-/* Returns the receipt bit of the predecessor at `from`. An unknown address, as behind NAT, counts
- * as the first predecessor whose copy is still missing. */
-static uint64_t bit_of_sender(const struct serf *serf, const struct endpoint *from, uint64_t copies)
+/* Returns the receipt bit of the predecessor at `from`, or 0. An unknown address, as behind NAT,
+ * counts as the first predecessor whose copy is still missing. Where regional copies arrive from
+ * other members, that would hide losses, so there it only counts for a predecessor that has never
+ * sent from its own address. */
+static uint64_t bit_of_sender(struct serf *serf, const struct endpoint *from, uint64_t copies)
 {
     assert(serf->overlay.topology.predecessors.count <= OVERLAY_RINGS);
     const struct neighbors *previous = &serf->overlay.topology.predecessors;
+    uint32_t *recognized = serf->overlay.repair.recognized;
     for (uint32_t i = 0; i < previous->count; i++) {
         if (!overlay_is_live_peer(serf, previous->members[i]))
             continue;
         struct endpoint known = member_endpoint(&serf->core.table, previous->members[i]);
-        if (endpoint_equal(&known, from))
+        if (endpoint_equal(&known, from)) {
+            recognized[i] = 1 + previous->members[i];
             return UINT64_C(1) << i;
+        }
     }
+    if (swim_spans_regions(serf->swim))
+        for (uint32_t i = 0; i < previous->count; i++)
+            copies |= (uint64_t)(recognized[i] == 1 + previous->members[i]) << i;
     return ~copies & (copies + 1) & COPIES_MASK;
 }
 

@@ -34,6 +34,8 @@ struct overlay_repair {
     /* A hash table of the recent messages, and of the predecessors that have sent a copy of each.
      * Owned; allocated on first use. */
     uint64_t *receipts;
+    /* For each ring, 1 + the slot of the last predecessor that sent from its advertised address. */
+    uint32_t recognized[OVERLAY_RINGS];
     /* The messages that were forwarded recently, a circular buffer in order of sending. Owned;
      * allocated on first use. */
     struct forwarded_message *forwarded;
@@ -45,8 +47,8 @@ struct overlay_repair {
     uint64_t next_pass;          /* when the second and third repair run next */
 };
 
-/* Records that a copy of a user event or query has arrived from `from`. Returns true if a copy of
- * it has arrived recently before. */
+/* Records that a copy of a user event or query has arrived from `from`. Returns true if a
+ * predecessor's copy of it has arrived recently before. */
 bool overlay_note_copy(struct serf *serf, const struct endpoint *from, struct span message);
 
 /* Starts counting the copies of a message that is queued for sending. Copies of a local message

@@ -147,6 +147,51 @@ static void add_skipped_members(struct serf *serf, const struct ring_view *view)
     }
 }
 
+static bool is_regional_peer(const struct serf *serf, uint32_t member)
+{
+    return member_at(&serf->core.table, member)->near && overlay_is_reliable_peer(serf, member);
+}
+
+static void add_regional(struct overlay_topology *topology, uint32_t member)
+{
+    if (!neighbors_include(&topology->successors, member))
+        neighbors_add(&topology->regional, member);
+}
+
+/* Adds the next member of this region on each ring, if the region is too large for a sender to
+ * reach all of it. */
+static void add_regional_successors(struct serf *serf, const struct ring_view *view)
+{
+    struct neighbor next[OVERLAY_RINGS];
+    uint32_t peers = 0;
+    memset(next, 0xff, sizeof next);
+    for (uint32_t member = 0; member < serf->core.table.slot_count; member++) {
+        if (!is_regional_peer(serf, member))
+            continue;
+        peers++;
+        for (uint64_t n = 0; n < OVERLAY_RINGS; n++) {
+            uint64_t distance = ring_position(serf, n, member) - view->own[n];
+            if (distance <= next[n].distance)
+                next[n] = (struct neighbor){distance, member};
+        }
+    }
+    for (int n = 0; n < OVERLAY_RINGS && peers > NEIGHBORS_MAX; n++)
+        add_regional(&serf->overlay.topology, next[n].member);
+}
+
+static void choose_regional(struct serf *serf, const struct ring_view *view)
+{
+    struct overlay_topology *topology = &serf->overlay.topology;
+    topology->regional.count = topology->regional_successors = 0;
+    if (!swim_spans_regions(serf->swim))
+        return;
+    add_regional_successors(serf, view);
+    topology->regional_successors = topology->regional.count;
+    for (uint32_t member = 0; member < serf->core.table.slot_count; member++)
+        if (is_regional_peer(serf, member))
+            add_regional(topology, member);
+}
+
 void overlay_refresh(struct serf *serf)
 {
     assert(serf->config.overlay);
@@ -170,6 +215,7 @@ void overlay_refresh(struct serf *serf)
                   view.legacy_peers <= LEGACY_RATIO_MAX * (topology->member_count + 1);
     topology->legacy_count = served ? view.legacy_peers : 0;
     add_skipped_members(serf, &view);
+    choose_regional(serf, &view);
     topology->revision = table->revision;
     topology->next_refresh =
         serf->core.now + (topology->member_count + view.legacy_peers) * refresh_delay_per_member;

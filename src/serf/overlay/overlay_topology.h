@@ -12,7 +12,13 @@
  * copy, and so does the next healthy member after it.
  *
  * Legacy peers have a position on ring 0 but forward nothing. Up to three overlay members before
- * each of them deliver to it. */
+ * each of them deliver to it.
+ *
+ * The rings ignore distance, so in a cluster that spans regions, the path to the next rack may cross
+ * an ocean twice. There, a member also sends its own messages to up to NEIGHBORS_MAX members of its
+ * region. If the region has more, its members form three rings of their own, on which they forward
+ * every message too. These regional copies are only a shortcut: they are not repaired, and members
+ * need not agree on who is near. */
 #ifndef SERF_OVERLAY_TOPOLOGY_H
 #define SERF_OVERLAY_TOPOLOGY_H
 
@@ -38,10 +44,13 @@ struct overlay_topology {
     struct neighbors predecessors; /* at most OVERLAY_RINGS */
     /* Entry n lists the legacy peers that have n overlay members between this member and them. */
     struct neighbors legacy_peers[LEGACY_COPIES];
-    uint32_t member_count; /* other live overlay members */
-    uint32_t legacy_count; /* live legacy peers, or 0 if they are left to gossip */
-    uint64_t revision;     /* of the member table when all of this was computed */
-    uint64_t next_refresh; /* it is not recomputed before this time */
+    /* Members of this region other than the successors; empty unless the cluster spans regions. */
+    struct neighbors regional;
+    uint32_t regional_successors; /* the first so many of them also get forwarded messages */
+    uint32_t member_count;        /* other live overlay members */
+    uint32_t legacy_count;        /* live legacy peers, or 0 if they are left to gossip */
+    uint64_t revision;            /* of the member table when all of this was computed */
+    uint64_t next_refresh;        /* it is not recomputed before this time */
 };
 
 /* Recomputes the topology if the member table has changed. That is O(n), so it is rate limited to

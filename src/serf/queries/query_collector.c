@@ -156,7 +156,7 @@ static void disseminate(struct serf *serf, struct collector *collector,
     set_timer(serf, collector);
     handle_query(serf, &query);
     if (!is_direct)
-        overlay_broadcast(serf, &serf->queues.queries, message, false);
+        overlay_originate(serf, &serf->queues.queries, message, false);
 }
 
 struct collector *query_start(struct serf *serf, const struct query_owner *owner,

@@ -31,7 +31,8 @@ struct member_record {
     uint8_t returning : 1;   /* Serf: it has left, but a join intent has arrived since */
     uint8_t by_tcp : 2;      /* SWIM: its latest probes that only TCP answered; saturates at 2 */
     uint8_t answered : 1;    /* SWIM: it has answered a direct probe since it arrived */
-    uint8_t last_event;      /* Serf: 1 + the type of the last member event delivered, or 0 */
+    uint8_t last_event : 4;  /* Serf: 1 + the type of the last member event delivered, or 0 */
+    uint8_t near : 2;        /* SWIM: not 0 if probes show that it is in this region (regions.h) */
 };
 
 struct member_table {
@@ -45,8 +46,8 @@ struct member_table {
     uint32_t state_count[NODE_LEFT + 1];      /* those records by state */
     uint32_t serf_count;                      /* records with in_serf: N in Serf's formulas */
     uint32_t status_count[STATUS_FAILED + 1]; /* those records by status */
-    /* Incremented when a member's identity, SWIM state or reachability over UDP changes, so that
-     * users can tell whether data derived from the table is stale. */
+    /* Incremented when a member's identity, SWIM state, reachability over UDP or region changes,
+     * so that users can tell whether data derived from the table is stale. */
     uint64_t revision;
     struct hash_index index;
     struct intern_pool *pool; /* borrowed */

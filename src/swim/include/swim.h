@@ -133,15 +133,16 @@ bool swim_has_remote_state(const struct swim *swim);
 
 /* --- the local member --- */
 
-/* Advertises new metadata of at most META_SIZE_MAX bytes. EFFECT_SWIM_UPDATED follows when the
- * broadcast has been sent or `timeout` has passed. Returns false if memory runs out. */
+/* Advertises new metadata of at most META_SIZE_MAX bytes, by gossip and, within a rate limit,
+ * directly to each member. EFFECT_SWIM_UPDATED follows when the gossip has been sent or `timeout`
+ * has passed. Returns false if memory runs out. */
 bool swim_update_meta(struct swim *swim, struct span meta, uint64_t timeout);
 
 /* Advertises a new address, and announces that the instance at the old one has left. Returns false,
  * with nothing changed, if memory runs out. */
 bool swim_set_address(struct swim *swim, const struct endpoint *address);
 
-/* Prepares for swim_leave: sends recently changed metadata directly to each member, stops any
+/* Prepares for swim_leave: sends metadata that the rate limit has held back, stops any
  * address change in progress, and speeds up gossip. */
 void swim_prepare_leave(struct swim *swim);
 
@@ -218,6 +219,12 @@ uint32_t swim_transmit_limit(const struct swim *swim, uint32_t members);
 
 /* Returns the bytes available for messages in an otherwise empty gossip datagram. */
 size_t swim_gossip_limit(const struct swim *swim);
+
+/* --- regions --- */
+
+/* Returns whether recent probes show that part of the cluster is far away. The members that are not
+ * have member_record.near set. Takes constant time. */
+bool swim_spans_regions(const struct swim *swim);
 
 /* --- statistics --- */
 

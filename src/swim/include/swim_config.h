@@ -22,6 +22,8 @@ enum swim_rule {
     SWIM_RULE_DEAD_FILTER = 2048,      /* a dead member is sent only its own dead message */
     SWIM_RULE_DIRECT_SUSPICION = 4096, /* a small cluster is told of a failed probe directly */
     SWIM_RULE_STATE_DIGESTS = 8192,    /* a probe that reveals a difference starts a push/pull */
+    SWIM_RULE_DIRECT_UPDATE = 16384,   /* new metadata is also sent directly to each member */
+    SWIM_RULE_REGIONS = 32768,         /* probes reveal whether the cluster spans regions */
 };
 
 struct swim_config {

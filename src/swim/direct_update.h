@@ -1,0 +1,30 @@
+/* Sends a change of the local member's metadata directly to the live members, so that it arrives
+ * after one network hop. The change is gossiped as well, which covers lost datagrams, members that
+ * the sender does not know yet, and everything that the limits below hold back.
+ *
+ * A token bucket limits the datagrams that a member sends for this. Every member has the same
+ * budget and spreads it evenly, so it is also what a member receives on average if the whole
+ * cluster changes its metadata in a loop, whatever the size of the cluster. */
+#ifndef SWIM_DIRECT_UPDATE_H
+#define SWIM_DIRECT_UPDATE_H
+
+#include "swim.h"
+
+/* The refill rate of the bucket, which holds DIRECT_RECIPIENTS_MAX datagrams. A change also costs
+ * at least this many, so that a small cluster gets ten changes at once and then one per second. */
+enum { DIRECT_UPDATE_DATAGRAMS_PER_S = 100 };
+
+struct direct_update {
+    uint64_t full_at;  /* when the bucket will be full again */
+    bool is_held_back; /* the current metadata has only been gossiped */
+};
+
+/* Sends the local member's alive message to up to DIRECT_RECIPIENTS_MAX live members, or to none if
+ * the bucket cannot pay for all of them. */
+void direct_update_send(struct swim *swim);
+
+/* Sends a change that the bucket has held back. Call it before a leave, which can overtake gossip:
+ * nothing corrects the metadata of a member that has left. */
+void direct_update_flush(struct swim *swim);
+
+#endif
