@@ -1,6 +1,7 @@
 """Checks jobs, owners, DNS and watch streams of real agents under random faults.
 
-- A job that requires a majority never runs twice. The other jobs do only around network faults and pauses.
+- A job that requires a majority never runs twice, even if it is slow to stop and all agents and watches restart in a
+  random order. The other jobs do only around such restarts, network faults and pauses.
 - During a partition, every job runs on a member that reaches a majority.
 - After each fault, all members agree with the truth on the owners, on DNS and in their watch streams, and each job
   runs exactly on the best candidate.
@@ -24,15 +25,17 @@ from faultcluster import HEALED_SECONDS, HostedAgent
 from http_api import Api
 from jobs import Job, Watches
 from partitions import SHAPES
+from restarts import restart_agent, restart_in_order, restart_watch
 
 SEEDS = [int(seed) for seed in os.environ.get("CHECKER_SEEDS", "1 2").split()]
 FAULT_SECONDS = int(os.environ.get("CHECKER_SECONDS", "180"))
 MEMBERS = 5
-JOBS = {"any": [], "quorum": ["-alive=3"], "web": ["-service=web"]}
+JOBS = {"any": [], "quorum": ["-alive=3"], "slow": ["-alive=3", "-stop-timeout=15s"], "web": ["-service=web"]}
+STOP_SECONDS = {"slow": 12}
 KEYS = ("k1", "k2", "k3")
 NETWORK_FAULTS = (*SHAPES, "random-links", "blip")
 PROCESS_FAULTS = ("kill", "terminate", "interrupt", "reboot", "rolling", "pause", "watch-term", "watch-kill",
-                  "worker-kill", "health", "maintenance")
+                  "worker-kill", "health", "maintenance", "restart-all")
 
 
 class ReachableAgent(HostedAgent):
@@ -55,17 +58,24 @@ class Member:
         return not self.drained and not self.outage.exists()
 
     def start(self):
+        self.start_agent()
+        self.start_watches()
+
+    def start_agent(self):
         check = {"command": f"test ! -e {self.outage}", "interval": "1s", "timeout": "10s"}
         self.agent = self.experiment.cluster.agent(
             OURS, self.name, host=self.host, log_level="info",
             config={"snapshot_path": str(self.snapshot), "retry_join": self.seeds, "dns_addr": self.host,
                     "services": {"web": {"port": 80, "check": check}}})
-        self.start_watches()
+
+    def start_watch(self, key):
+        flags = self.experiment.jobs[key].flags(self.agent, f"sleep {STOP_SECONDS.get(key, 1)}")
+        self.watches[key] = self.experiment.watch(self.agent, *JOBS[key], *flags)
 
     def start_watches(self):
-        for key, job in self.experiment.jobs.items():
+        for key in JOBS:
             if key not in self.watches:
-                self.watches[key] = self.experiment.watch(self.agent, *JOBS[key], *job.flags(self.agent, "sleep 1"))
+                self.start_watch(key)
 
     def stop_watch(self, key, how):
         watch = self.watches.pop(key)
@@ -140,7 +150,7 @@ class Experiment:
         wait_until(lambda: (not (error := next(self.errors(), None)), error),
                    f"everything is true again after {self.faults}", HEALED_SECONDS)
         for key, job in self.jobs.items():
-            if may_overlap and key != "quorum":
+            if may_overlap and "-alive=3" not in JOBS[key]:
                 self.excused[key] = len(job.overlaps())
             assert len(job.overlaps()) == self.excused[key], f"the job {key} ran twice after {self.faults}"
 
@@ -153,6 +163,14 @@ class Experiment:
         getattr(member.agent, "interrupt" if how == "reboot" else how)()
         time.sleep(seconds)
         member.start()
+
+    def restart_all(self):
+        """Restarts every agent, and every watch of the slow job, in a random order."""
+        stops = (signal.SIGINT, signal.SIGTERM, signal.SIGKILL)
+        restarts = [restart for member in self.members for restart in (
+            restart_agent(member, self.random.choice(stops)), restart_watch(member, "slow", self.random.choice(stops)))]
+        self.random.shuffle(restarts)
+        restart_in_order(restarts, self.random.choice((0, 0.3, 1)))
 
     def toggle(self, member, fault):
         """At most one member is in each of the two states, so every job always has a candidate."""
@@ -172,6 +190,8 @@ class Experiment:
             member.agent.stop()
             time.sleep(seconds + 2)
             member.agent.resume()
+        elif fault == "restart-all":
+            self.restart_all()
         elif fault == "rolling":
             for each in self.members:
                 self.restart(each, "terminate", 0)
@@ -219,7 +239,7 @@ class Experiment:
             member.start()
             threading.Thread(target=member.follow_stream, daemon=True).start()
         self.settle(may_overlap=True)  # the seed nodes may at first form separate clusters
-        end, deck = time.monotonic() + FAULT_SECONDS, []
+        end, deck = time.monotonic() + FAULT_SECONDS, ["restart-all"]  # which a short run must not miss
         while time.monotonic() < end:
             deck = deck or self.random.sample(NETWORK_FAULTS + PROCESS_FAULTS, len(NETWORK_FAULTS + PROCESS_FAULTS))
             self.faults.append(fault := deck.pop())
@@ -227,7 +247,7 @@ class Experiment:
                 self.disturb_network(fault)
             else:
                 self.disturb_process(fault, self.random.choice(list(JOBS)))
-            self.settle(may_overlap=fault in (*NETWORK_FAULTS, "pause"))
+            self.settle(may_overlap=fault in (*NETWORK_FAULTS, "pause", "restart-all"))
 
 
 @pytest.mark.slow
