@@ -482,7 +482,8 @@ def test_an_existing_configuration_is_not_touched(debian):
     assert os.listdir(directory) == ["mine.json"]
 
 
-SERVICE_FILE = json.dumps({"services": {"web": {"port": 80, "check": 'echo "{\\"bind\\": [" \\\\'}}, "Checks": {}}, indent=2)
+SERVICE_FILE = json.dumps({"services": {"web": {"port": 80, "check": 'echo "{\\"bind\\": [" \\\\'}}, "Checks": {},
+                           "expect_services": {"web": 1}, "expect_jobs": []}, indent=2)
 
 
 @pytest.mark.parametrize("name, encoding", [("web.json", "utf-8"), ("web.json", "utf-16"), ("serf.json", "utf-8-sig")])
