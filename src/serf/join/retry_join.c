@@ -252,12 +252,17 @@ static void begin_watching(struct serf *serf)
     schedule_watch(serf);
 }
 
+static bool must_start_over(const struct serf *serf)
+{
+    return is_alone(serf) && serf->retry_join.seeds.count > 0;
+}
+
 /* Another cluster may be behind the seed addresses, because members started during a partition or a
  * seed node was replaced. */
 static void watch(struct serf *serf)
 {
     struct retry_join_state *state = &serf->retry_join;
-    if (is_alone(serf) && state->seeds.count > 0) {
+    if (must_start_over(serf)) {
         log_progress(serf, LOG_LEVEL_INFO, "alone in the cluster: asking the join addresses again");
         begin_joining(serf);
         return;
@@ -277,13 +282,16 @@ void retry_join_member_departed(struct serf *serf)
     struct retry_join_state *state = &serf->retry_join;
     state->departed = true;
     state->answered_checks = state->refusals = 0;
-    if (state->vacant)
-        return;
+    bool was_vacant = state->vacant;
     state->vacant = true;
-    if (state->phase != RETRY_JOIN_WATCHING)
-        return;
-    plan_watch_check(serf);
-    schedule_watch(serf);
+    if (must_start_over(serf)) {
+        /* Through the timer, so that members who depart together cause one new start. */
+        begin_watching(serf);
+        schedule(serf, 0);
+    } else if (state->phase == RETRY_JOIN_WATCHING && !was_vacant) {
+        plan_watch_check(serf);
+        schedule_watch(serf);
+    }
 }
 
 void retry_join_timer(struct serf *serf)

@@ -94,7 +94,7 @@ void retry_join_timer(struct serf *serf);
 void retry_join_look_up(struct serf *serf);
 
 /* Notes that a member has departed. Its address may be a seed address that a replacement takes
- * over, so checks become more frequent. */
+ * over, so checks become more frequent. If it was the last one, joining starts over at once. */
 void retry_join_member_departed(struct serf *serf);
 
 /* Stops discovery and frees the address lists. Joins in progress run to their end. */

@@ -390,6 +390,34 @@ TEST(member_left_alone_restarts_its_backoff)
     end(attempts);
 }
 
+/* It may be checking or watching, or still joining because the others came to it. */
+TEST(member_asks_its_seed_nodes_as_soon_as_it_is_alone)
+{
+    static const struct {
+        const char *seed;
+        uint64_t seconds;
+    } rows[] = {{"10.0.0.2", 1}, {"10.0.0.2", 300}, {"10.0.0.200", 300}};
+    for (size_t row = 0; row < sizeof rows / sizeof *rows; row++) {
+        struct serf_config config = quiet_config();
+        struct attempts *attempts = start_cluster(3, &config);
+        struct network *network = attempts->network;
+        struct host *host = &network->hosts[0];
+        host_join(network, &network->hosts[1], "10.0.0.1");
+        start_retry_join(attempts, rows[row].seed, SECONDS(30), true);
+        network_run(network, SECONDS(rows[row].seconds));
+        for (uint32_t i = 1; i < 3; i++)
+            host_leave(network, &network->hosts[i]);
+        while (host_count(host, STATUS_LEFT) < 2) {
+            attempts->count = 0;
+            network_run(network, NANOSECONDS_PER_MS);
+        }
+        network_run(network, NANOSECONDS_PER_MS);
+        assert_int_equal(host_logged_times(host, "alone in the cluster"), 1);
+        assert_int_equal(attempts->count, 1);
+        end(attempts);
+    }
+}
+
 /* The addresses came from a join command, so they are watched but not retried. */
 TEST(member_left_alone_without_retry_addresses_does_not_retry)
 {
