@@ -77,7 +77,8 @@ static bool should_move_to(struct address_watch *watch, const struct evidence *e
     uint64_t answer_time = ANSWER_PROBES * node_probe_interval(config->node);
     if (evidence->is_answered)
         return false;
-    if (evidence->has_live_members && evidence->longest_alive < answer_time) {
+    /* New members get time to answer, unless only the new address has made the join possible. */
+    if (evidence->has_live_members && evidence->longest_alive < answer_time && !watch->was_alone) {
         schedule(watch, answer_time - evidence->longest_alive);
         return false;
     }
@@ -149,6 +150,7 @@ static void on_update(void *context)
     watch->is_pending = false;
     if (interface_table_read(&table, IGNORED_ERROR))
         follow_table(watch, &table);
+    watch->was_alone = false;
     interface_table_fini(&table);
 }
 
@@ -158,6 +160,7 @@ static void on_notification(void *context)
     char discarded[4096];
     while (recv(watch->netlink.descriptor, discarded, sizeof discarded, 0) > 0)
         continue;
+    watch->was_alone |= !node_has_others(watch->config.node);
     schedule(watch, DEBOUNCE_NS);
 }
 

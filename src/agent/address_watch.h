@@ -27,6 +27,7 @@ struct address_watch {
     uint64_t lost_at; /* since when only a fallback is left, on the loop_now clock; or 0 */
     bool has_moved;   /* at any time since the start */
     bool is_reached;  /* at the last update, a member had answered at the current address */
+    bool was_alone;   /* at a notification since the last update */
     bool is_pending;  /* `update` is armed */
     struct loop_watch netlink;
     struct loop_timer update;

@@ -1,12 +1,13 @@
 """Addresses have the same syntax everywhere: in flags, files, environment variables, commands and joins."""
 
 import json
+import signal
 import socket
 import subprocess
 
 import pytest
 
-from agents import OURS, environment, next_host, run, wait_until
+from agents import OURS, environment, listening, next_host, run, wait_until
 
 IP_FREEBIND = 15  # of <linux/in.h>: the machine does not have the address yet
 
@@ -125,3 +126,88 @@ def test_a_member_that_advertises_the_address_of_another_one_is_warned_of(cluste
     first = cluster.agent(OURS, "first")
     cluster.agent(OURS, "second", f"-advertise={first.address}", join=[first])
     first.wait_log(rf"\[WARN\] agent: Member second advertises the address of this member, {first.address}, ")
+
+
+# --- subnets ---
+
+def test_a_subnet_means_this_machines_address_in_files_flags_and_variables(cluster, machine):
+    machine("10.5.0.1")
+    agents = [cluster.agent(OURS, "flag", "-bind=10.5.0.0/24:7001"),
+              cluster.agent(OURS, "file", "-bind=:7002", config={"advertise": "10.5.0.0/24"}),
+              cluster.prepare(OURS, "variable", "-bind=:7003")]
+    agents[2].variables = {"SERF_AGENT_ADVERTISE": "10.0.0.0/8:8003"}
+    agents[2].start()
+    assert [agent.members()[agent.name]["addr"] for agent in agents] == ["10.5.0.1:7001", "10.5.0.1:7002", "10.5.0.1:8003"]
+    agents[0].process.send_signal(signal.SIGHUP)
+    agents[0].wait_log("Reloading configuration")
+    assert agents[0].members() and not agents[0].log_lines("Invalid")
+
+
+@pytest.mark.parametrize("key", ["bind", "advertise"])
+def test_a_subnet_without_a_match_is_an_error_that_lists_the_addresses(machine, key):
+    machine("10.5.0.1")
+    for check in ([], ["-check-config"]):
+        done = start(f"-{key}=10.6.0.0/24", *check)
+        assert says(done, f"Invalid {key} address: this machine has no address in 10.6.0.0/24; it has "), done
+        assert says(done, "10.5.0.1/24 on lo:s") and says(done, f"from: flag -{key}"), done
+
+
+@pytest.mark.parametrize("flags, advertised", [(["-bind=10.5.0.0/24"], "10.5.0.2"), (["-advertise=10.5.0.0/24"], "10.5.0.2"),
+                                               (["-bind=10.5.0.0/24", "-advertise=10.9.9.9"], "10.9.9.9")],
+                         ids=["bind", "advertise", "bind behind NAT"])
+def test_an_agent_follows_its_address_within_the_subnet(cluster, machine, flags, advertised):
+    machine("10.5.0.1")
+    agent = cluster.agent(OURS, "first", *flags, host="0.0.0.0")
+    machine("10.5.0.2")
+    agent.wait_log(r"The address of this machine is 10\.5\.0\.2 now")
+    assert agent.members()["first"]["addr"] == f"{advertised}:7946"
+    assert listening("10.5.0.2", 7946)
+
+
+# --- warnings about the address ---
+
+def warnings(*flags):
+    done = start("-check-config", *flags)
+    assert done.returncode == 0, done
+    return [line for line in done.stdout.splitlines() if "Warning" in line or "[WARN]" in line]
+
+
+@pytest.fixture
+def two_networks(private_network):
+    """The automatic address is 10.7.0.5, because its subnet is the larger one."""
+    commands = "link add vpn0 type veth peer name lan0\n"
+    for name, address in (("vpn0", "10.7.0.5/16"), ("lan0", "10.8.0.5/24")):
+        commands += f"address add {address} dev {name}\nlink set {name} up\n"
+    subprocess.run(["ip", "-batch", "-"], input=commands, text=True, check=True)
+    yield
+    subprocess.run(["ip", "link", "del", "vpn0"], check=True)
+
+
+@pytest.mark.parametrize("seed", ["-retry-join=10.8.0.1", "-join=db/10.8.0.1:8000", "-retry-join=10.8.0.1|10.7.0.1"])
+def test_check_config_warns_if_the_route_to_a_seed_node_leaves_from_another_address(two_networks, seed):
+    [warning] = warnings(seed)
+    assert ("advertises 10.7.0.5, but its route to the seed node 10.8.0.1 leaves from 10.8.0.5; if other members cannot "
+            "reach 10.7.0.5, set bind to 10.8.0.0/24 ") in warning
+    assert "set bind to 10.8.0.0/24:8000 " in warnings(seed, "-bind=:8000")[0]
+
+
+def test_a_second_network_alone_or_a_stated_address_draws_no_warning(two_networks):
+    for flags in (["-retry-join=10.7.0.1"], ["-retry-join=localhost"], ["-retry-join=10.8.0.1", "-iface=vpn0"],
+                  ["-retry-join=10.8.0.1", "-advertise=10.7.0.5"], ["-retry-join=10.8.0.1", "-bind=10.8.0.0/24"]):
+        assert warnings(*flags) == [], flags
+
+
+def test_a_loopback_bind_with_remote_seed_nodes_is_named_with_its_file(two_networks, tmp_path):
+    (tmp_path / "serf.json").write_text('{"bind": "127.0.0.1"}', "utf-8")
+    (tmp_path / "cluster.json").write_text(
+        '{"bind": "0.0.0.0", "advertise": "10.8.0.5", "retry_join": ["10.8.0.1", "10.8.0.2", "10.8.0.5"]}', "utf-8")
+    [warning] = warnings(f"-config-dir={tmp_path}")
+    assert "bind selects the loopback address 127.0.0.1, but seed nodes are on other machines (10.8.0.1, 10.8.0.2)" in warning
+    assert f"from: bind in {tmp_path}/serf.json" in warning
+    assert warnings("-bind=127.0.0.1", "-retry-join=127.0.0.2,localhost,10.8.0.5") == []
+
+
+def test_a_global_address_that_serf_counts_as_private_draws_the_plaintext_warning(private_network):
+    [warning] = warnings("-advertise=2001:470::5")
+    assert "Binding to public address without encryption!" in warning
+    assert warnings("-advertise=fd00::5") == []

@@ -77,6 +77,17 @@ class SiteNetwork(FaultyNetwork):
         self._ip([f"route add {new}/32 dev pod{host.index}", f"route del {old}/32 dev pod{host.index}"])
         return new
 
+    def translate(self, outer, inner):
+        """Replaces a machine's address with `inner`, and translates between the two for all other machines."""
+        wire = f"pod{self.hosts[outer].index}"
+        subprocess.run([*self.launcher(outer), "ip", "-batch", "-"], check=True, text=True,
+                       input=f"addr add {inner}/32 dev eth0\naddr del {outer}/32 dev eth0\n")
+        self._ip([f"route add {inner}/32 dev {wire}"])
+        self._nft("table ip translation {",
+                  "chain prerouting { type nat hook prerouting priority -100;",
+                  f"iifname != {wire} ip daddr {outer} dnat to {inner}; }}",
+                  f"chain postrouting {{ type nat hook postrouting priority 100; ip saddr {inner} snat to {outer}; }}", "}")
+
 
 class PlainAgent(HostedAgent):
     """An agent that picks its own address, as in most deployments."""
@@ -96,7 +107,7 @@ class Machine:
         self.directory.mkdir()
         self.observer = Observer(self.directory, lambda: site.network.client(self.host))
         self.agent, self.flags = None, []
-        self.firewall_faults = []
+        self.firewall_faults, self.without_address = [], None
         self.happened = []  # (time, state of measure.py, address)
 
     @property
@@ -134,7 +145,7 @@ class Site:
         for name in names:
             self.machines[name] = Machine(self, name, **about)
 
-    def start(self, *names, program=None, flags=(), wait=True):
+    def start(self, *names, program=None, flags=(), wait=True, state=UP):
         """Starts agents at the same time, on new machines where there are none of that name."""
         self.add(*[name for name in names if name not in self.machines])
         for name in names:
@@ -147,7 +158,7 @@ class Site:
             machine.agent = self.agents.prepare(program or self.program, machine.name, *words, host=machine.host)
             machine.agent.spawn()
             self._watch_findings(machine)
-            machine.becomes(UP)
+            machine.becomes(state)
         for name in names if wait else ():
             agent = self.machines[name].agent
             wait_until(lambda: LOGS_FLOW in agent.log() or not agent.running, f"{agent} has started")
@@ -165,7 +176,10 @@ class Site:
         """Adds machines one at a time, waiting until all agents list each. They run the program `before`."""
         for _ in range(count):
             self.start(f"m{len(self.machines) + 1}", program=self.before)
-            wait_until(lambda: is_right(self), "all agents list each other")
+            self.wait_until_right()
+
+    def wait_until_right(self):
+        wait_until(lambda: is_right(self), "all agents list each other")
 
     def stop(self, *names, by=signal.SIGTERM):
         """Stops these agents at the same time. SIGINT causes a graceful leave."""
@@ -234,12 +248,23 @@ class Site:
 
     def take_address(self, name):
         """The machine has no address until `give_address`."""
+        self.machines[name].without_address = self.findings.begin(CUT, [name])
         self.run(name, "ip", "addr", "del", f"{self.machines[name].host}/32", "dev", "eth0")
 
     def give_address(self, name):
         address = self.machines[name].host
         self.run(name, "ip", "-batch", "-", text=f"addr add {address}/32 dev eth0\n"
                                                  f"route replace default via {gateway_of(address)} dev eth0 onlink\n")
+        self.findings.end(self.machines[name].without_address)
+
+    def add_vpn(self, name):
+        """Gives the machine a second private address, which no other machine can reach."""
+        self.run(name, "ip", "-batch", "-", text="link add vpn0 type veth peer name vpn0-end\nlink set vpn0-end up\n"
+                                                 "addr add 100.100.7.3/32 dev vpn0\nlink set vpn0 up\n")
+
+    def put_behind_nat(self, name):
+        """The machine's address moves to the router, and the machine gets one that only the router knows."""
+        self.network.translate(self.machines[name].host, "192.168.1.2")
 
     def run(self, name, *words, text=None):
         """A command on that machine."""

@@ -432,6 +432,27 @@ TEST_F(a_wrong_setting_is_told_at_the_start, start_both, stop_both)
     expect_refusal(config, CSERF_SYSTEM, "address already in use");
 }
 
+TEST(a_subnet_stands_for_this_machines_address_in_it)
+{
+    struct program program = {0};
+    struct cserf_config *config = config_of(&program, "subnet");
+    cserf_config_set_advertise(config, "240.1.0.0/24");
+    expect_refusal(config, CSERF_SYSTEM, "no address in 240.1.0.0/24; it has 127.0.0.1/8 on lo");
+    config = config_of(&program, "subnet");
+    cserf_config_set_bind(config, "127.0.0.0/33");
+    expect_refusal(config, CSERF_INVALID, "invalid prefix length");
+    config = config_of(&program, "subnet");
+    cserf_config_set_bind(config, "127.0.0.0/8:0");
+    cserf_config_set_advertise(config, "127.0.0.0/8");
+    program.member = cserf_member_new(config, NULL);
+    cserf_config_free(config);
+    assert_non_null(program.member);
+    assert_memory_equal(cserf_member_bound(program.member), "127.0.0.1:", 10);
+    assert_string_equal(cserf_member_advertised(program.member),
+                        cserf_member_bound(program.member));
+    cserf_member_free(program.member);
+}
+
 TEST(both_forms_of_ipv6_addresses_bind)
 {
     static const char *const forms[] = {"[::1]:0", "[::1]"};
