@@ -4,14 +4,13 @@ tests/faults/test_prometheus_alerts.py runs the rules in Prometheus, against rea
 
 import json
 import re
-import subprocess
 
 import pytest
 import yaml
 
-from manifests import DIRECTORY, TOOLS, require_tools
+from alert_rules import RULES, complaint_of_promtool
+from manifests import DIRECTORY
 
-RULES = DIRECTORY / "helm/serf/files/rules.yaml"
 PLAIN_RULES = DIRECTORY.parent / "packaging/serf.rules.yml"
 PODS = ("serf-0", "serf-1", "serf-2")
 FAMILIES = ("10.0.0", "[fd00::1]")
@@ -23,16 +22,6 @@ def series(name, value, pod, family, /, **labels):
               "instance": f"{family}.{pod}:7374", **labels}
     text = ", ".join(f"{key}={json.dumps(text)}" for key, text in labels.items())
     return {"series": f"{name}{{{text}}}", "values": value if isinstance(value, str) else f"{value}x30"}
-
-
-def complaint_of_promtool(tmp_path, inputs, rules, **checks):
-    require_tools("promtool")
-    path = tmp_path / "alerts.json"
-    path.write_text(json.dumps({"rule_files": list(map(str, rules)), "evaluation_interval": "1m",
-                                "tests": [{"interval": "1m", "input_series": inputs, **checks}]}), "utf-8")
-    done = subprocess.run([TOOLS / "bin/promtool", "test", "rules", path], capture_output=True, text=True,
-                          timeout=150, check=False)
-    return "" if done.returncode == 0 else done.stdout + done.stderr
 
 
 def alerts_at_the_end(tmp_path, inputs, name, expected, rules=RULES):
