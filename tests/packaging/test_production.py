@@ -1,5 +1,6 @@
 """Follows docs/production.md on three Debian machines under systemd, with the package from `make deb`, and then puts
-that cluster through restarts and a power cut. tools/debian-root prepares the machines, so no network is needed.
+that cluster through restarts, a bad release, a power cut and the recipes of other pages.
+tools/debian-root prepares the machines, so no network is needed.
 
 The commands and files come from the page. The last machines that it names in bold run each code block, and a block
 that is not a console session is the file whose path ends the sentence before it."""
@@ -7,6 +8,7 @@ that is not a console session is the file whose path ends the sentence before it
 import contextlib
 import os
 import re
+import shlex
 import shutil
 import threading
 import urllib.error
@@ -28,6 +30,12 @@ PAGE = (REPOSITORY / "docs/production.md").read_text("utf-8")
 ROLLING_RESTART, OUTAGE = "Restart or deploy without downtime", "Cause an outage"
 SECTIONS = dict(re.findall(r"(?ms)^## (.*?)\n(.*?)(?=^## |\Z)", PAGE))
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def code_block(page, word):
+    """Returns the first code block of a page that contains `word`."""
+    blocks = re.findall(r"(?ms)^```\w*\n(.*?)^```$", (REPOSITORY / "docs" / page).read_text("utf-8"))
+    return next(block for block in blocks if word in block)
 
 
 class Site:
@@ -56,6 +64,12 @@ class Site:
             if "keygen" in command:
                 self.key = printed.strip()
 
+    def deploy(self):
+        return self.lb.run(code_block("production.md", "serf query").removeprefix("$ "))
+
+    def query(self, expression):
+        return self.lb.run(f"promtool query instant http://localhost:9090 '{expression}'").stdout.strip()
+
     def servers(self):
         return re.findall(r"(?m)^ +server (\S+)", (self.lb.root / "etc/haproxy/haproxy.cfg").read_text("utf-8"))
 
@@ -69,6 +83,7 @@ class Site:
             done = self.lb.run("sudo serf status -all -check")
             return done.returncode == 0, done.stdout
         self.lb.must("sudo serf wait -alive=3 && sudo serf wait -service=web -alive=2")
+        self.lb.must("sudo serf wait -tag 'job:backup=running.*'")
         self.wait_serving("web-1", "web-2")
         wait_until(healthy, "the cluster is healthy")
 
@@ -140,19 +155,82 @@ def test_the_cluster_is_encrypted_and_closed_to_ordinary_users(site):
 
 def test_the_rolling_restart_has_run_the_handler_on_each_machine(site):
     for web in site.webs:
-        assert web.must("sudo journalctl --output=cat --unit=nginx").count("Stopped nginx") == 1
+        assert web.must("sudo journalctl --output=cat --unit=nginx").count("Stopped nginx") == 2  # also for its group
         assert "Service web is no longer in maintenance" in web.journal()
 
 
 def test_restarting_each_agent_fails_no_request_and_fires_no_alert(site):
-    def query(expression):
-        return site.lb.run(f"promtool query instant http://localhost:9090 '{expression}'").stdout.strip()
-    wait_until(lambda: "=> 3 @" in query("sum(up)"), "Prometheus scrapes the agents")
+    wait_until(lambda: "=> 3 @" in site.query("sum(up)"), "Prometheus scrapes the agents")
     with no_request_fails():
         for machine in site.machines:
             machine.must("sudo systemctl restart serf")
             site.wait_healthy()
-    assert "=> 0 @" in query('count(max_over_time(ALERTS{alertstate="firing"}[1h])) or vector(0)')
+    assert "=> 0 @" in site.query('count(max_over_time(ALERTS{alertstate="firing"}[1h])) or vector(0)')
+
+
+def test_an_application_has_access_after_each_restart_of_the_agent(site):
+    site.webs[0].must("sudo systemctl restart serf")
+    assert "web-1" in site.webs[0].must("sudo -u www-data serf members")
+    site.wait_healthy()
+
+
+@pytest.mark.parametrize("broken", [["web-1", "web-2"], ["web-2"]], ids=["everywhere", "on the last machine"])
+def test_a_release_that_does_not_start_takes_down_one_instance_until_it_is_fixed(site, broken):
+    releases = [web.root / "etc/nginx/conf.d/release.conf" for web in site.webs if web.name in broken]
+    with no_request_fails():
+        for release in releases:
+            release.write_text("not a directive;\n", "utf-8")
+        for _ in range(2):
+            done = site.deploy()
+            assert done.returncode != 0 and f"Exit status 1 from '{broken[0]}'" in done.stderr, done
+            site.wait_serving(*(web.name for web in site.webs if web.name != broken[0]))
+        for release in releases:
+            release.unlink()
+        done = site.deploy()
+        assert done.returncode == 0 and all(f"Ack from '{web.name}'" in done.stdout for web in site.webs), done
+        site.wait_healthy()
+
+
+def test_the_deploy_does_not_drain_the_last_healthy_instance(site):
+    with no_request_fails():
+        site.webs[1].must("sudo serf maint -enable")
+        site.wait_serving("web-1")
+        assert site.deploy().returncode != 0
+        site.webs[1].must("sudo serf maint -disable")
+        site.wait_healthy()
+
+
+def test_the_cron_line_of_the_manual_runs_its_job_once_as_the_application(site):
+    *variables, line = code_block("jobs.md", "0 3 * * *").splitlines()
+    user, command = line.split(maxsplit=6)[5:]
+    for web in site.webs:
+        web.write("/usr/bin/make-report", "#!/bin/sh\nid -un\n")
+        web.must("sudo chmod +x /usr/bin/make-report && sudo useradd app && sudo serf tags -set role=web")
+    for web in site.webs:
+        web.must("sudo serf wait -tag role=web -alive=2")
+    cron = shlex.join(["sudo", "-u", user, "env", "-i", "PATH=/usr/bin:/bin", *variables, "sh", "-c", command])
+    assert sorted(web.must(cron) for web in site.webs) == ["", "app\n"]
+
+
+def test_the_upgrade_steps_leave_no_process_with_the_old_binary(site):
+    steps = code_block("install.md", "try-restart").replace("install ./dist/", "install --reinstall -y ./")
+    with no_request_fails():
+        for machine in site.machines:
+            site.type(machine, steps.replace("serf-render backup", "serf-render" if machine is site.lb else "backup"))
+            programs = machine.run("sudo sh -c 'readlink /proc/[0-9]*/exe'").stdout
+            assert programs.count("/usr/bin/serf\n") >= 2 and "/usr/bin/serf (deleted)" not in programs, programs
+            site.wait_healthy()
+
+
+def test_the_key_rotation_of_the_manual_keeps_the_keys_out_of_the_journal(site):
+    shell, *commands = (line[2:] for line in code_block("encryption.md", "keys -install").splitlines())
+    site.lb.must("\n".join([f"{shell} <<'EOF'", "set -e", *commands, "EOF"]))
+    key, = re.findall(r"(\S+) +\[3/3\]", site.lb.must("sudo serf keys -list"))
+    assert key != site.key
+    for machine in site.machines:
+        journal = machine.must("sudo journalctl --no-pager")
+        assert "COMMAND=" in journal and key not in journal and site.key not in journal
+    site.key = key
 
 
 def test_an_outage_fires_the_alert_and_the_servers_return(site):
@@ -182,6 +260,28 @@ def test_the_site_returns_after_all_machines_were_shut_down(site):
         machine.power_off()
     for machine in site.machines:
         machine.boot()
+    site.wait_healthy()
+
+
+def test_what_does_not_return_from_a_patch_night_stays_an_outage(site):
+    """web-2 stays off, and web-1 comes back without its service's file and its job. No agent remembers either."""
+    web = site.webs[0]
+    web.must("sudo mv /etc/serf/web.json /root && sudo systemctl disable backup")
+    for machine in site.machines:
+        machine.power_off()
+    site.lb.boot()
+    web.boot()
+    wait_until(lambda: 'service="web"' in site.query('ALERTS{alertname="SerfServiceDown", alertstate="firing"}'),
+               "the service's alert fires", 120)
+    wait_until(lambda: 'name="backup"' in site.query('ALERTS{alertname="SerfJobFailing"}'), "the job's alert begins")
+    assert site.lb.run("sudo serf status -all -check").returncode == 2
+    web.must("sudo mv /root/web.json /etc/serf && sudo systemctl reload serf && sudo systemctl enable --now backup")
+
+    def is_a_warning():
+        done = site.lb.run("sudo serf status -check")
+        return done.returncode == 1 and "Service web has 1 healthy instance; expected 2" in done.stdout, done.stdout
+    wait_until(is_a_warning, "only the second instance is missing")
+    site.webs[1].boot()
     site.wait_healthy()
 
 
