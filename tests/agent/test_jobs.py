@@ -52,6 +52,15 @@ def test_processes_that_leave_the_group_are_stopped_with_the_job(cluster, watch,
     assert ("has been killed" in leader.err.read_text()) == (trap != ":")
 
 
+def test_a_graceful_stop_lets_a_worker_finish_a_task_that_has_its_own_group(cluster, watch, tmp_path):
+    task = f"setsid sh -c 'echo started; until [ -e {tmp_path}/draining ]; do sleep 0.1; done; sleep 0.5'"
+    leader = watch(cluster.agent(OURS, "db-1", profile="local"), "-delay=0", "-stop-timeout=1m",
+                   f"-run=trap 'touch {tmp_path}/draining' TERM; {task} & task=$!; wait; wait $task; echo status $?")
+    leader.wait("first", "started")
+    leader.process.terminate()
+    leader.wait("status 0", "not-first")
+
+
 def test_processes_that_leave_the_group_die_with_the_supervisor(cluster, watch, tmp_path):
     leader = watch(cluster.agent(OURS, "db-1", profile="local"), "-delay=0", wrapped("timeout", tmp_path / "lock"))
     leader.wait("first", "started")
