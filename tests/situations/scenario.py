@@ -53,9 +53,18 @@ class SiteNetwork(FaultyNetwork):
 
     def bytes_sent(self):
         """Returns the bytes sent between machines since the situation began."""
-        listing = subprocess.run(["nft", "list", "table", "ip", "traffic"], text=True, capture_output=True,
+        listing = subprocess.run(["nft", "list", "chain", "ip", "traffic", "forward"], text=True, capture_output=True,
                                  check=True).stdout
         return int(listing.split(" bytes ")[1].split()[0])
+
+    def set_aside(self, match):
+        """Leaves the packets that an nftables expression matches out of `bytes_sent`, and counts them separately."""
+        self._nft("add counter ip traffic aside", f"insert rule ip traffic forward {match} counter name aside accept")
+
+    def packets_set_aside(self):
+        listing = subprocess.run(["nft", "list", "counter", "ip", "traffic", "aside"], text=True, capture_output=True,
+                                 check=True).stdout
+        return int(listing.split("packets ")[1].split()[0])
 
     def client(self, address):
         """An RPC client of the agent at that address."""
