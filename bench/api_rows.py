@@ -59,10 +59,10 @@ def throughput_row(bench: Any) -> Row:
                note=f"one at a time; {pipelined:,.0f} if pipelined; {cpu * 1e6:.1f} us of CPU for each, over both")
 
 
-def watch(agent: Agent) -> socket.socket:
+def watch(agent: Agent, query: bytes = b"") -> socket.socket:
     """Returns a watcher that has read its list of peers."""
     client = connect(agent)
-    client.sendall(b"GET /v1/watch" + HEADERS + b"\r\n")
+    client.sendall(b"GET /v1/watch" + query + HEADERS + b"\r\n")
     received = b""
     while not received.endswith(b"]}\n\n\r\n"):
         more = client.recv(1 << 20)

@@ -16,3 +16,7 @@ class Row:
     target: str = None        # in words, where neither says it
     met: bool = None
     note: str = ""
+
+
+class Skipped(Exception):
+    """This machine lacks something optional that a scenario needs. It is noted, and is no failure."""

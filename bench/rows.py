@@ -16,7 +16,9 @@ from processes import (MEGABYTE, cpu_seconds, datagrams_lost, drop_from_page_cac
 from row import Row
 import api_rows
 import dns_rows
+import health_rows
 import latency_rows
+import region_rows
 import rpc_rows
 from traffic import (PEER_PORT, Traffic, address_of, exchange, exchange_of, exchange_of_sources,
                      handshake)
@@ -68,6 +70,9 @@ class Scale:
     event_drain: float = 12
     single_events: int = 20
     api_events: int = 100
+    health_changes: int = 60
+    region_members: int = 36
+    region_events: int = 300
     dns_queries: int = 10_000
     quiet_seconds: float = 20  # until no member catches up with others any more
 
@@ -77,7 +82,8 @@ QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, 
               form_reference=20, thousands=((30, 12),), form_cutoff=15, starts=2, reference_starts=1,
               start_cutoff=10, leaves=2, leave_cutoff=10, crashes=2, settle_cutoff=30,
               rpc_events=5_000, rpc_calls=100, queries=3, event_rates=(100, 200), event_seconds=2,
-              single_events=5, api_events=10, dns_queries=1_000, quiet_seconds=2)
+              single_events=5, api_events=10, dns_queries=1_000, quiet_seconds=2,
+              health_changes=6, region_members=12, region_events=40)
 
 
 def median_of_both(bench, runs, measure):
@@ -563,6 +569,8 @@ SCENARIOS = {
     **rpc_rows.SCENARIOS,
     "api": api_rows.api_rows,
     "latency": latency_rows.latency_rows,
+    "health": health_rows.health_rows,
+    "regions": region_rows.region_rows,
     "dns": dns_rows.dns_rows,
     "thousand": thousand_rows,  # last: it may take what time is left
 }
