@@ -63,6 +63,8 @@ run until agreed for 5s
     ("members 0", '"0": expected a number from 1 to 65536'),
     ("run until dawn", '"dawn": expected "settled" or "agreed"'),
     ("plane 0s", '"0s": expected a round trip from 1ms to 10s'),
+    ("regions 40ms far", '"far": expected a round trip of up to 10s'),
+    ("expect updates 10ms", '"10ms": expected "within"'),
     ("expect much", '"much": expected "no failures", "events"'),
     ("expect coordinates most 5%", '"most": expected "median"'),
     ("expect no rain", '"rain": expected "failures", "suspicions",'),
