@@ -1,5 +1,5 @@
 """The rows about events in a cluster that spans three regions. The baseline is a plain datagram from the sender to each
-receiver, which no protocol can beat. The same code sends and times both."""
+receiver. The same code sends and times both."""
 
 import collections
 import contextlib
