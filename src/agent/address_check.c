@@ -2,6 +2,7 @@
  * address, such as a container bridge or an unused VPN, is no reason for a warning. */
 #include "address_check.h"
 
+#include "address_text.h"
 #include "interfaces.h"
 #include "time_units.h"
 
@@ -167,6 +168,32 @@ static void run_check(void *context)
     warn_once(check, &seeds);
 }
 
+/* With a single address, there is no other that a route could leave from. */
+static bool has_several_addresses(void)
+{
+    struct interface_table table;
+    size_t count = 0;
+    interface_table_read(&table, IGNORED_ERROR);
+    for (size_t i = 0; i < table.count; i++) {
+        const struct endpoint *address = &table.addresses[i].address;
+        count += !endpoint_is_loopback(address) && !address_is_link_local(address);
+    }
+    interface_table_fini(&table);
+    return count > 1;
+}
+
+/* The core resolves nothing with -check-config, and keeps no results for `start_join`. */
+static void look_up_seeds(struct address_check *check)
+{
+    const struct agent_config *settings = check->config.settings;
+    if (loopback_setting(check->config.addresses) ? !settings->check_only
+                                                  : !has_several_addresses())
+        return;
+    seed_addresses_look_up(&check->looked_up, &settings->start_join);
+    if (settings->check_only)
+        seed_addresses_look_up(&check->looked_up, &settings->retry_join);
+}
+
 bool address_check_start(struct address_check *check, const struct address_check_config *config)
 {
     const struct agent_config *settings = config->settings;
@@ -176,11 +203,7 @@ bool address_check_start(struct address_check *check, const struct address_check
         return true;
     if (!loop_timer_init(&check->repeat, config->loop, run_check, check))
         return false;
-    /* The core resolves nothing with -check-config, and keeps no results for `start_join`. */
-    if (settings->check_only || !loopback_setting(config->addresses))
-        seed_addresses_look_up(&check->looked_up, &settings->start_join);
-    if (settings->check_only)
-        seed_addresses_look_up(&check->looked_up, &settings->retry_join);
+    look_up_seeds(check);
     run_check(check);
     return true;
 }

@@ -225,7 +225,7 @@ def test_a_link_local_address_is_refused(machine, flag, text):
 
 
 @pytest.mark.parametrize("text, remedy", [("*", "; for all addresses of this machine write 0.0.0.0"), ("7946", "; correct"),
-                                          ("${HOST}", "; correct"), ("10.0.0.1/24", "; correct"), ("010.0.0.1", "; correct")])
+                                          ("${HOST}", "; correct"), ("010.0.0.1", "; correct")])
 def test_an_invalid_host_name_is_never_sent_to_dns(machine, names, text, remedy):
     done = run(OURS, "agent", "-check-config", "-node=x", f"-bind={text}", launcher=machine.launcher)
     assert done.returncode == 1

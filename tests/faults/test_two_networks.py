@@ -1,6 +1,5 @@
 """Machines with a second address, such as a VPN's: which one an agent uses, and how it recovers from the wrong one."""
 
-import json
 import subprocess
 import time
 
@@ -136,6 +135,6 @@ def test_a_restart_at_the_other_address_is_a_change_of_address_and_no_duplicate(
     wait_listed(peer, "web", machine.second)
     time.sleep(WATCH_SECONDS)
     assert not findings(peer)
-    assert f": {machine.host}:7946 -> {machine.second}:7946\n" in peer.cli("history")
-    history = json.loads(peer.cli("history", "-format=json"))["history"]
-    assert f"address {machine.host}:7946 -> {machine.second}:7946" in [entry.get("detail") for entry in history]
+    change = f"{machine.host}:7946 -> {machine.second}:7946"
+    assert f"web changed its address: {change}\n" in peer.cli("history")
+    assert [(entry["name"], entry["detail"]) for entry in entries(peer, "member-move")] == [("web", change)]

@@ -56,7 +56,7 @@ def rendered(tmp_path, values, *words, release="my"):
 
 def effective(*words, **variables):
     """Returns the values that -check-config reports for SETTINGS."""
-    done = run(OURS, "agent", "-check-config", "-bind=127.0.0.1", "-node=pod", *words, env=environment(**variables))
+    done = run(OURS, "agent", "-check-config", "-advertise=10.0.0.9", "-node=pod", *words, env=environment(**variables))
     assert done.returncode == 0 and "Warning" not in done.stdout, done.stdout + done.stderr
     report = {key: json.JSONDecoder().raw_decode(rest)[0] for key, rest in re.findall(r"(?m)^([\w.]+) +(.*)", done.stdout)
               if key.partition(".")[0] in SETTINGS}

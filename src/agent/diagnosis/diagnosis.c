@@ -12,6 +12,7 @@
 #include "utf8.h"
 #include "siphash.h"
 
+#include <stdio.h>
 #include <time.h>
 
 /* Query responses are limited in size, and a thousand members may send one. */
@@ -247,15 +248,20 @@ static void record_failures(struct diagnosis *diagnosis, const struct member_vie
         adopt_findings(diagnosis, &findings);
 }
 
-/* Puts a change of address before the changes of the tags in `detail` and `text`. */
-static void introduce_move(enum member_event_type type, const struct endpoint *from,
-                           const struct endpoint *to, struct buffer *detail, struct buffer *text)
+static void record_move(struct diagnosis *diagnosis, const struct member_view *member)
 {
-    buffer_introduce(text, 0, "%s: %s -> %s%s",
-                     type == MEMBER_EVENT_JOIN ? "joined at a new address" : "changed its address",
-                     ENDPOINT_TEXT(from), ENDPOINT_TEXT(to), text->size > 0 ? ", " : "");
-    buffer_introduce(detail, 0, "address %s -> %s%s", ENDPOINT_TEXT(from), ENDPOINT_TEXT(to),
-                     detail->size > 0 ? ", " : "");
+    static const char verb[] = "changed its address: ";
+    char text[sizeof verb + 2 * (size_t)ENDPOINT_TEXT_SIZE + sizeof " -> "];
+    struct endpoint previous;
+    if (!member_history_set_address(&diagnosis->config.metrics->members, member, &previous))
+        return;
+    snprintf(text, sizeof text, "%s%s -> %s", verb, ENDPOINT_TEXT(&previous),
+             ENDPOINT_TEXT(&member->endpoint));
+    record(diagnosis, (struct history_entry){.kind = HISTORY_MOVE,
+                                             .name = member->name,
+                                             .detail = span_text(text + strlen(verb)),
+                                             .text = span_text(text),
+                                             .has_text = true});
 }
 
 /* A rollout changes tags by restarting members, so a join may have changes too. */
@@ -268,28 +274,20 @@ static void record_member_event(struct diagnosis *diagnosis, enum member_event_t
     BUFFER(changes, TAG_CHANGES_SIZE_MAX);
     BUFFER(text, TAG_CHANGES_SIZE_MAX);
     struct span before;
-    struct endpoint previous;
-    bool moved = (type == MEMBER_EVENT_JOIN || type == MEMBER_EVENT_UPDATE) &&
-                 member_history_set_address(members, member, &previous);
     if (diagnosis->evaluated > 0 && span_equal_text(member->name, diagnosis->config.node_name))
         diagnosis->config.local_health(diagnosis->config.context, &local);
     if (member_history_meta(members, member->name, &before)) {
         tag_changes_append(&changes, before, member->meta);
-        entry.has_text = tag_changes_describe(&text, moved ? MEMBER_EVENT_UPDATE : type, before,
-                                              member->meta, &local.services);
+        entry.has_text = tag_changes_describe(&text, type, before, member->meta, &local.services);
         /* Coalescing can deliver an update whose tags the preceding join already had. */
         entry.has_text |= type == MEMBER_EVENT_UPDATE && changes.size == 0;
-    }
-    if (moved) {
-        if (!entry.has_text)
-            buffer_append_span(&text, buffer_span(&changes));
-        introduce_move(type, &previous, &member->endpoint, &changes, &text);
-        entry.has_text = true;
     }
     member_history_set_meta(members, member->name, member->meta);
     entry.detail = buffer_span(&changes);
     entry.text = buffer_span(&text);
     record(diagnosis, entry);
+    if (type == MEMBER_EVENT_JOIN || type == MEMBER_EVENT_UPDATE)
+        record_move(diagnosis, member);
 }
 
 static void record_restart(struct diagnosis *diagnosis, struct span member, uint64_t id)

@@ -245,6 +245,7 @@ static const char *kind_name(enum history_kind kind)
 {
     static const char *const names[] = {
         [HISTORY_RESTART] = "member-restart",
+        [HISTORY_MOVE] = "member-move",
         [HISTORY_USER_EVENT] = "user",
         [HISTORY_QUERY] = "query",
         [HISTORY_FINDING_START] = "finding-start",

@@ -26,6 +26,7 @@ enum history_kind {
     HISTORY_UPDATE,
     HISTORY_REAP,
     HISTORY_RESTART,
+    HISTORY_MOVE, /* to another address */
     HISTORY_USER_EVENT,
     HISTORY_QUERY,
     HISTORY_FINDING_START,
