@@ -22,7 +22,9 @@ TIMEOUT_SECONDS = 10
 HEALTHY_INSTANCES = "/v1/health/service/web?passing&stale"
 SETTINGS = {"disable_update_check": True, "disable_anonymous_signature": True, "disable_host_node_id": True,
             "retry_interval": "1s", "performance": {"raft_multiplier": 1}, "log_level": "err"}
-SERVICE = {"name": "web", "port": 80, "check": {"ttl": "1h", "status": "passing"}}
+NO_VARIABLES: dict[str, str] = {}  # so that no proxy or CONSUL_ setting of the user applies
+SERVER: dict[str, object] = {"server": True, "bootstrap_expect": SERVERS}
+CLIENT: dict[str, object] = {"service": {"name": "web", "port": 80, "check": {"ttl": "1h", "status": "passing"}}}
 
 
 def find_consul() -> str | None:
@@ -31,14 +33,15 @@ def find_consul() -> str | None:
 
 def require_isolation() -> None:
     """Consul must not be able to reach anything but loopback addresses."""
-    routes = subprocess.run(["ip", "-oneline", "address"], capture_output=True, text=True, check=True).stdout
-    interfaces = {line.split()[1] for line in routes.splitlines()}
+    addresses = subprocess.run(["ip", "-oneline", "address"], capture_output=True, text=True, check=True).stdout
+    interfaces = {line.split()[1] for line in addresses.splitlines()}
     assert interfaces == {"lo"}, f"Consul runs only in the benchmark's network namespace, but this one has {interfaces}"
 
 
 def consul_version(program: str) -> str:
     require_isolation()
-    return subprocess.run([program, "version"], capture_output=True, text=True, check=True, env={}).stdout.splitlines()[0]
+    done = subprocess.run([program, "version"], capture_output=True, text=True, check=True, env=NO_VARIABLES)
+    return done.stdout.splitlines()[0]
 
 
 def healthy_instances(host: str) -> tuple[int, int]:
@@ -62,12 +65,12 @@ def consul_cluster(program: str, clients: int, seconds: float) -> Iterator[list[
     with contextlib.ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cserf-bench-", dir="/dev/shm")))
         for number, host in enumerate(hosts):
-            role = {"server": True, "bootstrap_expect": SERVERS} if number < SERVERS else {"service": SERVICE}
+            role = SERVER if number < SERVERS else CLIENT
             config = directory / f"{number}.json"
             config.write_text(json.dumps({**SETTINGS, **role, "node_name": f"member-{number}", "bind_addr": host,
                                           "client_addr": host, "data_dir": str(directory / str(number)),
                                           "retry_join": hosts[:SERVERS]}), encoding="utf-8")
-            agent = stack.enter_context(subprocess.Popen([program, "agent", f"-config-file={config}"], env={},
+            agent = stack.enter_context(subprocess.Popen([program, "agent", f"-config-file={config}"], env=NO_VARIABLES,
                                                          stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                                                          stderr=subprocess.DEVNULL))
             stack.callback(agent.kill)

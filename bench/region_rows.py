@@ -72,8 +72,9 @@ def datagram_latencies(hosts: list[str], count: int) -> Latencies:
         sockets = [stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in hosts]
         for host, udp in zip(hosts, sockets):
             udp.bind((host, DATAGRAM_PORT))
-        return time_messages(lambda member, body: [sockets[member].sendto(body, (host, DATAGRAM_PORT)) for host in hosts],
-                             sockets, count)
+        latencies = time_messages(lambda member, body: [sockets[member].sendto(body, (host, DATAGRAM_PORT)) for host in hosts],
+                                  sockets, count)
+    return latencies
 
 
 def region_rows(bench: Any) -> Iterator[Row]:
