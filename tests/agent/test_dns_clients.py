@@ -20,7 +20,7 @@ import pytest
 import nginx
 import protocol
 from agents import OURS, REPOSITORY, environment, listening, next_host, wait_until
-from dns_client import announce, ask
+from dns_client import TXT, announce, ask
 from name_server import NXDOMAIN, SRV
 
 WEB = {"svc:web": "8080:passing"}
@@ -159,7 +159,7 @@ def network_for_resolved(private_network):
 def start_resolver(program, start, write):
     """Starts a resolver on port 53 with the manual's configuration, and returns its address once it answers."""
     path, host = installed(program.lower()), LOCALHOST
-    config = recipe(program).replace("10.0.0.5", LOCALHOST)
+    config = recipe(program).replace("10.0.0.5:", f"{LOCALHOST}:")
     if program == "dnsmasq":
         # With --no-daemon, it neither writes a PID file nor drops privileges, which fails in a user namespace.
         start(path, "--no-daemon", "--no-resolv", "--no-hosts", "--bind-interfaces", f"--listen-address={host}",
@@ -194,12 +194,15 @@ def with_resolver(host, write):
             write("resolv.conf", f"nameserver {host}\n"), write("nsswitch.conf", "hosts: dns\n")]
 
 
-@pytest.mark.parametrize("program", ["dnsmasq", "unbound", "CoreDNS", "systemd-resolved"])
-def test_a_local_resolver_forwards_to_the_agent(request, agent, start, write, program):
-    if program == "systemd-resolved":
+@pytest.fixture(name="resolver", params=["dnsmasq", "unbound", "CoreDNS", "systemd-resolved"])
+def _resolver(request, agent, start, write):
+    if request.param == "systemd-resolved":
         request.getfixturevalue("network_for_resolved")
+    return start_resolver(request.param, start, write)
+
+
+def test_a_local_resolver_forwards_to_the_agent(agent, resolver):
     hosts = announce(agent, BACKENDS, {**WEB, "version": "1.2.3", "http": "81"})
-    resolver = start_resolver(program, start, write)
 
     def records(name, *kind):
         return sorted(ask(resolver, name, *kind, port=53, tcp=True).texts)
@@ -208,11 +211,51 @@ def test_a_local_resolver_forwards_to_the_agent(request, agent, start, write, pr
         assert [text.lower() for text in records(name, SRV)] == [f"{port} web-{n:04}.node.serf" for n in range(BACKENDS)]
 
 
-def test_unbound_does_not_remember_that_a_service_was_missing(agent, start, write):
-    resolver = start_resolver("unbound", start, write)
-    assert ask(resolver, "_web._tcp.service.serf", SRV, port=53).result == NXDOMAIN
-    announce(agent, 1, WEB)
-    wait_until(lambda: ask(resolver, "_web._tcp.service.serf", SRV, port=53).texts, "unbound has the service")
+@pytest.fixture(name="neighbors")
+def _neighbors(agent):
+    """Four instances of `web` in the manual's subnet, in which this machine has an address too."""
+    subprocess.run(["ip", "-batch", "-"], text=True, check=True,
+                   input="link add name lan0 type veth peer name lan1\naddress add 10.0.0.1/24 dev lan0\n"
+                         "link set lan0 up\nlink set lan1 up\n")
+    hosts = [f"10.0.0.{number}" for number in range(2, 6)]
+    protocol.exchange(agent, protocol.push_pull([
+        protocol.node_state(f"web-{host[-1]}", host, meta=b"\xff" + protocol.pack({**WEB, "role": "web"}))
+        for host in hosts]))
+    wait_until(lambda: len(agent.members()) == 5, "the members are known")
+    yield hosts
+    subprocess.run(["ip", "link", "delete", "lan0"], check=True)
+
+
+def test_an_ordinary_program_gets_rotation_and_reverse_lookups_through_a_resolver(neighbors, resolver, write):
+    script = """if True:
+        import json, socket
+        def addresses(name):
+            return [info[4][0] for info in socket.getaddrinfo(name, 80, type=socket.SOCK_STREAM)]
+        print(json.dumps([[addresses("web.one.serf")[0] for _ in range(60)], addresses("WEB.service.serf"),
+                          addresses("web-2.node.serf") + addresses("0a000003.addr.serf"),
+                          socket.getnameinfo(("10.0.0.4", 0), 0)[0]]))"""
+    firsts, everything, single, name = json.loads(subprocess.check_output(
+        [*with_resolver(resolver, write), sys.executable, "-c", script], timeout=75))
+    assert name.lower() == "web-4.node.serf"
+    assert sorted(everything) == neighbors and single == neighbors[:2]
+    counts = collections.Counter(firsts)
+    assert all(counts[host] >= 10 for host in neighbors), counts  # 15 each, unless the resolver repeats a query
+
+
+def test_a_resolver_passes_on_the_order_and_the_tags(neighbors, resolver):
+    nearest_first = ask(LOCALHOST, "web.role.near.serf").texts
+    for _ in range(20):
+        assert ask(resolver, "web.role.near.serf", port=53).texts == nearest_first
+    assert {ask(resolver, "web.service.serf", port=53).texts[0] for _ in range(40)} == set(neighbors)
+    assert b"role=web" in ask(resolver, "web-2.node.serf", TXT, port=53).texts[0]
+
+
+def test_a_resolver_follows_each_change_at_once(agent, resolver):
+    assert ask(resolver, "web.service.serf", port=53).result == NXDOMAIN
+    hosts = announce(agent, 2, WEB)
+    assert sorted(ask(resolver, "web.service.serf", port=53).texts) == hosts
+    announce(agent, 1, {"svc:web": "8080:failing"}, incarnation=2)
+    assert ask(resolver, "web.service.serf", port=53).texts == hosts[1:]
 
 
 def test_glibc_spreads_lookups_evenly_and_gets_large_answers_over_tcp(cluster, write):

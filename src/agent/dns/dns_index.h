@@ -44,13 +44,13 @@ struct dns_rotation {
     uint32_t position, left;
 };
 
-enum { DNS_ROTATIONS = 3 };
+enum { DNS_ROTATIONS = 3 }; /* A, AAAA, and all other types */
 
 struct dns_node {
     struct dns_entry *entries; /* owned; each member at most once, in no particular order */
     uint32_t count;
     uint32_t number; /* unique among the nodes until the next update; below 2^24 */
-    struct dns_rotation rotations[DNS_ROTATIONS];
+    struct dns_rotation rotations[2][DNS_ROTATIONS]; /* for all entries, and for only one */
     struct dns_node *parent;
     uint64_t hash;
     uint32_t children;

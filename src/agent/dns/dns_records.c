@@ -280,9 +280,8 @@ static void write_target_addresses(struct answer *answer)
 static uint32_t rotate(struct answer *answer)
 {
     struct dns_node *node = answer->selection->node;
-    struct dns_rotation *rotation = &node->rotations[answer->type == DNS_TYPE_A      ? 0
-                                                     : answer->type == DNS_TYPE_AAAA ? 1
-                                                                                     : 2];
+    size_t kind = answer->type == DNS_TYPE_A ? 0 : answer->type == DNS_TYPE_AAAA ? 1 : 2;
+    struct dns_rotation *rotation = &node->rotations[answer->selection->only_one][kind];
     uint32_t any = 0;
     while (any < node->count && !has_record(answer, &node->entries[any]))
         any++;
@@ -304,7 +303,8 @@ static void write_in_rotation(struct answer *answer)
     uint32_t first = rotate(answer);
     if (first == node->count)
         return;
-    for (uint32_t i = first; i < first + node->count && !answer->response->truncated; i++)
+    uint32_t count = answer->selection->only_one ? 1 : node->count;
+    for (uint32_t i = first; i < first + count && !answer->response->truncated; i++)
         write_entry(answer, &node->entries[i < node->count ? i : i - node->count]);
 }
 

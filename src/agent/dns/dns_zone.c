@@ -7,6 +7,7 @@
  *     _PORT._tcp.VALUE.TAG.tag   the same with ports from the tag PORT; also for .node and .near
  *     SERVICE.service            the healthy instances of a service
  *     _SERVICE._tcp[.service]    the same, in the form of RFC 2782
+ *     SERVICE.one                one of them, in rotation
  *     ns                         this agent
  *
  * Member names and tag values may contain dots. Ports are not declared per protocol, so _udp means
@@ -164,7 +165,8 @@ static enum dns_name_kind select_in_domain(struct dns_zone *zone, struct labels 
     selection->nearest_first = is_label(branch, "near");
     if (selection->nearest_first || is_label(branch, "tag"))
         return select_by_tag(zone, rest, selection);
-    if (is_label(branch, "service"))
+    selection->only_one = is_label(branch, "one");
+    if (selection->only_one || is_label(branch, "service"))
         return select_service(zone, rest, selection);
     if (is_label(branch, "node"))
         return select_with_port(zone, DNS_BRANCH_NODE, rest, selection);

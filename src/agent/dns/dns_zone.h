@@ -33,6 +33,7 @@ struct dns_selection {
     struct dns_node *node;       /* for DNS_NAME_MEMBERS and _REVERSE; it has entries */
     struct span port_tag;        /* if not empty, ports come from this tag; points into `text` */
     bool nearest_first;
+    bool only_one; /* for clients that sort the addresses, which would undo the rotation */
     uint8_t text[DNS_NAME_SIZE_MAX];
 };
 

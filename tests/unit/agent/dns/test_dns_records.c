@@ -98,6 +98,27 @@ ZONE_TEST(each_member_comes_first_equally_often_whatever_else_is_asked)
     assert_int_equal(firsts, 100);
 }
 
+ZONE_TEST(the_one_name_gives_each_healthy_instance_in_turn)
+{
+    unsigned counts[2] = {0};
+    announce("a", "10.0.0.2", "svc:web=80:passing");
+    announce("b", "10.0.0.3", "svc:web=80:passing");
+    announce("c", "10.0.0.4", "svc:web=80:failing");
+    announce("d", "fd00::5", "svc:web=80:passing");
+    for (unsigned i = 0; i < 200; i++) {
+        const char *address = lookup("web.ONE.serf", DNS_TYPE_A);
+        counts[0] += strcmp(address, "10.0.0.2") == 0;
+        counts[1] += strcmp(address, "10.0.0.3") == 0;
+        assert_lookup("web.one.serf", AAAA, "fd00::5");
+        ask("web.service.serf", DNS_TYPE_A);
+        assert_int_equal(reply.counts[DNS_ANSWER], 2);
+    }
+    assert_int_equal(counts[0], 100);
+    assert_int_equal(counts[1], 100);
+    assert_lookup("one.serf", A, "NODATA");
+    assert_lookup("db.one.serf", A, "NXDOMAIN");
+}
+
 ZONE_TEST(a_client_that_uses_every_second_answer_still_reaches_all_members)
 {
     unsigned firsts = 0;
