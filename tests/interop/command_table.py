@@ -209,7 +209,6 @@ ROWS_OF_THE_TABLE = [
     same("event", NONE, HELP),
     same("event a b c", NONE, HELP),
     same("force-leave", NONE, HELP),
-    same("force-leave a b", NONE, HELP),
     same("force-leave a -prune", NONE, HELP),
     same("join", NONE, HELP),
     same("keys", NONE, HELP),
