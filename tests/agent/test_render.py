@@ -15,6 +15,7 @@ import yaml
 
 from agents import BOTH, OURS, REPOSITORY, SERF, environment, listening, next_host, next_port, run, wait_until
 from nginx import without_privileges
+from prometheus_server import PrometheusServer
 
 EXAMPLES = dict(re.findall(r"(?ms)^`([\w.-]+\.tmpl)`:\n\n```\n(.*?)^```$",
                            (REPOSITORY / "docs/render.md").read_text("utf-8")))
@@ -141,8 +142,17 @@ def test_the_prometheus_example_is_json_whatever_a_member_is_called(hostile, tmp
 
 def test_the_hosts_example_has_a_line_for_each_member(hostile, tmp_path):
     lines = render_once(hostile, tmp_path, "hosts").read_text("utf-8").splitlines()
-    assert [line.split()[1] for line in lines if not line.startswith("#")] == [
-        "localhost", "web-1", "x____"]
+    assert [line.split()[1:] for line in lines] == [
+        ["localhost"], ["web-1.node.serf", "web-1"], ["x____.node.serf", "x____"]]
+
+
+def test_the_hosts_example_keeps_a_member_until_it_has_left(cluster, agent, tmp_path):
+    peer = cluster.grow(OURS, "db-1", profile="local", join=[agent])
+    peer.kill()
+    cluster.wait_status("db-1", "failed")
+    assert f"{peer.host} db-1.node.serf db-1\n" in render_once(agent, tmp_path, "hosts").read_text("utf-8")
+    agent.cli("force-leave", "db-1")
+    assert "db-1" not in render_once(agent, tmp_path, "hosts").read_text("utf-8")
 
 
 def test_haproxy_accepts_its_example(hostile, tmp_path):
@@ -392,14 +402,36 @@ def test_service_selects_the_same_members_in_every_command(cluster, names, tmp_p
     assert asked.cli("members", "-service=WEB", "-format={{name}}{{tab}}{{service.port}}",
                      program=OURS) == "c-good\t81\n"
     assert asked.cli("members", "-service=web", "-first", "-format={{name}}", program=OURS) == "c-good\n"
-    assert asked.cli("wait", "-service=web", program=OURS) == "1 member is alive\n"
-    assert asked.run("wait", "-service=web", "-alive=2", "-timeout=1ms", program=OURS).returncode == 1
+    assert asked.cli("wait", "-service=web", program=OURS) == "1 instance of web is healthy\n"
+    done = asked.run("wait", "-service=web", "-alive=2", "-timeout=1ms", program=OURS)
+    assert done.returncode == 1 and "1 of 2 instances of web are healthy after 1ms" in done.stdout
     assert once(asked, names, "/dev/stdout", "-service=web").stdout == "c-good\n"
     names.write_text("{{each service=web}}{{name}}:{{service.port}}{{end}}")
     assert once(asked, names, "/dev/stdout").stdout == "c-good:81"
     for command in ["members"], ["wait"], ["watch"], ["render", names, "/dev/stdout"]:
         done = asked.run(command[0], "-service=web.*", *command[1:], program=OURS)
         assert done.returncode == 1 and 'invalid -service "web.*"' in done.stdout
+
+
+@pytest.mark.slow
+def test_prometheus_reports_instances_that_are_down_instead_of_dropping_them(cluster, agent, tmp_path):
+    if not shutil.which("prometheus"):
+        pytest.skip("prometheus is not installed")
+    # An agent's own /metrics stands in for an exporter, and nothing listens on the port of the broken one.
+    peers = {}
+    for name, port in ("good", 7374), ("crashing", 7374), ("broken", 9100):
+        host = next_host()
+        peers[name] = cluster.grow(OURS, name, f"-http-addr={host}", host=host, profile="local", join=[agent],
+                                   config={"services": {"node": f"tcp://{host}:{port}"}})
+    prometheus = PrometheusServer(tmp_path, agent, "node.json")
+    try:
+        prometheus.wait_for("up", "member", {"good": 1, "crashing": 1, "broken": 0})
+        peers["crashing"].kill()
+        cluster.wait_status("crashing", "failed")
+        peers["broken"].leave()
+        prometheus.wait_for("up", "member", {"good": 1, "crashing": 0})
+    finally:
+        prometheus.stop()
 
 
 class Backend(http.server.BaseHTTPRequestHandler):

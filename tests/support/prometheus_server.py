@@ -19,25 +19,25 @@ SETTLE_SECONDS = 30 + 10
 
 
 class PrometheusServer:
-    def __init__(self, directory, agent):
-        """`serf render` runs on the machine of `agent`."""
+    def __init__(self, directory, agent, targets="serf.json"):
+        """`serf render` runs on the machine of `agent`, with the manual's template for the file `targets`."""
         self.directory, self.address = directory, f"127.0.0.1:{next_port()}"
         page = (REPOSITORY / "docs/render.md").read_text("utf-8")
         rules = (REPOSITORY / "packaging/serf.rules.yml").read_text("utf-8")
         rules = re.sub(r"(\[|offset )2m", rf"\g<1>{WINDOW_SECONDS}s", rules)
         files = {
-            "serf.json.tmpl": re.search(r"(?ms)^`serf.json.tmpl`:\n\n```\n(.*?)^```$", page)[1],
+            f"{targets}.tmpl": re.search(rf"(?ms)^`{targets}.tmpl`:\n\n```\n(.*?)^```$", page)[1],
             "serf.rules.yml": re.sub(r"for: \d+[mh]", f"for: {HOLD_SECONDS}s", rules),
             "prometheus.yml": json.dumps({
                 "global": {"scrape_interval": "2s", "evaluation_interval": "2s"}, "rule_files": ["serf.rules.yml"],
-                "scrape_configs": [{"job_name": "cluster", "file_sd_configs": [{"files": ["serf.json"]}]}]})}
+                "scrape_configs": [{"job_name": "cluster", "file_sd_configs": [{"files": [targets]}]}]})}
         for name, text in files.items():
             (directory / name).write_text(text, "utf-8")
         with open(directory / "prometheus.log", "wb") as log:
             self._processes = [
                 subprocess.Popen(command, cwd=directory, env=environment(), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
                 for command in ([*agent.launcher, OURS.path, "render", f"-rpc-addr={agent.rpc_address}",
-                                 "serf.json.tmpl", "serf.json"],
+                                 f"{targets}.tmpl", targets],
                                 ["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
                                  f"--web.listen-address={self.address}"])]
 

@@ -94,18 +94,39 @@ static bool count_members(struct waiting *waiting, struct buffer *error)
     return true;
 }
 
-static const char *members_are(int64_t count)
+/* Appends "members are alive" or "instances of web are healthy", to agree with `count`. */
+static void append_goal(const struct waiting *waiting, int64_t count, struct buffer *out)
 {
-    return plural((uint64_t)count, "member is", "members are");
+    const char *service = waiting->options->service;
+    if (service && *service)
+        buffer_printf(out, "%s of %s %s healthy", plural((uint64_t)count, "instance", "instances"),
+                      service, plural((uint64_t)count, "is", "are"));
+    else
+        buffer_printf(out, "%s alive", plural((uint64_t)count, "member is", "members are"));
+}
+
+/* Appends "1 of 3 members are alive". */
+static void append_progress(const struct waiting *waiting, struct buffer *out)
+{
+    buffer_printf(out, "%" PRId64 " of %" PRId64 " ", waiting->alive, waiting->options->alive);
+    append_goal(waiting, waiting->options->alive, out);
 }
 
 static void show_progress(struct waiting *waiting)
 {
     if (!isatty(STDERR_FILENO))
         return;
-    fprintf(stderr, "\r%" PRId64 " of %" PRId64 " %s alive ", waiting->alive,
-            waiting->options->alive, members_are(waiting->options->alive));
+    BUFFER(line, CLI_ERROR_SIZE_MAX);
+    append_progress(waiting, &line);
+    fprintf(stderr, "\r%s ", buffer_text(&line));
     waiting->shown = true;
+}
+
+static void print_result(const struct waiting *waiting)
+{
+    BUFFER(goal, CLI_ERROR_SIZE_MAX);
+    append_goal(waiting, waiting->alive, &goal);
+    printf("%" PRId64 " %s\n", waiting->alive, buffer_text(&goal));
 }
 
 static void end_line(struct waiting *waiting)
@@ -131,11 +152,8 @@ static void append_state(const struct waiting *waiting, struct buffer *error)
     BUFFER(reason, CLI_ERROR_SIZE_MAX);
     buffer_append_span(&reason, buffer_span(error));
     buffer_reset(error);
-    buffer_printf(error, "%" PRId64 " of %" PRId64 " %s alive after %s", waiting->alive,
-                  waiting->options->alive, members_are(waiting->options->alive),
-                  DURATION_TEXT(waiting->options->timeout));
-    if (waiting->options->service)
-        buffer_printf(error, " with a healthy service %s", waiting->options->service);
+    append_progress(waiting, error);
+    buffer_printf(error, " after %s", DURATION_TEXT(waiting->options->timeout));
     if (reason.size > 0)
         buffer_printf(error, ": %s", buffer_text(&reason));
 }
@@ -180,7 +198,7 @@ static int wait_connected(const struct wait_options *options, struct span filter
                 wait_for_members(&waiting, &error, &advice);
     end_line(&waiting);
     if (good)
-        printf("%" PRId64 " %s alive\n", waiting.alive, members_are(waiting.alive));
+        print_result(&waiting);
     else
         client_error(&options->client, "Error waiting for members", &error);
     advise_once(&waiting, &advice);

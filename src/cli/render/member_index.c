@@ -51,8 +51,8 @@ static int compare_entries(const void *a, const void *b)
     if (order == 0)
         order = span_compare(x->key, y->key);
     if (order == 0)
-        order = x->field == FIELD_SERVICE ? compare_service_names(x->value, y->value)
-                                          : span_compare(x->value, y->value);
+        order = member_field_is_service(x->field) ? compare_service_names(x->value, y->value)
+                                                  : span_compare(x->value, y->value);
     return order != 0 ? order : (x->member > y->member) - (x->member < y->member);
 }
 
@@ -103,11 +103,13 @@ static bool add_services(struct member_index *index, const struct rpc_member *me
     const struct member_health health = member_health_of(member);
     struct member_health iterator = health;
     struct service service;
-    while (member_health_next_service(&iterator, &service))
-        if (member_health_serves(&health, service.name) &&
-            !add_entry(index,
-                       (struct index_entry){FIELD_SERVICE, SPAN_EMPTY, service.name, position}))
+    while (member_health_next_service(&iterator, &service)) {
+        const struct index_entry declares = {FIELD_DECLARES, SPAN_EMPTY, service.name, position};
+        const struct index_entry serves = {FIELD_SERVICE, SPAN_EMPTY, service.name, position};
+        if (!add_entry(index, declares) ||
+            (member_health_serves(&health, service.name) && !add_entry(index, serves)))
             return false;
+    }
     return true;
 }
 

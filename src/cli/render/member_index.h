@@ -16,8 +16,15 @@ enum member_field {
     FIELD_ADDRESS,
     FIELD_STATUS,
     FIELD_TAG,
-    FIELD_SERVICE, /* has a value for each healthy service; compared regardless of case */
+    FIELD_SERVICE,  /* has a value for each healthy service */
+    FIELD_DECLARES, /* has a value for each service, in any state */
 };
+
+/* Returns whether the field's values are service names, which are compared regardless of case. */
+static inline bool member_field_is_service(enum member_field field)
+{
+    return field == FIELD_SERVICE || field == FIELD_DECLARES;
+}
 
 /* Appends the unescaped value of a field before FIELD_TAG. */
 void member_append_field(struct buffer *out, const struct rpc_member *member,

@@ -74,9 +74,12 @@ static bool parse_condition(struct span word, struct member_condition *condition
     *condition =
         (struct member_condition){.value = span_from(word, offset + 1), .negated = negated};
     struct span name = span_make(word.data, offset - negated);
-    if (!span_equal_text(name, "service"))
+    if (span_equal_text(name, "service"))
+        condition->field = FIELD_SERVICE;
+    else if (span_equal_text(name, "declares"))
+        condition->field = FIELD_DECLARES;
+    else
         return parse_field(name, &condition->field, &condition->key);
-    condition->field = FIELD_SERVICE;
     return true;
 }
 
@@ -119,7 +122,7 @@ static const char *validate_value(enum member_field field, struct span value)
         return "has quotes, which would be matched literally; remove them";
     if (value.size > 0 && value.data[0] == '=')
         return "has one = too many; write KEY=VALUE";
-    if (field == FIELD_SERVICE && !service_name_is_valid(value))
+    if (member_field_is_service(field) && !service_name_is_valid(value))
         return "does not name a service; " SERVICE_NAME_RULE;
     if (field != FIELD_STATUS)
         return NULL;
@@ -152,14 +155,15 @@ static bool read_conditions(struct template_reader *reader, struct part *each)
         if (!parse_condition(word, &condition))
             return refuse(reader, word,
                           "is not a valid condition; expected status=alive, service=NAME, "
-                          "tag.KEY=VALUE or name!=VALUE, without spaces");
+                          "declares=NAME, tag.KEY=VALUE or name!=VALUE, without spaces");
         const char *fault = validate_value(condition.field, condition.value);
         if (fault)
             return refuse(reader, word, fault);
         if (!add_condition(reader, condition))
             return false;
         has_status = has_status || condition.field == FIELD_STATUS;
-        if (condition.field == FIELD_SERVICE && !condition.negated && !reader->block_service.size)
+        if (member_field_is_service(condition.field) && !condition.negated &&
+            !reader->block_service.size)
             reader->block_service = condition.value;
     }
     if (reader->block_service.size == 0 && serving.value.size > 0) {

@@ -134,6 +134,37 @@ TEST(service_placeholders_need_a_valid_service)
     assert_rejected("{{each service=}}{{end}}", "does not name a service");
 }
 
+TEST(declares_selects_the_instances_of_a_service_in_any_state)
+{
+    struct rpc_member members[] = {
+        {.name = span_text("a"),
+         .status = span_text("alive"),
+         .tags = span_text("\x81\xa7svc:WEB\xaa"
+                           "81:failing")},
+        {.name = span_text("b"),
+         .status = span_text("alive"),
+         .tags = span_text("\x82\xa7svc:web\xaa"
+                           "82:passing\xaaserf:maint\xa1x")},
+        {.name = span_text("c"),
+         .status = span_text("failed"),
+         .tags = span_text("\x81\xa7svc:web\xaa"
+                           "83:passing")},
+        {.name = span_text("d"), .status = span_text("alive"), .tags = span_text("\x80")},
+    };
+    BUFFER(out, 256);
+    struct member_template *template = member_template_new(
+        span_text("{{each declares=web}}{{name}}{{end}} {{each declares!=web}}{{name}}{{end}} "
+                  "{{each declares=web status!=left}}{{service.port}},{{end}} "
+                  "{{each service=web status!=left}}{{name}}{{else}}none{{end}}"),
+        NULL, IGNORED_ERROR);
+    assert_true(member_template_render(
+        template, &(struct member_list){.members = members, .count = 4}, ESCAPE_WORD, &out, NULL));
+    assert_string_equal(buffer_text(&out), "ab d 81,82,83, none");
+    member_template_free(template);
+    assert_rejected("{{each declares=}}{{end}}", "does not name a service");
+    assert_rejected("{{each declares!=web}}{{service.port}}{{end}}", "needs a service");
+}
+
 TEST(a_block_selects_its_own_service_or_else_the_default)
 {
     struct rpc_member members[] = {
