@@ -17,7 +17,8 @@ PAGES = ("docs/kubernetes.md", "docs/containers.md", "docs/encryption.md", "docs
          "kubernetes/helm/serf/README.md")
 TEXT = "".join((REPOSITORY / page).read_text("utf-8") for page in PAGES)
 BLOCKS = [block.splitlines() for block in re.findall(r"```console\n(.*?)```", TEXT, re.DOTALL)]
-LINES = [line.strip() for block in BLOCKS for line in block if line.strip()]
+# A command at a root prompt counts as one with sudo.
+LINES = [re.sub("^# ", "$ sudo ", line.strip()) for block in BLOCKS for line in block if line.strip()]
 COMMANDS = list(dict.fromkeys(line.removeprefix("$ ") for line in LINES))
 # What these print or write depends on the source tree alone.
 WITHOUT_CLUSTER = re.compile(r"kubectl kustomize |helm (?:lint|template) |make (?:manifests|chart) |(?:SERF_\w+=.* )?serf agent |"
