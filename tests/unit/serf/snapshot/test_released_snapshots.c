@@ -63,11 +63,34 @@ static const char text_9901ac1[] =
     "event-clock: 3\n"
     "# event-done: 1 512668411 6341337109901181075\n";
 
+static const char text_5ad8a06[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3862132568829657143 2091599508 1798445623 1798445623 1\n"
+    "clock: 1\n"
+    "# event-due: 1 512668411\n"
+    "# event-sent: 1 512668411 677504886 1798445625\n"
+    "# event-due: 2 2778170197\n"
+    "# event-sent: 2 2778170197 2827727496 1798445625\n"
+    "# event-done: 1 512668411 6341337109901181075\n"
+    "event-clock: 1\n"
+    "query-clock: 1\n"
+    "# event-ran: 2 2778170197 2620638790\n"
+    "# event-done: 2 2778170197 6341337109901181075\n"
+    "event-clock: 2\n"
+    "# event-due: 3 4173520966\n"
+    "# event-sent: 3 4173520966 2626196357 1798445626\n"
+    "# event-ran: 3 4173520966 2620638790\n"
+    "# event-ran: 3 4173520966 4261170317\n"
+    "# event-ran: 3 4173520966 2473469677\n";
+
 static const struct released_snapshot releases[] = {
     {text_d6be942, 3, 1, 1, 1, 0},
     {text_a73f681, 3, 1, 2, 1, 0},
     {text_650be7f, 2, 0, 1, 3, 0},
     {text_9901ac1, 2, 0, 3, 1, UINT64_C(3861959808910908169)},
+    {text_5ad8a06, 2, 0, 2, 1, UINT64_C(3862132568829657143)},
 };
 
 static void assert_holds(struct network *network, const struct buffer *file,
