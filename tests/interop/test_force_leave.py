@@ -28,4 +28,5 @@ def test_one_command_removes_several_members(mixed_cluster, program):
     assert first.run("force-leave", "a", "-b", program=OURS).returncode == 1
     assert first.statuses()["a"] == "failed", "an option among the names stops the whole command"
     first.cli("force-leave", "-prune", "--", "a", "unknown", "-b", program=OURS)
-    mixed_cluster.wait_members({"first": "alive", "kept": "alive"})
+    # A Serf agent gossips each removal only a few times, possibly all of them to the failed members.
+    mixed_cluster.wait_members({"first": "alive", "kept": "alive"}, agents=None if program is OURS else [first])

@@ -3,11 +3,11 @@
 #include "status_findings.h"
 
 static const char help[] =
-    "Usage: serf force-leave [options] name...\n"
+    "Usage: serf force-leave [options] name\n"
     "\n"
-    "  Marks failed members as left, so that the other members stop trying to\n"
-    "  reconnect to them. A member that is still running refutes this and stays\n"
-    "  alive.\n"
+    "  Marks one or more failed members as left, so that the other members stop\n"
+    "  trying to reconnect to them. A member that is still running refutes this and\n"
+    "  stays alive.\n"
     "\n"
     "Examples:\n"
     "\n"
