@@ -105,12 +105,12 @@ static bool filters_select(struct serf *serf, struct span filters)
  * the query may still be starting it. */
 static void send_to_origin(struct serf *serf, const struct open_query *query, struct span message)
 {
-    if (query->is_local)
+    if (!query->is_local)
+        swim_send_user_message(serf->swim, &query->origin, message);
+    else if (serf->core.now < query->timer.deadline) /* As in Serf, an expired query gets none. */
         outbox_add(&serf->core.outbox,
                    (struct effect){.kind = EFFECT_SWIM_USER_MESSAGE,
                                    .payload = {.from = query->origin, .bytes = message}});
-    else
-        swim_send_user_message(serf->swim, &query->origin, message);
 }
 
 static bool may_relay(const void *context, uint32_t member)
