@@ -14,7 +14,7 @@ static struct network *network;
 
 static void start_member(uint32_t number)
 {
-    char name[8];
+    char name[16];
     snprintf(name, sizeof name, "m%u", number);
     host_retry_join(network, network_start(network, number, name, NULL),
                     number == 0 ? "10.0.0.2" : "10.0.0.1", 0);

@@ -57,7 +57,8 @@ def test_a_target_installs_every_listed_program_that_its_tests_look_for(target, 
     not_installed = {provides for _, _, provides in PACKAGES} - set(packages_of(target).values())
     files = [path for path in suites.files() if suites.stage(path) == stage and suites.artifact(path) in (None, "release")
              and "slow" not in suites.markers(path)]
-    wanted = {(path, name) for path in files for name in re.findall(r'which\("([\w-]+)"', (ROOT / path).read_text("utf-8"))}
+    wanted = {(path, name) for path in files for definition in (ROOT / path).read_text("utf-8").split("\n\n\n")
+              if not definition.startswith("@pytest.mark.slow\n") for name in re.findall(r'which\("([\w-]+)"', definition)}
     assert wanted
     assert not [(path, name) for path, name in wanted if name in not_installed]
 
