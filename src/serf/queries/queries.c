@@ -105,9 +105,10 @@ static bool filters_select(struct serf *serf, struct span filters)
  * the query may still be starting it. */
 static void send_to_origin(struct serf *serf, const struct open_query *query, struct span message)
 {
+    /* A negative timeout arrives as 1 ns. As in Serf, such a query gets no reply. */
     if (!query->is_local)
         swim_send_user_message(serf->swim, &query->origin, message);
-    else if (serf->core.now < query->timer.deadline) /* As in Serf, an expired query gets none. */
+    else if (serf->core.now + 1 < query->timer.deadline)
         outbox_add(&serf->core.outbox,
                    (struct effect){.kind = EFFECT_SWIM_USER_MESSAGE,
                                    .payload = {.from = query->origin, .bytes = message}});
