@@ -94,7 +94,9 @@ def commands(page, program):
 def test_every_agent_that_is_shown_would_start(page, tmp_path):
     make_keyring(tmp_path)
     (tmp_path / "handlers").mkdir()
+    (tmp_path / "etc").mkdir()
     for words in commands(page, "serf agent"):
+        words = [word.replace("/etc/serf", str(tmp_path / "etc")) for word in words]
         done = subprocess.run([BINARY, *words[1:], "-check-config"], capture_output=True, text=True, check=False,
                               cwd=tmp_path, env=ENVIRONMENT)
         assert done.returncode == 0, f"{words}\n{done.stdout}"
