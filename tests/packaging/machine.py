@@ -2,12 +2,18 @@
 
 import contextlib
 import os
+import shutil
 import signal
 import subprocess
 from pathlib import Path
 
-from agents import wait_until
+import pytest
 
+from agents import REPOSITORY, wait_until
+from debian_packages import package
+from namespace import NEEDS_ROOT, can_switch_user
+
+TAR = REPOSITORY / "build/debian-machine.tar"
 BRIDGE = "machines"
 USER = "admin"
 TIMEOUT_S = 300
@@ -114,3 +120,27 @@ class Machine:
 
     def journal(self):
         return self.run("sudo journalctl --no-pager --output=cat --unit=serf --unit=serf-render").stdout
+
+
+@contextlib.contextmanager
+def booted(addresses, directory):
+    """Yields a running machine for each of {name: address in 10.0.0.0/24}, with the package in its user's home directory.
+    Skips the test where that is impossible, and removes `directory` afterward."""
+    deb = package("cserf")
+    if not can_switch_user():
+        pytest.skip(NEEDS_ROOT)
+    if not shutil.which("systemd-nspawn") or not TAR.exists():
+        pytest.skip("there is no machine to boot: tools/install-packages package-test; tools/debian-root")
+    if not all(os.access(cgroup, os.W_OK) for cgroup in own_cgroups()):
+        pytest.skip("systemd cannot boot here, because cgroups are read-only")
+    machines = [Machine(name, address, directory / name) for name, address in addresses.items()]
+    create_bridge("10.0.0.254/24")
+    with contextlib.ExitStack() as cleanup:
+        cleanup.callback(must, "ip", "link", "delete", BRIDGE)
+        cleanup.callback(shutil.rmtree, directory)
+        for machine in machines:
+            cleanup.callback(machine.power_off, graceful=False)
+            machine.install(TAR)
+            shutil.copy(deb, Path(machine.root, "home", USER))
+            machine.boot()
+        yield machines

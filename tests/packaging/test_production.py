@@ -6,36 +6,24 @@ The commands and files come from the page. The last machines that it names in bo
 that is not a console session is the file whose path ends the sentence before it."""
 
 import contextlib
-import os
 import re
 import shlex
-import shutil
 import threading
 import urllib.error
 import urllib.request
-from pathlib import Path
 
 import pytest
 
 from agents import REPOSITORY, wait_until
-from debian_packages import package
-from machine import USER, Machine, create_bridge
-from namespace import NEEDS_ROOT, can_switch_user
+from machine import booted
+from manual import code_block, sections
 
 pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.mark.slow]
 
-TAR = REPOSITORY / "build/debian-machine.tar"
 ADDRESSES = {"lb-1": "10.0.0.1", "web-1": "10.0.0.2", "web-2": "10.0.0.3"}
-PAGE = (REPOSITORY / "docs/production.md").read_text("utf-8")
 ROLLING_RESTART, OUTAGE = "Restart or deploy without downtime", "Cause an outage"
-SECTIONS = dict(re.findall(r"(?ms)^## (.*?)\n(.*?)(?=^## |\Z)", PAGE))
+SECTIONS = sections("production.md")
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-
-def code_block(page, word):
-    """Returns the first code block of a page that contains `word`."""
-    blocks = re.findall(r"(?ms)^```\w*\n(.*?)^```$", (REPOSITORY / "docs" / page).read_text("utf-8"))
-    return next(block for block in blocks if word in block)
 
 
 class Site:
@@ -119,23 +107,8 @@ def no_request_fails():
 @pytest.fixture(scope="module")
 def site(tmp_path_factory, private_network):
     """The cluster of the page, before its outage. Each test leaves it healthy."""
-    deb = package("cserf")
-    if not can_switch_user():
-        pytest.skip(NEEDS_ROOT)
-    if not shutil.which("systemd-nspawn") or not TAR.exists():
-        pytest.skip("there is no machine to boot: tools/install-packages package-test; tools/debian-root")
-    directory = tmp_path_factory.mktemp("machines")
-    site = Site([Machine(name, address, directory / name) for name, address in ADDRESSES.items()])
-    if not all(os.access(cgroup.parent, os.W_OK) for cgroup in site.lb.cgroups):
-        pytest.skip("systemd cannot boot here, because cgroups are read-only")
-    create_bridge("10.0.0.254/24")
-    with contextlib.ExitStack() as cleanup:
-        cleanup.callback(shutil.rmtree, directory)
-        for machine in site.machines:
-            cleanup.callback(machine.power_off, graceful=False)
-            machine.install(TAR)
-            shutil.copy(deb, Path(machine.root, "home", USER))
-            machine.boot()
+    with booted(ADDRESSES, tmp_path_factory.mktemp("machines")) as machines:
+        site = Site(machines)
         for title in SECTIONS:
             if title != OUTAGE:
                 with no_request_fails() if title == ROLLING_RESTART else contextlib.nullcontext():
@@ -251,6 +224,16 @@ def test_a_crashed_machine_leaves_the_load_balancer_and_returns_by_itself(site):
     site.webs[1].power_off(graceful=False)
     site.wait_serving("web-1")
     assert site.lb.run("sudo serf status -all -check").returncode != 0
+    site.webs[1].boot()
+    site.wait_healthy()
+
+
+def test_a_dead_machine_can_be_pruned_as_the_manual_says_and_replaced_under_its_name(site):
+    site.webs[1].power_off(graceful=False)
+    site.wait_serving("web-1")
+    site.type(site.lb, code_block("removing.md", "xargs"))
+    wait_until(lambda: "web-2" not in site.webs[0].must("sudo serf members"), "web-2 is gone from the other member too")
+    (site.webs[1].root / "var/lib/serf/snapshot").unlink()
     site.webs[1].boot()
     site.wait_healthy()
 
