@@ -13,6 +13,7 @@ import pytest
 from agents import OURS, wait_until
 from event_history import DEPLOY, Event, MemberHistory, Run, handler_script, owed, read_runs, uptime, violations
 from faultcluster import HEALED_SECONDS
+from previous import previous_release
 
 SEEDS = [int(seed) for seed in os.environ.get("HISTORY_SEEDS", "1 2").split()]
 FAULT_SECONDS = int(os.environ.get("HISTORY_SECONDS", "90"))
@@ -23,16 +24,17 @@ PROCESS_FAULTS = ("none", "pause", "kill", "terminate", "interrupt", "move", "re
 
 
 class Member:
-    """A member across its restarts."""
+    """A member across its restarts. Each start takes the next of the `programs`."""
 
-    def __init__(self, cluster, name):
+    def __init__(self, cluster, name, programs):
+        self.programs = programs
         self.cluster, self.history = cluster, MemberHistory(name, uptime())
         self.snapshot, self.runs = cluster.new_path(name, ".snapshot"), cluster.new_path(name, ".runs")
         self.agent, self.available = None, False
 
     def start(self, seeds, moved=False):
         self.agent = self.cluster.agent(
-            OURS, self.history.name, f"-snapshot={self.snapshot}", "-retry-interval=5s",
+            next(self.programs), self.history.name, f"-snapshot={self.snapshot}", "-retry-interval=5s",
             *[f"-retry-join={seed.agent.address}" for seed in seeds if seed is not self],
             *[f"-event-handler=user={handler_script(handler, self.runs)}" for handler in HANDLERS],
             host=None if moved or not self.agent else self.agent.host, log_level="info")
@@ -53,7 +55,8 @@ class Member:
 
 
 class Experiment:
-    def __init__(self, cluster, seed):
+    def __init__(self, cluster, seed, programs):
+        self.programs = itertools.cycle(programs)
         self.cluster, self.seed, self.random = cluster, seed, random.Random(seed)
         self.members, self.events, self.faults = [], [], []
         self.finished = threading.Event()
@@ -62,7 +65,7 @@ class Experiment:
         return [member for member in self.members if not member.history.retired]
 
     def add_member(self):
-        member = Member(self.cluster, f"m{len(self.members) + 1}")
+        member = Member(self.cluster, f"m{len(self.members) + 1}", self.programs)
         member.start(self.current())
         self.members.append(member)
 
@@ -152,9 +155,10 @@ class Experiment:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", SEEDS)
-def test_every_handler_runs_once_for_every_event_under_random_faults(cluster, seed):
-    experiment = Experiment(cluster, seed)
+@pytest.mark.parametrize("seed, mixed", [*(pytest.param(seed, False, id=str(seed)) for seed in SEEDS),
+                                         pytest.param(SEEDS[0], True, id="with-the-last-release")])
+def test_every_handler_runs_once_for_every_event_under_random_faults(cluster, seed, mixed):
+    experiment = Experiment(cluster, seed, [OURS, previous_release()] if mixed else [OURS])
     experiment.run()
     wait_until(lambda: (not (found := experiment.violations()), "\n".join(found)),
                f"the history is correct after the faults {experiment.faults}", HEALED_SECONDS)
