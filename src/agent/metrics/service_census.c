@@ -67,13 +67,16 @@ static void remember(struct builder *builder, uint64_t key, uint64_t time)
         !array_append(&builder->next.records, &builder->next.record_count, &record, sizeof record);
 }
 
-/* Records a condition that holds now, and returns since when it has held in every census. */
+/* Records a condition that holds now, and returns since when it has held in every census.
+ * Maintenance counts from the census before that, the earliest that it can have begun. Otherwise it
+ * would seem to follow a leave that came just after it, and excuse a real outage. */
 static uint64_t holds_since(struct builder *builder, enum record_kind kind, struct span service,
                             struct span member)
 {
     uint64_t key = record_key(kind, service, member);
     const struct census_record *record = recall(builder, key);
-    uint64_t since = record ? record->time : builder->input->now;
+    uint64_t began = kind == RECORD_MAINTENANCE ? builder->previous->taken : builder->input->now;
+    uint64_t since = record ? record->time : began;
     remember(builder, key, since);
     return since;
 }

@@ -49,7 +49,7 @@ struct service_instance {
     struct span service, member;
     enum instance_state state;
     bool machine_in_maintenance; /* as opposed to the service alone */
-    uint64_t age; /* nanoseconds since its member left, or since it was first seen in maintenance */
+    uint64_t age; /* nanoseconds since its member left, or at most since its maintenance began */
     uint32_t expected; /* for INSTANCE_MISSING: one such entry has the number for its service */
 };
 

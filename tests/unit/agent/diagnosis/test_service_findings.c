@@ -196,6 +196,16 @@ TEST_F(earlier_maintenance_does_not_excuse_the_loss_of_the_last_instance, set_up
     expect_after(30, "!Service db has no healthy instance: c left the cluster");
 }
 
+TEST_F(maintenance_that_is_noticed_together_with_a_leave_does_not_excuse_it, set_up, tear_down)
+{
+    set('b', STATUS_ALIVE, "svc:db=1:maint");
+    now++;
+    set('c', STATUS_LEFT, "svc:db=1:passing");
+    expect_after(1, "Service db is in maintenance on b");
+    expect_after(30, "!Service db has no healthy instance: c left the cluster\n"
+                     "Service db is in maintenance on b");
+}
+
 TEST_F(a_check_may_fail_during_maintenance, set_up, tear_down)
 {
     const struct check_status checks[] = {
