@@ -135,7 +135,7 @@ def test_a_returning_member_reports_an_expired_event_in_its_status_and_runs_a_re
     wait_until(lambda: "events-missed" in member.run("status", "-format=json").stdout, "there is a finding")
 
 
-def test_identical_events_are_one_for_an_older_member_and_do_not_keep_the_cluster_synchronizing(
+def test_identical_events_are_one_only_for_serf_and_do_not_keep_the_cluster_synchronizing(
         mixed_cluster, tmp_path, older):
     options = {"config": {"enable_compression": False}}
     first = start(mixed_cluster, OURS, "first", tmp_path, **options)
@@ -154,7 +154,7 @@ def test_identical_events_are_one_for_an_older_member_and_do_not_keep_the_cluste
     for agent in first, second:
         agent.join(old)
     first.cli("event", "-coalesce=false", "last")
-    for name, twins in ("first", 2), ("second", 2), ("old", 1):
+    for name, twins in ("first", 2), ("second", 2), ("old", 1 if older is SERF else 2):
         wait_ran(tmp_path, name, ["twin"] * twins + ["last"])
     if older is not SERF:
         for asking, asked in (old, first), (first, old), (first, second):
