@@ -124,10 +124,11 @@ groups:
           description: "`serf status -all` says what is wrong, where, and how to correct it."
       # Instances in maintenance are not counted. If the target has a label `service` too, as with a ServiceMonitor,
       # Prometheus renames the agent's to exported_service.
+      # After its own restart, Prometheus keeps the last samples of an agent that is down for five minutes.
       - alert: SerfServiceDown
         expr: >-
           max by (job, service) (label_replace(
-          serf_service_healthy_instances and serf_service_instances > 0,
+          serf_service_healthy_instances and serf_service_instances > 0 unless on (job, instance) up == 0,
           "service", "$1", "exported_service", "(.+)")) == 0
         for: 30s
         labels:

@@ -89,6 +89,17 @@ def test_a_service_without_a_healthy_instance_raises_an_alert_with_its_name(tmp_
     check_alerts(tmp_path, inputs, ['alertname="SerfServiceDown", service="db"'])
 
 
+@pytest.mark.parametrize("rules", [RULES, PLAIN_RULES], ids=["Kubernetes", "machines"])
+def test_an_agent_that_vanished_while_prometheus_restarted_does_not_hide_an_outage(tmp_path, rules):
+    """Its series end without a staleness marker, so queries return their last samples for five more minutes."""
+    inputs = []
+    for pod, up, instances, healthy in (PODS[0], 1, 2, "2x9 0x20"), (PODS[1], "1x9 0x20", "2x9", "2x9"):
+        inputs += [series("up", up, pod, FAMILIES[0]), series("serf_build_info", 1, pod, FAMILIES[0]),
+                   series("serf_service_instances", instances, pod, FAMILIES[0], service="db"),
+                   series("serf_service_healthy_instances", healthy, pod, FAMILIES[0], service="db")]
+    check_alerts(tmp_path, inputs, ['alertname="SerfServiceDown", service="db"'], minute=11, rules=rules)
+
+
 @pytest.mark.parametrize("instances, healthy", [(0, [0, 0, 0]), (1, ["1x9 0 1x20"] * 3), (2, [0, 2, 2])],
                          ids=["in maintenance", "restarted", "one isolated observer"])
 def test_a_service_that_is_not_down_raises_no_alert(tmp_path, instances, healthy):

@@ -58,6 +58,10 @@ class Site:
     def query(self, expression):
         return self.lb.run(f"promtool query instant http://localhost:9090 '{expression}'").stdout.strip()
 
+    def wait_alert(self, labels):
+        wait_until(lambda: (self.query(f"ALERTS{{{labels}}}"), self.query('{__name__=~"ALERTS|up|serf_service_.*"}')),
+                   f"there is an alert with {labels}", 120)
+
     def servers(self):
         return re.findall(r"(?m)^ +server (\S+)", (self.lb.root / "etc/haproxy/haproxy.cfg").read_text("utf-8"))
 
@@ -209,6 +213,7 @@ def test_the_key_rotation_of_the_manual_keeps_the_keys_out_of_the_journal(site):
 def test_an_outage_fires_the_alert_and_the_servers_return(site):
     site.follow(OUTAGE)
     site.wait_healthy()
+    wait_until(lambda: not site.query('ALERTS{service="web"}'), "the alert resolves")
 
 
 def test_an_invalid_configuration_fails_the_reload_and_changes_nothing(site):
@@ -249,14 +254,14 @@ def test_the_site_returns_after_all_machines_were_shut_down(site):
 def test_what_does_not_return_from_a_patch_night_stays_an_outage(site):
     """web-2 stays off, and web-1 comes back without its service's file and its job. No agent remembers either."""
     web = site.webs[0]
+    wait_until(lambda: "=> 6 @" in site.query("sum(serf_service_healthy_instances)"), "Prometheus has three healthy views")
     web.must("sudo mv /etc/serf/web.json /root && sudo systemctl disable backup")
     for machine in site.machines:
         machine.power_off()
     site.lb.boot()
     web.boot()
-    wait_until(lambda: 'service="web"' in site.query('ALERTS{alertname="SerfServiceDown", alertstate="firing"}'),
-               "the service's alert fires", 120)
-    wait_until(lambda: 'name="backup"' in site.query('ALERTS{alertname="SerfJobFailing"}'), "the job's alert begins")
+    site.wait_alert('alertname="SerfServiceDown", service="web", alertstate="firing"')
+    site.wait_alert('alertname="SerfJobFailing", name="backup"')
     assert site.lb.run("sudo serf status -all -check").returncode == 2
     web.must("sudo mv /root/web.json /etc/serf && sudo systemctl reload serf && sudo systemctl enable --now backup")
 
