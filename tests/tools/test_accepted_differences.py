@@ -58,6 +58,14 @@ def test_entries_change_only_what_they_name(checked_as):
         .replace('assert agent.run("status").returncode == 1, (\n        "status")', "pass"))
 
 
+def test_sample_output_in_the_manual_is_reworded_only_on_the_named_line(checked_as, tmp_path):
+    (tmp_path / "page.md").write_text("$ serf wait\nit is up\nit is up\n")
+    checked_as(("page.md:2", "reworded: it is up => it is healthy"))
+    assert (tmp_path / "page.md").read_text() == "$ serf wait\nit is healthy\nit is up\n"
+    with pytest.raises(SystemExit, match="that line is not 'it is up'"):
+        checked_as(("page.md:1", "reworded: it is up => it is healthy"))
+
+
 @pytest.mark.parametrize("place, reason, problem", [
     ("tests/test_a.py:3", "correction: it is a string", "code that several tests share cannot be excused"),
     ("tests/test_a.py:5", "correction: all of it", "no statement of a test begins there"),

@@ -69,6 +69,14 @@ def reworded(source: str, change: str, frozen: Sequence[str]) -> str:
     return ast.unparse(module)
 
 
+def with_line_reworded(page: str, line: int, change: str) -> str:
+    """Applies `OLD => NEW` to a whole line of sample output in the manual."""
+    lines, (old, _, new) = page.split("\n"), change.partition(" => ")
+    if lines[line - 1:line] != [old]:
+        raise ValueError(f"that line is not '{old}'")
+    return "\n".join([*lines[:line - 1], new, *lines[line:]])
+
+
 def add_new_fields(released: object, current: object) -> None:
     """Copies into a released OpenAPI description the properties that it lacks. Everything that it has stays."""
     if isinstance(released, list) and isinstance(current, list):
@@ -90,7 +98,9 @@ def bring_up_to_date(tree: str, differences: Collection[tuple[str, str]]) -> Non
         path = Path(tree, name)
         try:
             if reason.startswith("reworded: "):
-                path.write_text(reworded(path.read_text("utf-8"), reason.removeprefix("reworded: "), frozen), "utf-8")
+                text, change = path.read_text("utf-8"), reason.removeprefix("reworded: ")
+                path.write_text(with_line_reworded(text, int(line or 0), change) if path.suffix == ".md" else
+                                reworded(text, change, frozen), "utf-8")
             elif not line.startswith(":"):
                 path.write_text(without_statement(path.read_text("utf-8"), int(line or 0)), "utf-8")
         except (OSError, ValueError) as error:
