@@ -30,7 +30,6 @@ enum {
 };
 
 static const uint64_t retry_delay = 30 * NANOSECONDS_PER_S;
-static const uint64_t slow_job = 2 * NANOSECONDS_PER_S;
 /* The file's modification time tells the next start how long the member was down. It is touched
  * regularly, so that this also works after months without any change to record. */
 static const uint64_t touch_interval = 300 * NANOSECONDS_PER_S;
@@ -62,6 +61,7 @@ struct snapshot_file {
     struct loop_timer timer;    /* starts the next job, or reports a slow one */
     bool rejoins;               /* rejoin_after_leave */
     bool busy;                  /* a job is in progress */
+    unsigned ticks;             /* of the timer during that job */
     uint64_t began;             /* when the last job began */
     uint64_t waited_until;      /* the budget for waiting for writes is spent up to this time */
     uint64_t synced_until;      /* likewise for syncs */
@@ -279,6 +279,7 @@ static void begin_job(struct snapshot_file *file, bool rewrites)
 {
     struct disk *disk = file->disk;
     file->busy = true;
+    file->ticks = 0;
     file->began = loop_now();
     file->job_has_urgent = file->has_urgent;
     file->has_urgent = false;
@@ -292,7 +293,7 @@ static void begin_job(struct snapshot_file *file, bool rewrites)
         if (!file->callbacks.write_compacted(file->callbacks.context, &disk->compacted))
             buffer_append_text(&disk->error, "out of memory");
     }
-    loop_timer_set(&file->timer, file->began + slow_job);
+    loop_timer_set(&file->timer, file->began + NANOSECONDS_PER_S);
     if (!file->thread)
         file->thread = background_new(file->loop, work, end_job, disk);
     if (file->thread) {
@@ -318,6 +319,8 @@ static void on_timer(void *context)
     struct snapshot_file *file = context;
     if (!file->busy)
         begin_job(file, file->rewrite_at <= loop_now());
+    else if (++file->ticks < SLOW_WRITE_TICKS)
+        loop_timer_set(&file->timer, loop_now() + NANOSECONDS_PER_S);
     else if (!wait_for_job(file, 0))
         log_error(file,
                   "The snapshot lags behind, because the disk does not answer; move snapshot_path "
@@ -377,7 +380,7 @@ const char *snapshot_file_problem(struct snapshot_file *file)
 {
     if (file->problem.size > 0)
         return buffer_text(&file->problem);
-    return file->busy && loop_now() > file->began + slow_job ? "the disk is slow" : NULL;
+    return file->busy && file->ticks >= SLOW_WRITE_TICKS ? "the disk is slow" : NULL;
 }
 
 /* --- opening and closing --- */

@@ -16,9 +16,6 @@ enum { ERROR_SIZE_MAX = 8192 };
 
 static const char out_of_memory[] = "out of memory";
 
-/* A write that takes longer than this is reported as a problem. */
-static const uint64_t slow_write = 2 * NANOSECONDS_PER_S;
-
 /* One write. The worker thread owns it while the write is in progress. */
 struct write_job {
     struct persistent_file *file; /* for the loop's thread only */
@@ -33,14 +30,14 @@ struct write_job {
 struct persistent_file {
     struct persistent_file_config config;
     char *path;              /* owned */
-    struct loop_timer timer; /* starts the next write */
+    struct loop_timer timer; /* starts the next write, or notices a slow one */
     bool saved;              /* the last write succeeded */
     bool unsaved;            /* the latest contents are not being written, or their write failed */
     bool restoring;          /* the latest request was persistent_file_restore */
     struct buffer problem;   /* why the last write failed; empty if it succeeded */
     struct background *background; /* the worker of the write in progress, or NULL */
     struct write_job *job;         /* the write in progress, or NULL */
-    uint64_t began;                /* when that write began */
+    unsigned ticks;                /* of the timer during that write */
 };
 
 /* --- one write --- */
@@ -98,6 +95,8 @@ static void end_write(struct persistent_file *file, const char *error)
     file->saved = !error;
     if (file->unsaved)
         loop_timer_set(&file->timer, loop_now() + (newer ? 0 : file->config.retry_delay));
+    else
+        loop_timer_cancel(&file->timer);
     file->config.written(file->config.context, error, failed_before != (error != NULL));
 }
 
@@ -116,11 +115,11 @@ static void on_written(void *context)
 static bool start(struct persistent_file *file)
 {
     file->unsaved = false;
-    file->began = loop_now();
+    file->ticks = 0;
     file->job = make_job(file);
     /* The `contents` callback may have armed the timer, but the next write must wait for this
      * one. */
-    loop_timer_cancel(&file->timer);
+    loop_timer_set(&file->timer, loop_now() + NANOSECONDS_PER_S);
     if (!file->job)
         return false;
     file->background = background_new(file->config.loop, work, on_written, file->job);
@@ -131,9 +130,14 @@ static bool start(struct persistent_file *file)
     return true;
 }
 
-static void begin(void *context)
+static void on_timer(void *context)
 {
     struct persistent_file *file = context;
+    if (file->job) {
+        if (++file->ticks < SLOW_WRITE_TICKS)
+            loop_timer_set(&file->timer, loop_now() + NANOSECONDS_PER_S);
+        return;
+    }
     if (!start(file))
         end_write(file, out_of_memory);
     else if (!file->background)
@@ -199,7 +203,7 @@ struct persistent_file *persistent_file_new(const struct persistent_file_config 
     file->config = *config;
     buffer_init(&file->problem, ERROR_SIZE_MAX);
     file->path = strdup(config->path);
-    if (file->path && loop_timer_init(&file->timer, config->loop, begin, file))
+    if (file->path && loop_timer_init(&file->timer, config->loop, on_timer, file))
         return file;
     free(file->path);
     free(file);
@@ -227,5 +231,5 @@ const char *persistent_file_problem(struct persistent_file *file)
 {
     if (file->problem.size > 0)
         return buffer_text(&file->problem);
-    return file->job && loop_now() - file->began > slow_write ? "the disk is slow" : NULL;
+    return file->job && file->ticks >= SLOW_WRITE_TICKS ? "the disk is slow" : NULL;
 }

@@ -18,6 +18,10 @@
  * watching. */
 #define PERSISTENT_FILE_RETRY_DELAY_NS (10 * NANOSECONDS_PER_S)
 
+/* A write is slow once a one-second timer has found it unfinished this many times. The elapsed time
+ * would blame the disk for a stall of the whole process, which makes the timer fire only once. */
+enum { SLOW_WRITE_TICKS = 2 };
+
 struct persistent_file;
 
 struct persistent_file_config {

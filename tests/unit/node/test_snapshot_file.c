@@ -17,6 +17,7 @@
 #include "unit_test.h"
 
 #include "files.h"
+#include "persistent_file.h"
 #include "snapshot_file.h"
 
 static unsigned failing_syncs;
@@ -315,6 +316,19 @@ TEST_F(a_disk_that_hangs_is_named_and_gets_all_lines_later, set_up, tear_down)
     wait_for_size(18, loop);
     snapshot_file_close(file);
     assert_file("clock: 1\nclock: 2\n");
+}
+
+TEST_F(a_stall_during_a_write_is_not_blamed_on_the_disk, set_up, tear_down)
+{
+    struct snapshot_file *file = open_it();
+    write_delay_us = UINT_MAX;
+    snapshot_file_append(file, span_text("clock: 1\n"), true);
+    sleep(SLOW_WRITE_TICKS + 1);
+    loop_turn(loop, false);
+    const char *problem = snapshot_file_problem(file);
+    write_delay_us = 0;
+    snapshot_file_close(file);
+    assert_null(problem);
 }
 
 static struct rlimit limit;

@@ -225,3 +225,16 @@ TEST_F(shutdown_does_not_wait_for_a_hung_disk, set_up, tear_down)
     unblock_writer(pipe);
     buffer_fini(&error);
 }
+
+TEST_F(a_stall_during_a_write_is_not_blamed_on_the_disk, set_up, tear_down)
+{
+    current = "one";
+    persistent_file_save(file);
+    while (begun == 0)
+        loop_turn(loop, true);
+    sleep(SLOW_WRITE_TICKS + 1);
+    assert_true(persistent_file_is_unsaved(file));
+    assert_null(persistent_file_problem(file));
+    while (saved == 0)
+        loop_turn(loop, true);
+}
