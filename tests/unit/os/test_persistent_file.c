@@ -230,11 +230,27 @@ TEST_F(a_stall_during_a_write_is_not_blamed_on_the_disk, set_up, tear_down)
 {
     current = "one";
     persistent_file_save(file);
-    while (begun == 0)
-        loop_turn(loop, true);
+    assert_true(loop_until(loop, &begun, 1));
     sleep(SLOW_WRITE_TICKS + 1);
     assert_true(persistent_file_is_unsaved(file));
     assert_null(persistent_file_problem(file));
-    while (saved == 0)
-        loop_turn(loop, true);
+    assert_true(loop_until(loop, &saved, 1));
+}
+
+TEST_F(a_hung_disk_is_reported_until_the_write_ends, set_up, tear_down)
+{
+    current = "one";
+    int pipe = full_pipe();
+    persistent_file_save(file);
+    uint64_t deadline = loop_now() + LOOP_TIMEOUT_NS;
+    while (!persistent_file_problem(file) && loop_now() < deadline) {
+        poll(NULL, 0, 10);
+        loop_turn(loop, false);
+    }
+    const char *problem = persistent_file_problem(file);
+    unblock_writer(pipe);
+    assert_true(loop_until(loop, &saved, 1));
+    assert_non_null(problem);
+    assert_string_equal(problem, "the disk is slow");
+    assert_null(persistent_file_problem(file));
 }
