@@ -1,6 +1,7 @@
 """Hints that cserf adds to Serf's messages: one final line on standard error that names the problem and the fix. Exit
 statuses and standard output stay as scripts expect them."""
 
+import contextlib
 import os
 import pty
 import re
@@ -17,6 +18,24 @@ from agents import OURS, environment, next_host, run, wait_until
 
 def last_line(done):
     return done.stderr.splitlines()[-1]
+
+
+def run_on_a_terminal(*words, stdout=None):
+    """Returns the exit status and all output to the terminal, which may arrive in pieces even after the exit."""
+    reader, writer = pty.openpty()
+    output = b""
+    with open(reader, "rb", buffering=0) as terminal:
+        process = subprocess.Popen([OURS.path, *words], stdout=stdout or writer, stderr=writer, env=environment())
+        os.close(writer)
+        with contextlib.suppress(OSError):  # Linux reports the end of a terminal's output as EIO
+            while piece := terminal.read(4096):
+                output += piece
+        return process.wait(), output.decode()
+
+
+def on_a_terminal(agent, *words):
+    """Runs a command with a terminal as standard error. Returns its exit status and that output."""
+    return run_on_a_terminal(words[0], f"-rpc-addr={agent.rpc_address}", *words[1:], stdout=subprocess.DEVNULL)
 
 
 @pytest.mark.parametrize("words, status, parts", [
@@ -80,12 +99,9 @@ def test_a_flag_error_follows_the_help_when_both_streams_are_combined():
 
 @pytest.mark.parametrize("command", ["agent", "health", "members"])
 def test_on_a_terminal_a_flag_error_comes_without_the_help(command):
-    reader, writer = pty.openpty()
-    done = subprocess.run([OURS.path, command, "-jion"], stdout=writer, stderr=writer, env=environment(), check=False)
-    error, hint = os.read(reader, 65536).decode().splitlines()
-    os.close(reader)
-    os.close(writer)
-    assert done.returncode == 1 and "not defined: -jion" in error and f"serf help {command}" in hint
+    status, text = run_on_a_terminal(command, "-jion")
+    error, hint = text.splitlines()
+    assert status == 1 and "not defined: -jion" in error and f"serf help {command}" in hint
 
 
 def test_an_agent_that_gives_up_joining_prints_the_reason_last():
@@ -167,12 +183,8 @@ def test_valid_commands_print_no_hint(agent):
 ], ids=lambda value: " ".join(value) if isinstance(value, list) else "")
 def test_a_command_that_succeeds_gives_advice_on_a_terminal_only(agent, words, part):
     assert agent.run(*words).stderr == ""
-    reader, writer = pty.openpty()
-    subprocess.run([OURS.path, words[0], f"-rpc-addr={agent.rpc_address}", *words[1:]],
-                   stdout=subprocess.DEVNULL, stderr=writer, env=environment(), check=True)
-    assert part in os.read(reader, 4096).decode()
-    os.close(reader)
-    os.close(writer)
+    status, text = on_a_terminal(agent, *words)
+    assert status == 0 and part in text
 
 
 @pytest.mark.parametrize("command", ["event", "query"])
@@ -217,18 +229,6 @@ def test_leave_refuses_the_name_of_another_member(cluster, own_name):
     assert set(agent.statuses().values()) == {"alive"}
     agent.cli("leave", own_name)
     assert agent.wait_exit() == 0
-
-
-def on_a_terminal(agent, *words):
-    """Runs a command with a terminal as standard error. Returns its exit status and that output."""
-    reader, writer = pty.openpty()
-    done = subprocess.run([OURS.path, words[0], f"-rpc-addr={agent.rpc_address}", *words[1:]],
-                          stdout=subprocess.DEVNULL, stderr=writer, env=environment(), check=False)
-    os.write(writer, b"\n")
-    text = os.read(reader, 65536).decode()
-    os.close(reader)
-    os.close(writer)
-    return done.returncode, text
 
 
 def test_a_key_change_that_may_lock_members_out_needs_force_on_a_terminal(cluster):
