@@ -320,7 +320,8 @@ static void judge_silence(struct swim *swim, struct path_check *check, struct pi
         judge_detour(&check->by_tcp, check->tcp_answered);
     }
     bool is_lossy = check->tests[PATH_TEST_LOSS].failures > 0;
-    fail_test(swim, state, (is_lossy ? SILENT_PINGS_LOSSY : SILENT_PINGS) / CYCLE_PINGS);
+    uint32_t silent_pings = is_lossy ? SILENT_PINGS_LOSSY : SILENT_PINGS;
+    fail_test(swim, state, silent_pings / CYCLE_PINGS);
     if (state->confirmed)
         check->tests[PATH_TEST_LOSS] = (struct path_test_state){0};
 }
