@@ -16,7 +16,7 @@ from manifests import DIRECTORY, containers_of, must, parse, pod_of, require_too
 from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
-RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06")
+RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84")
 # Since the last release, these alerts have stopped firing during routine operations, or firing late.
 CORRECTED = re.compile(r"PrometheusRule/.*/rules/([016]/(expr|for)|(2|9|10|13)/expr)")
 

@@ -85,12 +85,31 @@ static const char text_5ad8a06[] =
     "# event-ran: 3 4173520966 4261170317\n"
     "# event-ran: 3 4173520966 2473469677\n";
 
+static const char text_6f0ab84[] =
+    "alive: keeper 127.66.31.1:7946\n"
+    "# newcomer\n"
+    "alive: peer-one 127.66.31.2:7946\n"
+    "# membership: 3862269068682052219 2091599508 1798509189 1798509189 1\n"
+    "clock: 1\n"
+    "query-clock: 1\n"
+    "# event-due: 1 512668411\n"
+    "# event-sent: 1 512668411 2486005867 1798509190\n"
+    "# event-due: 2 1810287043\n"
+    "# event-sent: 2 1810287043 1711932806 1798509190\n"
+    "# event-ran: 1 512668411 2620638790\n"
+    "# event-done: 1 512668411 6341337109901181075\n"
+    "event-clock: 1\n"
+    "# event-ran: 2 1810287043 2620638790\n"
+    "# event-ran: 2 1810287043 4261170317\n"
+    "# event-ran: 2 1810287043 957547959\n";
+
 static const struct released_snapshot releases[] = {
     {text_d6be942, 3, 1, 1, 1, 0},
     {text_a73f681, 3, 1, 2, 1, 0},
     {text_650be7f, 2, 0, 1, 3, 0},
     {text_9901ac1, 2, 0, 3, 1, UINT64_C(3861959808910908169)},
     {text_5ad8a06, 2, 0, 2, 1, UINT64_C(3862132568829657143)},
+    {text_6f0ab84, 2, 0, 1, 1, UINT64_C(3862269068682052219)},
 };
 
 static void assert_holds(struct network *network, const struct buffer *file,
