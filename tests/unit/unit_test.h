@@ -11,6 +11,11 @@
 #ifndef TESTS_UNIT_TEST_H
 #define TESTS_UNIT_TEST_H
 
+/* cmocka 2 deprecates assertions whose successors cmocka 1 does not have. It knows this switch under
+ * two spellings. */
+#define CMOCKA_DISABLE_DEPRECATION_WARNINGS
+#define CMOCKA_DISABLE_DEPRECTATION_WARNINGS
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -14,7 +14,8 @@ MESON = os.environ.get("MESON") or shutil.which("meson", path=f"/usr/bin:{os.env
 SANITIZED = "build-asan"
 THREAD_SANITIZED = "build-tsan"
 # With sanitizers, -O1 halves the compile time. Their reports need line numbers but no variables, hence -g1.
-OPTIONS = {"build": ("-Dwerror=true",),
+# Warnings are errors only in CI, because a newer compiler or library brings new ones.
+OPTIONS = {"build": ("-Dwerror=true",) if os.environ.get("CI") else (),
            SANITIZED: ("-Db_sanitize=address,undefined", "-Db_lundef=false", "-Doptimization=1", "-Dc_args=-g1"),
            THREAD_SANITIZED: ("-Db_sanitize=thread", "-Db_lundef=false", "-Doptimization=0", "-Ddebug=false",
                               "-Dc_args=-g1")}
