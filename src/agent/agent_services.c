@@ -14,6 +14,12 @@ static void on_check_results_changed(void *context)
     diagnosis_refresh(&agent->diagnosis);
 }
 
+static struct member_addresses current_addresses(void *context)
+{
+    const struct agent *agent = context;
+    return (struct member_addresses){node_advertised(agent->node), node_bound(agent->node)};
+}
+
 static void publish_maintenance(void *tags, node_done *done, void *done_context)
 {
     agent_tags_publish(tags, done, done_context);
@@ -27,7 +33,9 @@ struct checks *agent_new_checks(void *context, const struct agent_config *settin
                                          .reaper = agent->reaper,
                                          .log = agent->log,
                                          .context = agent,
-                                         .changed = on_check_results_changed};
+                                         .changed = on_check_results_changed,
+                                         .watch_ports = settings->watch_ports,
+                                         .addresses = current_addresses};
     SCOPED(service_catalog_fini) struct service_catalog catalog = {0};
     service_notices(settings, config_notice_to_log, agent->log);
     if (!service_catalog_load(&catalog, settings, error))

@@ -4,6 +4,8 @@
 
 #include "endpoint.h"
 
+#define HOSTS_FILE "/etc/hosts"
+
 typedef void hosts_file_found(void *context, const struct endpoint *address);
 
 /* Calls `found` for each address of `name` in the file, in file order and with port 0. A trailing

@@ -14,6 +14,7 @@ os_sources = files(
   'http_streams.c',
   'interfaces.c',
   'listener.c',
+  'listener_lookup.c',
   'loop.c',
   'multicast.c',
   'persistent_file.c',

@@ -24,8 +24,6 @@
 #include "sockets.h"
 #include "words.h"
 
-#define HOSTS_FILE "/etc/hosts"
-
 enum {
     NAMES_SIZE_MAX = 128 * 1024, /* bytes of all candidate names of one lookup */
     TIMED_OUT = -1,

@@ -4,6 +4,7 @@ checks_sources = files(
   'check_url.c',
   'command_check.c',
   'network_check.c',
+  'port_watch.c',
   'service_catalog.c',
   'service_checks.c',
   'service_notices.c',

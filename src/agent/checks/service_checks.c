@@ -1,5 +1,9 @@
 /* Schedules the checks and applies their thresholds. Each check waits one interval after its
- * previous result, so its runs never overlap. */
+ * previous result, so its runs never overlap.
+ *
+ * A threshold asks for a second opinion before the state changes. With watch_ports, a listener that
+ * appears or disappears is that second opinion: the check runs at once, and one result that agrees
+ * is enough. The listener alone never changes the state. */
 #include "service_checks.h"
 
 #include "command_check.h"
@@ -12,6 +16,7 @@
 enum { TEXT_SIZE_MAX = 2048 };
 
 #define COMMAND_RETRY_NS (50 * NANOSECONDS_PER_MS) /* for a command that has to wait for another */
+#define BACKOFF_MIN_NS   (50 * NANOSECONDS_PER_MS) /* for a service that is not ready yet */
 
 /* Allocated on its own, because timers and runs point to it and it can outlive a reload. */
 struct check {
@@ -24,6 +29,9 @@ struct check {
     bool has_passed;           /* the success threshold applies only after the first pass */
     bool untagged;             /* a check of the machine that a reload added has no result yet */
     unsigned opposite_results; /* consecutive results that differ from the state */
+    bool expects_failure;      /* a listener has disappeared; lasts for one result */
+    bool expects_pass;         /* a listener has appeared; lasts until the check is passing */
+    uint64_t backoff;          /* the next delay between runs while it expects a pass */
     struct buffer title, reason, output;
 };
 
@@ -33,10 +41,18 @@ struct checks {
     struct check **items; /* these two arrays parallel catalog.checks */
     struct check_status *statuses;
     struct command_runner *commands;
+    struct port_watch *ports; /* NULL without watch_ports */
     struct loop_timer change_timer;
     uint64_t change_due;    /* of that timer, or TIMER_NEVER */
     uint64_t limiter_clock; /* advances by one interval per change, and never lags behind now */
 };
+
+static bool belongs_to(const struct check_status *status, const char *service)
+{
+    return status->service && service
+               ? service_name_equal(span_text(status->service), span_text(service))
+               : !status->service && !service;
+}
 
 /* --- reporting changes --- */
 
@@ -84,37 +100,84 @@ static void log_failure(const struct check *check, enum log_level level, const c
                      status->reason, *status->output ? ": " : "", status->output);
 }
 
+static void change_state(struct check *check, bool passing, bool first)
+{
+    struct checks *checks = check->checks;
+    struct check_status *status = check->status;
+    enum health_state before = checks_service_state(checks, status->service);
+    if (status->passing != passing)
+        status->since = loop_now();
+    status->passing = passing;
+    status->has_result = true;
+    check->has_passed |= passing;
+    check->untagged = false;
+    check->opposite_results = 0;
+    if (passing)
+        agent_log_printf(checks->config.log, LOG_LEVEL_INFO, "agent: %s is passing", status->title);
+    else
+        log_failure(check, status->discovery_only ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "is failing");
+    /* One restart of a service with several checks must not use up the rate limit. */
+    bool changes_tag = !status->service || checks_service_state(checks, status->service) != before;
+    if (first || changes_tag || checks->change_due == TIMER_NEVER)
+        schedule_change(checks, !first && changes_tag);
+}
+
+static unsigned threshold(const struct check *check, bool passed)
+{
+    if (passed)
+        return check->expects_pass ? 1 : check->spec->success_threshold;
+    return check->expects_failure ? 1 : check->spec->failure_threshold;
+}
+
+static void expect_pass(struct check *check)
+{
+    check->expects_pass = true;
+    check->backoff = BACKOFF_MIN_NS;
+}
+
+static void schedule_next_run(struct check *check)
+{
+    uint64_t delay = check->spec->interval;
+    check->expects_failure = false;
+    /* A passing check gets no backoff, which would rush it to its failure threshold. */
+    check->expects_pass &= !check->status->passing;
+    if (check->expects_pass && check->backoff < delay) {
+        delay = check->backoff;
+        check->backoff *= 2;
+    }
+    loop_timer_set(&check->timer, loop_now() + delay);
+}
+
 static void on_result(void *context, const struct check_result *result)
 {
     struct check *check = context;
-    struct check_status *status = check->status;
-    const struct check_spec *spec = check->spec;
+    const struct check_status *status = check->status;
+    const struct port_watch *ports = check->checks->ports;
     bool first = !status->has_result || (result->passed && !check->has_passed);
     check->network_run = NULL;
     check->command_run = NULL;
-    loop_timer_set(&check->timer, loop_now() + spec->interval);
     if (!result->passed)
         remember_failure(check, result);
+    /* The listener may have appeared just before the agent started, or maintenance ended. */
+    if (!status->has_result && ports && status->service &&
+        port_watch_is_listening(ports, status->service))
+        expect_pass(check);
     check->opposite_results = result->passed == status->passing ? 0 : check->opposite_results + 1;
-    if (!first && check->opposite_results <
-                      (result->passed ? spec->success_threshold : spec->failure_threshold)) {
-        if (!result->passed)
-            log_failure(check, LOG_LEVEL_DEBUG, "failed");
-        return;
-    }
-    if (status->passing != result->passed)
-        status->since = loop_now();
-    status->passing = result->passed;
-    status->has_result = true;
-    check->has_passed |= result->passed;
-    check->untagged = false;
-    check->opposite_results = 0;
-    if (result->passed)
-        agent_log_printf(check->checks->config.log, LOG_LEVEL_INFO, "agent: %s is passing",
-                         status->title);
-    else
-        log_failure(check, spec->discovery_only ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "is failing");
-    schedule_change(check->checks, !first);
+    if (first || check->opposite_results >= threshold(check, result->passed))
+        change_state(check, result->passed, first);
+    else if (!result->passed)
+        log_failure(check, LOG_LEVEL_DEBUG, "failed");
+    schedule_next_run(check);
+}
+
+/* --- running --- */
+
+static void cancel_run(struct check *check)
+{
+    network_check_cancel(check->network_run);
+    command_check_cancel(check->command_run);
+    check->network_run = NULL;
+    check->command_run = NULL;
 }
 
 static void start_run(void *context)
@@ -135,6 +198,48 @@ static void start_run(void *context)
             network_check_start(checks->config.loop, check->spec, on_result, check, &error);
     if (!check->command_run && !check->network_run)
         on_result(check, &(struct check_result){.reason = buffer_text(&error)});
+}
+
+/* --- watching ports --- */
+
+static void recheck(struct check *check, bool listening)
+{
+    if (listening)
+        expect_pass(check);
+    else
+        check->expects_pass = false;
+    /* A run that began before the change is out of date, and may hang until its timeout. But one
+     * that confirms a crash has to finish, or a crash loop could keep a slow check passing. */
+    if (check->expects_failure && check->status->passing)
+        return;
+    check->expects_failure = !listening;
+    cancel_run(check);
+    loop_timer_set(&check->timer, loop_now());
+}
+
+static void on_listener_changed(void *context, const char *service, bool listening)
+{
+    struct checks *checks = context;
+    for (size_t i = 0; i < checks->catalog.check_count; i++)
+        if (belongs_to(&checks->statuses[i], service))
+            recheck(checks->items[i], listening);
+}
+
+static struct member_addresses current_addresses(void *context)
+{
+    const struct checks *checks = context;
+    return checks->config.addresses(checks->config.context);
+}
+
+static bool watch_ports(struct checks *checks)
+{
+    const struct port_watch_config config = {.loop = checks->config.loop,
+                                             .log = checks->config.log,
+                                             .context = checks,
+                                             .addresses = current_addresses,
+                                             .changed = on_listener_changed};
+    checks->ports = port_watch_new(&config, &checks->catalog);
+    return checks->ports != NULL;
 }
 
 /* --- creating and freeing --- */
@@ -182,14 +287,6 @@ static bool add_check(struct checks *checks, size_t index)
     return true;
 }
 
-static void cancel_run(struct check *check)
-{
-    network_check_cancel(check->network_run);
-    command_check_cancel(check->command_run);
-    check->network_run = NULL;
-    check->command_run = NULL;
-}
-
 static void free_check(struct check *check)
 {
     if (!check)
@@ -216,7 +313,8 @@ struct checks *checks_new(const struct checks_config *config, struct service_cat
                               .change_due = TIMER_NEVER};
     *catalog = (struct service_catalog){0};
     bool good = checks->items && checks->statuses && checks->commands &&
-                loop_timer_init(&checks->change_timer, config->loop, on_change_due, checks);
+                loop_timer_init(&checks->change_timer, config->loop, on_change_due, checks) &&
+                (!config->watch_ports || watch_ports(checks));
     for (size_t i = 0; good && i < count; i++)
         good = add_check(checks, i);
     if (!good) {
@@ -235,6 +333,7 @@ void checks_free(struct checks *checks)
         free_check(checks->items[i]);
     if (checks->commands)
         command_runner_fini(checks->commands);
+    port_watch_free(checks->ports);
     loop_timer_fini(&checks->change_timer);
     service_catalog_fini(&checks->catalog);
     free(checks->commands);
@@ -244,13 +343,6 @@ void checks_free(struct checks *checks)
 }
 
 /* --- reloading --- */
-
-static bool belongs_to(const struct check_status *status, const char *service)
-{
-    return status->service && service
-               ? service_name_equal(span_text(status->service), span_text(service))
-               : !status->service && !service;
-}
 
 /* Returns the index of the same check in `old`, or the number of its checks. */
 static size_t find_previous(const struct checks *old, const struct check_status *status)
@@ -280,6 +372,8 @@ static void take_over_check(struct checks *fresh, size_t index, struct checks *o
     free_check(fresh->items[index]);
     *status = old->statuses[previous];
     attach(fresh, index, check);
+    if (!fresh->ports)
+        check->expects_failure = check->expects_pass = false;
     if (changed) {
         cancel_run(check);
         status->has_result = false;
@@ -289,6 +383,8 @@ static void take_over_check(struct checks *fresh, size_t index, struct checks *o
 
 void checks_take_over(struct checks *fresh, struct checks *old)
 {
+    if (fresh->ports && old->ports)
+        port_watch_take_over(fresh->ports, old->ports);
     for (size_t i = 0; i < fresh->catalog.check_count; i++)
         take_over_check(fresh, i, old);
     /* The old runner has the running commands, and will reap those that are killed below. */

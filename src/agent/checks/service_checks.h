@@ -5,6 +5,7 @@
 
 #include "check_status.h"
 #include "log.h"
+#include "port_watch.h"
 #include "reaper.h"
 #include "service_catalog.h"
 #include "service_tags.h"
@@ -12,7 +13,7 @@
 
 /* The rate limit for `changed`, so that a flapping service cannot flood the cluster with tag
  * updates: a burst, and then one call per interval. The first result of a check, and its first
- * pass, are exempt. */
+ * pass, are exempt. A result that changes no tag does not count. */
 #define CHECK_CHANGE_INTERVAL_NS (5 * NANOSECONDS_PER_S)
 enum { CHECK_CHANGE_BURST = 6 };
 
@@ -23,6 +24,9 @@ struct checks_config {
     void *context;
     /* Called from the loop after results have changed. Use checks_add_tags to read them. */
     void (*changed)(void *context);
+    /* Runs a service's checks as soon as one of its listeners appears or disappears. */
+    bool watch_ports;
+    struct member_addresses (*addresses)(void *context); /* required with watch_ports */
 };
 
 struct checks;

@@ -130,6 +130,7 @@ const struct config_key config_keys[] = {
     KEY("checks", NULL, CONFIG_MAP, checks, RELOAD_APPLIES, .commands = true, .objects = true),
     KEY("check_interval", NULL, CONFIG_DURATION, check_interval, RELOAD_APPLIES,
         .initial = 10 * SECOND, .smallest = SECOND, .largest = HOUR),
+    KEY("watch_ports", NULL, CONFIG_BOOL, watch_ports, RELOAD_APPLIES),
     KEY("expect_services", NULL, CONFIG_MAP, expect_services, RELOAD_APPLIES, .objects = true,
         .counts = true, .empty_is_value = true),
     KEY("expect_jobs", NULL, CONFIG_LIST, expect_jobs, RELOAD_APPLIES, .empty_is_value = true),

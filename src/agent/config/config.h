@@ -99,6 +99,7 @@ struct agent_config {
     struct text_list http_allowed_hosts;
     struct text_map services, checks; /* each value is JSON text */
     int64_t check_interval;
+    bool watch_ports;
     struct text_map expect_services; /* each value is a decimal number after agent_config_load */
     struct text_list expect_jobs;
     char *dns_addr;

@@ -182,6 +182,22 @@ TEST_F(changes_are_reported_at_once_until_a_check_flaps, set_up, tear_down)
     }
 }
 
+TEST_F(results_that_change_no_tag_do_not_use_up_the_rate_limit, set_up, tear_down)
+{
+    configure("{'checks': {'a': " CHECK(
+                  ", 'failure_threshold': 1, 'success_threshold': 1") ", "
+                                                                      "'b': {'command': 'sleep "
+                                                                      "600', 'timeout': '1h'}}}",
+              NULL);
+    for (unsigned i = 1; i <= CHECK_CHANGE_BURST + 3; i++) {
+        (i % 2 == 1 ? pass : fail_once)();
+        setenv("STATUS", i % 2 == 1 ? "3" : "0", 1);
+        loop_turn(config.loop, false);
+        assert_int_equal(changes, i);
+        assert_tags("svc:web=0:failing");
+    }
+}
+
 TEST_F(a_check_that_a_reload_adds_leaves_a_failing_service_failing, set_up, tear_down)
 {
     configure("{'checks': {'old': " CHECK("") "}}", NULL);

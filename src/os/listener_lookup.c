@@ -1,0 +1,66 @@
+/* Uses the exact lookup of sock_diag(7), which is the hash table lookup that an incoming SYN gets.
+ * A dump or /proc/net/tcp would walk the kernel's tables instead. The kernel queues its reply
+ * before send returns, so the socket needs no place in the event loop. */
+#include "listener_lookup.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <linux/inet_diag.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* Sends a request that has exactly one reply. Returns 0 or an errno. */
+static int ask(int descriptor, uint16_t flags, const struct inet_diag_req_v2 *body)
+{
+    const struct {
+        struct nlmsghdr header;
+        struct inet_diag_req_v2 body;
+    } request = {
+        {.nlmsg_len = sizeof request, .nlmsg_type = SOCK_DIAG_BY_FAMILY, .nlmsg_flags = flags},
+        *body};
+    struct {
+        struct nlmsghdr header;
+        int error; /* of NLMSG_ERROR and NLMSG_DONE; the rest of a reply is discarded */
+    } reply = {0};
+    if (send(descriptor, &request, sizeof request, 0) < 0 ||
+        recv(descriptor, &reply, sizeof reply, 0) < 0)
+        return errno;
+    return reply.header.nlmsg_type == SOCK_DIAG_BY_FAMILY ? 0 : -reply.error;
+}
+
+int listener_lookup_open(int *descriptor)
+{
+    int opened = socket(AF_NETLINK, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    if (opened < 0)
+        return errno;
+    /* A kernel without tcp_diag answers a lookup with ENOENT, as if the port were closed. A dump
+     * that selects no state tells the two apart. */
+    const struct inet_diag_req_v2 nothing = {.sdiag_family = AF_INET,
+                                             .sdiag_protocol = IPPROTO_TCP};
+    int error = ask(opened, NLM_F_REQUEST | NLM_F_DUMP, &nothing);
+    if (error == 0)
+        *descriptor = opened;
+    else
+        close(opened);
+    return error == ENOENT ? EPROTONOSUPPORT : error;
+}
+
+int listener_lookup(int descriptor, const struct endpoint *address, bool *listening)
+{
+    assert(address->address_size > 0);
+    /* No connection has a remote port of 0, so only a listener can match. */
+    struct inet_diag_req_v2 request = {
+        .sdiag_family = address->address_size == 16 ? AF_INET6 : AF_INET,
+        .sdiag_protocol = IPPROTO_TCP,
+        .id = {.idiag_sport = htons(address->port),
+               .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}}};
+    memcpy(request.id.idiag_src, address->address, address->address_size);
+    int error = ask(descriptor, NLM_F_REQUEST, &request);
+    bool lacks_ipv6 = error == EINVAL && request.sdiag_family == AF_INET6;
+    *listening = error == 0;
+    return error == ENOENT || lacks_ipv6 ? 0 : error;
+}

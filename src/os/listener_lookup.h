@@ -1,0 +1,18 @@
+/* Asks the kernel whether a TCP port of this network namespace has a listener, without connecting
+ * to it. A lookup needs no privileges and never blocks, and its cost does not depend on the number
+ * of sockets. */
+#ifndef OS_LISTENER_LOOKUP_H
+#define OS_LISTENER_LOOKUP_H
+
+#include "endpoint.h"
+
+/* Stores a descriptor that the caller closes, and returns 0. Returns an errno if the kernel or a
+ * sandbox does not allow lookups, and leaves `*descriptor` unchanged. */
+int listener_lookup_open(int *descriptor);
+
+/* Sets `*listening` to whether a listener would receive a connection to `address`, and returns 0 or
+ * an errno. Wildcard, dual-stack and SO_REUSEPORT listeners count. The address is assumed to be
+ * local, NAT is not applied, and a listener that is bound to a device is not found. */
+int listener_lookup(int descriptor, const struct endpoint *address, bool *listening);
+
+#endif

@@ -1,0 +1,158 @@
+/* The port watch with a fake kernel, for refusals and exact moments. tests/agent/test_watch_ports.py
+ * uses the real one. */
+#include "support.h"
+
+#include "listener_lookup.h"
+#include "port_watch.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+static struct {
+    int open_error, lookup_error;
+    bool listening;
+    unsigned opens, lookups;
+} kernel;
+
+static struct port_watch_config config;
+static struct service_catalog catalog;
+static struct port_watch *watch;
+static FILE *log_file;
+static unsigned changes;
+
+/* These two keep the linker from taking the real ones out of the static library. */
+int listener_lookup_open(int *descriptor)
+{
+    kernel.opens++;
+    if (kernel.open_error == 0)
+        *descriptor = dup(STDERR_FILENO);
+    return kernel.open_error;
+}
+
+int listener_lookup(int descriptor, const struct endpoint *address, bool *listening)
+{
+    assert_true(descriptor >= 0);
+    assert_int_equal(address->port, 80);
+    kernel.lookups++;
+    *listening = kernel.listening && kernel.lookup_error == 0;
+    return kernel.lookup_error;
+}
+
+static struct member_addresses no_addresses(void *context)
+{
+    (void)context;
+    return (struct member_addresses){0};
+}
+
+static void on_changed(void *context, const char *service, bool listening)
+{
+    (void)context;
+    assert_string_equal(service, "web");
+    assert_int_equal(listening, kernel.listening);
+    changes++;
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    SCOPED(text_map_fini) struct text_map services = {0};
+    text_map_set(&services, span_text("web"),
+                 span_text("{\"port\": 80, \"checks\": {\"a\": \"tcp://127.0.0.1:80\", "
+                           "\"b\": \"http://127.0.0.1/\", \"c\": \"true\"}}"));
+    const struct agent_config settings = {
+        .services = services, .protocol = 5, .check_interval = INT32_MAX};
+    assert_true(service_catalog_load(&catalog, &settings, IGNORED_ERROR));
+    memset(&kernel, 0, sizeof kernel);
+    kernel.listening = true;
+    changes = 0;
+    log_file = tmpfile();
+    config = (struct port_watch_config){.loop = loop_new(),
+                                        .log = agent_log_new(fileno(log_file), LOG_LEVEL_WARN),
+                                        .addresses = no_addresses,
+                                        .changed = on_changed};
+    watch = port_watch_new(&config, &catalog);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    port_watch_free(watch);
+    service_catalog_fini(&catalog);
+    agent_log_free(config.log);
+    loop_free(config.loop);
+    return fclose(log_file);
+}
+
+static void poll_once(void)
+{
+    for (unsigned before = kernel.opens + kernel.lookups; kernel.opens + kernel.lookups == before;)
+        loop_turn(config.loop, true);
+}
+
+static void reload(void)
+{
+    struct port_watch *fresh = port_watch_new(&config, &catalog);
+    port_watch_take_over(fresh, watch);
+    port_watch_free(watch);
+    watch = fresh;
+}
+
+static unsigned count_warnings(void)
+{
+    char line[512];
+    unsigned count = 0;
+    agent_log_stream(config.log);
+    assert_int_equal(fseek(log_file, 0, SEEK_SET), 0);
+    while (fgets(line, sizeof line, log_file))
+        count += strstr(line, "watch_ports has no effect") != NULL;
+    return count;
+}
+
+TEST_F(a_port_costs_one_lookup_however_many_checks_use_it, set_up, tear_down)
+{
+    poll_once();
+    assert_int_equal(kernel.lookups, 1);
+    assert_int_equal(changes, 0);
+    assert_true(port_watch_is_listening(watch, "web"));
+    assert_false(port_watch_is_listening(watch, "db"));
+}
+
+TEST_F(a_crash_just_before_a_reload_is_reported, set_up, tear_down)
+{
+    poll_once();
+    kernel.listening = false;
+    reload();
+    poll_once();
+    assert_int_equal(changes, 1);
+}
+
+TEST_F(a_refusal_is_logged_once_and_ends_the_polling_until_a_reload, set_up, tear_down)
+{
+    kernel.open_error = EAFNOSUPPORT;
+    loop_run(config.loop); /* returns when no timer is left */
+    reload();
+    loop_run(config.loop);
+    assert_int_equal(kernel.opens, 2);
+    kernel.open_error = 0;
+    reload();
+    assert_true(port_watch_is_listening(watch, "web"));
+    assert_int_equal(count_warnings(), 1);
+}
+
+TEST_F(a_shortage_is_neither_a_refusal_nor_a_crash, set_up, tear_down)
+{
+    kernel.open_error = EMFILE;
+    poll_once();
+    kernel.open_error = 0;
+    poll_once();
+    kernel.lookup_error = ENOBUFS;
+    poll_once();
+    assert_int_equal(changes, 0);
+    kernel.lookup_error = 0;
+    kernel.listening = false;
+    poll_once();
+    assert_int_equal(changes, 1);
+    assert_int_equal(count_warnings(), 0);
+}
