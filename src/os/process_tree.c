@@ -19,11 +19,20 @@
 
 /* Wrappers make their groups at the start, so the time between scans grows with the tree's age. */
 #define SCAN_INTERVAL_MAX_NS (10 * NANOSECONDS_PER_S)
-/* While the tree stops, the scan is repeated: it finds new orphans for SIGTERM, and processes that
- * were forked just before a SIGKILL. */
-#define SIGNAL_INTERVAL_NS (100 * NANOSECONDS_PER_MS)
+/* Nothing announces a new orphan, so a stop scans for as long as a group is waiting for SIGTERM.
+ * Wrappers exit at its start, so this interval grows too. */
+#define STOP_SCAN_INTERVAL_MIN_NS (20 * NANOSECONDS_PER_MS)
+#define STOP_SCAN_INTERVAL_MAX_NS NANOSECONDS_PER_S
+/* The time until the next scan after a child has exited during a stop, or after a SIGKILL, which
+ * misses a process that was just being forked. */
+#define RESCAN_DELAY_NS (100 * NANOSECONDS_PER_MS)
 
 enum { POLL_STEP_MAX_MS = 32 };
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
 
 /* --- descendants --- */
 
@@ -141,21 +150,22 @@ static bool has_children(struct process_tree *tree)
     struct process_group *command = &tree->command;
     int status;
     pid_t pid;
-    process_group_wait(command, 0);
-    while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
+    while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+        tree->stop.next_scan = smaller(tree->stop.next_scan, loop_now() + RESCAN_DELAY_NS);
         if (pid == command->id && !command->exited) {
             command->exited = true;
             command->status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
         }
+    }
     return pid == 0;
 }
 
 bool process_tree_poll(struct process_tree *tree)
 {
     uint64_t now = loop_now();
+    process_group_wait(&tree->command, 0);
     if (has_children(tree) && now >= tree->next_scan) {
-        uint64_t interval = (now - tree->started) / 4;
-        tree->next_scan = now + (interval < SCAN_INTERVAL_MAX_NS ? interval : SCAN_INTERVAL_MAX_NS);
+        tree->next_scan = now + smaller((now - tree->started) / 4, SCAN_INTERVAL_MAX_NS);
         update_lifelines(tree);
     }
     return tree->command.exited;
@@ -196,36 +206,87 @@ static void signal_group(const struct process_tree *tree, const struct processes
             send_signal(descendants->entries[i].pid, number);
 }
 
+static bool group_set_has(const struct group_set *set, pid_t group)
+{
+    for (size_t i = 0; i < set->count; i++)
+        if (set->ids[i] == group)
+            return true;
+    return false;
+}
+
+/* Returns false if the group is in the set already, or memory runs out. */
+static bool group_set_add(struct group_set *set, pid_t group)
+{
+    return !group_set_has(set, group) && array_append(&set->ids, &set->count, &group, sizeof group);
+}
+
 /* Many programs take a second SIGTERM as a request to abort, so each group gets only one. */
 static void terminate_group(struct process_tree *tree, const struct processes *descendants,
                             pid_t group)
 {
-    for (size_t i = 0; i < tree->terminated_count; i++)
-        if (tree->terminated[i] == group)
-            return;
-    if (!array_append(&tree->terminated, &tree->terminated_count, &group, sizeof group))
+    if (!group_set_add(&tree->stop.terminated, group))
         return;
     note_survivor(tree, descendants);
     signal_group(tree, descendants, group, SIGTERM);
 }
 
-static bool has_own_group(const struct process_tree *tree)
+enum group_state { GROUP_EMPTY, GROUP_ATTACHED, GROUP_ORPHANED };
+
+/* An orphan is a child of ours. The group's leader decides for as long as it runs, because a task
+ * may leave a helper behind while its worker is still waiting for it. Zombies do not count: a
+ * wrapper such as `timeout` never reaps the children that it has inherited through exec. */
+static enum group_state state_of(const struct processes *descendants, pid_t group)
 {
-    return kill(-tree->command.id, 0) == 0 || errno != ESRCH;
+    enum group_state state = GROUP_EMPTY;
+    pid_t self = getpid();
+    for (size_t i = 0; i < descendants->count; i++) {
+        const struct process_entry *process = &descendants->entries[i];
+        if (process->group != group || process->ended)
+            continue;
+        enum group_state own = process->parent == self ? GROUP_ORPHANED : GROUP_ATTACHED;
+        if (process->pid == group)
+            return own;
+        if (state != GROUP_ORPHANED)
+            state = own;
+    }
+    return state;
 }
 
-/* Sends SIGTERM to the groups whose turn has come. An orphan is a child of ours. */
-static void terminate_outermost(struct process_tree *tree)
+/* Sends SIGTERM to the groups whose turn has come. Returns whether others are still waiting. */
+static bool terminate_outermost(struct process_tree *tree)
 {
     SCOPED(processes_fini) struct processes descendants = {0};
+    struct tree_stop *stop = &tree->stop;
+    bool is_first_scan = stop->terminated.count == 0, has_waiting = false;
     find_descendants(&descendants);
     terminate_group(tree, &descendants, tree->command.id);
-    if (has_own_group(tree))
+    bool daemons_are_due = state_of(&descendants, tree->command.id) == GROUP_EMPTY;
+    for (size_t i = 0; i < descendants.count; i++) {
+        pid_t group = descendants.entries[i].group;
+        if (descendants.entries[i].ended || group_set_has(&stop->terminated, group))
+            continue;
+        bool is_orphaned = state_of(&descendants, group) == GROUP_ORPHANED;
+        if (is_first_scan && !is_orphaned)
+            group_set_add(&stop->attached, group);
+        if (is_orphaned && (daemons_are_due || group_set_has(&stop->attached, group)))
+            terminate_group(tree, &descendants, group);
+        else
+            has_waiting = true;
+    }
+    return has_waiting;
+}
+
+static void continue_stop(struct process_tree *tree)
+{
+    struct tree_stop *stop = &tree->stop;
+    uint64_t now = loop_now();
+    if (now < stop->next_scan)
         return;
-    pid_t self = getpid();
-    for (size_t i = 0; i < descendants.count; i++)
-        if (descendants.entries[i].parent == self && !descendants.entries[i].ended)
-            terminate_group(tree, &descendants, descendants.entries[i].group);
+    if (stop->started == 0)
+        stop->started = now;
+    uint64_t interval =
+        smaller(STOP_SCAN_INTERVAL_MIN_NS + (now - stop->started), STOP_SCAN_INTERVAL_MAX_NS);
+    stop->next_scan = now + (terminate_outermost(tree) ? interval : SCAN_INTERVAL_MAX_NS);
 }
 
 static void kill_all(struct process_tree *tree)
@@ -248,9 +309,9 @@ static bool wait_until_gone(struct process_tree *tree, uint64_t deadline)
     }
     while (tree->group_count > 0)
         untie_group(tree, 0);
-    free(tree->terminated);
-    tree->terminated = NULL;
-    tree->terminated_count = 0;
+    free(tree->stop.attached.ids);
+    free(tree->stop.terminated.ids);
+    tree->stop = (struct tree_stop){0};
     process_group_release(&tree->command);
     return true;
 }
@@ -261,10 +322,9 @@ bool process_tree_terminate(struct process_tree *tree, uint64_t timeout)
     if (tree->command.id == 0 || wait_until_gone(tree, 0))
         return true;
     do {
-        if (tree->terminated_count == 0 || !has_own_group(tree))
-            terminate_outermost(tree);
-        uint64_t next = loop_now() + SIGNAL_INTERVAL_NS;
-        if (wait_until_gone(tree, next < deadline ? next : deadline))
+        continue_stop(tree);
+        uint64_t next = smaller(tree->stop.next_scan, loop_now() + RESCAN_DELAY_NS);
+        if (wait_until_gone(tree, smaller(next, deadline)))
             return true;
     } while (loop_now() < deadline);
     return false;
@@ -277,7 +337,7 @@ bool process_tree_kill(struct process_tree *tree, uint64_t timeout)
         return true;
     do {
         kill_all(tree);
-        if (wait_until_gone(tree, timeout > 0 ? loop_now() + SIGNAL_INTERVAL_NS : 0))
+        if (wait_until_gone(tree, timeout > 0 ? loop_now() + RESCAN_DELAY_NS : 0))
             return true;
     } while (loop_now() < deadline);
     return false;

@@ -7,7 +7,8 @@
  *
  * A graceful stop goes from the outside in, one process group at a time. A worker that runs each
  * task in a group of its own can then let the task finish. What a wrapper has started gets its
- * SIGTERM as soon as the wrapper has exited. */
+ * SIGTERM as soon as the wrapper has exited. A daemon, which detached on its own, may still be in
+ * use, and waits for the command's group. */
 #ifndef OS_PROCESS_TREE_H
 #define OS_PROCESS_TREE_H
 
@@ -20,6 +21,18 @@ struct tied_group {
     int lifeline[2];
 };
 
+struct group_set {
+    pid_t *ids; /* owned */
+    size_t count;
+};
+
+/* The progress of a graceful stop. It is zeroed while there is none. */
+struct tree_stop {
+    uint64_t started, next_scan;
+    struct group_set attached;   /* still had their parent when the stop began */
+    struct group_set terminated; /* have been sent SIGTERM */
+};
+
 /* A zeroed struct has no tree. */
 struct process_tree {
     struct process_group command; /* its `id` is 0 exactly if there is no tree */
@@ -27,8 +40,7 @@ struct process_tree {
     uint64_t next_scan; /* for new process groups */
     struct tied_group groups[TREE_GROUPS_MAX];
     size_t group_count;
-    pid_t *terminated; /* owned until the tree is gone; the groups that have been sent SIGTERM */
-    size_t terminated_count;
+    struct tree_stop stop;
     struct {
         pid_t pid; /* 0 if it is not known */
         char name[16];
@@ -42,9 +54,9 @@ bool process_tree_start(struct process_tree *tree, const struct process_group_op
  * then in `command.status`. It does not block. Call it about once a second. */
 bool process_tree_poll(struct process_tree *tree);
 
-/* Sends SIGTERM to the command's group. Once that is empty, it does the same for every other group
- * as soon as one of its processes is orphaned. Returns whether the tree is gone within `timeout`
- * nanoseconds. If not, another call continues the stop, and signals no group twice. */
+/* Sends SIGTERM to the process groups, in the order described above. Returns whether the tree is
+ * gone within `timeout` nanoseconds. If not, another call continues the stop, and signals no group
+ * twice. */
 bool process_tree_terminate(struct process_tree *tree, uint64_t timeout);
 
 /* Sends SIGKILL to every process, and returns whether the tree is gone within `timeout`. A process
