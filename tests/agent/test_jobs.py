@@ -157,6 +157,31 @@ def test_a_job_with_a_quorum_runs_in_a_mixed_cluster(cluster, watch, own, others
     assert ("does not support leases" in leader.err.read_text()) == (own is SERF)
 
 
+def test_a_quorum_that_the_cluster_outgrows_draws_a_warning_and_stays_in_force(cluster, watch):
+    agent = cluster.agent(OURS, "db-1", profile="local")
+    others = [cluster.agent(OURS, profile="local", join=[agent]) for _ in range(2)]
+    leader = watch(agent, "-alive=2", "-delay=0", "-run=sleep 100")
+    leader.wait("first")
+    for size in 4, 5, 6:
+        others.append(cluster.agent(OURS, profile="local", join=[agent]))
+        leader.wait_error(f"use -alive={size // 2 + 1} ")
+    assert leader.err.read_text().count("-alive=2 is not a majority") == 2
+    for other in others[1:]:
+        other.kill()
+    wait_until(lambda: len(agent.members("-status=alive")) == 2, "two members are left")
+    assert leader.lines()[leader.lines().index("first"):] == ["first"]
+
+
+def test_a_majority_of_the_live_members_or_no_quorum_draws_no_warning(cluster, watch):
+    agent = cluster.agent(OURS, "db-1", profile="local")
+    replaced, *_ = [cluster.agent(OURS, f"web-{n}", profile="local", join=[agent]) for n in range(3)]
+    replaced.kill()
+    cluster.wait_status(replaced.name, "failed")
+    for leader in watch(agent, "-alive=2", "-delay=300ms"), watch(agent, "-delay=300ms"):
+        leader.wait("first")
+        assert "majority" not in leader.err.read_text()
+
+
 def test_a_lease_that_could_not_be_released_at_first_does_not_block_the_job(cluster, watch):
     agent = cluster.agent(OURS, "db-1", profile="local")
     others = [cluster.agent(OURS, name, profile="local", join=[agent]) for name in ("web-1", "web-2")]

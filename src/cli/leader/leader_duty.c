@@ -5,10 +5,11 @@
 #include "duration.h"
 #include "event_json.h"
 #include "loop.h"
-#include "text_output.h"
+#include "queued_output.h"
 #include "time_units.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -165,8 +166,7 @@ static void report(struct leader_duty *duty, enum leadership leadership)
         event_json_plain(&line, event);
     else
         buffer_printf(&line, "%.*s\n", SPAN_PRINT(event));
-    put_buffer(stdout, &line);
-    duty->output_failed = duty->output_failed || !output_is_written();
+    queued_output_print(buffer_span(&line));
 }
 
 void leader_duty_update(struct leader_duty *duty, enum leadership leadership)
@@ -181,7 +181,7 @@ void leader_duty_update(struct leader_duty *duty, enum leadership leadership)
         duty->backoff = duty->restart_at = 0;
         report(duty, leadership);
     }
-    if (duty->run && duty->reported == LEADERSHIP_FIRST && !duty->output_failed)
+    if (duty->run && duty->reported == LEADERSHIP_FIRST && queued_output_error() == 0)
         supervise_job(duty);
     else
         job_health_idle(&duty->health, loop_now());

@@ -1,5 +1,6 @@
 /* What `serf watch -first` does when its member gains or loses the lead: print a line, run the -exec
- * command, or start and stop the -run job. */
+ * command, or start and stop the -run job. It prints through queued_output.h, which the caller
+ * must have started. */
 #ifndef CLI_LEADER_DUTY_H
 #define CLI_LEADER_DUTY_H
 
@@ -22,7 +23,6 @@ struct leader_duty {
     void *context;
 
     enum leadership reported;
-    bool output_failed;
     struct process_tree job;
     bool is_stuck; /* the job should be gone, but a process of it cannot be killed */
     struct job_health health;

@@ -12,6 +12,7 @@
 #include "agent_outage.h"
 #include "job_claim.h"
 #include "loop.h"
+#include "queued_output.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -50,17 +51,19 @@ struct watch {
     bool refused;               /* the agent has refused the tag, and that has been said */
     bool short_claims;          /* there is no space for the details of a claim */
     bool said_not_joined, said_pending, said_cut_off, said_denied;
+    size_t said_majority; /* the highest value that has been recommended for -alive */
 };
 
 /* --- signals --- */
 
-static volatile sig_atomic_t stop_signal;
+static volatile sig_atomic_t stop_signal, signal_count;
 static volatile sig_atomic_t worker; /* in the parent: where signals are forwarded to */
 
 static void on_signal(int number)
 {
     int error = errno;
     stop_signal = number;
+    signal_count++;
     if (worker > 0)
         kill(worker, SIGTERM);
     errno = error;
@@ -78,15 +81,15 @@ static void catch_signals(void)
     signal(SIGCHLD, SIG_DFL);
 }
 
-static bool is_exiting(const struct watch *watch)
+static bool is_exiting(void)
 {
-    return stop_signal != 0 || watch->duty->output_failed;
+    return stop_signal != 0 || queued_output_error() != 0;
 }
 
 /* Exiting would give up the claim, so that has to wait until the job is gone. */
 static bool should_exit(const struct watch *watch)
 {
-    return is_exiting(watch) && watch->duty->job.command.id == 0;
+    return is_exiting() && watch->duty->job.command.id == 0;
 }
 
 static bool is_leading(const struct watch *watch)
@@ -235,10 +238,24 @@ static void explain_waiting(struct watch *watch, bool pending)
     watch->said_denied = denied;
 }
 
+/* Every member votes, whether or not it is a candidate. Failed members are not counted, because
+ * they may have been replaced. */
+static void warn_if_no_majority(struct watch *watch)
+{
+    uint64_t quorum = watch->election->quorum;
+    size_t majority = watch->view.alive / 2 + 1;
+    if (quorum <= 1 || quorum >= majority || majority <= watch->said_majority)
+        return;
+    watch->said_majority = majority;
+    advise("-alive=%" PRIu64 " is not a majority of the %zu live members, so both sides of a "
+           "network partition can have a leader; use -alive=%zu on every candidate",
+           quorum, watch->view.alive, majority);
+}
+
 /* Comes before each request to the agent, because that may block. */
 static void stop_if_due(struct watch *watch)
 {
-    if (is_leading(watch) && (is_exiting(watch) || !job_lease_permits(&watch->lease)))
+    if (is_leading(watch) && (is_exiting() || !job_lease_permits(&watch->lease)))
         leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
 }
 
@@ -255,7 +272,7 @@ static bool act(struct watch *watch, enum election_result result, struct buffer 
                           within_lease(watch, LEASE_TIMEOUT_NS), error))
         return false;
     stop_if_due(watch);
-    may_start = may_start && job_lease_permits(&watch->lease) && !is_exiting(watch);
+    may_start = may_start && job_lease_permits(&watch->lease) && !is_exiting();
     leader_duty_update(duty, may_start ? LEADERSHIP_FIRST : duty->reported);
     stop_if_due(watch);
     return is_leading(watch) ||
@@ -288,6 +305,7 @@ static bool step(struct watch *watch, bool *pending, struct buffer *error)
         return false;
     *pending = result != ELECTION_LOST && !is_leading(watch);
     explain_waiting(watch, *pending);
+    warn_if_no_majority(watch);
     return !has_job || should_exit(watch) || publish(watch, result != ELECTION_LOST, error);
 }
 
@@ -296,7 +314,7 @@ static bool wait_for_step(struct watch *watch, bool pending, struct buffer *erro
 {
     uint64_t soon = loop_now() + HANDOVER_POLL_NS;
     uint64_t late = pending ? soon : loop_now() + HEARTBEAT_NS;
-    for (uint64_t until; (!is_exiting(watch) || watch->duty->is_stuck) &&
+    for (uint64_t until; (!is_exiting() || watch->duty->is_stuck) &&
                          loop_now() < (until = watch->view.stale ? soon : late);)
         if (!client_wait(watch->client, until, error))
             return false;
@@ -342,8 +360,7 @@ static void step_down(struct watch *watch)
     rpc_client_free(watch->client);
     watch->client = NULL;
     watch->published.role = JOB_ROLE_NONE;
-    /* A job is stopped before anything is printed, because standard error could block. */
-    if (watch->duty->run)
+    if (watch->duty->run) /* stopping the job is more urgent than the message */
         leader_duty_update(watch->duty, LEADERSHIP_NOT_FIRST);
     if (agent_outage_begin(&watch->outage) && watch->outage.timeout > 0)
         advise("the agent has stopped or does not answer; waiting for the agent");
@@ -373,37 +390,61 @@ static bool reconnect(struct watch *watch, struct buffer *error)
     return true;
 }
 
-/* Returns true if the command was asked to exit, or false after printing an error. */
-static bool follow_across_outages(struct watch *watch)
+enum outcome {
+    OUTCOME_EXIT,       /* the command was asked to */
+    OUTCOME_AGENT_LOST, /* the reason has been printed */
+    OUTCOME_REFUSED,    /* the agent's reason is in `error` */
+};
+
+static enum outcome follow_across_outages(struct watch *watch, struct buffer *error)
 {
-    BUFFER(error, CLI_ERROR_SIZE_MAX);
-    while (watch->client && !follow(watch, &error)) {
+    while (watch->client && !follow(watch, error)) {
         if (rpc_client_failure(watch->client) == RPC_CLIENT_REFUSED)
-            return client_error(watch->options, "Error retrieving members", &error) == 0;
+            return OUTCOME_REFUSED;
         bool has_hung = rpc_client_failure(watch->client) == RPC_CLIENT_TIMED_OUT;
         step_down(watch);
-        if (!reconnect(watch, &error))
-            return false;
+        if (!reconnect(watch, error))
+            return OUTCOME_AGENT_LOST;
         if (has_hung)
             election_quarantine(watch->election, loop_now());
-        buffer_reset(&error);
+        buffer_reset(error);
     }
-    return true;
+    return OUTCOME_EXIT;
+}
+
+/* Waits for the reader until `signal_count` exceeds `signals`. Returns false if output was lost. */
+static bool finish_output(sig_atomic_t signals)
+{
+    while (!queued_output_flush())
+        if (signal_count > signals)
+            return false;
+    advice_redirect(NULL);
+    int error = queued_output_error();
+    if (error != 0)
+        advise("cannot write to standard output: %s", strerror(error));
+    return error == 0;
 }
 
 static int run_watch(struct watch *watch)
 {
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
     watch->client = client_options_connect(watch->options);
     if (!watch->client)
         return 1;
-    bool good = follow_across_outages(watch);
+    queued_output_start();
+    enum outcome outcome = follow_across_outages(watch, &error);
     leader_duty_finish(watch->duty);
+    sig_atomic_t signals = signal_count;
     adopt_connection(watch);
     if (watch->client && watch->published.role != JOB_ROLE_NONE && !watch->duty->is_stuck)
         hand_over(watch);
     rpc_client_free(watch->client);
     agent_view_fini(&watch->view);
-    return good && !watch->duty->output_failed ? 0 : 1;
+    if (!finish_output(signals))
+        return 1;
+    if (outcome == OUTCOME_REFUSED)
+        client_error(watch->options, "Error retrieving members", &error);
+    return outcome == OUTCOME_EXIT ? 0 : 1;
 }
 
 /* --- the two processes of a job --- */

@@ -1,13 +1,21 @@
 /* Prints hints, and holds the fix for each error code that has one. */
 #include "advice.h"
 
+#include "readable_text.h"
 #include "text_output.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <unistd.h>
 
-enum { ADVICE_SIZE_MAX = 2048 };
+enum { ADVICE_SIZE_MAX = 2048, ESCAPED_LINE_SIZE_MAX = 5 * ADVICE_SIZE_MAX };
+
+static void (*print_line)(struct span line);
+
+void advice_redirect(void (*print)(struct span line))
+{
+    print_line = print;
+}
 
 void advise(const char *format, ...)
 {
@@ -17,7 +25,14 @@ void advise(const char *format, ...)
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     fflush(stdout);
-    put_text(stderr, "serf: ", span_text(text), "\n");
+    BUFFER(line, ESCAPED_LINE_SIZE_MAX);
+    buffer_append_text(&line, "serf: ");
+    buffer_append_readable(&line, span_text(text));
+    buffer_append_text(&line, "\n");
+    if (print_line)
+        print_line(buffer_span(&line));
+    else
+        put_buffer(stderr, &line);
 }
 
 bool stderr_is_terminal(void)

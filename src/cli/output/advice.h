@@ -6,12 +6,16 @@
 #define CLI_ADVICE_H
 
 #include "error_code.h"
+#include "span.h"
 
 #include <stdbool.h>
 
 /* Prints "serf: " and the formatted text as a line on standard error, with control characters
  * escaped. Standard output is flushed first, so that the hint comes last on a terminal. */
 void advise(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Makes `advise` pass each line, with its newline, to `print` instead of standard error. */
+void advice_redirect(void (*print)(struct span line));
 
 /* Returns true if standard error is a terminal. A command that succeeds gives hints only then,
  * because a script might treat anything on standard error as a failure. */

@@ -8,6 +8,8 @@
 #include "job_lease.h"
 #include "later_clock.h"
 
+#include <errno.h>
+
 #include "unit_test.h"
 
 #define S NANOSECONDS_PER_S
@@ -104,12 +106,24 @@ FAKE(bool, client_call, struct rpc_client *client, enum rpc_command command, con
 }
 
 /* Makes the watch exit once it has stood down. */
+FAKE(int, queued_output_error, void)
+{
+    return agent.stood_down > 0 ? EPIPE : 0;
+}
+
+FAKE(void, queued_output_start, void)
+{
+}
+
+FAKE(bool, queued_output_flush, void)
+{
+    return true;
+}
+
 FAKE(void, leader_duty_update, struct leader_duty *changed, enum leadership leadership)
 {
-    if (changed->reported == LEADERSHIP_FIRST && leadership == LEADERSHIP_NOT_FIRST) {
+    if (changed->reported == LEADERSHIP_FIRST && leadership == LEADERSHIP_NOT_FIRST)
         agent.stood_down = elapsed();
-        changed->output_failed = true;
-    }
     changed->reported = leadership;
 }
 
