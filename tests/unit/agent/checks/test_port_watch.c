@@ -6,7 +6,6 @@
 #include "port_watch.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <unistd.h>
 
 static struct {
@@ -18,7 +17,6 @@ static struct {
 static struct port_watch_config config;
 static struct service_catalog catalog;
 static struct port_watch *watch;
-static FILE *log_file;
 static unsigned changes;
 
 /* These two keep the linker from taking the real ones out of the static library. */
@@ -66,9 +64,8 @@ static int set_up(void **state)
     memset(&kernel, 0, sizeof kernel);
     kernel.listening = true;
     changes = 0;
-    log_file = tmpfile();
     config = (struct port_watch_config){.loop = loop_new(),
-                                        .log = agent_log_new(fileno(log_file), LOG_LEVEL_WARN),
+                                        .log = agent_log_new(STDERR_FILENO, LOG_LEVEL_WARN),
                                         .addresses = no_addresses,
                                         .changed = on_changed};
     watch = port_watch_new(&config, &catalog);
@@ -82,7 +79,7 @@ static int tear_down(void **state)
     service_catalog_fini(&catalog);
     agent_log_free(config.log);
     loop_free(config.loop);
-    return fclose(log_file);
+    return 0;
 }
 
 static void poll_once(void)
@@ -99,14 +96,19 @@ static void reload(void)
     watch = fresh;
 }
 
+static void count_line(void *count, enum log_level level, struct span text)
+{
+    (void)level;
+    (void)text;
+    ++*(unsigned *)count;
+}
+
 static unsigned count_warnings(void)
 {
-    char line[512];
     unsigned count = 0;
-    agent_log_stream(config.log);
-    assert_int_equal(fseek(log_file, 0, SEEK_SET), 0);
-    while (fgets(line, sizeof line, log_file))
-        count += strstr(line, "watch_ports has no effect") != NULL;
+    struct log_subscriber replay = {.level = LOG_LEVEL_WARN, .line = count_line, .context = &count};
+    agent_log_subscribe(config.log, &replay);
+    agent_log_unsubscribe(config.log, &replay);
     return count;
 }
 
