@@ -262,7 +262,7 @@ def test_checks_that_search_the_process_list_do_not_find_each_other(cluster):
 
 
 def test_a_late_command_fails_even_if_it_exits_with_0(cluster):
-    checks = {"late": {"command": "trap 'exit 0' TERM; echo waiting; sleep 60 & wait", "timeout": "1s"},
+    checks = {"late": {"command": "sleep 60 & trap 'exit 0' TERM; echo waiting; wait", "timeout": "1s"},
               "background": {"command": "sleep 60 &", "timeout": "2s"}}
     agent = cluster.agent(OURS, "web", config={"checks": checks})
     assert first_results(agent, checks) == {"late": "timed out after 1s: waiting", "background": "passing"}

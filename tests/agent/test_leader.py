@@ -95,7 +95,7 @@ def test_a_command_for_first_that_hangs_does_not_hold_back_not_first(cluster, wa
 def job(tmp_path, name, stop="sleep 0.5"):
     """A job that is slow to stop, and that records an overlap with any other instance, however that one ended."""
     return (f"-run=exec 9>{tmp_path}/lock; flock -n 9 || echo {name} >>{tmp_path}/overlaps; "
-            f"trap '{stop}; exit' TERM; echo started; sleep 1000 & wait")
+            f"sleep 1000 & trap '{stop}; exit' TERM; echo started; wait")
 
 
 def is_stopped(tmp_path):

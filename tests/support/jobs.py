@@ -45,8 +45,12 @@ class Watches:
     def __exit__(self, *_):
         for each in self.started:
             each.process.terminate()
-        for each in self.started:
-            each.process.wait(TIMEOUT_S)
+        try:
+            for each in self.started:
+                each.process.wait(TIMEOUT_S)
+        finally:
+            for each in self.started:
+                each.process.kill()
 
 
 def is_locked(path):
@@ -67,10 +71,13 @@ class Job:
         self.directory.mkdir()
 
     def flags(self, agent, stop="sleep 0.5"):
-        """The options of a watch that runs this job. `stop` runs between SIGTERM and the exit."""
+        """The options of a watch that runs this job. `stop` runs between SIGTERM and the exit.
+
+        The shell forks before it sets the trap. Otherwise the child would inherit the handler, and discard a SIGTERM
+        that arrives before it has been scheduled. The job counts as running only once the trap is set."""
         return [f"-key={self.key}",
-                f"-run=cd {self.directory}; exec 8>{agent.name}.runs 9>lock; flock 8; "
-                f"flock -n 9 || echo {agent.name} >>overlaps; trap '{stop}; exit' TERM; sleep 1000 & wait"]
+                f"-run=cd {self.directory}; exec 8>{agent.name}.runs 9>lock; "
+                f"flock -n 9 || echo {agent.name} >>overlaps; sleep 1000 & trap '{stop}; exit' TERM; flock 8; wait"]
 
     def runners(self):
         return sorted(path.stem for path in self.directory.glob("*.runs") if is_locked(path))
