@@ -38,11 +38,11 @@ build: ## build the development binary, build/serf (the default target)
 	    $(MESON) setup $(if $(wildcard build/build.ninja),--wipe) build
 	@ninja -C build product
 
-check: ## quick tests that need no privileges: unit tests and simulations
+check: ## unit tests, simulations and a tour with real agents; needs no privileges
 	@tools/install-packages build
-	@$(PYTHON) tools/run-tests unit sim
+	@$(PYTHON) tools/run-tests quick
 
-test: ## unit tests, simulations and every feature with real agents, in about ten minutes
+test: ## the full suite: adds every feature with real agents, in about ten minutes
 	@tools/install-packages $(test_packages)
 	@tools/unpack-serf
 	@$(PYTHON) tools/run-tests

@@ -1,4 +1,4 @@
-"""Fixtures for all test directories, and a hook that shows every agent's log when a test fails.
+"""Fixtures for all test directories, and a hook that reports slow waits, and every agent's log when a test fails.
 
 A directory's own conftest.py may override a fixture such as `cluster`."""
 
@@ -8,9 +8,11 @@ import pytest
 
 import namespace
 import search_path
+import waits
 from agents import OURS, SERF, Cluster
 
 search_path.add_sbin()
+waits.time_subprocesses()
 
 
 @pytest.fixture(scope="session")
@@ -60,6 +62,7 @@ def pods(cluster):
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
+    item.user_properties += [("slow wait", text) for text in waits.take_slow()]
     outcome = yield
     report = outcome.get_result()
     if report.failed:

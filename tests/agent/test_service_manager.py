@@ -9,6 +9,9 @@ import time
 
 import pytest
 
+import waits
+from agents import wait_until
+
 from local_cluster import BINARY
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
@@ -31,16 +34,17 @@ class Manager:
     def wait(self, wanted, what):
         """Waits for the next message that matches."""
         deadline = time.monotonic() + AGREE_SECONDS
-        while (left := deadline - time.monotonic()) > 0:
-            self.socket.settimeout(left)
-            try:
-                text = self.socket.recv(4096).decode()
-            except socket.timeout:
-                break
-            self.messages.append(dict(line.split("=", 1) for line in text.splitlines()))
-            if wanted(self.messages[-1]):
-                return self.messages[-1]
-        raise AssertionError(f"not within {AGREE_SECONDS} s: {what}; there came {self.messages}")
+        with waits.timed(what, AGREE_SECONDS):
+            while (left := deadline - time.monotonic()) > 0:
+                self.socket.settimeout(left)
+                try:
+                    text = self.socket.recv(4096).decode()
+                except socket.timeout:
+                    break
+                self.messages.append(dict(line.split("=", 1) for line in text.splitlines()))
+                if wanted(self.messages[-1]):
+                    return self.messages[-1]
+            raise AssertionError(f"not within {AGREE_SECONDS} s: {what}; there came {self.messages}")
 
     def wait_line(self, name):
         return self.wait(lambda message: name in message, name)
@@ -157,9 +161,7 @@ def test_stopping_is_sent_for_every_kind_of_shutdown(start, manager, how):
 def test_event_handlers_do_not_inherit_the_socket(start, manager, tmp_path):
     seen = tmp_path / "seen"
     start(manager.name, f"-event-handler=env >{seen}.new && mv {seen}.new {seen}")
-    deadline = time.monotonic() + AGREE_SECONDS
-    while not seen.exists() and time.monotonic() < deadline:
-        time.sleep(0.05)
+    wait_until(seen.exists, "the handler has run", AGREE_SECONDS)
     environment = seen.read_text()
     assert "SERF_EVENT=member-join" in environment
     assert "NOTIFY_SOCKET" not in environment

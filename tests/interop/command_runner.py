@@ -11,6 +11,7 @@ import threading
 import time
 
 import command_table as table
+import waits
 from agents import (AGREE_SECONDS, BOTH, OURS, POLL_INTERVAL, SERF, Cluster, environment,
                     next_host, other, run)
 
@@ -210,17 +211,18 @@ class Command:
         """Returns the output so far, once it matches the pattern or the command has exited. communicate() reads the
         rest."""
         seen = b""
-        while not re.search(pattern.encode(), seen):
-            if time.monotonic() >= deadline:
-                raise AssertionError(f"{self.row.words} did not show /{pattern}/: {seen}")
-            if self.row.meanwhile:
-                run(self.agent.program, *self.words(self.row.meanwhile.split()))
-            if not select.select([self.process.stdout], [], [], POLL_INTERVAL)[0]:
-                continue
-            piece = os.read(self.process.stdout.fileno(), 65536)
-            if not piece:
-                break
-            seen += piece
+        with waits.timed(f"{self.row.words} shows /{pattern}/", deadline - time.monotonic()):
+            while not re.search(pattern.encode(), seen):
+                if time.monotonic() >= deadline:
+                    raise AssertionError(f"{self.row.words} did not show /{pattern}/: {seen}")
+                if self.row.meanwhile:
+                    run(self.agent.program, *self.words(self.row.meanwhile.split()))
+                if not select.select([self.process.stdout], [], [], POLL_INTERVAL)[0]:
+                    continue
+                piece = os.read(self.process.stdout.fileno(), 65536)
+                if not piece:
+                    break
+                seen += piece
         return seen
 
     def interrupt(self):

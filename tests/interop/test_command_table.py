@@ -10,6 +10,7 @@ import time
 import pytest
 
 import command_table as table
+import waits
 from agents import AGREE_SECONDS, OURS, POLL_INTERVAL, SERF, REPOSITORY, run
 from command_masks import masked
 from command_runner import Stage, run_row
@@ -84,12 +85,13 @@ def note_useful_masks(row, results):
 def test_a_command_answers_as_in_serf_or_as_documented(hashicorp_serf, stage, row):
     # Retried, because a single query occasionally misses a member, and logs depend on timing.
     deadline = time.monotonic() + (AGREE_SECONDS if row.slow or row.argv[:1] == ["keys"] else 0)
-    for attempt in itertools.count():
-        results, wrong = try_row(stage, row, attempt)
-        if wrong is None or (attempt + 1 >= ATTEMPTS and time.monotonic() >= deadline):
-            break
-        time.sleep(POLL_INTERVAL)
-    assert wrong is None, wrong
+    with waits.timed("the row has the expected result", AGREE_SECONDS):
+        for attempt in itertools.count():
+            results, wrong = try_row(stage, row, attempt)
+            if wrong is None or (attempt + 1 >= ATTEMPTS and time.monotonic() >= deadline):
+                break
+            time.sleep(POLL_INTERVAL)
+        assert wrong is None, wrong
     note_useful_masks(row, results)
     rows_run.append(row)
 

@@ -35,11 +35,11 @@ def packages_of(target):
     return {name.partition("|")[0]: provides for name, group, provides in PACKAGES if group in groups}
 
 
-@pytest.mark.parametrize("failing", ["none", "test", "fuzz"])
-def test_ci_runs_make_test_first_and_fails_if_any_target_does(programs, tmp_path, failing):
+@pytest.mark.parametrize("failing", ["none", "check", "test", "fuzz"])
+def test_ci_runs_the_readmes_commands_first_and_fails_if_any_target_does(programs, tmp_path, failing):
     programs("make", f'echo "$1" >>{tmp_path}/targets; [ "$1" != {failing} ]')
     done = subprocess.run([ROOT / ".ci/run"], capture_output=True, check=False, env={"PATH": programs.path})
-    assert (tmp_path / "targets").read_text("utf-8").split() == ["test", "lint", "test-packaging", "test-asan", "fuzz"]
+    assert (tmp_path / "targets").read_text("utf-8").split() == ["check", "test", "lint", "test-packaging", "test-asan", "fuzz"]
     assert (done.returncode == 0) == (failing == "none")
 
 

@@ -16,6 +16,8 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+import waits
+
 REPOSITORY = Path(__file__).resolve().parents[2]
 GOSSIP_PORT = 7946
 RPC_PORT = 7373
@@ -87,17 +89,18 @@ def wait_until(predicate, what, seconds=TIMEOUT_S):
     """Polls until `predicate` returns something true, and returns it. The predicate may return (False, seen), so that a
     failure can show what was last seen."""
     deadline = time.monotonic() + seconds
-    while True:
-        answer = predicate()
-        seen = None
-        if isinstance(answer, tuple):
-            answer, seen = answer
-        if answer:
-            return answer
-        if time.monotonic() >= deadline:
-            saw = "" if seen is None else f"; last seen: {seen}"
-            raise AssertionError(f"not within {seconds} s: {what}{saw}")
-        time.sleep(POLL_INTERVAL)
+    with waits.timed(what, seconds):
+        while True:
+            answer = predicate()
+            seen = None
+            if isinstance(answer, tuple):
+                answer, seen = answer
+            if answer:
+                return answer
+            if time.monotonic() >= deadline:
+                saw = "" if seen is None else f"; last seen: {seen}"
+                raise AssertionError(f"not within {seconds} s: {what}{saw}")
+            time.sleep(POLL_INTERVAL)
 
 
 _hosts = (f"127.{a}.{b}.{c}" for a in range(1, 255) for b in range(0, 255) for c in range(1, 255))
@@ -238,9 +241,10 @@ class Agent:
         """Stops the agent at the end of a test, and checks its log for sanitizer reports and other forbidden lines."""
         if self.running:
             self.process.terminate()
-            try:
-                self.process.wait(1.5)
-            except subprocess.TimeoutExpired:
+            graceful_until = time.monotonic() + 1.5
+            while self.running and time.monotonic() < graceful_until:
+                time.sleep(0.005)
+            if self.running:
                 self.process.terminate()
                 try:
                     self.process.wait(TIMEOUT_S)

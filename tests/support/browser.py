@@ -8,7 +8,11 @@ import shutil
 import subprocess
 import time
 
+import waits
+
 CHROMIUM = os.environ.get("CHROMIUM") or shutil.which("chromium") or shutil.which("chromium-headless-shell")
+if CHROMIUM and CHROMIUM.startswith("/snap/"):  # Ubuntu's cannot start in the tests' namespaces, or read their files.
+    CHROMIUM = None
 ANSWER_SECONDS = 60
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync",
          "--disable-background-networking", "--disable-component-update", "--disable-dev-shm-usage",
@@ -62,13 +66,14 @@ class Browser:
             message["sessionId"] = self._session
         os.write(self._writer, json.dumps(message).encode() + b"\0")
         deadline = time.monotonic() + ANSWER_SECONDS
-        while True:
-            answer = self._next_message(deadline)
-            if answer.get("method") in ("Runtime.exceptionThrown", "Log.entryAdded"):
-                self.complaints.append(json.dumps(answer["params"]))
-            if answer.get("id") == self._number:
-                assert "error" not in answer, f"{method}: {answer['error']}"
-                return answer["result"]
+        with waits.timed(f"the browser answers {method}", ANSWER_SECONDS):
+            while True:
+                answer = self._next_message(deadline)
+                if answer.get("method") in ("Runtime.exceptionThrown", "Log.entryAdded"):
+                    self.complaints.append(json.dumps(answer["params"]))
+                if answer.get("id") == self._number:
+                    assert "error" not in answer, f"{method}: {answer['error']}"
+                    return answer["result"]
 
     def open(self, url):
         self._tell("Page.navigate", url=url)

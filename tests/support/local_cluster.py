@@ -5,6 +5,8 @@ import os
 import subprocess
 import time
 
+import waits
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 BINARY = os.environ.get("CSERF_BINARY", os.path.join(ROOT, "build", "serf"))
 TOOL = os.path.join(ROOT, "tools", "cluster")
@@ -60,12 +62,13 @@ class LocalCluster:
 def wait_for(condition, what, timeout_s=30):
     """Waits until condition() is true, which it returns; fails naming `what` when it takes long."""
     deadline = time.monotonic() + timeout_s
-    while True:
-        value = condition()
-        if value:
-            return value
-        assert time.monotonic() < deadline, f"not within {timeout_s} s: {what}"
-        time.sleep(0.1)
+    with waits.timed(what, timeout_s):
+        while True:
+            value = condition()
+            if value:
+                return value
+            assert time.monotonic() < deadline, f"not within {timeout_s} s: {what}"
+            time.sleep(0.1)
 
 
 def is_running(pid):

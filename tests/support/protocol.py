@@ -7,6 +7,8 @@ import threading
 import time
 import zlib
 
+import waits
+
 PING, INDIRECT_PING, ACK, SUSPECT, ALIVE, DEAD, PUSH_PULL, COMPOUND = range(8)
 USER, COMPRESS, ENCRYPT, NACK, CRC, ERR = range(8, 14)
 LABEL = 244
@@ -301,14 +303,15 @@ class DatagramPeer:
         self.sequence += 1
         wanted = self.sequence
         deadline = time.monotonic() + seconds
-        while time.monotonic() < deadline:
-            self.send(ping(self.agent.name, wanted))
-            again = time.monotonic() + 0.5
-            while time.monotonic() < again:
-                for part in parts_of(self.receive(0.5) or b""):
-                    if part[0] == ACK and Reader.over(part[1:]).value()["SeqNo"] == wanted:
-                        return
-        raise AssertionError(f"{self.agent} does not answer a ping within {seconds} s")
+        with waits.timed(f"{self.agent} answers a ping", seconds):
+            while time.monotonic() < deadline:
+                self.send(ping(self.agent.name, wanted))
+                again = time.monotonic() + 0.5
+                while time.monotonic() < again:
+                    for part in parts_of(self.receive(0.5) or b""):
+                        if part[0] == ACK and Reader.over(part[1:]).value()["SeqNo"] == wanted:
+                            return
+            raise AssertionError(f"{self.agent} does not answer a ping within {seconds} s")
 
     def close(self):
         self.socket.close()

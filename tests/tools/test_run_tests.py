@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from testrunner import schedule, suites, threads
+from agents import wait_until
+from testrunner import reaper, schedule, suites, threads
 from testrunner.artifacts import ARTIFACTS
 from testrunner.tally import Tally
 
@@ -122,7 +123,7 @@ def test_the_last_lines_say_that_no_cluster_was_tested_without_namespaces(tree, 
                                        "def _unshare(flags):\n    raise OSError(1, 'refused')\n")
     for number in range(5):
         write(tree, f"test_{number}.py", "import namespace, pytest\n\ndef test_a():\n    pytest.skip(namespace.enter())\n")
-    last = "\n".join(run(tree, "suites").stdout.splitlines()[-8:])
+    last = "\n".join(run(tree, "suites").stdout.splitlines()[-9:])
     for text in ("skipped: 5 tests in 5 files: ", "no cluster of real agents was tested", "Operation not permitted",
                  "tools/make-in-container test"):
         assert text in last
@@ -235,6 +236,8 @@ def whole_tree(tree):
     """A tree with a unit test, a simulator and a test file of each kind. Each file notes which build it was given."""
     add_tool(tree, "sim-digests")
     add_tool(tree, "build-release")
+    (tree / "tests/tour").mkdir()
+    (tree / "tests/tour/tour.py").write_text("print('ok - a step')\n")
     with open(tree / "meson.build", "a") as rules:
         rules.write("test('unit', find_program('true'))\n"
                     "configure_file(input: 'tools/sim-digests', output: 'serf-sim', copy: true)\n")
@@ -251,6 +254,16 @@ def test_the_default_run_tests_the_features_with_a_single_build(whole_tree):
     assert [path.name for path in whole_tree.glob("build*")] == ["build"]
     assert (whole_tree / "ran").read_text() == "test_feature build\n"
     assert "unit tests of build: 1 passed" in done.stdout and "] simulated clusters: 1 passed" in done.stdout
+
+
+def test_the_quick_stage_has_the_tour_and_no_pytest_file(whole_tree):
+    done = run(whole_tree, "quick")
+    assert done.returncode == 0 and not (whole_tree / "ran").exists()
+    for text in ("unit tests of build: 1 passed", "] simulated clusters: 1 passed", "    ok: a step\n"):
+        assert text in done.stdout
+    (whole_tree / "tests/tour/tour.py").write_text("raise SystemExit('# slow wait: 9 of 10 s: luck\\nnot ok - a step')\n")
+    done = run(whole_tree, "quick")
+    assert done.returncode == 1 and "\nslow wait: the tour: 9 of 10 s: luck\nfailed: the tour\n" in done.stdout
 
 
 def test_the_other_stages_of_ci_run_the_remaining_files_and_real_agents_under_sanitizers(whole_tree):
@@ -293,3 +306,54 @@ def test_the_static_analyzer_runs_only_in_its_own_stage(tree):
         "import pytest\n\n@pytest.mark.parametrize('part', range(10))\ndef test_a(part):\n    pass\n")
     assert run(tree, "suites").stdout.endswith("\n1 passed, 0 failed, 0 skipped\n")
     assert run(tree, "analyzer").stdout.endswith("\n10 passed, 0 failed, 0 skipped\n")
+
+
+def test_waits_that_use_more_than_a_third_of_their_timeout_are_listed(tree):
+    for name in ("conftest.py", "support/agents.py", "support/namespace.py", "support/waits.py"):
+        shutil.copy(TOOLS.parent / "tests" / name, tree / "tests")
+    write(tree, "test_luck.py", """
+import itertools, subprocess, types
+import pytest, waits
+from agents import wait_until
+
+@pytest.fixture(autouse=True)
+def each_wait_takes_26_seconds(monkeypatch):
+    monkeypatch.setattr(waits, "time", types.SimpleNamespace(monotonic=itertools.count(0, 26).__next__))
+
+def test_a():
+    wait_until(lambda: True, "the lucky one", 75)
+    wait_until(lambda: True, "the safe one", 80)
+    subprocess.Popen("true").wait(70)
+    subprocess.run("false", timeout=1000)
+    with pytest.raises(subprocess.TimeoutExpired):
+        subprocess.Popen(["sleep", "600"]).wait(0.01)
+""")
+    done = run(tree, "suites")
+    assert done.returncode == 0, done.stdout
+    assert re.findall(r"(?m)^slow wait: tests/tools/test_luck.py: test_a: (.*)", done.stdout) == [
+        "26.0 of 70 s: true exits", "26.0 of 75 s: the lucky one"]
+
+
+# It has its own session and environment, ignores SIGTERM, and has a child.
+DAEMON = "setsid -f env -i sh -c 'trap : TERM; sleep 600 & echo $! >new; mv new pid; wait'; until [ -e pid ]; do sleep 0.1; done"
+
+
+@pytest.mark.parametrize("ending", ["pass", "assert False", "os._exit(9)", "os.kill(runner(), 9); time.sleep(600)"])
+def test_no_process_outlives_a_run(tree, ending):
+    write(tree, "test_leak.py", f"""
+import os, time
+
+def runner():
+    return int(open(f"/proc/{{os.getppid()}}/stat").read().split()[3])
+
+def test_a():
+    os.system({DAEMON!r})
+    {ending}
+""")
+    assert (run(tree, "suites").returncode == 0) == (ending == "pass")
+    wait_until(lambda: not Path("/proc", (tree / "pid").read_text().strip()).exists(), "the daemon is gone")
+
+
+def test_a_job_that_hangs_is_killed_at_its_timeout():
+    assert subprocess.run([*reaper.launcher(1), "sh", "-c", "sleep 600; :"], capture_output=True, timeout=75,
+                          check=False).returncode == reaper.TIMED_OUT

@@ -10,13 +10,13 @@ import glob
 import os
 import re
 import shutil
-import subprocess
 import sys
 import xml.etree.ElementTree
 from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
+from testrunner import reaper
 from testrunner.schedule import Job, known_durations
 from testrunner.tally import ALL, ROOT, Tally, log, run
 from testrunner.unit import SANITIZED, SANITIZERS
@@ -100,11 +100,9 @@ def run_file(path: str, build: str, shard: str, tests: Sequence[str], tree: str)
         environment.update({name: f"{options}:log_path={stem}" for name, options in SANITIZERS.items()})
     command = [*own_network()[0], *PYTEST, "-q", "-p", "no:cacheprovider", "-p", "testrunner.plugin",
                "-o", "junit_family=xunit1", f"--junitxml={stem}.xml", *(tests or ["-m", "not slow", path])]
-    try:
-        result = run(command, environment, timeout=FILE_TIMEOUT_S, directory=tree)
-        output, status = result.stdout, str(result.returncode)
-    except subprocess.TimeoutExpired as expired:
-        output = (expired.stdout or b"").decode(errors="replace")
+    result = run([*reaper.launcher(FILE_TIMEOUT_S), *command], environment, directory=tree)
+    output, status = result.stdout, str(result.returncode)
+    if result.returncode == reaper.TIMED_OUT:
         status = f"a timeout after {FILE_TIMEOUT_S // 60} minutes"
     tally = Tally()
     rerun = f"pytest {build} {path}"
@@ -136,6 +134,8 @@ def read_junit(report: str, path: str, rerun: str, tally: Tally, output: str) ->
         for note in case.iter("property"):
             if note.get("name") == "retried":
                 tally.retried.append(f"{path}: {name} {note.get('value')}")
+            elif note.get("name") == "slow wait":
+                tally.slow_waits.append(f"{path}: {name}: {note.get('value')}")
             elif note.get("name") == "table":
                 tally.tables.append(note.get("value", ""))
             elif ALL:

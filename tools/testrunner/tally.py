@@ -1,6 +1,7 @@
 """Counts test results and keeps the output of failures. It also has the helpers that all jobs use."""
 
 import os
+import re
 import subprocess
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -27,6 +28,7 @@ class Tally:
     skips: list[tuple[str, str]] = field(default_factory=list)  # ("FILE: TEST" or a job's name, reason)
     failures: list[Failure] = field(default_factory=list)
     retried: list[str] = field(default_factory=list)  # tests that ran again, each with the reason
+    slow_waits: list[str] = field(default_factory=list)  # waits that used over a third of their timeout
     tables: list[str] = field(default_factory=list)  # Markdown tables that tests have reported
 
     def add(self, other: "Tally") -> None:
@@ -34,12 +36,17 @@ class Tally:
         self.skips += other.skips
         self.failures += other.failures
         self.retried += other.retried
+        self.slow_waits += other.slow_waits
         self.tables += other.tables
 
     def fail(self, name: str, rerun: str, output: str) -> "Tally":
         last_line = output.strip().rsplit("\n", 1)[-1]
         self.failures.append(Failure(name, rerun, output, last_line))
         return self
+
+    def read_slow_waits(self, name: str, output: str) -> None:
+        """Collects the slow waits that a program has reported as TAP comments."""
+        self.slow_waits += [f"{name}: {text}" for text in re.findall(r"(?m)^# slow wait: (.*)", output)]
 
     def skipped_groups(self) -> list[str]:
         """Returns one line per reason, with the number of tests that were skipped for it and their files."""
@@ -70,9 +77,8 @@ def log(text: str) -> None:
 
 
 def run(command: Sequence[str], environment: Mapping[str, str] | None = None,
-        timeout: float | None = None, directory: str = ROOT) -> subprocess.CompletedProcess[str]:
+        directory: str = ROOT) -> subprocess.CompletedProcess[str]:
     """Runs a command without input. The result's stdout also has its stderr."""
     return subprocess.run(command, cwd=directory,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          errors="replace", check=False, timeout=timeout,
-                          env={**os.environ, **(environment or {})})
+                          errors="replace", check=False, env={**os.environ, **(environment or {})})

@@ -7,7 +7,7 @@ import shutil
 import time
 from collections.abc import Sequence
 
-from testrunner import stalls
+from testrunner import reaper, stalls
 from testrunner.tally import ROOT, Tally, log, run
 
 MESON = os.environ.get("MESON") or shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
@@ -67,7 +67,7 @@ def run_programs(directory: str, only: Sequence[str], wrapper: Sequence[str]) ->
     if os.path.exists(log):
         os.unlink(log)
     options = ["--timeout-multiplier", TIMEOUT_MULTIPLIER, *(["--wrapper", " ".join(wrapper)] if wrapper else [])]
-    result = run([MESON, "test", "-C", directory, *options, *(only or ["--no-rebuild"])],
+    result = run([*reaper.launcher(), MESON, "test", "-C", directory, *options, *(only or ["--no-rebuild"])],
                  {**SANITIZERS, "CMOCKA_MESSAGE_OUTPUT": "TAP"})
     try:
         with open(log, encoding="utf-8") as lines:
@@ -81,6 +81,7 @@ def read_program(directory: str, program: dict[str, str]) -> Tally:
     name, rerun = f"{directory}: {program['name']}", f"unit {directory} {program['name'].split()[-1]}"
     output = program.get("stdout", "") + program.get("stderr", "")
     tally = Tally()
+    tally.read_slow_waits(name, output)
     planned = None
     for line in output.splitlines():
         match = re.match(r"(not )?ok (?:\d+ )?-? ?(.*)$", line)
