@@ -87,6 +87,43 @@ static bool finish_survey(struct swim *swim, struct merge *merge)
     return holds || table_fits(swim, &merge->combined.understood);
 }
 
+/* --- introducing separate groups ---
+ *
+ * Push/pulls that run in parallel all send the state from before any of them, and a member that was
+ * alone rebroadcasts nothing. If two of the peers belong to separate groups, neither would hear of
+ * the other. Seed nodes of one cluster list the same members, and need no introduction. */
+
+/* Call it before the member is applied. One that is being rebroadcast came by gossip, which can
+ * overtake the state of its own group. */
+static void note_group_member(const struct swim *swim, struct merge *merge,
+                              const struct push_node_state *node)
+{
+    uint32_t member = swim_find_member(swim, node->name);
+    if (node->state != NODE_ALIVE || member == swim->core->self)
+        return;
+    if (merge->group.port == 0)
+        endpoint_from_bytes(&merge->group, node->address, swim_port_or_default(swim, node->port));
+    if (member == MEMBER_NONE)
+        return;
+    const struct member_record *record = member_at(&swim->core->table, member);
+    merge->overlaps |= member_is_live(record) && record->broadcast == BROADCAST_NONE;
+}
+
+static void introduce_groups(struct swim *swim, const struct push_pull *merged)
+{
+    const struct endpoint *group = &merged->merge.group;
+    if (group->port == 0 || merged->reached_self ||
+        core_alive_member_at(swim->core, group) == MEMBER_NONE)
+        return;
+    if (merged->other_group.port != 0 && !merged->merge.overlaps) {
+        swim_push_pull_with(swim, &merged->other_group);
+        swim_push_pull_with(swim, group);
+    }
+    EACH_NUMBERED (struct swim_stream, stream, stream_table_all(swim))
+        if (stream->push_pull.was_alone && stream->push_pull.other_group.port == 0)
+            stream->push_pull.other_group = *group;
+}
+
 /* --- applying members --- */
 
 /* Returns whether the entry places a live member at another address than ours does. It then
@@ -200,6 +237,7 @@ static void finish_merge(struct swim *swim, struct swim_stream *stream)
         listing_check_on_reply(swim, stream, stream->push_pull.merge.lists_local);
     if (stream->kind == STREAM_KIND_JOIN)
         stream_report_join(swim, stream, NULL);
+    introduce_groups(swim, &stream->push_pull);
     stream_table_remove(swim, stream);
 }
 
@@ -242,6 +280,8 @@ static bool visit_node(struct swim *swim, struct swim_stream *stream,
         }
         break;
     case MERGE_APPLY:
+        if (stream->push_pull.was_alone)
+            note_group_member(swim, merge, node);
         apply_node(swim, stream, node);
         break;
     }

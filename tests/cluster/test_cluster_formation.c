@@ -163,3 +163,73 @@ TEST(stale_dns_records_of_a_foreign_cluster_do_not_merge_the_clusters)
         network_free(network);
     }
 }
+
+/* --- a member that joins several addresses in parallel --- */
+
+/* Starts `groups` separate clusters of `size` members, and one more member that is alone. There is
+ * no anti-entropy, which would hide a join that leaves the groups apart. */
+static struct network *separate_groups(uint32_t groups, uint32_t size, uint64_t seed)
+{
+    struct network *network = network_new(seed);
+    struct serf_config config = network_config();
+    config.swim.push_pull_interval = 0;
+    for (uint32_t i = 0; i <= groups * size; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "n%u", i);
+        struct host *host = network_start(network, i, name, &config);
+        if (i % size > 0)
+            host_join(network, host, ENDPOINT_TEXT(&network->hosts[i - 1].endpoint));
+        network_run(network, SECONDS(5));
+    }
+    return network;
+}
+
+static struct host *last_host(struct network *network)
+{
+    return &network->hosts[network->host_count - 1];
+}
+
+TEST(join_of_several_addresses_introduces_their_groups_to_each_other)
+{
+    for (uint32_t seed = 0; seed < 60; seed++) {
+        struct network *network = separate_groups(2 + seed % 2, 1 + seed % 3, seed);
+        host_join(network, last_host(network), "headless");
+        assert_true(network_run_until(network, SECONDS(2), network_agrees));
+        network_free(network);
+    }
+}
+
+TEST(concurrent_joins_introduce_their_groups_to_each_other)
+{
+    for (uint32_t seed = 0; seed < 20; seed++) {
+        struct network *network = separate_groups(2, 2, seed);
+        host_join(network, last_host(network), "10.0.0.1");
+        host_retry_join(network, last_host(network), "10.0.0.3", 0);
+        assert_true(network_run_until(network, SECONDS(2), network_agrees));
+        network_free(network);
+    }
+}
+
+TEST(member_that_is_joined_during_its_own_join_introduces_both_groups)
+{
+    for (uint32_t seed = 0; seed < 20; seed++) {
+        struct network *network = separate_groups(2, 2, seed);
+        host_join(network, last_host(network), "10.0.0.1");
+        host_join(network, &network->hosts[2], "10.0.0.5");
+        assert_true(network_run_until(network, SECONDS(2), network_agrees));
+        network_free(network);
+    }
+}
+
+TEST(join_of_several_members_of_one_cluster_takes_one_push_pull_each)
+{
+    for (uint32_t seed = 0; seed < 20; seed++) {
+        struct network *network = separate_groups(1, 4, seed);
+        uint32_t before = network->connection_count;
+        host_join(network, last_host(network), "headless");
+        network_run(network, SECONDS(5));
+        assert_true(network_agrees(network));
+        assert_int_equal(network->connection_count - before, network->host_count);
+        network_free(network);
+    }
+}
