@@ -29,15 +29,20 @@ static const char *getenv_or(const char *name, const char *otherwise)
     return value && *value != '\0' ? value : otherwise;
 }
 
-int client_options_parse(struct client_options *options, const struct command *command,
-                         const struct flag *flags, size_t flag_count, int argc, char **argv)
+static void set_defaults(struct client_options *options)
 {
-    struct flag all[CLI_FLAGS_MAX];
-    assert(flag_count + 2 <= CLI_FLAGS_MAX);
     *options = (struct client_options){
         .address = getenv_or("SERF_RPC_ADDR", default_address),
         .auth_key = getenv_or("SERF_RPC_AUTH", ""),
     };
+}
+
+/* Parses the options between argv[0] and the next positional argument. */
+static int parse_options(struct client_options *options, const struct command *command,
+                         const struct flag *flags, size_t flag_count, int argc, char **argv)
+{
+    struct flag all[CLI_FLAGS_MAX];
+    assert(flag_count + 2 <= CLI_FLAGS_MAX);
     for (size_t i = 0; i < flag_count; i++)
         all[i] = flags[i];
     all[flag_count] = (struct flag){"rpc-addr", FLAG_STRING, &options->address, NULL};
@@ -49,10 +54,33 @@ int client_options_parse(struct client_options *options, const struct command *c
     } else if (first == 0 || strcmp(argv[first - 1], "--") != 0) {
         options->late = flags_find_late(all, flag_count + 2, argc - first, argv + first);
     }
-    if (first >= 0 && argc - first > command->arguments_max)
-        options->ignored = argv[first + command->arguments_max];
     options->from_variable = getenv("SERF_RPC_ADDR") == options->address;
     return first;
+}
+
+int client_options_parse(struct client_options *options, const struct command *command,
+                         const struct flag *flags, size_t flag_count, int argc, char **argv)
+{
+    set_defaults(options);
+    int first = parse_options(options, command, flags, flag_count, argc, argv);
+    if (first >= 0 && argc - first > command->arguments_max)
+        options->ignored = argv[first + command->arguments_max];
+    return first;
+}
+
+bool client_options_parse_named(struct client_options *options, const struct command *command,
+                                const struct flag *flags, size_t flag_count, int argc, char **argv,
+                                const char **name)
+{
+    set_defaults(options);
+    int first = parse_options(options, command, flags, flag_count, argc, argv);
+    *name = first >= 0 && first < argc ? argv[first] : NULL;
+    if (!*name)
+        return first >= 0;
+    int next = parse_options(options, command, flags, flag_count, argc - first, argv + first);
+    options->late = NULL;
+    options->ignored = next >= 0 && first + next < argc ? argv[first + next] : NULL;
+    return next >= 0;
 }
 
 bool client_options_format(struct client_options *options, const char *format)
@@ -107,10 +135,15 @@ static void advise_about_connection(const struct client_options *options, enum e
         advise_about_error(code, source);
 }
 
+static FILE *error_stream(const struct client_options *options)
+{
+    return options->json_output || options->errors_to_stderr ? stderr : stdout;
+}
+
 static void print_error(const struct client_options *options, const char *prefix,
                         const struct buffer *message)
 {
-    FILE *out = options->json_output ? stderr : stdout;
+    FILE *out = error_stream(options);
     fprintf(out, "%s: ", prefix);
     put_lines(out, buffer_span(message));
     fputc('\n', out);
@@ -256,8 +289,7 @@ static bool parse_tag(const struct client_options *options, const char *text, st
 {
     const char *equals = strchr(text, '=');
     if (!equals || equals == text) {
-        put_text(options->json_output ? stderr : stdout, "Error: Invalid tag: '", span_text(text),
-                 "'\n");
+        put_text(error_stream(options), "Error: Invalid tag: '", span_text(text), "'\n");
         advise("\"%s\" is not a tag: expected KEY=VALUE, such as role=web", text);
         return false;
     }
@@ -272,7 +304,7 @@ bool client_append_tags(const struct client_options *options, const struct text_
     SCOPED(text_map_fini) struct text_map map = {0};
     struct span key, value;
     if (tags->count > CLI_TAGS_MAX) {
-        fprintf(options->json_output ? stderr : stdout, "Error: more than %d tags\n", CLI_TAGS_MAX);
+        fprintf(error_stream(options), "Error: more than %d tags\n", CLI_TAGS_MAX);
         return false;
     }
     for (size_t i = 0; i < tags->count; i++)

@@ -2,7 +2,7 @@
  * their environment variables, connecting, and reporting errors.
  *
  * Errors go to standard output, where Serf prints them and where scripts look for them. The
- * exception is -format=json, which keeps standard output for the document alone. */
+ * exceptions are -format=json, `serf services` and `serf run`, which keep it for their results. */
 #ifndef CLI_CLIENT_OPTIONS_H
 #define CLI_CLIENT_OPTIONS_H
 
@@ -29,7 +29,8 @@ struct client_options {
      * client_open last found the agent. */
     const char *address;
     const char *auth_key;
-    bool json_output; /* -format=json: errors go to standard error */
+    bool json_output;      /* -format=json: errors go to standard error */
+    bool errors_to_stderr; /* they do so in any format */
     /* The next two point into argv and are used for hints. Each is NULL if there is none. */
     const char *late;    /* an option after a positional argument, where it is not parsed */
     const char *ignored; /* the first argument that the command does not use */
@@ -41,6 +42,12 @@ struct client_options {
  * option, prints the help and an error and returns -1; the command then exits with 1. */
 int client_options_parse(struct client_options *options, const struct command *command,
                          const struct flag *flags, size_t flag_count, int argc, char **argv);
+
+/* Like client_options_parse, for a command whose options may also follow its one argument. Sets
+ * `*name` to that, or to NULL. A second argument is left in `ignored`. Returns false on an error. */
+bool client_options_parse_named(struct client_options *options, const struct command *command,
+                                const struct flag *flags, size_t flag_count, int argc, char **argv,
+                                const char **name);
 
 /* Sets `json_output` if `format` is "json". Prints a hint and returns false if it is neither that
  * nor "text". */

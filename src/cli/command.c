@@ -115,9 +115,7 @@ static void advise_about_command(const struct command *const *commands, size_t c
     nearest_word_init(&nearest, span_text(name));
     for (size_t i = 0; i < count; i++)
         nearest_word_try(&nearest, span_text(commands[i]->name));
-    if (strcmp(name, "services") == 0 || strcmp(name, "service") == 0)
-        advise("unknown command \"%s\"; \"serf status\" lists the services", name);
-    else if (nearest.found.size > 0)
+    if (nearest.found.size > 0)
         advise("unknown command \"%s\"; did you mean \"%.*s\"?", name, SPAN_PRINT(nearest.found));
     else
         advise("unknown command \"%s\"; the commands are listed above", name);

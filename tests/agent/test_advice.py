@@ -42,7 +42,6 @@ def on_a_terminal(agent, *words):
     (["memebrs"], 127, ['"memebrs"', 'did you mean "members"?']),
     (["help", "memebrs"], 127, ['"memebrs"', 'did you mean "members"?']),
     (["nothing-like-it"], 127, ['"nothing-like-it"', "listed above"]),
-    (["services"], 127, ['"serf status" lists the services']),
     (["-version"], 127, ['"-version"', "--version"]),
     (["-rpc-addr=x", "members"], 1, ['"-rpc-addr=x"', 'after "members"']),
     (["members", "-detaled"], 1, ["-detaled", "did you mean -detailed?"]),

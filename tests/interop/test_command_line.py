@@ -177,6 +177,7 @@ def test_the_help_of_every_command_begins_with_its_usage(hashicorp_serf):
         ours, ref = (run(program, command, "-h") for program in BOTH)
         assert ours.stderr.splitlines()[0] == ref.stderr.splitlines()[0]
     # The commands that only cserf has.
-    own = re.compile(r"(?m)^    (health|history|maint|render|rotate-key|status|wait|watch) +\S.*\n")
-    assert own.findall(listed) == ["health", "history", "maint", "render", "rotate-key", "status", "wait", "watch"]
+    own = re.compile(r"(?m)^    (health|history|maint|render|rotate-key|run|services|status|wait|watch) +\S.*\n")
+    assert own.findall(listed) == ["health", "history", "maint", "render", "rotate-key", "run", "services", "status",
+                                   "wait", "watch"]
     assert run(SERF, "help").stderr == own.sub("", listed)

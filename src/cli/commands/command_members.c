@@ -14,7 +14,6 @@ static const char help[] =
     "Examples:\n"
     "\n"
     "  serf members -status=alive -tag role=web\n"
-    "  serf members -service=web -format='{{host}}:{{service.port}}'\n"
     "\n"
     "Options:\n"
     "\n"
@@ -113,8 +112,7 @@ static void keep_leader(struct member_list *list, const char *key)
 static void advise_about_empty_list(const struct members_options *options)
 {
     if (options->service)
-        advise("no matching member has a healthy service %s; serf members shows its state in the "
-               "tag " SERVICE_TAG_PREFIX "%s",
+        advise("no matching member has a healthy service %s; see \"serf services -all %s\"",
                options->service, options->service);
     else
         advise("no member matches; a filter must match the whole value, such as -name='web.*'%s",

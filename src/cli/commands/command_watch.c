@@ -1,13 +1,13 @@
 /* `serf watch`: reports each membership change as text, as JSON or to a command.
  *
  * With -first, it instead follows whether this member is the leader (leader_watch.h). */
-#include "agent_outage.h"
 #include "event_json.h"
 #include "leader_watch.h"
 #include "members_output.h"
 #include "pair_list.h"
 #include "readable_text.h"
 #include "stream_gap.h"
+#include "watch_options.h"
 
 #include <signal.h>
 #include <time.h>
@@ -20,24 +20,15 @@ static const char help[] =
     "  until you press Ctrl-C. If the agent stops, the command waits for it to\n"
     "  return.\n"
     "\n"
-    "  With -first, it tracks whether this member is the leader instead, and with\n"
-    "  -run it keeps a job running on the leader. In a network partition, each side\n"
-    "  has a leader, unless -alive requires a majority.\n"
-    "\n"
     "Examples:\n"
     "\n"
     "  serf watch -service=web -exec=./update-pool\n"
-    "  serf watch -first -alive=2 -run=./scheduler\n"
     "\n"
     "Options:\n"
-    "\n" AGENT_TIMEOUT_HELP
-    "  -alive=1                  With -first, a member leads only while it reaches\n"
-    "                            this many members, including itself. A majority of\n"
-    "                            the cluster keeps a job from running twice.\n"
+    "\n" AGENT_TIMEOUT_HELP "  -alive=1                  With -first, as for `serf run`.\n"
     "  -command-timeout=0s       Kill the -exec command after this long. 0 means no\n"
     "                            limit.\n"
-    "  -delay=2s                 With -first, how long a new leader waits before it\n"
-    "                            starts.\n"
+    "  -delay=2s                 With -first, as for `serf run`.\n"
     "  -exec=COMMAND             Run a shell command for each change instead of\n"
     "                            printing it. The command gets the same input and\n"
     "                            SERF_EVENT as an event handler.\n"
@@ -45,27 +36,16 @@ static const char help[] =
     "                            one that `serf members -first` shows. SERF_EVENT is\n"
     "                            first or not-first.\n"
     "  -format=text              Output format: text, or json (one object per line).\n"
-    "  -key=JOB                  With -first, choose the leader by a hash of this\n"
-    "                            name, which spreads different jobs over the members.\n"
-    "  -run=COMMAND              With -first, keep this shell command running on the\n"
-    "                            leader. Only members that run such a watch are\n"
-    "                            candidates.\n"
+    "  -key=JOB                  With -first, the leader is the owner of this key.\n"
+    "  -run=COMMAND              With -first, run this shell command as `serf run`\n"
+    "                            does. Without -key, watches with the same filters\n"
+    "                            are one job.\n"
     "  -service=NAME             Consider only members on which this service is\n"
     "                            healthy.\n"
-    "  -stop-timeout=5s          With -run, the time between SIGTERM and SIGKILL.\n"
-    "  -tag <key>=<regexp>       With -first, consider only members whose tag\n"
-    "                            matches. Repeatable.\n" CLIENT_OPTIONS_HELP;
+    "  -stop-timeout=5s          With -run, as for `serf run`.\n"
+    "  -tag <key>=<regexp>       With -first, as for `serf run`.\n" CLIENT_OPTIONS_HELP;
 
 enum { CHANGE_SIZE_MAX = 64 * 1024 * 1024, RECONNECT_INTERVAL_MS = 200 };
-
-struct watch_options {
-    struct client_options client;
-    const char *command, *format, *key, *run, *service;
-    bool first;
-    bool needs_first; /* an option was given that only applies with -first */
-    int64_t agent_timeout, alive, command_timeout, delay, stop_timeout;
-    struct text_list tags;
-};
 
 struct member_watch {
     const struct watch_options *options;
@@ -280,57 +260,20 @@ static int watch_members(const struct watch_options *options)
     return 1;
 }
 
-/* --- -first --- */
-
-static int watch_leader(const struct watch_options *options, struct span filters)
-{
-    SCOPED(member_selection_fini) struct member_selection selection;
-    BUFFER(error, CLI_ERROR_SIZE_MAX);
-    if (!member_selection_init(&selection, options->service, filters, &error))
-        return client_error(&options->client, "Error retrieving members", &error);
-    char tag[JOB_TAG_SIZE];
-    election_job_tag(options->key, options->service, filters, tag);
-    SCOPED(election_fini)
-    struct election election = {
-        .selection = &selection,
-        .key = options->key,
-        .tag = options->run ? tag : NULL,
-        .quorum = (uint64_t)options->alive,
-        .delay = (uint64_t)options->delay,
-    };
-    struct leader_duty duty = {
-        .exec = options->command,
-        .run = options->run,
-        .json = options->client.json_output,
-        .stop_timeout = (uint64_t)options->stop_timeout,
-        .handler = {.option = "-exec", .timeout = options->command_timeout},
-    };
-    return leader_watch(&options->client, options->agent_timeout, &election, &duty);
-}
-
 /* --- arguments --- */
 
 /* Returns an error message, or NULL. */
 static const char *validate(const struct watch_options *options)
 {
-    if (options->agent_timeout < 0)
-        return AGENT_TIMEOUT_NEGATIVE;
-    if (options->command_timeout < 0)
-        return COMMAND_TIMEOUT_NEGATIVE;
     if (options->needs_first && !options->first)
         return "-alive, -delay, -key, -run and -stop-timeout require -first.";
     if (options->run && options->command)
         return "-run and -exec cannot be combined.";
     if ((options->run && !*options->run) || (options->key && !*options->key))
         return "-run and -key must not be empty.";
-    if (options->alive < 1 || options->delay < 0)
-        return "-alive must be at least 1, and -delay must not be negative.";
-    if (options->stop_timeout < 0 ||
-        (uint64_t)options->stop_timeout > STOP_TIMEOUT_MAX_S * NANOSECONDS_PER_S)
-        return "-stop-timeout must be between 0 and 1h.";
     if (options->run && options->client.ignored)
         return "-run expects the whole command as one argument; put it in quotes.";
-    return NULL;
+    return watch_options_check_ranges(options);
 }
 
 static int run_parsed(struct watch_options *options)
@@ -350,11 +293,7 @@ static int run_parsed(struct watch_options *options)
 
 static int run(int argc, char **argv)
 {
-    struct watch_options options = {.format = "text",
-                                    .agent_timeout = AGENT_TIMEOUT_NONE,
-                                    .alive = 1,
-                                    .delay = 2 * NANOSECONDS_PER_S,
-                                    .stop_timeout = 5 * NANOSECONDS_PER_S};
+    struct watch_options options = watch_options_default();
     const struct flag flags[] = {
         {"agent-timeout", FLAG_DURATION, &options.agent_timeout, NULL},
         {"alive", FLAG_INTEGER, &options.alive, &options.needs_first},
@@ -376,5 +315,5 @@ static int run(int argc, char **argv)
     return status;
 }
 
-const struct command command_watch = {
-    "watch", "Streams membership changes, or runs a job on the leader", help, run, 0};
+const struct command command_watch = {"watch", "Streams changes of the membership or the leader",
+                                      help, run, 0};

@@ -1,0 +1,179 @@
+/* `serf run`: keeps a job running on one member (leader_watch.h), or runs it once on its owner. */
+#include "agent_view.h"
+#include "member_selection.h"
+#include "watch_options.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+static const char help[] =
+    "Usage: serf run [options] NAME -- COMMAND [ARG...]\n"
+    "\n"
+    "  Keeps the job NAME running on one of the members that run this command. In a\n"
+    "  network partition, each side runs it, unless -alive requires a majority.\n"
+    "\n"
+    "Examples:\n"
+    "\n"
+    "  serf run backup -alive=2 -- /usr/local/bin/backup-loop\n"
+    "\n"
+    "Options:\n"
+    "\n" AGENT_TIMEOUT_HELP
+    "  -alive=1                  Run only while this many members are reachable,\n"
+    "                            including this one.\n"
+    "  -delay=2s                 How long a new runner waits before it starts.\n"
+    "  -format=text              Output format: text or json.\n"
+    "  -if-owner                 Run the command once if this member owns NAME, and\n"
+    "                            return its exit status. Other members exit with 0.\n"
+    "  -service=NAME             Run only where this service is healthy.\n"
+    "  -stop-timeout=5s          Time between SIGTERM and SIGKILL.\n"
+    "  -tag <key>=<regexp>       Run only where this tag matches. "
+    "Repeatable.\n" CLIENT_OPTIONS_HELP;
+
+enum {
+    COMMAND_SIZE_MAX = 128 * 1024 - 1, /* Linux's limit for one argument, here that of sh -c */
+    STATUS_NOT_EXECUTABLE = 126,       /* these two are as in a shell */
+    STATUS_NOT_FOUND = 127,
+};
+
+struct run_options {
+    struct watch_options job;
+    bool if_owner;
+    bool needs_supervisor; /* an option was given that does not apply to -if-owner */
+    char **command;        /* ends with NULL */
+};
+
+/* --- a supervised job --- */
+
+/* A job is a shell command. This one replaces the shell, and leaves it nothing to interpret. */
+static void append_shell_command(struct buffer *out, char **words)
+{
+    buffer_append_text(out, "exec");
+    for (; *words; words++) {
+        buffer_append_text(out, " '");
+        for (const char *c = *words; *c; c++)
+            buffer_append_span(out, *c == '\'' ? span_text("'\\''") : span_make(c, 1));
+        buffer_append_u8(out, '\'');
+    }
+}
+
+static int supervise(const struct run_options *options, struct span filters)
+{
+    struct watch_options job = options->job;
+    BUFFER(command, COMMAND_SIZE_MAX);
+    append_shell_command(&command, options->command);
+    job.run = buffer_text(&command);
+    if (!command.failed)
+        return watch_leader(&job, filters);
+    advise("the command is longer than %d bytes; put it in a script", COMMAND_SIZE_MAX);
+    return 1;
+}
+
+/* --- -if-owner --- */
+
+/* Chooses as `serf members -first -key` does. Having no owner is an error, because the job would
+ * otherwise be skipped everywhere without a word. */
+static bool check_ownership(const struct watch_options *job, struct span filters,
+                            struct rpc_client *client, bool *is_owner, struct buffer *error)
+{
+    SCOPED(member_selection_fini) struct member_selection selection;
+    SCOPED(agent_view_fini) struct agent_view view = {.stale = true};
+    struct leader_choice choice = {.key = job->key};
+    if (!member_selection_init(&selection, job->service, filters, error) ||
+        !agent_view_refresh(&view, client, RPC_ANSWER_TIMEOUT_NS, error))
+        return false;
+    if (view.state == MEMBER_LIST_NOT_JOINED)
+        return buffer_refuse(error, "the agent has not joined its cluster yet");
+    size_t alive = view.state == MEMBER_LIST_ISOLATED ? 1 : view.alive;
+    if (alive < (uint64_t)job->alive)
+        return buffer_refuse(error, "-alive requires %" PRId64 " members, but the agent sees %zu",
+                             job->alive, alive);
+    member_selection_apply(&selection, &view.list);
+    for (size_t i = 0; i < view.list.count; i++)
+        if (member_is_alive(&view.list.members[i]))
+            leader_choice_offer(&choice, &view.list.members[i]);
+    if (!choice.leader)
+        return buffer_refuse(error, "no live member matches -service and -tag");
+    *is_owner = span_equal_text(choice.leader->name, view.name);
+    if (!*is_owner && stderr_is_terminal())
+        advise("%s is not run here: its owner is %.*s", job->key, SPAN_PRINT(choice.leader->name));
+    return true;
+}
+
+/* The command replaces this process, so it gets the signals and provides the exit status. */
+static int run_if_owner(const struct run_options *options, struct span filters)
+{
+    bool is_owner = false;
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    SCOPED(client_close) struct rpc_client *client = client_options_connect(&options->job.client);
+    if (!client)
+        return 1;
+    if (!check_ownership(&options->job, filters, client, &is_owner, &error))
+        return client_error(&options->job.client, "Error finding the job's owner", &error);
+    if (!is_owner)
+        return 0;
+    execvp(options->command[0], options->command);
+    int reason = errno;
+    advise("cannot run \"%s\": %s", options->command[0], strerror(reason));
+    return reason == ENOENT ? STATUS_NOT_FOUND : STATUS_NOT_EXECUTABLE;
+}
+
+/* --- arguments --- */
+
+/* Returns an error message, or NULL. */
+static const char *validate(const struct run_options *options)
+{
+    const struct watch_options *job = &options->job;
+    if (!job->key || !*job->key || job->client.ignored || !options->command[0] ||
+        !*options->command[0])
+        return "Specify the job's name, then -- and the command: serf run NAME -- COMMAND";
+    if (options->command[0][0] == '-')
+        return "The command must follow -- directly; put options before it.";
+    if (options->if_owner && options->needs_supervisor)
+        return "-agent-timeout, -delay, -format and -stop-timeout do not apply to -if-owner.";
+    if (job->service && !service_name_is_valid(span_text(job->service)))
+        return "Invalid -service: " SERVICE_NAME_RULE ".";
+    return watch_options_check_ranges(job);
+}
+
+static int run_parsed(struct run_options *options)
+{
+    struct watch_options *job = &options->job;
+    BUFFER(filters, RPC_REQUEST_SIZE_MAX);
+    const char *reason = validate(options);
+    if (reason)
+        return client_usage_error(NULL, &command_run, reason);
+    job->client.errors_to_stderr = true;
+    if (!client_options_format(&job->client, job->format) ||
+        !client_append_tags(&job->client, &job->tags, &filters))
+        return 1;
+    return options->if_owner ? run_if_owner(options, buffer_span(&filters))
+                             : supervise(options, buffer_span(&filters));
+}
+
+static int run(int argc, char **argv)
+{
+    struct run_options options = {.job = watch_options_default()};
+    struct watch_options *job = &options.job;
+    const struct flag flags[] = {
+        {"agent-timeout", FLAG_DURATION, &job->agent_timeout, &options.needs_supervisor},
+        {"alive", FLAG_INTEGER, &job->alive, NULL},
+        {"delay", FLAG_DURATION, &job->delay, &options.needs_supervisor},
+        {"format", FLAG_STRING, &job->format, &options.needs_supervisor},
+        {"if-owner", FLAG_BOOL, &options.if_owner, NULL},
+        {"service", FLAG_STRING, &job->service, NULL},
+        {"stop-timeout", FLAG_DURATION, &job->stop_timeout, &options.needs_supervisor},
+        {"tag", FLAG_LIST, &job->tags, NULL},
+    };
+    int dashes = 1;
+    while (dashes < argc && strcmp(argv[dashes], "--") != 0)
+        dashes++;
+    options.command = argv + (dashes < argc ? dashes + 1 : argc);
+    bool good = client_options_parse_named(&job->client, &command_run, flags,
+                                           sizeof flags / sizeof flags[0], dashes, argv, &job->key);
+    int status = good ? run_parsed(&options) : 1;
+    text_list_fini(&job->tags);
+    return status;
+}
+
+const struct command command_run = {"run", "Runs a job on one member at a time", help, run, 1};
