@@ -310,10 +310,6 @@ bool client_append_tags(const struct client_options *options, const struct text_
     for (size_t i = 0; i < tags->count; i++)
         if (!parse_tag(options, tags->values[i], &key, &value) || !text_map_set(&map, key, value))
             return false;
-    msgpack_write_map(out, (uint32_t)map.count);
-    for (size_t i = 0; i < map.count; i++) {
-        msgpack_write_string_text(out, map.pairs[i].key);
-        msgpack_write_string_text(out, map.pairs[i].value);
-    }
+    client_write_text_map(out, &map);
     return true;
 }

@@ -65,3 +65,12 @@ bool member_find_tag(const struct rpc_member *member, struct span key, struct sp
     *value = SPAN_EMPTY;
     return false;
 }
+
+void client_write_text_map(struct buffer *out, const struct text_map *map)
+{
+    msgpack_write_map(out, (uint32_t)map->count);
+    for (size_t i = 0; i < map->count; i++) {
+        msgpack_write_string_text(out, map->pairs[i].key);
+        msgpack_write_string_text(out, map->pairs[i].value);
+    }
+}

@@ -5,6 +5,7 @@
 #include "member_list.h"
 #include "pair_list.h"
 #include "rpc_client.h"
+#include "text_map.h"
 
 /* Sends a request and decodes the response into `response`, as described by `structure`. The spans
  * in it are valid until the client's next call. Returns false with the reason in `error`. */
@@ -34,5 +35,8 @@ struct span section_find(const struct pair_list *values, const char *key);
 
 /* Looks up a tag of a member. If there is none, returns false and sets `*value` to empty. */
 bool member_find_tag(const struct rpc_member *member, struct span key, struct span *value);
+
+/* Appends the map in msgpack, as requests carry tags and tag filters. */
+void client_write_text_map(struct buffer *out, const struct text_map *map);
 
 #endif

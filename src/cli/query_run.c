@@ -2,6 +2,7 @@
  * are its acks and responses; all others belong to an event stream. */
 #include "query_run.h"
 
+#include "agent_view.h"
 #include "loop.h"
 
 struct query_run {
@@ -48,6 +49,14 @@ static void on_record(void *context, uint64_t seq, struct span body)
         on_member_event(run, body);
 }
 
+static bool wait_for_record(struct rpc_client *client, uint64_t interval, uint64_t deadline,
+                            struct buffer *error)
+{
+    uint64_t next_poll = loop_now() + interval;
+    return interval > 0 && next_poll < deadline ? client_wait(client, next_poll, error)
+                                                : rpc_client_next(client, deadline, error);
+}
+
 enum query_end query_run(struct rpc_client *client, const struct rpc_query *query,
                          const struct query_observer *observer, struct buffer *error)
 {
@@ -63,7 +72,7 @@ enum query_end query_run(struct rpc_client *client, const struct rpc_query *quer
         while (end == QUERY_DONE && !run.done) {
             if (observer->satisfied && observer->satisfied(observer->context))
                 end = QUERY_SATISFIED;
-            else if (!rpc_client_next(client, deadline, error))
+            else if (!wait_for_record(client, observer->poll_interval, deadline, error))
                 end = QUERY_LOST;
         }
     }

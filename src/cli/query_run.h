@@ -20,6 +20,7 @@ struct query_observer {
     void (*gone)(void *context, struct span name);
     /* Called before each wait for a record. Returning true ends the query early. */
     bool (*satisfied)(void *context);
+    uint64_t poll_interval; /* unless 0, the most nanoseconds between two calls of `satisfied` */
 };
 
 enum query_end {

@@ -45,11 +45,13 @@ static bool filter_by_tag(struct responders *responders, struct span key, struct
     return true;
 }
 
-static bool apply_filters(struct responders *responders, const struct rpc_query *query,
-                          struct buffer *error)
+bool responders_select(struct responders *responders, const struct rpc_query *query,
+                       struct buffer *error)
 {
     struct rpc_walker walker;
     struct span key, pattern;
+    free(responders->states);
+    responders->pending = 0;
     responders->states = calloc(responders->list.count + 1, sizeof *responders->states);
     if (!responders->states)
         return buffer_refuse(error, "out of memory");
@@ -77,7 +79,7 @@ bool responders_fetch(struct responders *responders, struct rpc_client *client,
     if (rpc_client_call(client, RPC_STREAM, &departures, timeout, NULL, error) &&
         rpc_client_call(client, RPC_MEMBERS_FILTERED, &alive, timeout, &answer, error) &&
         member_list_read(&responders->list, answer, error) &&
-        apply_filters(responders, query, error))
+        responders_select(responders, query, error))
         return true;
     responders_fini(responders);
     return false;
@@ -118,6 +120,8 @@ void responders_append_silent(const struct responders *responders, struct buffer
 void responders_append_unreached(const struct responders *responders, const struct text_list *nodes,
                                  struct buffer *out)
 {
+    const char *excluded =
+        responders->by_service ? " (excluded by -service or -tag)" : " (excluded by -tag)";
     for (size_t i = 0; i < nodes->count; i++) {
         struct span name = span_text(nodes->values[i]);
         size_t position = member_list_find(&responders->list, name);
@@ -126,6 +130,6 @@ void responders_append_unreached(const struct responders *responders, const stru
             continue;
         buffer_append_text(out, out->size > 0 ? ", " : "");
         buffer_append_readable(out, name);
-        buffer_append_text(out, is_alive ? " (excluded by -tag)" : " (not a live member)");
+        buffer_append_text(out, is_alive ? excluded : " (not a live member)");
     }
 }

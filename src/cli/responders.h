@@ -23,6 +23,7 @@ struct responders {
     enum responder_state *states; /* owned; one for each member of `list` */
     size_t selected;              /* number of members that the query reaches */
     size_t pending;               /* number of members in RESPONDER_PENDING */
+    bool by_service;              /* for messages: the filters include those of -service */
 };
 
 /* Subscribes to the events of members that fail or leave, and then fetches the live members, so
@@ -31,6 +32,11 @@ struct responders {
 bool responders_fetch(struct responders *responders, struct rpc_client *client,
                       const struct rpc_query *query, uint64_t timeout, struct buffer *error);
 void responders_fini(struct responders *responders);
+
+/* Applies the query's filters to a `list` that the caller has filled in, whatever the status of its
+ * members, and replaces any earlier selection. Returns false with the reason in `error`. */
+bool responders_select(struct responders *responders, const struct rpc_query *query,
+                       struct buffer *error);
 
 /* Records that a member has answered or is gone. An answer is final. Members that are unknown or
  * not selected are ignored. */

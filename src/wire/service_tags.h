@@ -19,6 +19,10 @@
 #define MAINTENANCE_NO_REASON "on" /* its value if there is no reason, or no space for it */
 #define HEALTH_TAG            "health"
 
+/* Regular expressions for the whole value of a tag, with which a query selects healthy instances. */
+#define SERVICE_TAG_PASSING    "\\d+:passing(:.*)?"
+#define HEALTH_TAG_NOT_FAILING "|[^f].*"
+
 enum {
     SERVICE_NAME_SIZE_MAX = 62, /* a DNS label, less the underscore of "_web._tcp" */
     SERVICE_WEIGHT_DEFAULT = 1,

@@ -125,8 +125,9 @@ static bool add_service_filters(struct query_plan *plan, const struct serf *serf
     if (plan->selects_no_member)
         return true;
     if (!peer_selection_add_tag(&by_tags, span_text(plan->service_key),
-                                span_text("\\d+:passing(:.*)?"), error) ||
-        !peer_selection_add_tag(&by_tags, span_text(HEALTH_TAG), span_text("|[^f].*"), error) ||
+                                span_text(SERVICE_TAG_PASSING), error) ||
+        !peer_selection_add_tag(&by_tags, span_text(HEALTH_TAG), span_text(HEALTH_TAG_NOT_FAILING),
+                                error) ||
         !peer_selection_add_tag(&by_tags, span_text(MAINTENANCE_TAG), SPAN_EMPTY, error))
         return false;
     if (select_alike(serf, &by_service, &by_tags))

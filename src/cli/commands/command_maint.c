@@ -1,37 +1,36 @@
 /* `serf maint`: switches maintenance mode of the machine or of one service, or lists it. */
 #include "client_options.h"
 
-#include "duration.h"
+#include "drained_run.h"
 #include "json_output.h"
-#include "json_tree.h"
-#include "loop.h"
+#include "local_services.h"
 #include "readable_text.h"
 #include "service_tags.h"
 
-#include <poll.h>
-#include <strings.h>
 #include <time.h>
 
 static const char help[] =
     "Usage: serf maint [options]\n"
     "\n"
-    "  Puts this machine or one of its services into maintenance mode, which takes it\n"
-    "  out of rotation until you disable it again. Without -enable or -disable, lists\n"
-    "  what is in maintenance.\n"
+    "  Takes this machine or one of its services out of rotation. Without options,\n"
+    "  lists what is in maintenance.\n"
     "\n"
     "Examples:\n"
     "\n"
     "  serf maint -enable -service=web -reason=\"kernel upgrade\"\n"
-    "  serf maint -disable -service=web -wait=1m\n"
+    "  serf maint -service=web -run='systemctl restart web'\n"
     "\n"
     "Options:\n"
     "\n"
     "  -enable                   Enable maintenance mode.\n"
     "  -disable                  Disable maintenance mode. Health checks run again,\n"
     "                            and count as failing until they pass.\n"
-    "  -wait=0s                  With -disable, wait up to this long until the\n"
-    "                            service, or every service, is healthy. Exits with\n"
-    "                            status 1 if it is not.\n"
+    "  -run=COMMAND              Drain, run this shell command, and end the drain\n"
+    "                            even if it fails. Never ends an operator's\n"
+    "                            maintenance.\n"
+    "  -delay=5s                 With -run, how long to drain first.\n"
+    "  -wait=DURATION            Fail unless healthy within this time after -disable\n"
+    "                            or -run. Default: 1m with -run, otherwise no wait.\n"
     "  -service=NAME             Apply to this service only. Default: the whole\n"
     "                            machine.\n"
     "  -reason=TEXT              With -enable, a note for other operators. With\n"
@@ -39,37 +38,16 @@ static const char help[] =
     "                            the agent exits.\n"
     "  -format=text              Output format: text or json.\n" CLIENT_OPTIONS_HELP;
 
-enum { TEXT_SIZE_MAX = 1024 * 1024, POLL_INTERVAL_MS = 200 };
+enum { TEXT_SIZE_MAX = 1024 * 1024 };
 
 struct maint_options {
     struct client_options client;
     bool enable, disable;
-    int64_t wait;
-    const char *service, *reason, *format; /* the first two are NULL if not given */
+    int64_t delay, wait;
+    bool has_delay, has_wait;
+    const char *format;
+    const char *service, *reason, *run; /* NULL if not given */
 };
-
-/* Returns the agent's report, which the caller owns, or NULL with the reason in `error`. */
-static json_t *fetch_report(struct rpc_client *client, struct buffer *error)
-{
-    const struct rpc_report request = {.name = span_text("services")};
-    struct rpc_report_response response;
-    if (!client_call(client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
-                     &rpc_report_response_structure, &response, error)) {
-        buffer_append_text(error,
-                           "; maintenance mode requires an agent running cserf 0.3 or later");
-        return NULL;
-    }
-    json_t *report = json_tree_parse(response.report, NULL);
-    if (!report)
-        buffer_append_text(error, "malformed response");
-    return report;
-}
-
-static const char *text_of(const json_t *entry, const char *key)
-{
-    const char *text = json_string_value(json_object_get(entry, key));
-    return text ? text : "";
-}
 
 static void append_subject(struct buffer *out, const char *service)
 {
@@ -81,15 +59,15 @@ static void append_entry(struct buffer *out, const json_t *entry)
 {
     struct tm parts = {0};
     char text[48];
-    append_subject(out, text_of(entry, "service"));
+    append_subject(out, local_services_text(entry, "service"));
     buffer_append_text(out, " is in maintenance");
-    if (strptime(text_of(entry, "since"), "%Y-%m-%dT%H:%M:%SZ", &parts)) {
+    if (strptime(local_services_text(entry, "since"), "%Y-%m-%dT%H:%M:%SZ", &parts)) {
         time_t since = timegm(&parts);
         if (localtime_r(&since, &parts))
             buffer_append(out, text, strftime(text, sizeof text, " since %F %T", &parts));
     }
-    buffer_append_text(out, *text_of(entry, "reason") ? ": " : "");
-    buffer_append_readable(out, span_text(text_of(entry, "reason")));
+    buffer_append_text(out, *local_services_text(entry, "reason") ? ": " : "");
+    buffer_append_readable(out, span_text(local_services_text(entry, "reason")));
     buffer_append_u8(out, '\n');
 }
 
@@ -97,7 +75,7 @@ static void append_entry(struct buffer *out, const json_t *entry)
 static void filter_entries(json_t *entries, const char *service)
 {
     for (size_t i = json_array_size(entries); service && i-- > 0;) {
-        const char *name = text_of(json_array_get(entries, i), "service");
+        const char *name = local_services_text(json_array_get(entries, i), "service");
         if (*name && !service_name_equal(span_text(name), span_text(service)))
             json_array_remove(entries, i);
     }
@@ -118,6 +96,10 @@ static void append_outcome(struct buffer *out, const struct maint_options *optio
                            const json_t *report)
 {
     const json_t *entries = json_object_get(report, "maintenance");
+    if (options->run && json_array_size(entries) > 0) {
+        append_list(out, entries);
+        return;
+    }
     append_subject(out, options->service);
     buffer_append_text(out, options->enable ? " is in maintenance\n" : " is out of maintenance\n");
     if (options->disable && json_array_size(entries) > 0)
@@ -126,52 +108,6 @@ static void append_outcome(struct buffer *out, const struct maint_options *optio
         !span_equal_text(span_text(options->reason), RPC_MAINTENANCE_TERMINATING))
         advise(
             "restarting the agent ends maintenance; to persist it, set snapshot_path or tags_file");
-}
-
-/* Appends why `service` is out of rotation, if it is. With NULL, looks at every service that is not
- * in a maintenance of its own, and accepts one that is on standby. */
-static void append_obstacle(struct buffer *out, const json_t *report, const char *service)
-{
-    const json_t *entries = json_object_get(report, "maintenance"), *entry, *check;
-    size_t i, j;
-    json_array_foreach (entries, i, entry) {
-        const char *name = text_of(entry, "service");
-        if (out->size == 0 && (!*name || service_name_equal(span_text(name), span_text(service))))
-            buffer_printf(out, "%s is in maintenance", *name ? "the service" : "the machine");
-    }
-    json_array_foreach (json_object_get(report, "checks"), i, check) {
-        struct span owner = span_text(text_of(check, "service"));
-        bool counts = owner.size > 0 ? !service || service_name_equal(owner, span_text(service))
-                                     : strcasecmp(text_of(check, "name"), HEALTH_TAG) == 0;
-        if (!service && json_is_true(json_object_get(check, "discovery_only")))
-            counts &= !*text_of(check, "reason"); /* any result will do */
-        json_array_foreach (entries, j, entry)
-            counts &= !service_name_equal(owner, span_text(text_of(entry, "service")));
-        if (!counts || out->size > 0 || strcmp(text_of(check, "state"), "passing") == 0)
-            continue;
-        buffer_printf(out, "check \"%s\"%s%.*s: %s%s%s", text_of(check, "name"),
-                      owner.size > 0 ? " of service " : "", SPAN_PRINT(owner),
-                      *text_of(check, "reason") ? text_of(check, "reason") : "no result yet",
-                      *text_of(check, "output") ? ": " : "", text_of(check, "output"));
-    }
-}
-
-static bool wait_until_healthy(const struct maint_options *options, struct rpc_client *client,
-                               struct buffer *error)
-{
-    for (uint64_t deadline = loop_now() + (uint64_t)options->wait;;) {
-        SCOPED(json_decrefp) json_t *report = fetch_report(client, error);
-        if (!report)
-            return false;
-        append_obstacle(error, report, options->service);
-        if (error->size == 0)
-            return true;
-        if (loop_now() >= deadline)
-            return buffer_introduce(error, 0,
-                                    "not healthy after %s: ", DURATION_TEXT(options->wait));
-        buffer_reset(error);
-        poll(NULL, 0, POLL_INTERVAL_MS);
-    }
 }
 
 static int run_connected(const struct maint_options *options, struct rpc_client *client)
@@ -183,15 +119,16 @@ static int run_connected(const struct maint_options *options, struct rpc_client 
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     BUFFER(out, TEXT_SIZE_MAX);
     /* The report is fetched first to find out whether the agent knows this command at all. */
-    SCOPED(json_decrefp) json_t *report = fetch_report(client, &error);
+    SCOPED(json_decrefp) json_t *report = local_services_fetch(client, &error);
     if (report && change &&
         !rpc_client_call(client, RPC_MAINTENANCE, &request, RPC_WAIT, NULL, &error))
         return client_error(&options->client, "Error changing maintenance", &error);
-    if (report && options->wait > 0 && !wait_until_healthy(options, client, &error))
+    if (report && options->disable && options->wait > 0 &&
+        !local_services_wait(client, options->service, !options->service, options->wait, &error))
         return client_error(&options->client, "Error waiting after maintenance", &error);
     if (report && change) {
         json_decref(report);
-        report = fetch_report(client, &error);
+        report = local_services_fetch(client, &error);
     }
     if (!report)
         return client_error(&options->client, "Error querying agent", &error);
@@ -201,7 +138,7 @@ static int run_connected(const struct maint_options *options, struct rpc_client 
         struct json_writer json = json_writer_make(&out, JSON_STYLE_INDENTED);
         json_write_tree(&json, entries, JSON_KEYS_AS_PARSED);
         buffer_append_u8(&out, '\n');
-    } else if (change) {
+    } else if (change || options->run) {
         append_outcome(&out, options, report);
     } else {
         append_list(&out, entries);
@@ -209,18 +146,38 @@ static int run_connected(const struct maint_options *options, struct rpc_client 
     return client_print(&options->client, options->format, &out, &error);
 }
 
+static int run_command(const struct maint_options *options, struct rpc_client **client)
+{
+    const struct drained_run run = {
+        .options = &options->client,
+        .service = options->service,
+        .command = options->run,
+        .delay = options->delay,
+        .wait = options->has_wait ? options->wait : (int64_t)NANOSECONDS_PER_MINUTE,
+    };
+    return drained_run(&run, client);
+}
+
 /* A stray word is an error, and so is an empty -service: `serf maint -enable web`, or an unset
  * variable, would otherwise take out the whole machine. */
 static const char *usage_problem(const struct maint_options *options, bool has_arguments)
 {
     if (has_arguments)
-        return "This command accepts only options. For example: serf maint -enable -service=web";
+        return options->run ? "-run expects the whole command as one argument; put it in quotes."
+                            : "This command accepts only options, such as -service=web. Without "
+                              "any, it lists what is in maintenance.";
+    if (options->run && (options->enable || options->disable || options->reason))
+        return "-run cannot be combined with -enable, -disable or -reason.";
+    if (options->run && !*options->run)
+        return "-run must not be empty.";
+    if (options->delay < 0 || (options->has_delay && !options->run))
+        return "-delay requires -run, and must not be negative.";
     if (options->enable && options->disable)
         return "Only one of -enable and -disable can be used.";
     if (options->reason && !options->enable)
         return "-reason requires -enable.";
-    if (options->wait < 0 || (options->wait > 0 && !options->disable))
-        return "-wait requires -disable, and must not be negative.";
+    if (options->wait < 0 || (options->wait > 0 && !options->disable && !options->run))
+        return "-wait requires -disable or -run, and must not be negative.";
     if (options->service && !service_name_is_valid(span_text(options->service)))
         return "Invalid -service: " SERVICE_NAME_RULE ".";
     return NULL;
@@ -228,14 +185,16 @@ static const char *usage_problem(const struct maint_options *options, bool has_a
 
 static int run(int argc, char **argv)
 {
-    struct maint_options options = {.format = "text"};
+    struct maint_options options = {.format = "text", .delay = 5 * NANOSECONDS_PER_S};
     const struct flag flags[] = {
+        {"delay", FLAG_DURATION, &options.delay, &options.has_delay},
         {"disable", FLAG_BOOL, &options.disable, NULL},
         {"enable", FLAG_BOOL, &options.enable, NULL},
         {"format", FLAG_STRING, &options.format, NULL},
         {"reason", FLAG_STRING, &options.reason, NULL},
+        {"run", FLAG_STRING, &options.run, NULL},
         {"service", FLAG_STRING, &options.service, NULL},
-        {"wait", FLAG_DURATION, &options.wait, NULL},
+        {"wait", FLAG_DURATION, &options.wait, &options.has_wait},
     };
     int first = client_options_parse(&options.client, &command_maint, flags,
                                      sizeof flags / sizeof flags[0], argc, argv);
@@ -245,7 +204,10 @@ static int run(int argc, char **argv)
     if (problem)
         return client_usage_error(&options.client, &command_maint, problem);
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options.client);
-    return client ? run_connected(&options, client) : 1;
+    if (!client)
+        return 1;
+    int status = options.run ? run_command(&options, &client) : 0;
+    return status == 0 ? run_connected(&options, client) : status;
 }
 
 const struct command command_maint = {"maint", "Takes a machine or a service out of rotation", help,

@@ -6,6 +6,9 @@
 #include "query_json.h"
 #include "query_run.h"
 #include "responders.h"
+#include "rolling_query.h"
+#include "service_query.h"
+#include "service_tags.h"
 #include "table.h"
 #include "time_units.h"
 
@@ -19,16 +22,22 @@ static const char help[] =
     "\n"
     "Examples:\n"
     "\n"
-    "  serf query -tag role=web -until-complete uptime\n"
+    "  serf query -tag 'role=^web$' -until-complete uptime\n"
+    "  serf query -service=web -rolling restart\n"
     "\n"
     "Options:\n"
     "\n"
     "  -format=text              Output format: text or json.\n"
     "  -node=<name>              Query only this member. Repeatable.\n"
-    "  -tag <key>=<regexp>       Query only members whose tag matches. Repeatable;\n"
-    "                            all filters must match.\n"
-    "  -timeout=0s               How long to wait for responses. With 0, the agent\n"
-    "                            chooses a timeout based on the cluster size.\n"
+    "  -service=NAME             Query only healthy instances of this service.\n"
+    "  -rolling                  With -service, query one instance at a time, failing\n"
+    "                            ones first, and wait until it is healthy. Stops at\n"
+    "                            the first failure or the last healthy instance.\n"
+    "  -tag <key>=<regexp>       Query only members whose tag matches anywhere: web\n"
+    "                            also matches webhooks. Repeatable.\n"
+    "  -timeout=0s               How long to wait for responses. The default depends\n"
+    "                            on the cluster size, or is 5m per instance with\n"
+    "                            -rolling.\n"
     "  -no-ack                   Do not request acknowledgements.\n"
     "  -relay-factor=0           Also relay each response through this many other\n"
     "                            members.\n"
@@ -46,9 +55,10 @@ enum { RELAY_FACTOR_MAX = 255 };
 struct query_options {
     struct client_options client;
     const char *format;
+    const char *service; /* NULL if not given */
     struct text_list nodes, tags;
     int64_t timeout, relay_factor;
-    bool no_ack, until_complete, until_acks;
+    bool no_ack, rolling, until_complete, until_acks;
 };
 
 struct query_state {
@@ -253,8 +263,43 @@ static int send_query(struct query_state *state, struct rpc_client **client,
     if (state->awaiting &&
         !responders_fetch(&state->responders, *client, query, RPC_ANSWER_TIMEOUT_NS, error))
         return client_error(&options->client, "Error getting members", error);
+    state->responders.by_service = options->service != NULL;
     client_exit_on_interrupt(1, "");
     return finish(state, query_run(*client, query, &observer, error), error);
+}
+
+static int send_rolling(struct query_state *state, struct rpc_client *client,
+                        struct rpc_query query, struct buffer *error)
+{
+    const struct query_options *options = state->options;
+    const struct query_observer observer = {
+        .context = state, .ack = on_ack, .response = on_response, .status = on_status};
+    const struct rolling_query rolling = {
+        .options = &options->client,
+        .service = options->service,
+        .query = &query,
+        .observer = &observer,
+        .progress = state->json ? stderr : stdout,
+    };
+    if (query.timeout == 0)
+        query.timeout = ROLLING_TIMEOUT_DEFAULT_NS;
+    client_exit_on_interrupt(
+        1, state->json ? "" : "Interrupted; a handler that has started will still finish\n");
+    bool good = rolling_query_run(&rolling, client, error);
+    if (state->json && !print_json(state, error))
+        good = false;
+    return good ? 0 : client_error(&options->client, "Error: the rollout stopped", error);
+}
+
+static int send_to_all(struct query_state *state, struct rpc_client **client,
+                       struct rpc_query query, struct buffer *error)
+{
+    const struct query_options *options = state->options;
+    BUFFER(filter, RPC_REQUEST_SIZE_MAX);
+    if (options->service &&
+        !service_query_restrict(&query, options->service, *client, &filter, error))
+        return client_error(&options->client, "Error sending query", error);
+    return send_query(state, client, &query, error);
 }
 
 static int run_connected(const struct query_options *options, struct rpc_client **client,
@@ -269,7 +314,8 @@ static int run_connected(const struct query_options *options, struct rpc_client 
     struct query_state state = {.options = options, .name = name, .json = json};
     query_json_init(&state.results);
     BUFFER(error, CLI_ERROR_SIZE_MAX);
-    int status = send_query(&state, client, query, &error);
+    int status = options->rolling ? send_rolling(&state, *client, *query, &error)
+                                  : send_to_all(&state, client, *query, &error);
     responders_fini(&state.responders);
     query_json_fini(&state.results);
     return status;
@@ -306,6 +352,14 @@ static const char *validate(const struct query_options *options)
     if (options->until_acks && options->no_ack)
         return "-until-acks requires acknowledgements, but -no-ack turns them off; remove one of "
                "them";
+    if (options->service && !service_name_is_valid(span_text(options->service)))
+        return "Invalid -service: " SERVICE_NAME_RULE;
+    if (options->rolling && !options->service)
+        return "-rolling requires -service";
+    if (options->rolling && (options->no_ack || options->until_acks))
+        return "-rolling cannot be combined with -no-ack or -until-acks";
+    if (options->rolling && (uint64_t)options->timeout > NANOSECONDS_PER_HOUR)
+        return "With -rolling, -timeout must be between 0 and 1h";
     return NULL;
 }
 
@@ -330,6 +384,8 @@ static int run(int argc, char **argv)
     const struct flag flags[] = {
         {"format", FLAG_STRING, &options.format, NULL},
         {"node", FLAG_LIST, &options.nodes, NULL},
+        {"rolling", FLAG_BOOL, &options.rolling, NULL},
+        {"service", FLAG_STRING, &options.service, NULL},
         {"tag", FLAG_LIST, &options.tags, NULL},
         {"timeout", FLAG_DURATION, &options.timeout, NULL},
         {"no-ack", FLAG_BOOL, &options.no_ack, NULL},

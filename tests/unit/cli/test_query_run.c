@@ -69,8 +69,8 @@ static void assert_query(struct script *script, unsigned wanted, enum query_end 
     struct buffer error;
     buffer_init(&error, 4096);
     buffer_init(&seen.text, 4096);
-    const struct query_observer observer = {&seen,     on_dispatched, on_ack,      on_response,
-                                            on_status, on_gone,       is_satisfied};
+    const struct query_observer observer = {&seen,     on_dispatched, on_ack,       on_response,
+                                            on_status, on_gone,       is_satisfied, 0};
     const struct rpc_query query = {.name = span_text("q")};
     script_start(script);
     struct rpc_client *client = rpc_client_open(script->address, "", &error, &error);

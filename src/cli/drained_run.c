@@ -1,0 +1,197 @@
+/* Drains, runs the command, and ends the drain on every way out (see drained_run.h). */
+#include "drained_run.h"
+
+#include "agent_view.h"
+#include "local_services.h"
+#include "loop.h"
+#include "process_group.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define STEP_NS (100 * NANOSECONDS_PER_MS)
+/* Shorter than the 5 seconds that an event handler has between SIGTERM and SIGKILL. */
+#define STOP_GRACE_NS (3 * NANOSECONDS_PER_S)
+
+/* --- the drain --- */
+
+static bool set_drain(const struct drained_run *run, struct rpc_client *client, bool enable,
+                      struct buffer *error)
+{
+    const struct rpc_maintenance request = {.enable = enable,
+                                            .reason = span_text(RPC_MAINTENANCE_TERMINATING),
+                                            .service = span_text(run->service)};
+    return rpc_client_call(client, RPC_MAINTENANCE, &request, RPC_ANSWER_TIMEOUT_NS, NULL, error);
+}
+
+static bool has_temporary_entry(const struct drained_run *run, const json_t *report)
+{
+    const json_t *entry = local_services_maintenance(report, run->service);
+    return strcmp(local_services_text(entry, "reason"), RPC_MAINTENANCE_TERMINATING) == 0;
+}
+
+/* An agent forgets the drain when it restarts, so this sets it again. */
+static void keep_drain(const struct drained_run *run, struct rpc_client **client)
+{
+    struct rpc_open_failure failure;
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    if (*client && client_wait(*client, loop_now(), &error))
+        return;
+    rpc_client_free(*client);
+    *client =
+        client_open(run->options, loop_now() + NANOSECONDS_PER_S, &failure, &error, IGNORED_ERROR);
+    if (*client)
+        set_drain(run, *client, true, &error);
+}
+
+/* Uses a new connection, because the old one may have broken unnoticed. Returns false after printing
+ * an error. */
+static bool end_drain(const struct drained_run *run, struct rpc_client **client)
+{
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    rpc_client_free(*client);
+    *client = client_options_connect(run->options);
+    if (!*client)
+        return false;
+    SCOPED(json_decrefp) json_t *report = local_services_fetch(*client, &error);
+    if (report && (!has_temporary_entry(run, report) || set_drain(run, *client, false, &error)))
+        return true;
+    client_error(run->options, "Error ending maintenance", &error);
+    return false;
+}
+
+/* --- signals --- */
+
+static volatile sig_atomic_t stop_signal;
+
+static void on_signal(int number)
+{
+    stop_signal = number;
+}
+
+static void handle_signals(void (*handler)(int))
+{
+    const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
+    struct sigaction hangup;
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
+        sigaction(SIGHUP, &action, NULL);
+}
+
+/* A child process that ends the drain if we die first, as from SIGKILL. It waits for the end of a
+ * pipe whose only writer we are. */
+struct watchdog {
+    pid_t pid;
+    int pipe[2];
+};
+
+/* Returns false and sets errno on failure. Call watchdog_stop in either case. */
+static bool watchdog_start(struct watchdog *watchdog, const struct drained_run *run)
+{
+    struct rpc_client *client = NULL;
+    char byte;
+    *watchdog = (struct watchdog){.pid = -1, .pipe = {-1, -1}};
+    if (pipe2(watchdog->pipe, O_CLOEXEC) == 0)
+        watchdog->pid = fork();
+    if (watchdog->pid != 0) /* in its own group, it survives a SIGKILL to ours */
+        return watchdog->pid > 0 && setpgid(watchdog->pid, watchdog->pid) == 0;
+    close(watchdog->pipe[1]);
+    _exit(read(watchdog->pipe[0], &byte, 1) == 0 && end_drain(run, &client) ? 0 : 1);
+}
+
+static void watchdog_stop(struct watchdog *watchdog)
+{
+    if (watchdog->pid > 0 && kill(watchdog->pid, SIGKILL) == 0)
+        waitpid(watchdog->pid, NULL, 0);
+    for (size_t i = 0; i < 2 && watchdog->pipe[i] >= 0; i++)
+        close(watchdog->pipe[i]);
+}
+
+/* --- the command --- */
+
+/* Returns the exit status. Prints nothing, because a blocked output must not prolong the drain. */
+static int execute(const struct drained_run *run, struct rpc_client **client, struct buffer *error)
+{
+    const struct process_group_options options = {
+        .command = run->command,
+        .output = run->options->json_output ? STDERR_FILENO : STDOUT_FILENO};
+    struct process_group group = {0};
+    for (uint64_t start = loop_now() + (uint64_t)run->delay; !stop_signal && loop_now() < start;) {
+        poll(NULL, 0, STEP_NS / NANOSECONDS_PER_MS);
+        keep_drain(run, client);
+    }
+    if (!stop_signal && !process_group_start(&group, &options)) {
+        buffer_printf(error, "the command could not be started: %s", strerror(errno));
+        return 1;
+    }
+    while (!stop_signal && !process_group_wait(&group, loop_now() + STEP_NS))
+        keep_drain(run, client);
+    if (stop_signal) {
+        process_group_stop(&group, STOP_GRACE_NS);
+        buffer_printf(error, "interrupted by signal %d", (int)stop_signal);
+        return 128 + stop_signal;
+    }
+    process_group_release(&group);
+    if (group.status != 0)
+        buffer_printf(error, "the command exited with status %d", group.status);
+    return group.status;
+}
+
+static int execute_drained(const struct drained_run *run, struct rpc_client **client)
+{
+    struct watchdog watchdog;
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    int status = 1;
+    signal(SIGCHLD, SIG_DFL); /* if it were ignored, the exit status would be lost */
+    handle_signals(on_signal);
+    if (!watchdog_start(&watchdog, run))
+        buffer_printf(&error, "cannot start a process: %s", strerror(errno));
+    else if (set_drain(run, *client, true, &error))
+        status = execute(run, client, &error);
+    /* Even a request that has failed may have taken effect. */
+    bool has_ended = end_drain(run, client);
+    watchdog_stop(&watchdog);
+    handle_signals(SIG_DFL);
+    if (status != 0) {
+        client_error(run->options, "Error", &error);
+        return status;
+    }
+    return stop_signal ? 128 + stop_signal : !has_ended;
+}
+
+/* Maintenance that is still in effect is an operator's, and no failure of the command. */
+static bool wait_for_health(const struct drained_run *run, struct rpc_client *client,
+                            bool accept_standby, struct buffer *error)
+{
+    SCOPED(json_decrefp) json_t *report = local_services_fetch(client, error);
+    if (!report)
+        return false;
+    return local_services_maintenance(report, run->service) ||
+           local_services_maintenance(report, NULL) ||
+           local_services_wait(client, run->service, accept_standby, run->wait, error);
+}
+
+int drained_run(const struct drained_run *run, struct rpc_client **client)
+{
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    SCOPED(json_decrefp) json_t *before = local_services_fetch(*client, &error);
+    if (!before)
+        return client_error(run->options, "Error querying agent", &error);
+    if (has_temporary_entry(run, before)) {
+        buffer_printf(&error,
+                      "another serf maint -run or a shutdown hook is draining %s; try again when "
+                      "it has finished",
+                      run->service ? run->service : "this machine");
+        return client_error(run->options, "Error", &error);
+    }
+    bool accept_standby = !run->service || local_services_is_standby(before, run->service);
+    int status = execute_drained(run, client);
+    if (status == 0 && run->wait > 0 && !wait_for_health(run, *client, accept_standby, &error))
+        return client_error(run->options, "Error waiting after maintenance", &error);
+    return status;
+}

@@ -1,0 +1,28 @@
+/* The agent's report on its own checks and maintenance entries, which `serf maint` works from. */
+#ifndef CLI_LOCAL_SERVICES_H
+#define CLI_LOCAL_SERVICES_H
+
+#include "client_requests.h"
+
+#include <jansson.h>
+
+/* Returns the report, which the caller owns, or NULL with the reason in `error`. */
+json_t *local_services_fetch(struct rpc_client *client, struct buffer *error);
+
+/* Returns a text field of a check or a maintenance entry, or "" if it has none. */
+const char *local_services_text(const json_t *entry, const char *key);
+
+/* Returns the maintenance entry of `service`, or for NULL that of the machine. Returns NULL if there
+ * is none. */
+const json_t *local_services_maintenance(const json_t *report, const char *service);
+
+/* Returns true if a `discovery_only` check of `service` fails, as it does on a replica. */
+bool local_services_is_standby(const json_t *report, const char *service);
+
+/* Waits up to `timeout` nanoseconds until `service` is healthy. With NULL, waits for every service
+ * that is not in a maintenance of its own. Returns false with the reason in `error`, which must be
+ * empty. */
+bool local_services_wait(struct rpc_client *client, const char *service, bool accept_standby,
+                         int64_t timeout, struct buffer *error);
+
+#endif
