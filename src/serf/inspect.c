@@ -132,7 +132,8 @@ bool serf_next_missing_member(const struct serf *serf, uint32_t *position, struc
     const struct known_peers *known = &serf->known_peers;
     bool cluster_remembers = serf->intents.restart != 0; /* it listed the previous instance */
     struct member_view listed;
-    while (!cluster_remembers && !known->outdated && *position < known->count) {
+    while (!cluster_remembers && !known->outdated && !known->inherited &&
+           *position < known->count) {
         *name = atom_span(known->peers[(*position)++].name);
         if (!serf_find_member(serf, *name, &listed))
             return true;

@@ -241,3 +241,89 @@ TEST_F(removing_the_seed_nodes_ends_the_isolation_after_reaping, begin, end)
     serf_retry_join(host->serf, network->now, NULL, 0, &(struct retry_join){0});
     assert_int_equal(state_after(host, 0), MEMBER_LIST_USABLE);
 }
+
+/* --- a snapshot that came with a machine image --- */
+
+static struct host *start_from_image(uint32_t number, const char *image)
+{
+    struct serf_config config = network_config();
+    config.record = true;
+    struct host *host = network_start(network, number, "clone", &config);
+    network_kill(network, host);
+    buffer_reset(&host->snapshot);
+    buffer_append_text(&host->snapshot, image);
+    return network_start(network, number, "clone", &config);
+}
+
+static void restart_clone(struct host *host)
+{
+    struct serf_config config = network_config();
+    config.record = true;
+    network_kill(network, host);
+    network_start(network, host->number, "clone", &config);
+}
+
+static bool misses(const struct host *host, const char *wanted)
+{
+    struct span name;
+    for (uint32_t position = 0; serf_next_missing_member(host->serf, &position, &name);)
+        if (span_equal_text(name, wanted))
+            return true;
+    return false;
+}
+
+TEST(clone_never_reports_the_builder_of_its_image_as_missing)
+{
+    static const char *const images[] = {"alive: builder 127.0.0.1:7946\n",
+                                         "alive: builder 10.0.0.99:7946\n"};
+    for (uint32_t i = 0; i < 4; i++) {
+        network = network_new(1);
+        network_start(network, 0, "server", NULL);
+        struct host *clone = start_from_image(1, images[i % 2]);
+        if (i >= 2)
+            restart_clone(clone);
+        host_join(network, clone, "10.0.0.1");
+        network_run(network, SECONDS(1));
+        assert_false(misses(clone, "builder"));
+        network_run(network, SECONDS(60));
+        restart_clone(clone);
+        assert_false(misses(clone, "builder"));
+        assert_true(misses(clone, "server"));
+        network_free(network);
+    }
+}
+
+TEST(first_clone_does_not_wait_for_a_builder_on_its_own_machine)
+{
+    static const char *const images[] = {"alive: builder 127.0.0.1:7946\n",
+                                         "alive: builder 10.0.0.1:7946\n"};
+    for (uint32_t i = 0; i < 2; i++) {
+        network = network_new(1);
+        struct host *clone = start_from_image(0, images[i]);
+        assert_false(serf_is_rejoining(clone->serf));
+        assert_int_equal(serf_member_list_state(clone->serf), MEMBER_LIST_USABLE);
+        network_free(network);
+    }
+}
+
+TEST(clone_joins_a_builder_that_comes_up_later)
+{
+    network = network_new(1);
+    start_from_image(0, "alive: builder 10.0.0.2:7946\n");
+    network_run(network, SECONDS(60));
+    network_start(network, 1, "builder", NULL);
+    assert_true(network_run_until(network, SECONDS(120), network_agrees));
+    network_free(network);
+}
+
+TEST(member_reports_a_peer_of_its_own_snapshot_as_missing)
+{
+    network = network_new(1);
+    network_start(network, 0, "server", NULL);
+    struct host *host =
+        start_from_image(1, "alive: clone 10.0.0.2:7946\nalive: db 10.0.0.99:7946\n");
+    host_join(network, host, "10.0.0.1");
+    network_run(network, SECONDS(60));
+    assert_true(misses(host, "db"));
+    network_free(network);
+}

@@ -65,6 +65,16 @@ bool known_peers_timed_out(const struct serf *serf, uint64_t since)
     return serf->config.time_of_day && since > 0 && since < now && now - since > timeout;
 }
 
+/* Returns whether an inherited peer ran on the machine that this one is a copy of, and cannot be
+ * reached at its address from here. */
+static bool is_predecessor(const struct serf *serf, const struct snapshot_peer *peer)
+{
+    const struct endpoint *own = &serf->config.swim.advertise;
+    return serf->known_peers.inherited &&
+           (endpoint_equal(&peer->endpoint, own) ||
+            (endpoint_is_loopback(&peer->endpoint) && !endpoint_is_loopback(own)));
+}
+
 /* Appends either the snapshot's failed peers or its live ones, shuffled. */
 static void copy_peers(struct serf *serf, const struct snapshot *snapshot, bool failed)
 {
@@ -76,6 +86,10 @@ static void copy_peers(struct serf *serf, const struct snapshot *snapshot, bool 
         if ((peer->failed_at > 0) != failed || known_peers_timed_out(serf, peer->failed_at) ||
             span_equal(atom_span(peer->name), own))
             continue;
+        if (is_predecessor(serf, peer)) {
+            record_not_alive(serf, atom_span(peer->name));
+            continue;
+        }
         struct snapshot_peer *copy = &known->peers[known->count++];
         *copy = *peer;
         if (copy->endpoint.port == 0)
@@ -93,9 +107,13 @@ bool known_peers_load(struct serf *serf, const struct snapshot *snapshot)
     if (!known->peers)
         return false;
     known->outdated = known_peers_timed_out(serf, snapshot->ended_by);
+    known->inherited = !serf->cutoff.joined;
     copy_peers(serf, snapshot, false);
     if (serf_uses(serf, SERF_MECHANISM_SNAPSHOT_RECONNECT))
         copy_peers(serf, snapshot, true);
+    /* Otherwise the next instance would find its own name beside theirs, and take them for peers. */
+    if (known->inherited && known->count > 0)
+        record_newcomer(serf);
     return rebuild_index(known);
 }
 
@@ -150,12 +168,13 @@ bool known_peers_remove(struct serf *serf, struct span name)
 void known_peers_expire(struct serf *serf)
 {
     struct known_peers *known = &serf->known_peers;
+    bool obsolete = known->inherited && serf->cutoff.joined && !serf->reconnect.rejoining;
     for (uint32_t position = known->count; position-- > 0;) {
         struct snapshot_peer *peer = &known->peers[position];
-        if (peer->failed_at == 0) {
+        if (peer->failed_at == 0 && !obsolete) {
             peer->failed_at = wall_clock_seconds(serf);
             record_known_peer(serf, peer);
-        } else if (known_peers_timed_out(serf, peer->failed_at)) {
+        } else if (obsolete || known_peers_timed_out(serf, peer->failed_at)) {
             record_not_alive(serf, atom_span(peer->name));
             remove_peer(serf, position);
         }

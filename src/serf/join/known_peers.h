@@ -18,10 +18,14 @@ struct known_peers {
     uint32_t next;           /* the peers before this index were contacted in the current sweep */
     struct hash_index index; /* by name */
     bool outdated; /* the snapshot is so old that the cluster has reaped the missing members */
+    /* This member was never in a cluster with them, as when the snapshot came with a machine image.
+     * They are a way to find the cluster, but are not missing from it. */
+    bool inherited;
 };
 
 /* Copies the snapshot's peers in random order, those that were alive before those that had failed.
- * Skips the local member and expired peers. Returns false when out of memory. */
+ * Skips the local member and expired peers. Call it after event_membership_restore. Returns false
+ * when out of memory. */
 bool known_peers_load(struct serf *serf, const struct snapshot *snapshot);
 
 /* Returns whether more than reconnect_timeout has passed since a Unix time. Returns false if that
@@ -37,7 +41,8 @@ void known_peers_requeue(struct serf *serf, struct span name);
 /* Removes a peer, and returns whether it was there. */
 bool known_peers_remove(struct serf *serf, struct span name);
 
-/* Records peers that are still absent as failed, and removes those that have timed out. */
+/* Records peers that are still absent as failed, and removes those that have timed out. Inherited
+ * peers are removed once the member has joined. */
 void known_peers_expire(struct serf *serf);
 
 void known_peers_fini(struct serf *serf);
