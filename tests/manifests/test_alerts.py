@@ -257,6 +257,42 @@ def test_an_instance_that_keeps_failing_raises_an_alert_during_a_rollout(tmp_pat
                  [f'alertname="SerfFinding", kind="{kind}"' for kind in ("check-failing", "service-failing")], 40, "30s")
 
 
+def each_minute(value):
+    return " ".join(str(int(value(minute))) for minute in range(121))
+
+
+def check_firing(tmp_path, inputs, labels, rules, minutes):
+    """Checks that the alert fires without a break during `minutes`, a range."""
+    query = f'sum(count_over_time(ALERTS{{alertstate="firing", {labels}}}[{len(minutes) * 60 - 30}s]))'
+    check_query(tmp_path, inputs, query, {"": len(minutes)}, [rules], minutes[-1])
+
+
+@pytest.mark.parametrize("rules", [RULES, PLAIN_RULES], ids=["Kubernetes", "machines"])
+@pytest.mark.parametrize("checks, wait", [
+    ({}, 15),
+    ({"a": lambda minute: minute % 10 == 0}, 75),
+    ({f"a-{turn}": lambda minute, turn=turn: minute // 4 % 3 == turn for turn in range(3)}, 75),
+    ({f"a-{turn}": lambda minute, turn=turn: minute // 5 == turn for turn in range(25)}, 75),
+], ids=["no failing check", "a flapping check", "checks that fail in turn", "a rollout that never ends"])
+def test_recovering_checks_delay_the_alert_for_a_shortage_by_an_hour_at_most(tmp_path, rules, checks, wait):
+    inputs = [series("serf_findings", each_minute(fails), pod, FAMILIES[0], kind="check-failing")
+              for pod, fails in checks.items()]
+    inputs += on_all_pods("serf_findings", "0x9 1x110", kind="service-failing")
+    check_firing(tmp_path, inputs, 'kind="service-failing"', rules, range(10 + wait, 121))
+
+
+@pytest.mark.parametrize("rules", [RULES, PLAIN_RULES], ids=["Kubernetes", "machines"])
+def test_churn_delays_the_alert_for_different_views_by_an_hour_at_most(tmp_path, rules):
+    views = [each_minute(lambda minute, size=size: size + minute // 5 % 2) for size in (9, 9, 8)]
+    check_firing(tmp_path, cluster(views), 'alertname="SerfViewsDiffer"', rules, range(70, 121))
+
+
+def test_rollouts_with_pauses_between_them_raise_no_alert(tmp_path):
+    inputs = [series("serf_findings", each_minute(lambda minute, turn=turn: minute % 60 // 5 == turn), f"a-{turn}",
+                     FAMILIES[0], kind="check-failing") for turn in range(11)]
+    check_alerts(tmp_path, inputs, [], 120, "2h")
+
+
 @pytest.mark.parametrize("alive, failed", [("9x10 8x80", "0x10 1x80"), ("9x10 8x3 9x20 8x60", "0x10 1x24 2x60"),
                                            (f"9x10 8x30 {'_ ' * 8}8x50", f"0x10 1x30 {'_ ' * 8}1x50")],
                          ids=["one failure", "after a replaced one", "after a gap in the samples"])

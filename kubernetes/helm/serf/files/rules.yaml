@@ -17,12 +17,13 @@ groups:
           description: >-
             The cluster is partitioned, or a member is unreachable. Compare `serf members` in
             several pods, and check network policies, cluster labels and keys.
-      # Views are compared only once they have stopped changing, for the same reason.
+      # For the same reason, views are compared only once they have stopped changing, or have differed for an hour.
       - alert: SerfViewsDiffer
         expr: >-
           max by (namespace, job) (serf_members{status="alive"})
           - min by (namespace, job) (serf_members{status="alive"}) > 0
-          unless on (namespace, job) changes(serf_members{status="alive"}[2m]) > 0
+          unless (count_over_time((stddev by (namespace, job) (serf_members{status="alive"}) > 0)[1h:1m]) < 60
+          and on (namespace, job) changes(serf_members{status="alive"}[2m]) > 0)
         for: 8m
         labels:
           severity: warning
@@ -48,7 +49,8 @@ groups:
           summary: "{{ $value }} members of {{ $labels.namespace }}/{{ $labels.job }} have failed and were not replaced."
           description: >-
             They were killed before they could leave, or are unreachable. `serf members -status=failed`
-            lists them, and `serf force-leave` removes one that will not return.
+            lists them, and `serf force-leave` removes one that will not return. If members fail and are
+            replaced every few hours, set reconnect_timeout_tag so that they are reaped sooner.
       # serf_member_flaps_total counts all members together, so a single partition would look like many flaps.
       - alert: SerfMembersFlap
         expr: max by (namespace, job) (serf_findings{kind="flapping"}) > 0
@@ -106,12 +108,14 @@ groups:
       # Every kind of finding, except those of planned work and those that have an alert of their own.
       # In a rollout, one instance after another fails its checks while it starts. The wait for these findings therefore
       # starts over whenever an instance recovers, unless another one was already failing 15 minutes ago.
+      # A flapping check looks the same, so this applies only in a finding's first hour.
       - alert: SerfFinding
         expr: >-
           max by (namespace, job, kind) (serf_findings{kind!~"maintenance|versions-mixed",
           kind!~"cut-off|failed|failed-together|flapping|queue-long|label-differs|plaintext-accepted|file-unsaved",
           kind!~"service-down|job-failing|events-missed|events-dropped|handler-interrupted"}) > 0
-          unless on (namespace, job, kind) (serf_findings{kind=~"check-failing|service-failing"}
+          unless on (namespace, job, kind) (count_over_time((
+          max by (namespace, job, kind) (serf_findings{kind=~"check-failing|service-failing"}) > 0)[1h:1m]) < 60
           and on (namespace, job) (serf_findings{kind="check-failing"} offset 2m > 0 unless serf_findings > 0)
           unless on (namespace, job) (serf_findings{kind="check-failing"} offset 15m > 0 and serf_findings > 0))
         for: 15m
