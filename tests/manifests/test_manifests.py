@@ -97,6 +97,12 @@ def test_what_is_built_passes_strict_validation(built, name):
     assert problems(built[name]) == []
 
 
+def test_no_manifest_has_a_variable_that_flux_would_substitute():
+    """Flux empties or rejects an undefined ${name}, and leaves $name alone."""
+    assert not [path for path in DIRECTORY.rglob("*")
+                if path.is_file() and path.suffix != ".md" and "${" in path.read_text("utf-8")]
+
+
 @pytest.mark.parametrize("name", BUILT)
 def test_pods_are_restricted(built, name):
     for item, container in containers_of(built[name]):
