@@ -8,6 +8,7 @@ import pytest
 from chart import CHART, DIGEST, FLAVORS, HELMS, KEYRING, ROTATION, SETTINGS, check_same_as_a_file, rendered
 from kube_objects import agent_of, named, settings, workload
 from manifests import containers_of, must, parse, pod_of, require_tools
+from sidecar import application_chart
 from tool_server import ToolServer
 
 WEB = {"name": "web", "image": "web"}
@@ -105,6 +106,29 @@ def test_security_contexts_are_merged_and_null_removes_a_field(tmp_path, helm):
             "runAsNonRoot": True, "runAsGroup": 0, "seccompProfile": {"type": "RuntimeDefault"}}
         assert container["securityContext"] == {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": False,
                                                 "capabilities": {"add": ["NET_BIND_SERVICE"], "drop": ["ALL"]}}
+
+
+@pytest.mark.parametrize("helm", HELMS)
+def test_an_empty_string_in_a_parent_chart_removes_a_field(tmp_path, helm):
+    """Helm 4.2 drops the nulls in a parent's values.yaml."""
+    parent = application_chart(tmp_path)
+    shutil.copytree(CHART, parent / "charts/serf")
+    user = {"runAsUser": "", "runAsGroup": ""}
+    container = {"resources": {"requests": "", "limits": {"cpu": ""}}, "livenessProbe": {"timeoutSeconds": ""},
+                 "securityContext": {**user, "capabilities": "", "readOnlyRootFilesystem": False}}
+    (parent / "values.yaml").write_text(json.dumps({
+        "serf": {**container, "replicas": "", "podSecurityContext": {**user, "fsGroup": ""}, "podAnnotations": {"a": ""}},
+        "cserf-sidecar": {"container": container}}), "utf-8")
+    text = must(helm, "template", "my", parent)
+    assert not [name for name in (*user, "fsGroup", "capabilities") if name in text]
+    agents = {item["metadata"]["name"]: (item, each) for item, each in containers_of(parse(text))
+              if item["kind"] == "Deployment" and each["name"] == "serf"}
+    assert len(agents) == 2
+    for _, agent in agents.values():
+        assert agent["resources"] == {"limits": {"memory": "64Mi"}} and "timeoutSeconds" not in agent["livenessProbe"]
+        assert agent["securityContext"]["readOnlyRootFilesystem"] is False
+    members = agents["my-serf"][0]
+    assert "replicas" not in members["spec"] and pod_of(members)["metadata"]["annotations"]["a"] == ""
 
 
 def test_a_probe_can_be_tuned_replaced_or_removed(tmp_path):

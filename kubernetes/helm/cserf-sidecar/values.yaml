@@ -21,5 +21,5 @@ extraEnv: []
 # Secrets and ConfigMaps to load into the agent's environment, in the form of a container's `envFrom`.
 extraEnvFrom: []
 # Any other field of the agent's container, such as resources, securityContext or volumeMounts. It is merged over the
-# defaults, and a null removes a field.
+# defaults, and `""` removes a field.
 container: {}

@@ -4,7 +4,7 @@ enabled: true
 # Deployment, StatefulSet or DaemonSet. A StatefulSet gives its pods stable names and a snapshot on a volume.
 # A DaemonSet runs one member per node on the host network, and requires encryption.
 kind: Deployment
-# Number of members, or null to leave it to an autoscaler. Ignored for a DaemonSet.
+# Number of members, or `""` to leave it to an autoscaler. Ignored for a DaemonSet.
 replicas: 3
 
 image:
@@ -157,10 +157,10 @@ podDisruptionBudget:
 resources:
   # Resource requests of the agent.
   requests: {cpu: 10m, memory: 16Mi}
-  # Resource limits of the agent. A CPU limit below the request is raised to it, and a null removes it.
+  # Resource limits of the agent. A CPU limit below the request is raised to it, and `""` removes it.
   limits: {cpu: 500m, memory: 64Mi}
 
-# Security context of all pods, merged over the chart's. A null removes a field, such as runAsUser on OpenShift.
+# Security context of all pods, merged over the chart's. `""` removes a field, such as runAsUser on OpenShift.
 podSecurityContext: {}
 # Security context of the chart's containers, merged in the same way.
 securityContext: {}

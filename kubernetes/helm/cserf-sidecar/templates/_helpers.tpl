@@ -101,11 +101,12 @@ the serf chart uses, so that one release can have both. */}}
 {{- end }}
 {{- end }}
 
-{{/* Applies the second map to the first as a JSON merge patch. Unlike `merge`, it honors false, 0 and null. */}}
+{{/* Applies the second map to the first as a JSON merge patch. Unlike `merge`, it honors false, 0 and null. An empty
+string also removes a field, because Helm 4.2 drops the nulls in a parent chart's values. */}}
 {{- define "cserf-sidecar.mergePatch" -}}
 {{- $target := index . 0 }}
 {{- range $key, $value := index . 1 }}
-{{- if kindIs "invalid" $value }}
+{{- if or (kindIs "invalid" $value) (eq (toString $value) "") }}
 {{- $_ := unset $target $key }}
 {{- else if and (kindIs "map" $value) (kindIs "map" (index $target $key)) }}
 {{- include "cserf-sidecar.mergePatch" (list (index $target $key) $value) }}

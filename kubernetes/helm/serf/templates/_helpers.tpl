@@ -3,7 +3,11 @@ section, and --reuse-values omits keys that are new. Every template starts with 
 `httpFrom` is meaningful, and stays null. */}}
 {{- define "serf.fillValues" -}}
 {{- include "serf.fill" (list .Values (include "serf.defaults" . | fromYaml)) }}
-{{- include "serf.raiseCPULimit" (.Values.resources | default dict) }}
+{{- with .Values.resources }}
+{{- /* Patching a map with itself removes its empty fields. */}}
+{{- include "serf.mergePatch" (list . (deepCopy .)) }}
+{{- include "serf.raiseCPULimit" . }}
+{{- end }}
 {{- with .Values.encryption }}
 {{- if .autoGenerate }}
 {{- $name := printf "%s-keyring" (include "serf.name" $) }}
@@ -159,11 +163,12 @@ override commonAnnotations, and the indentation. */}}
 {{- end }}
 {{- end }}
 
-{{/* Applies the second map to the first as a JSON merge patch. Unlike `merge`, it honors false, 0 and null. */}}
+{{/* Applies the second map to the first as a JSON merge patch. Unlike `merge`, it honors false, 0 and null. An empty
+string also removes a field, because Helm 4.2 drops the nulls in a parent chart's values. */}}
 {{- define "serf.mergePatch" -}}
 {{- $target := index . 0 }}
 {{- range $key, $value := index . 1 }}
-{{- if kindIs "invalid" $value }}
+{{- if or (kindIs "invalid" $value) (eq (toString $value) "") }}
 {{- $_ := unset $target $key }}
 {{- else if and (kindIs "map" $value) (kindIs "map" (index $target $key)) }}
 {{- include "serf.mergePatch" (list (index $target $key) $value) }}
