@@ -85,12 +85,27 @@ def test_the_entries_of_this_tree_fit_the_last_release(tmp_path):
     released.bring_up_to_date(unpack(commit, tmp_path, "tests", "docs"), differences)
 
 
-def test_every_released_file_that_is_left_out_exists():
+def test_every_released_file_that_is_named_exists():
     listed = subprocess.run(["git", "ls-tree", "-r", "--name-only", released.accepted()[0], "tests"], cwd=REPOSITORY,
                             capture_output=True, text=True, check=False).stdout.split()
     if not listed:
         pytest.skip("this clone does not have the last release")
-    assert [pattern for pattern in released.NOT_OF_THE_PROGRAM if not fnmatch.filter(listed, pattern)] == []
+    patterns = (*released.NOT_OF_THE_PROGRAM, *released.OF_THE_MANIFESTS)
+    assert [pattern for pattern in patterns if not fnmatch.filter(listed, pattern)] == []
+
+
+def test_the_released_tests_of_alerts_and_charts_get_the_current_files(tmp_path, monkeypatch):
+    def tree(name, version, *files):
+        for file in ("meson.build", *files):
+            (tmp_path / name / file).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name / file).write_text(f"  version: '{version}' # {name}, 10.2.0.1")
+        return tmp_path / name
+    kept = ("packaging/serf.rules.yml", "kubernetes/helm/serf/Chart.yaml")
+    old = tree("old", "0.1.0", *kept, "kubernetes/removed.yaml")
+    monkeypatch.setattr(released, "ROOT", tree("current", "0.2.0", *kept))
+    released.use_current_manifests(old)
+    assert {(old / file).read_text() for file in kept} == {"  version: '0.1.0' # current, 10.2.0.1"}
+    assert not (old / "kubernetes/removed.yaml").exists()
 
 
 def test_the_released_api_tests_accept_a_new_field_but_not_a_changed_one(monkeypatch):

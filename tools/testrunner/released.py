@@ -1,7 +1,10 @@
 """Runs the tests of the last release against the current program, to show that nothing released has changed.
 
 The tests come from git, in the layout that they had then. They are changed only as tests/accepted_differences.txt says,
-where a reviewer sees each change, and to know the fields that the HTTP API has gained."""
+where a reviewer sees each change, and to know the fields that the HTTP API has gained.
+
+They run in two copies of that release. One keeps its manifests, which must still work with the current program. The
+other gets the current manifests, charts and alert rules, for the tests of those."""
 
 import ast
 import dataclasses
@@ -23,8 +26,11 @@ ACCEPTED = os.path.join(ROOT, "tests", "accepted_differences.txt")
 # These files test that release's source tree, developer tools or artifacts, and not the program.
 NOT_OF_THE_PROGRAM = ("tests/lint/*", *(f"*/test_{name}.py" for name in """
     alerts base_and_chart chart* compose dependencies dist dockerfile image* install* manifests mechanisms mutate
-    other_systems packages production protocol_pages publishing real_* release* rewording run_tests scenarios simulator
+    other_systems packages production protocol_pages publishing real_* release* run_tests scenarios simulator
     upgrades walkthrough written_settings""".split()))
+MANIFESTS = ("kubernetes", "packaging/serf.rules.yml")
+OF_THE_MANIFESTS = tuple(f"*/test_{name}.py" for name in """
+    alerts base_and_chart chart* manifests monitoring prometheus_alerts sidecar sidecar_sharing upgrades""".split())
 # These tests fail for any later version, because they compare its number or its complete list of symbols.
 OF_THAT_VERSION = ("test_what_is_installed_is_what_pkg_config_says", "test_the_library_shows_its_own_names_only",
                    "test_a_meson_subproject_provides_the_library_and_nothing_else")
@@ -111,35 +117,64 @@ def bring_up_to_date(tree: str, differences: Collection[tuple[str, str]]) -> Non
         path.write_text(json.dumps(description), "utf-8")
 
 
-def is_left_out(path: str) -> bool:
-    return any(fnmatch.fnmatch(path, pattern) for pattern in NOT_OF_THE_PROGRAM)
+def version_of(tree: str) -> bytes:
+    return Path(tree, "meson.build").read_bytes().partition(b"  version: '")[2].partition(b"'")[0]
+
+
+def use_current_manifests(tree: str) -> None:
+    """Replaces the MANIFESTS in `tree` with the current ones, under the version number that its tests expect."""
+    current, expected = re.compile(rb"(?<![\d.])%b(?!\.?\d)" % re.escape(version_of(ROOT))), version_of(tree)
+    for name in MANIFESTS:
+        source, copy = Path(ROOT, name), Path(tree, name)
+        if source.is_dir():
+            shutil.rmtree(copy)
+            shutil.copytree(source, copy)
+        else:
+            shutil.copy(source, copy)
+        for path in filter(Path.is_file, [copy, *copy.rglob("*")]):
+            path.write_bytes(current.sub(expected, path.read_bytes()))
+
+
+def matches(path: str, patterns: Sequence[str]) -> bool:
+    return any(fnmatch.fnmatch(path, pattern) for pattern in patterns)
+
+
+def unpack(commit: str, tree: str, differences: Collection[tuple[str, str]]) -> bool:
+    """Prepares `tree` for running the tests of that commit. Returns false if this clone does not have it."""
+    shutil.rmtree(tree, ignore_errors=True)
+    os.makedirs(tree)
+    run(["sh", "-c", 'git archive "$0" | tar -x --no-same-owner -C "$1"', commit, tree])
+    if not os.path.isdir(os.path.join(tree, "tests")):
+        return False
+    # They use the current build, and some read earlier releases from the history.
+    for name in ("build", ".git"):
+        os.symlink(os.path.join(ROOT, name), os.path.join(tree, name))
+    bring_up_to_date(tree, differences)
+    return True
 
 
 def jobs(only: Sequence[str] = ()) -> Iterator[Job]:
     """Returns the jobs for all tests of the last release, or only for those given as PATH::TEST."""
     commit, differences = accepted()
-    reasons = dict(differences)
-    tree = os.path.join(ROOT, "build", f"released-{commit[:7]}")
-    shutil.rmtree(tree, ignore_errors=True)
-    os.makedirs(tree)
-    unpacked = run(["sh", "-c", 'git archive "$0" | tar -x --no-same-owner -C "$1"', commit, tree])
-    if not os.path.isdir(os.path.join(tree, "tests")):
-        name, reason = "tests of the last release", f"this clone does not have the commit {commit}: {unpacked.stdout}"
+    program_tree = os.path.join(ROOT, "build", f"released-{commit[:7]}")
+    manifests_tree = f"{program_tree}-manifests"
+    if not all(unpack(commit, tree, differences) for tree in (program_tree, manifests_tree)):
+        name, reason = "tests of the last release", f"this clone does not have the commit {commit}"
         yield Job(name, lambda: Tally(skips=[(name, reason)]))
         return
-    # They use the current build, and some read earlier releases from the history.
-    for name in ("build", ".git"):
-        os.symlink(os.path.join(ROOT, name), os.path.join(tree, name))
-    bring_up_to_date(tree, differences)
+    use_current_manifests(manifests_tree)
     if not only:
         yield suites.job(LIBRARY, "build")
-    for path in suites.files(tree):
+    paths = suites.files(program_tree)
+    runs = [(path, program_tree, "") for path in paths if not matches(path, NOT_OF_THE_PROGRAM)]
+    runs += [(path, manifests_tree, ", on the current manifests") for path in paths if matches(path, OF_THE_MANIFESTS)]
+    for path, tree, suffix in runs:
         chosen = [test for test in only if test.startswith(f"{path}::")]
-        if only and not chosen or is_left_out(path):
+        if only and not chosen:
             continue
-        for job in [suites.job(path, "build", tests=chosen, tree=tree)] if only else \
-                suites.jobs([path], tree=tree):
-            yield dataclasses.replace(job, name=f"{job.name} of the last release", run=partial(without_accepted, job, reasons))
+        for job in [suites.job(path, "build", tests=chosen, tree=tree)] if only else suites.jobs([path], tree=tree):
+            yield dataclasses.replace(job, name=f"{job.name} of the last release{suffix}",
+                                      run=partial(without_accepted, job, dict(differences)))
 
 
 def without_accepted(job: Job, reasons: dict[str, str]) -> Tally:
