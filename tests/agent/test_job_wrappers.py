@@ -13,11 +13,13 @@ from jobs import Watches
 from namespace import NEEDS_ROOT, can_switch_user
 
 # The task has a process group of its own, in which it also leaves an orphan. It ends when the test says so.
-WORKER = f"""#!{sys.executable} -S
+WORKER = f"""#!/bin/sh
+exec {sys.executable} -IS - <<'END'
 import pathlib, signal, subprocess
 signal.signal(signal.SIGTERM, lambda *_: pathlib.Path("terminated").touch())
 task = "(sleep 100 &); touch started; until [ -e finish ]; do sleep 0.1; done"
 pathlib.Path("status").write_text(str(subprocess.call(task, shell=True, start_new_session=True)))
+END
 """
 LOGGED = "#!/bin/bash\nexec > >(tee -a log) 2>&1\nexec timeout 1h ./worker\n"
 # Stays in the job's own group until the task is done, so a SIGTERM that waits for that group never arrives.
@@ -33,9 +35,9 @@ WRAPPERS = {
     "pipeline": "./worker | cat",
     "pipeline that reads to the end": "timeout 1h ./worker | (trap '' TERM; cat)",
     "timeout beside a daemon": f"setsid -f sleep 100; {BYSTANDER}; timeout 1h ./worker",
-    "su": f"{BYSTANDER}; su -s /bin/sh -c './worker; true' root",
-    "runuser": f"{BYSTANDER}; runuser -s /bin/sh -c './worker; true' root",
-    "runuser -u": "runuser -u root -- sh -c './worker; true'",
+    "su": f"{BYSTANDER}; su -s /bin/sh -c './worker; true' nobody",
+    "runuser": f"{BYSTANDER}; runuser -s /bin/sh -c './worker; true' nobody",
+    "runuser -u": "runuser -u nobody -- sh -c './worker; true'",
 }
 
 
@@ -54,6 +56,7 @@ def stop_job(agent, tmp_path):
         wait_until((tmp_path / "terminated").exists, "the worker gets SIGTERM")
         return leader
 
+    tmp_path.chmod(0o777)  # su starts a new session only for a user other than root
     for name, text in ("worker", WORKER), ("logged", LOGGED):
         (tmp_path / name).write_text(text)
         (tmp_path / name).chmod(0o755)
