@@ -119,6 +119,19 @@ TEST_F(a_complete_cluster_need_not_wait_for_a_whole_lease_after_its_start, NULL,
     assert_int_equal(ask(0, LEASE_ACQUIRE), LEASE_GRANTED);
 }
 
+/* Its own holder could no longer reclaim a lease. The last member's leave reaches no other, so they
+ * still ask for its vote. */
+TEST_F(a_leaving_member_gives_no_tentative_vote, NULL, end)
+{
+    start_cluster(4, SIZE, LEASE_RECLAIM_NS);
+    assert_int_equal(ask(0, LEASE_ACQUIRE), LEASE_GRANTED);
+    assert_int_equal(ask(0, LEASE_RELEASE), LEASE_GRANTED);
+    isolate(SIZE - 1);
+    host_leave(network, &network->hosts[SIZE - 1]);
+    network_heal(network);
+    assert_int_equal(ask(0, LEASE_ACQUIRE), LEASE_DENIED);
+}
+
 /* What a watch sends to its restarted agent while the job is still stopping. */
 static void reclaim(uint32_t number, uint64_t token, uint64_t duration)
 {
