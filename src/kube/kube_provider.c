@@ -122,7 +122,8 @@ static bool set_provider(struct kube_provider *provider, struct setting *setting
         return true;
     buffer_append_text(error, "unknown provider ");
     buffer_append_quoted(error, value);
-    return buffer_refuse(error, ": only k8s is supported");
+    return buffer_refuse(error,
+                         ": only k8s is supported; see \"Cloud auto-join\" in docs/joining.md");
 }
 
 static bool apply_setting(struct kube_provider *provider, struct setting *setting,

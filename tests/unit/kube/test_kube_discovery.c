@@ -279,9 +279,11 @@ TEST_F(nobody_is_an_error_that_says_where_it_looked, set_up, tear_down)
 TEST_F(wrong_settings_ask_nobody, set_up, tear_down)
 {
     discover(*state, "provider=aws", false);
-    assert_string_equal(outcome.error, "unknown provider \"aws\": only k8s is supported");
+    assert_string_equal(outcome.error, "unknown provider \"aws\": only k8s is supported; see "
+                                       "\"Cloud auto-join\" in docs/joining.md");
     discover(*state, "provider=aws", false);
-    assert_string_equal(outcome.error, "unknown provider \"aws\": only k8s is supported");
+    assert_string_equal(outcome.error, "unknown provider \"aws\": only k8s is supported; see "
+                                       "\"Cloud auto-join\" in docs/joining.md");
     assert_int_equal(server.requests, 0);
 }
 

@@ -75,7 +75,8 @@ TEST_F(a_service_is_named_instead_of_pods, set_up, tear_down)
 
 TEST_F(what_is_wrong_is_named, set_up, tear_down)
 {
-    assert_refused("provider=aws tag_key=x", "unknown provider \"aws\": only k8s is supported");
+    assert_refused("provider=aws tag_key=x", "unknown provider \"aws\": only k8s is supported; see "
+                                             "\"Cloud auto-join\" in docs/joining.md");
     assert_refused("provider=k8s zone=a",
                    "unknown key \"zone\": provider=k8s supports namespace, label_selector, "
                    "field_selector, host_network and service");
