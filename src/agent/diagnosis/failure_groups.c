@@ -6,6 +6,7 @@
 
 #include "array.h"
 #include "serf_message.h"
+#include "time_units.h"
 #include "utf8.h"
 
 #include <stdio.h>
@@ -18,6 +19,10 @@ enum {
     NEAR_FAILURES_MIN = 3,   /* failures needed to blame a network location */
     NEAR_CENTERS_MAX = 8,    /* failed members that are tried as its center */
 };
+
+/* On a flat network, the coordinates of failed members stay behind while the others drift on. A
+ * smaller distance than this is therefore no evidence of another location. */
+#define NEAR_GAP_NS ((int64_t)(10 * NANOSECONDS_PER_MS))
 
 enum trait_kind { TRAIT_TAG, TRAIT_PREFIX, TRAIT_SUFFIX };
 
@@ -299,7 +304,7 @@ static size_t locate_members(const struct grouped_members *members, struct locat
 }
 
 /* Sorts the members by distance from `center`. Returns the largest n for which enough of the
- * nearest n have failed, or 0. */
+ * nearest n have failed, and all others are farther from those than their diameter, or 0. */
 static size_t failed_neighborhood_size(struct located *located, size_t count,
                                        const struct coordinate *center)
 {
@@ -307,9 +312,10 @@ static size_t failed_neighborhood_size(struct located *located, size_t count,
     for (size_t i = 0; i < count; i++)
         located[i].distance = coordinate_distance(center, &located[i].position);
     qsort(located, count, sizeof *located, by_distance);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i + 1 < count; i++) {
+        int64_t radius = located[i].distance, gap = located[i + 1].distance - radius;
         failed += located[i].member->failed;
-        if (located[i].member->failed && failed >= NEAR_FAILURES_MIN &&
+        if (gap >= NEAR_GAP_NS && gap >= 2 * radius && failed >= NEAR_FAILURES_MIN &&
             failed * 100 >= (i + 1) * FAILED_PERCENT_MIN)
             best = i + 1;
     }
@@ -331,7 +337,7 @@ static bool group_by_location(struct failure_group *group, const struct grouped_
             center = centers[i];
         }
     }
-    if (most > 0 && most < count) { /* a location that covers everyone explains nothing */
+    if (most > 0) {
         failed_neighborhood_size(located, count, &center);
         snprintf(group->what, sizeof group->what, "near %.*s", SPAN_PRINT(located[0].member->name));
         group->members = (uint32_t)most;

@@ -113,6 +113,34 @@ TEST_F(neighbors_in_the_network_are_a_group, NULL, tear_down)
     assert_int_equal(groups[1].failed, 1);
 }
 
+/* Puts six failed members and six live ones on a line, `step` seconds apart, with `gap` more between
+ * the two halves. Returns the description of the first group. */
+static const char *group_for_line(double step, double gap)
+{
+    tear_down(NULL);
+    for (int i = 0; i < 12; i++) {
+        char name[32];
+        snprintf(name, sizeof name, "n%d", i);
+        add(name, "role", "web", i < 6);
+        positions[i] = 1 + i * step + (i < 6 ? 0 : gap);
+    }
+    find();
+    return groups[0].what;
+}
+
+TEST_F(coordinates_that_have_drifted_or_are_evenly_spread_are_no_location, NULL, tear_down)
+{
+    assert_string_equal(group_for_line(0.0001, 0), "");
+    assert_string_equal(group_for_line(0.00001, 0.003), "");
+    assert_string_equal(group_for_line(0.020, 0), "");
+}
+
+TEST_F(a_site_that_is_set_apart_is_a_location, NULL, tear_down)
+{
+    assert_string_equal(group_for_line(0.0001, 0.012), "near n0");
+    assert_string_equal(group_for_line(0.004, 0.080), "near n0");
+}
+
 TEST_F(there_is_no_group_without_failures, NULL, tear_down)
 {
     add("a", "role", "web", false);
