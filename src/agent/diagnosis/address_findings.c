@@ -1,21 +1,10 @@
 /* The routes alone prove nothing, because the other members may well reach both networks. An
- * answered probe shows that they do, since acks are sent to the advertised address. So the crash of
- * a member that has answered is never blamed on the address. */
+ * answered probe shows that they do, since acks are sent to the advertised address. After that, no
+ * failure of another member is blamed on the address. */
 #include "address_findings.h"
 
+#include "serf_metrics.h"
 #include "swim_metrics.h"
-
-/* The recent failures of a member that never answers, after which it is unlikely to be a crash. */
-enum { REPEATED_FAILURES = 2 };
-
-static uint32_t recent_failures(const struct diagnose_input *input,
-                                const struct member_view *member)
-{
-    const struct member_history_entry *history =
-        member_history_find(input->member_history, member->name);
-    uint32_t count = history && input->now - history->failed < FLAP_PERIOD_S ? history->flaps : 0;
-    return count == 0 && member->status == STATUS_FAILED ? 1 : count;
-}
 
 static bool is_known_unreachable(const struct diagnose_input *input)
 {
@@ -31,15 +20,14 @@ static bool is_address_wrong(const struct diagnose_input *input)
     if (input->local.address.kind == ADDRESS_DOUBT_NONE)
         return false;
     struct member_view member;
-    bool is_answered = false;
-    uint32_t failures = 0; /* the most of any member that has not answered */
+    bool is_answered = serf_swim_metrics(input->serf)->round_trip_sum > 0;
+    uint32_t members = 0;
     for (uint32_t position = 0; serf_next_member(input->serf, &position, &member);) {
-        is_answered |= member.answered;
-        if (!member.answered && member.status != STATUS_LEFT &&
-            recent_failures(input, &member) > failures)
-            failures = recent_failures(input, &member);
+        is_answered |= member.answered; /* also by an ack that came too late to be measured */
+        members += member.status != STATUS_LEFT;
     }
-    return failures >= (is_answered ? REPEATED_FAILURES : 1) || is_known_unreachable(input);
+    return (!is_answered && members > 1 && serf_metrics(input->serf)->failed > 0) ||
+           is_known_unreachable(input);
 }
 
 static const char *fix_for(const struct address_doubt *doubt)

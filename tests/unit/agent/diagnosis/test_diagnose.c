@@ -582,6 +582,8 @@ TEST_F(a_doubtful_address_is_reported_once_a_member_fails, NULL, tear_down)
     doubt_the_address();
     assert_null(find(FINDING_ADVERTISE_UNREACHABLE));
     members[2].status = STATUS_FAILED;
+    assert_null(find(FINDING_ADVERTISE_UNREACHABLE)); /* it failed before this agent joined */
+    serf_counters.failed = 1;
     assert_finding(FINDING_ADVERTISE_UNREACHABLE, true,
                    "a seems unreachable: it advertises 192.168.1.5, but its route to the seed node "
                    "10.0.0.2 leaves from 10.0.0.1 (set `bind` to 10.0.0.0/24)");
@@ -594,8 +596,18 @@ TEST_F(a_failure_is_not_blamed_on_an_address_that_members_have_answered_at, NULL
         make_cluster(2, 1);
         doubt_the_address();
         members[answering].answered = true;
+        serf_counters.failed = 3;
         assert_null(find(FINDING_ADVERTISE_UNREACHABLE));
     }
+}
+
+TEST_F(an_address_stays_proven_after_the_only_peer_has_restarted, NULL, tear_down)
+{
+    make_cluster(1, 1);
+    doubt_the_address();
+    serf_counters.failed = 2;
+    swim_counters.round_trip_sum = NANOSECONDS_PER_MS;
+    assert_null(find(FINDING_ADVERTISE_UNREACHABLE));
 }
 
 TEST_F(an_unreachable_agent_with_a_loopback_bind_is_told_to_change_that, NULL, tear_down)
