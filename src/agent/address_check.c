@@ -62,17 +62,33 @@ static void describe_loopback(struct buffer *out, const struct address_check *ch
     agent_config_append_origin(out, check->config.settings, doubt->setting, NULL);
 }
 
-/* --- an automatic address on another network than the seed nodes --- */
+/* --- a chosen address on another network than the seed nodes --- */
+
+static bool is_in_subnet_of(const struct interface_address *entry, const struct endpoint *address)
+{
+    return subnet_contains(&(struct subnet){entry->address, entry->prefix_length}, address);
+}
+
+/* Returns the subnet from which the advertised address was chosen among all interfaces, or NULL. */
+static const struct subnet *chosen_from(const struct address_check_config *config)
+{
+    const struct agent_addresses *addresses = config->addresses;
+    const struct subnet *subnet = addresses->advertise.address_size > 0
+                                      ? &addresses->advertise_subnet
+                                      : &addresses->bind_subnet;
+    return subnet_is_set(subnet) && !config->settings->interface ? subnet : NULL;
+}
 
 /* Suggests the subnet, which is the same on every machine. An address that has none, as on some
- * VPNs, is suggested as it is. */
+ * VPNs, is suggested as it is, and so is one whose subnet would not rule out the current one. */
 static void suggest_bind(struct address_doubt *doubt, const struct interface_table *table,
                          uint16_t port)
 {
     const struct interface_address *entry = interface_table_find(table, &doubt->source);
     struct endpoint bind = doubt->source;
     bind.port = port;
-    if (!entry || entry->prefix_length == bind.address_size * 8) {
+    if (!entry || entry->prefix_length == bind.address_size * 8 ||
+        is_in_subnet_of(entry, &doubt->address)) {
         snprintf(doubt->bind, sizeof doubt->bind, "%s",
                  port == DEFAULT_BIND_PORT ? ADDRESS_TEXT(&bind) : ENDPOINT_TEXT(&bind));
         return;
@@ -84,13 +100,19 @@ static void suggest_bind(struct address_doubt *doubt, const struct interface_tab
         snprintf(doubt->bind, sizeof doubt->bind, "%s:%u", SUBNET_TEXT(&subnet), port);
 }
 
-/* Containers behind a local bridge reach every address of the machine. */
-static bool is_other_network(const struct interface_table *table, const struct endpoint *advertised,
-                             const struct endpoint *source)
+/* Containers behind a local bridge reach every address of the machine. A `subnet` in the settings
+ * rules out the addresses beyond it on purpose. Within it, a carrier's prefix may cover a VPN's. */
+static bool is_other_network(const struct interface_table *table, const struct subnet *subnet,
+                             const struct endpoint *advertised, const struct endpoint *source)
 {
     const struct interface_address *own = interface_table_find(table, advertised);
-    return own && !subnet_contains(&(struct subnet){own->address, own->prefix_length}, source) &&
-           !interface_is_bridge(table, source);
+    const struct interface_address *other = interface_table_find(table, source);
+    if (!own || interface_is_bridge(table, source) || (subnet && !subnet_contains(subnet, source)))
+        return false;
+    if (!subnet || !other)
+        return !is_in_subnet_of(own, source);
+    return strcmp(own->interface, other->interface) != 0 &&
+           !(is_in_subnet_of(own, source) && is_in_subnet_of(other, advertised));
 }
 
 static bool has_family_of(const struct seed_addresses *seeds, const struct endpoint *address)
@@ -113,7 +135,8 @@ static struct address_doubt doubt_network(const struct address_check_config *con
         const struct endpoint *seed = &seeds->items[i];
         struct endpoint source;
         if ((skips_other_family && seed->address_size != doubt.address.address_size) ||
-            !route_source(seed, &source) || !is_other_network(table, &doubt.address, &source))
+            !route_source(seed, &source) ||
+            !is_other_network(table, chosen_from(config), &doubt.address, &source))
             continue;
         doubt.kind = ADDRESS_DOUBT_OTHER_NETWORK;
         doubt.seed = *seed;
@@ -199,7 +222,8 @@ bool address_check_start(struct address_check *check, const struct address_check
     const struct agent_config *settings = config->settings;
     *check = (struct address_check){.config = *config};
     if (settings->start_join.count + settings->retry_join.count == 0 ||
-        (!agent_addresses_are_automatic(config->addresses) && !loopback_setting(config->addresses)))
+        (!agent_addresses_are_automatic(config->addresses) && !chosen_from(config) &&
+         !loopback_setting(config->addresses)))
         return true;
     if (!loop_timer_init(&check->repeat, config->loop, run_check, check))
         return false;

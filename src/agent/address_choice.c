@@ -57,8 +57,11 @@ enum address_move address_choose_next(const struct interface_table *table,
     if (find_usable(table, next) && !endpoint_address_equal(next, current))
         return ADDRESS_TO_PRIMARY;
     if (!(in_use && (endpoint_address_equal(next, current) || is_same_network(in_use, primary))) &&
-        choose_successor(table, scope, primary, next))
-        return ADDRESS_TO_PRIMARY;
+        choose_successor(table, scope, primary, next)) {
+        const struct subnet known = {primary->address, primary->prefix_length};
+        return !in_use || subnet_contains(&known, next) ? ADDRESS_TO_PRIMARY
+                                                        : ADDRESS_IF_UNREACHABLE;
+    }
     if (!has_other)
         return ADDRESS_STAYS;
     *next = best;

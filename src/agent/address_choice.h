@@ -17,15 +17,17 @@ struct address_scope {
 
 enum address_move {
     ADDRESS_STAYS,
-    /* The primary address is back, or its interface has a successor, as with a new DHCP lease. */
+    /* The primary address is back, or its interface has a successor, as with a new DHCP lease. A
+     * successor replaces a fallback this way only if it is in the primary address's subnet. */
     ADDRESS_TO_PRIMARY,
     /* The current address is gone. That may be brief, so the caller should wait before it moves. */
     ADDRESS_TO_FALLBACK,
     /* The current address is on a container bridge, which startup takes only as a last resort. The
      * new one becomes the primary address. */
     ADDRESS_OFF_BRIDGE,
-    /* The current address exists, but startup would now choose another one. The caller should move
-     * only if other members cannot reach the current one, and then make it the primary address. */
+    /* The current address exists, but there is a successor in another subnet, or startup would now
+     * choose another one. The caller should move only if other members cannot reach the current
+     * one, and then make the new one the primary address. */
     ADDRESS_IF_UNREACHABLE,
 };
 

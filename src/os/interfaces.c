@@ -118,6 +118,8 @@ static bool better(const struct interface_address *a, const struct interface_add
         return a->default_route;
     if (a->address.address_size != b->address.address_size)
         return a->address.address_size == 4;
+    if (a->is_transient != b->is_transient)
+        return b->is_transient;
     return a->prefix_length < b->prefix_length;
 }
 
@@ -168,14 +170,16 @@ static bool is_on(const struct interface_address *address, const char *interface
 bool interface_first_address(const struct interface_table *table, const char *interface,
                              struct endpoint *address)
 {
+    const struct interface_address *first = NULL;
     for (size_t i = 0; i < table->count; i++) {
         const struct interface_address *candidate = &table->addresses[i];
-        if (is_on(candidate, interface) && !IN_LIST(&candidate->address, link_local_networks)) {
-            *address = candidate->address;
-            return true;
-        }
+        if (is_on(candidate, interface) && !IN_LIST(&candidate->address, link_local_networks) &&
+            (!first || (first->is_transient && !candidate->is_transient)))
+            first = candidate;
     }
-    return false;
+    if (first)
+        *address = first->address;
+    return first != NULL;
 }
 
 bool interface_has_address(const struct interface_table *table, const char *interface,
@@ -203,6 +207,13 @@ static bool is_local_only(const struct endpoint *address)
     return endpoint_is_loopback(address) || IN_LIST(address, link_local_networks);
 }
 
+/* Linux lists an interface's IPv4 addresses oldest first, and its IPv6 addresses newest first. */
+static bool replaces(const struct interface_address *later, const struct interface_address *earlier)
+{
+    bool is_older = later->address.address_size == 16 && is_on(later, earlier->interface);
+    return is_older ? !better(earlier, later) : better(later, earlier);
+}
+
 bool subnet_address_choose(const struct interface_table *table, const struct subnet *subnet,
                            const char *interface, struct endpoint *address)
 {
@@ -214,7 +225,7 @@ bool subnet_address_choose(const struct interface_table *table, const struct sub
             (is_local_only(&candidate->address) && !is_local_only(&subnet->address)))
             continue;
         bool is_named = endpoint_address_equal(&candidate->address, &subnet->address);
-        if (!best || is_named || better(candidate, best))
+        if (!best || is_named || replaces(candidate, best))
             best = candidate;
         if (is_named)
             break;
@@ -379,6 +390,26 @@ static bool read_entry(struct interface_address *entry, const struct ifaddrs *fr
     return true;
 }
 
+/* getifaddrs omits the flags of an address. Columns: address index length scope flags interface. */
+static void mark_transient_addresses(struct interface_table *table)
+{
+    BUFFER(file, ROUTES_SIZE_MAX);
+    struct span fields[ROUTE_FIELDS];
+    file_read("/proc/net/if_inet6", &file, IGNORED_ERROR);
+    for (struct span text = buffer_span(&file); next_route(&text, fields);) {
+        struct endpoint address = {.address_size = 16};
+        if (fields[0].size != 2 * sizeof address.address ||
+            !(number_of(fields[4], 16) & (IFA_F_DEPRECATED | IFA_F_TEMPORARY | IFA_F_DADFAILED)))
+            continue;
+        for (size_t i = 0; i < sizeof address.address; i++)
+            address.address[i] = (uint8_t)number_of(span_make(fields[0].data + 2 * i, 2), 16);
+        for (size_t i = 0; i < table->count; i++)
+            table->addresses[i].is_transient |=
+                endpoint_address_equal(&table->addresses[i].address, &address) &&
+                span_equal_text(fields[5], table->addresses[i].interface);
+    }
+}
+
 uint32_t interface_index_of(const struct endpoint *address)
 {
     struct ifaddrs *list = NULL;
@@ -428,6 +459,7 @@ bool interface_table_read(struct interface_table *table, struct buffer *error)
         }
     }
     freeifaddrs(list);
+    mark_transient_addresses(table);
     return table->addresses || buffer_refuse(error, "out of memory");
 }
 

@@ -18,6 +18,7 @@ struct interface_address {
     uint8_t prefix_length;   /* of its subnet */
     bool up;
     bool default_route; /* the default route uses this interface */
+    bool is_transient;  /* IPv6: deprecated, as floating addresses are, temporary, or a duplicate */
 };
 
 struct interface_table {
@@ -42,7 +43,8 @@ uint32_t interface_index_of(const struct endpoint *address);
 
 /* In the next two functions, `interface` may also be an alias such as eth0:1. */
 
-/* Finds the interface's first address that is not link-local. Returns false if it has none. */
+/* Finds the interface's first address that is not link-local, and if possible not transient. Returns
+ * false if it has none. */
 bool interface_first_address(const struct interface_table *table, const char *interface,
                              struct endpoint *address);
 /* Returns whether the interface has this address, or any address if `address` is NULL. */
@@ -54,16 +56,16 @@ int interface_changes_open(void);
 
 /* Chooses the address to advertise for a member that is bound to all addresses. The candidates are
  * the private, forwardable addresses of interfaces that are up. It prefers the interface of the
- * default route, then IPv4, then the larger subnet, then the table's order. Bridges to local
- * containers and virtual machines come last, because other machines cannot reach them; even a
- * public address on the default route is preferred to those. Returns false if there is no
- * candidate. */
+ * default route, then IPv4, then an address that is not transient, then the larger subnet, then the
+ * table's order. Bridges to local containers and virtual machines come last, because other machines
+ * cannot reach them; even a public address on the default route is preferred to those. Returns false
+ * if there is no candidate. */
 bool private_address_choose(const struct interface_table *table, struct endpoint *address);
 
 /* Chooses among the addresses in `subnet` whose interface is up, and is `interface` unless that is
  * NULL. The address that the subnet was written with comes first, and the rest are in the order
- * above. Loopback and link-local addresses match only their own subnets. Returns false if there is
- * no match. */
+ * above, except that the oldest of an interface's equal addresses wins in either family. Loopback and
+ * link-local addresses match only their own subnets. Returns false if there is no match. */
 bool subnet_address_choose(const struct interface_table *table, const struct subnet *subnet,
                            const char *interface, struct endpoint *address);
 /* The same for this machine's current addresses, keeping the port of `address`. If there is no

@@ -1,6 +1,7 @@
 """Addresses have the same syntax everywhere: in flags, files, environment variables, commands and joins."""
 
 import json
+import os
 import signal
 import socket
 import subprocess
@@ -8,6 +9,7 @@ import subprocess
 import pytest
 
 from agents import OURS, environment, listening, next_host, run, wait_until
+from dns_client import ask
 
 IP_FREEBIND = 15  # of <linux/in.h>: the machine does not have the address yet
 
@@ -164,6 +166,62 @@ def test_an_agent_follows_its_address_within_the_subnet(cluster, machine, flags,
     assert listening("10.5.0.2", 7946)
 
 
+@pytest.fixture
+def ip(private_network):
+    """Runs commands of `ip` on a machine with the interfaces lan0 and vpn0."""
+    def batch(*commands):
+        subprocess.run(["ip", "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
+    batch("link add vpn0 type veth peer name lan0", "link set vpn0 up", "link set lan0 up")
+    yield batch
+    batch("link del vpn0")
+
+
+OWN, FLOATING = "fd00:5::5/64 nodad", "fd00:5::99/64 nodad"
+DEPRECATED = FLOATING + " preferred_lft 0"
+MATCHES = {
+    "IPv4": (["10.5.0.5/24", "10.5.0.99/24"], "-bind=10.5.0.0/24", "10.5.0.5"),
+    "newer": ([OWN, FLOATING], "-bind=fd00:5::/64", "[fd00:5::5]"),
+    "deprecated and newer": ([OWN, DEPRECATED], "-advertise=fd00:5::/64", "[fd00:5::5]"),
+    "deprecated and older": ([DEPRECATED, OWN], "-bind=fd00:5::/64", "[fd00:5::5]"),
+    "deprecated beside DHCPv6": (["fd00:5::5/128 nodad", DEPRECATED], "-bind=fd00:5::/64", "[fd00:5::5]"),
+    "deprecated on the interface": ([OWN, DEPRECATED], "-iface=lan0", "[fd00:5::5]"),
+    "deprecated without a setting": ([OWN, DEPRECATED], "-bind=0.0.0.0", "[fd00:5::5]"),
+    "deprecated but alone": ([DEPRECATED], "-bind=fd00:5::/64", "[fd00:5::99]"),
+    "deprecated but named": ([OWN, DEPRECATED], "-bind=fd00:5::99/64", "[fd00:5::99]"),
+}
+
+
+@pytest.mark.parametrize("addresses, flag, chosen", MATCHES.values(), ids=MATCHES)
+def test_the_machines_own_address_is_preferred_to_a_floating_one(cluster, ip, addresses, flag, chosen):
+    if ":" in chosen and not os.path.exists("/proc/net/if_inet6"):
+        pytest.skip("this machine has no IPv6")
+    ip(*(f"address add dev lan0 {address}" for address in addresses))
+    assert cluster.agent(OURS, "a", "-bind=0.0.0.0", flag).members()["a"]["addr"] == f"{chosen}:7946"
+
+
+@pytest.mark.parametrize("address", ["10.5.0.1", "10.6.0.2"], ids=["unchanged", "changed"])
+def test_dns_templates_and_mdns_publish_the_current_address(cluster, ip, tmp_path, address):
+    ip("address add 10.5.0.1/24 dev lan0")
+    agent = cluster.agent(OURS, "first", "-bind=0.0.0.0", "-discover=blue", "-dns-addr=127.0.0.1", "-tag=svc:web=80:passing")
+    template, rendered = tmp_path / "template", tmp_path / "rendered"
+    template.write_text("{{each service=web}}{{ip}}{{end}}", "ascii")
+
+    def wait_published(expected):
+        wait_until(lambda: rendered.exists() and rendered.read_text("ascii") == expected, f"the file has {expected}")
+        for name in "first.node.serf", "web.service.serf":
+            assert ask("127.0.0.1", name).texts == [expected]
+
+    with subprocess.Popen([OURS.path, "render", f"-rpc-addr={agent.rpc_address}", template, rendered]) as render:
+        try:
+            wait_published("10.5.0.1")
+            ip("address del 10.5.0.1/24 dev lan0", f"address add {address}/24 dev lan0")
+            wait_published(address)
+        finally:
+            render.terminate()
+    second = cluster.agent(OURS, "second", "-bind=0.0.0.0:7950", "-discover=blue")
+    assert f"{address}:7946" in second.wait_log(r"joining: .*:7946")[0]
+
+
 # --- warnings about the address ---
 
 def warnings(*flags):
@@ -173,14 +231,25 @@ def warnings(*flags):
 
 
 @pytest.fixture
-def two_networks(private_network):
+def two_networks(ip):
     """The automatic address is 10.7.0.5, because its subnet is the larger one."""
-    commands = "link add vpn0 type veth peer name lan0\n"
-    for name, address in (("vpn0", "10.7.0.5/16"), ("lan0", "10.8.0.5/24")):
-        commands += f"address add {address} dev {name}\nlink set {name} up\n"
-    subprocess.run(["ip", "-batch", "-"], input=commands, text=True, check=True)
-    yield
-    subprocess.run(["ip", "link", "del", "vpn0"], check=True)
+    ip("address add 10.7.0.5/16 dev vpn0", "address add 10.8.0.5/24 dev lan0")
+
+
+@pytest.mark.parametrize("carrier, vpn", [(30, 32), (10, 32), (30, 10)])
+@pytest.mark.parametrize("flag", ["-bind", "-advertise"])
+def test_a_subnet_that_matches_two_networks_draws_the_warning_about_the_route(ip, flag, carrier, vpn):
+    ip(f"address add 100.72.2.9/{carrier} dev lan0", f"address add 100.101.0.2/{vpn} dev vpn0",
+       "route add default dev lan0", "route add 100.101.0.1 dev vpn0")
+    [warning] = warnings(f"{flag}=100.64.0.0/10", "-retry-join=100.101.0.1")
+    assert "cannot reach 100.72.2.9, set bind to 100.101.0.2 " in warning
+    assert warnings(f"{flag}=100.64.0.0/10", "-bind=100.101.0.2", "-retry-join=100.101.0.1") == []
+
+
+def test_a_subnet_that_leaves_no_doubt_draws_no_warning(two_networks):
+    assert warnings("-bind=10.7.0.0/16", "-retry-join=10.8.0.1") == []
+    assert warnings("-bind=10.0.0.0/8", "-retry-join=10.7.0.1") == []
+    assert warnings("-bind=10.0.0.0/8", "-iface=vpn0", "-retry-join=10.8.0.1") == []
 
 
 @pytest.mark.parametrize("seed", ["-retry-join=10.8.0.1", "-join=db/10.8.0.1:8000", "-retry-join=10.8.0.1|10.7.0.1"])

@@ -179,6 +179,7 @@ static void on_query(struct mdns *mdns, const struct multicast_peer *from, struc
         serf_state(node_serf(mdns->config.node)) != SERF_ALIVE)
         return;
     BUFFER(reply, MDNS_MESSAGE_SIZE_MAX);
+    mdns->service.address = node_advertised(mdns->config.node); /* it may have changed */
     enum mdns_reply kind = mdns_write_reply(&mdns->service, query, sender.port, &reply);
     if (kind != MDNS_NO_REPLY) {
         mdns->replies++;

@@ -81,6 +81,15 @@ TEST_F(a_fallback_is_given_up_when_the_primary_address_returns, set_up, NULL)
     assert_move("10.8.0.2", ADDRESS_TO_PRIMARY, "192.168.1.5");
 }
 
+TEST_F(a_fallback_is_given_up_for_another_subnet_only_if_it_is_unreachable, set_up, NULL)
+{
+    start_with("eth0", "192.168.1.5");
+    add("eth1", "10.8.0.2", 16);
+    add("eth0", "192.168.7.5", 24);
+    assert_move("10.8.0.2", ADDRESS_IF_UNREACHABLE, "192.168.7.5");
+    assert_move("192.168.1.5", ADDRESS_TO_PRIMARY, "192.168.7.5");
+}
+
 TEST_F(the_other_family_on_the_same_interface_is_only_a_fallback, set_up, NULL)
 {
     start_with("eth0", "192.168.1.5");
