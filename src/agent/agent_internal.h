@@ -17,6 +17,7 @@
 #include "metric_page.h"
 #include "metrics.h"
 #include "readiness.h"
+#include "restart_check.h"
 #include "signals.h"
 #include "systemd.h"
 
@@ -36,6 +37,7 @@ struct agent {
     struct signal_watch signals;
     struct lifecycle lifecycle;
     struct systemd_notifier systemd;
+    struct restart_check restart_check;
 
     /* The local member. */
     struct node *node;

@@ -93,6 +93,8 @@ static bool start_loop(struct agent *agent, struct buffer *error)
         return buffer_refuse(error,
                              "Failed to start the Serf agent: no memory or file descriptors for "
                              "the event loop");
+    agent->restart_check = (struct restart_check){
+        .loop = agent->loop, .log = agent->log, .keyring = &agent->keyring, .tags = &agent->tags};
     if (!agent->config.check_only)
         systemd_open(&agent->systemd, agent->loop, &agent->lifecycle, agent->config.node_name);
     return true;
@@ -112,7 +114,7 @@ static void on_reload_requested(void *context)
                                                   .log = agent->log,
                                                   .handlers = agent->handlers,
                                                   .tags = &agent->tags,
-                                                  .keyring = &agent->keyring,
+                                                  .restart_check = &agent->restart_check,
                                                   .checks = &agent->checks,
                                                   .context = agent,
                                                   .new_checks = agent_new_checks,

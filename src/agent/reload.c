@@ -2,7 +2,6 @@
  * everything that can fail. The second commits it. */
 #include "reload.h"
 
-#include "restart_check.h"
 #include "seed_join.h"
 #include "service_checks.h"
 
@@ -125,7 +124,7 @@ static bool apply(const struct reload_targets *targets, struct agent_config *fre
         agent_tags_refresh(targets->tags);
     apply_retry_join(targets, fresh);
     log_keys_that_need_restart(targets, fresh);
-    restart_check(targets->log, fresh, targets->keyring, targets->tags);
+    restart_check_run(targets->restart_check, fresh);
     agent_config_exchange_applied(targets->config, fresh);
     return true;
 }
@@ -140,7 +139,7 @@ void reload_configuration(const struct reload_targets *targets, int argc, char *
         agent_log_alarm(targets->log, LOG_LEVEL_ERR, "%s", buffer_text(&error));
         agent_log_alarm(targets->log, LOG_LEVEL_ERR,
                         "Failed to reload configs: the old ones stay in use");
-        restart_check(targets->log, targets->config, targets->keyring, targets->tags);
+        restart_check_run(targets->restart_check, targets->config);
     }
     if (loaded)
         agent_config_fini(&fresh);

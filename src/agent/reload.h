@@ -2,10 +2,10 @@
 #ifndef AGENT_RELOAD_H
 #define AGENT_RELOAD_H
 
-#include "agent_keyring.h"
 #include "agent_tags.h"
 #include "config.h"
 #include "event_handlers.h"
+#include "restart_check.h"
 
 /* Everything that a reload can change. */
 struct reload_targets {
@@ -13,8 +13,8 @@ struct reload_targets {
     struct agent_log *log;
     struct event_handlers *handlers;
     struct agent_tags *tags;
-    const struct agent_keyring *keyring; /* is only compared with its file */
-    struct checks **checks;              /* a reload replaces them */
+    struct restart_check *restart_check;
+    struct checks **checks; /* a reload replaces them */
     void *context;
     /* Creates the checks of a configuration, or returns NULL with the reason in `error`. */
     struct checks *(*new_checks)(void *context, const struct agent_config *config,

@@ -18,6 +18,7 @@ struct state_file {
     struct state_change *changes; /* owned, oldest first */
     bool out_of_date;             /* an error has been logged, and no write has succeeded since */
     bool closing;
+    uint64_t version;
 };
 
 /* --- completing changes --- */
@@ -113,6 +114,7 @@ void state_file_change(struct state_file *file, const struct state_change *chang
     struct state_change lost = *change;
     while (*end)
         end = &(*end)->next;
+    file->version++;
     persistent_file_save(file->writer);
     if (copy) {
         *copy = *change;
@@ -127,6 +129,11 @@ void state_file_change(struct state_file *file, const struct state_change *chang
 struct state_change *state_file_changes(const struct state_file *file)
 {
     return file ? file->changes : NULL;
+}
+
+uint64_t state_file_version(const struct state_file *file)
+{
+    return file ? file->version : 0;
 }
 
 const char *state_file_problem(struct state_file *file)

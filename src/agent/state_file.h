@@ -70,6 +70,9 @@ void state_file_change(struct state_file *file, const struct state_change *chang
 /* Returns the list of pending changes, oldest first. Accepts NULL. */
 struct state_change *state_file_changes(const struct state_file *file);
 
+/* Returns how many changes have been queued so far, or 0 for NULL. */
+uint64_t state_file_version(const struct state_file *file);
+
 /* Returns why the file is out of date, or NULL if it is not (see persistent_file_problem). Accepts
  * NULL. */
 const char *state_file_problem(struct state_file *file);

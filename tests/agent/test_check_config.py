@@ -130,6 +130,15 @@ def test_check_config_writes_no_file_and_binds_no_port(tmp_path):
     assert contents(tmp_path) == before
 
 
+@pytest.mark.parametrize("flag, file, is_read", [("-node=x", "a.json", False), ("-config-dir={}", "a.hcl", False),
+                                                 ("-config-dir={}", "a.json", True), ("-config-file={}/a", "a", True)])
+def test_check_config_says_if_it_has_read_no_file(tmp_path, flag, file, is_read):
+    (tmp_path / file).write_text("{}", encoding="ascii")
+    done = agents.run(OURS, "agent", "-check-config", f"-bind={next_host()}", flag.format(tmp_path))
+    assert done.returncode == 0 and answer(done) == "==> The configuration is good"
+    assert ("No configuration file was read" in done.stdout) != is_read
+
+
 def test_check_config_prints_the_warnings_of_a_start(tmp_path):
     host = next_host()
     done = agents.run(OURS, "agent", "-check-config", f"-bind={host}", "-tag=role=web,dc=east")

@@ -1,6 +1,8 @@
 """A reload warns about files that would break the agent's next start."""
 
 import base64
+import contextlib
+import fcntl
 import json
 import signal
 
@@ -64,6 +66,36 @@ def test_a_tags_file_with_other_tags_is_reported(agent, tmp_path):
     (tmp_path / "tags").write_text('{"role": "db"}')
     assert f"The tags file {tmp_path}/tags differs from the tags in use" in warnings_of_reload(agent)
     assert agent.info()["tags"] == {"role": "web"}
+
+
+@contextlib.contextmanager
+def blocked_reload(agent, path):
+    """Reloads the agent while a lease makes every open of the file wait, as a hung disk does."""
+    with open(path, "rb") as file:
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # unlike SIGIO, it is ignored
+        fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        agent.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK, "the agent opens the file")
+        yield
+
+
+@pytest.mark.parametrize("file", ["tags", "keyring", "snapshot.maint"])
+def test_the_agent_keeps_running_while_a_reload_waits_for_a_file(agent, tmp_path, file):
+    (tmp_path / file).write_text("{")
+    with blocked_reload(agent, tmp_path / file):
+        assert agent.statuses() == {"a": "alive"}
+        assert "an earlier reload is still waiting" in warnings_of_reload(agent)
+    agent.wait_log("The next start would fail")
+    with blocked_reload(agent, tmp_path / file):
+        assert agent.interrupt() == 0
+
+
+def test_tags_that_change_while_a_reload_waits_draw_no_warning(agent, tmp_path):
+    (tmp_path / "snapshot.maint").write_text("{")
+    with blocked_reload(agent, tmp_path / "snapshot.maint"):
+        agent.cli("tags", "-set", "zone=a")
+    agent.wait_log("because of the maintenance file")
+    assert not agent.log_lines("differs from the tags in use")
 
 
 def replace_with_directory(path):

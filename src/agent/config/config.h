@@ -116,6 +116,7 @@ struct agent_config {
     bool expects_services, expects_jobs;
 
     bool check_only;                /* -check-config: validate, and start nothing */
+    bool has_read_file;             /* any configuration file, even one without settings */
     const char *ignored;            /* borrowed: the first argument that is not a flag, or NULL */
     char *trailing_text;            /* owned: location of text after a file's object, or NULL */
     struct text_list repeats;       /* warnings about services and checks that one source repeats */

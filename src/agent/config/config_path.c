@@ -153,6 +153,7 @@ static bool apply(struct agent_config *config, const struct config_text *text, s
     size_t start = error->size;
     if (text->error.size > 0)
         return buffer_append_span(error, buffer_span(&text->error)) && false;
+    config->has_read_file = true;
     config->origin = text->path;
     bool good = agent_config_decode(config, buffer_span(&text->contents), error);
     config->origin = NULL;
