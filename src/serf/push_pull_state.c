@@ -192,25 +192,49 @@ static bool merge_members(struct serf *serf, const struct serf_push_pull *state)
     return complete;
 }
 
+static bool find_own_ltime(const struct serf *serf, struct span status_ltimes, uint64_t *ltime)
+{
+    struct msgpack_reader reader = msgpack_reader_of(status_ltimes);
+    struct span name, own_name = member_name(&serf->core.table, serf->core.self);
+    uint32_t count = 0;
+    if (status_ltimes.size == 0 || msgpack_read_map(&reader, &count) != MSGPACK_OK)
+        return false;
+    while (count-- > 0 && msgpack_read_bytes(&reader, &name) == MSGPACK_OK &&
+           msgpack_read_unsigned(&reader, UINT64_MAX, ltime) == MSGPACK_OK)
+        if (span_equal(name, own_name))
+            return true;
+    return false;
+}
+
 /* Looks for the local name in the first state from another member. */
 static void check_for_restart(struct serf *serf, struct span status_ltimes)
 {
+    uint64_t ltime;
     if (!serf->config.reports_restarts || serf->intents.restart_checked ||
         core_other_live_count(&serf->core) == 0)
         return;
     serf->intents.restart_checked = true;
-    struct msgpack_reader reader = msgpack_reader_of(status_ltimes);
-    struct span name, own_name = member_name(&serf->core.table, serf->core.self);
+    if (find_own_ltime(serf, status_ltimes, &ltime))
+        intents_check_restart(serf, ltime);
+}
+
+/* StatusLTimes lists a failed member until it is reaped. After that, a group still shows that it has
+ * run without us. A lone peer looks like a restarted one, so it counts only if we have reaped all of
+ * our peers too. The majority is spared, or every returning member would clear all of its caches. */
+bool push_pull_state_shows_outage(void *context, const struct swim_absence *absence)
+{
+    const struct serf *serf = context;
+    struct span bytes = absence->remote_state;
+    struct serf_push_pull state;
     uint64_t ltime;
-    uint32_t count = 0;
-    if (status_ltimes.size == 0 || msgpack_read_map(&reader, &count) != MSGPACK_OK)
-        return;
-    while (count-- > 0 && msgpack_read_bytes(&reader, &name) == MSGPACK_OK &&
-           msgpack_read_unsigned(&reader, UINT64_MAX, &ltime) == MSGPACK_OK)
-        if (span_equal(name, own_name)) {
-            intents_check_restart(serf, ltime);
-            return;
-        }
+    if (bytes.size == 0 || bytes.data[0] != SERF_PUSH_PULL ||
+        !message_read(span_from(bytes, 1), &serf_push_pull_structure, &state))
+        return false;
+    bool is_outnumbered = absence->missing <= absence->remote_live;
+    if (find_own_ltime(serf, state.status_ltimes, &ltime))
+        return is_outnumbered || absence->missing <= serf->core.table.status_count[STATUS_FAILED];
+    return is_outnumbered && serf->metrics.failed > 0 &&
+           (absence->remote_live > 1 || serf->list_trust.lost_cluster);
 }
 
 /* Decodes the whole state without applying it, so that a state that is corrupt in the middle is not

@@ -11,6 +11,7 @@
 #include "endpoint.h"
 
 struct serf;
+struct swim_absence;
 struct swim_state_request;
 
 /* Appends the local state. This is the `local_state` hook of the SWIM layer, like LocalState in
@@ -22,5 +23,10 @@ void push_pull_state_write(void *context, const struct swim_state_request *reque
  * logged and changes nothing. `prompt` says that the state is known to be recent. */
 void push_pull_state_merge(struct serf *serf, struct span bytes, uint32_t stream,
                            const struct endpoint *from, bool reply, bool prompt);
+
+/* Returns whether a state lacks this member because its side of a partition, which had no majority,
+ * was declared failed. The alternative is that the peer has just started. This is the `was_dropped`
+ * hook of the SWIM layer. */
+bool push_pull_state_shows_outage(void *context, const struct swim_absence *absence);
 
 #endif

@@ -1,6 +1,7 @@
 /* Merges a peer's state into the member table. */
 #include "push_pull_merge.h"
 
+#include "death_notice.h"
 #include "refutation.h"
 #include "state.h"
 #include "stream_failure.h"
@@ -233,6 +234,8 @@ static void finish_merge(struct swim *swim, struct swim_stream *stream)
             &swim->core->outbox,
             (struct effect){.kind = EFFECT_SWIM_REMOTE_STATE,
                             .payload = {state, stream->id, stream->remote, is_reply, is_prompt}});
+    if (!stream->push_pull.merge.lists_local || stream->push_pull.merge.lists_local_as_dead)
+        death_notice_on_state(swim, stream_reader_message(&stream->reader));
     if (is_reply && !stream->push_pull.reached_self)
         listing_check_on_reply(swim, stream, stream->push_pull.merge.lists_local);
     if (stream->kind == STREAM_KIND_JOIN)
@@ -270,7 +273,10 @@ static bool visit_node(struct swim *swim, struct swim_stream *stream,
     struct merge *merge = &stream->push_pull.merge;
     switch (merge->pass) {
     case MERGE_SURVEY:
-        merge->lists_local |= local_name_is(swim, node->name);
+        if (local_name_is(swim, node->name)) {
+            merge->lists_local = true;
+            merge->lists_local_as_dead = node->state == NODE_DEAD && node->incarnation > 0;
+        }
         survey_node(swim, merge, node);
         break;
     case MERGE_VERIFY:

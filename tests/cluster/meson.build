@@ -19,6 +19,7 @@ foreach name : [
     'test_list_trust',
     'test_membership',
     'test_moving',
+    'test_own_death',
     'test_partition_healing',
     'test_path_checks',
     'test_protection',

@@ -30,6 +30,13 @@ struct swim_state_request {
     struct span remote_state; /* for a reply: the Serf layer's part of the request */
 };
 
+/* A peer's state that omits the local member, or lists it as dead. */
+struct swim_absence {
+    struct span remote_state; /* the Serf layer's part, not yet validated */
+    uint32_t remote_live;     /* the live members in the state */
+    uint32_t missing;         /* our live members that it lacks, including the local one */
+};
+
 /* Synchronous requests from the SWIM layer to the Serf layer (memberlist's Delegate and
  * PingDelegate). A hook must not call any function that changes the SWIM layer. */
 struct swim_hooks {
@@ -54,6 +61,8 @@ struct swim_hooks {
     /* Offers an ack that no probe is waiting for, and returns whether it belongs to a swim_ask.
      * `answer` is empty if the peer does not understand questions. May be NULL. */
     bool (*answered)(void *context, uint32_t sequence, struct span answer);
+    /* Returns whether the missing members should learn that they were declared dead. May be NULL. */
+    bool (*was_dropped)(void *context, const struct swim_absence *absence);
 };
 
 /* --- lifetime --- */
