@@ -87,11 +87,15 @@ static bool store_value(const struct flag *flag, const char *value, struct buffe
     return reason ? refuse_value(flag, value, reason, error) : true;
 }
 
+/* The flags that make a command change something. "-enabled" is a question, and not a typo. */
+static const char actions[] = "delete disable enable force install prune remove run set use";
+
 static void refuse_name(const struct flag *flags, size_t flag_count, struct span name,
                         struct buffer *error)
 {
     struct nearest_word nearest;
     nearest_word_init(&nearest, name);
+    nearest.risky = actions;
     for (size_t i = 0; i < flag_count; i++)
         nearest_word_try(&nearest, span_text(flags[i].name));
     buffer_append_text(error, "flag provided but not defined: -");

@@ -4,6 +4,8 @@
 
 #include "words.h"
 
+#include <ctype.h>
+
 enum { PREFIX_SIZE_MIN = 3 };
 
 static size_t smallest(size_t a, size_t b, size_t c)
@@ -43,6 +45,18 @@ static size_t distance_max(struct span wanted)
     return most < 3 ? most : 3;
 }
 
+/* Returns true if `wanted` has no letter that `candidate` lacks, and lacks at most one itself. */
+static bool is_obvious_typo(struct span wanted, struct span candidate)
+{
+    uint8_t unused[UINT8_MAX + 1] = {0};
+    for (size_t i = 0; i < candidate.size; i++)
+        unused[tolower(candidate.data[i])]++;
+    for (size_t i = 0; i < wanted.size; i++)
+        if (isalpha(wanted.data[i]) && unused[tolower(wanted.data[i])]-- == 0)
+            return false;
+    return wanted.size + 1 >= candidate.size;
+}
+
 void nearest_word_init(struct nearest_word *nearest, struct span wanted)
 {
     *nearest = (struct nearest_word){.wanted = wanted, .distance = distance_max(wanted) + 1};
@@ -57,6 +71,9 @@ void nearest_word_try(struct nearest_word *nearest, struct span candidate)
                   same_letters(wanted.data, candidate.data, wanted.size);
     size_t errors = prefix ? 1 : distance(wanted, candidate);
     if (errors >= nearest->distance)
+        return;
+    if (words_include(nearest->risky, candidate) &&
+        (errors > 1 || !is_obvious_typo(wanted, candidate)))
         return;
     nearest->distance = errors;
     nearest->found = candidate;

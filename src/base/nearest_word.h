@@ -11,6 +11,9 @@ struct nearest_word {
     struct span wanted; /* borrowed; the word as it was typed */
     struct span found;  /* borrowed; the best candidate so far, or empty if none is close */
     size_t distance;    /* edit distance of `found` */
+    /* Candidates that would do harm if they were not meant, separated by spaces, or NULL. They match
+     * only if letters were swapped or one was omitted, which rarely makes a different word. */
+    const char *risky;
 };
 
 void nearest_word_init(struct nearest_word *nearest, struct span wanted);

@@ -66,3 +66,12 @@ bool same_name(struct span a, struct span b)
 {
     return a.size == b.size && same_letters(a.data, b.data, a.size);
 }
+
+bool words_include(const char *words, struct span word)
+{
+    struct span rest = span_text(words);
+    for (struct span each; rest.size > 0 && (each = take_word(&rest)).size > 0;)
+        if (same_name(each, word))
+            return true;
+    return false;
+}

@@ -26,4 +26,7 @@ bool same_letters(const uint8_t *a, const uint8_t *b, size_t size);
 /* Compares two spans, ignoring ASCII case, as is the rule for host and service names. */
 bool same_name(struct span a, struct span b);
 
+/* Returns true if `word` is among the space-separated `words`, ignoring ASCII case. NULL has none. */
+bool words_include(const char *words, struct span word);
+
 #endif

@@ -1,12 +1,15 @@
 /* Finds the subcommand in the arguments and runs it.
  *
  * As in Serf, -help and -version are recognized anywhere before "--", and before anything else is
- * checked, because someone who asks for help has often got the rest of the line wrong. */
+ * checked, because someone who asks for help has often got the rest of the line wrong. The exception
+ * is -v in a check, where it is meant as "verbose" and exit status 0 would be a false answer. */
 #include "command.h"
 
 #include "advice.h"
+#include "command_hints.h"
 #include "nearest_word.h"
 #include "text_output.h"
+#include "words.h"
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -14,9 +17,11 @@
 #include <unistd.h>
 
 struct request {
-    bool help, version;
-    const char *flag; /* the first option before the command, or NULL */
-    int command;      /* index in argv, or 0 if there is no command */
+    bool help;
+    const char *version; /* the option that asks for it, or NULL */
+    bool is_check;       /* scripts act on the exit status */
+    const char *flag;    /* the first option before the command, or NULL */
+    int command;         /* index in argv, or 0 if there is no command */
 };
 
 static bool is_one_of(const char *word, const char *a, const char *b, const char *c)
@@ -29,6 +34,20 @@ static bool is_help_flag(const char *word)
     return is_one_of(word, "-h", "-help", "--help");
 }
 
+/* Neither list has anything that Serf has, so its command lines keep their meaning. */
+static bool is_check_command(const char *word)
+{
+    return words_include("health maint run services status wait", span_text(word));
+}
+
+static bool is_check_option(const char *word)
+{
+    const char *name = word + strspn(word, "-");
+    return name != word &&
+           words_include("check check-config first once rolling until-acks until-complete wait",
+                         span_make(name, strcspn(name, "=")));
+}
+
 static struct request read_request(int argc, char **argv)
 {
     struct request request = {0};
@@ -37,11 +56,12 @@ static struct request read_request(int argc, char **argv)
         if (is_help_flag(word))
             request.help = true;
         else if (is_one_of(word, "-v", "--version", NULL))
-            request.version = true;
+            request.version = word;
         else if (request.command == 0 && word[0] == '-')
             request.flag = request.flag ? request.flag : word;
         else if (request.command == 0 && word[0] != '\0')
             request.command = i;
+        request.is_check |= request.command == i ? is_check_command(word) : is_check_option(word);
     }
     return request;
 }
@@ -108,19 +128,6 @@ static void advise_about_flag(const char *flag)
         advise("\"%s\" is not a command; options go after the command", flag);
 }
 
-static void advise_about_command(const struct command *const *commands, size_t count,
-                                 const char *name)
-{
-    struct nearest_word nearest;
-    nearest_word_init(&nearest, span_text(name));
-    for (size_t i = 0; i < count; i++)
-        nearest_word_try(&nearest, span_text(commands[i]->name));
-    if (nearest.found.size > 0)
-        advise("unknown command \"%s\"; did you mean \"%.*s\"?", name, SPAN_PRINT(nearest.found));
-    else
-        advise("unknown command \"%s\"; the commands are listed above", name);
-}
-
 /* Handles `serf help` and `serf help COMMAND`; `name` is NULL for the former. Without a command,
  * the exit status is that of `serf` alone, as in Serf. */
 static int print_help(const struct command *const *commands, size_t count, const char *name)
@@ -163,6 +170,13 @@ static int reject_command(const struct command *const *commands, size_t count,
 static int run(const struct command *const *commands, size_t count, int argc, char **argv)
 {
     struct request request = read_request(argc, argv);
+    /* `serf status --version` can only be a request for the version. */
+    if (request.version && request.is_check && !request.help &&
+        (argc > 3 || strcmp(request.version, "-v") == 0)) {
+        advise("%s is not an option of this command; \"serf version\" prints the version",
+               request.version);
+        return 1;
+    }
     const char *name = request.version       ? "version"
                        : request.command > 0 ? argv[request.command]
                                              : "";

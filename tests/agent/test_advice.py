@@ -70,6 +70,62 @@ def test_the_error_is_printed_last(words, status, parts):
         assert part in last_line(done)
 
 
+@pytest.mark.parametrize("guess, hint", [
+    ("jobs", "serf status"), ("lock", "serf help run"), ("drain", "serf help maint"), ("reload", "SIGHUP"),
+    ("validate", "-check-config"), ("service", '"services"'), ("jion", '"join"'), ("leav", '"leave"'),
+    ("force_leave", '"force-leave"'), ("maint -enabel", "-enable?"), ("keys -instal", "-install?")])
+def test_a_guess_or_a_typo_gets_a_hint(guess, hint):
+    done = run(OURS, *guess.split())
+    assert done.returncode == (1 if " " in guess else 127) and hint in last_line(done)
+
+
+@pytest.mark.parametrize("guess", [
+    "leader", "lea", "lease", "leaves", "level", "events", "agents", "joined", "login", "runs", "maint list",
+    "maint -enabled", "maint -disabled", "keys -used", "keys -installed", "tags -get"])
+def test_no_hint_steers_a_harmless_guess_toward_a_change(guess):
+    assert not re.search(r"did you mean|serf (leave|join|event|maint -)", last_line(run(OURS, *guess.split())))
+
+
+@pytest.mark.parametrize("words", [
+    "status -check -v", "-v status -check", "status -check --version", "wait -v", "health -v", "services web -v",
+    "agent -check-config -v", "event -until-complete deploy -v", "query -v --until-acks=true x", "members -first -v",
+    "maint -disable -wait=1m -v", "run backup ./job -v", "render -once -v a b"])
+def test_the_version_option_does_not_make_a_check_pass(words):
+    done = run(OURS, *words.split())
+    assert (done.returncode, done.stdout) == (1, "") and "is not an option" in done.stderr
+
+
+@pytest.mark.parametrize("words", ["-v", "members -v", "agent -v", "event status -v", "query wait -v", "status --version"])
+def test_elsewhere_the_version_option_prints_the_version(words):
+    done = run(OURS, *words.split())
+    assert (done.returncode, done.stdout) == (0, run(OURS, "version").stdout)
+
+
+@pytest.mark.parametrize("words, ignored", [
+    ("-first -key=x -- ./job", ['"./job"']), ("-exec=echo hello", ['"hello"']), ("-tag a=b", ["-tag"]),
+    ("-first -run=./job -command-timeout=1s", ["-command-timeout"]),
+    ("-first -tag a=b", []), ("-service=web -exec=true -command-timeout=1s", [])])
+def test_a_watch_warns_about_what_it_ignores_even_in_a_script(cluster, words, ignored):
+    agent = cluster.agent(OURS)
+    with subprocess.Popen([OURS.path, "watch", f"-rpc-addr={agent.rpc_address}", *words.split()], text=True,
+                          stderr=subprocess.PIPE, env=environment()) as watch:
+        try:
+            agent.wait_log("Accepted client")
+        finally:
+            watch.terminate()
+        assert re.findall(r"serf: (\S+) is ignored", watch.stderr.read()) == ignored
+
+
+def test_a_query_matches_tags_anywhere_and_the_example_in_its_help_is_anchored(cluster):
+    agent = cluster.agent(OURS, "web", "-tag=role=web", profile="local")
+    cluster.grow(OURS, "webhooks", "-tag=role=webhooks", profile="local", join=[agent])
+
+    def reached(expression):
+        return sorted(re.findall("Ack from '(.*)'", agent.cli("query", "-tag", expression, "-until-acks", "x")))
+    assert reached("role=web") == ["web", "webhooks"]
+    assert reached(re.search(r"serf query -tag '?([^' ]+)", run(OURS, "help", "query").stderr)[1]) == ["web"]
+
+
 COMMANDS = re.findall(r"(?m)^    ([a-z-]+) ", run(OURS, "-h").stderr)
 
 

@@ -276,6 +276,21 @@ static const char *validate(const struct watch_options *options)
     return watch_options_check_ranges(options);
 }
 
+/* A watch usually runs in a unit, so these warnings do not depend on a terminal. */
+static void warn_about_ignored(struct watch_options *options)
+{
+    if (options->client.ignored)
+        advise("\"%s\" is ignored: %s", options->client.ignored,
+               options->first && !options->command
+                   ? "to run a job, use serf run NAME -- COMMAND"
+                   : "a command must be the value of -exec, as one argument");
+    options->client.ignored = NULL;
+    if (options->tags.count > 0 && !options->first)
+        advise("-tag is ignored without -first");
+    if (options->command_timeout > 0 && !options->command)
+        advise("-command-timeout is ignored without -exec");
+}
+
 static int run_parsed(struct watch_options *options)
 {
     BUFFER(filters, RPC_REQUEST_SIZE_MAX);
@@ -288,6 +303,7 @@ static int run_parsed(struct watch_options *options)
         return client_usage_error(&options->client, &command_watch, reason);
     if (!service_option_check(options->service, &error))
         return client_error(&options->client, "Error", &error);
+    warn_about_ignored(options);
     return options->first ? watch_leader(options, buffer_span(&filters)) : watch_members(options);
 }
 
