@@ -170,7 +170,7 @@ def test_a_frozen_replica_fails_and_returns(cluster):
     wait_for(lambda: cluster.statuses(first)[last] == "alive", "it is back", timeout_s=60)
 
 
-def test_the_tour_shows_a_crash_and_a_partition_that_heals(cluster):
+def test_the_tour_shows_a_service_a_job_a_crash_and_a_partition_that_heals(cluster):
     cluster.up("--replicas", "4")
     if cluster.look()["mode"] != "namespaces":
         pytest.skip("no network namespaces can be made here")
@@ -178,6 +178,9 @@ def test_the_tour_shows_a_crash_and_a_partition_that_heals(cluster):
     output = cluster.must("demo", "--pause", "0")
     assert re.search("was killed, and 4 others have noticed.*are cut off.*all see each other again",
                      output, re.DOTALL)
+    assert re.search(r"web\n(.*:8080\n){2}.*left discovery.*\n.*services web\n.*:8080\n\n", output)
+    assert re.search(r"runs on (\S+),.*\n.*killed on \1, and the job has moved to (?!\1)", output)
+    assert not re.search("svc:|job:", cluster.must("members"))
     assert cluster.replicas() == before
 
 

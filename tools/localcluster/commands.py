@@ -511,7 +511,7 @@ def parse(arguments):
             fault.add_argument("names", nargs="+", metavar="NAME")
         fault.set_defaults(run=command_fault)
 
-    demo = commands.add_parser("demo", help="demonstrate a join, an event, a crash and a partition")
+    demo = commands.add_parser("demo", help="demonstrate a service, a job, a join, an event, a crash and a partition")
     demo.add_argument("--binary", default=os.path.join(ROOT, "build", "serf"), metavar="PATH")
     demo.add_argument("--pause", type=float, default=5, metavar="SECONDS",
                       help="seconds to pause after each step (default: 5)")

@@ -1,10 +1,10 @@
-"""`make demo`: a short tour of joins, events, crashes and partitions, to be watched in the web UI."""
+"""`make demo`: a short tour of services, jobs, joins, events, crashes and partitions, to be watched in the web UI."""
 
 import sys
 import time
 from collections.abc import Sequence
 
-from . import commands
+from . import commands, workloads
 from .commands import Failure, ask_members, note, replicas_of, running, say
 from .state import State
 
@@ -83,6 +83,10 @@ def run(state: State, pause_s: float) -> int:
         say("Press Enter to begin.")
         if not sys.stdin.readline():  # Ctrl-D
             return 0
+    say("\nA service crashes and leaves discovery")
+    workloads.kill_service(state, pause_s)
+    say("\nA job moves to another member")
+    workloads.move_job(state, pause_s)
     for title, step in STEPS:
         if step in (split, heal) and content["mode"] == "loopback":
             note(f"skipped, because it needs network namespaces: {title.lower()}")
