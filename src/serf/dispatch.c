@@ -282,6 +282,9 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         intent_buffer_expire(serf);
         intents_challenge_leaving(serf);
         break;
+    case TIMER_CHALLENGE:
+        intents_challenge_timer(serf);
+        break;
     case TIMER_RECONNECT:
         timer_set(timers, timer, now + serf->config.reconnect_interval);
         reconnect_timer(serf);

@@ -12,15 +12,19 @@
 #define SERF_INTENTS_H
 
 #include "serf_message.h"
+#include "timer_heap.h"
 
 struct serf;
 
 struct intents {
-    uint64_t last_refutation; /* when this member last refuted a leave intent; 0 if never */
+    uint64_t last_refutation; /* when this member last sent a refutation directly; 0 if never */
     uint32_t states_written;  /* push/pull states; saturates at 2 */
     bool restart_checked;     /* a state from another member has been merged */
     uint64_t restart;         /* the Lamport time at which a restart was announced; 0 if none */
     uint64_t restart_time;    /* the core's clock at that moment */
+
+    struct timer challenge_timer; /* armed for a few seconds after a local force-leave */
+    uint32_t challenge_rounds;    /* how many more times it fires */
 };
 
 /* Apply an intent, which may be any input from a peer. They return true if it is new and should be
@@ -56,5 +60,11 @@ void intents_challenge(struct serf *serf, struct span name);
 /* Challenges each such member, with a probability that keeps the cluster's total at a few
  * challenges per call. Called at every reap interval. */
 void intents_challenge_leaving(struct serf *serf);
+
+/* Also does that every second for a few seconds, if a force-leave has just named a live member.
+ * HashiCorp Serf only gossips its refutation, and after a mass failure, which is when operators use
+ * force-leave, all of that gossip may go to dead members. */
+void intents_follow_force_leave(struct serf *serf, struct span name);
+void intents_challenge_timer(struct serf *serf);
 
 #endif

@@ -212,6 +212,7 @@ uint32_t force_leave_start(struct serf *serf, struct span name, bool prune)
     struct leave_intent intent = {.ltime = serf->clocks.member, .node = name, .prune = prune};
     serf->clocks.member++;
     intents_handle_leave(serf, &intent);
+    intents_follow_force_leave(serf, name);
     if (core_other_live_count(&serf->core) == 0)
         command_end(serf, command, true, NULL);
     else if (!broadcast_intent(serf, command, &intent))

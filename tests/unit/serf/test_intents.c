@@ -215,6 +215,33 @@ TEST(leave_intent_about_self_is_refuted_with_a_join_intent)
     serf_node_free(node);
 }
 
+TEST(frequent_refutations_still_go_out_directly_once_a_second)
+{
+    struct serf_node *node = serf_node_with_peers(6);
+    for (uint64_t i = 0; i < 4; i++) {
+        node->sent_count = 0;
+        serf_node_receive_leave(node, "m1", 20 + 10 * i, false);
+        assert_int_equal(serf_node_count_sent(node, SERF_JOIN, "m1"), i % 2 ? 0 : 5);
+        serf_node_run(node, SECONDS(3) / 4);
+    }
+    serf_node_free(node);
+}
+
+TEST(force_leave_of_a_live_member_is_followed_by_a_few_challenges_unless_it_refutes)
+{
+    for (int refutes = 0; refutes < 2; refutes++) {
+        struct serf_node *node = serf_node_with_peers(4);
+        host_force_leave(node->network, node->host, "m3", false);
+        uint64_t ltime = serf_node_last_sent(node, SERF_LEAVE)->ltime;
+        if (refutes)
+            serf_node_receive_join(node, "m3", ltime + 1);
+        serf_node_run(node, SECONDS(8));
+        /* Each challenge takes the next Lamport time. */
+        assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, ltime + (refutes ? 0 : 5));
+        serf_node_free(node);
+    }
+}
+
 TEST(leaving_member_does_not_refute_leave_intents)
 {
     struct serf_node *node = serf_node_with_peers(4);
