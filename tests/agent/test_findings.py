@@ -306,8 +306,8 @@ def test_a_gossip_backlog_is_a_finding(cluster):
     cluster.agent(OURS, "other", profile="local", join=[first])
     cluster.wait_all_alive()
     with RpcClient(first) as client:
-        for number in range(1500):
-            client.call("event", {"Name": f"event-{number}", "Payload": b"x" * 400, "Coalesce": False})
+        for number in range(1500):  # Pipelined, because on a busy machine the queue drains between round trips.
+            client.send("event", {"Name": f"event-{number}", "Payload": b"x" * 400, "Coalesce": False})
         assert "messages wait to be sent" in wait_for(first, "queue-long")["what"]
 
 
