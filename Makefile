@@ -4,8 +4,8 @@
 .PHONY: help build check test up demo down install clean scale members logs release deb image tutorial-image manifests chart dist \
     format lint test-packaging test-asan test-all release-check bench fuzz soak sim-search bed-search mutate proof screenshot
 
-# On Debian, its own programs come first, because another Python in the PATH would lack the modules.
-debian_bin := $(shell grep -qsx ID=debian /etc/os-release && command -v apt-get >/dev/null && echo /usr/bin)
+# On Debian and Ubuntu, the system's programs come first, because another Python in the PATH would lack the modules.
+debian_bin := $(shell grep -qsx -e ID=debian -e ID=ubuntu /etc/os-release && command -v apt-get >/dev/null && echo /usr/bin)
 export MESON := $(or $(wildcard $(debian_bin:=/meson)),meson)
 PYTHON := $(or $(wildcard $(debian_bin:=/python3)),python3)
 N ?= 5

@@ -1,6 +1,6 @@
-# Runs .ci/run on a GitHub-hosted runner.
+# Runs .ci/run on a GitHub-hosted runner, and the README's commands directly on Ubuntu.
 #
-# The tests need Debian's packages, so they run in a Debian container. The job starts that container itself instead of
+# .ci/run needs Debian's packages, so it runs in a Debian container. The job starts that container itself instead of
 # using `container:`, because the host's kernel has to be prepared first.
 name: test
 
@@ -57,3 +57,21 @@ jobs:
               cp -R /checkout /cserf
               cd /cserf
               .ci/run'
+
+  ubuntu:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+
+      # These run with Ubuntu's defaults, under which an ordinary user cannot create namespaces.
+      - run: make up
+      - run: make check
+      - run: make down
+      - run: make release && dist/serf version
+
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: make test
