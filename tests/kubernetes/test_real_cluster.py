@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from agents import wait_until
+from agents import REPOSITORY, wait_until
 from containers import podman, version
 from manifests import TOOLS, unpack
 from real import cluster
@@ -53,6 +53,15 @@ def base(kubernetes):
     namespace.must("apply", "-k", BASE)
     namespace.wait_rolled_out()
     return namespace
+
+
+def test_the_commands_of_the_readme_start_five_pods_that_find_each_other(kubernetes):
+    namespace = Namespace(kubernetes, "readme", "baseline")
+    *setup, members = map(str.split, re.findall(r"(?m)^\$ kubectl ([^#\n]*)", (REPOSITORY / "README.md").read_text("utf-8")))
+    for words in setup:
+        namespace.must(*words)
+    wait_until(lambda: ((done := namespace.kubectl(*members)).stdout.count(" alive") == 5, done), "five members are alive")
+    namespace.must("delete", "rc", "serf")
 
 
 def create_keyring(namespace):

@@ -101,16 +101,28 @@ def test_on_macos_the_other_targets_are_allowed(system, target):
     ("up image", r"docker build --tag cserf:[\d.]+ \."),
     ("release ARCH=armhf", r"docker build --platform linux/arm/v7 --target binary --output dist \."),
     ("dist", "tools/make-in-container dist"),
-    ("test", "tools/make-in-container test")])
+    ("test-all", "tools/make-in-container test-all")])
 def test_on_ubuntu_a_target_that_needs_debian_stops_before_it_installs_anything(system, arguments, command):
     system.become(UBUNTU, apt=True)
     assert re.fullmatch(command, system.advice(*arguments.split()))
 
 
-@pytest.mark.parametrize("arguments", ["build", "up", "check", "deb", "release", "release ARCH=amd64"])
+@pytest.mark.parametrize("arguments", ["build", "up", "check", "test", "deb", "release", "release ARCH=amd64"])
 def test_on_ubuntu_the_other_targets_proceed(system, arguments):
     system.become(UBUNTU, apt=True)
     assert system.advice(*arguments.split()) is None
+
+
+@pytest.mark.parametrize("os_release, is_debian", [(UBUNTU, False), ("ID=debian\n", True)], ids=["ubuntu", "debian"])
+def test_only_debian_must_have_packages_of_chromium_and_serf(system, os_release, is_debian):
+    system.become(os_release, apt=True)
+    for name in ("install-packages", "packages.txt", "unpack-serf"):
+        shutil.copy(ROOT / "tools" / name, system.tree / "tools")
+    for name, script in {"id": "echo 1000", "dpkg-query": "", "head": "", "tail": "", "apt-get": "exit 100"}.items():
+        system.add(name, script)
+    wanted = system.run("tools/install-packages", "test").stderr
+    assert "python3-pytest" in wanted and ("chromium" in wanted) == is_debian
+    assert system.run("tools/unpack-serf").returncode == is_debian
 
 
 def test_a_distribution_with_old_libraries_needs_newer_ones_first(system):
@@ -169,9 +181,9 @@ def test_make_in_container_sends_the_source_and_fetches_the_results(system, tmp_
 # --- Docker; test_dockerfile.py runs these files ---
 
 
-def test_the_readme_shows_the_docker_command_beside_its_two_commands():
+def test_the_readme_shows_the_docker_command_beside_its_make_commands():
     commands = re.findall(r"(?m)^\$ (.*?) +#", (ROOT / "README.md").read_text("utf-8"))
-    assert commands[:3] == ["make up", "make test", "docker compose up"]
+    assert commands[:4] == ["make up", "make check", "make test", "docker compose up"]
 
 
 def test_compose_builds_the_one_image_of_five_members_and_publishes_only_on_loopback():
