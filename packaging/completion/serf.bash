@@ -30,6 +30,12 @@ _serf_members()
         awk '$2 ~ /:[0-9]+$/ && $1 !~ /\\/ { print $1 }')
 }
 
+# Prints the service names. The pattern admits nothing that a shell would expand.
+_serf_services()
+{
+    timeout 1 "$1" services 2>/dev/null </dev/null | sed -nE 's/^([A-Za-z0-9_-]+) .*/\1/p'
+}
+
 # Completes an option's value. The arguments are the program, command, option and current prefix.
 _serf_value()
 {
@@ -41,6 +47,7 @@ _serf_value()
     -profile) values="lan wan local" ;;
     -status) values="alive leaving left failed" ;;
     -coalesce) values="true false" ;;
+    -service) values=$(_serf_services "$1") ;;
     -iface | -mdns-iface) values=$(cd /sys/class/net 2>/dev/null && echo *) ;;
     -name | -node)
         [[ $2 == agent ]] || _serf_members "$1" "$4"
@@ -69,6 +76,12 @@ _serf()
         return
     fi
 
+    if [[ $command == run && " ${COMP_WORDS[*]:0:COMP_CWORD} " == *" -- "* ]]; then
+        compopt -o default 2>/dev/null
+        [[ ${COMP_WORDS[COMP_CWORD - 1]} == -- && $current != */* ]] && mapfile -t COMPREPLY < <(compgen -c -- "$current")
+        return 0
+    fi
+
     # bash splits -format=json into three words.
     if [[ $current == = ]]; then
         option=${COMP_WORDS[COMP_CWORD - 1]} current=
@@ -84,6 +97,8 @@ _serf()
         [[ ${COMPREPLY[0]} == *= ]] && compopt -o nospace 2>/dev/null
     elif [[ $command == force-leave || $command == rtt ]]; then
         _serf_members "$program" "$current"
+    elif [[ $command == services ]]; then
+        _serf_value "$program" "$command" -service "$current"
     fi
     return 0
 }

@@ -16,6 +16,10 @@ function __serf_members
     timeout 1 serf members 2>/dev/null </dev/null | string replace -rf '^([^ \\\\]+) +[^ ]+:[0-9]+ .*' '$1'
 end
 
+function __serf_services
+    timeout 1 serf services 2>/dev/null </dev/null | string replace -rf '^([A-Za-z0-9_-]+) .*' '$1'
+end
+
 # Completes the value of option $argv[2] of command $argv[1]. The help shows it as $argv[3].
 function __serf_values
     switch $argv[2]
@@ -31,6 +35,8 @@ function __serf_values
             string split ' ' 'alive leaving left failed'
         case -coalesce
             string split ' ' 'true false'
+        case -service
+            __serf_services
         case -iface -mdns-iface
             path basename /sys/class/net/*
         case -name -node
@@ -57,6 +63,12 @@ function __serf_arguments
     set -l command (__serf_command)
     set -l current (commandline -ct)
     set -l before (commandline -opc)[-1]
+    if test $command = run; and set -l dashes (contains -i -- -- (commandline -opc))
+        set -l words (commandline -opc | string escape) "$current"
+        set -e words[1..$dashes]
+        complete -C "$words"
+        return
+    end
     set -l options
     for line in (__serf_help $command)
         set -l part (string match -rg '^  (-[a-z0-9-]+)(?:[= ](?! ))?([^ ]*) *(.*)$' -- $line); or continue
@@ -81,6 +93,8 @@ function __serf_arguments
         string join \n -- $options
     else if contains -- $command force-leave rtt
         __serf_members
+    else if test $command = services
+        __serf_services
     end
 end
 

@@ -236,6 +236,16 @@ def test_completion_never_executes_a_member_name(completes, path, tmp_path):
         assert r"\$\(touch\$\{IFS\}ran\)" in offered
 
 
+@pytest.mark.parametrize("completes", [bash_completes, fish_completes])
+def test_completion_knows_the_services_and_the_command_of_a_job(completes, path, tmp_path):
+    serf = tmp_path / "bin" / "serf"
+    serf.unlink()
+    serf.write_text(f"#!/bin/sh\n[ \"$*\" = services ] || exec {BINARY} \"$@\"\necho 'web  healthy'; echo '$(id)  down'\n")
+    serf.chmod(0o755)
+    assert completes(path, "services", "") == completes(path, "maint", "-service", "") == ["web"]
+    assert "sleep" in completes(path, "run", "backup", "--", "slee")
+
+
 def test_fish_describes_an_option_by_its_whole_first_sentence(path):
     fish_completes(path, "")  # skips without fish
     script = f"source {COMPLETION}/serf.fish; complete -C 'serf agent -'"
@@ -273,6 +283,7 @@ def test_zsh_takes_the_specifications(path):
         type_line(terminal, "serf agent -log-level=de\t", r"-log-level=debug")
         type_line(terminal, "\x15serf mem\t", r"serf members ")
         type_line(terminal, "-det\t\t", r"serf members -detailed")  # listed first
+        type_line(terminal, "\x15serf run backup -- whoam\t", r"whoami")
     finally:
         os.kill(pid, signal.SIGKILL)
         os.close(terminal)
