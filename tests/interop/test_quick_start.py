@@ -1,6 +1,7 @@
 """Runs the commands of docs/quick-start.md, docs/services.md and docs/events.md on one machine, and compares their
 output with the pages. Also checks that Serf rejects exactly the settings that docs/from-serf.md lists."""
 
+import contextlib
 import json
 import os
 import re
@@ -32,7 +33,7 @@ def output_of(command):
     """With standard error, as a terminal shows it."""
     done = subprocess.run(words(command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
                           env=environment())
-    assert done.returncode == ("did not report success" in done.stdout), done.stdout
+    assert done.returncode == bool(re.search("did not report success|no healthy instance", done.stdout)), done.stdout
     return done.stdout
 
 
@@ -51,11 +52,12 @@ def wait_for(command, wanted):
 @pytest.fixture
 def start(tmp_path):
     running = []
+    (tmp_path / "web.json").write_text(re.search(r"(?s)```json\n(.*?)```", TEXT)[1])
 
     def run(command, **variables):
         log = tmp_path / f"agent-{len(running)}.log"
         with open(log, "wb") as out:
-            running.append(subprocess.Popen(words(command), stdout=out, stderr=out, env=environment(**variables)))
+            running.append(subprocess.Popen(words(command), stdout=out, stderr=out, cwd=tmp_path, env=environment(**variables)))
         wait_until(lambda: (LOGS_FLOW in log.read_text(), log.read_text()), f"`{command}` runs")
         return running[-1]
 
@@ -74,19 +76,52 @@ def test_the_first_command_finds_cserf_even_if_another_serf_is_installed(tmp_pat
     assert done.stdout == output_of("serf version")
 
 
-def test_the_quick_start_does_what_it_says(start):
-    together, stopped, killed = [steps(block) for block in SAMPLES if "serf members" in block]
+def sample(word):
+    return steps(next(block for block in SAMPLES if word in block))
+
+
+@contextlib.contextmanager
+def in_a_terminal(command, output, **variables):
+    path = f"{os.path.dirname(OURS.path)}:{os.environ['PATH']}"
+    with open(output, "wb") as out, subprocess.Popen(["sh", "-c", f"exec {command.removesuffix('&')}"], stdout=out,
+                                                     env=environment(PATH=path, TMPDIR=output.parent, **variables)) as process:
+        try:
+            yield
+        finally:
+            process.terminate()
+
+
+def wait_until_it_prints_the_time(output):
+    start = len(output.read_text())
+    wait_until(lambda: re.search(r"\d:\d\d", output.read_text()[start:]), f"the job runs on {output.name}")
+
+
+def test_the_quick_start_does_what_it_says(start, tmp_path):
     start(AGENTS[0])
     second = start(AGENTS[1])
-    for command, output in together:
-        wait_for(command, output)
+    (server, _), *lookups = sample("http.server")
+    with in_a_terminal(server, tmp_path / "server"):
+        for lookup in lookups:
+            wait_for(*lookup)
+    wait_for(*sample("kill")[1])
+
+    event, (reader, payload) = sample("serf event")
+    wait_for(*event)
+    written = tmp_path / reader.split()[-1]
+    wait_until(lambda: written.exists() and written.read_text() == payload, "the handler has run")
+
+    (job, _), = sample("serf run")
+    web, db = tmp_path / "web-1", tmp_path / "db-1"
+    with in_a_terminal(job, db, SERF_RPC_ADDR=re.search("SERF_RPC_ADDR=(.*?)`", TEXT)[1]), in_a_terminal(job, web):
+        wait_until_it_prints_the_time(db)
+        second.kill()
+        wait_for(*sample("serf members")[0])
+        wait_until_it_prints_the_time(web)
+        second = start(AGENTS[1])
+        wait_until_it_prints_the_time(db)
     second.send_signal(signal.SIGINT)
     assert second.wait(AGREE_SECONDS) == 0
-    wait_for(*stopped[0])
-    second = start(AGENTS[1])
-    wait_for(*together[0])
-    second.kill()
-    wait_for(*killed[0])
+    wait_for("serf members -status=left -format={{name}}", "db-1")
 
 
 def test_the_two_machines_are_encrypted_and_find_each_other_after_the_first_restarts(start):
@@ -108,7 +143,8 @@ def test_the_two_machines_are_encrypted_and_find_each_other_after_the_first_rest
 def test_the_samples_of_events_are_what_is_printed(start):
     text = (REPOSITORY / "docs/events.md").read_text("utf-8")
     for agent in AGENTS:
-        start(agent + " -event-handler 'query:uptime=uptime -p' -event-handler 'query:check-disk="
+        start(agent.replace("-config-file web.json", "-tag role=web") +
+              " -event-handler 'query:uptime=uptime -p' -event-handler 'query:check-disk="
               '[ $SERF_SELF_NAME = db-1 ] && echo 41% used || { echo /data is full; exit 2; }' "'"
               " -event-handler 'user:deploy=[ $SERF_SELF_NAME = db-1 ] || exit 3'")
     samples = [step for block in re.findall(r"```console\n(.*?)```", text, re.DOTALL) for step in steps(block)]

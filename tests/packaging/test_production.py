@@ -8,6 +8,7 @@ that is not a console session is the file whose path ends the sentence before it
 import contextlib
 import re
 import shlex
+import subprocess
 import threading
 import urllib.error
 import urllib.request
@@ -23,6 +24,7 @@ pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.ma
 ADDRESSES = {"lb-1": "10.0.0.1", "web-1": "10.0.0.2", "web-2": "10.0.0.3"}
 ROLLING_RESTART, OUTAGE = "Restart or deploy without downtime", "Cause an outage"
 SECTIONS = sections("production.md")
+DEPLOY = code_block("production.md", "serf query").removeprefix("$ ")
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -53,7 +55,13 @@ class Site:
                 self.key = printed.strip()
 
     def deploy(self):
-        return self.lb.run(code_block("production.md", "serf query").removeprefix("$ "))
+        return self.lb.run(DEPLOY)
+
+    def wait_states(self, *states):
+        def seen():
+            listed = self.lb.run("sudo serf services -all web").stdout
+            return listed.split()[2::3] == list(states), listed
+        wait_until(seen, f"the instances are {states}")
 
     def query(self, expression):
         return self.lb.run(f"promtool query instant http://localhost:9090 '{expression}'").stdout.strip()
@@ -159,8 +167,11 @@ def test_a_release_that_does_not_start_takes_down_one_instance_until_it_is_fixed
             release.write_text("not a directive;\n", "utf-8")
         for _ in range(2):
             done = site.deploy()
-            assert done.returncode != 0 and f"Exit status 1 from '{broken[0]}'" in done.stderr, done
+            assert done.returncode == 1 and f"Exit status 1 from '{broken[0]}'" in done.stderr, done
             site.wait_serving(*(web.name for web in site.webs if web.name != broken[0]))
+            site.wait_states(*("failing" if web.name == broken[0] else "passing" for web in site.webs))
+        wait_until(lambda: f"web is failing on {broken[0]}" in site.lb.run("sudo serf status -check").stdout,
+                   "the broken release is reported")
         for release in releases:
             release.unlink()
         done = site.deploy()
@@ -168,12 +179,34 @@ def test_a_release_that_does_not_start_takes_down_one_instance_until_it_is_fixed
         site.wait_healthy()
 
 
-def test_the_deploy_does_not_drain_the_last_healthy_instance(site):
+@pytest.mark.parametrize("scope", ["-service=web", ""], ids=["service", "machine"])
+def test_the_deploy_keeps_an_operators_drain_and_the_last_healthy_instance(site, scope):
     with no_request_fails():
-        site.webs[1].must("sudo serf maint -enable")
+        site.webs[1].must(f"sudo serf maint -enable {scope}")
         site.wait_serving("web-1")
-        assert site.deploy().returncode != 0
-        site.webs[1].must("sudo serf maint -disable")
+        done = site.deploy()
+        assert done.returncode == 1 and "Skipped web-2" in done.stdout and "web-1 is the last healthy" in done.stdout, done
+        assert "is in maintenance" in site.lb.must("sudo serf query -node=web-2 -until-complete -timeout=2m restart")
+        site.wait_states("passing", "maint")
+        site.webs[1].must(f"sudo serf maint -disable {scope}")
+        site.wait_healthy()
+
+
+@pytest.mark.parametrize("interrupted", ["command", "agent"])
+def test_an_interrupted_rollout_leaves_nothing_drained_and_can_be_repeated(site, interrupted):
+    script = f"echo $$; exec {DEPLOY}"
+    with no_request_fails():
+        with subprocess.Popen(site.lb.command(script), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as rollout:
+            pid = int(rollout.stdout.readline())
+            site.wait_states("maint", "passing")
+            if interrupted == "command":
+                site.lb.must(f"sudo setsid --wait kill -INT {pid}")  # sudo relays no signal from its own process group
+            else:
+                site.webs[0].must("sudo systemctl restart serf")
+            assert "web-2" not in rollout.stdout.read() and rollout.wait() == 1
+        site.wait_healthy()
+        done = site.deploy()
+        assert done.returncode == 0 and "web-2 is healthy" in done.stdout, done
         site.wait_healthy()
 
 

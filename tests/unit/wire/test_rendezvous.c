@@ -1,4 +1,4 @@
-/* Rendezvous hashing. The vectors are those of docs/jobs.md, computed with Python's hashlib. */
+/* Rendezvous hashing. The vectors are those of docs/protocol/serf.md, from Python's hashlib. */
 #include "rendezvous.h"
 
 #include "unit_test.h"
