@@ -52,7 +52,7 @@ up: ## start a local cluster of five replicas behind one service address
 	@tools/quietly "Building cserf. The first build takes a minute or two." $(MAKE) --no-print-directory build
 	@$(PYTHON) tools/cluster up
 
-demo: ## tour the local cluster: a join, an event, a crash and a network partition
+demo: ## tour the local cluster: a service, a job, a crash and a network partition
 	@tools/install-packages build cluster
 	@tools/quietly "Building cserf. The first build takes a minute or two." $(MAKE) --no-print-directory build
 	@$(PYTHON) tools/cluster demo

@@ -148,7 +148,7 @@ groups:
           severity: warning
         annotations:
           summary: Job {{ $labels.name }} of {{ $labels.job }} keeps failing.
-          description: "`serf status -all` says on which members. The output of their `serf watch` has the reason."
+          description: "`serf status -all` says on which members. The output of their `serf run` has the reason."
       - alert: SerfEventsMissed
         expr: max by (job, kind) (serf_findings{kind=~"events-missed|events-dropped|handler-interrupted"}) > 0
         labels:

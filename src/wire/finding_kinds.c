@@ -128,8 +128,8 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "Start the agent there, or check its network. To remove it permanently, run `serf "
         "force-leave -prune NAME`."},
     [FINDING_JOB_FAILING] = {.name = "job-failing", .fix =
-        "Look for the reason in the output of `serf watch` on that member. After the repair, "
-        "restart the watch.",
+        "Look for the reason in the output of `serf run` on that member. After the repair, "
+        "restart that command.",
         .properties = FINDING_IS_FROM_TAGS, .subject_key = "job"},
 };
 /* clang-format on */

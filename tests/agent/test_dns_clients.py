@@ -360,13 +360,13 @@ class Load:
 
 @pytest.mark.slow
 def test_a_rolling_restart_behind_haproxy_fails_no_request(cluster, start, write):
-    """Restarts 20 backends with their agents as the manual says, and the balancer's agent twice in between."""
+    """Restarts 20 backends with their agents, each after a drain, and the balancer's agent twice in between."""
     hosts = [next_host() for _ in range(20)]
     servers = {host: Backend(host) for host in hosts}
     config = {"services": {"web": {"port": 8080}}, "retry_join": hosts[:3], "leave_on_terminate": True}
     agents = [cluster.agent(OURS, f"web-{number}", host=host, config=config, log_level="info")
               for number, host in enumerate(hosts)]
-    drain, _, resume = recipe("Restart a backend", "docs/services.md").partition("systemctl restart web\n")
+    drain, resume = "serf maint -enable -service=web; sleep 3", "serf maint -disable -service=web -wait=1m"
 
     def shell(agent, script):
         subprocess.run(["sh", "-ec", f'serf() {{ "$0" "$@"; }}\n{script}', OURS.path], check=True, timeout=75,

@@ -154,7 +154,7 @@ spec:
             severity: warning
           annotations:
             summary: Job {{ $labels.name }} of {{ $labels.namespace }}/{{ $labels.job }} keeps failing.
-            description: "`serf status -all` says on which members. The output of their `serf watch` has the reason."
+            description: "`serf status -all` says on which members. The output of their `serf run` has the reason."
         - alert: SerfEventsMissed
           expr: max by (namespace, job, kind) (serf_findings{kind=~"events-missed|events-dropped|handler-interrupted"}) > 0
           labels:
