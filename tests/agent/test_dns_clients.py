@@ -28,9 +28,9 @@ BACKENDS = 100
 LOCALHOST = "127.0.0.1"
 
 
-def recipe(title, page="docs/dns.md"):
+def recipe(title):
     """Returns the code block of the manual whose first line is the comment `title`."""
-    return re.search(rf"(?ms)^# {title}\n(.*?)^```", (REPOSITORY / page).read_text("utf-8"))[1]
+    return re.search(rf"(?ms)^# {title}\n(.*?)^```", (REPOSITORY / "docs/dns.md").read_text("utf-8"))[1]
 
 
 def installed(program):

@@ -95,6 +95,9 @@ def test_every_agent_that_is_shown_would_start(page, tmp_path):
     make_keyring(tmp_path)
     (tmp_path / "handlers").mkdir()
     (tmp_path / "etc").mkdir()
+    with open(os.path.join(ROOT, page), encoding="utf-8") as file:
+        for name, content in re.findall(r"(?s)`([\w.-]+)`:\n\n```json\n(.*?)```", file.read()):
+            (tmp_path / name).write_text(content, "utf-8")
     for words in commands(page, "serf agent"):
         words = [word.replace("/etc/serf", str(tmp_path / "etc")) for word in words]
         done = subprocess.run([BINARY, *words[1:], "-check-config"], capture_output=True, text=True, check=False,
