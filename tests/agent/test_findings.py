@@ -12,7 +12,7 @@ from contextlib import suppress
 import pytest
 
 import protocol
-from agents import OURS, next_host, next_port, process_state, wait_until
+from agents import OURS, next_host, next_port, process_state, timeout_after, wait_until
 from moved_clock import MovedClock
 from namespace import cut_datagrams, require_nft
 from rpc import RpcClient
@@ -149,7 +149,7 @@ def test_a_clock_that_is_a_day_ahead_is_found(cluster, tmp_path):
     assert "24 h" in wait_for(first, "clock-off")["what"]
     clock.set(0)
     wait_until(lambda: not any("clock-off" in kinds(agent) for agent in (first, second, moved)),
-               "the corrected clock is no longer reported")
+               "the corrected clock is no longer reported", timeout_after(30))  # until the clocks are compared again
 
 
 def test_a_delayed_push_pull_is_not_a_wrong_clock(cluster):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import AGREE_SECONDS, OURS, next_port, wait_until
+from agents import AGREE_SECONDS, OURS, next_port, timeout_after, wait_until
 from http_endpoints import Http
 
 pytestmark = pytest.mark.unsanitized  # it preloads a library
@@ -94,7 +94,7 @@ def test_unsaved_changes_are_reported_and_saved_when_the_directory_returns(clust
     agent.wait_log(r"\[ERR\] agent: The keyring file lacks the latest keys: .*Do not restart")
 
     disk.bring_back()
-    wait_until(lambda: (unsaved(web) == set(), unsaved(web)), "all is saved")
+    wait_until(lambda: (unsaved(web) == set(), unsaved(web)), "all is saved", timeout_after(30))  # the snapshot's retry
     assert disk.saved("keyring") == [OLD, NEW] and disk.saved("tags") == {}
     assert f"alive: peer {peer.address}\n" in disk.paths["snapshot"].read_text()
     for words in ("The keyring file is complete again", "The tags file is complete again",

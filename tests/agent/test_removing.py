@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import OURS, REPOSITORY, TIMEOUT_S, environment, wait_until
+from agents import OURS, REPOSITORY, TIMEOUT_S, environment, timeout_after, wait_until
 from diagnosis import findings, member
 from jobs import Job, Watches
 
@@ -65,7 +65,7 @@ def test_only_an_autoscaled_machine_is_reaped_early(cluster):
     cluster.wait_all_alive()
     for machine in machines:
         machine.kill()
-    cluster.wait_members({"lb": "alive", "db": "failed"})
+    cluster.wait_members({"lb": "alive", "db": "failed"}, timeout_after(15))  # the reap interval
 
 
 def test_a_service_that_is_renamed_after_a_scale_in_leaves_no_trace(cluster, tmp_path):

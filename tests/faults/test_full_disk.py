@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, wait_until
+from agents import OURS, timeout_after, wait_until
 from localcluster import kernel
 
 DISK_BYTES = 64 * 1024
@@ -201,7 +201,7 @@ def test_a_snapshot_on_a_full_disk_causes_a_warning_and_is_complete_later(cluste
     assert len(agent.log_lines("Failed to update snapshot")) == 1
 
     disk.free_space()
-    agent.wait_log("serf: Snapshot is being kept again$")
+    agent.wait_log("serf: Snapshot is being kept again$", timeout_after(30))
     for other in (peer, third):
         assert f"alive: {other.name} {other.address}\n" in path.read_text()
     agent.kill()

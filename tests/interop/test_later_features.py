@@ -55,7 +55,7 @@ def test_queries_are_acknowledged_and_answered_by_every_serf_agent(five):
 
 def test_other_internal_queries_do_no_harm(five):
     refs, _ = five
-    assert "Successfully contacted all live nodes" in refs[0].cli("reachability", timeout=20)
+    assert "Successfully contacted all live nodes" in refs[0].cli("reachability")  # It always takes 8 s.
 
     def estimated():
         """A Serf agent learns a member's coordinate when it first probes it."""

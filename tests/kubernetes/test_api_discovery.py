@@ -6,7 +6,7 @@ import time
 import pytest
 
 import api_server
-from agents import OURS, wait_until
+from agents import OURS, timeout_after, wait_until
 from api_server import Authority
 from pods import PODS
 
@@ -165,7 +165,7 @@ def test_an_agent_that_has_joined_asks_once_in_thirty_seconds(pods):
         lists, seconds = len(pods.lists(mark)), time.monotonic() - began
         assert lists <= 1 + seconds / 30, f"{lists} lists in {seconds:.0f} s"
         return lists > 0
-    wait_until(asked_again, "another list is asked for")
+    wait_until(asked_again, "another list is asked for", timeout_after(30))
 
 
 def test_running_outside_a_pod_is_explained(pods):

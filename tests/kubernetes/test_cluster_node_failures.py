@@ -2,6 +2,7 @@
 
 import pytest
 
+from agents import timeout_after
 from testcluster.flavors import BASE, SEED
 
 pytestmark = pytest.mark.unsanitized  # it mostly waits for protocol timers
@@ -25,8 +26,8 @@ def test_a_node_that_was_lost_comes_back(clusters, record_property, flavor, faul
         for gone in lost:
             pod.wait_log(rf"serf: EventMemberFailed: {gone.name} ")
     for pod in lost:
-        for gone in rest:
-            pod.wait_log(rf"serf: EventMemberFailed: {gone.name} ")
+        for gone in rest:  # An isolated member probes up to 8 s apart, and its unconfirmed suspicions last 24 s.
+            pod.wait_log(rf"serf: EventMemberFailed: {gone.name} ", timeout_after(4 * 8 + 24))
     cluster.network.heal()
     cluster.network.plug_node(1)
     took = cluster.wait_one_cluster(seconds=RETURN_SECONDS, without_failed=True)

@@ -85,6 +85,12 @@ def run(program, *arguments, timeout=TIMEOUT_S, env=None, launcher=()):
                           env=env or environment(), preexec_fn=guard, check=False)
 
 
+def timeout_after(timer_s):
+    """Returns the timeout of a wait that includes a timer of the product. The wait has the usual slack beyond that timer
+    before it counts as slow."""
+    return TIMEOUT_S + round(timer_s / waits.SLOW_SHARE)
+
+
 def wait_until(predicate, what, seconds=TIMEOUT_S):
     """Polls until `predicate` returns something true, and returns it. The predicate may return (False, seen), so that a
     failure can show what was last seen."""
