@@ -14,6 +14,7 @@ pytestmark = pytest.mark.artifact("image")
 
 DEFAULT = f"cserf:{version()}"
 MINIMAL = f"cserf:{version()}-minimal"
+DATABASE = "var/lib/dpkg/status.d/"
 MEGABYTE = 1_000_000
 APPLETS = (REPOSITORY / "image/applets").read_text("utf-8").split()
 
@@ -56,15 +57,16 @@ def test_the_archive_has_the_name_that_nodes_resolve_the_manifests_image_to():
 def test_an_image_has_licenses_and_a_bill_of_materials(image):
     files = files_of(image)
     assert {f"usr/share/doc/{name}" for name in ("cserf/LICENSE", "cserf/sbom.cdx.json", "libssl-dev/copyright")} <= set(files)
+    assert f"{DATABASE}libssl-dev" in files
     assert ("usr/share/doc/busybox-static/copyright" in files) == (image == DEFAULT)
 
 
 def test_the_minimal_one_has_a_program_and_certificates_and_no_more():
     files = {path for path, entry in files_of(MINIMAL).items()
-             if not entry.isdir() and not path.startswith(("usr/share/doc/", "usr/share/common-licenses/"))}
+             if not entry.isdir() and not path.startswith(("usr/share/doc/", "usr/share/common-licenses/", DATABASE))}
     engine_s = {path for path in files if path.startswith(("dev/", "run/")) or path in
                 ("etc/hosts", "etc/resolv.conf", "etc/hostname", "etc/mtab")}
-    assert files - engine_s == {"app/boot", "app/serf", "etc/group", "etc/passwd",
+    assert files - engine_s == {"app/boot", "app/serf", "etc/group", "etc/passwd", "etc/os-release", "etc/debian_version",
                                 "etc/serf/agent.json", "etc/ssl/certs/ca-certificates.crt"}
 
 

@@ -80,6 +80,21 @@ def test_everything_in_an_image_is_listed_and_has_its_license(layers, default_ro
             assert (root / path[1:]).exists() or not os.path.exists(path), (package["name"], path)
 
 
+@pytest.mark.parametrize("default", [False, True], ids=["minimal", "default"])
+def test_scanners_find_the_distribution_and_the_source_of_each_package(layers, default_root, tmp_path, default):
+    root = default_root if default else layers / "minimal"
+    assert "\nID=debian\n" in (root / "etc/os-release").read_text("utf-8") and not (root / "etc/os-release").is_symlink()
+    assert (root / "etc/debian_version").read_text("utf-8")
+
+    def query(*words):
+        command = ["dpkg-query", "--show", "--showformat=${Package} ${Version} ${source:Package} ${source:Version}\n", *words]
+        return set(subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines())
+    (tmp_path / "status").write_bytes(b"\n".join(path.read_bytes() for path in root.glob("var/lib/dpkg/status.d/*")))
+    _, *packages = json.loads((root / "usr/share/doc/cserf/sbom.cdx.json").read_text("utf-8"))["components"]
+    listed = {" ".join([each["name"], each["version"], *(entry["value"] for entry in each["properties"])]) for each in packages}
+    assert listed == query(f"--admindir={tmp_path}") == query(*(each["name"] for each in packages))
+
+
 def test_the_agent_starts_runs_a_handler_and_leaves(default_root, tmp_path, private_network):
     log = tmp_path / "log"
     command = inside(default_root, "/app/boot", "-bind=127.0.10.1", "-rpc-addr=127.0.10.1:7373",
