@@ -4,6 +4,7 @@ import hashlib
 import io
 import json
 import os
+import re
 import shutil
 import subprocess
 import tarfile
@@ -12,6 +13,7 @@ import pytest
 import yaml
 
 from agents import REPOSITORY, wait_until
+from hardening import check_hardened
 from testrunner.artifacts import DIST_IMAGE
 
 pytestmark = pytest.mark.artifact("dist")
@@ -21,6 +23,7 @@ VERSION = (REPOSITORY / "meson.build").read_text("utf-8").partition("  version: 
 IMAGE = f"{DIST_IMAGE}:{VERSION}"
 ARCHIVE = RELEASE / f"cserf-image-{VERSION}.oci.tar"
 CHARTS = (f"serf-{VERSION}.tgz", f"cserf-sidecar-{VERSION}.tgz")
+PACKAGES = ("cserf", "cserf-dbgsym", "libcserf0", "libcserf0-dbgsym", "libcserf-dev")
 EMULATORS = {"amd64": "qemu-x86_64-static", "arm64": "qemu-aarch64-static", "armhf": "qemu-arm-static"}
 
 
@@ -39,7 +42,8 @@ def output_of(*command, **options):
 def test_a_release_has_every_file_and_its_checksum():
     machine = output_of("dpkg", "--print-architecture").strip()
     expected = {*(f"serf-linux-{architecture}" for architecture in EMULATORS), *CHARTS, "serf.yaml", ARCHIVE.name,
-                "licenses.tar.gz", *(f"{name}_{VERSION}_{machine}.deb" for name in ("cserf", "libcserf0", "libcserf-dev"))}
+                *(f"serf-linux-{architecture}.debug" for architecture in EMULATORS), "licenses.tar.gz", "SOURCES.txt",
+                *(f"{name}_{VERSION}_{machine}.deb" for name in PACKAGES)}
     assert set(os.listdir(RELEASE)) == {*expected, "SHA256SUMS"}
     assert set(output_of("sha256sum", "--check", "SHA256SUMS", cwd=RELEASE).splitlines()) == {f"{name}: OK" for name in expected}
 
@@ -47,6 +51,24 @@ def test_a_release_has_every_file_and_its_checksum():
 @pytest.mark.parametrize("architecture", EMULATORS)
 def test_each_binary_runs_on_its_architecture(architecture):
     assert "Agent Protocol" in output_of(EMULATORS[architecture], RELEASE / f"serf-linux-{architecture}", "version")
+
+
+@pytest.mark.parametrize("architecture", EMULATORS)
+def test_each_binary_is_hardened_and_has_its_debug_symbols(architecture):
+    check_hardened(RELEASE / f"serf-linux-{architecture}", RELEASE / f"serf-linux-{architecture}.debug")
+
+
+@pytest.mark.parametrize("name, binary", [("cserf", "usr/bin/serf"), ("libcserf0", "usr/lib/*/libcserf.so.0")])
+def test_each_package_is_hardened_and_has_its_debug_symbols(tmp_path, name, binary):
+    for package in RELEASE.glob(f"{name}*.deb"):
+        output_of("dpkg-deb", "--extract", package, tmp_path)
+    check_hardened(*tmp_path.glob(binary), *tmp_path.glob("usr/lib/debug/.build-id/*/*.debug"))
+
+
+def test_the_source_of_each_copyleft_part_is_named_with_its_version():
+    text = (RELEASE / "SOURCES.txt").read_text("utf-8")
+    assert re.findall(r"(?m)^(\w+) +libc6-dev +glibc=\d\S+-\S+$", text) == list(EMULATORS)
+    assert re.findall(r"(?m)^(\w+) +busybox-static +busybox=1:\S+ glibc=\d\S+$", text) == ["amd64", "arm64"]
 
 
 def test_the_image_has_the_published_binary_for_each_platform():

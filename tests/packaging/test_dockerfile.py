@@ -14,6 +14,7 @@ import pytest
 
 from agents import REPOSITORY, wait_until
 from containers import LIMITS, TIGHT, podman, require_image, require_runtime, version
+from hardening import check_link
 
 pytestmark = pytest.mark.artifact("image")
 
@@ -96,6 +97,7 @@ def test_the_image_for_the_other_architecture_has_programs_for_it(tmp_path):
     finally:
         podman("rm", container)
     assert "Agent Protocol" in output_of(QEMU, tmp_path / "serf", "version")
+    check_link(tmp_path / "serf")
     assert output_of(QEMU, tmp_path / "busybox", "echo", "hello") == "hello\n"
     assert f"arch={OTHER}" in (tmp_path / "sbom.cdx.json").read_text("utf-8")
 
@@ -105,6 +107,7 @@ def test_the_binary_stage_exports_only_the_static_binary_also_from_the_container
     output_of("tools/podman-build", "--file=Containerfile", "--target=binary", f"--output={tmp_path}/dist", ".")
     assert os.listdir(tmp_path / "dist") == ["serf"]
     assert "Agent Protocol" in output_of(tmp_path / "dist/serf", "version")
+    check_link(tmp_path / "dist/serf")
 
 
 def test_the_application_of_the_tutorial_serves_pages_as_an_unprivileged_user(private_network):

@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from agents import OURS, REPOSITORY
+from hardening import check_hardened
 from library import BUILD, ExampleMember, is_sanitized, run_rpc
 
 MESON = "/usr/bin/meson"
@@ -77,6 +78,12 @@ def test_the_library_shows_its_own_names_only(root):
     names = {line.split()[-1] for line in
              run("nm", "-g", "--defined-only", archive).splitlines() if len(line.split()) == 3}
     assert names == promised
+
+
+def test_the_installed_program_and_libraries_are_hardened(root):
+    for path in (next(root.rglob("bin/serf")), next(root.rglob("libcserf.so.0"))):
+        check_hardened(path, path)
+    assert {"__snprintf_chk", "__stack_chk_fail"} <= set(run("nm", "--undefined-only", next(root.rglob("libcserf.a"))).split())
 
 
 def test_the_shared_library_is_known_by_its_major_version(root):

@@ -226,18 +226,28 @@ def test_either_architecture_builds_for_both(system, machine, target):
     assert (f"--cross-file build/sysroot-{target}/" in (system.tree / "setup").read_text("utf-8")) == (machine != target)
 
 
-def test_a_cross_link_for_amd64_finds_the_math_library_of_the_sysroot_first(system):
-    """The cross compiler's own libm.a names files that an ARM machine does not have."""
+@pytest.mark.parametrize("target, triplet", [
+    ("amd64", "x86_64-linux-gnu"), ("arm64", "aarch64-linux-gnu"), ("armhf", "arm-linux-gnueabihf")])
+def test_a_cross_link_finds_the_c_library_of_the_sysroot_first(system, target, triplet):
+    """The cross compiler's own has no security updates, and is not the one in the bill of materials."""
     for name in ("make-sysroot", "packages.txt"):
         shutil.copy(ROOT / "tools" / name, system.tree / "tools")
     write_script(system.tree / "tools/debian-sources", "")
     system.add("paste")
     system.add("mmdebstrap", 'mkdir "$6"')
-    done = system.run("tools/make-sysroot", "amd64")
+    done = system.run("tools/make-sysroot", target)
     assert done.returncode == 0, done.stderr
-    sysroot = system.tree / "build/sysroot-amd64"
+    sysroot = system.tree / f"build/sysroot-{target}"
     link_arguments = re.search(r"c_link_args = (.*)", (sysroot / "meson-cross.ini").read_text("utf-8"))[1]
-    assert f"'-L{sysroot}/usr/lib/x86_64-linux-gnu'" in link_arguments
+    assert f"'-L{sysroot}/usr/lib/{triplet}'" in link_arguments
+
+
+def test_a_release_is_configured_again_only_if_its_options_have_changed(system):
+    command = fake_release_build(system, "exit 0")
+    write_script(system.tree / "build-release/build.ninja", "")
+    assert system.run(*command).returncode == 0
+    (system.tree / "setup").unlink()
+    assert system.run(*command).returncode == 0 and not (system.tree / "setup").exists()
 
 
 def test_a_native_release_that_crashes_is_not_delivered(system):

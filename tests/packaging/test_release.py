@@ -9,6 +9,8 @@ import time
 
 import pytest
 
+from hardening import check_hardened
+
 pytestmark = pytest.mark.artifact("release")
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
@@ -41,6 +43,16 @@ def test_its_relocations_are_packed_where_the_c_library_supports_that():
     if platform.machine() != "x86_64" or [int(part) for part in platform.libc_ver()[1].split(".") if part] < [2, 36]:
         pytest.skip("packed relocations need glibc 2.36, and on ARM a recent linker")
     assert ".relr.dyn" in readelf("--sections")
+
+
+def test_it_is_hardened():
+    check_hardened(RELEASE, f"{RELEASE}.debug")
+
+
+def test_it_does_not_depend_on_the_directory_that_it_was_built_in():
+    for path in (RELEASE, f"{RELEASE}.debug"):
+        with open(path, "rb") as file:
+            assert file.read().count(f"{ROOT}/build-release".encode()) == 0
 
 
 def test_it_is_stripped():
