@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+import protocol
 from agents import OURS, wait_until
 from diagnosis import entries, findings
 from faultcluster import HostedAgent
@@ -37,6 +38,10 @@ class Machine:
         if reachable:
             subprocess.run(["ip", "route", "add", self.second, "via", self.host, "onlink", "dev",
                             f"pod{self.cluster.network.hosts[self.host].index}"], check=True)
+
+    def route_here(self, address):
+        """Gives other machines a route to the address that does not depend on `host`."""
+        subprocess.run(["ip", "route", "add", address, "dev", f"pod{self.cluster.network.hosts[self.host].index}"], check=True)
 
     def lose_address(self):
         self.ip(f"address del {self.host}/32 dev eth0")
@@ -88,6 +93,18 @@ def test_a_wrong_address_on_every_machine_is_named_with_the_setting_that_correct
     assert not findings(agents[1]) and not agents[1].log_lines("Warning")
 
 
+def test_an_agent_that_its_peers_reach_does_not_blame_its_address_for_a_member_that_keeps_failing(cluster, peer, machine):
+    machine.add_vpn(default_route=True, reachable=True)
+    agent = machine.start("-disable-compression", seeds=[peer.host])
+    agent.wait_log("Warning: this agent advertises")
+    wait_listed(peer, "web", machine.second)
+    for incarnation in 1, 2:
+        protocol.exchange(agent, protocol.push_pull([protocol.node_state("silent", "127.0.0.9", incarnation)]))
+        wait_until(lambda: len(entries(agent, "member-failed")) == incarnation, "the silent member fails")
+    wait_until(lambda: findings(agent), "the failure is reported")
+    assert not [finding for finding in findings(agent) if "web seems unreachable" in finding["what"]]
+
+
 def test_an_agent_returns_from_a_fallback_when_its_address_is_back(cluster, peer, machine):
     machine.add_vpn()
     agent = machine.start(seeds=[peer.host])
@@ -98,6 +115,32 @@ def test_an_agent_returns_from_a_fallback_when_its_address_is_back(cluster, peer
     agent.wait_log(MOVED + machine.host)
     cluster.healthy_after()
     wait_until(lambda: not findings(peer) and not findings(agent), "no finding remains")
+
+
+def test_an_agent_stays_on_a_working_fallback_when_its_interface_gets_an_unrelated_address(cluster, peer, machine):
+    machine.add_vpn()
+    agent = machine.start(seeds=[peer.host])
+    cluster.healthy_after()
+    machine.ip("address add 169.254.7.7/32 dev eth0",  # keeps the interface's routes
+               f"route replace default via {gateway_of(machine.host)} dev eth0 onlink src {machine.second}")
+    machine.route_here(machine.second)
+    machine.lose_address()
+    wait_listed(peer, "web", machine.second)
+    machine.ip("address add 192.168.77.5/24 dev eth0")
+    time.sleep(WATCH_SECONDS)
+    assert len(agent.log_lines(MOVED)) == 1
+
+
+def test_an_agent_leaves_a_useless_fallback_when_its_interface_gets_an_address_in_another_subnet(cluster, peer, machine):
+    machine.add_vpn()
+    agent = machine.start(seeds=[peer.host])
+    cluster.healthy_after()
+    machine.lose_address()
+    agent.wait_log(MOVED + machine.second)
+    lease = machine.host.replace("10.4.", "10.98.", 1)
+    machine.route_here(lease)
+    machine.ip(f"address add {lease}/32 dev eth0", f"route replace default via {gateway_of(machine.host)} dev eth0 onlink")
+    wait_listed(peer, "web", lease)
 
 
 @pytest.mark.parametrize("has_seeds", [True, False], ids=["with seed nodes", "as the seed node"])
