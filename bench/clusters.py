@@ -40,7 +40,7 @@ class Agent(agents.Agent):
         return self.directory / f"{stem}{suffix}"
 
     def spawn(self):
-        with open(self.log_path, "wb") as log:
+        with open(self.log_path, "ab" if self.process else "wb") as log:
             self.process = subprocess.Popen([self.program.path, *self.arguments()],
                                             stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=subprocess.STDOUT, env=agents.environment())
@@ -138,6 +138,7 @@ class Cluster:
                   profile=profile) for number in range(1, count)]
         self.reader = None
         self.started = None
+        self.restarts = 0
 
     def __enter__(self):
         self.agents[0].start()
@@ -157,11 +158,23 @@ class Cluster:
         for agent in self.agents:
             agent.end()
 
+    def restart_failed_joins(self):
+        """An agent exits if its join times out, as it can while hundreds share the processors. The
+        cluster would then never be complete, so it is restarted, as a service manager would."""
+        for agent in self.agents:
+            if agent.process.poll() is not None:
+                assert agent.process.returncode == 1, f"{agent} crashed:\n{agent.log()[-2000:]}"
+                agent.spawn()
+                self.restarts += 1
+
     def wait_agreement(self, seconds):
         """Seconds since the start until all know all, or None."""
+        def agreed(reader):
+            self.restart_failed_joins()
+            return reader.all_know(len(self.agents))
+
         spent = time.monotonic() - self.started
-        waited = self.reader.wait(lambda reader: reader.all_know(len(self.agents)),
-                                  max(0, seconds - spent))
+        waited = self.reader.wait(agreed, max(0, seconds - spent))
         return None if waited is None else spent + waited
 
     def settle(self, seconds):

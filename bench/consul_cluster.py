@@ -1,5 +1,5 @@
-"""A Consul cluster, the baseline of the health rows. It is set up to be as fast as Consul can be: Raft runs at its
-shortest timeouts and writes to memory, checks are pushed instead of polled, and watchers accept stale reads."""
+"""A Consul cluster, the baseline of the health and failover rows. It is set up to be as fast as Consul can be: Raft runs
+at its shortest timeouts and writes to memory. In the health rows, checks are pushed and watchers accept stale reads."""
 
 import contextlib
 import http.client
@@ -18,6 +18,7 @@ from agents import next_host, wait_until  # type: ignore
 
 SERVERS = 3
 HTTP_PORT = 8500
+DNS_PORT = 8600
 TIMEOUT_SECONDS = 10
 HEALTHY_INSTANCES = "/v1/health/service/web?passing&stale"
 SETTINGS = {"disable_update_check": True, "disable_anonymous_signature": True, "disable_host_node_id": True,
@@ -58,22 +59,29 @@ def healthy_instances(host: str) -> tuple[int, int]:
 
 
 @contextlib.contextmanager
-def consul_cluster(program: str, clients: int, seconds: float) -> Iterator[list[str]]:
-    """Yields the addresses of the client agents, once each lists the healthy instance of every other."""
+def consul_agents(program: str, clients: dict[str, dict[str, object]]) -> Iterator[dict[str, subprocess.Popen[bytes]]]:
+    """Starts the servers, and a client at each address with its settings. Yields the processes by address."""
     require_isolation()
-    hosts = [next_host() for _ in range(SERVERS + clients)]
+    servers, agents = [next_host() for _ in range(SERVERS)], {}
     with contextlib.ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cserf-bench-", dir="/dev/shm")))
-        for number, host in enumerate(hosts):
-            role = SERVER if number < SERVERS else CLIENT
+        for number, (host, role) in enumerate({**dict.fromkeys(servers, SERVER), **clients}.items()):
             config = directory / f"{number}.json"
             config.write_text(json.dumps({**SETTINGS, **role, "node_name": f"member-{number}", "bind_addr": host,
                                           "client_addr": host, "data_dir": str(directory / str(number)),
-                                          "retry_join": hosts[:SERVERS]}), encoding="utf-8")
+                                          "retry_join": servers}), encoding="utf-8")
             agent = stack.enter_context(subprocess.Popen([program, "agent", f"-config-file={config}"], env=NO_VARIABLES,
                                                          stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                                                          stderr=subprocess.DEVNULL))
             stack.callback(agent.kill)
-        wait_until(lambda: all(healthy_instances(host)[0] == clients for host in hosts[SERVERS:]),
-                   "Consul lists every instance", seconds)
-        yield hosts[SERVERS:]
+            agents[host] = agent
+        yield agents
+
+
+@contextlib.contextmanager
+def consul_cluster(program: str, clients: int, seconds: float) -> Iterator[list[str]]:
+    """Yields the addresses of the client agents, once each lists the healthy instance of every other."""
+    hosts = [next_host() for _ in range(clients)]
+    with consul_agents(program, dict.fromkeys(hosts, CLIENT)):
+        wait_until(lambda: all(healthy_instances(host)[0] == clients for host in hosts), "Consul lists every instance", seconds)
+        yield hosts

@@ -16,6 +16,7 @@ from processes import (MEGABYTE, cpu_seconds, datagrams_lost, drop_from_page_cac
 from row import Row
 import api_rows
 import dns_rows
+import failover_rows
 import health_rows
 import latency_rows
 import region_rows
@@ -51,7 +52,7 @@ class Scale:
     form_ours: int = 500
     form_reference: int = 200
     thousands: tuple = ((1_000, 25),)  # agents, and the seconds that they may take
-    form_cutoff: float = 45
+    form_cutoff: float = 300   # only so that a cluster that never converges ends
     starts: int = 10
     reference_starts: int = 2
     start_cutoff: float = 12
@@ -71,6 +72,9 @@ class Scale:
     single_events: int = 20
     api_events: int = 100
     health_changes: int = 60
+    failover_machines: int = 12
+    failover_rounds: int = 2
+    failover_crashes: int = 5  # a majority must remain
     region_members: int = 36
     region_events: int = 300
     dns_queries: int = 10_000
@@ -78,12 +82,13 @@ class Scale:
 
 
 QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, members=20_000,
-              agents=10, idle_pause=1, idle_seconds=5, form=10, form_runs=1, form_ours=20,
+              agents=10, idle_pause=1, idle_seconds=5, form=10, form_runs=1, form_ours=25,
               form_reference=20, thousands=((30, 12),), form_cutoff=15, starts=2, reference_starts=1,
               start_cutoff=10, leaves=2, leave_cutoff=10, crashes=2, settle_cutoff=30,
               rpc_events=5_000, rpc_calls=100, queries=3, event_rates=(100, 200), event_seconds=2,
               single_events=5, api_events=10, dns_queries=1_000, quiet_seconds=2,
-              health_changes=6, region_members=12, region_events=40)
+              health_changes=6, region_members=12, region_events=40, failover_machines=3,
+              failover_rounds=1, failover_crashes=1)
 
 
 def median_of_both(bench, runs, measure):
@@ -423,11 +428,14 @@ def form(bench, program, count, seconds):
     """(seconds until all know all, or None; CPU seconds of all agents until then)"""
     bench.progress(f"{program.kind} {count}")
     with Cluster(bench.directory, program, count) as cluster:
-        return cluster.wait_agreement(bench.cutoff(seconds)), cluster.cpu_seconds()
+        agreed = cluster.wait_agreement(bench.cutoff(seconds))
+        if cluster.restarts:
+            bench.progress(f"restarts after a failed join: {cluster.restarts}")
+        return agreed, cluster.cpu_seconds()
 
 
 def form_rows(bench):
-    scale, (ours, reference) = bench.scale, bench.programs
+    scale, ours = bench.scale, bench.programs[0]
     runs = [[], []]
     for _ in range(scale.form_runs):
         for index, program in enumerate(bench.programs):
@@ -440,31 +448,23 @@ def form_rows(bench):
               *[statistics.median(scale.form_cutoff if agreed is None else agreed
                                   for agreed, _ in column) for column in runs], "s", limit=1.5,
               ours_cut=cut[0], reference_cut=cut[1])
+    both = [form(bench, program, scale.form_reference, scale.form_cutoff)[0]
+            for program in bench.programs]
+    yield Row(f"{scale.form_reference} agents until all know all",
+              *[agreed or scale.form_cutoff for agreed in both], "s", ratio=1,
+              ours_cut=both[0] is None, reference_cut=both[1] is None)
     many = form(bench, ours, scale.form_ours, scale.form_cutoff)[0]
-    more = form(bench, reference, scale.form_reference, scale.form_cutoff)[0]
-    fastest = min((agreed for agreed, _ in runs[1] if agreed is not None), default=None)
-    within = [scale.form_ours if many is not None and many <= 30 else 0,
-              scale.form_reference if more is not None and more <= 30 else
-              scale.form if fastest is not None and fastest <= 30 else 0]
-    took = [f"ours {scale.form_ours} in {seconds_text(many, scale.form_cutoff)}",
-            f"reference {scale.form} in {seconds_text(fastest, scale.form_cutoff)}, "
-            f"{scale.form_reference} in {seconds_text(more, scale.form_cutoff)}"]
-    yield Row("agents that form one cluster within 30 s", *within,
-              target=f"{scale.form_ours}", met=within[0] >= scale.form_ours,
-              note="; ".join(took))
+    yield Row(f"{scale.form_ours} agents until all know all", many or scale.form_cutoff, None, "s",
+              limit=30, ours_cut=many is None)
 
 
 def thousand_rows(bench):
     """What two cores can't do with agents of Serf, which are a tenth as many in `form`."""
     for count, limit in bench.scale.thousands:
-        cutoff = max(bench.scale.form_cutoff, 1.5 * limit)
+        cutoff = 2 * bench.scale.form_cutoff
         agreed, cpu = form(bench, bench.programs[0], count, cutoff)
         yield Row(f"{count:,} agents until all know all", agreed or cutoff, None, "s", limit=limit,
                   ours_cut=agreed is None, note=f"{cpu:.0f} s of CPU")
-
-
-def seconds_text(value, cutoff):
-    return f"more than {cutoff:.0f} s" if value is None else f"{value:.1f} s"
 
 
 def worst(times, cutoff):
@@ -570,6 +570,8 @@ SCENARIOS = {
     "api": api_rows.api_rows,
     "latency": latency_rows.latency_rows,
     "health": health_rows.health_rows,
+    "failover": failover_rows.failover_rows,
+    "ports": failover_rows.port_rows,
     "regions": region_rows.region_rows,
     "dns": dns_rows.dns_rows,
     "thousand": thousand_rows,  # last: it may take what time is left
