@@ -17,6 +17,8 @@
 
 enum { CLOCK_SKEW_MIN_S = 10, NAMES_SHOWN = 5, VALUE_COLUMN = STATUS_ALL_VALUE_COLUMN };
 
+#define CLOCK_MAX_S (INT64_MAX / 4) /* so that differences between clocks cannot overflow */
+
 struct survey {
     json_t *members; /* the result of status_all_fetch */
     struct responders responders;
@@ -55,16 +57,22 @@ static void on_ack(void *context, struct span from)
         store(survey->members, from, json_null());
 }
 
+json_t *status_all_read_report(struct span payload, int64_t now)
+{
+    json_t *report = json_tree_parse(payload, NULL);
+    json_int_t remote = json_integer_value(json_object_get(report, "time"));
+    if (remote > CLOCK_MAX_S || remote < -CLOCK_MAX_S)
+        remote = remote > 0 ? CLOCK_MAX_S : -CLOCK_MAX_S;
+    json_object_set_new(report, "clock_ahead", json_integer(remote - now));
+    return report;
+}
+
 static void on_response(void *context, struct span from, struct span payload)
 {
     struct survey *survey = context;
-    json_t *report = json_tree_parse(payload, NULL);
-    if (report) {
-        json_t *remote_time = json_object_get(report, "time");
-        json_object_set_new(report, "clock_ahead",
-                            json_integer(json_integer_value(remote_time) - (json_int_t)time(NULL)));
+    json_t *report = status_all_read_report(payload, time(NULL));
+    if (report)
         store(survey->members, from, report);
-    }
     responders_mark(&survey->responders, from, RESPONDER_ANSWERED);
 }
 

@@ -13,6 +13,9 @@
  * reason in `error`. */
 json_t *status_all_fetch(struct rpc_client *client, struct buffer *silent, json_t *silent_members,
                          struct buffer *error);
+/* Parses one member's response, and adds how far its clock is ahead of `now`, in Unix seconds.
+ * Returns a new reference, or NULL if the response is not JSON. */
+json_t *status_all_read_report(struct span payload, int64_t now);
 /* Writes the findings, wrong clocks, and minority values and settings in the result of
  * status_all_fetch, or one line if all members agree. Returns whether anything is wrong. */
 bool status_all_write(json_t *members, struct span silent, struct styled_text *text);
