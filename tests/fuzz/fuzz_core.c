@@ -5,39 +5,19 @@
 #include "serf_internal.h"
 #include "swim_internal.h"
 
+#include "fuzz_input.h"
 #include "keyring.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+enum { MEMBERS_MAX = 24, STREAMS_MAX = 8, QUEUE_MAX = 32, PINGS_KEPT = 32 };
 
-enum { MEMBERS_MAX = 24, STREAMS_MAX = 8, QUEUE_MAX = 32 };
-
-struct input {
-    const uint8_t *data;
-    size_t size;
+/* A fuzzer cannot guess sequence numbers, so the pings that the member sends are kept for acks. */
+struct sent_ping {
+    struct endpoint to; /* unset once it is answered */
+    uint32_t sequence;
 };
-
-static uint8_t take(struct input *input)
-{
-    if (input->size == 0)
-        return 0;
-    input->size--;
-    return *input->data++;
-}
-
-static struct span take_span(struct input *input)
-{
-    size_t size = take(input);
-    size |= (size_t)(take(input) & 3) << 8;
-    if (size > input->size)
-        size = input->size;
-    struct span span = span_make(input->data, size);
-    input->data += size;
-    input->size -= size;
-    return span;
-}
 
 struct world {
     struct serf *serf;
@@ -48,6 +28,10 @@ struct world {
     uint32_t stream_count, request_count;
     uint32_t queries[4], saves[4];
     uint32_t query_count, save_count;
+    struct wire_codec codec;
+    struct sent_ping pings[PINGS_KEPT];
+    uint32_t ping_count;
+    struct event_id last_event;
     struct buffer error;
     uint32_t commands_asked, commands_done;
     uint32_t incarnation;
@@ -127,11 +111,29 @@ static void read_effect(const struct effect *effect)
         read_report(effect->keys.report);
         read_all(effect->keys.error);
         break;
+    case EFFECT_EVENT_REPORT:
+        read_all(effect->report.member);
+        break;
     case EFFECT_COMMAND_DONE:
         read_all(effect->done.error);
         break;
     default:
         break;
+    }
+}
+
+static void read_datagram(struct world *world, const struct effect *effect)
+{
+    struct packet_reader reader;
+    struct span message;
+    assert(effect->packet.datagram.size <= OVERLAY_MESSAGE_MAX + 64);
+    struct packet_problem problem = packet_open(&reader, &world->codec, effect->packet.datagram);
+    while (problem.error == PACKET_OK && packet_next(&reader, &message, &problem)) {
+        struct ping_message ping = {0};
+        if (problem.error == PACKET_OK && message.data[0] == MESSAGE_PING &&
+            message_read(span_from(message, 1), &ping_structure, &ping))
+            world->pings[world->ping_count++ % PINGS_KEPT] =
+                (struct sent_ping){effect->packet.to, ping.sequence};
     }
 }
 
@@ -154,7 +156,9 @@ static void drain(struct world *world)
         else if (effect.kind == EFFECT_RECORD)
             check_record(world, effect.record.lines);
         else if (effect.kind == EFFECT_PACKET)
-            assert(effect.packet.datagram.size <= OVERLAY_MESSAGE_MAX + 64);
+            read_datagram(world, &effect);
+        else if (effect.kind == EFFECT_USER_EVENT)
+            world->last_event = (struct event_id){effect.user.ltime, effect.user.mark};
     }
 }
 
@@ -205,7 +209,7 @@ static void advance(struct world *world, uint64_t duration)
     world->now = end;
 }
 
-static struct endpoint some_endpoint(struct input *input)
+static struct endpoint some_endpoint(struct span *input)
 {
     struct endpoint endpoint;
     uint8_t address[4] = {10, 0, 0, take(input) % 8};
@@ -231,6 +235,52 @@ static void ask(struct world *world, uint64_t now, struct span bytes, uint8_t op
         serf_query_cancel(world->serf, query);
 }
 
+/* Acks the open pings to `from`, or to all members, with a ballot or a receipt and a coordinate. */
+static void ack_pings(struct world *world, uint64_t now, const struct endpoint *from, bool all,
+                      struct span *input)
+{
+    struct ack_message ack = {.answer = take_span(input)};
+    ack.payload = take_span(input);
+    for (struct sent_ping *ping = world->pings; ping < world->pings + PINGS_KEPT; ping++) {
+        if (ping->to.address_size == 0 || !(all || endpoint_equal(&ping->to, from)))
+            continue;
+        BUFFER(datagram, 4096);
+        ack.sequence = ping->sequence;
+        message_write(&datagram, MESSAGE_ACK, &ack_structure, &ack);
+        serf_packet(world->serf, now, &ping->to, buffer_span(&datagram));
+        ping->to.address_size = 0;
+    }
+}
+
+/* Responds to the member's latest query, whose id is random. That may be a vote on its name. */
+static void respond(struct world *world, uint64_t now, const struct endpoint *from, uint8_t flags,
+                    struct span *input)
+{
+    const struct collectors *collectors = &world->serf->collectors;
+    const struct collector *query = number_map_find(&collectors->by_id, collectors->last_id);
+    struct query_response_message response = {.flags = flags, .from = take_span(input)};
+    response.payload = take_span(input);
+    if (!query)
+        return;
+    response.ltime = query->ltime;
+    response.id = query->query_id;
+    BUFFER(datagram, 4096);
+    buffer_append_u8(&datagram, MESSAGE_USER);
+    serf_message_write(&datagram, SERF_QUERY_RESPONSE, &query_response_structure, &response);
+    serf_packet(world->serf, now, from, buffer_span(&datagram));
+}
+
+static void request_lease(struct world *world, uint64_t now, uint8_t op, struct span *input)
+{
+    struct lease_request request = {
+        .action = (enum lease_action)(op & 7), .name = op >> 3 & 3, .token = op >> 5};
+    request.quorum = take(input);
+    request.duration = take(input) * NANOSECONDS_PER_S;
+    request.stop_time = request.duration / 2;
+    world->commands_asked++;
+    serf_lease(world->serf, now, &request);
+}
+
 static bool matches(struct span expression, struct span text, struct buffer *error)
 {
     if (expression.size == 0)
@@ -238,15 +288,15 @@ static bool matches(struct span expression, struct span text, struct buffer *err
     return expression.size > 0 && text.size > 0 && expression.data[0] == text.data[0];
 }
 
-static void step(struct world *world, struct input *input)
+static void step(struct world *world, struct span *input)
 {
-    uint8_t op = take(input);
+    uint8_t operation = take(input), op = take(input); /* `op` holds its options */
     uint64_t now = world->now - (world->clock_jumps ? op * NANOSECONDS_PER_S : 0);
     struct serf *serf = world->serf;
     struct endpoint from = some_endpoint(input);
     uint32_t stream = world->streams[take(input) % 16], query;
     struct span bytes;
-    switch (op % 19) {
+    switch (operation % 24) { /* seed_corpus.py has these numbers too */
     case 0:
     case 1:
     case 2:
@@ -325,6 +375,27 @@ static void step(struct world *world, struct input *input)
     case 18:
         serf_packet_failed(serf, now, &from);
         break;
+    case 19:
+        ack_pings(world, now, &from, op & 1, input);
+        break;
+    case 20:
+        respond(world, now, &from, op, input);
+        break;
+    case 21:
+        request_lease(world, now, op, input);
+        break;
+    case 22:
+        bytes = take_span(input);
+        world->commands_asked++;
+        if (op & 1)
+            serf_user_event_tracked(serf, now, bytes, bytes, op & 2, 5 * NANOSECONDS_PER_S);
+        else
+            serf_user_event_awaited(serf, now, bytes, bytes, op & 2, 5 * NANOSECONDS_PER_S);
+        break;
+    case 23:
+        serf_event_result(serf, world->last_event, op ? EVENT_RESULT_FAILED : EVENT_RESULT_OK, op);
+        serf_event_finished(serf, world->last_event);
+        break;
     }
     buffer_reset(&world->error);
     check(world);
@@ -332,7 +403,7 @@ static void step(struct world *world, struct input *input)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct input input = {data, size};
+    struct span input = {data, size};
     struct world world = {.now = 1000 * NANOSECONDS_PER_S};
     struct siphash_key key = {1, 2};
     struct intern_pool pool;
@@ -362,6 +433,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         config.swim.verify_incoming = config.swim.verify_outgoing = false;
     }
     buffer_init(&world.error, 4096);
+    wire_codec_init(&world.codec, NULL);
     config.reconnect_timeout = config.tombstone_timeout = 60 * NANOSECONDS_PER_S;
     endpoint_from_text(&config.swim.advertise, "10.0.0.7", 7946);
     world.serf = serf_new(&config, &pool, seed, world.now, &error);
@@ -376,6 +448,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check(&world);
     serf_free(world.serf);
     keyring_free(keyring);
+    wire_codec_fini(&world.codec);
     buffer_fini(&world.error);
     intern_fini(&pool);
     buffer_fini(&error);

@@ -1,16 +1,23 @@
 # The libFuzzer targets, with the modules that each one links. `make fuzz` builds them with clang.
 fuzz_targets = {
   'api': api,
+  'check': checks,
+  'client': cli,
   'config': agent,
   'core': [serf, swim_private],
   'dns': wire,
+  'dns_server': dns,
+  'encryption': wire,
+  'expression': node,
   'http': os,
   'keyring': agent,
   'kube': kube,
+  'mdns': dns,
   'packet': wire,
   'rpc': rpc,
   'snapshot': serf,
   'stream': wire,
+  'text': agent,
 }
 foreach name, module : fuzz_targets
   executable('fuzz_' + name, 'fuzz_' + name + '.c', dependencies: module,

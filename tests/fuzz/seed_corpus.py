@@ -2,6 +2,7 @@
 """Writes tests/fuzz/corpus: a few valid inputs for each target, so that fuzzing starts from well-formed data.
 The inputs are built with the protocol helpers of the interoperability tests."""
 
+import json
 import struct
 import sys
 from pathlib import Path
@@ -9,6 +10,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "support"))
 import protocol as p  # noqa: E402
+from dns_client import query as dns_query  # noqa: E402
 
 ALIVE = p.alive("friend", "10.0.0.3")
 STATE = p.push_pull([p.node_state("friend", "10.0.0.3"),
@@ -123,48 +125,90 @@ API = {
 
 
 def chunk(data):
+    assert len(data) < 1024
     return bytes([len(data) & 0xff, len(data) >> 8]) + data
 
 
-def core(*steps):
-    """Encodes steps of fuzz_core. Each is an operation, an endpoint, a stream index and the arguments of the operation."""
-    return b"\x01\x00" + b"".join(steps)
+# The operations of fuzz_core.
+PACKET, WAIT_STEPS, WAIT_SECONDS, ACCEPT, STREAM_DATA, OPENED, JOIN, RESOLVED, MEMBERSHIP = 0, 4, 5, 6, 7, 9, 11, 12, 13
+EVENT, QUERY, ANSWER, KEYS, ACK_PINGS, RESPOND, LEASE, CONFIRMED_EVENT, EVENT_RESULT = 14, 15, 16, 17, 19, 20, 21, 22, 23
+ROLL_CALL, ACQUIRE, RENEW, RELEASE = range(4)
+
+
+def step(operation, *arguments, options=0):
+    """Encodes a step of fuzz_core that involves 10.0.0.3 and the first stream. An argument is a byte or a span."""
+    return bytes([operation, options, 3, 0]) + b"".join(bytes([a]) if isinstance(a, int) else chunk(a) for a in arguments)
+
+
+def core(*steps, driver=1, keyring=False):
+    return bytes([driver, keyring]) + b"".join(steps)
 
 
 def packet(data):
-    return bytes([0, 3, 0]) + chunk(data)
+    return step(PACKET, data)
 
 
-WAIT = bytes([4, 0, 0, 50])
+def acks(answer=b"", coordinate=b""):
+    return step(ACK_PINGS, answer, coordinate, options=1)
+
+
+def lease_question(action, token):
+    return packet(p.ping("self", Question=struct.pack(">BBQQI", 0xff, action, 0, token, 2000)))
+
+
+def vote(voter, host):
+    return step(RESPOND, voter, b"\6" + p.pack({"Addr": p.address(host), "Name": "self", "Port": 7946}))
+
+
+def name_conflict(*votes):
+    return core(PEERS, packet(p.alive("self", "10.0.0.5", 9)), acks(), SECOND, *votes, SECOND * 8)
+
+
+def conflict_query(name, time):
+    return packet(p.user(p.SERF_QUERY, {"Addr": p.address("10.0.0.5"), "ID": 7, "LTime": time, "Name": "_serf_conflict",
+                                        "Payload": name, "Port": 7946, "SourceNode": name, "Timeout": 5 * 10**9}))
+
+
+WAIT, MOMENT, LEAVE = step(WAIT_STEPS, 50), step(WAIT_STEPS, 5), step(MEMBERSHIP, b"")
+SECOND = (MOMENT + acks()) * 5  # in which all peers stay alive
+PEERS = b"".join(packet(p.alive(name, host, versions=bytes([1, 69, 2, 2, 5, 5])))  # on the overlay
+                 for name, host in (("friend", "10.0.0.3"), ("other", "10.0.0.4")))
+COORDINATE = p.pack({"Adjustment": 0.0, "Error": 1.5, "Height": 1e-5, "Vec": [0.001] * 8})
+KEY_LIST = b"\x08" + p.pack({"Keys": ["MDEyMzQ1Njc4OWFiY2RlZg=="], "Message": "m", "Result": True})
 CORE = {
     "life": core(packet(DATAGRAMS["alive"]), WAIT, packet(DATAGRAMS["suspect"]), WAIT,
                  packet(DATAGRAMS["join"]), packet(DATAGRAMS["left"]), WAIT,
-                 bytes([11, 0, 0]) + chunk(b"10.0.0.3"), bytes([9, 0, 0]),
-                 bytes([7, 0, 0]) + chunk(STATE), WAIT, bytes([13, 0, 0]) + chunk(b"")),
-    "accepted": core(bytes([6, 3, 0]), bytes([7, 3, 0]) + chunk(STATE), WAIT,
-                     bytes([5, 0, 0, 200]), bytes([65, 0, 0]) + chunk(b"")),
-    "policy": core(bytes([103, 0, 0]) + chunk(b"serf"), WAIT, bytes([66, 3, 0, 0]),
-                   bytes([9, 0, 0]), bytes([7, 0, 0]) + chunk(STATE), WAIT, WAIT),
+                 step(JOIN, b"10.0.0.3"), step(OPENED), step(STREAM_DATA, STATE), WAIT, LEAVE),
+    "accepted": core(step(ACCEPT), step(STREAM_DATA, STATE), WAIT, step(WAIT_SECONDS, 200), step(JOIN, b"gone", options=64)),
+    "policy": core(step(MEMBERSHIP, b"serf", options=96), MOMENT, step(RESOLVED, 0, options=64),
+                   step(OPENED), step(STREAM_DATA, STATE), WAIT, WAIT),
+    "questions": core(PEERS, step(QUERY, b"q", options=32), step(RESPOND, b"friend", b"", options=1),
+                      step(RESPOND, b"friend", b"p"), WAIT, packet(DATAGRAMS["query"]), step(ANSWER, b"answer", 1, 0), WAIT),
+    "keys": core(PEERS, step(KEYS, b"fedcba9876543210"), step(ANSWER, b"", 0, 0, options=64), step(KEYS, b"", options=192),
+                 step(RESPOND, b"friend", KEY_LIST), WAIT, keyring=True),
+    "overlay": core(PEERS, step(EVENT, b"deploy"), packet(DATAGRAMS["event"]), packet(DATAGRAMS["query"]), WAIT,
+                    packet(DATAGRAMS["dead"]), step(EVENT, b"again"), WAIT),
+    # Eight commands before the driver takes the first effect, on a protocol without queries.
+    "crowd": core(step(KEYS, b"", options=192) * 8, driver=0x75),
+    "coordinates": core(PEERS, (step(WAIT_STEPS, 4) + acks(coordinate=b"\1" + COORDINATE)) * 14),
+    "lease-holder": core(PEERS, SECOND * 4, step(LEASE, 2, 9, options=ACQUIRE), acks(b"\1"), step(LEASE, 2, 9, options=RENEW),
+                         acks(b"\2"), step(LEASE, 2, 9, options=RENEW), LEAVE, acks(b"\2")),
+    "lease-denied": core(PEERS, step(LEASE, 2, 9, options=ACQUIRE), acks(b"\0"), step(LEASE, 3, 0, options=ROLL_CALL), WAIT),
+    "lease-voter": core(WAIT, WAIT, lease_question(ACQUIRE, 1), lease_question(ACQUIRE, 2), lease_question(RELEASE, 1), WAIT,
+                        lease_question(RENEW, 2)),
+    "receipt-awaited": core(PEERS, SECOND, step(CONFIRMED_EVENT, b"a"), MOMENT, acks(b"\0\0"), MOMENT, acks(b"\2\0"),
+                            step(CONFIRMED_EVENT, b"unconfirmed")),
+    "receipt-tracked": core(PEERS, SECOND, step(CONFIRMED_EVENT, b"a", options=1), acks(b"\1\0"), MOMENT, step(EVENT_RESULT),
+                            step(ACK_PINGS, b"\3\7", b""), packet(p.dead("other"))),
+    "receipt-asked": core(packet(DATAGRAMS["event"]), step(EVENT_RESULT, options=3),
+                          packet(p.ping("self", Question=struct.pack(">QII", 4, 0, 0)))),
+    "conflict-won": name_conflict(vote(b"friend", "10.0.0.7"), step(RESPOND, b"other", b"\6x")),
+    "conflict-lost": name_conflict(vote(b"friend", "10.0.0.7"), vote(b"other", "10.0.0.5")),
+    "conflict-voter": core(PEERS, conflict_query(b"friend", 4), acks(), conflict_query(b"unknown", 5),
+                           conflict_query(b"other", 6)),
+    "conflict-address": core(PEERS, packet(p.alive("friend", "10.0.0.5", 9)), SECOND,
+                             packet(p.alive("other", "10.0.0.6", 9)), WAIT),
 }
-
-
-def response(ltime, number, name, flags=0, payload=b"p"):
-    return bytes([p.USER, 5]) + p.pack({"Flags": flags, "From": name, "ID": number,
-                                        "LTime": ltime, "Payload": payload})
-
-
-CORE["questions"] = core(bytes([14, 0, 0]) + chunk(b"deploy"), bytes([15 + 36, 0, 0]) + chunk(b"q"),
-                         packet(response(1, 7, "friend")), WAIT,
-                         packet(DATAGRAMS["query"]), bytes([16, 0, 0]) + chunk(b"answer") + b"\0\0",
-                         bytes([17, 0, 0]) + chunk(b"fedcba9876543210"), WAIT, WAIT)
-# A second overlay member, to which events are forwarded immediately.
-CORE["overlay"] = core(packet(p.alive("friend", "10.0.0.3", versions=bytes([1, 69, 2, 2, 5, 5]))),
-                       bytes([14, 0, 0]) + chunk(b"deploy"), packet(DATAGRAMS["event"]),
-                       packet(DATAGRAMS["query"]), WAIT, packet(DATAGRAMS["dead"]),
-                       bytes([14, 0, 0]) + chunk(b"again"), WAIT)
-CORE["keys"] = b"\x01\x01" + CORE["questions"][2:]
-# Eight commands before the driver takes the first effect, on a protocol without queries.
-CORE["crowd"] = b"\x75\x00" + (bytes([197, 0, 0]) + chunk(b"")) * 8
 STREAMS = {
     "push-pull": STATE, "compressed": p.compress(STATE), "ping": p.ping("self"),
     "user": p.message(p.USER, {"UserMsgLen": 3}) + b"abc",
@@ -191,12 +235,54 @@ KUBE = {
     "service": b"\2provider=k8s service=serf-members",
 }
 
+TAGS = b"\xff" + p.pack({"svc:web": "80:passing:5", "role": "db", "http": "81"})
+# Enough members for a truncated response, and then changes to some of them.
+ZONE = chunk(p.compress(p.compound(*(p.alive(f"n{i}", f"10.0.1.{i}", meta=TAGS) for i in range(10))))) + chunk(p.compound(
+    p.alive("n 6", b"\xfd" + bytes(15), meta=TAGS), p.alive("n1", "10.0.1.1", 2), p.dead("n2")))
+DNS_SERVER = {title: b"\1" + ZONE + dns_query(name, kind, size) for title, (name, kind, size) in {
+    "service": ("web.service.serf", 1, 0), "srv": ("_web._tcp.service.serf", 33, 4096), "one": ("web.one.serf", 28, 0),
+    "tag": ("_http._tcp.db.role.tag.serf", 33, 0), "near": ("db.role.near.serf", 16, 0), "node": ("n1.node.serf", 255, 0),
+    "address": ("0a000103.addr.serf", 1, 0), "reverse": ("3.1.0.10.in-addr.arpa", 12, 0), "apex": ("serf", 2, 0),
+    "reverse6": ("0." * 30 + "d.f.ip6.arpa", 12, 0)}.items()}
+MDNS = {"question": DNS["question"], "answer": DNS["answer"], "instance": dns_query("self._serf_blue._tcp.local", 33),
+        "types": dns_query("_services._dns-sd._udp.local", 12)}
+EXPRESSION = {title: chunk("db-07 Größe\n".encode()) + pattern for title, pattern in {
+    "repeats": rb"^(db|web)-\d{2,}?\s+.*", "classes": rb"(?is)[[:lower:]\p{Lu}][^\x{f6}0-9\W]\PN",
+    "escapes": rb"\A(?P<role>\Qdb\E)\b\055(?m:x{0,3}$)|\z"}.items()}
+CHECK = {
+    "html": b"\4HTTP/1.0 503 No\r\nA: b\r\n folded\r\n\r\n<h1>Bad password</h1> for http://u:p@db/?token=1",
+    "chunked": b"\4HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n",
+    "head": b"\1HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n",
+}
+TEXT = {"services": TAGS, "job": b"running:5:drained:waiting", "host": b"[fd00::1]:7374", "filters": b"member-join,user:deploy,*",
+        "duration": b"1d2h0.5ms", "base64": b"MDEyMzQ1Ng==", "json": rb'{"a": "\u00e9\n", "b": [null, 1.5e3]}',
+        "address": b"name/[fd00::1%eth0]:7946", "log": "postgres://u:p@db/app?key=1 \u202e\x1b".encode()}
+
+
+def status_report(time, kind, member, **more):
+    finding = {"kind": kind, "what": "It fails", "members": [member], "count": 1, "since": "2023-11-14T22:13:20Z",
+               "remedy": "Fix it", "service": "web", "reason": "HTTP 503", "urgent": True}
+    return json.dumps({"version": "0.6.0", "time": time, "alive": 2, "failed": 0, "key": "", "findings": [kind],
+                       "details": [finding], "settings": {}, **more}).encode() + b"\n"
+
+
+CLIENT = {
+    "members": b"\0" + p.pack({"Members": [{"Addr": p.address("10.0.0.3"), "Name": name, "Port": 7946, "Status": "alive",
+                                            "Tags": {"role": "web"}} for name in "ba"]}),
+    "stats": b"\0" + p.pack({"agent": {"name": "a"}, "tags": {}}), "coordinate": b"\0" + COORDINATE,
+    "reports": b"\1" + status_report(1700000000, "check-failing", "a", omitted=1, services=["web is drained"]) +
+    status_report(1700000099, "service-failing", "a", settings={"profile": "wan"}) + b"null",
+    "clocks": b'\1{"time": %d}\n{"time": %d}' % (-2**63, 2**63 - 1),
+}
+
 TARGETS = {
     "packet": DATAGRAMS, "core": {**CORE, **{name: core(packet(data), WAIT)
                                              for name, data in DATAGRAMS.items()}},
     "stream": {name: bytes([1, 9]) + data for name, data in STREAMS.items()},
     "dns": DNS, "http": HTTP, "rpc": RPC, "config": CONFIG, "keyring": KEYRING, "snapshot": SNAPSHOT,
-    "kube": KUBE, "api": API,
+    "kube": KUBE, "api": API, "dns_server": DNS_SERVER, "mdns": MDNS, "expression": EXPRESSION, "check": CHECK,
+    "client": CLIENT, "text": {name: bytes([index]) + data for index, (name, data) in enumerate(TEXT.items())},
+    "encryption": {name: bytes([index, 9]) + data for index, (name, data) in enumerate(STREAMS.items())},
 }
 
 for target, inputs in TARGETS.items():
