@@ -11,8 +11,8 @@ import pytest
 
 from kube_objects import agent_of, selects, workload
 from manifests import DIRECTORY, containers_of, must, parse, pod_of, problems, require_tools, tool
-from sidecar import (KINDS, application_chart, example, services_of, user_workload, variables_of, with_values,
-                     write_application)
+from sidecar import (KINDS, PAGE, application_chart, block_of_page, example, services_of, user_workload, variables_of,
+                     with_values, write_application)
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -90,6 +90,16 @@ def test_the_documented_settings_reach_the_agent_in_the_workload_s_namespace(tmp
                                       **example("kustomization.yaml: settings")))
     assert {item["metadata"]["namespace"] for item in objects} == {"prod"}
     assert variables_of(objects)["SERF_AGENT_LOG_FORMAT"] == "json" and clusters_of(objects)
+
+
+def test_the_recipe_for_an_outside_seed_keeps_the_discovery_of_the_pods(tmp_path):
+    settings = example("kustomization.yaml: settings")
+    settings["configMapGenerator"][0]["literals"] = block_of_page("A seed node outside").split()
+    values = variables_of(built(write_application(tmp_path / "shop", "shop", [user_workload("Deployment")], **settings)))
+    assert values["SERF_AGENT_RETRY_JOIN"].split(",") == [values["SERF_DISCOVERY_ADDRESS"], "10.0.0.11"]
+    assert values["SERF_AGENT_LABEL"] == "prod/shop"
+    for key in ("reconnect_timeout", "tombstone_timeout"):
+        assert f"`{key}` (`{values['SERF_AGENT_' + key.upper()]}`)" in PAGE
 
 
 def key_references(objects):

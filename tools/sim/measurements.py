@@ -339,11 +339,7 @@ def scale(seed: int, jobs: int, largest: int) -> tuple[str, str]:
     rows = [(str(size), *map(spread_text, (result["event"]["half"], result["event"]["all"])), f"{formula(size):.2f} s",
              *map(spread_text, (result["join"]["half"], result["join"]["all"])))
             for size, result in sorted(results.items())]
-    # Idle traffic is measured in the smallest cluster, because a large one keeps gossiping its joins for minutes.
-    (_, _, *before), (_, _, *after) = results[SIZES[0]]["marks"][1:3]
-    datagrams, sent, _ = ((new - old) / REST / SIZES[0] for old, new in zip(before, after))
     text = table(("Members", "Event, half", "Event, all", "Gossip model", "Join, half", "Join, all"), *rows)
-    text += f"\n\nAn idle member sends {datagrams:.1f} datagrams and {sent:.0f} bytes per second."
     curves = [(update.capitalize(), style, {size: result[update]["all"] / 1e3 for size, result in sorted(results.items())})
               for update, style in (("join", 'stroke="#2a7"'), ("event", 'stroke="#06c" stroke-width="2"'))]
     curves.append(("Gossip model", 'stroke="#999" stroke-dasharray="6,3"', {size: formula(size) for size in sorted(results)}))
