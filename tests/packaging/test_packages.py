@@ -483,7 +483,7 @@ def test_an_existing_configuration_is_not_touched(debian):
 
 
 SERVICE_FILE = json.dumps({"services": {"web": {"port": 80, "check": 'echo "{\\"bind\\": [" \\\\'}}, "Checks": {},
-                           "expect_services": {"web": 1}, "expect_jobs": []}, indent=2)
+                           "expect_services": {"web": 1}, "expect_jobs": [], "watch_ports": True}, indent=2)
 
 
 @pytest.mark.parametrize("name, encoding", [("web.json", "utf-8"), ("web.json", "utf-16"), ("serf.json", "utf-8-sig")])
