@@ -53,7 +53,7 @@ TEST(outgoing_messages_carry_the_current_clock)
                                 &error));
     assert_true(serf_query(node->serf, node->network->now, &parameters, &error) > 0);
     host_force_leave(node->network, node->host, "m3", false);
-    serf_node_run(node, SECONDS(1));
+    serf_node_run(node, SECONDS(1) / 2); /* before m3 is challenged */
     assert_int_equal(serf_node_last_sent(node, SERF_USER_EVENT)->ltime, 61);
     assert_int_equal(serf_node_last_sent(node, SERF_QUERY)->ltime, 71);
     assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, 42);
