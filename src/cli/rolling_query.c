@@ -281,6 +281,24 @@ static bool check_named_members(const struct rollout *rollout)
     return true;
 }
 
+/* A release that crashes only after a while must not reach the remaining instances. */
+static bool check_queried_members(const struct rollout *rollout)
+{
+    const struct member_list *list = &rollout->members.list;
+    struct service instance;
+    for (size_t i = 0; i < rollout->queried.count; i++) {
+        const char *name = rollout->queried.pairs[i].key;
+        size_t index = member_list_find(list, span_text(name));
+        if (index < list->count &&
+            instance_find(&list->members[index], rollout->rolling->service, &instance) &&
+            instance.state == HEALTH_FAILING) {
+            buffer_append_readable(rollout->error, span_text(name));
+            return buffer_refuse(rollout->error, " has started failing since its turn");
+        }
+    }
+    return true;
+}
+
 static bool roll(struct rollout *rollout)
 {
     const char *service = rollout->rolling->service;
@@ -292,7 +310,7 @@ static bool roll(struct rollout *rollout)
     if (!refresh(rollout) || !check_named_members(rollout))
         return false;
     for (struct choice next = choose_next(rollout); next.member; next = choose_next(rollout))
-        if (!take_turn(rollout, next) || !refresh(rollout))
+        if (!take_turn(rollout, next) || !refresh(rollout) || !check_queried_members(rollout))
             return false;
     if (rollout->queried.count > 0)
         return true;

@@ -233,6 +233,17 @@ def test_a_drain_during_the_rollout_is_honored_and_the_last_healthy_instance_is_
     assert (done.returncode, site.restarts()) == (1, "ab") and "b is the last healthy instance" in done.stdout
 
 
+def test_a_rollout_stops_if_an_earlier_instance_fails_later(site):
+    site.start("abc")
+    site.release(f"[ $SERF_SELF_NAME = a ] || {{ {PAUSE}; }}")
+    with site.background(*ROLLING, "restart") as process:
+        site.wait_paused()
+        site.fail("a")
+        site.proceed()
+        assert "a has started failing" in process.communicate(timeout=TIMEOUT_S)[0]
+    assert (process.returncode, site.restarts()) == (1, "ab")
+
+
 def test_a_rollout_stops_when_a_member_crashes_in_its_turn(site):
     agents = site.start("abc")
     site.release(PAUSE)
