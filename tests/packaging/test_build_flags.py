@@ -43,8 +43,9 @@ def compiler(directory, name, predefined=""):
     ("gcc", "-D_FORTIFY_SOURCE=2", [], []),
     ("gcc", "", ["-Dc_args=-Wp,-D_FORTIFY_SOURCE=2"], ["2"]),
     ("gcc", "", ["-Dbuildtype=debug"], []),
+    ("gcc", "", ["-Dc_args=-O0"], []),
     ("gcc", "", ["-Db_sanitize=address,undefined"], []),
-], ids=["clang", "predefined, as on Ubuntu", "chosen by a packager", "not optimized", "sanitizers"])
+], ids=["clang", "predefined, as on Ubuntu", "chosen by a packager", "debug build", "CFLAGS=-O0", "sanitizers"])
 def test_fortify_is_added_only_where_it_works_and_is_not_set(tmp_path, name, predefined, options, levels):
     build = tmp_path / "build"
     output_of(MESON, "setup", build, REPOSITORY, "-Dtests=false", *options, CC=compiler(tmp_path, name, predefined))
