@@ -17,8 +17,8 @@ from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84")
-# Since the last release, two alerts can no longer be held back indefinitely, and one gives more advice.
-CORRECTED = re.compile(r"PrometheusRule/.*/rules/([19]/expr|2/annotations/description)")
+# Since the last release, two alerts can no longer be held back indefinitely, and two have new descriptions.
+CORRECTED = re.compile(r"PrometheusRule/.*/rules/([19]/expr|(2|11)/annotations/description)")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
