@@ -32,8 +32,9 @@ struct command {
     uint32_t id;
     enum command_kind kind;
     enum leave_stage leave_stage;
-    struct atom *message; /* the broadcast that the command waits for (reference held), or NULL */
-    uint64_t linger;      /* nanoseconds between the end of that broadcast and the timer */
+    struct atom *message;  /* the broadcast that the command waits for (reference held), or NULL */
+    uint64_t linger;       /* nanoseconds between the end of that broadcast and the timer */
+    uint64_t serves_until; /* how long a leave may wait for peers that are fetching events */
 
     struct polled_event *event; /* for COMMAND_USER_EVENT; receipt_polling.c owns it */
 };

@@ -217,6 +217,11 @@ static void handle_report(struct serf *serf, struct effect *effect)
                               effect->payload.is_reply, effect->payload.is_prompt);
         shrink_received(serf);
         break;
+    case EFFECT_SWIM_PARTIAL_STATE:
+        event_exchange_merge_partial(serf, effect->payload.stream,
+                                     copy_received(serf, effect->payload.bytes));
+        shrink_received(serf);
+        break;
     case EFFECT_SWIM_JOIN_DONE:
         effect->join.error = copy_received(serf, effect->join.error);
         join_push_pull_done(serf, effect);
@@ -314,7 +319,7 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         break;
     case TIMER_EVENT_QUANTUM:
     case TIMER_EVENT_QUIESCENT:
-        event_coalescing_flush(serf);
+        event_coalescing_timer(serf);
         break;
     case TIMER_PARTITION_PROBE:
         reconnect_partition_timer(serf);
@@ -330,6 +335,9 @@ void dispatch_timer(struct serf *serf, struct timer *timer)
         break;
     case TIMER_EVENT_AUDIT:
         event_gaps_audit_timer(serf);
+        break;
+    case TIMER_EVENT_FETCH:
+        event_fetch_timer(serf);
         break;
     case TIMER_OVERLAY:
         overlay_round(serf, now - timer->deadline);

@@ -12,7 +12,10 @@ enum {
     LEAVE_PARTS_BROADCAST = 8, /* once for the intent, and once for the departure */
     LEAVE_PARTS_PAUSE = 1,
     LEAVE_PARTS_PROPAGATE = 2,
+    LEAVE_PARTS_SERVE = 18, /* counted from the start of the leave */
 };
+
+static const uint64_t serve_check_interval = 100 * NANOSECONDS_PER_MS;
 
 static uint64_t stage_timeout(const struct serf *serf, uint64_t wanted, uint32_t parts)
 {
@@ -122,6 +125,7 @@ uint32_t leave_start(struct serf *serf)
     leases_leave(serf);
     swim_prepare_leave(serf->swim);
     serf->commands.leave = command;
+    command->serves_until = serf->core.now + stage_timeout(serf, UINT64_MAX, LEAVE_PARTS_SERVE);
     /* The departure follows the intent after a gossip interval, so that no peer receives them in
      * the wrong order. */
     command->linger = stage_timeout(serf, serf->config.swim.gossip_interval, LEAVE_PARTS_PAUSE);
@@ -153,6 +157,11 @@ void leave_timer(struct serf *serf, struct command *command)
         if (command->message)
             serf_log(serf, LOG_LEVEL_WARN, "serf: timeout while waiting for graceful leave");
         announce_departure(serf, command);
+        return;
+    }
+    uint64_t next_check = serf->core.now + serve_check_interval;
+    if (event_server_is_needed(serf) && has_peers(serf) && next_check < command->serves_until) {
+        timer_set(&serf->core.timers, &command->timer, next_check);
         return;
     }
     serf->state = SERF_LEFT;

@@ -2,7 +2,8 @@
  *
  * A graceful leave has three stages (enum leave_stage). The member gossips a leave intent, so that
  * others will list it as left and not as failed. Then the SWIM layer announces the departure.
- * Finally the member waits briefly for those messages to arrive. A force-leave only gossips an
+ * Finally the member waits briefly for those messages to arrive, and for peers that are fetching
+ * its user events, because in a rollout it may be their last holder. A force-leave only gossips an
  * intent on behalf of another member. */
 #ifndef SERF_LEAVE_H
 #define SERF_LEAVE_H

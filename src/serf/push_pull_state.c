@@ -45,8 +45,13 @@ void push_pull_state_write(void *context, const struct swim_state_request *reque
     struct serf *serf = context;
     const struct member_table *table = &serf->core.table;
     bool some_failed = request->join && table->status_count[STATUS_FAILED] > 0;
-    serf->intents.states_written += serf->intents.states_written < 2;
     buffer_append_u8(out, SERF_PUSH_PULL);
+    if (request->partial) {
+        msgpack_write_map(out, EVENT_SLICE_KEYS);
+        event_exchange_write(serf, request, out);
+        return;
+    }
+    serf->intents.states_written += serf->intents.states_written < 2;
     bool knows_time = serf->config.time_of_day > 0;
     msgpack_write_map(out, 7u + some_failed + knows_time);
     event_exchange_write(serf, request, out);

@@ -182,6 +182,14 @@ void stream_report_join(struct swim *swim, const struct swim_stream *stream, con
     outbox_add(&swim->core->outbox, report);
 }
 
+void stream_report_partial(struct swim *swim, const struct swim_stream *stream, struct span state)
+{
+    assert(stream->push_pull.partial);
+    outbox_add(&swim->core->outbox,
+               (struct effect){.kind = EFFECT_SWIM_PARTIAL_STATE,
+                               .payload = {.bytes = state, .stream = stream->id}});
+}
+
 void stream_disconnect(struct swim *swim, const struct swim_stream *stream)
 {
     assert(stream->stage != STREAM_STAGE_MERGING);

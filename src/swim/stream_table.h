@@ -38,6 +38,7 @@ struct tcp_ping {
 /* The state of a push/pull, in either direction. */
 struct push_pull {
     uint64_t reply_timeout;
+    bool partial;            /* see swim_partial_push_pull */
     bool was_alone;          /* the state that we sent listed no other live member */
     uint64_t sent_hash;      /* of the state that we sent; only for joins */
     uint64_t own_reply_hash; /* of the reply to expect if the join has reached ourselves, or 0 */
@@ -110,6 +111,9 @@ bool stream_table_is_over_budget(const struct swim *swim);
 
 /* Queues EFFECT_SWIM_JOIN_DONE for a join stream. `error` is NULL on success. */
 void stream_report_join(struct swim *swim, const struct swim_stream *stream, const char *error);
+
+/* Queues EFFECT_SWIM_PARTIAL_STATE. `state` is empty if the push/pull has failed. */
+void stream_report_partial(struct swim *swim, const struct swim_stream *stream, struct span state);
 
 /* Asks the driver to close the connection, but keeps the stream. */
 void stream_disconnect(struct swim *swim, const struct swim_stream *stream);

@@ -75,6 +75,7 @@ const struct msgpack_structure alive_structure = STRUCTURE(alive_fields);
 static const struct msgpack_field push_pull_header_fields[] = {
     {MSGPACK_NAME("Join"), FIELD_BOOL, offsetof(struct push_pull_header, join), 2, false},
     {MSGPACK_NAME("Nodes"), FIELD_I64, offsetof(struct push_pull_header, nodes), 0, false},
+    {MSGPACK_NAME("Partial"), FIELD_BOOL, offsetof(struct push_pull_header, partial), 3, true},
     {MSGPACK_NAME("UserStateLen"), FIELD_I64, offsetof(struct push_pull_header, user_state_size), 1,
      false},
 };

@@ -98,6 +98,7 @@ struct push_pull_header {
     int64_t nodes;
     int64_t user_state_size;
     bool join;
+    bool partial; /* cserf only: neither the request nor the reply lists members */
 };
 
 struct push_node_state {

@@ -103,9 +103,17 @@ static const struct msgpack_field event_summary_fields[] = {
     {MSGPACK_NAME("IDFrom"), FIELD_U64, offsetof(struct event_summary, ids_from), 4, true},
     {MSGPACK_NAME("IDSums"), FIELD_BYTES, offsetof(struct event_summary, id_sums), 5, true},
     {MSGPACK_NAME("IDs"), FIELD_BYTES, offsetof(struct event_summary, ids), 6, true},
+    {MSGPACK_NAME("Limit"), FIELD_U32, offsetof(struct event_summary, limit), 8, true},
+    {MSGPACK_NAME("More"), FIELD_BOOL, offsetof(struct event_summary, more), 9, true},
+    {MSGPACK_NAME("Name"), FIELD_STRING, offsetof(struct event_summary, name), 10, true},
+    {MSGPACK_NAME("Next"), FIELD_U64, offsetof(struct event_summary, next.ltime), 11, true},
+    {MSGPACK_NAME("NextID"), FIELD_U64, offsetof(struct event_summary, next.id_ltime), 12, true},
+    {MSGPACK_NAME("NextIndex"), FIELD_U32, offsetof(struct event_summary, next.index), 13, true},
     {MSGPACK_NAME("SendSums"), FIELD_BYTES, offsetof(struct event_summary, nonce_sums), 7, true},
     {MSGPACK_NAME("Skipped"), FIELD_U64, offsetof(struct event_summary, skipped_to), 2, true},
+    {MSGPACK_NAME("Source"), FIELD_STRING, offsetof(struct event_summary, source), 14, true},
     {MSGPACK_NAME("Sums"), FIELD_BYTES, offsetof(struct event_summary, checksums), 3, true},
+    {MSGPACK_NAME("Topics"), FIELD_BYTES, offsetof(struct event_summary, topics), 15, true},
 };
 const struct msgpack_structure event_summary_structure = STRUCTURE(event_summary_fields);
 

@@ -114,6 +114,13 @@ struct event_slot_entry {
     uint32_t nonce; /* cserf only; see user_event_message */
 };
 
+/* How far a transfer in slices has come. The events go first, and then the evicted ids. */
+struct slice_cursor {
+    uint64_t ltime; /* of the next event */
+    uint32_t index; /* among the sender's events with that time */
+    uint64_t id_ltime;
+};
+
 /* A cserf extension that describes the sender's window of user events. */
 struct event_summary {
     uint64_t cluster;       /* the id of the sender's cluster; never 0 */
@@ -125,6 +132,14 @@ struct event_summary {
     uint64_t ids_from;   /* the first time for which the sender keeps ids */
     struct span id_sums; /* a checksum for each bucket of times */
     struct span ids;     /* those that the receiver may lack */
+    /* About transfers in slices. Releases before 0.6.0 omit all of these. */
+    struct span name;   /* the sender's */
+    struct span source; /* the member from which the sender is fetching, if it is */
+    struct span topics; /* of the coalescible events that await the sender's join */
+    bool more;          /* the sender has more for the receiver than this state carries */
+    /* Only in a partial push/pull. */
+    struct slice_cursor next;
+    uint32_t limit; /* the bytes that the request asks for */
 };
 
 /* The response to a name conflict query. If the name is unknown, nil is sent instead. */

@@ -20,6 +20,7 @@ foreach name : [
     'test_membership',
     'test_moving',
     'test_own_death',
+    'test_old_cluster',
     'test_partition_healing',
     'test_path_checks',
     'test_protection',

@@ -265,6 +265,7 @@ static bool link_drops(struct network *network, const struct link_rule *link, si
 static void send_packet(struct network *network, struct host *from, const struct effect *effect)
 {
     struct host *to = host_at(network, &effect->packet.to);
+    from->datagram_bytes_sent += effect->packet.datagram.size;
     if (network->tracing) {
         char where[ENDPOINT_TEXT_SIZE];
         buffer_printf(&network->trace, "%llu %s %s %zu\n", (unsigned long long)network->now,
@@ -342,6 +343,15 @@ static struct connection *connection_of(struct network *network, const struct ho
     return NULL;
 }
 
+/* Returns when `size` bytes that reach a host's link at `time` have passed it. */
+static uint64_t pass_link(const struct host *host, uint64_t *busy_until, uint64_t time, size_t size)
+{
+    if (host->bandwidth == 0 || size == 0)
+        return time;
+    *busy_until = (time > *busy_until ? time : *busy_until) + SECONDS(size) / host->bandwidth;
+    return *busy_until;
+}
+
 static void send_on_stream(struct network *network, struct host *from, uint32_t stream,
                            struct span bytes, bool end_of_stream)
 {
@@ -356,7 +366,10 @@ static void send_on_stream(struct network *network, struct host *from, uint32_t 
     if (link->streams_lost ||
         (link->write_size_max > 0 && (end_of_stream || bytes.size > link->write_size_max)))
         return;
-    uint64_t time = arrival(network);
+    from->stream_bytes_sent += bytes.size;
+    to->stream_bytes_received += bytes.size;
+    uint64_t time = pass_link(from, &from->uplink_busy_until, arrival(network), bytes.size);
+    time = pass_link(to, &to->downlink_busy_until, time, bytes.size);
     if (time < c->busy_until[end])
         time = c->busy_until[end];
     c->busy_until[end] = time;

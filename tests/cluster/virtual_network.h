@@ -18,6 +18,10 @@ struct host {
     bool stopped;  /* The core has emitted EFFECT_STOP. */
     enum stop_reason stop_reason;
     char name[32];
+    /* Bytes per second of its link in each direction, or 0 for no limit. Streams queue behind each
+     * other, even those that were closed meanwhile. Datagrams are not limited. */
+    uint64_t bandwidth, uplink_busy_until, downlink_busy_until;
+    uint64_t stream_bytes_sent, stream_bytes_received, datagram_bytes_sent; /* by all instances */
     struct buffer log;      /* every log line, newline-terminated */
     uint32_t lines_told;    /* how many of them an agent shows at the default level */
     struct buffer snapshot; /* the snapshot file, kept across restarts */

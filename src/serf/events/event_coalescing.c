@@ -67,12 +67,17 @@ bool event_coalescing_add(struct serf *serf, const struct user_event *event)
     return true;
 }
 
-void event_coalescing_flush(struct serf *serf)
+static void deliver_held(struct serf *serf, bool all)
 {
+    uint32_t kept = 0;
     timer_cancel(&serf->core.timers, &serf->event_coalescer.quantum);
     timer_cancel(&serf->core.timers, &serf->event_coalescer.quiescent);
     for (uint32_t i = 0; i < serf->event_coalescer.count; i++) {
         const struct held_event *held = &serf->event_coalescer.events[i];
+        if (!all && event_fetch_may_supersede(serf, held->id.ltime)) {
+            serf->event_coalescer.events[kept++] = *held;
+            continue;
+        }
         event_deliver(serf, &(struct user_event){.id = held->id,
                                                  .name = atom_span(held->name),
                                                  .payload = atom_span(held->payload),
@@ -80,7 +85,20 @@ void event_coalescing_flush(struct serf *serf)
                                                  .coalesce = true});
         release(serf, held);
     }
-    serf->event_coalescer.count = 0;
+    serf->event_coalescer.count = kept;
+    if (kept > 0)
+        timer_set(&serf->core.timers, &serf->event_coalescer.quiescent,
+                  serf->core.now + serf->config.user_quiescent_period);
+}
+
+void event_coalescing_timer(struct serf *serf)
+{
+    deliver_held(serf, false);
+}
+
+void event_coalescing_flush(struct serf *serf)
+{
+    deliver_held(serf, true);
 }
 
 void event_coalescing_fini(struct serf *serf)

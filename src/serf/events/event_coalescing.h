@@ -23,6 +23,9 @@ struct event_coalescer {
  * coalescible, coalescing is off, or memory ran out. */
 bool event_coalescing_add(struct serf *serf, const struct user_event *event);
 
+/* Delivers the held events, except those that a fetch in progress may still supersede. */
+void event_coalescing_timer(struct serf *serf);
+
 /* Delivers all held events. */
 void event_coalescing_flush(struct serf *serf);
 

@@ -28,6 +28,14 @@ bool event_cutoff_excludes(const struct event_cutoff *cutoff, const struct user_
            (before_meeting && event->id.ltime < cutoff->met_ltime);
 }
 
+void event_cutoff_correct_transit(const struct event_cutoff *cutoff, struct user_event *event,
+                                  uint64_t transit)
+{
+    if (event->id.ltime < cutoff->met_ltime && event->sent_at > cutoff->met_at &&
+        event->sent_at - (int64_t)transit <= cutoff->met_at)
+        event->sent_at = cutoff->met_at;
+}
+
 /* A real join sets both times. */
 static bool join_is_assumed(const struct event_cutoff *cutoff)
 {

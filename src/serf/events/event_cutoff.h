@@ -117,6 +117,11 @@ void event_cutoff_note_suspend(struct event_cutoff *cutoff, uint64_t duration);
 /* Raises reused_below. */
 void event_cutoff_note_reuse(struct event_cutoff *cutoff, uint64_t below);
 
+/* Backdates an event that was up to `transit` nanoseconds on its way, if only that makes it look
+ * newer than the join, and its Lamport time says that it is older. */
+void event_cutoff_correct_transit(const struct event_cutoff *cutoff, struct user_event *event,
+                                  uint64_t transit);
+
 /* Returns whether an event that did not come straight from its sender's broadcast is old. */
 bool event_cutoff_excludes(const struct event_cutoff *cutoff, const struct user_event *event);
 

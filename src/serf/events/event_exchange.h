@@ -1,10 +1,9 @@
 /* Repairs the window of user events (event_window.h) through push/pull.
  *
- * A full window can take megabytes, so cserf members exchange summaries: a checksum for each bucket
- * of Lamport times. The request has only a summary. The reply adds the events of the buckets that
- * differ. If the initiator then still has events that the responder lacks, it follows up with a
- * second push/pull that carries them. Events that are new to a member are rebroadcast, because its
- * side of a partition lacks them too. The ids of evicted events (evicted_events.h) take the same path.
+ * The request has only a summary (event_summary.h). The reply adds the events of the buckets that
+ * differ if they are few, and otherwise leaves them to a fetch (event_fetch.h). If the initiator then
+ * still has events that the responder lacks, it follows up with a second push/pull that carries the
+ * first slice of them. The ids of evicted events (evicted_events.h) take the same path.
  *
  * HashiCorp Serf agents and earlier releases send no summary, and ignore ours. They get the events
  * that they can remember in every reply, and also in every request while such agents are around. */
@@ -12,22 +11,21 @@
 #define SERF_EVENT_EXCHANGE_H
 
 #include "endpoint.h"
-#include "event_message.h"
+#include "event_slice.h"
 
 struct serf;
 struct swim_state_request;
 
-enum { SUMMARY_BUCKET_TIMES = 128 };
-
 struct event_exchange {
     bool has_met;          /* this instance has merged a state from another member */
     bool replaying;        /* the state being merged is wanted whole (event_membership_replays) */
+    bool replay_pending;   /* so is the rest of it, which has yet to be fetched */
     uint64_t legacy_until; /* requests carry events until then */
 
-    /* The latest follow-up. There is only one at a time, and it causes no further one. */
+    /* The latest follow-up. There is only one at a time. */
     uint32_t follow_up_stream;
     uint64_t follow_up_deadline;
-    struct ltime_range follow_up_times, follow_up_id_times;
+    struct event_slice follow_up;
 };
 
 /* Appends "EventLTime", "EventSummary" and "Events" to the local state, with their keys. */
@@ -43,6 +41,9 @@ bool event_exchange_is_well_formed(const struct serf_push_pull *state);
 bool event_exchange_meet(struct serf *serf, const struct serf_push_pull *state, bool reply);
 void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state, bool reply,
                           uint32_t stream, const struct endpoint *from);
+
+/* Takes an EFFECT_SWIM_PARTIAL_STATE. */
+void event_exchange_merge_partial(struct serf *serf, uint32_t stream, struct span bytes);
 
 /* Takes the `skipped_to` of a join intent (struct event_gaps). */
 void event_exchange_follow_skip(struct serf *serf, uint64_t to);

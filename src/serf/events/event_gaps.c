@@ -23,9 +23,7 @@ static uint64_t later(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* Returns the first time from `from` on that is owed and has no event, or `to` if there is none
- * before it. */
-static uint64_t find_gap(const struct serf *serf, uint64_t from, uint64_t to)
+uint64_t event_gaps_find(const struct serf *serf, uint64_t from, uint64_t to)
 {
     uint64_t ltime = later(from, later(serf->gaps.cursor, serf->window.floor));
     while (ltime < to && event_window_first(&serf->window, ltime))
@@ -91,7 +89,7 @@ void event_gaps_excuse(struct serf *serf, uint64_t ltime)
         gaps->missed = 0;
     if (ltime <= gaps->cursor || ltime > LTIME_MAX)
         return;
-    bool skips_gap = ltime > serf->clocks.event || find_gap(serf, 0, ltime) < ltime;
+    bool skips_gap = ltime > serf->clocks.event || event_gaps_find(serf, 0, ltime) < ltime;
     gaps->cursor = ltime;
     if (skips_gap)
         record_event_cursor(serf);
@@ -116,7 +114,7 @@ void event_gaps_notice(struct serf *serf, uint64_t from)
 {
     struct event_gaps *gaps = &serf->gaps;
     uint64_t clock = serf->clocks.event;
-    bool is_missing = find_gap(serf, from, clock) < clock || serf->progress.interrupted > 0;
+    bool is_missing = event_gaps_find(serf, from, clock) < clock || serf->progress.interrupted > 0;
     if (!is_missing && gaps->missed == 0)
         return;
     if (serf->cutoff.joined && !timer_armed(&gaps->audit_timer)) {
@@ -137,7 +135,7 @@ void event_gaps_notice(struct serf *serf, uint64_t from)
 void event_gaps_fetch_timer(struct serf *serf)
 {
     struct event_gaps *gaps = &serf->gaps;
-    bool is_missing = find_gap(serf, gaps->fetch_from, gaps->fetch_to) < gaps->fetch_to ||
+    bool is_missing = event_gaps_find(serf, gaps->fetch_from, gaps->fetch_to) < gaps->fetch_to ||
                       serf->progress.interrupted > 0;
     if (serf->config.swim.push_pull_interval == 0 || gaps->fetches == FETCHES_MAX || !is_missing)
         return;
@@ -168,7 +166,7 @@ static bool is_hopeless(const struct serf *serf)
     bool some_absent = event_gaps_member_is_absent(serf);
     if (core_other_live_count(&serf->core) == 0)
         return !some_absent && waited >= wait_for_absent;
-    return gaps->states >= STATES_TO_GIVE_UP &&
+    return !serf->fetch.source && gaps->states >= STATES_TO_GIVE_UP &&
            waited >= (some_absent ? wait_for_absent : shortest_wait);
 }
 
@@ -192,9 +190,10 @@ void event_gaps_audit_timer(struct serf *serf)
     if (hopeless)
         event_gaps_give_up(serf, gaps->audit_to);
     event_gaps_give_up_interrupted(serf, later(hopeless ? gaps->audit_to : 0, serf->window.floor));
-    if (gaps->missed > 0)
+    /* The first slice of a fetch may show that the missed events are from before the join. */
+    if (gaps->missed > 0 && (!serf->fetch.source || serf->fetch.has_slice))
         report(serf);
-    gaps->cursor = later(gaps->cursor, find_gap(serf, 0, serf->clocks.event));
+    gaps->cursor = later(gaps->cursor, event_gaps_find(serf, 0, serf->clocks.event));
     if (gaps->cursor >= gaps->audit_to && serf->progress.interrupted == 0) {
         if (gaps->cursor >= serf->clocks.event && gaps->missed == 0)
             return;

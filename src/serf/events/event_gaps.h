@@ -34,7 +34,7 @@ struct event_gaps {
     /* Deciding whether the gaps before `audit_to` are permanent. */
     struct timer audit_timer;
     uint64_t audit_to, audit_began;
-    uint32_t states; /* merged since `audit_began` */
+    uint32_t states; /* merged since `audit_began`, with all that the peer had */
 
     /* Missed events that have not been reported yet. */
     uint64_t missed, first_missed, last_missed;
@@ -47,6 +47,10 @@ void event_gaps_restore(struct serf *serf, const struct snapshot *restored);
 /* Starts watching if there is a gap at `from` or later, or an event is interrupted (event_progress.h).
  * Call it with the previous value of the event clock after a message has been handled. */
 void event_gaps_notice(struct serf *serf, uint64_t from);
+
+/* Returns the first time from `from` on that is owed and has no event, or `to` if there is none
+ * before it. */
+uint64_t event_gaps_find(const struct serf *serf, uint64_t from, uint64_t to);
 
 /* Declares that no event with a time before `ltime` is owed to this member. */
 void event_gaps_excuse(struct serf *serf, uint64_t ltime);

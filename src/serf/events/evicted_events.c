@@ -224,7 +224,7 @@ static struct ltime_range comparable_times(const struct serf *serf,
 }
 
 struct ltime_range evicted_events_differences(struct serf *serf,
-                                              const struct event_summary *summary)
+                                              const struct event_summary *summary, uint64_t from)
 {
     struct evicted_events *evicted = &serf->evicted;
     struct ltime_range times = comparable_times(serf, summary), differing = {0, 0};
@@ -239,11 +239,23 @@ struct ltime_range evicted_events_differences(struct serf *serf,
         while (has_remote && remote.bucket < local.bucket)
             has_remote = read_sum(&reader, &remote);
         bool agrees = has_remote && remote.bucket == local.bucket && remote.sum == local.sum;
-        if (local.sum != 0 && !agrees)
+        if (local.sum != 0 && !agrees && end > from && times.to > from)
             differing = (struct ltime_range){differing.to ? differing.from : first,
                                              end < times.to ? end : times.to};
     }
+    if (differing.to > 0 && differing.from < from)
+        differing.from = from;
     return differing;
+}
+
+uint32_t evicted_events_limit(struct serf *serf, struct ltime_range *times, size_t wanted)
+{
+    struct evicted_events *evicted = &serf->evicted;
+    sort(evicted);
+    uint32_t first = position_of(evicted, evicted->count, times->from);
+    if (position_of(evicted, evicted->count, times->to) - first > wanted)
+        times->to = evicted->events[first + wanted].ltime + 1;
+    return position_of(evicted, evicted->count, times->to) - first;
 }
 
 /* --- ids --- */

@@ -62,9 +62,14 @@ void evicted_events_write_ids(struct serf *serf, struct ltime_range times, struc
 /* Returns whether the sums and ids of a summary can be decoded, and are in order. */
 bool evicted_events_are_well_formed(const struct event_summary *summary);
 
-/* Returns the range that covers all buckets in which the peer may lack an id of ours. */
+/* Returns the times from `from` on that cover all buckets in which the peer may lack an id of ours,
+ * or {0, 0}. */
 struct ltime_range evicted_events_differences(struct serf *serf,
-                                              const struct event_summary *summary);
+                                              const struct event_summary *summary, uint64_t from);
+
+/* Shortens `times` to about `wanted` ids, and returns their number. The ids of one time stay
+ * together, because the receiver judges each by whether it knew another. */
+uint32_t evicted_events_limit(struct serf *serf, struct ltime_range *times, size_t wanted);
 
 /* Adds the ids of a well-formed summary, and passes the missed ones to event_gaps_add_missed.
  * Returns whether there were any of those. */

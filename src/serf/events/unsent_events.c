@@ -32,6 +32,20 @@ uint64_t unsent_events_clock(const struct serf *serf)
     return unsent->first > serf->window.floor ? unsent->first : serf->window.floor;
 }
 
+void unsent_events_write_topics(const struct serf *serf, struct buffer *out)
+{
+    uint32_t count = 0;
+    for (uint64_t ltime = unsent_events_clock(serf);
+         ltime < serf->clocks.event && count < UNSENT_TOPICS_MAX; ltime++) {
+        const struct window_entry *entry = event_window_first(&serf->window, ltime);
+        if (!entry || entry->topic == 0 ||
+            event_window_newest(&serf->window, entry->topic) != ltime)
+            continue;
+        msgpack_write_unsigned(out, entry->topic);
+        count++;
+    }
+}
+
 void unsent_events_compare(struct serf *serf, const struct user_event *event)
 {
     struct unsent_events *unsent = &serf->unsent;

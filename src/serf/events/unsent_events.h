@@ -26,6 +26,12 @@ bool unsent_events_add(struct serf *serf, uint64_t ltime);
  * those times would take them for a gap. */
 uint64_t unsent_events_clock(const struct serf *serf);
 
+enum { UNSENT_TOPICS_MAX = 64 };
+
+/* Appends the topics of the coalescible ones as msgpack integers. A first state that cannot carry
+ * the whole window then has at least the events that unsent_events_compare needs. */
+void unsent_events_write_topics(const struct serf *serf, struct buffer *out);
+
 /* Makes the events keep their times if `event`, from the first state, should supersede one. */
 void unsent_events_compare(struct serf *serf, const struct user_event *event);
 

@@ -14,6 +14,8 @@
  * Calls in this directory go downward:
  *
  *     event_exchange                      push/pull
+ *     event_fetch, event_server           the two ends of a transfer in slices
+ *     event_slice, event_summary          what a state carries
  *     user_events                         the steps above, and sending
  *     unsent_events, event_handoff        local events on their way out
  *     receipt_polling, event_coalescing

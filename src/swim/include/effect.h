@@ -80,15 +80,16 @@ enum effect_kind {
     /* A user event is new, whether or not it will be coalesced away. See serf_report_arrivals. */
     EFFECT_USER_EVENT_ARRIVED,
     /* Reports from the SWIM layer to the Serf layer. A driver never sees them. */
-    EFFECT_SWIM_JOIN,         /* a member is new, or alive again after it died or left */
-    EFFECT_SWIM_LEAVE,        /* a member has died or left */
-    EFFECT_SWIM_UPDATE,       /* a member's metadata, or the local member's address, has changed */
-    EFFECT_SWIM_CONFLICT,     /* a live member's name has appeared at another address */
-    EFFECT_SWIM_USER_MESSAGE, /* a message from a peer's Serf layer */
-    EFFECT_SWIM_REMOTE_STATE, /* the Serf layer's part of a push/pull */
-    EFFECT_SWIM_JOIN_DONE,    /* ends swim_join */
-    EFFECT_SWIM_LEFT,         /* ends swim_leave */
-    EFFECT_SWIM_UPDATED,      /* ends swim_update_meta */
+    EFFECT_SWIM_JOIN,          /* a member is new, or alive again after it died or left */
+    EFFECT_SWIM_LEAVE,         /* a member has died or left */
+    EFFECT_SWIM_UPDATE,        /* a member's metadata, or the local member's address, has changed */
+    EFFECT_SWIM_CONFLICT,      /* a live member's name has appeared at another address */
+    EFFECT_SWIM_USER_MESSAGE,  /* a message from a peer's Serf layer */
+    EFFECT_SWIM_REMOTE_STATE,  /* the Serf layer's part of a push/pull */
+    EFFECT_SWIM_PARTIAL_STATE, /* the end of a swim_partial_push_pull */
+    EFFECT_SWIM_JOIN_DONE,     /* ends swim_join */
+    EFFECT_SWIM_LEFT,          /* ends swim_leave */
+    EFFECT_SWIM_UPDATED,       /* ends swim_update_meta */
     EFFECT_SWIM_IDENTITY_PROBED, /* ends swim_identity_probe_start */
     EFFECT_SWIM_DUPLICATE_NAME,  /* another member answers to our name at another address */
 };
@@ -249,9 +250,9 @@ struct effect {
             uint32_t member;
             struct endpoint other;
         } conflict;
-        struct { /* EFFECT_SWIM_USER_MESSAGE, _REMOTE_STATE */
+        struct { /* EFFECT_SWIM_USER_MESSAGE, _REMOTE_STATE, _PARTIAL_STATE */
             struct span bytes;
-            uint32_t stream; /* for _REMOTE_STATE: the stream of the push/pull */
+            uint32_t stream; /* for a state: the stream of the push/pull */
             struct endpoint from;
             bool is_reply;  /* for _REMOTE_STATE: the local member started the push/pull */
             bool is_prompt; /* the reply came within two seconds of the dial */

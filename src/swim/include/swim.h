@@ -26,6 +26,7 @@ enum { SWIM_ANSWER_SIZE_MAX = 16 }; /* see swim_ask */
 struct swim_state_request {
     uint32_t stream;
     bool join;
+    bool partial;             /* see swim_partial_push_pull */
     bool is_reply;            /* the peer has started it */
     struct span remote_state; /* for a reply: the Serf layer's part of the request */
 };
@@ -133,6 +134,10 @@ void swim_request_push_pull(struct swim *swim, enum push_pull_reason reason);
 /* Starts a push/pull with the member at an address. Returns the stream id, or 0 if no stream is
  * available or the local member has left. */
 uint32_t swim_push_pull_with(struct swim *swim, const struct endpoint *to);
+
+/* The same, without any members: the Serf layer's part of the request is only a question, which the
+ * responder does not merge. EFFECT_SWIM_PARTIAL_STATE has the answer, or no bytes after a failure. */
+uint32_t swim_partial_push_pull(struct swim *swim, const struct endpoint *to);
 
 /* Notes that the result of the user_state_sum hook may have changed. Takes constant time. */
 void swim_note_user_state_change(struct swim *swim);
