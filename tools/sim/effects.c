@@ -2,6 +2,7 @@
  * events go to the checker. */
 #include "simulation_internal.h"
 
+#include "past.h"
 #include "serf_message.h"
 #include "swim.h"
 
@@ -223,6 +224,7 @@ void machine_drain(struct simulation *simulation, struct machine *machine)
     while (serf_next_effect(machine->serf, &effect)) {
         if (performers[effect.kind] && !(machine->foreign && is_for_checker(effect.kind)))
             performers[effect.kind](simulation, machine, &effect);
+        past_check_effect(simulation, machine->number, &effect);
         if (is_agent)
             guarantee_effect(simulation, machine, &effect);
     }

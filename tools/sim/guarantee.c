@@ -153,15 +153,18 @@ static uint32_t number_in(struct span payload)
     return payload.size == NUMBER_SIZE && number < USER_EVENTS_MAX ? number : UINT32_MAX;
 }
 
+void guarantee_formed(struct simulation *simulation)
+{
+    simulation->guarantee->formed = true;
+    for (uint32_t i = 0; i < simulation->up_count; i++)
+        simulation->guarantee->histories[simulation->up[i]].in_cluster = simulation->now;
+}
+
 static void note_formation(struct simulation *simulation)
 {
-    struct guarantee *guarantee = simulation->guarantee;
-    if (guarantee->formed || !simulation->checker->agrees ||
-        simulation->up_count < simulation->member_count)
-        return;
-    guarantee->formed = true;
-    for (uint32_t member = 0; member < simulation->member_count; member++)
-        guarantee->histories[member].in_cluster = simulation->now;
+    if (!simulation->guarantee->formed && simulation->checker->agrees &&
+        simulation->up_count == simulation->member_count)
+        guarantee_formed(simulation);
 }
 
 /* Returns whether the members that are in the cluster are owed an event from this sender. After a

@@ -30,6 +30,9 @@ void guarantee_free(struct guarantee *guarantee);
 /* Notes that a member's process has started, with or without a snapshot. */
 void guarantee_started(struct simulation *simulation, uint32_t member, bool restored);
 
+/* Declares that the running members are the cluster. Otherwise that is when all members first agree. */
+void guarantee_formed(struct simulation *simulation);
+
 /* Copy a member's snapshot, and put that copy back before a start. Its history goes back too, so the
  * events since the copy are owed to it again. Without a copy, nothing is restored. */
 void guarantee_back_up(struct simulation *simulation, uint32_t member);

@@ -7,6 +7,7 @@ sim_sources = files(
   'links.c',
   'machine.c',
   'mechanisms.c',
+  'past.c',
   'record.c',
   'runner.c',
   'scenario.c',

@@ -3,6 +3,7 @@
  * three. */
 #include "scenario.h"
 
+#include "past.h"
 #include "simulation_internal.h"
 
 #include <stdlib.h>
@@ -276,6 +277,10 @@ static void change_links(struct runner *runner, const struct action *action)
 static void begin_action(struct runner *runner, uint32_t number, uint32_t done)
 {
     const struct action *action = &runner->scenario->actions[number];
+    if (action->kind == ACTION_PAST) {
+        past_fill(runner->simulation);
+        return;
+    }
     record_mark(&runner->record, runner->simulation, action->kind);
     if (action->kind == ACTION_PARTITION || action->kind == ACTION_BLOCK ||
         action->kind == ACTION_LINK || action->kind == ACTION_HEAL)
@@ -349,6 +354,7 @@ static void run(struct runner *runner, void (*progress)(const struct simulation 
             progress(simulation);
     }
     checker_finish(simulation->checker, simulation->now);
+    past_finish(simulation);
     if (simulation->guarantee)
         guarantee_finish(simulation);
     if (!simulation->checker->violation.found &&

@@ -66,6 +66,7 @@ enum action_kind {
     ACTION_FORCE_LEAVE,
     ACTION_REUSE,
     ACTION_BACKUP,
+    ACTION_PAST, /* see past_fill; it has no word in the language */
 };
 
 struct action {

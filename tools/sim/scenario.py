@@ -29,6 +29,8 @@ ACTIONS = {"start": "set over join", "crash": "set over", "vanish": "set over", 
            "partition": "sides", "block": "set to", "heal": "", "link": "link", "event": "set over", "tags": "set over",
            "join": "set target over", "query": "set over", "force-leave": "set over", "reuse": "set over",
            "backup": "set"}
+PAST_DURATION = 60 * UNITS["s"]
+PAST_DEPARTED = 4  # further members, of which half fail and half leave
 
 Item = list[int]  # kind, from, to
 T = TypeVar("T")
@@ -232,6 +234,8 @@ class Reader:
                      "reconnect": ("timeout", "reconnect_timeout")}
         if self.take("members"):
             scenario["member_count"] = self.number(MEMBERS_MAX)
+        elif self.take("past"):
+            scenario["founders"] = self.number(MEMBERS_MAX)
         elif self.take("window"):
             scenario["event_window"] = self.number(EVENT_WINDOW)
         elif self.take("profile"):
@@ -279,6 +283,25 @@ def fit(items: list[Item], members: int, what: str) -> None:
                                 ALL: (0, members)}[kind]]
 
 
+def add_past(name: str, scenario: dict[str, Any]) -> None:
+    """Prepends the life of an old cluster to a scenario whose sets have been fitted."""
+    founders, members = scenario.pop("founders"), scenario["member_count"]
+    total = members + PAST_DEPARTED
+    if founders > members or total > MEMBERS_MAX:
+        raise Failure(f"{name}: past {founders} needs {founders} to {MEMBERS_MAX - PAST_DEPARTED} members: there are {members}")
+    last_failed = members + PAST_DEPARTED // 2
+    past = scenario_of(name, f"""members {total}
+        at 0s start 1..{founders},{members + 1}..{total} over 1s join service
+        at 10s crash {members + 1}..{last_failed}
+        at 10s leave {last_failed + 1}..{total}""")["actions"]
+    past.append({"kind": len(ACTIONS), "at": PAST_DURATION - UNITS["s"], "times": 1})  # ACTION_PAST
+    for action in scenario["actions"]:
+        action["at"] += PAST_DURATION
+    if scenario.get("run"):
+        scenario["run"] += PAST_DURATION
+    scenario |= {"member_count": total, "actions": past + scenario["actions"]}
+
+
 def scenario_of(name: str, text: str, members: int = 0) -> dict[str, Any]:
     """Parses a scenario. `name` is the file name, used in errors. If `members` is not 0, it overrides the member count."""
     if len(text.encode()) > BYTES_MAX or "\0" in text:
@@ -299,6 +322,8 @@ def scenario_of(name: str, text: str, members: int = 0) -> dict[str, Any]:
     for action in scenario["actions"]:
         for items in (*action["sets"], action.get("join", {}).get("seeds", [])):
             fit(items, members, f"{name}:{action['line']}: it")
+    if "founders" in scenario:
+        add_past(name, scenario)
     return scenario | {"name": name.rpartition("/")[2].partition(".scenario")[0]}
 
 
