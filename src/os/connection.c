@@ -29,6 +29,7 @@
 enum {
     WRITE_PARTS = 16, /* write buffer segments passed to one sendmsg */
     RECEIVES_BEFORE_FAILURE = 16,
+    EAGER_FLUSH_BYTES = 8192,
     LINGERING_MAX = 256,
     LINGERING_BYTES_MAX = 64 * 1024 * 1024,
     SEGMENT_SIZE = 1220, /* fits the minimum IPv6 MTU of 1280; tunnels may drop larger segments */
@@ -216,6 +217,8 @@ static void linger_add(struct connection *c)
         connection_free(shared->oldest);
 }
 
+static void send_what_fits(struct connection *c);
+
 void connection_close(struct connection *c, uint64_t timeout)
 {
     if (!c || c->freed)
@@ -233,6 +236,9 @@ void connection_close(struct connection *c, uint64_t timeout)
     linger_add(c);
     loop_on_free(&c->on_free);
     loop_timer_set(&c->timer, loop_now() + timeout);
+    /* One turn can answer a hundred peers, whose replies would otherwise all be in memory at once. */
+    if (connection_unsent(c) >= EAGER_FLUSH_BYTES)
+        send_what_fits(c);
     watch_for(c);
     continue_lingering(c);
     leave(c);
@@ -343,13 +349,19 @@ static void on_flush(void *context)
     leave(c);
 }
 
-/* Passes as many unsent bytes as possible to the kernel, which still sends them after we exit. */
-static void on_loop_free(void *context)
+/* Passes as many unsent bytes as possible to the kernel. It reports no error and calls no callback. */
+static void send_what_fits(struct connection *c)
 {
-    struct connection *c = context;
     ssize_t size = 0;
     while (c->state == OPEN && connection_unsent(c) > 0 && (size = send_part(c)) > 0)
         evbuffer_drain(c->out, (size_t)size);
+}
+
+/* The kernel still sends the bytes after we exit. */
+static void on_loop_free(void *context)
+{
+    struct connection *c = context;
+    send_what_fits(c);
     connection_free(c);
 }
 
