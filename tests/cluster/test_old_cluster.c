@@ -310,3 +310,70 @@ TEST(evicted_ids_cross_a_slow_link)
     assert_int_equal(behind->events_missed, BEHIND);
     network_free(network);
 }
+
+/* --- the ends of a fetch --- */
+
+static uint64_t leave_duration(struct network *network, struct host *host)
+{
+    uint64_t began = network->now;
+    await_command(network, host, host_leave(network, host));
+    return network->now - began;
+}
+
+TEST(leave_waits_only_for_an_unfinished_fetch_and_within_its_timeout)
+{
+    for (int slow = 0; slow < 2; slow++) {
+        struct network *network = old_cluster(2);
+        struct host *host = add_host(network);
+        host->bandwidth = slow ? 256 * (uint64_t)KBIT : 0;
+        join(network, host, 0);
+        network_run(network, SECONDS(1));
+        assert_in_range(leave_duration(network, &network->hosts[0]), slow ? SECONDS(10) : 0,
+                        slow ? uncompressed()->leave_timeout : SECONDS(3));
+        network_free(network);
+    }
+}
+
+TEST(fetch_gives_up_on_a_foreign_node_at_the_address_of_its_source)
+{
+    struct network *network = old_cluster(1);
+    struct host *host = add_host(network);
+    host->bandwidth = 256 * (uint64_t)KBIT;
+    struct serf_config config = network_config();
+    join(network, host, 0);
+    network_run(network, SECONDS(3));
+    network_kill(network, &network->hosts[0]);
+    struct host *foreign = network_start(network, 0, "foreign", &config);
+    network_cut(network, host, foreign, true, false);
+    host_hears_event(network, foreign, 5001, "foreign", SPAN_EMPTY);
+    network_run(network, SECONDS(10));
+    assert_true(host_logged(host, "Failed to fetch past user events from n1"));
+    assert_int_equal(host_sees(host, "foreign"), STATUS_NONE);
+    assert_int_equal(runs(host, "foreign"), 0);
+    network_free(network);
+}
+
+TEST(source_bounds_a_slice_whatever_the_request_asks_for)
+{
+    static const uint64_t values[] = {0, 1, 2000, 5001, UINT64_MAX};
+    struct network *network = old_cluster(1);
+    for (uint32_t i = 0; i < 5 * 5 * 5; i++) {
+        const struct event_summary summary = {
+            .cluster = 1,
+            .floor = 900,
+            .limit = UINT32_MAX,
+            .next = {values[i % 5], (uint32_t)values[i / 5 % 5], values[i / 25]}};
+        BUFFER(encoded, 256);
+        BUFFER(request, 512);
+        BUFFER(reply, PUSH_PULL_STATE_MAX);
+        msgpack_write_structure(&encoded, &event_summary_structure, MSGPACK_GOSSIP, &summary);
+        serf_message_write(
+            &request, SERF_PUSH_PULL, &serf_push_pull_structure,
+            &(struct serf_push_pull){.event_ltime = 5001, .event_summary = buffer_span(&encoded)});
+        event_server_write_reply(network->hosts[0].serf, buffer_span(&request), &reply);
+        assert_in_range(reply.size, summary.next.ltime < 5001 ? EVENT_SLICE_BYTES_MAX / 2 : 0,
+                        EVENT_SLICE_BYTES_MAX * 11 / 10);
+        network_run(network, SECONDS(1));
+    }
+    network_free(network);
+}

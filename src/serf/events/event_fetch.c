@@ -103,10 +103,21 @@ static void request_slice(struct serf *serf)
         fail(serf);
 }
 
+/* Starts a push/pull with a member other than the source, whose address may be a foreign node's by
+ * now. The reply offers a new source. */
+static void ask_another_member(struct serf *serf)
+{
+    uint32_t source = member_table_find(&serf->core.table, atom_span(serf->fetch.source)), member;
+    if (core_pick_alive(&serf->core, 1, &member, source) == 0)
+        return;
+    struct endpoint address = member_endpoint(&serf->core.table, member);
+    swim_push_pull_with(serf->swim, &address);
+}
+
 void event_fetch_timer(struct serf *serf)
 {
-    if (serf->fetch.failures > 0) /* the reply may offer another source */
-        swim_request_push_pull(serf->swim, PUSH_PULL_MISSING_EVENTS);
+    if (serf->fetch.failures > 0)
+        ask_another_member(serf);
     request_slice(serf);
 }
 
