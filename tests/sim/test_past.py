@@ -31,3 +31,10 @@ def test_a_built_in_scenario_also_passes_in_an_old_cluster(tmp_path, name, membe
 def test_losing_the_past_is_a_violation(tmp_path):
     found = violation(tmp_path, "members 2\npast 1\nat 0s crash 1\nat 1s start 2\nrun 10s\n")
     assert "does not hold the events of the past" in found["what"]
+
+
+@pytest.mark.unsanitized
+@pytest.mark.parametrize("seed", [1, 2])
+def test_newcomers_that_met_each_other_first_report_none_of_the_past_as_missed(tmp_path, seed):
+    text = "members 33\npast 3\nat 0s every 200ms 200 times event 1\nat 2s start 4..33 join 4\nat 6s join 5 once 1\nrun 60s\n"
+    assert violation(tmp_path, text, "--seed", str(seed)) is None

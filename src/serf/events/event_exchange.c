@@ -187,13 +187,14 @@ static void continue_follow_up(struct serf *serf, const struct event_summary *su
         follow_up(serf, select_for(serf, summary, exchange->follow_up.to), peer);
 }
 
-/* Returns whether the sender of a state, or its source, has events that must be fetched. A request
- * shows that only by its clock, which is compared with ours from before the merge. */
-static bool has_more(const struct serf_push_pull *state, const struct event_summary *summary,
-                     bool reply, uint64_t clock)
+/* Returns whether the sender of a state, or its source, has events that must be fetched. The sender
+ * of a request has not seen our summary. `clock` is ours from before the merge. */
+static bool has_more(const struct serf *serf, const struct serf_push_pull *state,
+                     const struct event_summary *summary, bool reply, uint64_t clock)
 {
-    return can_fetch(summary) &&
-           (summary->more || (!reply && state->event_ltime > clock + SUMMARY_BUCKET_TIMES));
+    bool is_behind = state->event_ltime > clock + SUMMARY_BUCKET_TIMES ||
+                     (summary->source.size > 0 && event_fetch_lacks_window(serf));
+    return can_fetch(summary) && (summary->more || (!reply && is_behind));
 }
 
 void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state, bool reply,
@@ -217,7 +218,7 @@ void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state,
     event_gaps_notice(serf, clock);
     if (stream == exchange->follow_up_stream)
         continue_follow_up(serf, &summary, from);
-    else if (has_more(state, &summary, reply, clock))
+    else if (has_more(serf, state, &summary, reply, clock))
         event_fetch_start(serf, &summary, reply ? from : NULL);
     else if (reply && (is_legacy || event_fetch_source(serf).size == 0))
         follow_up(serf, is_legacy ? unsent : select_for(serf, &summary, (struct slice_cursor){0}),

@@ -204,6 +204,27 @@ static void adapt_limit(struct serf *serf, size_t received)
         fetch->limit *= 2;
 }
 
+bool event_fetch_lacks_window(const struct serf *serf)
+{
+    return serf->window.floor > 0 && !event_window_first(&serf->window, serf->window.floor);
+}
+
+/* Newcomers that met each other first all see the clock jump, and would report the times before the
+ * window as missed unless they soon learn how old those are. A push/pull names the source. */
+static void refer_successors(struct serf *serf)
+{
+    const struct neighbors *successors = &serf->overlay.topology.successors;
+    if (serf->fetch.is_first || serf->fetch.has_referred || !event_fetch_lacks_window(serf))
+        return;
+    serf->fetch.has_referred = true;
+    for (uint32_t i = 0; i < successors->count && i < OVERLAY_RINGS; i++) {
+        if (!overlay_is_live_peer(serf, successors->members[i]))
+            continue;
+        struct endpoint address = member_endpoint(&serf->core.table, successors->members[i]);
+        swim_push_pull_with(serf->swim, &address);
+    }
+}
+
 static bool is_refusal(const struct event_summary *summary, const struct slice_cursor *asked)
 {
     return summary->more && summary->next.ltime == asked->ltime &&
@@ -227,6 +248,8 @@ bool event_fetch_take_reply(struct serf *serf, uint32_t stream, struct span byte
     }
     fetch->stream = fetch->failures = 0;
     fetch->confirmed = true;
+    if (summary->more && !fetch->has_slice)
+        refer_successors(serf);
     if (is_refusal(summary, cursor)) {
         back_off(serf, ++fetch->refusals);
         return false;

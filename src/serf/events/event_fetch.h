@@ -33,11 +33,12 @@ struct event_fetch {
     uint64_t end;
     bool is_urgent; /* the pending request is for such a gap */
 
-    bool confirmed;   /* the source is known to be reachable */
-    bool has_slice;   /* at least one has arrived */
-    bool is_first;    /* it continues this instance's first state */
-    bool from_reply;  /* this member started the push/pull that led to it */
-    bool some_missed; /* see evicted_events_merge */
+    bool confirmed;    /* the source is known to be reachable */
+    bool has_slice;    /* at least one has arrived */
+    bool has_referred; /* the successors have been told of the source */
+    bool is_first;     /* it continues this instance's first state */
+    bool from_reply;   /* this member started the push/pull that led to it */
+    bool some_missed;  /* see evicted_events_merge */
 };
 
 /* Starts fetching from the sender of a summary, or from its source if it has one. `dialed` is the
@@ -48,6 +49,9 @@ void event_fetch_start(struct serf *serf, const struct event_summary *summary,
 
 /* Returns the name of the source, or an empty span unless a fetch is known to be working. */
 struct span event_fetch_source(const struct serf *serf);
+
+/* Returns whether the clock has jumped by a whole window, whose oldest event has yet to arrive. */
+bool event_fetch_lacks_window(const struct serf *serf);
 
 /* Returns whether a later slice may bring an event that supersedes one with this time. */
 bool event_fetch_may_supersede(const struct serf *serf, uint64_t ltime);
