@@ -19,6 +19,7 @@ import dns_rows
 import failover_rows
 import health_rows
 import latency_rows
+import old_cluster_rows
 import region_rows
 import rpc_rows
 from traffic import (PEER_PORT, Traffic, address_of, exchange, exchange_of, exchange_of_sources,
@@ -574,5 +575,6 @@ SCENARIOS = {
     "ports": failover_rows.port_rows,
     "regions": region_rows.region_rows,
     "dns": dns_rows.dns_rows,
+    "old": old_cluster_rows.old_cluster_rows,
     "thousand": thousand_rows,  # last: it may take what time is left
 }
