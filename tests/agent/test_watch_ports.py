@@ -21,6 +21,7 @@ from nginx import without_privileges
 
 CONNECT = "bash -c ': </dev/tcp/{host}/{port}'"
 CHANGE_BURST, CHANGE_INTERVAL_S = 6, 5
+PASSING, FAILING = "agent: Check of service web is passing", "agent: Check of service web is failing"  # not a finding
 
 
 def check(what, **options):
@@ -143,8 +144,8 @@ def test_it_needs_no_privileges(cluster):
     agent.variables = {"SERF_AGENT_WATCH_PORTS": "true", "SERF_AGENT_CHECK_INTERVAL": "1h",
                        "SERF_AGENT_SERVICES": f"web=tcp://127.0.0.1:{port}"}
     with listen("0.0.0.0", port):
-        agent.start().wait_log("web is passing")
-    agent.wait_log("web is failing")
+        agent.start().wait_log(PASSING)
+    agent.wait_log(FAILING)
 
 
 def test_a_service_listens_until_its_last_reuseport_socket_closes(machine):
@@ -191,7 +192,7 @@ def test_a_failure_that_no_change_of_a_listener_explains_needs_its_threshold(mac
         assert machine.state() == "passing"
         (tmp_path / "broken").touch()
         machine.wait_state("failing")
-    assert machine.agent.log().partition("web is failing")[0].count("web failed") == 2
+    assert machine.agent.log().partition(FAILING)[0].count("web failed") == 2
 
 
 def test_a_service_that_listens_before_it_is_ready_is_rechecked_with_a_backoff(machine, tmp_path):
@@ -252,8 +253,8 @@ def test_a_crash_loop_does_not_keep_a_slow_check_from_failing(machine, tmp_path)
     with machine.listen():
         machine.wait_polled()
         (tmp_path / "end").touch()
-        machine.agent.wait_log("web is failing")
-        wait_until(lambda: len(machine.agent.log_lines("web is passing")) == 2, "the check has run again")
+        machine.agent.wait_log(FAILING)
+        wait_until(lambda: len(machine.agent.log_lines(PASSING)) == 2, "the check has run again")
 
 
 def test_a_crash_loop_stays_within_the_rate_limit(machine):
@@ -264,9 +265,9 @@ def test_a_crash_loop_stays_within_the_rate_limit(machine):
         machine.wait_polled()
         start = machine.agent.log_mark()
     for crashes in range(1, 9):
-        wait_until(lambda: len(machine.agent.log_lines("web is failing", start)) == crashes, "the check fails")
+        wait_until(lambda: len(machine.agent.log_lines(FAILING, start)) == crashes, "the check fails")
         with machine.listen():
-            wait_until(lambda: len(machine.agent.log_lines("web is passing", start)) == crashes, "the check passes")
+            wait_until(lambda: len(machine.agent.log_lines(PASSING, start)) == crashes, "the check passes")
     updates = len(machine.agent.log_lines("EventMemberUpdate", start))
     assert CHANGE_BURST <= updates <= CHANGE_BURST + (time.monotonic() - began) / CHANGE_INTERVAL_S
     machine.wait_state("failing")
@@ -307,29 +308,39 @@ PROXIES = {
 }
 
 
+def handles(process, signal_number):
+    caught = Path(f"/proc/{process.pid}/status").read_text("utf-8").partition("SigCgt:")[2].split()[0]
+    return int(caught, 16) >> (signal_number - 1) & 1
+
+
 @pytest.mark.parametrize("name", PROXIES)
 def test_a_reload_of_a_real_proxy_changes_nothing(machine, tmp_path, name):
     if not shutil.which(name):
         pytest.skip(f"{name} is not installed")
     flags, reload_signal, template = PROXIES[name]
-    address, config = f"{machine.host}:{machine.port}", tmp_path / "proxy.conf"
+    address, config, log = f"{machine.host}:{machine.port}", tmp_path / "proxy.conf", tmp_path / "proxy.log"
+
+    def can_reload(loads):
+        """HAProxy's master ignores the signal until some time after its new worker has begun to serve."""
+        return (name == "nginx" or log.read_text("utf-8").count("Loading success") == loads) and handles(proxy, reload_signal)
 
     def serves(version):
         with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{address}/", timeout=TIMEOUT_S) as response:
             return response.read().decode() == version
 
     config.write_text(without_privileges(template % (address, "v1"), tmp_path), "utf-8")
-    with subprocess.Popen([name, *flags, config], cwd=tmp_path) as proxy:
+    with log.open("ab") as output, subprocess.Popen([name, *flags, config], cwd=tmp_path, stderr=output) as proxy:
         try:
             wait_until(lambda: listening(machine.host, machine.port), f"{name} listens")
             machine.start(check=check(f"http://{address}/"))
             machine.wait_state("passing")
-            for version in ("v2", "v3", "v4"):
+            for loads, version in enumerate(("v2", "v3", "v4"), 1):
+                wait_until(lambda: can_reload(loads), f"{name} is ready for a reload")
                 config.write_text(without_privileges(template % (address, version), tmp_path), "utf-8")
                 proxy.send_signal(reload_signal)
                 wait_until(lambda: serves(version), f"{name} has reloaded")
                 machine.wait_polled()
-            assert not machine.agent.log_lines("web (stopped listening|failed|is failing)")
+            assert not machine.agent.log_lines(f"web (stopped listening|failed)|{FAILING}")
         finally:
             proxy.terminate()
     machine.wait_state("failing")
