@@ -77,7 +77,8 @@ def measure(bench: Any, program: Any) -> Figures:
         before = loopback_bytes()
         seconds = scale_up(seeds, newcomers, bench.cutoff(bench.scale.form_cutoff))
         traffic = (loopback_bytes() - before) / len(newcomers)
-        return Figures(busy / MEGABYTE, max(map(past.peak_bytes, seeds)) / MEGABYTE, traffic / MEGABYTE, seconds)
+        peak = max(map(past.peak_bytes, seeds))
+    return Figures(busy / MEGABYTE, peak / MEGABYTE, traffic / MEGABYTE, seconds)
 
 
 def old_cluster_rows(bench: Any) -> Iterator[Row]:

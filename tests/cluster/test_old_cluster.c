@@ -159,13 +159,15 @@ TEST(time_in_transit_does_not_make_old_events_look_new)
 
 /* --- joins --- */
 
-TEST(join_over_a_slow_link_does_not_wait_for_the_past)
+TEST(join_over_a_slow_link_neither_waits_for_the_past_nor_saturates_the_link)
 {
     struct network *network = old_cluster(2);
     struct host *host = add_host(network);
     host->bandwidth = 256 * (uint64_t)KBIT;
     host_retry_join(network, host, "10.0.0.1", 0);
     assert_true(network_run_until(network, SECONDS(1), network_agrees));
+    network_run(network, SECONDS(60));
+    assert_in_range(host->stream_bytes_received, 0, 40 * host->bandwidth);
     assert_true(network_run_until(network, SECONDS(80), windows_agree));
     network_run(network, SECONDS(60));
     assert_in_range(host->stream_bytes_received, 0, WINDOW_BYTES * 11 / 10);
@@ -209,7 +211,7 @@ TEST(newcomer_continues_with_another_member_if_its_seed_node_crashes)
     join(network, host, 0);
     network_run(network, SECONDS(8));
     network_kill(network, &network->hosts[0]);
-    assert_true(network_run_until(network, SECONDS(20), windows_agree));
+    assert_true(network_run_until(network, SECONDS(30), windows_agree));
     assert_in_range(host->stream_bytes_received, 0, WINDOW_BYTES * 12 / 10);
     network_free(network);
 }
@@ -255,7 +257,7 @@ TEST(restarted_member_gets_what_it_missed_before_what_it_has_run)
     network_run(network, SECONDS(3));
     assert_ran_in_order(host, "owed", 10);
     assert_int_equal(runs(host, "deploy v1"), 1);
-    assert_true(network_run_until(network, SECONDS(80), windows_agree));
+    assert_true(network_run_until(network, SECONDS(140), windows_agree));
     assert_ran_in_order(host, "old", 5000);
     network_free(network);
 }

@@ -225,6 +225,20 @@ static void refer_successors(struct serf *serf)
     }
 }
 
+/* Events that are only kept for others must not monopolize a slow link, unless their source is about
+ * to go away. */
+static void continue_fetch(struct serf *serf, bool some_delivered)
+{
+    const struct member_table *table = &serf->core.table;
+    uint32_t source = member_table_find(table, atom_span(serf->fetch.source));
+    bool stays = source != MEMBER_NONE && member_at(table, source)->status == STATUS_ALIVE;
+    uint64_t pause = serf->config.swim.tcp_timeout / GROW_DIVISOR;
+    if (stays && !some_delivered && serf->core.now - serf->fetch.requested_at >= pause)
+        timer_set(&serf->core.timers, &serf->fetch.timer, serf->core.now + pause);
+    else
+        request_slice(serf);
+}
+
 static bool is_refusal(const struct event_summary *summary, const struct slice_cursor *asked)
 {
     return summary->more && summary->next.ltime == asked->ltime &&
@@ -255,6 +269,7 @@ bool event_fetch_take_reply(struct serf *serf, uint32_t stream, struct span byte
         return false;
     }
     fetch->refusals = 0;
+    uint64_t delivered = serf->metrics.events;
     merge_slice(serf, &state, summary);
     if (!summary->more && !fetch->is_urgent) {
         event_fetch_stop(serf);
@@ -264,6 +279,6 @@ bool event_fetch_take_reply(struct serf *serf, uint32_t stream, struct span byte
     if (fetch->sweep.ltime >= fetch->end) /* it would never catch up with a steady stream */
         fetch->sweep.ltime = UINT64_MAX;
     adapt_limit(serf, bytes.size);
-    request_slice(serf);
+    continue_fetch(serf, serf->metrics.events > delivered);
     return false;
 }
