@@ -15,6 +15,7 @@ from agents import wait_until  # type: ignore
 SEEDS = 3
 SERF_WINDOW = 512
 DRAIN_SECONDS = 150
+SCALE_UP_SECONDS = 45  # long enough for all newcomers to fetch the past
 BUSY_EVENTS, BUSY_RATE = 50, 5  # gossip among three Serf agents carries little more
 REQUEST_MB = 16  # just under the memory request of the manifests
 
@@ -75,7 +76,7 @@ def measure(bench: Any, program: Any) -> Figures:
         flags = [f"-retry-join={seed.address}" for seed in seeds]
         newcomers = [member(f"new-{number:03}", *flags) for number in range(bench.scale.form)]
         before = loopback_bytes()
-        seconds = scale_up(seeds, newcomers, bench.cutoff(bench.scale.form_cutoff))
+        seconds = scale_up(seeds, newcomers, bench.cutoff(SCALE_UP_SECONDS))
         traffic = (loopback_bytes() - before) / len(newcomers)
         peak = max(map(past.peak_bytes, seeds))
     return Figures(busy / MEGABYTE, peak / MEGABYTE, traffic / MEGABYTE, seconds)
@@ -83,7 +84,7 @@ def measure(bench: Any, program: Any) -> Figures:
 
 def old_cluster_rows(bench: Any) -> Iterator[Row]:
     ours, reference = (measure(bench, program) for program in bench.programs)
-    what, cutoff = f"{bench.scale.form} join an old cluster of {SEEDS}", bench.scale.form_cutoff
+    what, cutoff = f"{bench.scale.form} join an old cluster of {SEEDS}", SCALE_UP_SECONDS
     yield Row("RSS of a busy old agent", ours.busy_mb, reference.busy_mb, "MB", limit=REQUEST_MB,
               note=f"cserf holds {past.WINDOW:,} events of {past.PAYLOAD_SIZE} bytes and {past.EVICTED_IDS:,} IDs, "
                    f"Serf {SERF_WINDOW} events")
