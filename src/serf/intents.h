@@ -61,7 +61,7 @@ void intents_challenge(struct serf *serf, struct span name);
  * challenges per call. Called at every reap interval. */
 void intents_challenge_leaving(struct serf *serf);
 
-/* Also does that every second for a few seconds, if a force-leave has just named a live member.
+/* Challenges all such members every second for a few seconds, if a force-leave has just named one.
  * HashiCorp Serf only gossips its refutation, and after a mass failure, which is when operators use
  * force-leave, all of that gossip may go to dead members. */
 void intents_follow_force_leave(struct serf *serf, struct span name);

@@ -77,8 +77,8 @@ TEST(leave_intent_is_resent_to_a_live_member_stuck_in_leaving)
     assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, "m2"), 4);
     for (uint32_t i = 0; i < node->sent_count; i++) {
         assert_int_equal(node->sent[i].to, 2);
-        /* Newer than any intent it may have refuted. */
-        assert_int_equal(node->sent[i].ltime, 6 + i);
+        /* Newer than its refutation of the previous intent. */
+        assert_int_equal(node->sent[i].ltime, 7 + 2 * i);
     }
     serf_node_receive_join(node, "m2", 20);
     serf_node_run(node, SECONDS(5));
@@ -230,14 +230,14 @@ TEST(frequent_refutations_still_go_out_directly_once_a_second)
 TEST(force_leave_of_a_live_member_is_followed_by_a_few_challenges_unless_it_refutes)
 {
     for (int refutes = 0; refutes < 2; refutes++) {
-        struct serf_node *node = serf_node_with_peers(4);
+        struct serf_node *node = serf_node_with_peers(9);
         host_force_leave(node->network, node->host, "m3", false);
         uint64_t ltime = serf_node_last_sent(node, SERF_LEAVE)->ltime;
         if (refutes)
             serf_node_receive_join(node, "m3", ltime + 1);
         serf_node_run(node, SECONDS(8));
-        /* Each challenge takes the next Lamport time. */
-        assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, ltime + (refutes ? 0 : 5));
+        /* Each of the five skips the Lamport time of a refutation that may have been lost. */
+        assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, ltime + (refutes ? 0 : 10));
         serf_node_free(node);
     }
 }

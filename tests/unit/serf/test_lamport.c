@@ -158,7 +158,7 @@ TEST(left_member_in_push_pull_counts_as_one_tick_after_its_status_time)
     /* Only m2 is challenged, with a time that is newer than the state's clock. */
     assert_int_equal(serf_node_count_sent(node, SERF_LEAVE, "m2"), 1);
     assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->to, 2);
-    assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, 10);
+    assert_int_equal(serf_node_last_sent(node, SERF_LEAVE)->ltime, 11);
     serf_node_free(node);
 }
 
