@@ -165,7 +165,9 @@ def test_a_frozen_replica_fails_and_returns(cluster):
     cluster.up("--replicas", "3")
     first, _, last = cluster.replicas()
     cluster.must("freeze", last)
-    wait_for(lambda: cluster.statuses(first)[last] == "failed", "it has failed", timeout_s=60)
+    # statuses() asks every replica, and waits ten seconds for the frozen one.
+    wait_for(lambda: f"EventMemberFailed: {last} " in cluster.log(first), "it has failed", timeout_s=60)
+    assert cluster.statuses(first)[last] == "failed"
     cluster.must("thaw")
     wait_for(lambda: cluster.statuses(first)[last] == "alive", "it is back", timeout_s=60)
 
