@@ -20,12 +20,12 @@ class LocalCluster:
     def words(self, *words):
         return [TOOL, "--state", self.directory, *words]
 
-    def command(self, *words):
+    def command(self, *words, timeout=TIMEOUT_S):
         return subprocess.run(self.words(*words), stdin=subprocess.DEVNULL, capture_output=True,
-                              text=True, timeout=TIMEOUT_S, check=False)
+                              text=True, timeout=timeout, check=False)
 
-    def must(self, *words):
-        result = self.command(*words)
+    def must(self, *words, timeout=TIMEOUT_S):
+        result = self.command(*words, timeout=timeout)
         assert result.returncode == 0, f"{' '.join(words)}: {result.stdout}\n{result.stderr}"
         return result.stdout
 

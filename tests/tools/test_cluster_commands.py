@@ -9,7 +9,7 @@ import urllib.request
 
 import pytest
 
-from agents import SERF
+from agents import SERF, timeout_after
 from local_cluster import BINARY, LocalCluster, is_running, wait_for
 
 
@@ -177,7 +177,8 @@ def test_the_tour_shows_a_service_a_job_a_crash_and_a_partition_that_heals(clust
     if cluster.look()["mode"] != "namespaces":
         pytest.skip("no network namespaces can be made here")
     before = cluster.replicas()
-    output = cluster.must("demo", "--pause", "0")
+    # It waits for a job's failover, two rounds of failure detection, and a reconnect.
+    output = cluster.must("demo", "--pause", "0", timeout=timeout_after(40))
     assert re.search("was killed, and 4 others have noticed.*are cut off.*all see each other again",
                      output, re.DOTALL)
     assert re.search(r"web\n(.*:8080\n){2}.*left discovery.*\n.*services web\n.*:8080\n\n", output)
