@@ -64,6 +64,10 @@ def enter():
         if uid == 0:
             _unshare(CLONE_NEWNET)
         else:
+            # Ubuntu lets an ordinary user enter a namespace but not configure it, and there is no way back.
+            trial = subprocess.run(["unshare", "--map-root-user", "--net", "true"], capture_output=True, text=True, check=False)
+            if trial.returncode != 0:
+                raise OSError(trial.stderr.strip())
             _unshare(CLONE_NEWUSER | CLONE_NEWNET)
             _write("/proc/self/setgroups", "deny")
             _write("/proc/self/uid_map", f"0 {uid} 1")

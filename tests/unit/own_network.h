@@ -7,10 +7,10 @@
 #include <stdbool.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-/* Returns false if the system does not allow it, in which case the test should be skipped. */
-static inline bool enter_own_network(void)
+static inline bool unshare_network(void)
 {
     struct ifreq loopback = {.ifr_name = "lo", .ifr_flags = IFF_UP};
     if (unshare(CLONE_NEWNET) != 0 && unshare(CLONE_NEWUSER | CLONE_NEWNET) != 0)
@@ -20,6 +20,18 @@ static inline bool enter_own_network(void)
     if (descriptor >= 0)
         close(descriptor);
     return up;
+}
+
+/* Returns false if the system does not allow it, in which case the test should be skipped. A child
+ * tries first, because Ubuntu lets an ordinary user enter a namespace but not configure it, which
+ * would leave the remaining tests without any network. */
+static inline bool enter_own_network(void)
+{
+    int status;
+    pid_t child = fork();
+    if (child == 0)
+        _exit(unshare_network() ? 0 : 1);
+    return child > 0 && waitpid(child, &status, 0) == child && status == 0 && unshare_network();
 }
 
 #endif
