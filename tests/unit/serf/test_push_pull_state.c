@@ -230,8 +230,8 @@ TEST(state_with_any_malformed_part_changes_nothing)
         serf_node_add_peers(node, 3);
         serf_node_receive_encoded_state(node, span_make(rows[i].bytes, rows[i].size), false);
         serf_stats(node->serf, &stats);
-        /* In the first row m2 is challenged, which takes one more Lamport time. */
-        assert_int_equal(stats.member_time, rows[i].good ? 9 + (i == 0) : 1);
+        /* In the first row m2 is challenged, which takes two more Lamport times. */
+        assert_int_equal(stats.member_time, rows[i].good ? 9 + 2 * (i == 0) : 1);
         assert_int_equal(host_sees(node->host, "m2"), i == 0 ? STATUS_LEAVING : STATUS_ALIVE);
         assert_int_equal(serf_node_count_events(node, "user e "), i == 0);
         assert_int_equal(host_logged(node->host, "serf: Failed to decode remote state") ||
