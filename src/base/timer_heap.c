@@ -105,6 +105,12 @@ void timer_cancel(struct timer_heap *heap, struct timer *timer)
         sift_down(heap, last, position);
 }
 
+void timer_heap_clear(struct timer_heap *heap)
+{
+    while (heap->count > 0)
+        heap->timers[--heap->count]->position = 0;
+}
+
 uint64_t timer_heap_next(const struct timer_heap *heap)
 {
     return heap->count ? heap->timers[0]->deadline : TIMER_NEVER;

@@ -39,6 +39,8 @@ bool timer_heap_reserve(struct timer_heap *heap, uint32_t more);
 bool timer_set(struct timer_heap *heap, struct timer *timer, uint64_t deadline);
 /* Disarms the timer. Does nothing if it is not armed. */
 void timer_cancel(struct timer_heap *heap, struct timer *timer);
+/* Disarms all timers. */
+void timer_heap_clear(struct timer_heap *heap);
 
 static inline bool timer_armed(const struct timer *timer)
 {

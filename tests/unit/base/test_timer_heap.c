@@ -34,6 +34,16 @@ TEST_F(an_empty_heap_is_never_due, begin, end)
     timer_cancel(&heap, &timers[0]); /* not armed: nothing happens */
 }
 
+TEST_F(clear_disarms_every_timer, begin, end)
+{
+    for (int i = 0; i < TIMERS; i++)
+        assert_true(timer_set(&heap, &timers[i], 100));
+    timer_heap_clear(&heap);
+    assert_true(timer_heap_next(&heap) == TIMER_NEVER);
+    for (int i = 0; i < TIMERS; i++)
+        assert_false(timer_armed(&timers[i]));
+}
+
 TEST_F(a_timer_is_due_at_its_deadline_and_not_before, begin, end)
 {
     assert_true(timer_set(&heap, &timers[0], 100));
