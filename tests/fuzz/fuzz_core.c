@@ -424,6 +424,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     config.swim.stream_bytes_max = 1 << 16;
     config.max_queue_depth = QUEUE_MAX;
     config.record = true;
+    config.time_of_day = 1700000000;
+    config.reports_restarts = host & 8;
     config.expression_matches = matches;
     struct keyring *keyring = NULL;
     if (take(&input) & 1) { /* read and written in the clear, or no input would get in */

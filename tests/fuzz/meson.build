@@ -8,6 +8,7 @@ fuzz_targets = {
   'dns': wire,
   'dns_server': dns,
   'encryption': wire,
+  'events': serf,
   'expression': node,
   'http': os,
   'keyring': agent,

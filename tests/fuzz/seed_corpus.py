@@ -11,6 +11,7 @@ HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "support"))
 import protocol as p  # noqa: E402
 from dns_client import query as dns_query  # noqa: E402
+from event_seeds import EVENTS  # noqa: E402
 
 ALIVE = p.alive("friend", "10.0.0.3")
 STATE = p.push_pull([p.node_state("friend", "10.0.0.3"),
@@ -18,6 +19,14 @@ STATE = p.push_pull([p.node_state("friend", "10.0.0.3"),
                     p.serf_state(7, {"friend": 3, "gone": 4}, ["gone"], 5, 6,
                                  [None, {"Events": [{"Name": "e", "Payload": b"x"}], "LTime": 3}]),
                     join=True)
+SUMMARY = {"Cluster": 9, "Floor": 904, "IDFrom": 1, "IDSums": b"\0\7", "IDs": b"\1\2\3", "Limit": 4096, "More": True,
+           "Name": "friend", "Next": 905, "NextID": 2, "NextIndex": 1, "SendSums": b"abcd", "Skipped": 1, "Source": "",
+           "Sums": b"abcd", "Topics": b"\7"}
+EXTENDED_STATE = bytes([p.SERF_PUSH_PULL]) + p.pack({
+    "EventLTime": 5000, "EventSummary": SUMMARY, "Time": 1700000000,
+    "Events": [{"Events": [{"Age": 2**33, "CC": True, "ID": 7, "Name": "e", "Payload": b"x"}], "LTime": 904}],
+    "Failed": [{"Addr": p.address("10.0.0.5"), "Age": 9, "Meta": b"", "Name": "down", "Port": 7946, "Vsn": bytes(6)}]})
+PARTIAL_STATE = p.message(p.PUSH_PULL, {"Nodes": 0, "Partial": True, "UserStateLen": len(EXTENDED_STATE)}) + EXTENDED_STATE
 DATAGRAMS = {
     "ping": p.ping("self"),
     "ping-source": p.ping("self", SourceAddr=p.address("10.0.0.3"), SourcePort=7946,
@@ -37,6 +46,13 @@ DATAGRAMS = {
     "query": p.query("load", 4, "10.0.0.3", 7946, filters=[b"\x00\x91\xa4self"]),
     "compound": p.with_crc(p.compound(ALIVE, p.join_intent("friend", 2), p.ping("self"))),
     "compressed": p.compress(p.compound(ALIVE, p.suspect("friend"))),
+    "ping-padded": p.ping("self", Padding=bytes(40)),
+    "ack-extended": p.message(p.ACK, {"Answer": b"\1", "Payload": None, "SeqNo": 1, "Sum": 2**31}),
+    "join-extended": p.compound(ALIVE, p.user(p.SERF_JOIN, {"LTime": 5, "Node": "friend", "Restart": 2**40, "Skipped": 900})),
+    "event-extended": p.user(p.SERF_EVENT, {"Age": 2**33, "CC": True, "ID": 2**31, "LTime": 4, "Name": "e", "Payload": b"x"}),
+    "query-tag": p.query("load", 4, "10.0.0.3", 7946, filters=[b"\1" + p.pack({"Expr": "^web", "Tag": "role"})], flags=9),
+    "relay": p.user(p.SERF_RELAY, {"DestAddr": {"IP": p.address("10.0.0.3"), "Port": 7946, "Zone": ""}, "DestName": "friend"}) +
+    bytes([p.SERF_RESPONSE]) + p.pack({"Flags": 0, "From": "other", "ID": 7, "LTime": 4, "Payload": b"x"}),
 }
 
 
@@ -64,6 +80,11 @@ RPC = {
     rpc("install-key", 2, {"Key": "AAECAwQFBgcICQoLDA0ODw=="}) +
     rpc("use-key", 3, {"Key": "AAECAwQFBgcICQoLDA0ODw=="}) +
     rpc("remove-key", 4, {"Key": "*"}) + rpc("list-keys", 5),
+    "extensions": rpc("tracked-event", 1, {"Name": "deploy", "Wait": 10**9}) + rpc("tags", 2, {"Hold": True}) +
+    rpc("stream", 3, {"Gaps": True, "Type": "*"}) + rpc("query", 4, {"Name": "load", "Statuses": True}) +
+    rpc("maintenance", 5, {"Enable": True, "Reason": "upgrade", "Service": "web"}) +
+    rpc("lease", 6, {"Action": 1, "Duration": 10**10, "Name": 7, "Quorum": 2, "StopTime": 10**9, "Token": 1}) +
+    rpc("report", 7, {"Name": "status", "Seconds": 60}),
 }
 CONFIG = {
     "full": b'{"node_name": "x", "bind": "127.0.0.1:7946", "tags": {"role": "web"}, "protocol": 5, '
@@ -133,6 +154,7 @@ def chunk(data):
 PACKET, WAIT_STEPS, WAIT_SECONDS, ACCEPT, STREAM_DATA, OPENED, JOIN, RESOLVED, MEMBERSHIP = 0, 4, 5, 6, 7, 9, 11, 12, 13
 EVENT, QUERY, ANSWER, KEYS, ACK_PINGS, RESPOND, LEASE, CONFIRMED_EVENT, EVENT_RESULT = 14, 15, 16, 17, 19, 20, 21, 22, 23
 ROLL_CALL, ACQUIRE, RENEW, RELEASE = range(4)
+VERSIONS = {layer + bound: 2 for layer in ("Delegate", "Protocol") for bound in ("Cur", "Max", "Min")}
 
 
 def step(operation, *arguments, options=0):
@@ -157,7 +179,7 @@ def lease_question(action, token):
 
 
 def vote(voter, host):
-    return step(RESPOND, voter, b"\6" + p.pack({"Addr": p.address(host), "Name": "self", "Port": 7946}))
+    return step(RESPOND, voter, b"\6" + p.pack({"Addr": p.address(host), "Name": "self", "Port": 7946, **VERSIONS}))
 
 
 def name_conflict(*votes):
@@ -174,12 +196,17 @@ SECOND = (MOMENT + acks()) * 5  # in which all peers stay alive
 PEERS = b"".join(packet(p.alive(name, host, versions=bytes([1, 69, 2, 2, 5, 5])))  # on the overlay
                  for name, host in (("friend", "10.0.0.3"), ("other", "10.0.0.4")))
 COORDINATE = p.pack({"Adjustment": 0.0, "Error": 1.5, "Height": 1e-5, "Vec": [0.001] * 8})
-KEY_LIST = b"\x08" + p.pack({"Keys": ["MDEyMzQ1Njc4OWFiY2RlZg=="], "Message": "m", "Result": True})
+KEY_LIST = b"\x08" + p.pack({"Keys": ["MDEyMzQ1Njc4OWFiY2RlZg=="], "Message": "m", "PrimaryKey": "k", "Result": True})
+KEY_REQUESTS = b"".join(packet(p.query(f"_serf_{name}", time, "10.0.0.3", 7946, payload=b"\7" + p.pack({"Key": bytes(16)})))
+                        for time, name in enumerate(("install-key", "use-key", "remove-key", "list-keys"), 4))
 CORE = {
     "life": core(packet(DATAGRAMS["alive"]), WAIT, packet(DATAGRAMS["suspect"]), WAIT,
                  packet(DATAGRAMS["join"]), packet(DATAGRAMS["left"]), WAIT,
                  step(JOIN, b"10.0.0.3"), step(OPENED), step(STREAM_DATA, STATE), WAIT, LEAVE),
     "accepted": core(step(ACCEPT), step(STREAM_DATA, STATE), WAIT, step(WAIT_SECONDS, 200), step(JOIN, b"gone", options=64)),
+    "extended-state": core(step(ACCEPT), step(STREAM_DATA, p.push_pull([p.node_state("friend", "10.0.0.3")], EXTENDED_STATE))),
+    "partial-state": core(packet(DATAGRAMS["event"]), step(ACCEPT), step(STREAM_DATA, PARTIAL_STATE)),
+    "key-requests": core(PEERS, KEY_REQUESTS, step(ANSWER, b"", 0, 0, options=64), keyring=True),
     "policy": core(step(MEMBERSHIP, b"serf", options=96), MOMENT, step(RESOLVED, 0, options=64),
                    step(OPENED), step(STREAM_DATA, STATE), WAIT, WAIT),
     "questions": core(PEERS, step(QUERY, b"q", options=32), step(RESPOND, b"friend", b"", options=1),
@@ -269,6 +296,8 @@ def status_report(time, kind, member, **more):
 CLIENT = {
     "members": b"\0" + p.pack({"Members": [{"Addr": p.address("10.0.0.3"), "Name": name, "Port": 7946, "Status": "alive",
                                             "Tags": {"role": "web"}} for name in "ba"]}),
+    "receipts": b"\0" + p.pack({"Reports": [{"Member": "a", "Result": "failed", "Status": 3}]}),
+    "gap": b"\0" + p.pack({"Count": 3, "Event": "gap", "Reason": "missed"}),
     "stats": b"\0" + p.pack({"agent": {"name": "a"}, "tags": {}}), "coordinate": b"\0" + COORDINATE,
     "reports": b"\1" + status_report(1700000000, "check-failing", "a", omitted=1, services=["web is drained"]) +
     status_report(1700000099, "service-failing", "a", settings={"profile": "wan"}) + b"null",
@@ -281,7 +310,8 @@ TARGETS = {
     "stream": {name: bytes([1, 9]) + data for name, data in STREAMS.items()},
     "dns": DNS, "http": HTTP, "rpc": RPC, "config": CONFIG, "keyring": KEYRING, "snapshot": SNAPSHOT,
     "kube": KUBE, "api": API, "dns_server": DNS_SERVER, "mdns": MDNS, "expression": EXPRESSION, "check": CHECK,
-    "client": CLIENT, "text": {name: bytes([index]) + data for index, (name, data) in enumerate(TEXT.items())},
+    "events": EVENTS, "client": CLIENT,
+    "text": {name: bytes([index]) + data for index, (name, data) in enumerate(TEXT.items())},
     "encryption": {name: bytes([index, 9]) + data for index, (name, data) in enumerate(STREAMS.items())},
 }
 

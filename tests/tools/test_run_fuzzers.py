@@ -1,12 +1,14 @@
-"""tools/run-fuzzers, on a project with one tiny target."""
+"""The seeds of the fuzzers, and tools/run-fuzzers on a project with one tiny target."""
 
 import os
+import re
 import shutil
 import subprocess
 
 import pytest
 
 from agents import REPOSITORY
+from protocol import pack
 
 PROJECT = {
     "meson.build": "project('sample', 'c')\nsubdir('tests/fuzz')\n",
@@ -19,6 +21,15 @@ PROJECT = {
         int LLVMFuzzerTestOneInput(const char *data, size_t size) { sum = atoi(getenv("ADDEND")) + (size > 0); return 0; }
     """,
 }
+
+
+def test_every_field_of_a_gossip_message_is_in_a_seed():
+    sources = "".join(path.read_text("utf-8") for path in REPOSITORY.glob("src/wire/*message.c"))
+    fields = set(re.findall(r'MSGPACK_NAME\("(\w+)"\)', sources))
+    seeds = b"".join(path.read_bytes() for target in ("core", "stream")
+                     for path in (REPOSITORY / "tests/fuzz/corpus" / target).iterdir())
+    assert {"SeqNo", "EventSummary"} <= fields
+    assert {field for field in fields if pack(field) not in seeds} == set()
 
 
 @pytest.mark.slow
