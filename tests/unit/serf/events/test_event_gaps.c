@@ -168,3 +168,27 @@ TEST(events_skipped_by_a_join_are_not_a_gap)
         serf_node_free(node);
     }
 }
+
+/* Returns the events that are reported as missed after a state from the only peer. The SWIM layer
+ * considers that peer dead until it refutes. */
+static uint64_t missed_after_state(bool peer_is_dead, uint64_t event_clock)
+{
+    struct serf_node *node = serf_node_with_peers(2);
+    serf_node_receive_state(node, &(struct remote_state){.event_clock = 1});
+    serf_node_run(node, SECONDS(60));
+    if (peer_is_dead)
+        serf_node_receive_dead(node, 2, 1, 3);
+    serf_node_receive_state(node, &(struct remote_state){.event_clock = event_clock});
+    serf_node_run(node, SECONDS(10));
+    uint64_t missed = node->host->events_missed;
+    serf_node_free(node);
+    return missed;
+}
+
+TEST(loss_is_reported_even_if_a_failed_member_reveals_it)
+{
+    uint64_t clock = 1 + serf_node_config().event_buffer + 7;
+    assert_int_equal(missed_after_state(false, clock), 7);
+    assert_int_equal(missed_after_state(true, 1), 0);
+    assert_int_equal(missed_after_state(true, clock), 7);
+}
