@@ -659,7 +659,7 @@ TEST(a_list_of_many_keys_is_cut_to_fit)
     struct keyring *keyrings[1];
     struct network *network = locked_cluster(1, keyrings);
     for (int i = 0; i < 59; i++) {
-        char key[17];
+        char key[24];
         snprintf(key, sizeof key, "key number %05d", i);
         assert_int_equal(keyring_add(keyrings[0], span_make(key, 16)), KEYRING_OK);
     }

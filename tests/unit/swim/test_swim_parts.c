@@ -522,7 +522,7 @@ TEST(effects_come_in_their_order_with_what_they_point_to)
                            .kind = EFFECT_SWIM_DUPLICATE_NAME}); /* is for the Serf layer only */
         }
         for (int i = 0; i < LINES; i++) {
-            char text[16];
+            char text[24];
             snprintf(text, sizeof text, "line %d", i);
             assert_true(outbox_reserve(&outbox, 1)); /* what waits is kept */
             assert_true(outbox_next(&outbox, &effect));

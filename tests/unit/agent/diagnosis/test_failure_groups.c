@@ -54,7 +54,7 @@ static int tear_down(void **state)
 TEST_F(a_failed_rack_is_one_group, NULL, tear_down)
 {
     for (int i = 0; i < 30; i++) {
-        char name[32], rack[8];
+        char name[32], rack[16];
         snprintf(name, sizeof name, "web%d", i);
         snprintf(rack, sizeof rack, "r%d", i / 10);
         add(name, "rack", rack, i / 10 == 1);
@@ -84,7 +84,7 @@ TEST_F(members_without_tags_are_grouped_by_their_names, NULL, tear_down)
 {
     static const char *const regions[] = {"iad", "syd", "fra"};
     for (int i = 0; i < 12; i++) {
-        char name[32], own[8];
+        char name[32], own[16];
         snprintf(name, sizeof name, "db-%02d.%s", i, regions[i % 3]);
         snprintf(own, sizeof own, "%d", i);
         add(name, "id", own, i % 3 == 1);
@@ -100,7 +100,7 @@ TEST_F(members_without_tags_are_grouped_by_their_names, NULL, tear_down)
 TEST_F(neighbors_in_the_network_are_a_group, NULL, tear_down)
 {
     for (int i = 0; i < 20; i++) {
-        char name[32], own[8];
+        char name[32], own[16];
         snprintf(name, sizeof name, "n%d", i);
         snprintf(own, sizeof own, "%d", i);
         add(name, "id", own, i < 5 || i == 12);

@@ -140,7 +140,7 @@ TEST_F(a_query_past_its_deadline_is_not_run, set_up, tear_down)
 static void fill_with_users(size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        char name[16];
+        char name[24];
         snprintf(name, sizeof(name), "%zu", i);
         user(name);
     }

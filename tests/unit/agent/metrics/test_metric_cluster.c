@@ -142,7 +142,7 @@ TEST_F(names_cannot_make_the_page_grow_without_end, begin, end)
     memset(name, 1, sizeof name);
     name[PEER_NAME_SIZE_MAX] = '\0';
     for (int i = 0; i < PEERS_MAX; i++) {
-        snprintf(name, 5, "%04d", i);
+        snprintf(name, sizeof name, "%04d", i);
         name[4] = 1;
         add(name, STATUS_ALIVE, 1);
     }
