@@ -232,6 +232,9 @@ static void step(struct world *world, struct span *input)
     }
     advance(world, 0);
     serf_check_invariants(serf);
+    /* No gap goes unwatched. That takes too long to check with a window of the real size. */
+    assert(!serf->cutoff.joined || timer_armed(&serf->gaps.audit_timer) ||
+           event_gaps_find(serf, 0, serf->clocks.event) == serf->clocks.event);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

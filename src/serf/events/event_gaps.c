@@ -115,13 +115,14 @@ void event_gaps_notice(struct serf *serf, uint64_t from)
     struct event_gaps *gaps = &serf->gaps;
     uint64_t clock = serf->clocks.event;
     bool is_missing = event_gaps_find(serf, from, clock) < clock || serf->progress.interrupted > 0;
-    if (!is_missing && gaps->missed == 0)
-        return;
-    if (serf->cutoff.joined && !timer_armed(&gaps->audit_timer)) {
+    bool has_news = is_missing || gaps->missed > 0;
+    /* A gap before `from` has no audit yet if gossip opened it ahead of the first state. */
+    if (serf->cutoff.joined && !timer_armed(&gaps->audit_timer) &&
+        (has_news || (!serf->exchange.has_met && event_gaps_find(serf, 0, clock) < clock))) {
         begin_audit(serf);
         timer_set(&serf->core.timers, &gaps->audit_timer, serf->core.now + audit_interval);
     }
-    if (from >= clock || !serf_uses(serf, SERF_MECHANISM_GAP_DETECTION))
+    if (!has_news || from >= clock || !serf_uses(serf, SERF_MECHANISM_GAP_DETECTION))
         return;
     gaps->fetch_to = clock;
     if (timer_armed(&gaps->fetch_timer))

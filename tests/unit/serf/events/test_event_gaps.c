@@ -192,3 +192,30 @@ TEST(loss_is_reported_even_if_a_failed_member_reveals_it)
     assert_int_equal(missed_after_state(true, 1), 0);
     assert_int_equal(missed_after_state(true, clock), 7);
 }
+
+/* Returns the events that are reported as missed if gossip overtakes the first state. */
+static uint64_t missed_after_early_event(uint64_t ltime, uint64_t event_clock)
+{
+    BUFFER(summary, 256);
+    BUFFER(state, 512);
+    msgpack_write_structure(&summary, &event_summary_structure, MSGPACK_GOSSIP,
+                            &(struct event_summary){.cluster = 2});
+    serf_message_write(&state, SERF_PUSH_PULL, &serf_push_pull_structure,
+                       &(struct serf_push_pull){.event_ltime = event_clock,
+                                                .event_summary = buffer_span(&summary)});
+    struct serf_node *node = serf_node_with_peers(2);
+    serf_node_receive_event(node, "early", "", ltime);
+    for (int i = 0; i < 6; i++) {
+        serf_node_receive_encoded_state(node, buffer_span(&state), false);
+        serf_node_run(node, SECONDS(30));
+    }
+    uint64_t missed = node->host->events_missed;
+    serf_node_free(node);
+    return missed;
+}
+
+TEST(gap_that_opens_before_the_first_state_is_reported)
+{
+    assert_int_equal(missed_after_early_event(10, 10), 0);
+    assert_int_equal(missed_after_early_event(10, 7), 3);
+}
