@@ -1,7 +1,7 @@
 /* A member that restarts announces it, even if it is back before any peer has missed it. */
 #include "unit_test.h"
 
-#include "virtual_network.h"
+#include "serf_node.h"
 
 #include <stdio.h>
 
@@ -84,4 +84,50 @@ TEST(first_starts_repeated_joins_and_healed_partitions_are_no_restarts)
     for (uint32_t i = 0; i < SIZE; i++)
         assert_restarts_seen(&network->hosts[i], 0);
     network_free(network);
+}
+
+/* Members that probe each other's identity learn of each other from the gossip on the acks. */
+TEST(members_that_return_together_are_not_taken_for_their_earlier_instances)
+{
+    for (uint64_t pause_ms = 0; pause_ms < 20; pause_ms++) {
+        struct network *network = cluster(true);
+        for (uint32_t i = 0; i < SIZE; i++)
+            network_kill(network, &network->hosts[i]);
+        for (uint32_t i = 1; i < SIZE; i++) {
+            start(network, i, true);
+            network_run(network, pause_ms * NANOSECONDS_PER_MS);
+        }
+        network_run(network, SECONDS(60));
+        for (uint32_t i = 1; i < SIZE; i++) {
+            struct span name;
+            assert_restarts_seen(&network->hosts[i], 0);
+            assert_true(serf_next_missing_member(network->hosts[i].serf, &(uint32_t){0}, &name));
+            assert_true(span_equal_text(name, "n1"));
+        }
+        network_free(network);
+    }
+}
+
+static bool announces_restart(uint64_t listed_ltime, bool has_gossiped)
+{
+    struct serf_config config = serf_node_config();
+    config.reports_restarts = true;
+    if (!has_gossiped)
+        config.swim.gossip_nodes = 0;
+    struct serf_node *node = serf_node_new(&config);
+    serf_node_receive_alive(node, 2, 1);
+    serf_node_run(node, SECONDS(1));
+    serf_node_receive_state(
+        node, &(struct remote_state){.clock = 9, .member = "m1", .member_ltime = listed_ltime});
+    bool announced = node->serf->intents.restart != 0;
+    serf_node_free(node);
+    return announced;
+}
+
+/* A seed node of HashiCorp Serf that has never sent an intent is listed with the time 0. */
+TEST(entry_that_gossip_cannot_explain_is_an_earlier_instance)
+{
+    assert_true(announces_restart(0, false));
+    assert_true(announces_restart(1, true));
+    assert_true(announces_restart(5, true));
 }

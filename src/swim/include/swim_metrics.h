@@ -71,6 +71,7 @@ struct swim_metrics {
     uint64_t degraded_timeouts; /* suspicions that expired without all wanted confirmations */
     uint32_t probes_unanswered; /* a gauge: consecutive probes that failed */
     uint64_t gossip_ticks;
+    uint64_t broadcasts_sent;     /* transmissions of alive, suspect and dead messages */
     uint64_t plaintext_accepted;  /* unencrypted packets and streams, although there is a key */
     uint64_t unlabelled_accepted; /* packets and streams without a label, although one is set */
     uint64_t labels_refused;      /* packets and streams with a wrong or missing label */
