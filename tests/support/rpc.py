@@ -73,6 +73,7 @@ class RpcClient:
 
     def stream(self, kinds):
         self.call("stream", {"Type": kinds})
+        self.call("stats")  # HashiCorp Serf subscribes only after it has responded, but before it reads on.
         return self
 
     def respond(self, number, payload):
