@@ -106,6 +106,16 @@ def test_a_partition_fires_an_alert_that_ends_with_it(cluster, network, machines
     prometheus.wait_firing("SerfClusterSplit")
     network.heal()
     cluster.healthy_after()
+    prometheus.wait_for("ALERTS", "alertname", {})
+
+
+def test_a_short_partition_is_not_taken_for_flapping_members(cluster, network, machines, prometheus):
+    agents = list(machines.values())
+    network.cut_both_ways(agents[:2], agents[2:])
+    cluster.wait_failed(agents[2:], agents[:2])
+    network.heal()
+    agents[0].cli("join", agents[2].address)  # Only a return within a minute is a flap, and a reconnect may come later.
+    cluster.healthy_after()
     prometheus.wait_for("max(serf_member_flaps_total) > bool 3", "", {None: 1})
     prometheus.wait_for("ALERTS", "alertname", {})
     assert "SerfMembersFlap" not in prometheus.fired()
