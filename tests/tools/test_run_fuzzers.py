@@ -10,6 +10,7 @@ import pytest
 from agents import REPOSITORY
 from protocol import pack
 
+pytestmark = pytest.mark.unsanitized  # it runs no agent
 PROJECT = {
     "meson.build": "project('sample', 'c')\nsubdir('tests/fuzz')\n",
     "meson_options.txt": "option('fuzzers', type: 'boolean')\n",
