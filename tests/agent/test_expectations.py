@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from agents import OURS, next_host, wait_until
+from agents import OURS, next_host, timeout_after, wait_until
 from diagnosis import findings, member, wait_output
 from http_endpoints import start
 
@@ -66,7 +66,7 @@ def test_what_no_agent_remembers_is_reported_until_it_runs(cluster):
         found = sorted((each["kind"], each.get("service", each.get("job")), each["urgent"]) for each in findings(first))
         return found == [("job-failing", "backup", True), ("service-down", "db", True),
                          ("service-failing", "web", False)], found
-    wait_until(reported, "all three are reported")
+    wait_until(reported, "all three are reported", timeout_after(30))
     assert gauge(web, "serf_job_failing") == {"backup": 1}
     check = cluster.agent(OURS, "other", join=[first]).run("status", "-all", "-check")
     assert check.returncode == 2 and "; expected " in check.stdout

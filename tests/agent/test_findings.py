@@ -33,11 +33,11 @@ def ask(agent, report):
         return json.load(answer)[report.partition("?")[0]]
 
 
-def wait_for(agent, kind):
+def wait_for(agent, kind, timer_s=0):
     def found():
         findings = ask(agent, "findings")
         return next((finding for finding in findings if finding["kind"] == kind), False), findings
-    return wait_until(found, f"a finding {kind}")
+    return wait_until(found, f"a finding {kind}", timeout_after(timer_s))
 
 
 def kinds(agent):
@@ -316,4 +316,4 @@ def test_a_handler_that_hangs_is_found(cluster):
     agent = grow(cluster, "one", "-event-handler=user=sleep 200")
     for event in ("first", "second"):
         agent.cli("event", "-coalesce=false", event)
-    assert "holds up 1 run" in wait_for(agent, "handler-hangs")["what"]
+    assert "holds up 1 run" in wait_for(agent, "handler-hangs", 60)["what"]

@@ -15,7 +15,7 @@ import pytest
 
 import http_api
 import protocol
-from agents import OURS, REPOSITORY, TIMEOUT_S, next_host, wait_until
+from agents import OURS, REPOSITORY, TIMEOUT_S, next_host, timeout_after, wait_until
 from http_api import OPENAPI, Api
 from rpc import RpcClient
 
@@ -351,7 +351,7 @@ def test_a_watcher_that_reads_nothing_is_disconnected(agent, api):
     watcher = open_watch(api)
     for _ in range(10):
         exchange(agent, event_request("flood", b"\1" * 400) * 100)
-    agent.wait_log("Closing HTTP client .*: it has read nothing for 60 s", 120)
+    agent.wait_log("Closing HTTP client .*: it has read nothing for 60 s", timeout_after(60))
     watcher.close()
 
 

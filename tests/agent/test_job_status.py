@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from agents import wait_until
+from agents import timeout_after, wait_until
 from diagnosis import findings, member, observer, wait_output
 from jobs import Watches
 
@@ -47,7 +47,7 @@ def test_a_job_that_runs_nowhere_is_reported(cluster):
     with Watches() as watch:
         watch(member(cluster, "db-1", first), *BACKUP, "-alive=3", "-run=sleep 100")
         wait_output(first, r"\n  backup +no runner; 1 candidate is waiting\n", "status")
-        wait_until(lambda: findings(first), "a finding")
+        wait_until(lambda: findings(first), "a finding", timeout_after(30))
         assert reported(first) == [("job-failing", "backup", ["db-1"], True)] and gauges(web) == (0, 1)
 
 

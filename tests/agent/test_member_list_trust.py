@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from agents import OURS, next_host, run, wait_until
+from agents import OURS, next_host, run, timeout_after, wait_until
 
 
 def state(agent):
@@ -57,6 +57,6 @@ def test_only_a_seed_node_whose_other_seeds_are_down_acts_alone(cluster):
     waiting = [start("refused", foreign.address), start("no-seed", next_host(), is_seed=False)]
     survivor = start("survivor", next_host())
     assert state(survivor) == "not-joined" and not is_ready(survivor)
-    wait_until(lambda: state(survivor) == "isolated", "it stops waiting", 90)
+    wait_until(lambda: state(survivor) == "isolated", "it stops waiting", timeout_after(60))
     assert first(survivor) == (0, "survivor\n") and is_ready(survivor)
     assert [(state(agent), is_ready(agent)) for agent in waiting] == [("not-joined", False)] * 2

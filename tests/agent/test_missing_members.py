@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from agents import OURS, wait_until
+from agents import OURS, timeout_after, wait_until
 from diagnosis import findings
 
 GRACE_SECONDS = 30
@@ -33,7 +33,8 @@ def test_a_member_that_stays_down_after_a_power_loss_is_missing_until_it_returns
     alder.start()
     birch.start()
     assert not missing(alder), "machines boot at different speeds"
-    wait_until(lambda: missing(alder) == missing(birch) == ["poplar", "willow"], "both are missing")
+    wait_until(lambda: missing(alder) == missing(birch) == ["poplar", "willow"], "both are missing",
+               timeout_after(GRACE_SECONDS))
     check = birch.run("status", "-all", "-check")
     assert check.returncode == 2 and check.stdout.startswith("2 members have not returned") and "willow" in check.stdout
     poplar.start()

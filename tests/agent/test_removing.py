@@ -118,7 +118,7 @@ def test_pods_that_were_pruned_from_a_smaller_statefulset_stay_gone_after_a_rest
         pod.start()
     cluster.wait_all_alive()
     restart_three()
-    wait_until(all_miss_two, "every pod reports the two that are missing")
+    wait_until(all_miss_two, "every pod reports the two that are missing", timeout_after(GRACE_SECONDS))
     assert "serf-3" in pods[0].cli("status") and "serf-3" not in pods[0].members()
     run_printed(pods[0], "kubectl")
     wait_no_findings(*pods[:3])

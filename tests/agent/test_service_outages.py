@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from agents import wait_until
+from agents import timeout_after, wait_until
 from diagnosis import BUSY_MACHINE, entries, findings, member, observer, wait_output
 
 
@@ -52,7 +52,7 @@ def test_a_service_that_was_shut_down_is_reported_unless_that_was_intended(clust
     database.leave()
     wait_until(lambda: (gauges(web, "db") == (0, 1), gauges(web, "db")), "the metrics show the outage")
     assert gauges(web, "old") == (None, None)
-    wait_until(lambda: findings(first), "a finding")
+    wait_until(lambda: findings(first), "a finding", timeout_after(30))
     assert [(found["kind"], found["service"], found["members"]) for found in findings(first)] == [
         ("service-down", "db", ["db-1"])]
     check = first.run("status", "-all", "-check")

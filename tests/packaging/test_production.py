@@ -15,7 +15,7 @@ import urllib.request
 
 import pytest
 
-from agents import REPOSITORY, wait_until
+from agents import REPOSITORY, timeout_after, wait_until
 from machine import booted
 from manual import code_block, sections
 
@@ -68,7 +68,7 @@ class Site:
 
     def wait_alert(self, labels):
         wait_until(lambda: (self.query(f"ALERTS{{{labels}}}"), self.query('{__name__=~"ALERTS|up|serf_service_.*"}')),
-                   f"there is an alert with {labels}", 120)
+                   f"there is an alert with {labels}", timeout_after(30))
 
     def servers(self):
         return re.findall(r"(?m)^ +server (\S+)", (self.lb.root / "etc/haproxy/haproxy.cfg").read_text("utf-8"))
@@ -171,7 +171,7 @@ def test_a_release_that_does_not_start_takes_down_one_instance_until_it_is_fixed
             site.wait_serving(*(web.name for web in site.webs if web.name != broken[0]))
             site.wait_states(*("failing" if web.name == broken[0] else "passing" for web in site.webs))
         wait_until(lambda: f"web is failing on {broken[0]}" in site.lb.run("sudo serf status -check").stdout,
-                   "the broken release is reported")
+                   "the broken release is reported", timeout_after(30))
         for release in releases:
             release.unlink()
         done = site.deploy()

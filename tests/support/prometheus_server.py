@@ -10,7 +10,7 @@ import time
 import urllib.parse
 import urllib.request
 
-from agents import OURS, REPOSITORY, environment, next_port, wait_until
+from agents import OURS, REPOSITORY, environment, next_port, timeout_after, wait_until
 
 HOLD_SECONDS = 15
 WINDOW_SECONDS = 8  # four scrapes, as with the manifests
@@ -61,7 +61,7 @@ class PrometheusServer:
                 return (seen := self.query(expression, label)) == expected, seen
             except OSError as error:  # still starting
                 return False, error
-        wait_until(matches, f"{expression} is {expected}", 120)
+        wait_until(matches, f"{expression} is {expected}", timeout_after(SETTLE_SECONDS))
 
     def wait_firing(self, alert, label="job", value="cluster"):
         """Waits until the alert fires for this value of the label, and for no other."""

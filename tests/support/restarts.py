@@ -8,7 +8,9 @@ A `machine` has `agent`, `watches` by key, `start_agent()` and `start_watch(key)
 import signal
 import time
 
-from agents import POLL_INTERVAL, wait_until
+from agents import POLL_INTERVAL, timeout_after, wait_until
+
+LEASE_SECONDS = 20 + 7.5  # with -stop-timeout=20s; a new watch may have to wait for the lease of the old one
 
 
 def restart_agent(machine, number):
@@ -51,4 +53,4 @@ def restart_in_order(restarts, pause):
         while time.monotonic() < until:
             time.sleep(POLL_INTERVAL)
             advance()
-    wait_until(advance, "all restarts have finished")
+    wait_until(advance, "all restarts have finished", timeout_after(LEASE_SECONDS))

@@ -4,7 +4,7 @@ import re
 import subprocess
 import time
 
-from agents import OURS, REPOSITORY
+from agents import OURS, REPOSITORY, timeout_after
 
 
 class Reader:
@@ -33,7 +33,8 @@ class Reader:
         script = f"set -a\n. ./shell-state\n{command}\n{{ export -p; declare -f; }} >shell-state"
         began = time.monotonic()
         done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], cwd=self.directory, env=self.environment,
-                              capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=300, check=False)
+                              capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False,
+                              timeout=timeout_after(120))  # The tutorial waits two minutes for a new pod.
         self.seconds[command] = time.monotonic() - began
         print(f"$ {command}\n{done.stdout[-1500:]}{done.stderr}", end="")
         assert done.returncode == 0, f"{command}\n{done.stdout}{done.stderr}"
