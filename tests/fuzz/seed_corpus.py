@@ -179,7 +179,8 @@ def lease_question(action, token):
 
 
 def vote(voter, host):
-    return step(RESPOND, voter, b"\6" + p.pack({"Addr": p.address(host), "Name": "self", "Port": 7946, **VERSIONS}))
+    member = {"Addr": p.address(host), "Name": "self", "Port": 7946, "Status": 1, "Tags": {"role": "web"}, **VERSIONS}
+    return step(RESPOND, voter, b"\6" + p.pack(member))
 
 
 def name_conflict(*votes):
