@@ -210,6 +210,8 @@ CORE = {
     "key-requests": core(PEERS, KEY_REQUESTS, step(ANSWER, b"", 0, 0, options=64), keyring=True),
     "policy": core(step(MEMBERSHIP, b"serf", options=96), MOMENT, step(RESOLVED, 0, options=64),
                    step(OPENED), step(STREAM_DATA, STATE), WAIT, WAIT),
+    "failed-lookup": core(step(MEMBERSHIP, b"serf", options=96), MOMENT, step(RESOLVED, 0, options=64), step(OPENED),
+                          step(STREAM_DATA, STATE), (SECOND + step(RESOLVED, 1)) * 4),
     "questions": core(PEERS, step(QUERY, b"q", options=32), step(RESPOND, b"friend", b"", options=1),
                       step(RESPOND, b"friend", b"p"), WAIT, packet(DATAGRAMS["query"]), step(ANSWER, b"answer", 1, 0), WAIT),
     "keys": core(PEERS, step(KEYS, b"fedcba9876543210"), step(ANSWER, b"", 0, 0, options=64), step(KEYS, b"", options=192),

@@ -143,10 +143,10 @@ static void skip_known_addresses(struct serf *serf, struct join *join)
     assert(join->running_count == 0 && join->contacts_started <= join->contact_count);
     const struct member_table *table = &serf->core.table;
     struct endpoint conflicting;
-    struct contact *waiting = join->contacts + join->contacts_started;
     uint32_t count = join->contact_count - join->contacts_started, kept = 0;
     if (count == 0)
         return;
+    struct contact *waiting = join->contacts + join->contacts_started;
     qsort(waiting, count, sizeof *waiting, compare_contacts);
     for (uint32_t member = 0; member < table->slot_count; member++) {
         const struct member_record *record = member_at(table, member);
