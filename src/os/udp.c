@@ -339,8 +339,9 @@ bool udp_receive(struct udp *udp)
     in->active = true;
     uint64_t end = loop_now() + UDP_TURN_NS;
     bool more = true;
-    for (unsigned delivered = 0; delivered < UDP_TURN_DATAGRAMS && !in->freed && loop_now() < end;
-         delivered++) {
+    for (unsigned delivered = 0; delivered < UDP_TURN_DATAGRAMS && !in->freed; delivered++) {
+        if (delivered > 0 && loop_now() >= end) /* a preempted turn still makes progress */
+            break;
         if (in->next == in->count && ((delivered > 0 && in->emptied) || !read_batch(udp))) {
             more = false;
             release_pages(in);
