@@ -583,6 +583,13 @@ static void resolve(struct network *network, struct host *host, const struct net
                                                      count, error);
 }
 
+/* Returns whether the end of the connection that an event is for is still open. */
+static bool is_open(const struct network *network, const struct network_event *event)
+{
+    const struct connection *c = &network->connections[event->connection];
+    return c->open[c->host[0] == event->host && c->stream[0] == event->number ? 0 : 1];
+}
+
 static void happen(struct network *network, struct network_event *event)
 {
     struct host *host = &network->hosts[event->host];
@@ -597,7 +604,6 @@ static void happen(struct network *network, struct network_event *event)
     }
     struct serf *serf = host->serf;
     struct span bytes = span_make(event->bytes, event->size);
-    struct connection *c = &network->connections[event->connection];
     switch (event->kind) {
     case EVENT_PACKET:
         serf_packet(serf, network->now, &event->from, bytes);
@@ -612,11 +618,11 @@ static void happen(struct network *network, struct network_event *event)
         serf_stream_failed(serf, network->now, event->number, (const char *)event->bytes);
         break;
     case EVENT_DATA:
-        if (c->open[c->host[0] == event->host && c->stream[0] == event->number ? 0 : 1])
+        if (is_open(network, event))
             serf_stream_data(serf, network->now, event->number, bytes);
         break;
     case EVENT_END:
-        if (c->open[c->host[0] == event->host && c->stream[0] == event->number ? 0 : 1])
+        if (is_open(network, event))
             serf_stream_ended(serf, network->now, event->number);
         break;
     case EVENT_RESOLVED:

@@ -162,12 +162,12 @@ static const uint8_t *next_item(struct span text)
 
 void join_error_line(struct buffer *out, struct span error)
 {
-    const uint8_t *end = error.data + error.size;
     const uint8_t *item = next_item(error);
     if (!item) {
         buffer_append_span(out, error);
         return;
     }
+    const uint8_t *end = error.data + error.size;
     for (const char *separator = ""; item; separator = "; ") {
         const uint8_t *text = item + sizeof(item_start) - 1;
         struct span rest = span_make(text, (size_t)(end - text));

@@ -38,7 +38,7 @@ static bool next_field(struct span *row, struct span *field)
 static struct span row_at(const struct table *table, size_t row)
 {
     size_t start = row > 0 ? table->ends[row - 1] : 0;
-    return span_make(table->text.data + start, table->ends[row] - start);
+    return span_from(span_make(table->text.data, table->ends[row]), start);
 }
 
 static void measure(const struct table *table, size_t *widths)
