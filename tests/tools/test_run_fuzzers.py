@@ -43,7 +43,7 @@ def test_undefined_behavior_fails_the_run_and_its_input_is_saved(tmp_path):
     (tmp_path / "tools").mkdir()
     runner = shutil.copy(REPOSITORY / "tools/run-fuzzers", tmp_path / "tools")
     good, overflow = [subprocess.run([runner, "1"], capture_output=True, text=True, check=False,
-                                     env={**os.environ, "ADDEND": str(addend), "UBSAN_OPTIONS": "halt_on_error=0"})
+                                     env={"PATH": os.environ["PATH"], "ADDEND": str(addend), "UBSAN_OPTIONS": "halt_on_error=0"})
                       for addend in (1, 2**31 - 1)]
     assert good.returncode == 0, good.stdout + good.stderr
     assert overflow.returncode == 1 and "signed integer overflow" in overflow.stdout
