@@ -16,7 +16,7 @@ from manifests import DIRECTORY, containers_of, must, parse, pod_of, require_too
 from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
-RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84")
+RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84", "b5961f4")
 # Since the last release, two alerts can no longer be held back indefinitely, and two have new descriptions.
 CORRECTED = re.compile(r"PrometheusRule/.*/rules/([19]/expr|(2|11)/annotations/description)")
 

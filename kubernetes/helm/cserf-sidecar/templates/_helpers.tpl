@@ -11,7 +11,7 @@ defaults are repeated because --reuse-values omits them when the dependency is n
 {{- define "cserf-sidecar.defaults" -}}
 image:
   repository: cserf
-  tag: "0.6.0"
+  tag: "0.7.0"
   digest: ""
   pullPolicy: IfNotPresent
 {{- end }}
