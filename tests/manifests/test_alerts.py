@@ -322,3 +322,13 @@ def test_the_documented_rule_reports_a_cluster_that_must_exist(tmp_path, up, exp
     rules = tmp_path / "required.yaml"
     rules.write_text(re.search(r"(?s)```yaml\n(groups:\n.*?)```", page)[1], "utf-8")
     check_alerts(tmp_path, on_all_pods("up", up), expected, rules=rules)
+
+
+@pytest.mark.parametrize("maintenance, expected", [("0x10 1x290", ['alertname="SerfMaintenanceForgotten"']),
+                                                   ("0x10 1x200 0x90", []), ("_x280 1x20", [])],
+                         ids=["forgotten", "ended", "new member"])
+def test_the_documented_rule_reports_only_a_long_maintenance(tmp_path, maintenance, expected):
+    page = (DIRECTORY.parent / "docs/monitoring.md").read_text("utf-8")
+    rules = tmp_path / "maintenance.yaml"
+    rules.write_text(re.search(r"(?s)```yaml\n(groups:\n  - name: serf-maintenance.*?)```", page)[1], "utf-8")
+    check_alerts(tmp_path, on_all_pods("serf_maintenance", maintenance), expected, minute=300, during="5h", rules=rules)
