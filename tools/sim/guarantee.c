@@ -34,7 +34,7 @@ struct history {
     uint64_t started;             /* the current instance */
     uint64_t in_cluster;          /* since when; TIME_NEVER until then */
     uint64_t newest_deploy;       /* the Lamport time of the last one that ran */
-    uint64_t deploy_sent;         /* when that one was sent */
+    uint32_t deploy_number;       /* of that one */
     bool restarted;               /* since it ran */
     uint64_t missed;              /* as reported by the core */
     uint8_t ran[USER_EVENTS_MAX]; /* a bit for each handler */
@@ -59,9 +59,10 @@ struct guarantee {
     struct history *histories; /* owned; by member */
     bool formed;               /* all members have agreed once, and were then in the cluster */
     uint64_t pauses, jumps;    /* their total durations */
-    bool from_cluster[USER_EVENTS_MAX];      /* the sender was in the cluster */
-    bool has_twin[USER_EVENTS_MAX];          /* the next event has the same payload */
-    uint32_t senders[USER_EVENTS_MAX];       /* of twins */
+    bool from_cluster[USER_EVENTS_MAX]; /* the sender was in the cluster */
+    bool has_twin[USER_EVENTS_MAX];     /* the next event has the same payload */
+    uint32_t senders[USER_EVENTS_MAX];  /* of twins */
+    uint64_t clusters[USER_EVENTS_MAX]; /* the sender's cluster id, which stands for its clock */
     uint64_t deploy_ltimes[USER_EVENTS_MAX]; /* of those that have run anywhere */
 };
 
@@ -185,6 +186,7 @@ void guarantee_send(struct simulation *simulation, struct machine *machine, uint
 {
     struct guarantee *guarantee = simulation->guarantee;
     struct machine *other = &simulation->machines[simulation->up[event % simulation->up_count]];
+    guarantee->clusters[event] = machine->serf->cutoff.cluster;
     guarantee->from_cluster[event] = send_number(simulation, machine, event);
     if (event % TWIN_EVERY != 1 || other == machine || machine_waits(other) ||
         deliveries_add_event(&simulation->checker->deliveries, simulation->now) == UINT32_MAX)
@@ -257,19 +259,30 @@ void guarantee_effect(struct simulation *simulation, struct machine *machine,
         history->missed += effect->missed.count;
 }
 
+/* Returns whether a deploy is older than the last one that the member has run. */
+static bool is_stale(const struct simulation *simulation, const struct history *history,
+                     const struct waiting_event *event)
+{
+    const struct guarantee *guarantee = simulation->guarantee;
+    const uint64_t *sent = simulation->checker->deliveries.event_times;
+    uint32_t last = history->deploy_number;
+    bool clock_may_differ = history->restarted || guarantee->rebuilt ||
+                            guarantee->clusters[event->number] != guarantee->clusters[last];
+    return event->id.ltime < history->newest_deploy &&
+           !(clock_may_differ && sent[event->number] + guarantee->pauses > sent[last]);
+}
+
 static void run_handler(struct simulation *simulation, uint32_t member,
                         const struct waiting_event *event, uint32_t handler)
 {
     struct history *history = &simulation->guarantee->histories[member];
     uint64_t sent = simulation->checker->deliveries.event_times[event->number];
-    bool clock_may_differ = history->restarted || simulation->guarantee->rebuilt;
     const char *fault = NULL;
     if (history->ran[event->number] >> handler & 1)
         fault = "for the second time";
     else if (sent + transit_time + simulation->guarantee->pauses < history->began)
         fault = "although it is older than the member";
-    else if (is_deploy(event->number) && event->id.ltime < history->newest_deploy &&
-             !(clock_may_differ && sent + simulation->guarantee->pauses > history->deploy_sent))
+    else if (is_deploy(event->number) && is_stale(simulation, history, event))
         fault = "after a newer deploy";
     if (fault)
         checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, member,
@@ -280,7 +293,7 @@ static void run_handler(struct simulation *simulation, uint32_t member,
         return;
     history->restarted = false;
     history->newest_deploy = event->id.ltime;
-    history->deploy_sent = sent;
+    history->deploy_number = event->number;
     simulation->guarantee->deploy_ltimes[event->number] = event->id.ltime;
 }
 
@@ -385,6 +398,19 @@ static bool is_owed(const struct simulation *simulation, const struct history *h
                history->in_cluster + joining_time + guarantee->jumps;
 }
 
+/* One twin counts as the first, as in find_held. It may have been the second to arrive, if the other
+ * was lost in a crash of its sender. */
+static bool has_finished(const struct guarantee *guarantee, const struct history *history,
+                         uint32_t event)
+{
+    bool finished = history->ran[event] == ALL_HANDLERS;
+    if (guarantee->has_twin[event])
+        return finished || history->ran[event + 1] == ALL_HANDLERS;
+    if (event > 0 && guarantee->has_twin[event - 1])
+        return finished && history->ran[event - 1] == ALL_HANDLERS;
+    return finished;
+}
+
 static void check_history(struct simulation *simulation, uint32_t member, const uint64_t *held,
                           const bool *received)
 {
@@ -392,7 +418,7 @@ static void check_history(struct simulation *simulation, uint32_t member, const 
     const struct deliveries *deliveries = &simulation->checker->deliveries;
     uint64_t left_out = 0, expired = 0;
     for (uint32_t event = 0; event < deliveries->event_count; event++) {
-        if (history->ran[event] == ALL_HANDLERS)
+        if (has_finished(simulation->guarantee, history, event))
             continue;
         left_out += held[event] == 0 || may_have_expired(simulation, history, event);
         bool lost = held[event] > 0 && !is_superseded(simulation, held, event);

@@ -8,7 +8,7 @@
  *   old          No handler runs for an event from before the history began.
  *   expired      No event that is older than reconnect_timeout is delivered.
  *   stale        No deploy runs after one with a later Lamport time, unless it was sent later and
- *                a restart lies in between.
+ *                the clocks may differ: a restart lies in between, or the senders' groups had not met.
  *   lost         At the end, each running member has run both handlers for every event that was
  *                sent while it was in the cluster, if some running member holds that event. Of the
  *                deploys, only the newest is required. One that had expired when the
