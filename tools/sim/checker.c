@@ -19,8 +19,8 @@ static const char *const clock_names[] = {"incarnation", "member clock", "event 
 const char *invariant_name(enum invariant invariant)
 {
     static const char *const names[] = {
-        "false failure", "crash known", "going back", "delivered twice", "queue limit",
-        "agreement",     "cross-check", "isolation",  "guarantee",       "expectation"};
+        "false failure", "crash known", "going back", "delivered twice", "queue limit", "agreement",
+        "cross-check",   "isolation",   "guarantee",  "resets",          "expectation"};
     return names[invariant];
 }
 

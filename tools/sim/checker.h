@@ -15,6 +15,7 @@
  *   cross-check      An instance's member list matches the member events that it delivered.
  *   isolation        No member lists a foreign node that has taken over a member's address.
  *   guarantee        User events are handled exactly once across restarts (guarantee.h).
+ *   resets           Only members without a majority get the reset "dropped" (resets.h).
  *   expectation      The scenario's own `expect` statements hold.
  *
  * Only the first violation is kept. Members are numbered from 0. Times are virtual nanoseconds. */
@@ -183,6 +184,7 @@ enum invariant {
     INVARIANT_CROSS_CHECK,
     INVARIANT_ISOLATION,
     INVARIANT_GUARANTEE,
+    INVARIANT_RESETS,
     INVARIANT_EXPECTATION,
 };
 
@@ -228,6 +230,7 @@ struct expectations {
     bool no_resurrections; /* A dead member that was listed as failed or left never joins again. */
     bool no_leaving;       /* At the end, no running member is listed as leaving. */
     bool guarantee;        /* The delivery guarantee holds (guarantee.h). */
+    bool resets;           /* The right members get the reset "dropped" (resets.h). */
 };
 
 struct checker {

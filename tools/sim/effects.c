@@ -113,6 +113,7 @@ static void note_members(struct simulation *simulation, struct machine *machine,
                        member_event_name(effect->members.type), SPAN_PRINT(member->name));
         checker_member_event(simulation->checker, simulation->now, machine->number,
                              effect->members.type, subject, tag_version_of(member->meta));
+        resets_member_event(simulation, machine->number, effect->members.type, subject);
         if (simulation->reported)
             simulation->reported(simulation->context, machine->number, subject,
                                  effect->members.type);
@@ -229,6 +230,7 @@ void machine_drain(struct simulation *simulation, struct machine *machine)
             guarantee_effect(simulation, machine, &effect);
     }
     check_core(simulation, machine);
+    resets_check(simulation, machine->number);
     serf_stats(machine->serf, &stats);
     if (!machine->foreign)
         checker_stats(simulation->checker, simulation->now, machine->number, &stats);

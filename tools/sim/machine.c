@@ -105,6 +105,7 @@ void simulation_start(struct simulation *simulation, uint32_t member, bool new_a
         guarantee_started(simulation, member, machine->snapshot.size > 0);
     checker_started(simulation->checker, simulation->now, member, machine->tag_version,
                     new_address_wanted);
+    resets_started(simulation, member);
     machine_drain(simulation, machine);
 }
 
@@ -249,6 +250,7 @@ void simulation_jump(struct simulation *simulation, uint32_t member, uint64_t by
     struct machine *machine = &simulation->machines[member];
     machine->clock_offset += by;
     sim_trace_line(simulation, member, "clock jumps");
+    resets_allow(simulation, member);
     if (simulation->guarantee)
         guarantee_jumped(simulation->guarantee, by);
     if (simulation->checker->healthy) {

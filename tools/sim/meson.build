@@ -9,6 +9,7 @@ sim_sources = files(
   'mechanisms.c',
   'past.c',
   'record.c',
+  'resets.c',
   'runner.c',
   'scenario.c',
   'simulation.c',

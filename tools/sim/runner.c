@@ -355,6 +355,7 @@ static void run(struct runner *runner, void (*progress)(const struct simulation 
     }
     checker_finish(simulation->checker, simulation->now);
     past_finish(simulation);
+    resets_finish(simulation);
     if (simulation->guarantee)
         guarantee_finish(simulation);
     if (!simulation->checker->violation.found &&
@@ -401,6 +402,8 @@ json_t *run_request(const json_t *request, FILE *trace,
     runner.simulation = simulation_new(&config);
     if (scenario.expect.guarantee)
         runner.simulation->guarantee = guarantee_new(config.member_count);
+    if (scenario.expect.resets)
+        runner.simulation->resets = resets_new(config.member_count);
     runner.simulation->trace.file = trace;
     runner.simulation->on_scheduled = run_step;
     runner.simulation->left = on_left;

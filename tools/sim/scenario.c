@@ -54,8 +54,13 @@ static const struct value scenario_values[] = {
     }
 
 static const struct value expectation_values[] = {
-    EXPECTATION(no_failures), EXPECTATION(no_suspicions), EXPECTATION(no_resurrections),
-    EXPECTATION(no_leaving),  EXPECTATION(guarantee),     {0},
+    EXPECTATION(no_failures),
+    EXPECTATION(no_suspicions),
+    EXPECTATION(no_resurrections),
+    EXPECTATION(no_leaving),
+    EXPECTATION(guarantee),
+    EXPECTATION(resets),
+    {0},
 };
 
 static const struct value swim_values[] = {

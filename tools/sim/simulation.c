@@ -143,6 +143,7 @@ void simulation_free(struct simulation *simulation)
     while (simulation->queue.count > 0)
         drop_event(next_event(simulation));
     guarantee_free(simulation->guarantee);
+    resets_free(simulation->resets);
     checker_free(simulation->checker);
     links_fini(&simulation->links);
     timer_heap_fini(&simulation->queue);
@@ -370,6 +371,7 @@ void simulation_update_health(struct simulation *simulation)
 {
     bool healthy = links_are_healthy(&simulation->links) && simulation->paused_count == 0 &&
                    simulation->slowed_count == 0 && simulation->stalled_count == 0;
+    resets_network_changed(simulation);
     if (!healthy && simulation->checker->healthy)
         checker_fault_began(simulation->checker);
     else if (healthy && !simulation->checker->healthy)

@@ -212,6 +212,7 @@ struct simulation {
     struct serf_config profiles[PROFILES_MAX];
     struct checker *checker;     /* owned */
     struct guarantee *guarantee; /* owned; NULL unless the scenario expects it (guarantee.h) */
+    struct resets *resets;       /* owned; likewise (resets.h) */
     uint64_t past_end;           /* the first Lamport time after those of past.h, or 0 */
     struct sim_trace trace;
     struct simulation_counts counts;

@@ -3,6 +3,7 @@
 #define SIM_SIMULATION_INTERNAL_H
 
 #include "guarantee.h"
+#include "resets.h"
 #include "simulation.h"
 
 /* The kinds of events in the queue, with the meaning of their arguments. */

@@ -1,0 +1,169 @@
+/* The checker of the reset "dropped" (see resets.h). */
+#include "resets.h"
+
+#include "serf_metrics.h"
+#include "simulation_internal.h"
+#include "swim_metrics.h"
+
+#include <stdlib.h>
+
+struct peer {
+    bool unreachable;
+    uint64_t dropped_at; /* when it declared the member failed, if that calls for a reset; or 0 */
+};
+
+struct watched_member {
+    uint64_t drops, joins; /* the counters from which the agent derives its resets */
+    uint64_t reset_at;
+    uint64_t owed_since; /* there must be a reset at this time or later */
+    bool may_reset;
+    bool lacks_majority;
+};
+
+struct resets {
+    struct watched_member *members; /* owned */
+    struct peer *peers;             /* owned; a row for each member */
+};
+
+struct resets *resets_new(uint32_t member_count)
+{
+    struct resets *resets = sim_allocate(1, sizeof *resets);
+    resets->members = sim_allocate(member_count, sizeof *resets->members);
+    resets->peers = sim_allocate((size_t)member_count * member_count, sizeof *resets->peers);
+    return resets;
+}
+
+void resets_free(struct resets *resets)
+{
+    if (!resets)
+        return;
+    free(resets->members);
+    free(resets->peers);
+    free(resets);
+}
+
+static struct peer *peer_of(const struct simulation *simulation, uint32_t member, uint32_t other)
+{
+    return &simulation->resets->peers[(size_t)member * simulation->member_count + other];
+}
+
+/* --- ground truth --- */
+
+static bool are_connected(const struct simulation *simulation, uint32_t a, uint32_t b)
+{
+    return !simulation->machines[a].paused && !simulation->machines[b].paused &&
+           !links_blocked(&simulation->links, a, b) && !links_blocked(&simulation->links, b, a);
+}
+
+static bool has_clear_sides(const struct simulation *simulation)
+{
+    return !simulation->links.degraded && simulation->links.block_count == 0 &&
+           simulation->slowed_count + simulation->stalled_count == 0;
+}
+
+static void assess_side(struct simulation *simulation, uint32_t member)
+{
+    struct watched_member *watched = &simulation->resets->members[member];
+    uint32_t side = 0, beyond = 0, uncertain = 0;
+    bool has_healed = false, is_detecting = false;
+    for (uint32_t other = 0; other < simulation->member_count; other++) {
+        enum member_status status = view_table_status(&simulation->checker->views, member, other);
+        struct peer *peer = peer_of(simulation, member, other);
+        bool runs = simulation->machines[other].serf && !simulation->machines[other].foreign;
+        bool reachable = runs && are_connected(simulation, member, other);
+        has_healed |= peer->unreachable && reachable;
+        is_detecting |= peer->unreachable && status == STATUS_ALIVE;
+        peer->unreachable = !reachable;
+        if (reachable)
+            side += status != STATUS_NONE || other == member;
+        else if (runs && status == STATUS_ALIVE)
+            beyond++;
+        else
+            uncertain += runs || status == STATUS_ALIVE;
+    }
+    watched->lacks_majority = side <= beyond;
+    watched->may_reset |=
+        side <= beyond + uncertain || (has_healed && is_detecting) || !has_clear_sides(simulation);
+}
+
+void resets_network_changed(struct simulation *simulation)
+{
+    for (uint32_t i = 0; simulation->resets && i < simulation->up_count; i++)
+        assess_side(simulation, simulation->up[i]);
+}
+
+void resets_started(struct simulation *simulation, uint32_t member)
+{
+    if (!simulation->resets)
+        return;
+    simulation->resets->members[member] =
+        (struct watched_member){.may_reset = simulation->machines[member].instance > 1};
+    for (uint32_t other = 0; other < simulation->member_count; other++)
+        *peer_of(simulation, member, other) = *peer_of(simulation, other, member) =
+            (struct peer){0};
+    resets_network_changed(simulation);
+}
+
+void resets_allow(struct simulation *simulation, uint32_t member)
+{
+    if (simulation->resets)
+        simulation->resets->members[member].may_reset = true;
+}
+
+/* --- what the members report --- */
+
+void resets_member_event(struct simulation *simulation, uint32_t viewer,
+                         enum member_event_type type, uint32_t subject)
+{
+    if (!simulation->resets || subject >= simulation->member_count)
+        return;
+    struct watched_member *watched = &simulation->resets->members[subject];
+    struct peer *peer = peer_of(simulation, subject, viewer);
+    if (type == MEMBER_EVENT_FAILED && watched->lacks_majority && peer->unreachable &&
+        has_clear_sides(simulation))
+        peer->dropped_at = simulation->now;
+    if (type == MEMBER_EVENT_JOIN && watched->owed_since < peer->dropped_at)
+        watched->owed_since = peer->dropped_at;
+}
+
+static bool has_recovered(const struct simulation *simulation, const struct machine *machine)
+{
+    const struct checker *checker = simulation->checker;
+    uint64_t memory = simulation->profiles[machine->profile].swim.gossip_to_the_dead_time;
+    return checker->healthy && simulation->now > checker->healthy_since + memory &&
+           checker->agrees && simulation->now > checker->agrees_since + memory;
+}
+
+void resets_check(struct simulation *simulation, uint32_t member)
+{
+    const struct machine *machine = &simulation->machines[member];
+    if (!simulation->resets || machine->foreign)
+        return;
+    struct watched_member *watched = &simulation->resets->members[member];
+    const struct serf_metrics *metrics = serf_metrics(machine->serf);
+    uint64_t drops = serf_swim_metrics(machine->serf)->own_deaths;
+    bool is_dropped = drops != watched->drops;
+    if (is_dropped || metrics->history_skips != watched->joins)
+        watched->reset_at = simulation->now;
+    watched->drops = drops;
+    watched->joins = metrics->history_skips;
+    if (is_dropped)
+        sim_trace_line(simulation, member, "reset dropped");
+    if (is_dropped && !watched->may_reset && !machine->leaving)
+        checker_violate(simulation->checker, INVARIANT_RESETS, simulation->now, member,
+                        CHECKER_NO_MEMBER, "it got a reset although it stayed with the majority");
+    if (has_recovered(simulation, machine))
+        watched->may_reset = false;
+}
+
+void resets_finish(struct simulation *simulation)
+{
+    for (uint32_t i = 0; simulation->resets && i < simulation->up_count; i++) {
+        const struct watched_member *watched = &simulation->resets->members[simulation->up[i]];
+        if (watched->reset_at < watched->owed_since)
+            checker_violate(simulation->checker, INVARIANT_RESETS, simulation->now,
+                            simulation->up[i], CHECKER_NO_MEMBER,
+                            "it got no reset after it was declared failed at %.1f s",
+                            (double)watched->owed_since / NANOSECONDS_PER_S);
+    }
+}

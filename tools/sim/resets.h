@@ -1,0 +1,47 @@
+/* Checks which members get the reset "dropped" (docs/http-api.md), if the scenario expects it.
+ *
+ * A member's side consists of the running members that it can exchange messages with.
+ *
+ *   false    A member whose side has always been a majority gets no such reset.
+ *   missing  If a member is declared failed from outside a side without a majority, and the instance
+ *            that did so later lists it as alive again, it gets a reset.
+ *
+ * A reset is allowed, but not required, where a member cannot know that it was in the majority:
+ *
+ * - Its side is a majority only if recently crashed members are not counted.
+ * - An outage ended before the member had declared all unreachable members failed.
+ * - It has restarted, or its clock has jumped.
+ * - Links were degraded or blocked in one direction, or a process was slow or stalled.
+ *
+ * That lasts until the network is healthy, all views agree, and dead members have been forgotten. */
+#ifndef SIM_RESETS_H
+#define SIM_RESETS_H
+
+#include "serf.h"
+
+struct simulation;
+
+struct resets *resets_new(uint32_t member_count);
+void resets_free(struct resets *resets);
+
+/* The other functions do nothing unless the scenario expects this check. */
+
+/* Notes that a member's process has started. Call it after checker_started. */
+void resets_started(struct simulation *simulation, uint32_t member);
+
+/* Allows a member to get resets until the cluster has recovered. */
+void resets_allow(struct simulation *simulation, uint32_t member);
+
+/* Works out the sides again. Call it after a process or link has changed. */
+void resets_network_changed(struct simulation *simulation);
+
+void resets_member_event(struct simulation *simulation, uint32_t viewer,
+                         enum member_event_type type, uint32_t subject);
+
+/* Looks for a new reset. Call it after every call into the member's core. */
+void resets_check(struct simulation *simulation, uint32_t member);
+
+/* Reports the resets that are missing at the end of a run. */
+void resets_finish(struct simulation *simulation);
+
+#endif
