@@ -22,6 +22,7 @@ LEVEL = "document.body?.dataset.level"
 DIMMED = "getComputedStyle(document.querySelector('#data')).opacity < 1"
 FOCUS = "document.activeElement.textContent"
 VIEW = "document.querySelector('#view').selectedOptions[0].text"
+TIMELINE = "document.querySelector('#strip')?.ariaLabel"
 
 CONNECTION = "document.querySelector('#connection')?.textContent"
 # The UI's next request gets no response.
@@ -207,6 +208,26 @@ def test_recent_changes_are_in_words_and_have_each_check_result_once(cluster, st
     page.wait(LEVEL, "bad")
     other.cli("tags", "-set=job:backup=running:5")
     page.wait(f"{changes}.sort()", ["Began: Service db is failing on db-1; 0 of 1 instance is healthy", "db-1 took over backup"])
+
+
+def test_the_timeline_counts_failures_of_services_and_jobs(cluster, start):
+    first, _, page = start("-tag=svc:db=1:passing")
+    other = cluster.agent(OURS, "db-1", "-tag=svc:db=1:passing", join=[first], profile="local")
+    for agent, tag, count in ((other, "svc:db=1:failing", "1 failure"), (first, "svc:db=1:failing", "2 failures"),
+                              (first, "job:backup=running:5:failing", "3 failures")):
+        agent.cli("tags", f"-set={tag}")
+        page.wait(TIMELINE, f"In the last hour: {count}, 0 events")
+
+
+def test_the_timeline_counts_a_failed_member_once_and_no_maintenance_or_recovery(start):
+    _, _, page = start()
+    page.wait(HEADLINE, "This agent is alone")
+    entries = [("member-failed", "db-1"), ("finding-start", "failed"), ("finding-start", "maintenance"),
+               ("finding-update", "service-failing"), ("finding-end", "service-failing"), ("user", "job-failing")]
+    assert page.browser.evaluate(f"""
+      history = {json.dumps(entries)}.map(([event, name]) => ({{time: new Date().toISOString(), event, name}}));
+      drawStrip();
+      {TIMELINE}""") == "In the last hour: 1 failure, 1 event"
 
 
 def test_each_job_is_shown_with_its_runner(cluster, start):

@@ -450,16 +450,32 @@ function drawChanges() {
   }));
 }
 
+const OUTAGES = new Set(["service-failing", "service-down", "job-failing"]);
+
+// Returns the entries of the history in which a member, a service or a job fails. A finding counts
+// when it begins, and again when it turns urgent, as when a degraded service loses its last instance.
+function failureEntries() {
+  const wasUrgent = new Map();
+  return new Set(history.filter(entry => {
+    const {event, name, urgent} = entry, finding = `${name} ${entry.began}`;
+    if (!event.startsWith("finding-") || !OUTAGES.has(name)) return event === "member-failed";
+    const escalates = event === "finding-update" && urgent && !wasUrgent.get(finding);
+    wasUrgent.set(finding, urgent);
+    return event === "finding-start" || escalates;
+  }));
+}
+
 // Draws the timeline of the last hour: a bar for the failures in each minute, and a mark for each
 // event.
 function drawStrip() {
   const canvas = $("strip"), {pen, width, height, color} = paint(canvas), now = dataTime();
   const x = time => width * (1 - (now - time) / STRIP_MS), base = height - 18, start = Math.max(0, x(began));
-  const failures = new Array(60).fill(0), events = [];
-  for (const {time, event, name} of history) {
+  const failures = new Array(60).fill(0), events = [], failing = failureEntries();
+  for (const entry of history) {
+    const {time, event, name} = entry;
     const age = Math.max(0, now - Date.parse(time));  // the agent's clock may be ahead
     if (age >= STRIP_MS) continue;
-    if (event === "member-failed") failures[Math.floor(age / 60000)]++;
+    if (failing.has(entry)) failures[Math.floor(age / 60000)]++;
     if (event === "user") events.push([x(now - age), name]);
   }
   pen.fillStyle = color("line");
