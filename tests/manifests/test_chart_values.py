@@ -41,6 +41,12 @@ def test_all_pods_run_where_the_release_may_run(tmp_path):
         assert pod["affinity"]["nodeAffinity"] == node
 
 
+@pytest.mark.parametrize("values", [{}, {"hostUsers": False}, {"hostUsers": True}])
+def test_host_users_applies_to_all_pods(tmp_path, values):
+    pods = [pod_of(item)["spec"] for item in rendered(tmp_path, values, *ROTATION) if pod_of(item)]
+    assert [pod.get("hostUsers") for pod in pods] == [values.get("hostUsers")] * 3
+
+
 def test_constraints_replace_the_one_over_nodes_and_count_members(tmp_path):
     other = {"matchLabels": {"tier": "web"}}
     spread = {"maxSkew": 2, "topologyKey": "rack", "whenUnsatisfiable": "DoNotSchedule"}
@@ -136,6 +142,7 @@ def test_numbers_may_be_texts_and_amounts_have_any_form_of_kubernetes(tmp_path):
 
 @pytest.mark.parametrize("words, reason", [
     (["--set-string=replicas=-1"], "replicas"),
+    (["--set=hostUsers=false", *FLAVORS["daemonset"]], "host network"),
     (["--set=livenessProbe.period=5"], "period"),
     (["--set=initContainers[0].name=serf,initContainers[0].image=a"], "initContainers"),
     (["--set=podDisruptionBudget.minAvailable=2,podDisruptionBudget.maxUnavailable=2"], "both set"),

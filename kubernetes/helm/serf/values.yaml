@@ -164,6 +164,8 @@ resources:
 podSecurityContext: {}
 # Security context of the chart's containers, merged in the same way.
 securityContext: {}
+# Set this to false to run all pods in user namespaces, except with a DaemonSet. Default: the Kubernetes default.
+hostUsers: ""
 # Startup probe of the agent, merged over the chart's; `enabled: false` removes it.
 startupProbe: {}
 # Readiness probe of the agent, merged in the same way.

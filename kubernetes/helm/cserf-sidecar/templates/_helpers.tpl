@@ -1,8 +1,11 @@
 {{/* This chart's values as JSON. Templates run in the parent's context, where the values are under the chart's name. The
-defaults are repeated because --reuse-values omits them when the dependency is new. */}}
+defaults are repeated because --reuse-values omits them when the dependency is new. An empty string counts as null,
+except that it overrides the digest of a packaged chart. */}}
 {{- define "cserf-sidecar.values" -}}
 {{- $values := deepCopy (index .Values "cserf-sidecar" | default dict) }}
+{{- range $key, $value := $values }}{{ if not $value }}{{ $_ := unset $values $key }}{{ end }}{{ end }}
 {{- $image := $values.image | default dict }}
+{{- range $key, $value := omit $image "digest" }}{{ if not $value }}{{ $_ := unset $image $key }}{{ end }}{{ end }}
 {{- range $key, $default := (include "cserf-sidecar.defaults" . | fromYaml).image }}
 {{- if kindIs "invalid" (index $image $key) }}{{ $_ := set $image $key $default }}{{ end }}
 {{- end }}

@@ -2,6 +2,7 @@
 section, and --reuse-values omits keys that are new. Every template starts with this. A null `replicas`, `resources` or
 `httpFrom` is meaningful, and stays null. */}}
 {{- define "serf.fillValues" -}}
+{{- include "serf.dropEmpty" (list .Values (include "serf.defaults" . | fromYaml)) }}
 {{- include "serf.fill" (list .Values (include "serf.defaults" . | fromYaml)) }}
 {{- with .Values.resources }}
 {{- /* Patching a map with itself removes its empty fields. */}}
@@ -15,6 +16,23 @@ section, and --reuse-values omits keys that are new. Every template starts with 
 {{- fail (printf "encryption.autoGenerate creates the Secret %s, but encryption.keyringSecret names %s; set only one of them" $name .keyringSecret) }}
 {{- end }}
 {{- $_ := set . "keyringSecret" $name }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{/* Deletes the keys that are "", as Helm does for null. Takes a section of the values and its defaults. An empty string
+is a value of its own in tags, labels and most settings, and overrides the tag or digest of a packaged chart. */}}
+{{- define "serf.dropEmpty" -}}
+{{- $values := index . 0 }}
+{{- $defaults := index . 1 }}
+{{- range $key, $value := omit $values "tag" "digest" }}
+{{- if not (include "serf.isSet" $value) }}
+{{- $_ := unset $values $key }}
+{{- else if eq $key "settings" }}
+{{- range append (keys $defaults.settings) "mdns" }}
+{{- if not (include "serf.isSet" (index $value .)) }}{{ $_ := unset $value . }}{{ end }}
+{{- end }}
+{{- else if and (kindIs "map" (index $defaults $key)) (not (has $key (list "tags" "labels"))) }}
+{{- include "serf.dropEmpty" (list $value (index $defaults $key)) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -395,13 +413,19 @@ httpGet:
 {{- end }}
 {{- end }}
 
-{{/* The pod spec fields for scheduling, image pulls and DNS that all pods share. */}}
+{{/* The pod spec fields for scheduling, image pulls, user namespaces and DNS that all pods share. */}}
 {{- define "serf.placement" -}}
 {{- with concat (.Values.imagePullSecrets | default list) ((.Values.global).imagePullSecrets | default list) }}
 imagePullSecrets:
   {{- range . }}
   - name: {{ kindIs "map" . | ternary . (dict "name" .) | dig "name" "" }}
   {{- end }}
+{{- end }}
+{{- if kindIs "bool" .Values.hostUsers }}
+{{- if and (eq .Values.kind "DaemonSet") (not .Values.hostUsers) }}
+{{- fail "hostUsers cannot be false for a DaemonSet, whose pods use the host network; remove it, or choose another kind" }}
+{{- end }}
+hostUsers: {{ .Values.hostUsers }}
 {{- end }}
 {{- with .Values.priorityClassName }}
 priorityClassName: {{ . }}
