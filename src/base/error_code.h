@@ -47,6 +47,8 @@ enum error_code {
     ERROR_ENCRYPTION_DISABLED,
     ERROR_KEY_IS_PRIMARY,
     ERROR_KEY_NOT_INSTALLED,
+
+    /* Connecting to an agent or to another member. */
     ERROR_CONNECTION_REFUSED,
 };
 

@@ -20,8 +20,9 @@ struct agent_view {
     char *name; /* owned; the agent's own member */
     struct member_list list;
     enum member_list_state state;
-    size_t alive; /* members, including the agent's own */
-    bool stale;   /* the list may have changed since it was fetched */
+    size_t alive;       /* members, including the agent's own */
+    bool stale;         /* the list may have changed since it was fetched */
+    bool wants_changes; /* set by the caller: subscribe to changes too (rpc_stream.changes) */
 
     enum member_list_state reported; /* by the agent */
     uint64_t fingerprint;            /* of the agent's member counters */

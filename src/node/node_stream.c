@@ -58,10 +58,13 @@ static void on_failed(void *context, const char *reason)
     struct node *node = stream->node;
     uint32_t id = stream->id;
     struct connection *connection = stream->connection;
+    enum error_code code = connection && connection_was_refused(connection)
+                               ? ERROR_CONNECTION_REFUSED
+                               : ERROR_UNSPECIFIED;
     stream_remove(stream);
     connection_free(connection);
     if (node_enter(node))
-        serf_stream_failed(node->serf, loop_now(), id, reason);
+        serf_stream_failed(node->serf, loop_now(), id, code, reason);
     node_leave_entry(node);
 }
 
@@ -184,7 +187,7 @@ static bool accept_stream(struct node *node, struct connection *connection)
         return false;
     struct node_stream *stream = stream_add(node, id);
     if (!stream) {
-        serf_stream_failed(node->serf, loop_now(), id, "out of memory");
+        serf_stream_failed(node->serf, loop_now(), id, ERROR_UNSPECIFIED, "out of memory");
         return false;
     }
     struct connection_callbacks callbacks = callbacks_for(stream);

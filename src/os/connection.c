@@ -45,7 +45,7 @@ enum state {
 struct connection {
     int descriptor;
     enum state state;
-    int failure; /* errno of a connect that failed immediately */
+    int failure; /* errno of a connect that has failed */
     const char *failed_step;
     struct loop *loop;
     struct shared *shared; /* shared by all connections of the loop */
@@ -145,7 +145,13 @@ static void fail_dial(struct connection *c, const char *step, int error_number)
 {
     BUFFER(reason, 512);
     dial_error_text(&reason, "tcp", &c->remote, step, error_number);
+    c->failure = error_number;
     fail(c, &reason);
+}
+
+bool connection_was_refused(const struct connection *c)
+{
+    return c->failure == ECONNREFUSED;
 }
 
 static void fail_stream(struct connection *c, const char *operation, int error_number)

@@ -82,6 +82,9 @@ void connection_set_reading(struct connection *connection, bool reading);
  * returns. */
 bool connection_receive(struct connection *connection);
 
+/* Returns whether connection_open has failed because nothing listens at the address. */
+bool connection_was_refused(const struct connection *connection);
+
 /* Return the two ends. An address is unset until it is known, and always for a Unix socket. */
 struct endpoint connection_local(const struct connection *connection);
 struct endpoint connection_remote(const struct connection *connection);

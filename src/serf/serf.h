@@ -158,8 +158,10 @@ uint32_t serf_stream_accepted(struct serf *serf, uint64_t now, const struct endp
 void serf_stream_opened(struct serf *serf, uint64_t now, uint32_t stream);
 
 /* Reports that a connection could not be made or has broken, which also closes the stream. `reason`
- * reads like "dial tcp 10.0.0.1:7946: connect: connection refused". */
-void serf_stream_failed(struct serf *serf, uint64_t now, uint32_t stream, const char *reason);
+ * reads like "dial tcp 10.0.0.1:7946: connect: connection refused". `code` is
+ * ERROR_CONNECTION_REFUSED in that case, and otherwise ERROR_UNSPECIFIED. */
+void serf_stream_failed(struct serf *serf, uint64_t now, uint32_t stream, enum error_code code,
+                        const char *reason);
 
 /* Passes received bytes, in pieces of any size. */
 void serf_stream_data(struct serf *serf, uint64_t now, uint32_t stream, struct span bytes);

@@ -75,8 +75,9 @@ static void send_encoded_to_live(struct swim *swim, enum recipients recipients, 
         if (member == swim->core->self || !member_is_live(member_at(table, member)))
             continue;
         visited++;
-        if (recipients == RECIPIENTS_LEGACY &&
-            (member_identity(table, member)->versions[VSN_PROTOCOL_MAX] & VSN_FLAG_OVERLAY))
+        bool is_cserf =
+            member_identity(table, member)->versions[VSN_PROTOCOL_MAX] & VSN_FLAG_OVERLAY;
+        if (recipients == (is_cserf ? RECIPIENTS_LEGACY : RECIPIENTS_CSERF))
             continue;
         compound_reset(&swim->compound);
         if (!compound_add(&swim->compound, message))

@@ -15,6 +15,7 @@ enum { DIRECT_RECIPIENTS_MAX = 1024 };
 enum recipients {
     RECIPIENTS_ALL,
     RECIPIENTS_LEGACY, /* only members without VSN_FLAG_OVERLAY, which are HashiCorp Serf agents */
+    RECIPIENTS_CSERF,  /* only those with it */
 };
 
 /* Starts a new datagram with one message. Returns false if memory runs out. */

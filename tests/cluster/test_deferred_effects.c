@@ -154,8 +154,8 @@ TWICE(uint32_t, serf_stream_accepted,
 TWICE(void, serf_stream_opened, (struct serf * serf, uint64_t now, uint32_t stream),
       (serf, now, stream), (twin, now, stream))
 TWICE(void, serf_stream_failed,
-      (struct serf * serf, uint64_t now, uint32_t stream, const char *reason),
-      (serf, now, stream, reason), (twin, now, stream, reason))
+      (struct serf * serf, uint64_t now, uint32_t stream, enum error_code code, const char *reason),
+      (serf, now, stream, code, reason), (twin, now, stream, code, reason))
 TWICE(void, serf_stream_data,
       (struct serf * serf, uint64_t now, uint32_t stream, struct span bytes),
       (serf, now, stream, bytes), (twin, now, stream, bytes))

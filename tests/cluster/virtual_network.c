@@ -615,7 +615,8 @@ static void happen(struct network *network, struct network_event *event)
         serf_stream_opened(serf, network->now, event->number);
         break;
     case EVENT_REFUSED:
-        serf_stream_failed(serf, network->now, event->number, (const char *)event->bytes);
+        serf_stream_failed(serf, network->now, event->number, ERROR_CONNECTION_REFUSED,
+                           (const char *)event->bytes);
         break;
     case EVENT_DATA:
         if (is_open(network, event))

@@ -323,7 +323,8 @@ static void step(struct world *world, struct span *input)
         if (op & 64)
             serf_stream_ended(serf, now, stream);
         else
-            serf_stream_failed(serf, now, stream, "broken");
+            serf_stream_failed(serf, now, stream,
+                               op & 128 ? ERROR_CONNECTION_REFUSED : ERROR_UNSPECIFIED, "broken");
         break;
     case 11:
         bytes = take_span(input);

@@ -221,7 +221,7 @@ static void step(struct world *world, struct span *input)
         receive_state(world, stream, options, input);
         break;
     case BREAK:
-        serf_stream_failed(serf, world->now, stream, "connection reset");
+        serf_stream_failed(serf, world->now, stream, ERROR_UNSPECIFIED, "connection reset");
         break;
     case JOIN:
         serf_join(serf, world->now, &seed, 1, options & 1);

@@ -289,11 +289,13 @@ static void read_first(struct simulation *simulation, struct machine *machine,
         break;
     case SEGMENT_REFUSED:
         unregister_end(machine, end);
-        serf_stream_failed(machine->serf, now, id, "connect: connection refused");
+        serf_stream_failed(machine->serf, now, id, ERROR_CONNECTION_REFUSED,
+                           "connect: connection refused");
         break;
     case SEGMENT_RESET:
         unregister_end(machine, end);
-        serf_stream_failed(machine->serf, now, id, "read: connection reset by peer");
+        serf_stream_failed(machine->serf, now, id, ERROR_UNSPECIFIED,
+                           "read: connection reset by peer");
         break;
     }
     drop_first(end);

@@ -175,13 +175,18 @@ static bool check_mdns(const struct agent_config *config, struct buffer *error)
 static bool is_in_range(const struct config_key *key, int64_t value)
 {
     bool any = key->smallest == 0 && key->largest == 0;
-    return any || (value >= key->smallest && value <= key->largest);
+    bool is_off = key->type == CONFIG_DURATION && value == 0;
+    return any || is_off || (value >= key->smallest && value <= key->largest);
 }
 
 static bool refuse_number(const struct agent_config *config, const struct config_key *key,
                           int64_t value, struct buffer *error)
 {
-    if (key->type == CONFIG_DURATION && value > 0)
+    if (key->type == CONFIG_DURATION && key->smallest > 0)
+        buffer_printf(error, "Invalid %s: %s; expected a duration from %s to %s, or 0s for off",
+                      key->name, DURATION_TEXT(value), DURATION_TEXT(key->smallest),
+                      DURATION_TEXT(key->largest));
+    else if (key->type == CONFIG_DURATION && value > 0)
         buffer_printf(error, "Invalid %s: %s is too long; the maximum is %s", key->name,
                       DURATION_TEXT(value), DURATION_TEXT(key->largest));
     else if (key->type == CONFIG_DURATION)

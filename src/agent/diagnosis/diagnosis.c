@@ -406,7 +406,11 @@ static void write_findings(struct diagnosis *diagnosis, struct json_writer *json
     json_key(json, "jobs");
     job_report_write(&diagnosis->jobs, json);
     json_field_text(json, "name", diagnosis->config.node_name);
-    json_field_uint(json, "revision", stats.revision + diagnosis->recorded);
+    const struct swim_metrics *swim = serf_swim_metrics(node_serf(diagnosis->config.node));
+    uint64_t verdicts_ended = swim->unreachable_verdicts - swim->unreachable;
+    json_field_uint(json, "revision",
+                    stats.revision + diagnosis->recorded + swim->unreachable_verdicts +
+                        verdicts_ended);
 }
 
 bool diagnosis_write_report(struct diagnosis *diagnosis, struct span name, uint64_t seconds,

@@ -128,6 +128,7 @@ static void find_missing_service(const struct service_count *service, struct fin
 {
     static const char *const verbs[INSTANCE_STATES][2] = {
         [INSTANCE_DOWN] = {"failed", "failed"},
+        [INSTANCE_UNREACHABLE] = {"is unreachable", "are unreachable"},
         [INSTANCE_LEFT] = {"left the cluster", "left the cluster"},
         [INSTANCE_STARTING] = {"is still starting", "are still starting"},
         [INSTANCE_STANDBY] = {"is on standby", "are on standby"},
@@ -155,7 +156,9 @@ static void find_missing_service(const struct service_count *service, struct fin
         findings, FINDING_SERVICE_DOWN, true, unix_time_of(service->down_since), members_of(&all),
         "Service %.*s has no healthy instance: %s", SPAN_PRINT(service->name), buffer_text(&text));
     finding_set_subject(finding, service->name);
-    if (finding && service->counts[INSTANCE_STANDBY] + service->counts[INSTANCE_STARTING] > 0)
+    if (finding && service->counts[INSTANCE_UNREACHABLE] > 0)
+        finding->fix = "Check the network between this agent and those members for packet loss.";
+    else if (finding && service->counts[INSTANCE_STANDBY] + service->counts[INSTANCE_STARTING] > 0)
         finding->fix = "No instance passes its checks. The log of each member has the results.";
     else if (finding && service->expected > 0)
         finding->fix = "Start an instance, or end its maintenance. If the name is wrong or the "

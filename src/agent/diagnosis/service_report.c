@@ -19,6 +19,7 @@ static void append_detail(struct buffer *out, const struct service_count *servic
 {
     static const char *const words[INSTANCE_STATES] = {
         [INSTANCE_DOWN] = "down",
+        [INSTANCE_UNREACHABLE] = "unreachable",
         [INSTANCE_UNHEALTHY] = "unhealthy",
         [INSTANCE_LEFT] = "left the cluster",
         [INSTANCE_STARTING] = "starting",

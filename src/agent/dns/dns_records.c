@@ -160,6 +160,7 @@ struct answer {
     struct dns_response *response;
     const struct dns_selection *selection;
     uint16_t type;            /* DNS_TYPE_ANY stands for A and AAAA */
+    bool uses_last_resort;    /* no reachable member has a record of this type */
     struct dns_record record; /* reused, because it is large */
     struct buffer text;       /* the data of a TXT record */
     struct target *targets;   /* owned */
@@ -193,9 +194,21 @@ static uint16_t port_of(const struct answer *answer, const struct dns_entry *ent
 
 static bool has_record(const struct answer *answer, const struct dns_entry *entry)
 {
+    if (entry->is_last_resort && !answer->uses_last_resort)
+        return false;
     if (answer->type == DNS_TYPE_A || answer->type == DNS_TYPE_AAAA)
         return answer->type == address_type(entry->is_ipv6);
     return answer->type != DNS_TYPE_SRV || port_of(answer, entry) > 0;
+}
+
+/* Returns the position of the first entry that has a record, or the node's count. */
+static uint32_t first_with_record(const struct answer *answer)
+{
+    const struct dns_node *node = answer->selection->node;
+    uint32_t position = 0;
+    while (position < node->count && !has_record(answer, &node->entries[position]))
+        position++;
+    return position;
 }
 
 /* Writes a TXT record with a "key=value" string for each tag (RFC 1464). */
@@ -282,9 +295,7 @@ static uint32_t rotate(struct answer *answer)
     struct dns_node *node = answer->selection->node;
     size_t kind = answer->type == DNS_TYPE_A ? 0 : answer->type == DNS_TYPE_AAAA ? 1 : 2;
     struct dns_rotation *rotation = &node->rotations[answer->selection->only_one][kind];
-    uint32_t any = 0;
-    while (any < node->count && !has_record(answer, &node->entries[any]))
-        any++;
+    uint32_t any = first_with_record(answer);
     if (any == node->count || node->count == 1)
         return any;
     do {
@@ -354,6 +365,7 @@ static bool write_members(struct dns_response *response, const struct dns_select
                             .record = {.name_offset = DNS_HEADER_SIZE, .type = type},
                             .text = {.maximum = 2 * META_SIZE_MAX},
                             .written_capacity = 2};
+    answer.uses_last_resort = first_with_record(&answer) == selection->node->count;
     size_t most = response->limit / RECORD_SIZE_MIN + 1;
     if (most > selection->node->count)
         most = selection->node->count;

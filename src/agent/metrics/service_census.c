@@ -147,6 +147,8 @@ static enum instance_state live_state(struct builder *builder, const struct memb
     uint64_t key = record_key(RECORD_INSTANCE, service, member->name);
     uint64_t grace = health == HEALTH_FAILING ? grace_end(builder, member, key) : 0;
     remember(builder, key, grace);
+    if (health == HEALTH_PASSING && member->unreachable)
+        return INSTANCE_UNREACHABLE;
     if (health != HEALTH_FAILING)
         return health == HEALTH_STANDBY ? INSTANCE_STANDBY : INSTANCE_HEALTHY;
     bool is_starting = span_equal(member->name, input->node_name)
@@ -242,9 +244,9 @@ static enum service_condition condition_of(const struct service_count *service)
     const uint32_t *counts = service->counts;
     if (counts[INSTANCE_HEALTHY] == 0)
         return service->total > 0 ? SERVICE_DOWN : SERVICE_IN_MAINTENANCE;
-    return counts[INSTANCE_DOWN] + counts[INSTANCE_UNHEALTHY] > 0 || has_too_few(service)
-               ? SERVICE_DEGRADED
-               : SERVICE_HEALTHY;
+    uint32_t broken =
+        counts[INSTANCE_DOWN] + counts[INSTANCE_UNREACHABLE] + counts[INSTANCE_UNHEALTHY];
+    return broken > 0 || has_too_few(service) ? SERVICE_DEGRADED : SERVICE_HEALTHY;
 }
 
 /* Returns whether every member that has left did so before an instance went into maintenance. */
@@ -286,7 +288,8 @@ static struct service_count count_service(const struct census_input *input,
         service.instance_count++;
     }
     uint32_t running = counts[INSTANCE_HEALTHY] + counts[INSTANCE_UNHEALTHY] +
-                       counts[INSTANCE_STARTING] + counts[INSTANCE_STANDBY];
+                       counts[INSTANCE_STARTING] + counts[INSTANCE_STANDBY] +
+                       counts[INSTANCE_UNREACHABLE];
     if (running > 0 || maintenance_came_last(&service))
         counts[INSTANCE_LEFT] = 0;
     if (running == 0 && input->expected && service.expected == 0)

@@ -34,11 +34,12 @@ enum { SERVICES_REPORTED_MAX = 2000 };
 
 enum instance_state {
     INSTANCE_HEALTHY,
-    INSTANCE_DOWN,      /* its member has failed */
-    INSTANCE_UNHEALTHY, /* a check of the service, or the machine's `health` check, fails */
-    INSTANCE_LEFT,      /* its member has left, or is leaving */
-    INSTANCE_STARTING,  /* it has not passed its checks yet, and its grace period is running */
-    INSTANCE_STANDBY,   /* see HEALTH_STANDBY */
+    INSTANCE_DOWN,        /* its member has failed */
+    INSTANCE_UNREACHABLE, /* its checks were passing, but its machine does not answer this agent */
+    INSTANCE_UNHEALTHY,   /* a check of the service, or the machine's `health` check, fails */
+    INSTANCE_LEFT,        /* its member has left, or is leaving */
+    INSTANCE_STARTING,    /* it has not passed its checks yet, and its grace period is running */
+    INSTANCE_STANDBY,     /* see HEALTH_STANDBY */
     INSTANCE_MAINTENANCE,
     INSTANCE_RETIRED, /* it was in maintenance when its member left or failed */
     INSTANCE_MISSING, /* it is expected, and no member has it */
@@ -56,7 +57,7 @@ struct service_instance {
 /* Ordered from worst to best. */
 enum service_condition {
     SERVICE_DOWN,           /* it has instances or is expected, but none is healthy */
-    SERVICE_DEGRADED,       /* some instances are down or unhealthy, or there are too few */
+    SERVICE_DEGRADED,       /* some are down, unreachable or unhealthy, or there are too few */
     SERVICE_IN_MAINTENANCE, /* all instances are */
     SERVICE_HEALTHY,
 };

@@ -57,6 +57,10 @@ static const char help[] =
 #define RESYNC_INTERVAL_NS NANOSECONDS_PER_MINUTE
 /* No event says that a list has become usable, so an unusable one is checked this often. */
 #define RECHECK_INTERVAL_NS NANOSECONDS_PER_S
+/* -interval limits the updates of the file. A change that has not affected the file must not delay
+ * one that does, so it is followed only by this pause, which bounds the load on the agent. */
+#define REFETCH_PAUSE_NS            (50 * NANOSECONDS_PER_MS)
+#define REFETCH_PAUSE_PER_MEMBER_NS (NANOSECONDS_PER_MS / 5)
 
 enum { RECONNECT_INTERVAL_MS = 1000 };
 
@@ -79,6 +83,7 @@ struct rendering {
     struct rpc_client *client; /* NULL while disconnected */
     struct agent_view view;
     enum member_list_state kept_for; /* why the last update left the file alone, if it did */
+    bool was_current;                /* the last update found nothing to write or run */
 };
 
 /* --- the template --- */
@@ -184,7 +189,10 @@ static bool write_file(struct rendering *rendering, struct buffer *error)
         advise("the default escaping has replaced characters with _ in %s; use -escape=text to "
                "keep them, or -escape=word to silence this warning",
                buffer_text(&altered));
-    return rendered_file_update(&rendering->file, buffer_span(&contents), error) != RENDERED_FAILED;
+    enum rendered_result result =
+        rendered_file_update(&rendering->file, buffer_span(&contents), error);
+    rendering->was_current = result == RENDERED_SAME;
+    return result != RENDERED_FAILED;
 }
 
 /* Updates the file from the current view. Returns false with the reason in `error`, which stays
@@ -193,6 +201,7 @@ static bool update_file(struct rendering *rendering, struct buffer *error)
 {
     const struct agent_view *view = &rendering->view;
     enum member_list_state before = rendering->kept_for;
+    rendering->was_current = false;
     rendering->kept_for = must_keep_file(rendering) ? view->state : MEMBER_LIST_USABLE;
     if (rendering->kept_for != MEMBER_LIST_USABLE && rendering->kept_for == before)
         return false;
@@ -235,11 +244,18 @@ static void disconnect(struct rendering *rendering)
     rendering->client = NULL;
 }
 
-/* Waits for a member event or the periodic refresh, but at least for -interval, or else for SIGHUP.
+static uint64_t pause_after_update(const struct rendering *rendering)
+{
+    uint64_t interval = (uint64_t)rendering->options->interval;
+    uint64_t refetch = REFETCH_PAUSE_NS + rendering->view.list.count * REFETCH_PAUSE_PER_MEMBER_NS;
+    return rendering->was_current && refetch < interval ? refetch : interval;
+}
+
+/* Waits for a member event or the periodic refresh, but at least for that pause, or else for SIGHUP.
  * Returns false if the connection is lost. */
 static bool wait_for_change(struct rendering *rendering, struct buffer *error)
 {
-    uint64_t now = loop_now(), pause = now + (uint64_t)rendering->options->interval;
+    uint64_t now = loop_now(), pause = now + pause_after_update(rendering);
     uint64_t latest = now + RESYNC_INTERVAL_NS > pause ? now + RESYNC_INTERVAL_NS : pause;
     if (rendering->kept_for != MEMBER_LIST_USABLE)
         pause = latest = now + RECHECK_INTERVAL_NS;
@@ -297,8 +313,10 @@ static int connect_and_render(struct rendering *rendering, struct buffer *error)
 
 static int render_template(const struct render_options *options)
 {
-    struct rendering rendering = {
-        .options = options, .file = options->file, .outage = {.timeout = options->agent_timeout}};
+    struct rendering rendering = {.options = options,
+                                  .file = options->file,
+                                  .outage = {.timeout = options->agent_timeout},
+                                  .view = {.wants_changes = true}};
     const struct sigaction reload = {.sa_handler = request_reload, .sa_flags = SA_RESTART};
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     if (!options->once)

@@ -13,6 +13,8 @@ bool instance_find(const struct rpc_member *member, const char *name, struct ser
 
 const char *instance_state(const struct rpc_member *member, const struct service *instance)
 {
+    if (member->unreachable && instance->healthy)
+        return "unreachable";
     if (member_is_alive(member))
         return health_state_name(instance->state);
     return span_equal_text(member->status, "failed") ? "down" : "left";
@@ -24,6 +26,8 @@ const char *instance_phrase(const struct rpc_member *member, const struct servic
                                           [HEALTH_STANDBY] = "is on standby",
                                           [HEALTH_FAILING] = "is failing",
                                           [HEALTH_MAINTENANCE] = "is in maintenance"};
+    if (member->unreachable && instance->healthy)
+        return "is unreachable";
     if (member_is_alive(member))
         return phrases[instance->state];
     return span_equal_text(member->status, "failed") ? "is down" : "has left the cluster";

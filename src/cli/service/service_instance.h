@@ -9,7 +9,8 @@
 bool instance_find(const struct rpc_member *member, const char *name, struct service *instance);
 
 /* Returns the name of the health state on a live member, "down" on a failed one, and otherwise
- * "left". The tags of a member that is gone still say "passing". */
+ * "left". The tags of a member that is gone still say "passing", and so do those of an
+ * "unreachable" one. */
 const char *instance_state(const struct rpc_member *member, const struct service *instance);
 
 /* Returns the same as the end of a sentence, such as "is in maintenance". */

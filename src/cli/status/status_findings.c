@@ -75,6 +75,9 @@ static void write_counts(const struct status_report *report, struct styled_text 
     if (failed > 0)
         styled_printf(text, STYLE_BAD, "%zu of %zu %s failed", failed, failed + alive,
                       plural(failed + alive, "member", "members"));
+    else if (report->unreachable > 0)
+        styled_printf(text, STYLE_WARNING, "%zu of %zu members %s unreachable", report->unreachable,
+                      alive, plural(report->unreachable, "is", "are"));
     else if (alive == 1)
         styled_printf(text, STYLE_GOOD, "1 member is alive");
     else

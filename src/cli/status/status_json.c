@@ -138,6 +138,8 @@ void status_write_json(const struct status_report *report, const struct status_c
     json_write_tree(&json, report->services, JSON_KEYS_AS_PARSED);
     json_key(&json, "jobs");
     json_write_tree(&json, report->jobs, JSON_KEYS_AS_PARSED);
+    if (report->unreachable > 0)
+        write_members(&json, "unreachable", report, status_is_unreachable);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
 }

@@ -26,6 +26,12 @@ bool status_has_failed(const struct status_report *report, const struct rpc_memb
     return status_kind(member) == KIND_FAILED;
 }
 
+bool status_is_unreachable(const struct status_report *report, const struct rpc_member *member)
+{
+    (void)report;
+    return member->unreachable;
+}
+
 uint64_t status_number(const struct pair_list *section, const char *key)
 {
     struct span text = section_find(section, key);
@@ -78,8 +84,10 @@ bool status_report_fetch(struct status_report *report, struct rpc_client *client
         !section_read(&sections, "runtime", &report->runtime, error) ||
         !section_read(&sections, "serf", &report->serf, error))
         return false;
-    for (size_t i = 0; i < report->members.count; i++)
+    for (size_t i = 0; i < report->members.count; i++) {
         report->counts[status_kind(&report->members.members[i])]++;
+        report->unreachable += report->members.members[i].unreachable;
+    }
     report->is_cserf = span_starts_with(section_find(&report->runtime, "version"), "cserf ");
     return fetch_findings(report, client, error);
 }

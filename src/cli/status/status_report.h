@@ -24,6 +24,7 @@ extern const struct status_label {
 struct status_report {
     struct member_list members;
     size_t counts[STATUS_KINDS];           /* number of members, by status_kind */
+    size_t unreachable;                    /* of those that are alive */
     struct pair_list agent, runtime, serf; /* sections of `serf info` */
     struct buffer stats;                   /* the response that the sections point into */
     bool is_cserf;                         /* the agent is cserf and reports every field */
@@ -64,7 +65,7 @@ uint64_t status_number(const struct pair_list *section, const char *key);
 
 /* Selects the members for one of the lists in the output. */
 typedef bool status_filter(const struct status_report *report, const struct rpc_member *member);
-status_filter status_has_failed;
+status_filter status_has_failed, status_is_unreachable;
 
 /* Calls `step` for each recommended action that no finding covers, the most urgent first. */
 typedef void status_step(void *context, const char *step);

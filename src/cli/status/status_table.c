@@ -34,13 +34,18 @@ static int by_value(const void *a, const void *b)
 static uint64_t value_of(const struct rpc_member *member, enum status_order order)
 {
     static const uint64_t urgency[STATUS_KINDS] = {1, 2, 0, 4, 3};
-    return order == ORDER_STATUS     ? urgency[status_kind(member)]
+    return order == ORDER_STATUS     ? 2 * urgency[status_kind(member)] + member->unreachable
            : order == ORDER_SINCE    ? member->since
            : order == ORDER_FAILURES ? member->failures
                                      : 0;
 }
 
 /* --- rows --- */
+
+static struct span status_of(const struct rpc_member *member)
+{
+    return member->unreachable ? span_text("unreachable") : member->status;
+}
 
 static bool is_shown(const struct rpc_member *member, const char *filter)
 {
@@ -50,7 +55,7 @@ static bool is_shown(const struct rpc_member *member, const char *filter)
     member_append_address(&rest, member);
     buffer_append_u8(&rest, ' ');
     member_append_tags(&rest, member);
-    return span_contains(member->name, filter) || span_contains(member->status, filter) ||
+    return span_contains(member->name, filter) || span_contains(status_of(member), filter) ||
            span_contains(buffer_span(&rest), filter);
 }
 
@@ -68,19 +73,21 @@ static size_t larger(size_t a, size_t b)
  * address is left out if the status would not fit next to it. */
 static struct columns columns_for(const struct member_list *list, size_t width)
 {
-    size_t name = strlen("NAME"), address = strlen("ADDRESS");
+    size_t name = strlen("NAME"), address = strlen("ADDRESS"), status = strlen("leaving");
     BUFFER(words, MEMBER_ADDRESS_SIZE_MAX);
     for (size_t i = 0; i < list->count; i++) {
         buffer_reset(&words);
         member_append_address(&words, &list->members[i]);
         name = larger(name, readable_width(list->members[i].name));
         address = larger(address, readable_width(buffer_span(&words)));
+        if (list->members[i].unreachable)
+            status = status_of(&list->members[i]).size;
     }
     struct columns columns = {.address = 2 + (name < width / 2 ? name : larger(width / 2, 1))};
     columns.status = columns.address + address + 2;
-    if (columns.status + strlen("leaving") > width)
+    if (columns.status + status > width)
         columns.status = columns.address;
-    columns.since = columns.status + 9;
+    columns.since = columns.status + status + 2;
     columns.failures = columns.since + 9;
     columns.tags = columns.failures + 10;
     return columns;
@@ -125,8 +132,9 @@ static void write_member(const struct rpc_member *member, uint64_t now,
     member_append_address(&words, member);
     if (columns->status > columns->address)
         write_cell(text, STYLE_PLAIN, buffer_span(&words), columns->status);
-    write_cell(text, status_labels[status_kind(member)].style, member->status, columns->since);
-    if (member->since > 0)
+    write_cell(text, member->unreachable ? STYLE_WARNING : status_labels[status_kind(member)].style,
+               status_of(member), columns->since);
+    if (member->since > 0 && !member->unreachable)
         status_age(member->since, now, age);
     write_cell(text, STYLE_PLAIN, span_text(age), columns->failures);
     if (member->failures > 0)
@@ -155,6 +163,8 @@ static void write_details(const struct rpc_member *member, uint64_t now, struct 
         styled_printf(text, STYLE_PLAIN, " for %s, %" PRIu64 " %s",
                       status_age(member->since, now, age), member->failures,
                       plural(member->failures, "failure", "failures"));
+    if (member->unreachable)
+        styled_put(text, STYLE_WARNING, span_text(", now unreachable"));
     styled_end_line(text);
     for (size_t i = 0; i < tags.count; i++) {
         styled_put(text, STYLE_FAINT, tags.pairs[i].key);

@@ -57,6 +57,8 @@ static void write_counts(const struct status_report *report, struct styled_text 
         styled_put(text, STYLE_PLAIN, span_text(separator));
         styled_printf(text, status_labels[i].style, "%zu %s", report->counts[i],
                       status_labels[i].word);
+        if (i == KIND_ALIVE && report->unreachable > 0)
+            styled_printf(text, STYLE_WARNING, " (%zu unreachable)", report->unreachable);
         separator = ", ";
     }
     styled_end_line(text);
@@ -144,7 +146,7 @@ static void write_row(const struct rpc_member *member, uint64_t now, struct styl
     styled_put(text, STYLE_PLAIN, member->name);
     styled_column(text, ADDRESS_COLUMN);
     styled_put(text, STYLE_PLAIN, buffer_span(&address));
-    if (member->since > 0) {
+    if (member->since > 0 && !member->unreachable) {
         styled_column(text, AGE_COLUMN);
         styled_put(text, STYLE_PLAIN, member->status);
         styled_printf(text, STYLE_PLAIN, " for %s", status_age(member->since, now, age));
@@ -254,6 +256,7 @@ void status_write_problems(const struct status_report *report, const struct stat
     write_section("Services", report->services, write_service, text);
     write_section("Jobs", report->jobs, write_job, text);
     write_list(report, context->now, "Failed members", status_has_failed, text);
+    write_list(report, context->now, "Unreachable members", status_is_unreachable, text);
     write_list(report, context->now, "Flapping members", status_is_flapping, text);
     status_next_steps(report, context, write_step, &steps);
     if (report->is_cserf)

@@ -95,7 +95,8 @@ uint32_t swim_stream_accepted(struct swim *swim, const struct endpoint *from);
 /* Events on a stream: the connection is established, it failed, bytes arrived, or the peer closed
  * it. Ids of streams that are already closed are ignored. */
 void swim_stream_opened(struct swim *swim, uint32_t stream);
-void swim_stream_failed(struct swim *swim, uint32_t stream, const char *reason);
+void swim_stream_failed(struct swim *swim, uint32_t stream, enum error_code code,
+                        const char *reason);
 void swim_stream_data(struct swim *swim, uint32_t stream, struct span bytes);
 void swim_stream_ended(struct swim *swim, uint32_t stream);
 

@@ -19,6 +19,7 @@ struct fake_serf {
     unsigned queue_next, queue_count;
     char calls[FAKE_CALLS_SIZE]; /* the calls so far: "packet x; stream 1 data hi; " */
     unsigned inputs, packets, advances, resolved, failed, opened, ended, data, accepted;
+    enum error_code failure_code; /* of the stream that failed last */
     unsigned packets_at_first_advance;
     struct endpoint from; /* the source of the last packet or stream */
     struct endpoint answer;

@@ -22,7 +22,7 @@ TEST(every_network_input_updates_the_clock)
     assert_updates_time(serf_packet_failed(serf, now, &peer));
     assert_updates_time(serf_stream_accepted(serf, now, &peer));
     assert_updates_time(serf_stream_opened(serf, now, 99));
-    assert_updates_time(serf_stream_failed(serf, now, 99, "EOF"));
+    assert_updates_time(serf_stream_failed(serf, now, 99, ERROR_UNSPECIFIED, "EOF"));
     assert_updates_time(serf_stream_data(serf, now, 99, SPAN_EMPTY));
     assert_updates_time(serf_stream_ended(serf, now, 99));
     assert_updates_time(serf_resolved(serf, now, 99, &peer, 1, NULL));

@@ -107,7 +107,7 @@ static void stream(struct serf *serf, uint64_t now)
 static void outgoing_stream(struct serf *serf, uint64_t now)
 {
     serf_stream_opened(serf, now, 1);
-    serf_stream_failed(serf, now, 1, "broken");
+    serf_stream_failed(serf, now, 1, ERROR_UNSPECIFIED, "broken");
 }
 
 static void resolved(struct serf *serf, uint64_t now)

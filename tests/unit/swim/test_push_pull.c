@@ -220,7 +220,7 @@ TEST(long_member_list_is_merged_in_slices)
     uint32_t stream = open_join(node), known = node->core.table.swim_count;
     receive_list(node, stream, 2, MEMBERS + 1, false);
     /* Harmless, since the whole list has arrived. */
-    swim_stream_failed(node->swim, stream, "connection reset by peer");
+    swim_stream_failed(node->swim, stream, ERROR_UNSPECIFIED, "connection reset by peer");
     while (node->reports[EFFECT_SWIM_JOIN_DONE].count == 0) {
         assert_true(node->core.table.swim_count - known <= MERGE_SLICE);
         known = node->core.table.swim_count;

@@ -127,7 +127,8 @@ TEST(tcp_health_check_is_not_logged)
     node->core.log_level = LOG_LEVEL_INFO;
     buffer_reset(&node->log);
     swim_stream_ended(node->swim, accept_stream(node));
-    swim_stream_failed(node->swim, accept_stream(node), "connection reset by peer");
+    swim_stream_failed(node->swim, accept_stream(node), ERROR_UNSPECIFIED,
+                       "connection reset by peer");
     swim_node_drain(node);
     assert_int_equal(node->swim->stream_table.by_id.count, 0);
     assert_int_equal(node->log.size, 0);

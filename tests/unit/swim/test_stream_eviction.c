@@ -74,7 +74,7 @@ TEST(closed_streams_release_their_bytes)
     for (int i = 0; i < 5; i++) {
         uint32_t stream = stream_of(node, HOG, 6000);
         assert_true(is_open(node, stream));
-        swim_stream_failed(node->swim, stream, "connection reset by peer");
+        swim_stream_failed(node->swim, stream, ERROR_UNSPECIFIED, "connection reset by peer");
         swim_node_drain(node);
     }
     assert_int_equal(node->swim->stream_table.buffered, 0);

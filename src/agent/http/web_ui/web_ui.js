@@ -6,8 +6,8 @@
 
 const ROWS = 100, CHANGES = 60, SERVICES = 48, GROUPS = 48, GROUP_MARKS = 240;
 const POLL_MS = 2000, SLOW_MS = 20000, STALE_MS = 7000, TIMEOUT_MS = 10000, STRIP_MS = 3600000;
-// The states of a member, worst first. Alive members can also be "unhealthy" or in "maintenance".
-const ORDER = {failed: 0, unhealthy: 1, maintenance: 2, leaving: 3, alive: 4, left: 5, none: 6};
+// The states of a member, worst first. Alive members can also be "unreachable", "unhealthy" or in "maintenance".
+const ORDER = {failed: 0, unreachable: 1, unhealthy: 2, maintenance: 3, leaving: 4, alive: 5, left: 6, none: 7};
 const VERBS = {"member-join": "joined", "member-return": "returned", "member-leave": "left", "member-failed": "failed",
                "member-update": "changed tags", "member-reap": "was removed", "member-restart": "restarted",
                "finding-start": "Began: ", "finding-update": "Now: ", "finding-end": "Ended: "};
@@ -83,9 +83,10 @@ function readJob(key, value, {status}) {
 
 function readHealth(member) {
   const isAlive = member.status === "alive";
-  const machine = member.healthy !== false ? "alive" : "serf:maint" in member.tags ? "maintenance" : "unhealthy";
+  const machine = member.unreachable ? "unreachable"
+    : member.healthy !== false ? "alive" : "serf:maint" in member.tags ? "maintenance" : "unhealthy";
   member.services = Object.entries(member.services || {}).map(([name, {port, state}]) =>
-    ({key: "svc:" + name, name, port, state: isAlive ? MARKS[state] : member.status}));
+    ({key: "svc:" + name, name, port, state: !isAlive ? member.status : member.unreachable && state === "passing" ? machine : MARKS[state]}));
   member.jobs = Object.entries(member.tags).flatMap(([key, value]) => readJob(key, value, member));
   const states = [machine, ...member.services.map(service => service.state)].filter(state => state in ORDER);
   member.state = isAlive ? states.sort((a, b) => ORDER[a] - ORDER[b])[0] : member.status;
@@ -232,7 +233,7 @@ function makeRow(name) {
   return row;
 }
 
-const STATE_TEXTS = {unhealthy: "failing", standby: "on standby", maintenance: "in maintenance"};
+const STATE_TEXTS = {unreachable: "unreachable", unhealthy: "failing", standby: "on standby", maintenance: "in maintenance"};
 const stateText = ({status, state}) => state === status ? status : `${status}, ${state}`;
 const serviceText = ({state}) => state === "alive" ? "passing" : STATE_TEXTS[state] || "unavailable";
 // Only `health` is known to be a problem. Another check may select a role, and fail by design.
@@ -300,8 +301,9 @@ const leadFinding = () => !isCurrent() ? undefined
     || findings.find(({kind}) => kind === "maintenance");
 
 function memberSummary() {
-  const alive = countOf("alive") + countOf("leaving"), failed = countOf("failed");
+  const alive = countOf("alive") + countOf("leaving"), failed = countOf("failed"), unreachable = countOf("unreachable");
   if (failed) return `${number(alive)} of ${number(alive + failed)} members ${alive === 1 ? "is" : "are"} alive`;
+  if (unreachable) return `${number(unreachable)} of ${number(alive)} members ${unreachable === 1 ? "is" : "are"} unreachable`;
   return alive === 1 ? "This agent is alone" : `All ${number(alive)} members are alive`;
 }
 
@@ -314,7 +316,8 @@ function verdict() {
   if (!isCurrent()) return ["wait", document.hidden ? "Paused" : "Updating", "Waiting for the agent", [age]];
   const urgent = findings.filter(finding => finding.urgent).length, warnings = findings.length - urgent, lead = leadFinding();
   const label = [urgent && plural(urgent, "urgent problem"), warnings && plural(warnings, "warning")].filter(Boolean).join(", ");
-  return [urgent ? "bad" : warnings ? "warn" : "ok", label || "Healthy",
+  const degraded = countOf("unreachable") > 0;
+  return [urgent ? "bad" : warnings || degraded ? "warn" : "ok", label || (degraded ? "Degraded" : "Healthy"),
           lead ? lead.what + when(lead) : memberSummary(), lead ? explain(lead) : []];
 }
 
@@ -616,7 +619,7 @@ function defaultView(tags) {
 }
 
 // Describes what is wrong with some members, such as "8 down, 3 unhealthy".
-const troubles = list => Object.entries({failed: "down", unhealthy: "unhealthy", maintenance: "in maintenance", leaving: "leaving"})
+const troubles = list => Object.entries({failed: "down", unreachable: "unreachable", unhealthy: "unhealthy", maintenance: "in maintenance", leaving: "leaving"})
   .filter(([state]) => countOf(state, list)).map(([state, text]) => `${number(countOf(state, list))} ${text}`).join(", ");
 
 function makeGroup(title, filter, list) {
@@ -778,7 +781,7 @@ function drawMark(pen, state, x, y, size) {
   pen.beginPath();
   if (state === "failed") for (const side of [-1, 1]) lines([side, -1], [-side, 1]);
   else if (state === "maintenance") for (const side of [-.5, .5]) lines([side, -1], [side, 1]);
-  else if (state === "unhealthy") lines([0, -1.3], [1.3, 1], [-1.3, 1]);
+  else if (state === "unhealthy" || state === "unreachable") lines([0, -1.3], [1.3, 1], [-1.3, 1]);
   else pen.arc(x, y, size, 0, state === "leaving" ? Math.PI : 7);
   pen.lineWidth = size / (state === "left" ? 3 : 1.8);
   if (["failed", "maintenance", "left"].includes(state)) pen.stroke();
