@@ -52,6 +52,14 @@ bool serf_next_member(const struct serf *serf, uint32_t *position, struct member
     return (*position)++ == 0;
 }
 
+/* The members of this fixture never change. */
+bool serf_next_change(const struct serf *serf, struct change_cursor *cursor, uint32_t *slot,
+                      struct member_view *member)
+{
+    (void)serf, (void)cursor, (void)slot, (void)member;
+    return false;
+}
+
 void serf_stats(const struct serf *serf, struct serf_stats *stats)
 {
     (void)serf;
