@@ -21,6 +21,7 @@ os_sources = files(
   'process_group.c',
   'process_table.c',
   'process_tree.c',
+  'program.c',
   'reaper.c',
   'resolver.c',
   'resolver_channel.c',

@@ -7,6 +7,7 @@
 #include "process_group.h"
 
 #include "loop.h"
+#include "program.h"
 #include "time_units.h"
 
 #include <assert.h>
@@ -19,7 +20,6 @@
 #include <unistd.h>
 
 enum {
-    STATUS_NOT_EXECUTED = 127,    /* as in a shell */
     LIFELINE_DESCRIPTOR_MIN = 64, /* above the numbers that scripts redirect */
     POLL_STEP_MAX_MS = 32,
 };
@@ -68,9 +68,12 @@ static _Noreturn void execute(const struct process_group_options *options, pid_t
         dup2(input, STDIN_FILENO);
     dup2(options->output, STDOUT_FILENO);
     reset_signals();
-    if (getppid() == parent)
-        execl("/bin/sh", "sh", "-c", options->command, "sh", options->argument, (char *)NULL);
-    _exit(STATUS_NOT_EXECUTED);
+    if (getppid() != parent)
+        _exit(STATUS_NOT_EXECUTABLE);
+    if (options->program)
+        _exit(program_execute(options->program));
+    execl("/bin/sh", "sh", "-c", options->command, "sh", options->argument, (char *)NULL);
+    _exit(program_report_failure("/bin/sh", errno));
 }
 
 /* The command need not read its input, so a closed pipe is no error. */

@@ -13,6 +13,8 @@
 struct process_group_options {
     const char *command;  /* for /bin/sh -c */
     const char *argument; /* becomes $1, unless it is NULL */
+    /* If set, this program and its arguments are executed instead, in the place of the shell. */
+    char *const *program;
     /* Standard input, which must stay valid until the group is released. NULL passes on ours. */
     const struct span *input;
     int output; /* the descriptor that becomes standard output */

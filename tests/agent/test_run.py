@@ -1,11 +1,13 @@
 """`serf run`, against today's agent and that of the last release. test_jobs.py covers the supervision itself."""
 
 import contextlib
+import shutil
+import signal
 import subprocess
 
 import pytest
 
-from agents import OURS, environment, next_host, run, wait_until
+from agents import OURS, TIMEOUT_S, environment, next_host, run, wait_until
 from jobs import Job, Watches
 from previous import previous_release
 
@@ -18,12 +20,26 @@ def program(request):
 
 
 @contextlib.contextmanager
-def running(agent, *words):
-    with subprocess.Popen([OURS.path, "run", f"-rpc-addr={agent.rpc_address}", *words], env=environment()) as process:
+def running(agent, *words, launcher=(), **options):
+    with subprocess.Popen([*launcher, OURS.path, "run", f"-rpc-addr={agent.rpc_address}", *words], env=environment(),
+                          **options) as process:
         try:
             yield process
         finally:
             process.terminate()
+
+
+@contextlib.contextmanager
+def recorded(agent, *words, **options):
+    """Like `running`, but also yields the files with standard output and standard error."""
+    out, err = (agent.cluster.new_path("run", ending) for ending in (".out", ".err"))
+    with open(out, "wb") as stdout, open(err, "wb") as stderr:
+        with running(agent, *words, stdout=stdout, stderr=stderr, **options) as process:
+            yield process, out, err
+
+
+def wait_text(path, text):
+    wait_until(lambda: (text in path.read_text(), path.read_text()), f"it prints {text}")
 
 
 def members(cluster, program, *roles):
@@ -40,6 +56,91 @@ def test_arguments_reach_the_command_unchanged(cluster, tmp_path, option):
     with running(cluster.agent(OURS), "backup", option, "--", script, *ARGUMENTS):
         wait_until(seen.exists, "the job runs")
     assert seen.read_text("utf-8").split("\0")[:-1] == ARGUMENTS
+
+
+def test_a_job_needs_no_shell_and_a_shell_command_says_that_it_does(cluster):
+    launcher = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind /dev/null /bin/sh && exec "$@"', "sh"]
+    if subprocess.run([*launcher, "true"], check=False).returncode != 0:
+        pytest.skip("hiding /bin/sh needs a mount namespace")
+    agent = cluster.agent(OURS)
+    with recorded(agent, "a", "-delay=0", "--", "echo", "ran", launcher=launcher) as (_, out, _), Watches() as watch:
+        wait_text(out, "ran")
+        watch(agent, "-delay=0", "-run=true", launcher=launcher).wait_error('cannot run "/bin/sh"')
+
+
+@pytest.mark.parametrize("given, wanted", [(None, "real"), (".", "real"), ("link", "link")], ids=["unset", "stale", "right"])
+def test_a_job_gets_its_working_directory_in_pwd(cluster, tmp_path, given, wanted):
+    (tmp_path / "real").mkdir()
+    (tmp_path / "link").symlink_to("real")
+    with recorded(cluster.agent(OURS), "a", "-delay=0", "--", "printenv", "PWD", cwd=tmp_path / "link",
+                  launcher=["env", f"PWD={tmp_path / given}" if given else "--unset=PWD"]) as (_, out, _):
+        wait_text(out, f"{tmp_path / wanted}\n")
+
+
+@pytest.mark.skipif(not shutil.which("chroot", path="/usr/sbin"), reason="chroot is not in /usr/sbin")
+def test_without_path_a_job_is_found_where_a_shell_would_find_it(cluster):
+    with recorded(cluster.agent(OURS), "a", "-delay=0", "--", "chroot", "--version",
+                  launcher=["env", "--unset=PATH"]) as (_, out, _):
+        wait_text(out, "chroot")
+
+
+def test_a_script_needs_no_interpreter_line(cluster, tmp_path):
+    (tmp_path / "job").write_text("echo ran\n")
+    (tmp_path / "job").chmod(0o755)
+    with recorded(cluster.agent(OURS), "a", "-delay=0", "--", tmp_path / "job") as (_, out, _):
+        wait_text(out, "ran")
+
+
+@pytest.mark.parametrize("mode, reason, status", [
+    (None, "No such file or directory\n", 127), (0o644, "Permission denied", 126), (0o755, "its interpreter", 127)])
+def test_a_job_that_cannot_start_says_why(cluster, tmp_path, mode, reason, status):
+    if mode:
+        (tmp_path / "job").write_text("#!/nonexistent\n")
+        (tmp_path / "job").chmod(mode)
+    with recorded(cluster.agent(OURS), "a", "-delay=0", "--", tmp_path / "job") as (_, _, err):
+        wait_text(err, f"status {status}; restarting")
+    assert f'cannot run "{tmp_path}/job"' in err.read_text() and reason in err.read_text()
+
+
+@pytest.mark.parametrize("options, reason", [
+    ("-service=wbe", "-service=wbe is not declared"), ("-service=db", "-service=db is not healthy"),
+    ("-service=web", "-service=web is in maintenance"), ("-tag=role=wbe", '-tag role=wbe does not match its value "web"'),
+    ("-tag=role=web -tag=zone=a -alive=3", "zone=a does not match, because it has no such tag; -alive requires 3 members")])
+def test_a_member_that_is_no_candidate_names_the_unmet_conditions(cluster, options, reason):
+    agent = cluster.agent(OURS, "a", "-tag=role=web", "-tag=svc:db=1:failing", "-tag=svc:web=2:maint")
+    with recorded(agent, "backup", *options.split(), "--", "echo", "ran") as (_, out, err):
+        wait_text(err, reason)
+    assert out.read_text() == "not-first\n"
+
+
+def test_a_standby_names_the_member_that_it_defers_to_once_per_change(cluster):
+    standby, owner = members(cluster, OURS, "db", "db")
+    owner.cli("tags", "-set=job:backup=standby:5")
+    with recorded(standby, "backup", "-delay=1h", "--", "true") as (_, out, err):
+        wait_text(err, "waiting for db-2")
+        owner.cli("tags", "-set=job:backup=running:5")
+        wait_text(err, "db-2 has the job")
+    assert out.read_text() == "not-first\n" and err.read_text().count("db-2") == 2
+
+
+@pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGINT, signal.SIGTERM], ids=lambda number: number.name)
+def test_the_signal_that_ends_a_job_is_named_unless_it_is_the_ordinary_one(cluster, number):
+    with recorded(cluster.agent(OURS), "a", "-delay=0", "--", "sleep", "1000",
+                  launcher=["env", "--default-signal=HUP"]) as (process, out, err):
+        wait_text(out, "first")
+        process.send_signal(number)
+        assert process.wait(TIMEOUT_S) == 0
+    assert out.read_text() == "first\nnot-first\n"
+    assert (f"exiting on {number.name}" in err.read_text()) == (number != signal.SIGTERM)
+
+
+def test_under_nohup_a_runner_goes_on_and_has_nothing_to_explain(cluster):
+    with recorded(cluster.agent(OURS), "a", "-delay=0", "--", "echo", "ran",
+                  launcher=["env", "--ignore-signal=HUP"]) as (process, out, err):
+        wait_text(out, "first")
+        process.send_signal(signal.SIGHUP)
+        wait_text(out, "ran\nran\n")
+        assert all("restarting it" in line for line in err.read_text().splitlines())
 
 
 def test_it_is_the_same_job_as_a_watch_with_that_key(cluster, program, tmp_path):
@@ -80,7 +181,7 @@ def test_if_owner_fails_if_the_job_has_no_owner(cluster):
     (["--", "sleep", "1"], "NAME -- COMMAND"), (["", "--", "true"], "NAME -- COMMAND"), (["a", "--"], "NAME -- COMMAND"),
     (["a", "b", "--", "true"], "NAME -- COMMAND"), (["a", "--", "-alive=2", "true"], "put options before"),
     (["a", "-alive=0", "--", "true"], "at least 1"), (["a", "-service=", "--", "true"], "Invalid -service"),
-    (["a", "-if-owner", "-delay=1s", "--", "true"], "do not apply"), (["a", "--", "echo", "'" * 40000], "longer than")])
+    (["a", "-if-owner", "-delay=1s", "--", "true"], "do not apply")])
 def test_arguments_that_cannot_work_are_rejected(words, reason):
     done = run(OURS, "run", *words)
     assert done.returncode == 1 and reason in done.stderr

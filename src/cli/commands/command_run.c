@@ -1,11 +1,10 @@
 /* `serf run`: keeps a job running on one member (leader_watch.h), or runs it once on its owner. */
 #include "agent_view.h"
 #include "member_selection.h"
+#include "program.h"
 #include "watch_options.h"
 
-#include <errno.h>
 #include <inttypes.h>
-#include <unistd.h>
 
 static const char help[] =
     "Usage: serf run [options] NAME -- COMMAND [ARG...]\n"
@@ -13,9 +12,17 @@ static const char help[] =
     "  Keeps the job NAME running on one of the members that run this command. In a\n"
     "  network partition, each side runs it, unless -alive requires a majority.\n"
     "\n"
+    "  COMMAND is executed directly. Wrap &&, pipes and redirections in sh -c '...',\n"
+    "  or your own shell applies them to serf run, on every member.\n"
+    "\n"
+    "  For cron, use -if-owner. The owner is one of all the live members that\n"
+    "  -service and -tag select, so each of them needs the cron line. Unlike\n"
+    "  -service, -tag also selects members that are in maintenance.\n"
+    "\n"
     "Examples:\n"
     "\n"
     "  serf run backup -alive=2 -- /usr/local/bin/backup-loop\n"
+    "  serf run -if-owner -service=web report -- sh -c 'cd /app && ./report'\n"
     "\n"
     "Options:\n"
     "\n" AGENT_TIMEOUT_HELP
@@ -30,44 +37,12 @@ static const char help[] =
     "  -tag <key>=<regexp>       Run only where this tag matches. "
     "Repeatable.\n" CLIENT_OPTIONS_HELP;
 
-enum {
-    COMMAND_SIZE_MAX = 128 * 1024 - 1, /* Linux's limit for one argument, here that of sh -c */
-    STATUS_NOT_EXECUTABLE = 126,       /* these two are as in a shell */
-    STATUS_NOT_FOUND = 127,
-};
-
 struct run_options {
     struct watch_options job;
     bool if_owner;
     bool needs_supervisor; /* an option was given that does not apply to -if-owner */
     char **command;        /* ends with NULL */
 };
-
-/* --- a supervised job --- */
-
-/* A job is a shell command. This one replaces the shell, and leaves it nothing to interpret. */
-static void append_shell_command(struct buffer *out, char **words)
-{
-    buffer_append_text(out, "exec");
-    for (; *words; words++) {
-        buffer_append_text(out, " '");
-        for (const char *c = *words; *c; c++)
-            buffer_append_span(out, *c == '\'' ? span_text("'\\''") : span_make(c, 1));
-        buffer_append_u8(out, '\'');
-    }
-}
-
-static int supervise(const struct run_options *options, struct span filters)
-{
-    struct watch_options job = options->job;
-    BUFFER(command, COMMAND_SIZE_MAX);
-    append_shell_command(&command, options->command);
-    job.run = buffer_text(&command);
-    if (!command.failed)
-        return watch_leader(&job, filters);
-    advise("the command is longer than %d bytes; put it in a script", COMMAND_SIZE_MAX);
-    return 1;
-}
 
 /* --- -if-owner --- */
 
@@ -110,12 +85,7 @@ static int run_if_owner(const struct run_options *options, struct span filters)
         return 1;
     if (!check_ownership(&options->job, filters, client, &is_owner, &error))
         return client_error(&options->job.client, "Error finding the job's owner", &error);
-    if (!is_owner)
-        return 0;
-    execvp(options->command[0], options->command);
-    int reason = errno;
-    advise("cannot run \"%s\": %s", options->command[0], strerror(reason));
-    return reason == ENOENT ? STATUS_NOT_FOUND : STATUS_NOT_EXECUTABLE;
+    return is_owner ? program_execute(options->command) : 0;
 }
 
 /* --- arguments --- */
@@ -143,12 +113,14 @@ static int run_parsed(struct run_options *options)
     const char *reason = validate(options);
     if (reason)
         return client_usage_error(NULL, &command_run, reason);
+    job->run = options->command[0];
+    job->program = options->command;
     job->client.errors_to_stderr = true;
     if (!client_options_format(&job->client, job->format) ||
         !client_append_tags(&job->client, &job->tags, &filters))
         return 1;
     return options->if_owner ? run_if_owner(options, buffer_span(&filters))
-                             : supervise(options, buffer_span(&filters));
+                             : watch_leader(job, buffer_span(&filters));
 }
 
 static int run(int argc, char **argv)

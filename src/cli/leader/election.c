@@ -99,6 +99,7 @@ static bool is_leader(struct election *election, const struct agent_view *view)
         if (state.condition == best)
             leader_choice_offer(&choice, member);
     }
+    election->leader = choice.leader;
     return choice.leader && span_equal_text(choice.leader->name, view->name);
 }
 
@@ -139,6 +140,7 @@ enum election_result election_update(struct election *election, const struct age
 
 void election_interrupt(struct election *election)
 {
+    election->leader = NULL;
     election->chosen = false;
     election->has_history = false;
     election->rivals = 0;

@@ -36,6 +36,7 @@ struct election {
     uint64_t delay;
 
     bool has_lease; /* a quorum has confirmed this member as the leader; set before each update */
+    const struct rpc_member *leader; /* the best candidate in the last view, or NULL; borrowed */
     bool chosen;
     uint64_t chosen_at;
     struct text_map claims;    /* the other live members that claim the job: name to tag value */

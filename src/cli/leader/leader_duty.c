@@ -80,8 +80,10 @@ static void schedule_restart(struct leader_duty *duty, bool failed, uint64_t run
 
 static void start_job(struct leader_duty *duty)
 {
-    const struct process_group_options options = {
-        .command = duty->run, .input = &no_input, .output = STDOUT_FILENO};
+    const struct process_group_options options = {.command = duty->run,
+                                                  .program = duty->program,
+                                                  .input = &no_input,
+                                                  .output = STDOUT_FILENO};
     if (process_tree_start(&duty->job, &options))
         return;
     int error = errno;

@@ -13,6 +13,7 @@ enum leadership { LEADERSHIP_UNKNOWN, LEADERSHIP_FIRST, LEADERSHIP_NOT_FIRST };
 /* Set the fields up to `context` and zero the rest. At most one of `exec` and `run` is set. */
 struct leader_duty {
     const char *exec, *run;
+    char *const *program; /* if set, the job is this argument list, and `run` only names it */
     bool json;
     uint64_t stop_timeout;        /* nanoseconds between SIGTERM and SIGKILL */
     struct shell_command handler; /* runs `exec` */

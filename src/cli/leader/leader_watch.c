@@ -13,6 +13,7 @@
 #include "job_claim.h"
 #include "loop.h"
 #include "queued_output.h"
+#include "standby_reason.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -35,7 +36,7 @@
 /* How long a leader waits for the previous runner or its lease before it says so. */
 #define PENDING_WARNING_NS (15 * NANOSECONDS_PER_S)
 
-enum { RECONNECT_INTERVAL_MS = 200 };
+enum { RECONNECT_INTERVAL_MS = 200, REASON_SIZE_MAX = 2048 };
 
 struct watch {
     const struct client_options *options;
@@ -52,6 +53,8 @@ struct watch {
     bool short_claims;          /* there is no space for the details of a claim */
     bool said_not_joined, said_pending, said_cut_off, said_denied;
     size_t said_majority; /* the highest value that has been recommended for -alive */
+    char said_reason[REASON_SIZE_MAX + 1]; /* the last standby_reason */
+    pid_t parent;                          /* with a job: the process that the user started */
 };
 
 /* --- signals --- */
@@ -65,7 +68,7 @@ static void on_signal(int number)
     stop_signal = number;
     signal_count++;
     if (worker > 0)
-        kill(worker, SIGTERM);
+        kill(worker, number);
     errno = error;
 }
 
@@ -238,6 +241,15 @@ static void explain_waiting(struct watch *watch, bool pending)
     watch->said_denied = denied;
 }
 
+static void explain_standby(struct watch *watch)
+{
+    BUFFER(reason, REASON_SIZE_MAX);
+    standby_reason(&reason, watch->election, &watch->view);
+    if (reason.size > 0 && strcmp(buffer_text(&reason), watch->said_reason) != 0)
+        advise("%s", buffer_text(&reason));
+    snprintf(watch->said_reason, sizeof watch->said_reason, "%s", buffer_text(&reason));
+}
+
 /* Every member votes, whether or not it is a candidate. Failed members are not counted, because
  * they may have been replaced. */
 static void warn_if_no_majority(struct watch *watch)
@@ -305,6 +317,7 @@ static bool step(struct watch *watch, bool *pending, struct buffer *error)
         return false;
     *pending = result != ELECTION_LOST && !is_leading(watch);
     explain_waiting(watch, *pending);
+    explain_standby(watch);
     warn_if_no_majority(watch);
     return !has_job || should_exit(watch) || publish(watch, result != ELECTION_LOST, error);
 }
@@ -425,6 +438,19 @@ static bool finish_output(sig_atomic_t signals)
     return error == 0;
 }
 
+/* The exit status is 0 after a signal, so nothing else shows why the job is gone. SIGTERM is the
+ * ordinary request to stop, and needs no explanation. */
+static void explain_signal(const struct watch *watch)
+{
+    if (getppid() != watch->parent)
+        advise("exiting, because the main process (%d) was killed", (int)watch->parent);
+    else if (stop_signal == SIGHUP)
+        advise("exiting on SIGHUP, which is not passed on to the job; to reload the job, restart "
+               "this command");
+    else if (stop_signal == SIGINT)
+        advise("exiting on SIGINT");
+}
+
 static int run_watch(struct watch *watch)
 {
     BUFFER(error, CLI_ERROR_SIZE_MAX);
@@ -435,6 +461,8 @@ static int run_watch(struct watch *watch)
     enum outcome outcome = follow_across_outages(watch, &error);
     leader_duty_finish(watch->duty);
     sig_atomic_t signals = signal_count;
+    if (stop_signal && watch->duty->run)
+        explain_signal(watch);
     adopt_connection(watch);
     if (watch->client && watch->published.role != JOB_ROLE_NONE && !watch->duty->is_stuck)
         hand_over(watch);
@@ -455,7 +483,7 @@ static int wait_for_worker(pid_t child)
     int status = 0;
     worker = child;
     if (stop_signal)
-        kill(child, SIGTERM);
+        kill(child, stop_signal);
     for (pid_t pid; (pid = wait(&status)) != child;)
         if (pid < 0 && errno != EINTR)
             return 1;
@@ -465,7 +493,8 @@ static int wait_for_worker(pid_t child)
 
 static int run_in_worker(struct watch *watch)
 {
-    pid_t parent = getpid(), child = fork();
+    watch->parent = getpid();
+    pid_t child = fork();
     if (child < 0) {
         advise("fork: %s", strerror(errno));
         return 1;
@@ -475,7 +504,7 @@ static int run_in_worker(struct watch *watch)
     setpgid(0, 0); /* so that it also survives a SIGKILL to the parent's process group */
     signal(SIGTTOU, SIG_IGN);
     prctl(PR_SET_PDEATHSIG, SIGTERM);
-    return getppid() == parent ? run_watch(watch) : 1;
+    return getppid() == watch->parent ? run_watch(watch) : 1;
 }
 
 int leader_watch(const struct client_options *client, int64_t agent_timeout,

@@ -45,6 +45,7 @@ int watch_leader(const struct watch_options *options, struct span filters)
     struct leader_duty duty = {
         .exec = options->command,
         .run = options->run,
+        .program = options->program,
         .json = options->client.json_output,
         .stop_timeout = (uint64_t)options->stop_timeout,
         .handler = {.option = "-exec", .timeout = options->command_timeout},

@@ -91,6 +91,14 @@ TEST_F(a_daemon_is_stopped_only_after_the_group_that_may_use_it, NULL, end)
     expect_output('d');
 }
 
+/* The daemon has left a child in the command's group, and never reaps it. */
+TEST_F(a_zombie_does_not_hold_a_process_group, NULL, end)
+{
+    start("( (sleep 99 & exec setsid sh -c 'printf r; exec sleep 99') & ); printf r; read line");
+    expect_output('r');
+    assert_true(process_tree_terminate(&tree, TIMEOUT_NS));
+}
+
 TEST_F(a_stopped_process_is_resumed_so_that_it_can_exit, NULL, end)
 {
     start("trap exit TERM; printf r; read line");

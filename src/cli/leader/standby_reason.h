@@ -1,0 +1,14 @@
+/* Explains why a member has lost the election. Without that, a misspelled option would look just
+ * like a healthy standby. */
+#ifndef CLI_STANDBY_REASON_H
+#define CLI_STANDBY_REASON_H
+
+#include "election.h"
+
+/* Fills the empty buffer `out` with the conditions that the agent's own member does not meet, or
+ * else with the member that has the job. It stays empty if this member is chosen, or its agent has
+ * not joined. `view` must be that of the last election_update. */
+void standby_reason(struct buffer *out, const struct election *election,
+                    const struct agent_view *view);
+
+#endif
