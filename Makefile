@@ -52,7 +52,7 @@ up: ## start a local cluster of five replicas behind one service address
 	@tools/quietly "Building cserf. The first build takes a minute or two." $(MAKE) --no-print-directory build
 	@$(PYTHON) tools/cluster up
 
-demo: ## tour the local cluster: a service, a job, a crash and a network partition
+demo: ## tour the local cluster: a service, a deploy, a job, a network partition and a crash
 	@tools/install-packages build cluster
 	@tools/quietly "Building cserf. The first build takes a minute or two." $(MAKE) --no-print-directory build
 	@$(PYTHON) tools/cluster demo

@@ -19,7 +19,7 @@ def test_up_shows_one_replica_then_five(cluster):
     table = [line.split() for line in output.splitlines() if ":7946" in line]
     assert sorted(row[0] for row in table) == sorted(cluster.replicas())
     assert {row[2] for row in table} == {"alive"}
-    for hint in ("logs", "scale 8", "demo", "down", "exec serf-"):
+    for hint in ("logs", "scale 8", "demo", "down", "serf status", "exec serf-"):
         assert f"tools/cluster --state {cluster.directory} {hint}" in output, \
             "make would act on the default cluster"
 
@@ -172,19 +172,56 @@ def test_a_frozen_replica_fails_and_returns(cluster):
     wait_for(lambda: cluster.statuses(first)[last] == "alive", "it is back", timeout_s=60)
 
 
-def test_the_tour_shows_a_service_a_job_a_crash_and_a_partition_that_heals(cluster):
+def test_serf_runs_against_the_cluster_without_a_pod_name(cluster):
+    cluster.up("--replicas", "2")
+    assert cluster.must("serf", "members", "-format={{name}}").split() == sorted(cluster.replicas())
+    assert cluster.command("serf", "services", "web").returncode == 1
+    assert "Usage: serf" in cluster.command("serf", "-help").stderr
+    assert cluster.command("serf", "run", "-if-owner", "job", "--", "true").returncode == 0
+    cluster.must("scale", "0")
+    assert "has no replicas" in cluster.command("serf", "members").stderr
+
+
+def run_tour(cluster):
+    """Checks the steps that work in both modes, and the state in which they leave the cluster."""
+    before = cluster.replicas()
+    # It waits for two rollouts, a job's failover, two rounds of failure detection, and a reconnect.
+    output = cluster.must("demo", "--pause", "0", timeout=timeout_after(60))
+    assert re.search(r"web\n(.*:8080\n){3}.*left discovery.*\n.*services web\n(.*:8080\n){2}.*restarted", output)
+    assert sorted(re.findall(r"runs (v[\w-]+)", output)) == ["v1", "v1", "v2-broken", "v3", "v3", "v3"]
+    assert re.search(r"runs on (\S+),.*\n.*killed on \1, and the job has moved to (?!\1)", output)
+    assert "was killed, and 5 others have noticed" in output
+    assert "status -check\n  All 4 members are alive\n" in output
+    assert len(cluster.must("serf", "services", "web").split()) == 3
+    job, = json.loads(cluster.must("serf", "status", "-format=json"))["jobs"]
+    assert (job["state"], job["candidates"]) == ("running", 3)
+    assert cluster.replicas() == before
+    return output
+
+
+def test_the_tour_cleans_up_after_ctrl_c_in_its_partition_and_then_runs_to_a_healthy_end(cluster):
     cluster.up("--replicas", "4")
     if cluster.look()["mode"] != "namespaces":
         pytest.skip("no network namespaces can be made here")
     before = cluster.replicas()
-    # It waits for a job's failover, two rounds of failure detection, and a reconnect.
-    output = cluster.must("demo", "--pause", "0", timeout=timeout_after(40))
-    assert re.search("was killed, and 4 others have noticed.*are cut off.*all see each other again",
-                     output, re.DOTALL)
-    assert re.search(r"web\n(.*:8080\n){2}.*left discovery.*\n.*services web\n.*:8080\n\n", output)
-    assert re.search(r"runs on (\S+),.*\n.*killed on \1, and the job has moved to (?!\1)", output)
-    assert not re.search("svc:|job:", cluster.must("members"))
+    with subprocess.Popen(cluster.words("demo", "--pause", "0"), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
+                          preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as demo:
+        assert any("are cut off" in line for line in demo.stdout)
+        demo.send_signal(signal.SIGINT)
+        assert demo.wait(timeout_after(20)) == 130
     assert cluster.replicas() == before
+    wait_for(lambda: cluster.statuses(before[0]) == dict.fromkeys(before, "alive"), "only the four replicas are listed")
+    assert re.search("are cut off.*see them as failed.*all see each other again", run_tour(cluster), re.DOTALL)
+
+
+@pytest.mark.slow
+def test_without_namespaces_the_service_and_the_job_of_the_tour_end_with_the_cluster(cluster):
+    cluster.up("--replicas", "4", "--mode", "loopback")
+    assert "skipped, because it needs network namespaces" in run_tour(cluster)
+    pids = [pid for pod in cluster.look()["pods"] for pid in pod["workloads"].values()]
+    assert len(pids) == 6
+    cluster.must("down")
+    assert not any(is_running(pid) for pid in pids)
 
 
 def test_two_clusters_do_not_disturb_each_other(cluster, tmp_path):

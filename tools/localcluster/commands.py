@@ -92,6 +92,14 @@ def replicas_of(content):
     return [pod for pod in content["pods"] if not pod["by_hand"]]
 
 
+def oldest_replica(state, content):
+    """The replica that also serves the web UI."""
+    if not replicas_of(content):
+        raise Failure("the local cluster has no replicas; "
+                      f"`{typed(state, 'scale 1', 'make scale N=1')}` starts one")
+    return replicas_of(content)[0]
+
+
 # --- inside a pod ---
 
 
@@ -236,7 +244,7 @@ def explain(state, content):
     where = "" if state.directory == default_state() else f" --state {state.directory}"
     say(f"""
 web UI        {running(state)['page']}
-inspect       {tool}{where} exec {name} -- serf members
+inspect       {tool}{where} serf status
               {tool}{where} exec {name} -- sh
 logs          {typed(state, "logs", "make logs")}
 resize        {typed(state, "scale 8", "make scale N=8")}
@@ -259,7 +267,7 @@ def command_scale(state, options):
 
 def print_members(state, content):
     """The table as the first replica's own `serf members` prints it."""
-    pod = replicas_of(content)[0]
+    pod = oldest_replica(state, content)
     say()
     run_in(state, content, pod, [state.path("bin", "serf"), "members"])
 
@@ -268,9 +276,6 @@ def command_members(state, options):
     content = running(state)
     replicas = replicas_of(content)
     if not options.json:
-        if not replicas:
-            raise Failure("the local cluster has no replicas; "
-                          f"`{typed(state, 'scale 1', 'make scale N=1')}` starts one")
         print_members(state, content)
         return 0
     names = {pod["name"] for pod in replicas}
@@ -355,6 +360,12 @@ def command_exec(state, options):
         os.execvpe(command[0], command, pod_environment(state, content, pod))
     except OSError as error:
         raise Failure(f"{command[0]}: {error.strerror}") from error
+
+
+def command_serf(state, options):
+    options.name = oldest_replica(state, running(state))["name"]
+    options.command = ["serf", *options.arguments]
+    return command_exec(state, options)
 
 
 def command_run(state, options):
@@ -493,6 +504,12 @@ def parse(arguments):
     down.add_argument("--kill", action="store_true", help="stop without leaving")
     down.set_defaults(run=command_down)
 
+    # With another prefix character, argparse passes on options such as -help.
+    serf = commands.add_parser("serf", prefix_chars="+", add_help=False,
+                               help="run a serf command against the cluster, as in: serf status")
+    serf.add_argument("arguments", nargs=argparse.REMAINDER)
+    serf.set_defaults(run=command_serf)
+
     execute = commands.add_parser("exec", help="run a command inside a replica")
     execute.add_argument("name", metavar="NAME")
     execute.add_argument("command", nargs=argparse.REMAINDER, metavar="-- COMMAND")
@@ -511,7 +528,7 @@ def parse(arguments):
             fault.add_argument("names", nargs="+", metavar="NAME")
         fault.set_defaults(run=command_fault)
 
-    demo = commands.add_parser("demo", help="demonstrate a service, a job, a join, an event, a crash and a partition")
+    demo = commands.add_parser("demo", help="demonstrate a service, a deploy, a job, a partition and a crash")
     demo.add_argument("--binary", default=os.path.join(ROOT, "build", "serf"), metavar="PATH")
     demo.add_argument("--pause", type=float, default=5, metavar="SECONDS",
                       help="seconds to pause after each step (default: 5)")

@@ -15,6 +15,7 @@ class Pod:
         self.by_hand = by_hand  # holds a command started with `run`; no replica
         self.client = None  # the process that `run` is
         self.process = None
+        self.workloads = {}  # name: a process that runs beside the agent, and ends with the pod
         self.started = None  # monotonic seconds
         self.in_service = False
 
@@ -25,6 +26,8 @@ class Pod:
             "by_hand": self.by_hand,
             "pid": self.process.pid if self.process else None,
             "in_service": self.in_service,
+            "workloads": {name: process.pid for name, process in self.workloads.items()
+                          if process.poll() is None},
         }
 
 

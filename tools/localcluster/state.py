@@ -28,7 +28,7 @@ class State:
         for entry in os.scandir(self.directory):
             if entry.name.endswith(".log"):
                 os.unlink(entry.path)
-        for folder in ("bin", "config"):
+        for folder in ("bin", "config", "workloads"):
             shutil.rmtree(self.path(folder), ignore_errors=True)
             os.makedirs(self.path(folder))
         for name in ("boot", "serf"):

@@ -13,7 +13,7 @@ import socket
 import subprocess
 import time
 
-from . import loopback, namespaces, pods
+from . import kernel, loopback, namespaces, pods
 from .port_forward import PortForward
 
 ENDPOINT_DELAY_S = 0.5  # from a container's start until the service sends it connections
@@ -85,6 +85,8 @@ class Supervisor:
         elif do == "remove":
             if request["name"] in self._pods:
                 self._remove([self._pods[request["name"]]], tell)
+        elif do == "start":
+            self._start_workload(request["name"], request["workload"], request["command"])
         elif do == "fault":
             self._cause(request["fault"], request["names"])
         elif do == "down":
@@ -173,6 +175,20 @@ class Supervisor:
                                           "/dev/null")
         self._save()
 
+    def _start_workload(self, name, workload, command):
+        """Runs a command in a pod, unless that workload is already running there."""
+        pod = self._pods.get(name)
+        if not pod:
+            raise Refused(f"there is no pod called {name}")
+        if workload in pod.describe()["workloads"]:
+            return
+        if self._network.mode == "namespaces":
+            command = [*namespaces.enter_command(pod.process.pid), *command]
+        with open(self._state.path("workloads", f"{name}.{workload}.log"), "wb") as log:
+            pod.workloads[workload] = subprocess.Popen(
+                command, env=self._environment(pod), stdin=subprocess.DEVNULL, stdout=log,
+                stderr=log, start_new_session=True, preexec_fn=kernel.die_with_parent)
+
     def _tick(self):
         """Takes note of replicas that ended, and gives connections to those that now run."""
         ended = [pod for pod in self._pods.values()
@@ -208,6 +224,10 @@ class Supervisor:
         status = pod.process.returncode
         how = f"signal {-status}" if status < 0 else f"status {status}"
         print(f"{pod.name} at {pod.address} ended with {how}", flush=True)
+        for process in pod.workloads.values():
+            if self._network.mode == "loopback":  # otherwise it ends with the pod's namespace
+                process.kill()
+            process.wait()
         self._network.remove(pod)
         del self._pods[pod.name]
 

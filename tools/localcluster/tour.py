@@ -1,8 +1,9 @@
-"""`make demo`: a short tour of services, jobs, joins, events, crashes and partitions, to be watched in the web UI."""
+"""`make demo`: a short tour of services, deploys, jobs, events, partitions and crashes, to be watched in the web UI."""
 
+import contextlib
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from . import commands, workloads
 from .commands import Failure, ask_members, note, replicas_of, running, say
@@ -34,31 +35,40 @@ def cause(state: State, fault: str, names: Sequence[str] = ()) -> None:
     state.ask({"do": "fault", "fault": fault, "names": list(names)})
 
 
-def join(state: State) -> None:
-    with state.lock(say):
-        commands.grow_and_settle(state, len(names_of(state)) + 1)
+@contextlib.contextmanager
+def extra_members(state: State) -> Iterator[list[str]]:
+    """Adds two replicas, and yields their names. Afterward, even after Ctrl-C, no trace of them is left.
+
+    The faults hit only these. A permanent replica that failed in every run of the demo would be reported as flapping."""
+    before = running(state)
+    count = len(replicas_of(before))
+    try:
+        with state.lock(say):
+            commands.grow_and_settle(state, count + 2)
+        yield names_of(state)[count:]
+    finally:
+        cause(state, "heal")
+        say("\nThe two extra members are removed")
+        with state.lock(say):
+            added = state.ask({"do": "scale", "replicas": count}, note)["history"][len(before["history"]):]
+        commands.settle(state, running(state))
+        if added:
+            workloads.first_replicas(state)[0].show("force-leave", "-prune", *added)
 
 
-def send_event(state: State) -> None:
-    content = running(state)
-    pod = replicas_of(content)[0]
-    commands.run_in(state, content, pod, [state.path("bin", "serf"), "event", "deploy", "v2"])
+def crash(state: State, name: str) -> None:
+    cause(state, "kill", [name])
+    others = names_of(state)
+    wait_until_seen(state, {name: "failed"}, others)
+    note(f"{name} was killed, and {len(others)} others have noticed")
 
 
-def crash(state: State) -> None:
-    *others, last = names_of(state)
-    cause(state, "kill", [last])
-    wait_until_seen(state, {last: "failed"}, others)
-    note(f"{last} was killed, and {len(others)} others have noticed")
-
-
-def split(state: State) -> None:
-    names = names_of(state)
-    here, there = names[:-2], names[-2:]
-    cause(state, "cut", there)
-    wait_until_seen(state, dict.fromkeys(there, "failed"), here)
-    wait_until_seen(state, dict.fromkeys(here, "failed"), there)
-    note(f"{' and '.join(there)} are cut off: each side sees the other as failed")
+def partition(state: State, names: Sequence[str]) -> None:
+    others = [name for name in names_of(state) if name not in names]
+    cause(state, "cut", names)
+    note(f"{' and '.join(names)} are cut off")
+    wait_until_seen(state, dict.fromkeys(names, "failed"), others)
+    note(f"the other {len(others)} members see them as failed")
 
 
 def heal(state: State) -> None:
@@ -68,12 +78,50 @@ def heal(state: State) -> None:
     note("the members all see each other again")
 
 
-STEPS = [("A member joins", join), ("An event goes to all members", send_event),
-         ("A member crashes", crash), ("The network is partitioned", split), ("The partition heals", heal)]
+def run_steps(state: State, pause_s: float) -> None:
+    def next_step(title: str) -> None:
+        time.sleep(pause_s)
+        say(f"\n{title}")
+
+    say("\nA service crashes and leaves discovery")
+    workloads.kill_service(state, pause_s)
+    next_step("A bad release stops at one instance")
+    workloads.deploy(state, "v2-broken", status=1)
+    next_step("The fixed release reaches all instances, starting with the broken one")
+    workloads.deploy(state, "v3", status=0)
+    next_step("A job moves to another member")
+    workloads.move_job(state, pause_s)
+    next_step("Two more members join")
+    with extra_members(state) as extra:
+        next_step("An event goes to all members")
+        workloads.first_replicas(state)[0].show("event", "purge-cache", "/products")
+        next_step("The network is partitioned")
+        if running(state)["mode"] == "loopback":
+            note("skipped, because it needs network namespaces")
+        else:
+            partition(state, extra)
+            next_step("The partition heals")
+            heal(state)
+        next_step("A member crashes")
+        crash(state, extra[-1])
+        time.sleep(pause_s)
+
+
+def conclude(state: State) -> None:
+    say("\nThe tour is over")
+    note("$ serf status -check")
+    for line in workloads.first_replicas(state)[0].serf("status", "-check"):
+        note(line)
+    serf = commands.typed(state, "serf", "tools/cluster serf")
+    say(f"""
+The service and the job are still running, until `{commands.typed(state, "down", "make down")}`. Try these:
+  {serf} status
+  {serf} history
+  {serf} query -service=web -rolling deploy v4""")
 
 
 def run(state: State, pause_s: float) -> int:
-    """Runs all steps. One member joins and one crashes, so the number of replicas stays the same."""
+    """Runs all steps, and leaves the same replicas running as before."""
     content = running(state)
     if len(replicas_of(content)) < 4:
         raise Failure("the tour needs four replicas; "
@@ -83,15 +131,6 @@ def run(state: State, pause_s: float) -> int:
         say("Press Enter to begin.")
         if not sys.stdin.readline():  # Ctrl-D
             return 0
-    say("\nA service crashes and leaves discovery")
-    workloads.kill_service(state, pause_s)
-    say("\nA job moves to another member")
-    workloads.move_job(state, pause_s)
-    for title, step in STEPS:
-        if step in (split, heal) and content["mode"] == "loopback":
-            note(f"skipped, because it needs network namespaces: {title.lower()}")
-            continue
-        say(f"\n{title}")
-        step(state)
-        time.sleep(pause_s)
+    run_steps(state, pause_s)
+    conclude(state)
     return 0
