@@ -12,11 +12,11 @@ import subprocess
 
 import pytest
 
+import quick_start
 from agents import AGREE_SECONDS, LOGS_FLOW, OURS, SERF, REPOSITORY, environment, wait_until
 
-TEXT = (REPOSITORY / "docs/quick-start.md").read_text("utf-8")
-FINDING_SERF, *SAMPLES = re.findall(r"```console\n(.*?)```", TEXT, re.DOTALL)
-AGENTS = next(block for block in SAMPLES if "127.0.0.1" in block).splitlines()
+AGENTS = ["serf agent -node=web-1 -bind=127.0.0.1",
+          "serf agent -node=db-1 -bind=127.0.0.2 -rpc-addr=127.0.0.2:7373 -join=127.0.0.1"]
 
 
 def steps(block):
@@ -33,7 +33,7 @@ def output_of(command):
     """With standard error, as a terminal shows it."""
     done = subprocess.run(words(command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
                           env=environment())
-    assert done.returncode == bool(re.search("did not report success|no healthy instance", done.stdout)), done.stdout
+    assert done.returncode == ("did not report success" in done.stdout), done.stdout
     return done.stdout
 
 
@@ -52,7 +52,7 @@ def wait_for(command, wanted):
 @pytest.fixture
 def start(tmp_path):
     running = []
-    (tmp_path / "web.json").write_text(re.search(r"(?s)```json\n(.*?)```", TEXT)[1])
+    (tmp_path / "web.json").write_text(re.search(r"(?s)```json\n(.*?)```", quick_start.TEXT)[1])
 
     def run(command, **variables):
         log = tmp_path / f"agent-{len(running)}.log"
@@ -67,70 +67,26 @@ def start(tmp_path):
         process.wait()
 
 
-def test_the_first_command_finds_cserf_even_if_another_serf_is_installed(tmp_path):
+def test_the_quick_start_works_from_a_build_even_if_another_serf_is_installed(tmp_path, private_network):
     (tmp_path / "build").symlink_to(os.path.dirname(OURS.path))
     (tmp_path / "serf").symlink_to("/bin/false")
-    ((command, _),) = steps(FINDING_SERF)
-    done = subprocess.run(["/bin/sh", "-c", f"{command}; serf version"], cwd=tmp_path, env={"PATH": str(tmp_path)},
-                          capture_output=True, text=True, check=True)
-    assert done.stdout == output_of("serf version")
-
-
-def sample(word):
-    return steps(next(block for block in SAMPLES if word in block))
-
-
-@contextlib.contextmanager
-def in_a_terminal(command, output, **variables):
-    path = f"{os.path.dirname(OURS.path)}:{os.environ['PATH']}"
-    with open(output, "wb") as out, subprocess.Popen(["sh", "-c", f"exec {command.removesuffix('&')}"], stdout=out,
-                                                     env=environment(PATH=path, TMPDIR=output.parent, **variables)) as process:
-        try:
-            yield
-        finally:
-            process.terminate()
-
-
-def wait_until_it_prints_the_time(output):
-    start = len(output.read_text())
-    wait_until(lambda: re.search(r"\d:\d\d", output.read_text()[start:]), f"the job runs on {output.name}")
-
-
-def test_the_quick_start_does_what_it_says(start, tmp_path):
-    start(AGENTS[0])
-    second = start(AGENTS[1])
-    (server, _), *lookups = sample("http.server")
-    with in_a_terminal(server, tmp_path / "server"):
-        for lookup in lookups:
-            wait_for(*lookup)
-    wait_for(*sample("kill")[1])
-
-    event, (reader, payload) = sample("serf event")
-    wait_for(*event)
-    written = tmp_path / reader.split()[-1]
-    wait_until(lambda: written.exists() and written.read_text() == payload, "the handler has run")
-
-    (job, _), = sample("serf run")
-    web, db = tmp_path / "web-1", tmp_path / "db-1"
-    with in_a_terminal(job, db, SERF_RPC_ADDR=re.search("SERF_RPC_ADDR=(.*?)`", TEXT)[1]), in_a_terminal(job, web):
-        wait_until_it_prints_the_time(db)
-        second.kill()
-        wait_for(*sample("serf members")[0])
-        wait_until_it_prints_the_time(web)
-        second = start(AGENTS[1])
-        wait_until_it_prints_the_time(db)
-    second.send_signal(signal.SIGINT)
-    assert second.wait(AGREE_SECONDS) == 0
-    wait_for("serf members -status=left -format={{name}}", "db-1")
+    variables = environment(HOME=str(tmp_path), PATH=f"{tmp_path}:{os.environ['PATH']}", LC_ALL="C")
+    with contextlib.ExitStack() as cleanup:
+        terminals = {number: cleanup.enter_context(quick_start.terminal(["sh", "-c", quick_start.SHELL], cwd=tmp_path,
+                                                                        env=variables)) for number in (1, 2, 3, 4)}
+        for terminal in terminals.values():
+            terminal.check(quick_start.USE_BUILD)
+        quick_start.follow_on_one_machine(terminals)
 
 
 def test_the_two_machines_are_encrypted_and_find_each_other_after_the_first_restarts(start):
     key = output_of("serf keygen").strip()
 
     def start_machine(number):
-        (export, _), (command, _) = steps(SAMPLES[number - 1].replace("10.0.0.", "127.0.0."))
+        _, export, command = (command.replace("10.0.0.", "127.0.0.") for terminal, command, _
+                              in quick_start.steps("Add a second machine") if terminal == {1: 1, 2: 5}[number])
         variable = re.fullmatch(r"export (\w+)=KEY", export)[1]
-        return start(f"{command} -bind 127.0.0.{number} -rpc-addr 127.0.0.{number}:7373", **{variable: key})
+        return start(f"{command} -rpc-addr 127.0.0.{number}:7373", **{variable: key})
     first = start_machine(1)
     start_machine(2)
     assert output_of("serf wait -alive=2") and f"{key}  [2/2]" in output_of("serf keys -list")
@@ -143,7 +99,7 @@ def test_the_two_machines_are_encrypted_and_find_each_other_after_the_first_rest
 def test_the_samples_of_events_are_what_is_printed(start):
     text = (REPOSITORY / "docs/events.md").read_text("utf-8")
     for agent in AGENTS:
-        start(agent.replace("-config-file web.json", "-tag role=web") +
+        start(agent +
               " -event-handler 'query:uptime=uptime -p' -event-handler 'query:check-disk="
               '[ $SERF_SELF_NAME = db-1 ] && echo 41% used || { echo /data is full; exit 2; }' "'"
               " -event-handler 'user:purge-cache=[ $SERF_SELF_NAME = db-1 ] || exit 3'")

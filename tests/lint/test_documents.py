@@ -89,8 +89,9 @@ def commands(page, program):
     return [shlex.split(line, comments=True) for line in lines]
 
 
-# tests/interop/test_quick_start.py runs the page about services as a whole.
-@pytest.mark.parametrize("page", [page for page in PAGES if commands(page, "serf agent") and page != "docs/services.md"])
+# tests/interop/test_quick_start.py runs the other two pages as a whole.
+@pytest.mark.parametrize("page", [page for page in PAGES if commands(page, "serf agent")
+                                  and page not in ("docs/quick-start.md", "docs/services.md")])
 def test_every_agent_that_is_shown_would_start(page, tmp_path):
     make_keyring(tmp_path)
     (tmp_path / "handlers").mkdir()
