@@ -1,8 +1,8 @@
 /* The struct that owns the agent's components.
  *
  * Only the code that wires them together includes this header: agent.c, agent_startup.c,
- * agent_node.c, agent_services.c and agent_stats.c. Each component has its own header and state, and gets what it
- * needs through a config struct and callbacks. */
+ * agent_node.c, agent_services.c, agent_turns.c and agent_stats.c. Each component has its own
+ * header and state, and gets what it needs through a config struct and callbacks. */
 #ifndef AGENT_AGENT_INTERNAL_H
 #define AGENT_AGENT_INTERNAL_H
 
@@ -18,6 +18,7 @@
 #include "metrics.h"
 #include "readiness.h"
 #include "restart_check.h"
+#include "rpc_message.h"
 #include "signals.h"
 #include "systemd.h"
 
@@ -50,6 +51,7 @@ struct agent {
     struct mdns *mdns;
     struct checks *checks;
     struct maintenance maintenance;
+    struct service_turns *turns; /* a list */
 
     /* The consumers of its events and state. */
     struct event_handlers *handlers;
@@ -76,6 +78,10 @@ bool agent_create_components(struct agent *agent, struct buffer *error);
 /* Creates the node, which binds its sockets, and routes its events to the other components. */
 bool agent_create_node(struct agent *agent, struct buffer *error);
 
+/* Logs a member event, user event or query, adds it to the history, and sends it to the streams of
+ * RPC clients and of the web UI. */
+void agent_publish_event(struct agent *agent, const struct effect *event);
+
 /* Starts following the addresses that the agent has chosen itself. */
 void agent_watch_addresses(struct agent *agent);
 
@@ -91,13 +97,19 @@ struct checks *agent_new_checks(void *context, const struct agent_config *settin
                                 struct buffer *error);
 
 /* Handles `serf maint` (see maintenance_set). `context` is the agent. */
-void agent_set_maintenance(void *context, struct span service, bool enable, struct span reason,
-                           node_done *done, void *done_context);
+void agent_set_maintenance(void *context, const struct rpc_maintenance *request, node_done *done,
+                           void *done_context);
 
 struct local_services agent_local_services(const struct agent *agent);
 
 /* Appends the report "services" as one line of JSON: the local checks and maintenance. */
 void agent_write_services_report(const struct agent *agent, struct buffer *out);
+
+/* --- agent_turns.c --- */
+
+/* Handles an EFFECT_QUERY that has a `turn`. */
+void agent_handle_turn(struct agent *agent, const struct effect *query);
+void agent_free_turns(struct agent *agent);
 
 /* --- agent_stats.c: callbacks whose context is the agent --- */
 

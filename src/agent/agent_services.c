@@ -101,19 +101,22 @@ static bool check_maintenance_request(const struct agent *agent, struct span ser
     return true;
 }
 
-void agent_set_maintenance(void *context, struct span service, bool enable, struct span reason,
-                           node_done *done, void *done_context)
+void agent_set_maintenance(void *context, const struct rpc_maintenance *request, node_done *done,
+                           void *done_context)
 {
     struct agent *agent = context;
     BUFFER(error, 4096);
-    if (!check_maintenance_request(agent, service, enable, &error)) {
+    if (!check_maintenance_request(agent, request->service, request->enable, &error)) {
         done(done_context, false, 0, buffer_span(&error));
         return;
     }
     /* The service was probably restarted, so its last results say nothing about it. */
-    if (!enable && maintenance_find(&agent->maintenance, service))
-        checks_restart(agent->checks, service);
-    maintenance_set(&agent->maintenance, service, enable, reason, done, done_context);
+    if (!request->enable && maintenance_find(&agent->maintenance, request->service))
+        checks_restart(agent->checks, request->service);
+    maintenance_set(&agent->maintenance, request->service, request->enable, request->reason, done,
+                    done_context);
+    if (request->in_turn)
+        maintenance_mark_in_turn(&agent->maintenance, request->service);
 }
 
 /* --- reports --- */

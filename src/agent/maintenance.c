@@ -148,6 +148,20 @@ void maintenance_set(struct maintenance *maintenance, struct span service, bool 
         maintenance->config.publish(maintenance->config.context, done, context);
 }
 
+void maintenance_mark_in_turn(struct maintenance *maintenance, struct span service)
+{
+    size_t i = index_of(maintenance, service);
+    if (i < maintenance->count)
+        maintenance->entries[i].in_turn = is_temporary(span_text(maintenance->entries[i].reason));
+}
+
+bool maintenance_is_in_turn(const struct maintenance *maintenance, struct span service)
+{
+    const struct maintenance_entry *own = maintenance_find(maintenance, service);
+    const struct maintenance_entry *machine = maintenance_find(maintenance, SPAN_EMPTY);
+    return (own && own->in_turn) || (machine && machine->in_turn);
+}
+
 static void on_change_completed(void *context, struct state_change *change, const char *error)
 {
     const struct maintenance_config *config = &((struct maintenance *)context)->config;

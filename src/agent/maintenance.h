@@ -57,6 +57,12 @@ const struct maintenance_entry *maintenance_find(const struct maintenance *maint
 void maintenance_set(struct maintenance *maintenance, struct span service, bool enable,
                      struct span reason, node_done *done, void *context);
 
+/* Marks the entry of `service` as part of a rollout's turn, if it is temporary. */
+void maintenance_mark_in_turn(struct maintenance *maintenance, struct span service);
+
+/* Returns whether such an entry drains the service, or the whole machine. */
+bool maintenance_is_in_turn(const struct maintenance *maintenance, struct span service);
+
 /* Writes an array of objects with "service" (empty for the machine), "reason" and "since". */
 void maintenance_write_json(const struct maintenance *maintenance, struct json_writer *json);
 

@@ -86,3 +86,12 @@ size_t event_filters_match(const struct event_filters *filters, const struct eve
         count += matches(&filters->items[i], event);
     return count;
 }
+
+enum event_interest event_filters_interest(const struct event_filters *filters,
+                                           const struct event_key *event)
+{
+    for (size_t i = 0; i < filters->count; i++)
+        if (filters->items[i].name.size > 0 && matches(&filters->items[i], event))
+            return INTEREST_BY_NAME;
+    return event_filters_match(filters, event) > 0 ? INTEREST_GENERAL : INTEREST_NONE;
+}

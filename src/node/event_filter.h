@@ -43,4 +43,15 @@ enum event_filters_status event_filters_read(struct event_filters *filters, stru
 /* Returns how many of the filters match the event. */
 size_t event_filters_match(const struct event_filters *filters, const struct event_key *event);
 
+/* How specifically a user event or query is selected. */
+enum event_interest { INTEREST_NONE, INTEREST_GENERAL, INTEREST_BY_NAME };
+
+enum event_interest event_filters_interest(const struct event_filters *filters,
+                                           const struct event_key *event);
+
+static inline enum event_interest event_interest_max(enum event_interest a, enum event_interest b)
+{
+    return a > b ? a : b;
+}
+
 #endif

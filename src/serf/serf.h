@@ -89,13 +89,14 @@ struct serf_config {
     uint32_t query_size_limit;          /* bytes, after encoding */
     uint32_t query_response_size_limit; /* bytes, after encoding */
     uint64_t event_bandwidth;           /* bytes per second for the overlay; at least 1 */
-    bool overlay;                 /* if false, events and queries use only gossip, as in Serf */
-    bool coordinates;             /* compute network coordinates and send them in acks */
-    bool resolve_name_conflicts;  /* hold a vote on a duplicate name; the loser shuts down */
-    bool reports_status;          /* deliver SERF_STATUS_QUERY to the driver like any other query */
-    bool reports_restarts;        /* announce a restart, and emit EFFECT_MEMBER_RESTART */
-    uint32_t event_buffer;        /* Lamport times for which user events are deduplicated */
-    uint32_t query_buffer;        /* the same for queries */
+    bool overlay;                /* if false, events and queries use only gossip, as in Serf */
+    bool coordinates;            /* compute network coordinates and send them in acks */
+    bool resolve_name_conflicts; /* hold a vote on a duplicate name; the loser shuts down */
+    bool reports_status;         /* deliver SERF_STATUS_QUERY to the driver like any other query */
+    bool takes_turns;      /* deliver the polls of a rollout (turn_message.h), and send no ack */
+    bool reports_restarts; /* announce a restart, and emit EFFECT_MEMBER_RESTART */
+    uint32_t event_buffer; /* Lamport times for which user events are deduplicated */
+    uint32_t query_buffer; /* the same for queries */
     unsigned disabled_mechanisms; /* a mask of enum serf_mechanism; 0 outside the simulator */
 
     /* Returns whether `text` matches a regular expression from a peer (RE2 syntax, unanchored). For
@@ -301,6 +302,7 @@ struct serf_query_parameters {
     bool statuses;        /* cserf members report handlers that exit without a response */
     uint8_t relay_factor; /* each reply is also sent through this many other members */
     uint64_t timeout;     /* 0 means serf_query_timeout */
+    struct span turn;     /* see turn_message.h; it does not count toward query_size_limit */
 };
 
 /* Sends a query, and returns its id. EFFECT_QUERY_ACK, _RESPONSE, _STATUS and finally _DONE carry
@@ -327,6 +329,12 @@ void serf_report_status(struct serf *serf, uint64_t now, uint32_t query, uint8_t
 
 /* Returns the deadline of an EFFECT_QUERY, or 0 if it can no longer be answered. */
 uint64_t serf_query_deadline(const struct serf *serf, uint32_t query);
+
+/* Returns whether an EFFECT_QUERY can still be answered, and has had no response or status. */
+bool serf_is_unanswered(const struct serf *serf, uint32_t query);
+
+/* Sends the response or status of an EFFECT_QUERY again, if there is one and it is not too late. */
+void serf_repeat_answer(struct serf *serf, uint64_t now, uint32_t query);
 
 /* --- key management (Serf specification, section 6) --- */
 

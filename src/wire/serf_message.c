@@ -47,6 +47,7 @@ static const struct msgpack_field query_fields[] = {
     {MSGPACK_NAME("SourceNode"), FIELD_STRING, offsetof(struct query_message, source_node), 4,
      false},
     {MSGPACK_NAME("Timeout"), FIELD_I64, offsetof(struct query_message, timeout_ns), 8, false},
+    {MSGPACK_NAME("Turn"), FIELD_BYTES, offsetof(struct query_message, turn), 11, true},
 };
 const struct msgpack_structure query_structure = STRUCTURE(query_fields);
 

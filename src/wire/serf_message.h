@@ -54,6 +54,7 @@ struct query_message {
     int64_t timeout_ns;
     struct span name;
     struct span payload;
+    struct span turn; /* cserf only: an encoded struct turn_request */
 };
 
 enum {

@@ -49,6 +49,9 @@ struct rpc_http_handler api_server_handler(struct api_server *server);
  * NULL server. */
 void api_server_send(struct api_server *server, const struct effect *event);
 
+/* Returns the most specific interest that a watcher has in a query. Accepts a NULL server. */
+enum event_interest api_server_interest(const struct api_server *server, struct span name);
+
 /* Reports that the member list may have changed. The server looks at the end of the loop turn, and
  * does not wait for member events, which are coalesced. Accepts NULL. */
 void api_server_check_members(struct api_server *server);

@@ -159,16 +159,25 @@ static void record_discontinuity(struct api_server *server)
         record_reset(server, "dropped");
 }
 
-static bool wants_name(const struct api_watcher *watcher, struct span name)
+static enum event_interest interest_in(const struct api_watcher *watcher, struct span name)
 {
     bool filters = false;
     struct span wanted;
     for (size_t at = 0; api_arguments_next(&watcher->arguments, "event", &at, &wanted);) {
         if (span_equal(wanted, name))
-            return true;
+            return INTEREST_BY_NAME;
         filters = true;
     }
-    return !filters;
+    return filters ? INTEREST_NONE : INTEREST_GENERAL;
+}
+
+enum event_interest api_server_interest(const struct api_server *server, struct span name)
+{
+    enum event_interest interest = INTEREST_NONE;
+    for (const struct api_watcher *watcher = server ? server->watchers : NULL; watcher;
+         watcher = watcher->next)
+        interest = event_interest_max(interest, interest_in(watcher, name));
+    return interest;
 }
 
 static bool wants_record(const struct api_watcher *watcher, const struct backlog_record *record)
@@ -176,7 +185,7 @@ static bool wants_record(const struct api_watcher *watcher, const struct backlog
     const struct serf *serf = node_serf(watcher->client->server->config.node);
     if (record->query && serf_query_deadline(serf, record->query) == 0)
         return false; /* its sender is no longer waiting */
-    return record->is_reset || wants_name(watcher, record->name);
+    return record->is_reset || interest_in(watcher, record->name) != INTEREST_NONE;
 }
 
 /* Skips to the end of the backlog. The reset covers all that comes before. */

@@ -1,6 +1,7 @@
 checks_sources = files(
   'check_result.c',
   'check_spec.c',
+  'check_trial.c',
   'check_url.c',
   'command_check.c',
   'network_check.c',

@@ -6,6 +6,7 @@
  * is enough. The listener alone never changes the state. */
 #include "service_checks.h"
 
+#include "check_trial.h"
 #include "command_check.h"
 #include "network_check.h"
 #include "service_tags.h"
@@ -17,6 +18,7 @@ enum { TEXT_SIZE_MAX = 2048 };
 
 #define COMMAND_RETRY_NS (50 * NANOSECONDS_PER_MS) /* for a command that has to wait for another */
 #define BACKOFF_MIN_NS   (50 * NANOSECONDS_PER_MS) /* for a service that is not ready yet */
+#define WATCH_NS         (3 * NANOSECONDS_PER_S)   /* longer than a rollout's poll interval */
 
 /* Allocated on its own, because timers and runs point to it and it can outlive a reload. */
 struct check {
@@ -32,6 +34,10 @@ struct check {
     bool expects_failure;      /* a listener has disappeared; lasts for one result */
     bool expects_pass;         /* a listener has appeared; lasts until the check is passing */
     uint64_t backoff;          /* the next delay between runs while it expects a pass */
+    uint64_t run_began;
+    uint64_t failed_at; /* see struct check_evidence */
+    struct check_trial trial;
+    uint64_t watched_until; /* by a rollout */
     struct buffer title, reason, output;
 };
 
@@ -135,6 +141,14 @@ static void expect_pass(struct check *check)
     check->backoff = BACKOFF_MIN_NS;
 }
 
+static void schedule_run(struct check *check, uint64_t usual)
+{
+    uint64_t now = loop_now();
+    bool is_watched = now < check->watched_until;
+    loop_timer_set(&check->timer,
+                   is_watched ? check_trial_next_run(&check->trial, now, usual) : usual);
+}
+
 static void schedule_next_run(struct check *check)
 {
     uint64_t delay = check->spec->interval;
@@ -145,7 +159,7 @@ static void schedule_next_run(struct check *check)
         delay = check->backoff;
         check->backoff *= 2;
     }
-    loop_timer_set(&check->timer, loop_now() + delay);
+    schedule_run(check, loop_now() + delay);
 }
 
 static void on_result(void *context, const struct check_result *result)
@@ -167,6 +181,9 @@ static void on_result(void *context, const struct check_result *result)
         change_state(check, result->passed, first);
     else if (!result->passed)
         log_failure(check, LOG_LEVEL_DEBUG, "failed");
+    if (!result->passed && !status->passing)
+        check->failed_at = loop_now();
+    check_trial_count(&check->trial, loop_now(), check->run_began, result->passed);
     schedule_next_run(check);
 }
 
@@ -190,6 +207,7 @@ static void start_run(void *context)
         loop_timer_set(&check->timer, loop_now() + COMMAND_RETRY_NS);
         return;
     }
+    check->run_began = loop_now();
     if (check->spec->kind == CHECK_COMMAND)
         check->command_run =
             command_check_start(checks->commands, check->spec, on_result, check, &error);
@@ -414,6 +432,58 @@ void checks_restart(struct checks *checks, struct span service)
         if (service.size == 0 ||
             service_name_equal(span_text(checks->statuses[i].service), service))
             restart_check(checks->items[i]);
+}
+
+/* --- evidence for rollouts --- */
+
+static bool gives_evidence(const struct check_status *status, const char *service)
+{
+    return status->service ? belongs_to(status, service) && !status->discovery_only
+                           : strcmp(status->name, HEALTH_TAG) == 0;
+}
+
+static void start_trial(struct check *check)
+{
+    check_trial_start(&check->trial, loop_now(), check->spec->interval,
+                      check->spec->failure_threshold);
+}
+
+static void continue_trial(struct check *check)
+{
+    if (check->trial.threshold == 0) /* A reload has added it. */
+        start_trial(check);
+    check->watched_until = loop_now() + WATCH_NS;
+    if (timer_armed(&check->timer.timer))
+        schedule_run(check, check->timer.timer.deadline);
+}
+
+void checks_start_trial(struct checks *checks, const char *service)
+{
+    for (size_t i = 0; i < checks->catalog.check_count; i++)
+        if (gives_evidence(&checks->statuses[i], service))
+            start_trial(checks->items[i]);
+}
+
+struct check_evidence checks_watch(struct checks *checks, const char *service, bool in_trial)
+{
+    struct check_evidence evidence = {.is_pending = checks->change_due != TIMER_NEVER,
+                                      .passed = true};
+    for (size_t i = 0; i < checks->catalog.check_count; i++) {
+        struct check *check = checks->items[i];
+        const struct check_status *status = check->status;
+        if (!gives_evidence(status, service))
+            continue;
+        if (in_trial)
+            continue_trial(check);
+        if (!status->passing)
+            evidence.state = HEALTH_FAILING;
+        if (check->failed_at > evidence.failed_at)
+            evidence.failed_at = check->failed_at;
+        evidence.is_pending |= !status->has_result;
+        evidence.passed &= check->trial.remaining == 0;
+        evidence.doubtful |= !status->passing || check->opposite_results > 0;
+    }
+    return evidence;
 }
 
 /* --- state --- */

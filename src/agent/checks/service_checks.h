@@ -54,6 +54,23 @@ const struct check_status *checks_status(const struct checks *checks, size_t *co
 /* Returns the state that a service's checks give it, which is never HEALTH_MAINTENANCE. */
 enum health_state checks_service_state(const struct checks *checks, const char *service);
 
+/* What the checks of a service, and the machine's `health` check, tell a rollout. Those that are
+ * only for discovery are left out, because their failure is normal. */
+struct check_evidence {
+    enum health_state state;
+    uint64_t failed_at; /* loop_now time of the last run that left a check failing, or 0 */
+    bool is_pending;    /* a check has no result yet, or one that the tags do not show yet */
+    bool passed;        /* each has passed its trial */
+    bool doubtful;      /* the last run of one has failed */
+};
+
+/* Starts a trial (check_trial.h) of each of those checks. */
+void checks_start_trial(struct checks *checks, const char *service);
+
+/* Returns the evidence so far. A check runs early for its trial only while this keeps being
+ * called with `in_trial`, so a rollout that has ended changes no schedule. */
+struct check_evidence checks_watch(struct checks *checks, const char *service, bool in_trial);
+
 /* Sets the tag of each service and of each check of the machine. With `all`, this includes checks
  * that a reload has added and that have no result yet, to reserve their space. Returns false if
  * memory runs out. */

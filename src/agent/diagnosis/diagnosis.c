@@ -319,6 +319,12 @@ void diagnosis_record_event(struct diagnosis *diagnosis, const struct effect *ev
     }
 }
 
+void diagnosis_record_rollout(struct diagnosis *diagnosis, struct span name, struct span detail)
+{
+    record(diagnosis,
+           (struct history_entry){.kind = HISTORY_ROLLOUT, .name = name, .detail = detail});
+}
+
 /* --- startup --- */
 
 static void write_duration_setting(struct json_writer *json, const char *name, uint64_t value,

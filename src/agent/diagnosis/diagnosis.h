@@ -53,6 +53,9 @@ void diagnosis_fini(struct diagnosis *diagnosis);
 /* Adds a member event, restart, user event or query to the history. */
 void diagnosis_record_event(struct diagnosis *diagnosis, const struct effect *event);
 
+/* Adds the start or the end of a rollout of the query `name` to the history. */
+void diagnosis_record_rollout(struct diagnosis *diagnosis, struct span name, struct span detail);
+
 /* Evaluates the findings soon, so that the history has the time of a change. */
 void diagnosis_refresh(struct diagnosis *diagnosis);
 

@@ -248,6 +248,7 @@ static const char *kind_name(enum history_kind kind)
         [HISTORY_MOVE] = "member-move",
         [HISTORY_USER_EVENT] = "user",
         [HISTORY_QUERY] = "query",
+        [HISTORY_ROLLOUT] = "rollout",
         [HISTORY_FINDING_START] = "finding-start",
         [HISTORY_FINDING_UPDATE] = "finding-update",
         [HISTORY_FINDING_END] = "finding-end",

@@ -29,6 +29,7 @@ enum history_kind {
     HISTORY_MOVE, /* to another address */
     HISTORY_USER_EVENT,
     HISTORY_QUERY,
+    HISTORY_ROLLOUT, /* the start or end of one that was sent through this agent */
     HISTORY_FINDING_START,
     HISTORY_FINDING_UPDATE,
     HISTORY_FINDING_END,

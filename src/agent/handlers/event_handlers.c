@@ -323,7 +323,8 @@ bool event_handlers_set(struct event_handlers *handlers,
 void event_handlers_enqueue(struct event_handlers *handlers, const struct effect *event)
 {
     struct event_key key = event_key_of(event);
-    if (!handler_queue_wants(handlers->queue, &key)) { /* do not even format it */
+    if (handler_queue_interest(handlers->queue, &key) ==
+        INTEREST_NONE) { /* do not even format it */
         handler_progress_skip(&handlers->progress, event, EVENT_RESULT_NO_HANDLER);
         return;
     }
@@ -335,6 +336,27 @@ void event_handlers_enqueue(struct event_handlers *handlers, const struct effect
     handler_progress_track(&handlers->progress, queued);
     handler_queue_push(handlers->queue, queued, loop_now());
     loop_defer(&handlers->work);
+}
+
+enum event_interest event_handlers_interest(const struct event_handlers *handlers,
+                                            const struct event_key *event)
+{
+    return handler_queue_interest(handlers->queue, event);
+}
+
+struct handler_event *event_handlers_enqueue_turn(struct event_handlers *handlers,
+                                                  const struct effect *query,
+                                                  enum event_interest deciders)
+{
+    struct handler_event *event = handlers->closed ? NULL : handler_event_new(query);
+    if (!event)
+        return NULL;
+    event->is_turn = true;
+    event->deciders = deciders;
+    struct handler_event *held = deciders == INTEREST_NONE ? NULL : handler_event_hold(event);
+    handler_queue_push(handlers->queue, event, loop_now());
+    loop_defer(&handlers->work);
+    return held;
 }
 
 size_t event_handlers_running(const struct event_handlers *handlers)

@@ -4,6 +4,7 @@
 #define AGENT_EVENT_HANDLERS_H
 
 #include "config.h"
+#include "event_filter.h"
 #include "handler_progress.h"
 #include "log.h"
 #include "loop.h"
@@ -58,6 +59,16 @@ bool event_handlers_set(struct event_handlers *handlers,
 
 /* Queues a membership event, user event or query. Its scripts start from the loop. */
 void event_handlers_enqueue(struct event_handlers *handlers, const struct effect *event);
+
+enum event_interest event_handlers_interest(const struct event_handlers *handlers,
+                                            const struct event_key *event);
+
+/* Queues the query of a rollout's turn. Every matching handler runs, but only those with the interest
+ * `deciders` answer it, together and after the last of them. Returns a reference to the event, or
+ * NULL if no handler will answer. */
+struct handler_event *event_handlers_enqueue_turn(struct event_handlers *handlers,
+                                                  const struct effect *query,
+                                                  enum event_interest deciders);
 
 /* Returns the number of running scripts. */
 size_t event_handlers_running(const struct event_handlers *handlers);

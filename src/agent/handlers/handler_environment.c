@@ -134,6 +134,8 @@ static void fill(struct variables *variables, const struct handler_event *event,
     } else if (event->key.subject == EVENT_QUERY) {
         add(variables, span_text("SERF_QUERY_NAME"), buffer_span(&event->name));
         add_number(variables, "SERF_QUERY_LTIME", event->ltime);
+        if (event->is_turn)
+            add_text(variables, "SERF_ROLLOUT", "1");
     }
 }
 

@@ -26,6 +26,11 @@ struct handler_event {
     uint8_t status;       /* the exit status of the first failed handler, or 0 */
     struct buffer output; /* the output that is reported with `status` */
 
+    /* For the turn of a rollout, which is answered only when its deciding runs have ended. */
+    bool is_turn;
+    enum event_interest deciders; /* the handlers with this interest decide it */
+    size_t deciding_runs;         /* that have not ended */
+
     /* For user events. */
     struct handler_progress *progress; /* borrowed; NULL if the event is not tracked */
     bool dropped;                      /* a handler will not run, because its queue was full */
@@ -49,6 +54,12 @@ bool handler_event_next_member(struct span *rest, struct span *name, struct span
 /* Add and drop a reference. Dropping the last one frees the event. */
 struct handler_event *handler_event_hold(struct handler_event *event);
 void handler_event_release(struct handler_event *event);
+
+/* Returns whether a run that decides a turn is queued or running. The caller holds a reference. */
+static inline bool handler_event_is_undecided(const struct handler_event *event)
+{
+    return event->deciding_runs > 0 && event->references > 1;
+}
 
 /* Returns the nanoseconds since a user event was sent, or EVENT_AGE_UNKNOWN. */
 uint64_t handler_event_age(const struct handler_event *event);

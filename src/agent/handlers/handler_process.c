@@ -48,21 +48,27 @@ static void respond(struct handler_process *process, struct span output)
 }
 
 /* Responds with the output of a successful handler. The exit status is reported only after the
- * query's last handler, because a later one may still produce a response. */
+ * query's last handler, because a later one may still produce a response. A rollout takes a
+ * response for success, so in a turn that waits for the last handler too. */
 static void take_query_result(struct handler_process *process,
                               const struct invocation_result *result)
 {
     const struct event_handlers_config *config = &process->shared->config;
     struct handler_event *event = process->event;
-    if (result->status == 0 && result->output.size > 0)
+    if (event->is_turn && !handler_decides(process->handler, event))
+        return;
+    if (!event->is_turn && result->status == 0 && result->output.size > 0)
         respond(process, result->output);
-    if (event->status == 0 && (result->status != 0 || result->output.size > 0)) {
+    bool has_response = event->is_turn && event->output.size > 0; /* the first one counts */
+    if (event->status == 0 && (result->status != 0 || (result->output.size > 0 && !has_response))) {
         event->status = result->status;
         buffer_reset(&event->output);
         buffer_append_span(&event->output, result->output);
     }
-    if (event->references > 1)
+    if (event->is_turn ? --event->deciding_runs > 0 : event->references > 1)
         return;
+    if (event->is_turn && event->status == 0 && event->output.size > 0)
+        respond(process, buffer_span(&event->output));
     bool hidden = event->status != 0 && process->shared->hide_failed_output;
     config->report_status(config->context, event->query, event->status,
                           hidden ? SPAN_EMPTY : buffer_span(&event->output));

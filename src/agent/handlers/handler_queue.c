@@ -275,9 +275,11 @@ static size_t runs_owed(const struct handler_queue *queue, size_t index,
 
 static void deliver(struct handler_queue *queue, struct handler_event *event, uint64_t now)
 {
+    event->deciding_runs = 0;
     for (size_t i = 0; i < queue->count; i++) {
         struct handler *handler = queue->handlers[i];
         size_t times = runs_owed(queue, i, event);
+        event->deciding_runs += handler_decides(handler, event) ? times : 0;
         if (handler->events.lists[EVENT_MEMBER].count == 0)
             handler->folded_members = 0;
         for (size_t k = 0; k < times; k++)
@@ -457,13 +459,21 @@ struct handler_queue_counts handler_queue_counts(const struct handler_queue *que
     return queue->counts;
 }
 
-bool handler_queue_wants(const struct handler_queue *queue, const struct event_key *event)
+enum event_interest handler_queue_interest(const struct handler_queue *queue,
+                                           const struct event_key *event)
 {
+    enum event_interest interest = INTEREST_NONE;
     for (size_t i = 0; i < queue->count; i++)
-        if (!queue->handlers[i]->retired &&
-            event_filters_match(&queue->handlers[i]->spec.filters, event) > 0)
-            return true;
-    return false;
+        if (!queue->handlers[i]->retired)
+            interest = event_interest_max(
+                interest, event_filters_interest(&queue->handlers[i]->spec.filters, event));
+    return interest;
+}
+
+bool handler_decides(const struct handler *handler, const struct handler_event *event)
+{
+    return event->deciders != INTEREST_NONE &&
+           event_filters_interest(&handler->spec.filters, &event->key) >= event->deciders;
 }
 
 /* --- for `serf info` --- */

@@ -78,8 +78,12 @@ struct handler_queue_counts handler_queue_counts(const struct handler_queue *que
 size_t handler_queue_waiting(const struct handler_queue *queue);
 size_t handler_queue_waiting_user_events(const struct handler_queue *queue);
 
-/* Returns whether any current handler matches the event. */
-bool handler_queue_wants(const struct handler_queue *queue, const struct event_key *event);
+/* Returns the most specific interest that a current handler has in the event. */
+enum event_interest handler_queue_interest(const struct handler_queue *queue,
+                                           const struct event_key *event);
+
+/* Returns whether the event is a rollout's turn, and the handler's result counts for it. */
+bool handler_decides(const struct handler *handler, const struct handler_event *event);
 
 /* Implements event_handlers_describe. */
 void handler_queue_describe(const struct handler_queue *queue, struct buffer *out);

@@ -31,6 +31,7 @@ struct maintenance_entry {
     char *service; /* NULL for the whole machine */
     char *reason;  /* may be empty */
     int64_t since; /* Unix time */
+    bool in_turn;  /* it is temporary, and part of a rollout's turn */
 };
 
 struct local_services {

@@ -393,8 +393,7 @@ static void run_maintenance(struct rpc_session *session, const struct rpc_reques
     const struct rpc_maintenance *body = &request->maintenance;
     struct rpc_pending *pending = begin_waiting(session, request);
     if (pending)
-        config->set_maintenance(config->context, body->service, body->enable, body->reason,
-                                command_done, pending);
+        config->set_maintenance(config->context, body, command_done, pending);
 }
 
 /* --- leases --- */

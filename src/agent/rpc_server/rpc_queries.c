@@ -7,6 +7,7 @@
 
 #include "expression.h"
 #include "list.h"
+#include "turn_message.h"
 
 #include <stdlib.h>
 
@@ -37,7 +38,7 @@ static bool remember_own_query(struct rpc_session *session, uint32_t query, uint
 /* The prefix "_serf_" is reserved for internal queries. Clients may send two read-only ones. */
 static bool is_internal(const struct rpc_query *query)
 {
-    bool harmless = span_equal_text(query->name, "_serf_ping") ||
+    bool harmless = span_equal_text(query->name, SERF_PING_QUERY) ||
                     span_equal_text(query->name, SERF_STATUS_QUERY);
     return span_starts_with(query->name, "_serf_") && (query->payload.size > 0 || !harmless);
 }
@@ -100,6 +101,7 @@ void rpc_run_query(struct rpc_session *session, const struct rpc_request *reques
         .tags = tags,
         .acknowledge = query->request_ack,
         .statuses = query->statuses,
+        .turn = query->turn,
         .relay_factor = query->relay_factor,
         /* A negative timeout still sends. */
         .timeout = query->timeout < 0 ? 1 : (uint64_t)query->timeout,

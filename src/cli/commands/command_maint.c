@@ -114,7 +114,8 @@ static int run_connected(const struct maint_options *options, struct rpc_client 
 {
     const struct rpc_maintenance request = {.enable = options->enable,
                                             .reason = span_text(options->reason),
-                                            .service = span_text(options->service)};
+                                            .service = span_text(options->service),
+                                            .in_turn = getenv(ROLLOUT_VARIABLE) != NULL};
     bool change = options->enable || options->disable;
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     BUFFER(out, TEXT_SIZE_MAX);

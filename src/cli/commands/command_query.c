@@ -7,6 +7,7 @@
 #include "query_run.h"
 #include "responders.h"
 #include "rolling_query.h"
+#include "rollout_text.h"
 #include "service_query.h"
 #include "service_tags.h"
 #include "table.h"
@@ -31,8 +32,15 @@ static const char help[] =
     "  -node=<name>              Query only this member. Repeatable.\n"
     "  -service=NAME             Query only healthy instances of this service.\n"
     "  -rolling                  With -service, query one instance at a time, failing\n"
-    "                            ones first, and wait until it is healthy. Stops at\n"
-    "                            the first failure or the last healthy instance.\n"
+    "                            ones first, and stop at the first failure. The\n"
+    "                            first instance must keep passing its checks before\n"
+    "                            the second is queried, and all must at the end.\n"
+    "  -settle=DURATION          With -rolling, require instead that every instance\n"
+    "                            stays healthy for this long before the next turn.\n"
+    "  -min-healthy=1            With -rolling, query a healthy instance only if this\n"
+    "                            many others are healthy.\n"
+    "  -no-skip                  With -rolling, fail instead of skipping an instance\n"
+    "                            that is down, has left or is in maintenance.\n"
     "  -tag <key>=<regexp>       Query only members whose tag matches anywhere: web\n"
     "                            also matches webhooks. Repeatable.\n"
     "  -timeout=0s               How long to wait for responses. The default depends\n"
@@ -59,6 +67,8 @@ struct query_options {
     struct text_list nodes, tags;
     int64_t timeout, relay_factor;
     bool no_ack, rolling, until_complete, until_acks;
+    int64_t settle, min_healthy; /* these and the next are for -rolling */
+    bool has_settle, has_min_healthy, no_skip;
 };
 
 struct query_state {
@@ -268,6 +278,11 @@ static int send_query(struct query_state *state, struct rpc_client **client,
     return finish(state, query_run(*client, query, &observer, error), error);
 }
 
+static void write_outcomes(struct json_writer *json, const void *rollout)
+{
+    rollout_write_outcomes(json, rollout);
+}
+
 static int send_rolling(struct query_state *state, struct rpc_client *client,
                         struct rpc_query query, struct buffer *error)
 {
@@ -281,11 +296,17 @@ static int send_rolling(struct query_state *state, struct rpc_client *client,
         .observer = &observer,
         .progress = state->json ? stderr : stdout,
     };
-    if (query.timeout == 0)
-        query.timeout = ROLLING_TIMEOUT_DEFAULT_NS;
-    client_exit_on_interrupt(
-        1, state->json ? "" : "Interrupted; a handler that has started will still finish\n");
-    bool good = rolling_query_run(&rolling, client, error);
+    SCOPED(rollout_fini) struct rollout rollout = {0};
+    rollout.options = (struct rollout_options){
+        .timeout = query.timeout > 0 ? (uint64_t)query.timeout : ROLLING_TIMEOUT_DEFAULT_NS,
+        .settle = (uint64_t)options->settle,
+        .min_healthy = (uint64_t)options->min_healthy,
+        .has_settle = options->has_settle,
+        .no_skip = options->no_skip,
+    };
+    bool good = rolling_query_run(&rolling, &rollout, client, error);
+    state->results.write_more = write_outcomes;
+    state->results.context = &rollout;
     if (state->json && !print_json(state, error))
         good = false;
     return good ? 0 : client_error(&options->client, "Error: the rollout stopped", error);
@@ -360,6 +381,12 @@ static const char *validate(const struct query_options *options)
         return "-rolling cannot be combined with -no-ack or -until-acks";
     if (options->rolling && (uint64_t)options->timeout > NANOSECONDS_PER_HOUR)
         return "With -rolling, -timeout must be between 0 and 1h";
+    if (!options->rolling && (options->has_settle || options->has_min_healthy || options->no_skip))
+        return "-settle, -min-healthy and -no-skip require -rolling";
+    if (options->settle < 0)
+        return "-settle must not be negative";
+    if (options->min_healthy < 0)
+        return "-min-healthy must not be negative";
     return NULL;
 }
 
@@ -380,8 +407,12 @@ static int run_parsed(struct query_options *options, char **arguments, int count
 
 static int run(int argc, char **argv)
 {
-    struct query_options options = {.format = "text"};
+    struct query_options options = {.format = "text", .min_healthy = 1};
+    enum { ROLLING_FLAGS = 3 }; /* the first ones */
     const struct flag flags[] = {
+        {"settle", FLAG_DURATION, &options.settle, &options.has_settle},
+        {"min-healthy", FLAG_INTEGER, &options.min_healthy, &options.has_min_healthy},
+        {"no-skip", FLAG_BOOL, &options.no_skip, NULL},
         {"format", FLAG_STRING, &options.format, NULL},
         {"node", FLAG_LIST, &options.nodes, NULL},
         {"rolling", FLAG_BOOL, &options.rolling, NULL},
@@ -395,6 +426,10 @@ static int run(int argc, char **argv)
     };
     int first = client_options_parse(&options.client, &command_query, flags,
                                      sizeof flags / sizeof flags[0], argc, argv);
+    /* Scripts may already send a payload that looks like one of these. */
+    if (first >= 0 && !options.rolling &&
+        options.client.late == flags_find_late(flags, ROLLING_FLAGS, argc - first, argv + first))
+        options.client.late = NULL;
     options.client.json_output = strcmp(options.format, "json") == 0;
     int status = first < 0 ? 1 : run_parsed(&options, argv + first, argc - first);
     text_list_fini(&options.nodes);

@@ -9,7 +9,7 @@ enum { RESULTS_SIZE_MAX = 256 * 1024 * 1024 }; /* of each kind */
 
 void query_json_init(struct query_json *results)
 {
-    results->response_count = 0;
+    *results = (struct query_json){0};
     buffer_init(&results->acks, RESULTS_SIZE_MAX);
     buffer_init(&results->responses, RESULTS_SIZE_MAX);
     buffer_init(&results->statuses, RESULTS_SIZE_MAX);
@@ -96,6 +96,8 @@ bool query_json_write(const struct query_json *results, struct buffer *out, stru
     bool good = write_responses(&json, results);
     if (results->statuses.size > 0)
         write_statuses(&json, buffer_span(&results->statuses));
+    if (results->write_more)
+        results->write_more(&json, results->context);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
     if (good && !out->failed && !results->acks.failed && !results->responses.failed &&

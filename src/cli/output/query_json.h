@@ -5,13 +5,16 @@
 #ifndef CLI_QUERY_JSON_H
 #define CLI_QUERY_JSON_H
 
-#include "buffer.h"
+#include "json_writer.h"
 
 struct query_json {
     struct buffer acks;      /* names */
     struct buffer responses; /* name and payload of each */
     struct buffer statuses;  /* name, exit status and output of each */
     uint32_t response_count;
+    /* Unless NULL, writes further fields at the end of the document. */
+    void (*write_more)(struct json_writer *json, const void *context);
+    const void *context;
 };
 
 void query_json_init(struct query_json *results);

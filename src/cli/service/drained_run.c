@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -24,7 +25,8 @@ static bool set_drain(const struct drained_run *run, struct rpc_client *client, 
 {
     const struct rpc_maintenance request = {.enable = enable,
                                             .reason = span_text(RPC_MAINTENANCE_TERMINATING),
-                                            .service = span_text(run->service)};
+                                            .service = span_text(run->service),
+                                            .in_turn = getenv(ROLLOUT_VARIABLE) != NULL};
     return rpc_client_call(client, RPC_MAINTENANCE, &request, RPC_ANSWER_TIMEOUT_NS, NULL, error);
 }
 

@@ -1,332 +1,366 @@
-/* Chooses the next instance, queries it, and waits for it to recover (see rolling_query.h). */
+/* Feeds a rollout with the member list and with replies, and sends its queries (see
+ * rolling_query.h). */
 #include "rolling_query.h"
 
 #include "agent_view.h"
-#include "duration.h"
 #include "loop.h"
-#include "readable_text.h"
 #include "responders.h"
+#include "rollout_text.h"
 #include "service_instance.h"
+#include "utf8.h"
 
+#include <errno.h>
 #include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/random.h>
 
-#define POLL_INTERVAL_NS (200 * NANOSECONDS_PER_MS)
-/* How long an instance must stay healthy. A response can overtake the update that says otherwise,
- * and a release can crash just after its start. */
-#define SETTLE_NS (2 * NANOSECONDS_PER_S)
-/* A member without a handler stays silent, which would otherwise go unexplained for minutes. */
-#define ADVISE_AFTER_NS (15 * NANOSECONDS_PER_S)
+#define LIST_INTERVAL_NS (200 * NANOSECONDS_PER_MS)
+/* At 50 polls a second, this stays within the agent's limit on the open queries of a client. */
+#define POLL_TIMEOUT_NS (4 * NANOSECONDS_PER_S)
+#define BRIEF_WAIT_NS   NANOSECONDS_PER_S /* a shorter wait is not worth a line */
 
-struct rollout {
+enum {
+    STEP_MS = 10,
+    POLLS_REMEMBERED = 512,
+    NOTE_PART_SIZE_MAX = 300, /* of the query's name, and of the text */
+};
+
+struct driver {
     const struct rolling_query *rolling;
-    struct rpc_client *client;
-    struct responders members; /* all of them, as last fetched */
-    struct text_map queried;   /* a set of names */
-    struct buffer *error;
-};
-
-/* The turn of one instance. */
-struct step {
     struct rollout *rollout;
-    struct span name;
-    const char *label; /* the name, escaped */
-    bool was_standby;
-    uint64_t deadline, advise_at;
-    bool has_acked, has_finished, is_lost;
-    uint8_t status;          /* of the handler, once it has finished */
-    bool has_recovered;      /* these two describe the instance as last seen */
-    const char *description; /* from instance_phrase */
+    struct buffer *error;
+    struct rpc_client *client;
+    /* A turn's query stays open until its timeout, so it has a connection that can be closed. */
+    struct rpc_client *turn_client;
+    char *agent_name;
+    struct responders members;
+    uint64_t list_due;
+    struct {
+        uint64_t seq, sent_at;
+    } polls[POLLS_REMEMBERED];
+
+    /* What has been printed. */
+    const struct rollout_instance *queried;
+    struct rollout_details details;
+    struct buffer wait;
+    uint64_t print_wait_at;
 };
 
-/* --- the instances --- */
+static volatile sig_atomic_t is_interrupted;
 
-static bool refresh(struct rollout *rollout)
+static void on_interrupt(int number)
 {
-    responders_fini(&rollout->members);
-    if (client_read_members(rollout->client, &rollout->members.list, rollout->error) &&
-        responders_select(&rollout->members, rollout->rolling->query, rollout->error))
-        return true;
-    responders_fini(&rollout->members);
-    return buffer_introduce(rollout->error, 0, "cannot list the instances: ");
+    is_interrupted = number;
 }
 
-/* Marks the members that have had their turn, in a list that was just fetched. */
-static void mark_queried(struct rollout *rollout)
+/* --- inputs --- */
+
+static enum presence presence_of(const struct rpc_member *member)
 {
-    for (size_t i = 0; i < rollout->queried.count; i++)
-        responders_mark(&rollout->members, span_text(rollout->queried.pairs[i].key),
-                        RESPONDER_ANSWERED);
+    if (member_is_alive(member))
+        return PRESENCE_ALIVE;
+    return span_equal_text(member->status, "failed") ? PRESENCE_DOWN : PRESENCE_LEFT;
 }
 
-static bool is_remaining(const struct rollout *rollout, size_t index, struct service *instance)
+static bool read_list(struct driver *driver)
 {
-    const struct responders *members = &rollout->members;
-    return index < members->list.count && members->states[index] == RESPONDER_PENDING &&
-           instance_find(&members->list.members[index], rollout->rolling->service, instance);
-}
-
-static bool is_skipped(const struct rpc_member *member, const struct service *instance)
-{
-    return !member_is_alive(member) || instance->state == HEALTH_MAINTENANCE;
-}
-
-struct choice {
-    const struct rpc_member *member; /* NULL if none remains */
-    enum health_state state;
-    size_t remaining; /* including this one */
-};
-
-/* Chooses the instance in the worst state, and among equals the first by name. */
-static struct choice choose_next(struct rollout *rollout)
-{
-    struct choice choice = {0};
-    struct service instance;
-    mark_queried(rollout);
-    for (size_t i = 0; i < rollout->members.list.count; i++) {
-        const struct rpc_member *member = &rollout->members.list.members[i];
-        if (!is_remaining(rollout, i, &instance) || is_skipped(member, &instance))
+    struct responders *members = &driver->members;
+    struct service service;
+    responders_fini(members);
+    if (!client_read_members(driver->client, &members->list, driver->error) ||
+        !responders_select(members, driver->rolling->query, driver->error))
+        return buffer_introduce(driver->error, 0, "cannot list the instances: ");
+    driver->list_due = loop_now() + LIST_INTERVAL_NS;
+    rollout_clear_list(driver->rollout);
+    for (size_t i = 0; i < members->list.count; i++) {
+        const struct rpc_member *member = &members->list.members[i];
+        if (!instance_find(member, driver->rolling->service, &service))
             continue;
-        choice.remaining++;
-        if (!choice.member || instance.state > choice.state) {
-            choice.member = member;
-            choice.state = instance.state;
-        }
+        const struct instance_view view = {.presence = presence_of(member),
+                                           .state = service.state,
+                                           .selected = members->states[i] == RESPONDER_PENDING,
+                                           .unreachable = member->unreachable};
+        if (!rollout_list(driver->rollout, member->name, view))
+            return buffer_refuse(driver->error, "out of memory");
     }
-    return choice;
+    return true;
 }
 
-static void print_skipped(struct rollout *rollout)
+static void on_poll_record(void *context, uint64_t seq, struct span body)
 {
-    struct service instance;
-    mark_queried(rollout);
-    for (size_t i = 0; i < rollout->members.list.count; i++) {
-        const struct rpc_member *member = &rollout->members.list.members[i];
-        if (!is_remaining(rollout, i, &instance) || !is_skipped(member, &instance))
-            continue;
-        put_text(rollout->rolling->progress, "Skipped ", member->name, ", which ");
-        fprintf(rollout->rolling->progress, "%s\n", instance_phrase(member, &instance));
+    struct driver *driver = context;
+    struct rpc_query_record record;
+    struct turn_report report = {0};
+    if (driver->polls[seq % POLLS_REMEMBERED].seq != seq ||
+        !rpc_read(body, &rpc_query_record_structure, &record))
+        return;
+    if (span_equal_text(record.type, "ack") ||
+        (span_equal_text(record.type, "response") &&
+         rpc_read(record.payload, &turn_report_structure, &report) &&
+         report.state <= HEALTH_MAINTENANCE))
+        rollout_reported(driver->rollout, record.from,
+                         driver->polls[seq % POLLS_REMEMBERED].sent_at, &report);
+}
+
+static void on_turn_record(void *context, uint64_t seq, struct span body)
+{
+    struct driver *driver = context;
+    const struct query_observer *observer = driver->rolling->observer;
+    struct rpc_query_record record;
+    (void)seq;
+    if (!rpc_read(body, &rpc_query_record_structure, &record) ||
+        !span_equal(record.from, driver->queried->name) || driver->queried->phase != TURN_RUNNING)
+        return;
+    if (!driver->details.has_acked) /* Any reply will do, since the ack itself may be lost. */
+        observer->ack(observer->context, record.from);
+    driver->details.has_acked = true;
+    if (span_equal_text(record.type, "response"))
+        observer->response(observer->context, record.from, record.payload);
+    else if (span_equal_text(record.type, "status"))
+        observer->status(observer->context, record.from, record.status, record.payload);
+    else
+        return;
+    driver->details.exit_status = record.status;
+    driver->list_due = 0;
+    rollout_answered(driver->rollout, record.status == 0);
+}
+
+/* Delivers the records that have arrived. */
+static bool receive(struct driver *driver, struct rpc_client *client)
+{
+    while (rpc_client_take(client, true, driver->error)) {
     }
+    if (rpc_client_failure(client) != RPC_CLIENT_TIMED_OUT)
+        return buffer_introduce(driver->error, 0, "lost the agent: ");
+    buffer_reset(driver->error);
+    return true;
 }
 
-/* --- one step --- */
+/* --- queries --- */
 
-/* Updates the state of the step's instance. Returns false, with an error, if it is gone. */
-static bool observe(struct step *step)
+static bool send_query(struct driver *driver, struct rpc_client *client, struct rpc_query query,
+                       const struct rollout_query *wanted, struct buffer *error)
 {
-    struct rollout *rollout = step->rollout;
-    const struct member_list *list = &rollout->members.list;
-    struct service instance;
-    if (!refresh(rollout))
-        return false;
-    size_t index = member_list_find(list, step->name);
-    const struct rpc_member *member = index < list->count ? &list->members[index] : NULL;
-    step->has_recovered = false;
-    step->description = "no longer has the service";
-    if (member && instance_find(member, rollout->rolling->service, &instance)) {
-        bool is_standby = member_is_alive(member) && instance.state == HEALTH_STANDBY;
-        step->has_recovered = instance.healthy || (step->was_standby && is_standby);
-        step->description = instance_phrase(member, &instance);
-        if (instance.state == HEALTH_MAINTENANCE) /* so there is a handler at work */
-            step->advise_at = UINT64_MAX;
-    }
-    /* Once its handler has finished, a member may restart and come back. */
-    return step->has_finished || (member && member_is_alive(member)) ||
-           buffer_refuse(rollout->error, "%s %s, and has not responded", step->label,
-                         step->description);
+    struct turn_request request = wanted->request;
+    BUFFER(nodes, RPC_REQUEST_SIZE_MAX);
+    BUFFER(turn, TURN_REQUEST_SIZE_MAX);
+    msgpack_write_array(&nodes, (uint32_t)wanted->target_count);
+    for (size_t i = 0; i < wanted->target_count; i++)
+        msgpack_write_string(&nodes, wanted->targets[i]->name);
+    request.service = span_text(driver->rolling->service);
+    if (request.rollout != 0)
+        msgpack_write_structure(&turn, &turn_request_structure, MSGPACK_GOSSIP, &request);
+    if (nodes.failed || turn.failed)
+        return buffer_refuse(error, "out of memory");
+    query.filter_nodes = buffer_span(&nodes);
+    query.turn = buffer_span(&turn);
+    return rpc_client_call(client, RPC_QUERY, &query, RPC_ANSWER_TIMEOUT_NS, NULL, error);
 }
 
-static void on_ack(void *context, struct span from)
+static bool send_ping(struct driver *driver, const struct rollout_query *wanted,
+                      struct buffer *error)
 {
-    struct step *step = context;
-    const struct query_observer *observer = step->rollout->rolling->observer;
-    step->has_acked = true;
-    observer->ack(observer->context, from);
+    const struct rpc_query ping = {.name = span_text(SERF_PING_QUERY),
+                                   .relay_factor = driver->rolling->query->relay_factor,
+                                   .request_ack = true,
+                                   .timeout = POLL_TIMEOUT_NS};
+    return send_query(driver, driver->client, ping, wanted, error);
 }
 
-static void on_response(void *context, struct span from, struct span payload)
+static bool send_poll(struct driver *driver, const struct rollout_query *wanted, uint64_t now)
 {
-    struct step *step = context;
-    const struct query_observer *observer = step->rollout->rolling->observer;
-    step->has_finished = true;
-    observer->response(observer->context, from, payload);
+    uint64_t seq = rpc_client_seq(driver->client) + 1;
+    driver->polls[seq % POLLS_REMEMBERED].seq = seq;
+    driver->polls[seq % POLLS_REMEMBERED].sent_at = now;
+    return send_ping(driver, wanted, driver->error);
 }
 
-static void on_status(void *context, struct span from, uint8_t status, struct span output)
+static bool send_start(struct driver *driver, const struct rollout_query *wanted)
 {
-    struct step *step = context;
-    const struct query_observer *observer = step->rollout->rolling->observer;
-    step->has_finished = true;
-    step->status = status;
-    observer->status(observer->context, from, status, output);
-}
-
-static bool is_over(void *context)
-{
-    struct step *step = context;
-    step->is_lost = !step->has_finished && !observe(step);
-    if (step->has_finished || step->is_lost)
-        return true;
-    if (loop_now() >= step->advise_at) {
-        advise("still waiting for %s; it responds only if it has a handler for the query",
-               step->label);
-        step->advise_at = UINT64_MAX;
-    }
-    return false;
-}
-
-/* Each query has its own connection, because it stays open there until its timeout, and the agent
- * limits the open queries of a client. */
-static bool run_handler(struct step *step)
-{
-    const struct rolling_query *rolling = step->rollout->rolling;
-    const struct query_observer observer = {.context = step,
-                                            .ack = on_ack,
-                                            .response = on_response,
-                                            .status = on_status,
-                                            .satisfied = is_over,
-                                            .poll_interval = POLL_INTERVAL_NS};
-    struct buffer *error = step->rollout->error;
+    const struct rolling_query *rolling = driver->rolling;
     struct rpc_query query = *rolling->query;
     struct rpc_open_failure failure;
-    BUFFER(node, RPC_REQUEST_SIZE_MAX);
-    msgpack_write_array(&node, 1);
-    msgpack_write_string(&node, step->name);
-    if (node.failed)
-        return buffer_refuse(error, "out of memory");
-    query.filter_nodes = buffer_span(&node);
-    SCOPED(client_close) struct rpc_client *client = NULL;
-    client = client_open(rolling->options, RPC_WAIT, &failure, error, IGNORED_ERROR);
-    enum query_end end = client ? query_run(client, &query, &observer, error) : QUERY_REFUSED;
-    if (end == QUERY_LOST)
-        return buffer_introduce(error, 0, "lost the agent while waiting for %s: ", step->label);
-    if (end == QUERY_REFUSED || step->is_lost)
-        return false;
-    if (!step->has_finished)
-        return buffer_refuse(error, "no response from %s within %s (-timeout); %s", step->label,
-                             DURATION_TEXT(query.timeout),
-                             step->has_acked ? "its handler is missing or still running"
-                                             : "it has not acknowledged the query either");
-    return step->status == 0 || buffer_refuse(error, "the handler on %s exited with status %u",
-                                              step->label, step->status);
+    if (!driver->turn_client) {
+        size_t turns = driver->rollout->turns;
+        driver->queried = wanted->targets[0];
+        driver->details.has_acked = false;
+        put_text(rolling->progress, "Querying ", driver->queried->name, "");
+        fprintf(rolling->progress, " (%zu of %zu)\n", turns,
+                turns + rollout_count(driver->rollout, OUTCOME_UNTOUCHED));
+        driver->turn_client =
+            client_open(rolling->options, RPC_WAIT, &failure, driver->error, IGNORED_ERROR);
+        if (!driver->turn_client)
+            return false;
+        rpc_client_on_record(driver->turn_client, on_turn_record, driver);
+    }
+    query.timeout = (int64_t)wanted->timeout;
+    return send_query(driver, driver->turn_client, query, wanted, driver->error);
 }
 
-static bool wait_for_recovery(struct step *step)
+/* Adds an entry to the local agent's history. An older agent ignores it. */
+static void add_to_history(struct driver *driver, const char *verb, struct span reason)
 {
-    const struct rolling_query *rolling = step->rollout->rolling;
-    const char *shown = NULL;
-    for (uint64_t settled_at = loop_now() + SETTLE_NS; observe(step);) {
-        uint64_t now = loop_now();
-        if (step->has_recovered && now >= settled_at) {
-            fprintf(rolling->progress, "%s %s\n", step->label, step->description);
-            return true;
-        }
-        if (!step->has_recovered && now >= step->deadline)
-            return buffer_refuse(step->rollout->error, "%s %s after %s (-timeout)", step->label,
-                                 step->description, DURATION_TEXT(rolling->query->timeout));
-        if (!step->has_recovered)
-            settled_at = now + SETTLE_NS;
-        if (!step->has_recovered && shown != step->description) {
-            shown = step->description;
-            fprintf(rolling->progress, "Waiting for %s, which %s\n", step->label, shown);
-            fflush(rolling->progress);
-        }
-        poll(NULL, 0, POLL_INTERVAL_NS / NANOSECONDS_PER_MS);
+    const struct rollout_instance agent = {.name = span_text(driver->agent_name)};
+    BUFFER(note, CLI_ERROR_SIZE_MAX);
+    buffer_printf(&note, "%s for service %s%s%.*s", verb, driver->rolling->service,
+                  reason.size > 0 ? ": " : "", SPAN_PRINT(reason));
+    const struct rollout_query query = {
+        .request = {.rollout = driver->rollout->options.id,
+                    .query = utf8_prefix(driver->rolling->query->name, NOTE_PART_SIZE_MAX),
+                    .note = utf8_prefix(buffer_span(&note), NOTE_PART_SIZE_MAX)},
+        .targets = {&agent},
+        .target_count = 1};
+    if (rpc_client_failure(driver->client) != RPC_CLIENT_LOST)
+        send_ping(driver, &query, IGNORED_ERROR);
+}
+
+/* --- progress --- */
+
+static void print_state(const struct driver *driver, const char *before,
+                        const struct rollout_instance *instance, const char *after)
+{
+    put_text(driver->rolling->progress, before, instance->name, after);
+    fprintf(driver->rolling->progress, "%s\n", rollout_phrase(instance));
+}
+
+static void print_wait(struct driver *driver, uint64_t now)
+{
+    BUFFER(wait, CLI_ERROR_SIZE_MAX);
+    rollout_append_status(&wait, driver->rollout, &driver->details);
+    if (!span_equal(buffer_span(&wait), buffer_span(&driver->wait))) {
+        bool is_routine = driver->rollout->status == ROLLOUT_AWAITS_STEADINESS;
+        buffer_reset(&driver->wait);
+        buffer_append_span(&driver->wait, buffer_span(&wait));
+        driver->print_wait_at = now + BRIEF_WAIT_NS + (is_routine ? ROLLOUT_STEADY_NS : 0);
+    } else if (now >= driver->print_wait_at) {
+        fprintf(driver->rolling->progress, "%s\n", buffer_text(&wait));
+        driver->print_wait_at = UINT64_MAX;
     }
+    fflush(driver->rolling->progress);
+}
+
+/* The summary goes to standard error, because scripts parse the other lines. */
+static void print_outcomes(const struct driver *driver)
+{
+    const struct rollout *rollout = driver->rollout;
+    BUFFER(summary, RPC_ANSWER_SIZE_MAX);
+    for (size_t i = 0; i < rollout->count; i++)
+        if (rollout_outcome(rollout, rollout->instances[i]) == OUTCOME_SKIPPED)
+            print_state(driver, "Skipped ", rollout->instances[i], ", which ");
+    fflush(driver->rolling->progress);
+    rollout_append_outcomes(&summary, rollout);
+    put_buffer(stderr, &summary);
+}
+
+/* --- the loop --- */
+
+/* A mistyped -node must not pass for a finished rollout. */
+static bool check_named_members(const struct driver *driver)
+{
+    const struct responders *members = &driver->members;
+    struct rpc_walker walker;
+    struct service service;
+    struct span name;
+    bool has_names = rpc_list_open(&walker, driver->rolling->query->filter_nodes);
+    while (has_names && rpc_list_next(&walker, &name)) {
+        size_t i = member_list_find(&members->list, name);
+        if (i >= members->list.count || members->states[i] != RESPONDER_PENDING ||
+            !instance_find(&members->list.members[i], driver->rolling->service, &service))
+            return buffer_refuse(driver->error, "-node=%.*s selects no instance of %s",
+                                 SPAN_PRINT(name), driver->rolling->service);
+    }
+    return true;
+}
+
+static bool prepare(struct driver *driver)
+{
+    SCOPED(agent_view_fini) struct agent_view view = {0};
+    uint64_t *id = &driver->rollout->options.id;
+    if (getrandom(id, sizeof *id, 0) != sizeof *id)
+        return buffer_refuse(driver->error, "getrandom: %s", strerror(errno));
+    *id |= 1;
+    if (!agent_view_refresh(&view, driver->client, RPC_ANSWER_TIMEOUT_NS, driver->error))
+        return false;
+    if (view.reported == MEMBER_LIST_NOT_JOINED)
+        return buffer_refuse(driver->error, "the agent has not joined its cluster yet");
+    driver->agent_name = view.name;
+    view.name = NULL;
+    return read_list(driver) && check_named_members(driver);
+}
+
+static bool step(struct driver *driver)
+{
+    struct rollout_query query;
+    if ((driver->turn_client && !receive(driver, driver->turn_client)) ||
+        !receive(driver, driver->client) || (loop_now() >= driver->list_due && !read_list(driver)))
+        return false;
+    uint64_t now = loop_now();
+    bool has_query = rollout_advance(driver->rollout, now, &query);
+    if (driver->turn_client && driver->queried->phase >= TURN_VERIFYING) {
+        print_state(driver, "", driver->queried, " ");
+        rpc_client_free(driver->turn_client);
+        driver->turn_client = NULL;
+    }
+    if (!has_query)
+        return true;
+    return query.starts_turn ? send_start(driver, &query) : send_poll(driver, &query, now);
+}
+
+static bool explain_end(struct driver *driver)
+{
+    const char *service = driver->rolling->service;
+    if (driver->rollout->status == ROLLOUT_SUCCEEDED)
+        return true;
+    if (driver->rollout->status != ROLLOUT_NO_INSTANCE)
+        rollout_append_status(driver->error, driver->rollout, &driver->details);
+    else if (instances_count_healthy(&driver->members.list, service) == 0)
+        instances_explain_outage(&driver->members.list, service, driver->error);
+    else
+        buffer_printf(driver->error, "no available instance of %s matches -node and -tag", service);
     return false;
 }
 
-static bool take_turn(struct rollout *rollout, struct choice choice)
+static bool roll(struct driver *driver)
 {
-    const struct rolling_query *rolling = rollout->rolling;
-    size_t done = rollout->queried.count;
-    BUFFER(name, RPC_STRING_SIZE_MAX);
-    BUFFER(label, CLI_ERROR_SIZE_MAX);
-    buffer_append_span(&name, choice.member->name);
-    buffer_append_readable(&label, choice.member->name);
-    struct step step = {.rollout = rollout,
-                        .name = buffer_span(&name),
-                        .label = buffer_text(&label),
-                        .was_standby = choice.state == HEALTH_STANDBY,
-                        .deadline = loop_now() + (uint64_t)rolling->query->timeout,
-                        .advise_at = loop_now() + ADVISE_AFTER_NS};
-    if (choice.state == HEALTH_PASSING &&
-        instances_count_healthy(&rollout->members.list, rolling->service) == 1)
-        return buffer_refuse(rollout->error,
-                             "%s is the last healthy instance of %s; try again when another one "
-                             "is healthy",
-                             step.label, rolling->service);
-    if (name.failed || !text_map_set(&rollout->queried, step.name, SPAN_EMPTY))
-        return buffer_refuse(rollout->error, "out of memory");
-    if (name.size > 0 && memchr(name.data, '\0', name.size)) /* it would never count as queried */
-        return buffer_refuse(rollout->error, "the name %s contains a NUL byte", step.label);
-    fprintf(rolling->progress, "Querying %s (%zu of %zu)\n", step.label, done + 1,
-            done + choice.remaining);
-    fflush(rolling->progress);
-    return run_handler(&step) && wait_for_recovery(&step);
-}
-
-/* --- the rollout --- */
-
-/* A mistyped -node must not pass for a finished rollout. */
-static bool check_named_members(const struct rollout *rollout)
-{
-    struct rpc_walker walker;
-    struct service instance;
-    struct span name;
-    if (rpc_list_open(&walker, rollout->rolling->query->filter_nodes))
-        while (rpc_list_next(&walker, &name))
-            if (!is_remaining(rollout, member_list_find(&rollout->members.list, name), &instance))
-                return buffer_refuse(rollout->error, "-node=%.*s selects no instance of %s",
-                                     SPAN_PRINT(name), rollout->rolling->service);
-    return true;
-}
-
-/* A release that crashes only after a while must not reach the remaining instances. */
-static bool check_queried_members(const struct rollout *rollout)
-{
-    const struct member_list *list = &rollout->members.list;
-    struct service instance;
-    for (size_t i = 0; i < rollout->queried.count; i++) {
-        const char *name = rollout->queried.pairs[i].key;
-        size_t index = member_list_find(list, span_text(name));
-        if (index < list->count &&
-            instance_find(&list->members[index], rollout->rolling->service, &instance) &&
-            instance.state == HEALTH_FAILING) {
-            buffer_append_readable(rollout->error, span_text(name));
-            return buffer_refuse(rollout->error, " has started failing since its turn");
-        }
-    }
-    return true;
-}
-
-static bool roll(struct rollout *rollout)
-{
-    const char *service = rollout->rolling->service;
-    enum member_list_state state;
-    if (!client_read_list_state(rollout->client, &state, rollout->error))
-        return false;
-    if (state == MEMBER_LIST_NOT_JOINED)
-        return buffer_refuse(rollout->error, "the agent has not joined its cluster yet");
-    if (!refresh(rollout) || !check_named_members(rollout))
-        return false;
-    for (struct choice next = choose_next(rollout); next.member; next = choose_next(rollout))
-        if (!take_turn(rollout, next) || !refresh(rollout) || !check_queried_members(rollout))
+    while (!is_interrupted) {
+        if (!step(driver))
             return false;
-    if (rollout->queried.count > 0)
-        return true;
-    if (instances_count_healthy(&rollout->members.list, service) == 0)
-        return instances_explain_outage(&rollout->members.list, service, rollout->error);
-    return buffer_refuse(rollout->error, "no available instance of %s matches -node and -tag",
-                         service);
+        if (rollout_has_ended(driver->rollout))
+            return explain_end(driver);
+        print_wait(driver, loop_now());
+        poll(NULL, 0, STEP_MS);
+    }
+    return buffer_refuse(driver->error,
+                         "it was interrupted; a handler that has started will still finish");
 }
 
-bool rolling_query_run(const struct rolling_query *rolling, struct rpc_client *client,
-                       struct buffer *error)
+bool rolling_query_run(const struct rolling_query *rolling, struct rollout *rollout,
+                       struct rpc_client *client, struct buffer *error)
 {
-    struct rollout rollout = {.rolling = rolling, .client = client, .error = error};
-    bool good = roll(&rollout);
-    print_skipped(&rollout);
-    responders_fini(&rollout.members);
-    text_map_fini(&rollout.queried);
+    /* A second SIGINT ends the process, in case the agent has stalled. */
+    const struct sigaction action = {.sa_handler = on_interrupt,
+                                     .sa_flags = (int)(SA_RESTART | SA_RESETHAND)};
+    struct driver driver = {.rolling = rolling,
+                            .rollout = rollout,
+                            .error = error,
+                            .client = client,
+                            .details.service = rolling->service};
+    buffer_init(&driver.wait, CLI_ERROR_SIZE_MAX);
+    sigaction(SIGINT, &action, NULL);
+    rpc_client_on_record(client, on_poll_record, &driver);
+    bool good = prepare(&driver);
+    if (good) {
+        add_to_history(&driver, "started", SPAN_EMPTY);
+        good = roll(&driver);
+        print_outcomes(&driver);
+        rpc_client_on_record(client, NULL, NULL);
+        add_to_history(&driver, good ? "succeeded" : "stopped", buffer_span(error));
+    }
+    rpc_client_on_record(client, NULL, NULL);
+    rpc_client_free(driver.turn_client);
+    responders_fini(&driver.members);
+    buffer_fini(&driver.wait);
+    free(driver.agent_name);
     return good;
 }

@@ -3,6 +3,7 @@
 
 #include "query_filters.h"
 #include "serf_internal.h"
+#include "turn_message.h"
 
 #include <assert.h>
 
@@ -140,7 +141,7 @@ void direct_query_announce_clock(struct serf *serf)
                                         .port = own.port,
                                         .source_node =
                                             member_name(&serf->core.table, serf->core.self),
-                                        .name = span_text("_serf_ping")};
+                                        .name = span_text(SERF_PING_QUERY)};
     write_copy(&message, (struct serf_query_parameters){0}, query, span_text(""));
     if (message.failed)
         return;

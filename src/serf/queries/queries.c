@@ -3,6 +3,7 @@
  * straight to whom it concerns, and, where the query says so, also through a few other members. */
 #include "key_queries.h"
 #include "serf_internal.h"
+#include "turn_message.h"
 
 #include <stdlib.h>
 
@@ -271,6 +272,15 @@ void query_report_status(struct serf *serf, uint32_t query, uint8_t status, stru
         send_status(serf, open, status, output);
 }
 
+void query_repeat_answer(struct serf *serf, uint32_t query)
+{
+    const struct open_query *open = number_map_find(&serf->responder.open, query);
+    if (!open || !open->answer)
+        return;
+    send_to_origin(serf, open, atom_span(open->answer));
+    relay_answer(serf, open, atom_span(open->answer), IGNORED_ERROR);
+}
+
 /* --- internal queries --- */
 
 /* The queries that members ask each other (Serf specification, 5.6 and 6.2): whether one is there,
@@ -312,6 +322,12 @@ uint64_t serf_query_deadline(const struct serf *serf, uint32_t query)
 {
     const struct open_query *open = number_map_find(&serf->responder.open, query);
     return open ? open->timer.deadline : 0;
+}
+
+bool serf_is_unanswered(const struct serf *serf, uint32_t query)
+{
+    const struct open_query *open = number_map_find(&serf->responder.open, query);
+    return open && !open->answer;
 }
 
 static void free_query(struct serf *serf, struct open_query *query)
@@ -414,13 +430,20 @@ static void deliver(struct serf *serf, const struct query_message *message,
                                                              .deadline = query->timer.deadline,
                                                              .name = message->name,
                                                              .payload = message->payload,
-                                                             .source = message->source_node}});
+                                                             .source = message->source_node,
+                                                             .turn = message->turn}});
 }
 
 /* Who asked, when the message says it in a form that can be answered. */
 static bool read_origin(const struct query_message *message, struct endpoint *origin)
 {
     return message->port != 0 && endpoint_from_bytes(origin, message->address, message->port);
+}
+
+static bool is_rollout_poll(const struct serf *serf, const struct query_message *message)
+{
+    return serf->config.takes_turns && message->turn.size > 0 &&
+           span_equal_text(message->name, SERF_PING_QUERY);
 }
 
 static void take_up(struct serf *serf, const struct query_message *message)
@@ -431,10 +454,11 @@ static void take_up(struct serf *serf, const struct query_message *message)
     struct open_query *query = open_query(serf, message, &origin);
     if (!query)
         return;
-    if (message->flags & QUERY_FLAG_ACK)
+    if ((message->flags & QUERY_FLAG_ACK) && !is_rollout_poll(serf, message))
         send_ack(serf, query);
     size_t prefix = sizeof internal_prefix - 1;
-    if (serf->config.reports_status && span_equal_text(message->name, SERF_STATUS_QUERY))
+    if (is_rollout_poll(serf, message) ||
+        (serf->config.reports_status && span_equal_text(message->name, SERF_STATUS_QUERY)))
         deliver(serf, message, query);
     else if (message->name.size >= prefix &&
              memcmp(message->name.data, internal_prefix, prefix) == 0)
@@ -481,7 +505,7 @@ static void answer_again(struct serf *serf, const struct query_message *message)
     EACH_NUMBERED (struct open_query, query, &serf->responder.open) {
         if (query->query_id != message->id || query->ltime != message->ltime)
             continue;
-        if (message->flags & QUERY_FLAG_ACK)
+        if ((message->flags & QUERY_FLAG_ACK) && !is_rollout_poll(serf, message))
             send_ack(serf, query);
         if (query->answer)
             send_to_origin(serf, query, atom_span(query->answer));

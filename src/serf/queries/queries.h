@@ -56,9 +56,10 @@ bool handle_query(struct serf *serf, const struct query_message *query);
  * cannot be remembered. */
 bool query_remember(struct serf *serf, const struct query_message *query);
 
-/* These implement serf_respond and serf_report_status. */
+/* These implement serf_respond, serf_report_status and serf_repeat_answer. */
 bool query_respond(struct serf *serf, uint32_t query, struct span payload, struct buffer *error);
 void query_report_status(struct serf *serf, uint32_t query, uint8_t status, struct span output);
+void query_repeat_answer(struct serf *serf, uint32_t query);
 
 /* Responds to an internal query. A failure is logged, with `what` naming the query. */
 void query_respond_internal(struct serf *serf, struct open_query *query, const char *what,

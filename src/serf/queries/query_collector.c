@@ -6,6 +6,7 @@
 #include "pending_responders.h"
 #include "query_filters.h"
 #include "serf_internal.h"
+#include "turn_message.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -187,9 +188,16 @@ struct collector *query_start(struct serf *serf, const struct query_owner *owner
     };
     serf_message_write(&message, SERF_QUERY, &query_structure, &query);
     uint32_t limit = serf->config.query_size_limit;
+    bool is_too_large = message.size > limit || parameters->payload.size > limit ||
+                        parameters->turn.size > TURN_REQUEST_SIZE_MAX;
+    if (parameters->turn.size > 0) {
+        query.turn = parameters->turn;
+        buffer_reset(&message);
+        serf_message_write(&message, SERF_QUERY, &query_structure, &query);
+    }
     if (serf->config.protocol_version < SERF_SINCE_QUERIES) {
         buffer_append_text(error, ERROR_TEXT_QUERIES_UNSUPPORTED);
-    } else if (message.size > limit || parameters->payload.size > limit) {
+    } else if (is_too_large) {
         error->code = ERROR_MESSAGE_TOO_LARGE;
         buffer_printf(error, "query exceeds limit of %u bytes", limit);
     } else if (filters.failed || message.failed) {

@@ -294,8 +294,8 @@ TEST_F(only_handlers_of_the_present_list_want_events, set_up, tear_down)
     user("1");
     struct handler *running = begin(0);
     SET("query=new");
-    assert_false(handler_queue_wants(queue, &event));
-    assert_true(handler_queue_wants(queue, &query));
+    assert_int_equal(handler_queue_interest(queue, &event), INTEREST_NONE);
+    assert_int_not_equal(handler_queue_interest(queue, &query), INTEREST_NONE);
     handler_queue_finished(queue, running);
 }
 

@@ -1,0 +1,166 @@
+/* The messages of a rollout (see rollout_text.h). */
+#include "rollout_text.h"
+
+#include "duration.h"
+#include "readable_text.h"
+
+/* These are also the keys in the JSON. */
+static const char *const outcome_names[OUTCOME_NONE] = {"Done", "Failed", "Unverified", "Skipped",
+                                                        "Untouched"};
+
+const char *rollout_phrase(const struct rollout_instance *instance)
+{
+    static const char *const absences[] = {[PRESENCE_GONE] = "no longer has the service",
+                                           [PRESENCE_LEFT] = "has left the cluster",
+                                           [PRESENCE_DOWN] = "is down"};
+    static const char *const states[] = {[HEALTH_PASSING] = "is healthy",
+                                         [HEALTH_STANDBY] = "is on standby",
+                                         [HEALTH_FAILING] = "is failing",
+                                         [HEALTH_MAINTENANCE] = "is in maintenance"};
+    if (instance->view.presence != PRESENCE_ALIVE)
+        return absences[instance->view.presence];
+    return states[instance->report.state > instance->view.state ? instance->report.state
+                                                                : instance->view.state];
+}
+
+static bool append_verification(struct buffer *out, const struct rollout *rollout, const char *name)
+{
+    if (rollout->subject->phase == TURN_VERIFIED)
+        return buffer_printf(out, "Waiting for %s to repeat a check that has just failed", name);
+    if (rollout->options.has_settle)
+        return buffer_printf(out, "Waiting for %s to stay healthy for %s", name,
+                             DURATION_TEXT((int64_t)rollout->options.settle));
+    if (rollout->subject->report.agent != 0)
+        return buffer_printf(out, "Waiting for %s to keep passing its checks", name);
+    return buffer_printf(out,
+                         "Waiting for %s to stay healthy for %s, because its agent or this one is "
+                         "too old to report on checks",
+                         name, DURATION_TEXT(ROLLOUT_LEGACY_TRIAL_NS));
+}
+
+static bool append_shortage(struct buffer *out, const struct rollout *rollout, const char *name,
+                            const char *service)
+{
+    size_t others = rollout_count_healthy(rollout, rollout->subject);
+    if (others == 0)
+        return buffer_printf(out,
+                             "%s is the last healthy instance of %s; try again when another one is "
+                             "healthy, or accept the downtime with -min-healthy=0",
+                             name, service);
+    return buffer_printf(out,
+                         "without %s, only %zu of the instances of %s would be healthy; try again "
+                         "when more are, or lower -min-healthy",
+                         name, others, service);
+}
+
+static bool append_status(struct buffer *out, const struct rollout *rollout, const char *name,
+                          const struct rollout_details *details)
+{
+    const char *phrase = rollout_phrase(rollout->subject);
+    const char *timeout = DURATION_TEXT((int64_t)rollout->options.timeout);
+    switch (rollout->status) {
+    case ROLLOUT_AWAITS_REPORT:
+        return buffer_printf(out, "Waiting for %s to confirm its state", name);
+    case ROLLOUT_AWAITS_OTHER_TURN:
+        return buffer_printf(out, "Waiting for the turn of an earlier rollout to end on %s", name);
+    case ROLLOUT_AWAITS_HANDLERS:
+        return buffer_printf(out, "Waiting for the handler on %s", name);
+    case ROLLOUT_AWAITS_HEALTH:
+        return buffer_printf(out, "Waiting for %s, which %s", name, phrase);
+    case ROLLOUT_AWAITS_STEADINESS:
+        return buffer_printf(out, "Waiting for %s to confirm that it is healthy", name);
+    case ROLLOUT_AWAITS_CHECKS:
+        return append_verification(out, rollout, name);
+    case ROLLOUT_WOULD_SKIP:
+        return buffer_printf(
+            out, "%s %s, and would be skipped (-no-skip)%s", name, phrase,
+            rollout->subject->view.presence == PRESENCE_ALIVE
+                ? ""
+                : "; if it is gone for good, remove it with \"serf force-leave -prune\"");
+    case ROLLOUT_TOO_FEW_HEALTHY:
+        return append_shortage(out, rollout, name, details->service);
+    case ROLLOUT_SUPERSEDED:
+        return buffer_printf(out, "a newer rollout of %s has taken over %s", details->service,
+                             name);
+    case ROLLOUT_OTHER_TURN_HANGS:
+        return buffer_printf(out,
+                             "the turn of an earlier rollout is still running on %s after %s "
+                             "(-timeout); stop its handler there, or wait for it to end",
+                             name, timeout);
+    case ROLLOUT_SILENT:
+        return buffer_printf(out,
+                             "%s is listed as alive, but does not confirm its state; \"serf "
+                             "reachability\" tests the network",
+                             name);
+    case ROLLOUT_NO_RESPONSE:
+        return buffer_printf(out, "no response from %s within %s (-timeout); %s", name, timeout,
+                             rollout->subject->report.running ? "its handler is still running"
+                             : details->has_acked ? "its handler is missing or still running"
+                                                  : "it has not acknowledged the query either");
+    case ROLLOUT_NO_HANDLER:
+        return buffer_printf(out, "no response from %s, which has no handler for the query", name);
+    case ROLLOUT_HANDLER_FAILED:
+        return buffer_printf(out, "the handler on %s exited with status %u", name,
+                             details->exit_status);
+    case ROLLOUT_LOST_IN_TURN:
+        return buffer_printf(out, "%s %s, and has not responded", name, phrase);
+    case ROLLOUT_AGENT_RESTARTED:
+        return buffer_printf(out, "the agent on %s restarted before its handler reported a result",
+                             name);
+    case ROLLOUT_NOT_RECOVERED:
+        return buffer_printf(out, "%s %s after %s (-timeout)", name, phrase, timeout);
+    case ROLLOUT_NOT_VERIFIED:
+        return buffer_printf(out, "%s has not shown that it keeps passing its checks", name);
+    case ROLLOUT_FAILED_LATER:
+        return buffer_printf(out, "%s has started failing since its turn", name);
+    case ROLLOUT_DOWN_LATER:
+        return buffer_printf(out, "%s has gone down since its turn", name);
+    case ROLLOUT_REBOOTED_LATER:
+        return buffer_printf(out, "%s has rebooted since its turn", name);
+    case ROLLOUT_DEPARTED:
+        return buffer_printf(out, "%s %s, %s", name, phrase,
+                             rollout->turns > 1 ? "and is the second instance to go after its turn"
+                                                : "so no instance could be verified");
+    case ROLLOUT_SUCCEEDED:
+    case ROLLOUT_NO_INSTANCE:
+        break;
+    }
+    return false;
+}
+
+void rollout_append_status(struct buffer *out, const struct rollout *rollout,
+                           const struct rollout_details *details)
+{
+    BUFFER(name, out->maximum);
+    buffer_append_readable(&name, rollout->subject->name);
+    append_status(out, rollout, buffer_text(&name), details);
+}
+
+void rollout_append_outcomes(struct buffer *out, const struct rollout *rollout)
+{
+    for (enum instance_outcome outcome = 0; outcome < OUTCOME_NONE; outcome++) {
+        size_t listed = 0;
+        for (size_t i = 0; i < rollout->count; i++) {
+            if (rollout_outcome(rollout, rollout->instances[i]) != outcome)
+                continue;
+            if (listed++ == 0)
+                buffer_printf(out, "%s: ", outcome_names[outcome]);
+            else
+                buffer_append_text(out, ", ");
+            buffer_append_readable(out, rollout->instances[i]->name);
+        }
+        buffer_append_text(out, listed > 0 ? "\n" : "");
+    }
+}
+
+void rollout_write_outcomes(struct json_writer *json, const struct rollout *rollout)
+{
+    for (enum instance_outcome outcome = 0; outcome < OUTCOME_NONE; outcome++) {
+        json_key(json, outcome_names[outcome]);
+        json_begin_array(json);
+        for (size_t i = 0; i < rollout->count; i++)
+            if (rollout_outcome(rollout, rollout->instances[i]) == outcome)
+                json_write_string(json, rollout->instances[i]->name);
+        json_end_array(json);
+    }
+}

@@ -1,0 +1,38 @@
+/* The encoding tables of a rollout's messages. Every field is omitted if it is zero. */
+#include "turn_message.h"
+
+/* clang-format off */
+#define FIELD(message, position, name, type, member) \
+    {MSGPACK_NAME(name), FIELD_##type, offsetof(struct message, member), position, true}
+
+static const struct msgpack_field request_fields[] = {
+    FIELD(turn_request, 0, "Agent", U64, agent),
+    FIELD(turn_request, 1, "Note", STRING, note),
+    FIELD(turn_request, 2, "Owner", U64, owner),
+    FIELD(turn_request, 3, "Query", STRING, query),
+    FIELD(turn_request, 4, "Rank", U64, rank),
+    FIELD(turn_request, 5, "Repeat", BOOL, repeat),
+    FIELD(turn_request, 6, "Rollout", U64, rollout),
+    FIELD(turn_request, 7, "Service", STRING, service),
+    FIELD(turn_request, 8, "Trial", U64, trial),
+};
+
+static const struct msgpack_field report_fields[] = {
+    FIELD(turn_report, 0, "Agent", U64, agent),
+    FIELD(turn_report, 1, "Doubtful", BOOL, doubtful),
+    FIELD(turn_report, 2, "Failure", U64, failure),
+    FIELD(turn_report, 3, "Machine", U64, machine),
+    FIELD(turn_report, 4, "Owner", U64, owner),
+    FIELD(turn_report, 5, "Passed", BOOL, passed),
+    FIELD(turn_report, 6, "Rank", U64, rank),
+    FIELD(turn_report, 7, "Running", BOOL, running),
+    FIELD(turn_report, 8, "State", U8, state),
+    FIELD(turn_report, 9, "Trial", U64, trial),
+    FIELD(turn_report, 10, "Unhandled", BOOL, unhandled),
+};
+/* clang-format on */
+
+const struct msgpack_structure turn_request_structure = {
+    request_fields, sizeof request_fields / sizeof *request_fields};
+const struct msgpack_structure turn_report_structure = {report_fields, sizeof report_fields /
+                                                                           sizeof *report_fields};

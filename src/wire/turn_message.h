@@ -1,0 +1,47 @@
+/* The messages between a rollout (rollout.h) and the agents of its instances (turn_record.h).
+ *
+ * A request travels in the optional field "Turn" of a query. On the user's query, it starts a turn.
+ * On a SERF_PING_QUERY it is a poll, to which the agent responds with a report instead of an ack.
+ * An agent that does not know the field sends the ack, and is recognized by that. */
+#ifndef WIRE_TURN_MESSAGE_H
+#define WIRE_TURN_MESSAGE_H
+
+#include "msgpack.h"
+
+#define SERF_PING_QUERY "_serf_ping"
+
+enum { TURN_REQUEST_SIZE_MAX = 1024 };
+
+struct turn_request {
+    struct span service;
+    uint64_t rollout; /* a random ID, never 0 */
+    uint64_t rank;    /* of overlapping rollouts, the one with the highest rank continues */
+
+    /* A turn starts only if these are still what the agent reports. */
+    uint64_t agent, owner;
+
+    /* For a poll. */
+    uint64_t trial; /* a higher number than the last one starts a trial of the checks */
+    bool repeat;    /* send the response or exit status of this rollout's turn again */
+
+    /* Instead of a poll, the rollout's own agent gets entries for its history. */
+    struct span query, note;
+};
+
+struct turn_report {
+    uint64_t agent;   /* changes when the agent restarts; never 0 */
+    uint64_t machine; /* changes when the machine reboots; 0 if unknown */
+    uint64_t rank;    /* the highest one that has polled */
+    uint64_t owner;   /* the rollout that started the last turn, or 0 */
+    uint64_t trial;   /* the last one that was started */
+    uint64_t failure; /* increases whenever the instance is found to be failing */
+    uint8_t state;    /* an enum health_state */
+    bool running;     /* the handlers of a turn, or a drain that they began, have not ended */
+    bool unhandled;   /* nothing has taken the query of the last turn */
+    bool passed;      /* every check has passed the trial */
+    bool doubtful;    /* the last run of a check failed */
+};
+
+extern const struct msgpack_structure turn_request_structure, turn_report_structure;
+
+#endif

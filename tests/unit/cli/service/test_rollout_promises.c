@@ -1,0 +1,247 @@
+/* Checks the promises of rollout.h in thousands of random scenarios, and that a good release is not
+ * stopped needlessly. To search further, set ROLLOUT_SEEDS to the number of scenarios. */
+#include "rollout_world.h"
+#include "unit_test.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { SEEDS = 5000 };
+
+enum rival { NO_RIVAL, RETRY, OVERLAPPING, DISJOINT, RIVALS };
+enum incident {
+    AGENT_RESTARTS,
+    FINISHED_ONE_LEAVES,
+    LAST_ONE_CRASHES,
+    CHECK_FAILS_ONCE,
+    NO_INCIDENT
+};
+
+struct scenario {
+    enum rival rival;
+    enum incident incident;
+    uint64_t incident_at;
+    bool may_stop; /* something has happened that leaves the outcome of a turn unknown */
+};
+
+static const char *violation; /* the first one in the current scenario */
+
+static void require(bool condition, const char *promise)
+{
+    if (!condition && !violation)
+        violation = promise;
+}
+
+static uint64_t draw(struct world *world, uint64_t bound)
+{
+    return random_below(&world->random, bound);
+}
+
+/* --- the promises --- */
+
+/* News takes time, so only failures from before the previous step can be required to count. */
+static void check_no_failure_before(const struct pipeline *pipeline, uint64_t time)
+{
+    for (size_t i = pipeline->first; i < pipeline->end; i++)
+        require(!pipeline->visits[i].failed_at || pipeline->visits[i].failed_at >= time,
+                "a failure after a turn stops the rollout");
+}
+
+static void check_turn(struct world *world, struct pipeline *pipeline, size_t index)
+{
+    size_t earlier = 0, proven = 0;
+    uint64_t previous = 0;
+    require(pipeline->visits[index].runs == 0, "no handler runs twice");
+    for (size_t i = pipeline->first; i < pipeline->end; i++) {
+        const struct visit *visit = &pipeline->visits[i];
+        require(!world->machines[i].handler_ends_at || world->machines[i].has_left,
+                "no turn starts while another is running");
+        require(!visit->runs || visit->succeeded_at, "a turn needs a successful handler");
+        earlier += visit->runs && !world->machines[i].has_left;
+        proven += visit->proven_at != 0;
+        previous = visit->succeeded_at > previous ? visit->succeeded_at : previous;
+    }
+    require(earlier == 0 || proven > 0, "the second turn waits for the first instance's checks");
+    check_no_failure_before(pipeline, previous);
+}
+
+static void check_success(const struct world *world, const struct pipeline *pipeline)
+{
+    size_t departures = 0;
+    uint64_t last_proof = 0;
+    for (size_t i = pipeline->first; i < pipeline->end; i++) {
+        const struct machine *machine = &world->machines[i];
+        const struct visit *visit = &pipeline->visits[i];
+        require(visit->runs || machine->in_maintenance ||
+                    machine->listed.presence != PRESENCE_ALIVE,
+                "only an unavailable instance is skipped");
+        require(!visit->runs || visit->proven_at || machine->has_left,
+                "success needs evidence from every instance");
+        require(!visit->overwritten_at || visit->overwritten_at + LATENCY_MAX_NS >= world->now,
+                "an overwritten rollout does not succeed");
+        departures += visit->runs && machine->listed.presence == PRESENCE_LEFT;
+        if (!machine->has_left && visit->proven_at > last_proof)
+            last_proof = visit->proven_at;
+    }
+    require(departures <= 1, "a second departure stops the rollout");
+    check_no_failure_before(pipeline, last_proof);
+}
+
+static bool must_succeed(const struct world *world, const struct pipeline *pipeline,
+                         const struct scenario *scenario)
+{
+    const struct pipeline *first = world->pipelines;
+    /* A machine can reboot before any copy of its handler's result has arrived. */
+    bool is_good = pipeline->release == RELEASE_GOOD ||
+                   (pipeline->release == RELEASE_REBOOTS && world->loss_percent == 0);
+    if (!is_good || scenario->may_stop)
+        return false;
+    if (scenario->rival == OVERLAPPING && pipeline == first)
+        return world->now < first[1].start_at;
+    if (scenario->rival == OVERLAPPING && first[1].start_at < first->start_at + SECONDS(5))
+        return false; /* Either may count as the later one. */
+    return pipeline == first || scenario->rival == DISJOINT || first->release == RELEASE_GOOD ||
+           first->release == RELEASE_FAILS || first->release == RELEASE_BREAKS;
+}
+
+static void check_end(const struct world *world, const struct pipeline *pipeline,
+                      const struct scenario *scenario)
+{
+    bool has_succeeded = pipeline->rollout.status == ROLLOUT_SUCCEEDED;
+    if (has_succeeded)
+        check_success(world, pipeline);
+    for (size_t i = pipeline->first; i < pipeline->end; i++)
+        require(!pipeline->visits[i].interrupted_at ||
+                    world->now < pipeline->visits[i].interrupted_at + SECONDS(5),
+                "a restart in mid-turn is reported promptly");
+    if (!must_succeed(world, pipeline, scenario))
+        return;
+    require(has_succeeded, "a good rollout succeeds");
+    uint64_t turn = pipeline->handler_time + SECONDS(pipeline->release == RELEASE_GOOD ? 6 : 16);
+    uint64_t trials = SECONDS(scenario->incident == NO_INCIDENT ? 60 : 90);
+    require(world->now - pipeline->start_at <=
+                (pipeline->rollout.turns + 1) * turn + trials + SECONDS(10),
+            "lost packets cost seconds");
+}
+
+/* --- scenarios --- */
+
+static void draw_pipeline(struct world *world, struct pipeline *pipeline)
+{
+    pipeline->release = draw(world, 3) == 0 ? RELEASE_GOOD : (enum release)draw(world, RELEASES);
+    pipeline->handler_time = 1 + draw(world, SECONDS(8));
+    pipeline->delay = draw(world, SECONDS(draw(world, 2) ? 5 : 40));
+    pipeline->rollout.options.timeout = SECONDS(30);
+}
+
+/* The last machine is not selected, so that -min-healthy is always met. */
+static struct scenario draw_scenario(struct world *world)
+{
+    static const unsigned intervals_ms[] = {200, 2000, 10000, 10000, 300000};
+    static const unsigned losses[] = {0, 1, 10, 20};
+    struct pipeline *first = world->pipelines, *second = first + 1;
+    struct scenario scenario = {.rival = (enum rival)draw(world, RIVALS)};
+    scenario.incident = draw(world, 2) ? NO_INCIDENT : (enum incident)draw(world, NO_INCIDENT);
+    scenario.incident_at = world->now + draw(world, SECONDS(60));
+    world->check_interval = intervals_ms[draw(world, 5)] * NANOSECONDS_PER_MS;
+    world->threshold = (uint16_t)(1 + draw(world, 3));
+    world->loss_percent = losses[draw(world, 4)];
+    draw_pipeline(world, first);
+    draw_pipeline(world, second);
+    first->end = second->end = world->count - 1;
+    if (scenario.rival == DISJOINT)
+        first->end = second->first = first->end / 2;
+    else if (first->end > 2 && draw(world, 4) == 0)
+        world->machines[draw(world, first->end)].in_maintenance = true;
+    if (scenario.rival >= OVERLAPPING)
+        second->start_at = first->start_at + draw(world, SECONDS(draw(world, 4) ? 60 : 1));
+    return scenario;
+}
+
+static bool is_in_phase(const struct world *world, size_t index, enum turn_phase phase)
+{
+    bool found = false;
+    for (size_t i = 0; i < PIPELINES; i++) {
+        const struct rollout *rollout = &world->pipelines[i].rollout;
+        found |= rollout->count > 0 && rollout->instances[index]->phase == phase;
+    }
+    return found;
+}
+
+static void cause_incident(struct world *world, struct scenario *scenario)
+{
+    size_t index = scenario->incident == LAST_ONE_CRASHES ? world->count - 2
+                                                          : (size_t)draw(world, world->count - 1);
+    struct machine *machine = &world->machines[index];
+    const struct visit *visit = &world->pipelines[0].visits[index];
+    switch (scenario->incident) {
+    case AGENT_RESTARTS:
+        /* An agent takes its memory of a failure with it, and the drain before a reboot. */
+        if (!machine->down_since && !machine->failed_at &&
+            (!machine->is_drained || machine->handler_ends_at))
+            world_restart_agent(world, machine);
+        scenario->may_stop = !visit->succeeded_at || is_in_phase(world, index, TURN_RUNNING) ||
+                             scenario->rival != NO_RIVAL;
+        break;
+    case FINISHED_ONE_LEAVES:
+        machine->has_left |= visit->finished_at && !visit->failed_at && scenario->rival == NO_RIVAL;
+        break;
+    case LAST_ONE_CRASHES:
+        world_power_off(world, machine, SECONDS(10000));
+        /* It may be the next one, and fail just after its last report. */
+        scenario->may_stop =
+            scenario->rival != NO_RIVAL || world->pipelines[0].rollout.turns + 2 > index;
+        break;
+    case CHECK_FAILS_ONCE:
+        machine->fails_once = world->threshold > 1;
+        break;
+    case NO_INCIDENT:
+        break;
+    }
+}
+
+static void run_scenario(uint64_t seed, size_t *endings)
+{
+    SCOPED(world_free) struct world *world = world_new(seed, (size_t)(3 + seed % 5));
+    struct scenario scenario = draw_scenario(world);
+    struct pipeline *first = world->pipelines, *second = first + 1;
+    world->before_handler = check_turn;
+    while (!violation && (!first->ended_at || (second->start_at && !second->ended_at))) {
+        if (world->now >= scenario.incident_at && world->now < scenario.incident_at + world->tick)
+            cause_incident(world, &scenario);
+        world_step(world);
+        for (const struct pipeline *pipeline = first; pipeline <= second; pipeline++)
+            if (pipeline->ended_at == world->now) {
+                check_end(world, pipeline, &scenario);
+                endings[pipeline->rollout.status]++;
+            }
+        if (scenario.rival == RETRY && first->ended_at == world->now)
+            second->start_at = world->now + draw(world, SECONDS(3));
+        require(world->now < SECONDS(2000), "a rollout ends");
+    }
+    if (violation)
+        print_error("seed %" PRIu64 " breaks \"%s\" (releases %d and %d, statuses %d and %d, rival "
+                    "%d, incident %d, loss %u%%)\n",
+                    seed, violation, first->release, second->release, first->rollout.status,
+                    second->rollout.status, scenario.rival, scenario.incident, world->loss_percent);
+}
+
+TEST(promises_hold_under_random_faults)
+{
+    static const enum rollout_status expected[] = {
+        ROLLOUT_SUCCEEDED,       ROLLOUT_SUPERSEDED,     ROLLOUT_OTHER_TURN_HANGS,
+        ROLLOUT_NO_RESPONSE,     ROLLOUT_HANDLER_FAILED, ROLLOUT_LOST_IN_TURN,
+        ROLLOUT_AGENT_RESTARTED, ROLLOUT_NOT_RECOVERED,  ROLLOUT_FAILED_LATER,
+        ROLLOUT_DOWN_LATER,      ROLLOUT_REBOOTED_LATER, ROLLOUT_DEPARTED};
+    const char *wanted = getenv("ROLLOUT_SEEDS");
+    uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : SEEDS;
+    size_t endings[ROLLOUT_DEPARTED + 1] = {0}, violations = 0;
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
+        violation = NULL;
+        run_scenario(seed, endings);
+        violations += violation != NULL;
+    }
+    assert_int_equal(violations, 0);
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
+        assert_true(endings[expected[i]] > 0); /* or the scenarios have lost their faults */
+}
