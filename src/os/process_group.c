@@ -125,14 +125,14 @@ bool process_group_start(struct process_group *group, const struct process_group
 /* The kernel stops a background group that reads the terminal, as sudo does for a password. */
 static void lend_terminal(struct process_group *group)
 {
-    if (group->terminal >= 0)
-        return;
     group->terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
-    if (group->terminal >= 0 && tcgetpgrp(group->terminal) == getpgrp() &&
-        tcsetpgrp(group->terminal, group->id) == 0)
-        kill(-group->id, SIGCONT);
-    else
+    if (group->terminal < 0 || tcgetpgrp(group->terminal) != getpgrp() ||
+        tcsetpgrp(group->terminal, group->id) != 0) {
         close_if_open(&group->terminal);
+        return;
+    }
+    group->wants_terminal = false;
+    kill(-group->id, SIGCONT);
 }
 
 static void reclaim_terminal(struct process_group *group)
@@ -145,6 +145,25 @@ static void reclaim_terminal(struct process_group *group)
     close_if_open(&group->terminal);
 }
 
+/* Ctrl-Z reaches only the group that has the terminal, but the user's shell is waiting for ours.
+ * If there is no such shell, the kernel discards the signal, and the command just continues. */
+static void suspend_with(struct process_group *group)
+{
+    reclaim_terminal(group);
+    kill(0, SIGTSTP);
+    lend_terminal(group);
+    if (group->terminal < 0) /* we were resumed in the background */
+        kill(-group->id, SIGCONT);
+}
+
+static void on_stopped(struct process_group *group, int signal_number)
+{
+    if (signal_number == SIGTTIN || signal_number == SIGTTOU)
+        group->wants_terminal = group->terminal < 0;
+    else if (group->terminal >= 0)
+        suspend_with(group);
+}
+
 /* --- waiting and stopping --- */
 
 static void reap(struct process_group *group)
@@ -152,8 +171,7 @@ static void reap(struct process_group *group)
     int status;
     for (pid_t pid; (pid = waitpid(-group->id, &status, WNOHANG | WUNTRACED)) > 0;) {
         if (WIFSTOPPED(status)) {
-            if (WSTOPSIG(status) == SIGTTIN || WSTOPSIG(status) == SIGTTOU)
-                lend_terminal(group);
+            on_stopped(group, WSTOPSIG(status));
         } else if (pid == group->id) {
             group->exited = true;
             group->status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
@@ -168,6 +186,8 @@ static bool has_exited(struct process_group *group)
 {
     errno = 0;
     reap(group);
+    if (group->wants_terminal)
+        lend_terminal(group);
     return group->exited;
 }
 

@@ -2,7 +2,10 @@
  *
  * Stopping it reaches everything that the shell has started. If we die without stopping it, even
  * from SIGKILL, the kernel kills the group. The waits here block, so this is for CLI commands and
- * not for the agent. Times are those of loop_now. */
+ * not for the agent. Times are those of loop_now.
+ *
+ * The group borrows our terminal if it needs it. If it is then suspended, as by Ctrl-Z, so is the
+ * caller, and the two resume together. */
 #ifndef OS_PROCESS_GROUP_H
 #define OS_PROCESS_GROUP_H
 
@@ -26,9 +29,10 @@ struct process_group {
     bool exited; /* the shell has; other processes of the group may remain */
     int status;  /* once it has exited: as a shell reports it, so 128 + N for signal N */
     int lifeline[2];
-    int input;          /* the pipe to standard input, or -1 once everything is written */
-    struct span unsent; /* the rest of the input */
-    int terminal;       /* our terminal while the group has borrowed it, otherwise -1 */
+    int input;           /* the pipe to standard input, or -1 once everything is written */
+    struct span unsent;  /* the rest of the input */
+    int terminal;        /* our terminal while the group has borrowed it, otherwise -1 */
+    bool wants_terminal; /* it is stopped until we are in the foreground and can lend it */
 };
 
 /* Returns false and sets errno on failure. If there is input, the caller must ignore SIGPIPE. */
