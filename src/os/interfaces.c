@@ -13,6 +13,7 @@
 
 #include "address_text.h"
 #include "files.h"
+#include "ipv6_details.h"
 #include "sockets.h"
 #include "words.h"
 
@@ -110,7 +111,22 @@ static bool is_container_bridge(const char *name)
     return i < count;
 }
 
-static bool better(const struct interface_address *a, const struct interface_address *b)
+/* The order in which Linux lists an interface's IPv6 addresses cannot be relied on, so their ages
+ * decide. The kernel's timestamps are coarse, and in a tie the lower address counts as older. */
+static bool is_older_sibling(const struct interface_address *a, const struct interface_address *b)
+{
+    if (a->address.address_size != 16 || b->address.address_size != 16 ||
+        strcmp(a->interface, b->interface) != 0)
+        return false;
+    if (a->created != b->created)
+        return a->created < b->created;
+    return memcmp(a->address.address, b->address.address, sizeof a->address.address) < 0;
+}
+
+enum age_preference { PREFER_OLDEST, PREFER_NEWEST };
+
+static bool better(const struct interface_address *a, const struct interface_address *b,
+                   enum age_preference age)
 {
     if (is_container_bridge(a->interface) != is_container_bridge(b->interface))
         return is_container_bridge(b->interface);
@@ -120,7 +136,9 @@ static bool better(const struct interface_address *a, const struct interface_add
         return a->address.address_size == 4;
     if (a->is_transient != b->is_transient)
         return b->is_transient;
-    return a->prefix_length < b->prefix_length;
+    if (a->prefix_length != b->prefix_length)
+        return a->prefix_length < b->prefix_length;
+    return age == PREFER_OLDEST ? is_older_sibling(a, b) : is_older_sibling(b, a);
 }
 
 static const struct interface_address *choose(const struct interface_table *table, bool private)
@@ -130,7 +148,7 @@ static const struct interface_address *choose(const struct interface_table *tabl
         const struct interface_address *candidate = &table->addresses[i];
         bool fits = private ? address_is_private(&candidate->address) : candidate->default_route;
         if (candidate->up && fits && !IN_LIST(&candidate->address, not_forwardable_networks) &&
-            (!best || better(candidate, best)))
+            (!best || better(candidate, best, PREFER_NEWEST)))
             best = candidate;
     }
     return best;
@@ -167,6 +185,11 @@ static bool is_on(const struct interface_address *address, const char *interface
     return strcmp(address->interface, interface) == 0 || strcmp(address->label, interface) == 0;
 }
 
+static bool comes_before(const struct interface_address *a, const struct interface_address *b)
+{
+    return a->is_transient != b->is_transient ? b->is_transient : is_older_sibling(b, a);
+}
+
 bool interface_first_address(const struct interface_table *table, const char *interface,
                              struct endpoint *address)
 {
@@ -174,7 +197,7 @@ bool interface_first_address(const struct interface_table *table, const char *in
     for (size_t i = 0; i < table->count; i++) {
         const struct interface_address *candidate = &table->addresses[i];
         if (is_on(candidate, interface) && !IN_LIST(&candidate->address, link_local_networks) &&
-            (!first || (first->is_transient && !candidate->is_transient)))
+            (!first || comes_before(candidate, first)))
             first = candidate;
     }
     if (first)
@@ -207,13 +230,6 @@ static bool is_local_only(const struct endpoint *address)
     return endpoint_is_loopback(address) || IN_LIST(address, link_local_networks);
 }
 
-/* Linux lists an interface's IPv4 addresses oldest first, and its IPv6 addresses newest first. */
-static bool replaces(const struct interface_address *later, const struct interface_address *earlier)
-{
-    bool is_older = later->address.address_size == 16 && is_on(later, earlier->interface);
-    return is_older ? !better(earlier, later) : better(later, earlier);
-}
-
 bool subnet_address_choose(const struct interface_table *table, const struct subnet *subnet,
                            const char *interface, struct endpoint *address)
 {
@@ -225,7 +241,7 @@ bool subnet_address_choose(const struct interface_table *table, const struct sub
             (is_local_only(&candidate->address) && !is_local_only(&subnet->address)))
             continue;
         bool is_named = endpoint_address_equal(&candidate->address, &subnet->address);
-        if (!best || is_named || replaces(candidate, best))
+        if (!best || is_named || better(candidate, best, PREFER_OLDEST))
             best = candidate;
         if (is_named)
             break;
@@ -390,26 +406,6 @@ static bool read_entry(struct interface_address *entry, const struct ifaddrs *fr
     return true;
 }
 
-/* getifaddrs omits the flags of an address. Columns: address index length scope flags interface. */
-static void mark_transient_addresses(struct interface_table *table)
-{
-    BUFFER(file, ROUTES_SIZE_MAX);
-    struct span fields[ROUTE_FIELDS];
-    file_read("/proc/net/if_inet6", &file, IGNORED_ERROR);
-    for (struct span text = buffer_span(&file); next_route(&text, fields);) {
-        struct endpoint address = {.address_size = 16};
-        if (fields[0].size != 2 * sizeof address.address ||
-            !(number_of(fields[4], 16) & (IFA_F_DEPRECATED | IFA_F_TEMPORARY | IFA_F_DADFAILED)))
-            continue;
-        for (size_t i = 0; i < sizeof address.address; i++)
-            address.address[i] = (uint8_t)number_of(span_make(fields[0].data + 2 * i, 2), 16);
-        for (size_t i = 0; i < table->count; i++)
-            table->addresses[i].is_transient |=
-                endpoint_address_equal(&table->addresses[i].address, &address) &&
-                span_equal_text(fields[5], table->addresses[i].interface);
-    }
-}
-
 uint32_t interface_index_of(const struct endpoint *address)
 {
     struct ifaddrs *list = NULL;
@@ -459,7 +455,7 @@ bool interface_table_read(struct interface_table *table, struct buffer *error)
         }
     }
     freeifaddrs(list);
-    mark_transient_addresses(table);
+    ipv6_details_read(table);
     return table->addresses || buffer_refuse(error, "out of memory");
 }
 

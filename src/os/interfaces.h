@@ -19,6 +19,7 @@ struct interface_address {
     bool up;
     bool default_route; /* the default route uses this interface */
     bool is_transient;  /* IPv6: deprecated, as floating addresses are, temporary, or a duplicate */
+    uint32_t created;   /* IPv6: in hundredths of a second since boot */
 };
 
 struct interface_table {
@@ -43,8 +44,8 @@ uint32_t interface_index_of(const struct endpoint *address);
 
 /* In the next two functions, `interface` may also be an alias such as eth0:1. */
 
-/* Finds the interface's first address that is not link-local, and if possible not transient. Returns
- * false if it has none. */
+/* Finds the interface's first address that is not link-local, and if possible not transient. Among
+ * IPv6 addresses, the newest is the first. Returns false if it has none. */
 bool interface_first_address(const struct interface_table *table, const char *interface,
                              struct endpoint *address);
 /* Returns whether the interface has this address, or any address if `address` is NULL. */
@@ -57,9 +58,9 @@ int interface_changes_open(void);
 /* Chooses the address to advertise for a member that is bound to all addresses. The candidates are
  * the private, forwardable addresses of interfaces that are up. It prefers the interface of the
  * default route, then IPv4, then an address that is not transient, then the larger subnet, then the
- * table's order. Bridges to local containers and virtual machines come last, because other machines
- * cannot reach them; even a public address on the default route is preferred to those. Returns false
- * if there is no candidate. */
+ * newest of an interface's IPv6 addresses, then the table's order. Bridges to local containers and
+ * virtual machines come last, because other machines cannot reach them; even a public address on the
+ * default route is preferred to those. Returns false if there is no candidate. */
 bool private_address_choose(const struct interface_table *table, struct endpoint *address);
 
 /* Chooses among the addresses in `subnet` whose interface is up, and is `interface` unless that is

@@ -13,6 +13,7 @@ os_sources = files(
   'http_server.c',
   'http_streams.c',
   'interfaces.c',
+  'ipv6_details.c',
   'listener.c',
   'listener_lookup.c',
   'loop.c',

@@ -5,6 +5,7 @@ import os
 import signal
 import socket
 import subprocess
+import time
 
 import pytest
 
@@ -197,6 +198,37 @@ def test_the_machines_own_address_is_preferred_to_a_floating_one(cluster, ip, ad
         pytest.skip("this machine has no IPv6")
     ip(*(f"address add dev lan0 {address}" for address in addresses))
     assert cluster.agent(OURS, "a", "-bind=0.0.0.0", flag).members()["a"]["addr"] == f"{chosen}:7946"
+
+
+needs_ipv6 = pytest.mark.skipif(not os.path.exists("/proc/net/if_inet6"), reason="this machine has no IPv6")
+TIMESTAMP_STEP_S = 0.01
+
+
+def add_one_by_one(ip, *addresses):
+    for address in addresses:
+        ip(f"address add dev lan0 {address}")
+        time.sleep(3 * TIMESTAMP_STEP_S)
+
+
+@needs_ipv6
+@pytest.mark.parametrize("flag, chosen", [("-bind=fd00:5::/64", 5), ("-iface=lan0", 6), ("-bind=0.0.0.0", 6)])
+def test_the_ages_of_equal_ipv6_addresses_decide(cluster, ip, flag, chosen):
+    add_one_by_one(ip, *(f"fd00:5::{host}/64 nodad" for host in (5, 1, 9, 6)))
+    assert cluster.agent(OURS, "a", "-bind=0.0.0.0", flag).members()["a"]["addr"] == f"[fd00:5::{chosen}]:7946"
+
+
+@needs_ipv6
+@pytest.mark.parametrize("flag", ["-iface=lan0", "-bind=0.0.0.0"])
+def test_a_temporary_ipv6_address_loses(cluster, ip, flag):
+    try:
+        with open("/proc/sys/net/ipv6/conf/lan0/use_tempaddr", "w", encoding="ascii") as setting:
+            setting.write("2")
+    except OSError:
+        pytest.skip("/proc/sys is read-only")
+    ip(f"address add dev lan0 {OWN} mngtmpaddr")
+    wait_until(lambda: bool(subprocess.check_output(["ip", "-6", "address", "show", "lan0", "temporary"])),
+               "the kernel has added a temporary address")
+    assert cluster.agent(OURS, "a", "-bind=0.0.0.0", flag).members()["a"]["addr"] == "[fd00:5::5]:7946"
 
 
 @pytest.mark.parametrize("address", ["10.5.0.1", "10.6.0.2"], ids=["unchanged", "changed"])
