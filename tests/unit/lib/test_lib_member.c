@@ -1,6 +1,7 @@
 /* Members as a program has them: by the public header, each in poll loops of the test's own. */
 #include <cserf/cserf.h>
 
+#include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
 #include <setjmp.h>
@@ -453,9 +454,23 @@ TEST(a_subnet_stands_for_this_machines_address_in_it)
     cserf_member_free(program.member);
 }
 
+/* A kernel may lack the address family, or only the address. */
+static bool has_ipv6_loopback(void)
+{
+    struct sockaddr_in6 loopback = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+    int descriptor = socket(AF_INET6, SOCK_DGRAM, 0);
+    if (descriptor < 0)
+        return false;
+    bool is_bound = bind(descriptor, (struct sockaddr *)&loopback, sizeof loopback) == 0;
+    close(descriptor);
+    return is_bound;
+}
+
 TEST(both_forms_of_ipv6_addresses_bind)
 {
     static const char *const forms[] = {"[::1]:0", "[::1]"};
+    if (!has_ipv6_loopback())
+        skip();
     for (size_t i = 0; i < 2; i++) {
         struct program program = {0};
         struct cserf_config *config = config_of(&program, "six");
@@ -463,8 +478,6 @@ TEST(both_forms_of_ipv6_addresses_bind)
         cserf_config_set_bind(config, forms[i]);
         program.member = cserf_member_new(config, &error);
         cserf_config_free(config);
-        if (!program.member && strstr(error.text, "cannot assign"))
-            skip(); /* no IPv6 here */
         assert_non_null(program.member);
         assert_memory_equal(cserf_member_bound(program.member), "[::1]:", 6);
         cserf_member_free(program.member);
