@@ -169,3 +169,21 @@ def test_check_config_after_a_stray_word_starts_no_agent():
     words = [OURS.path, "agent", "-bind=127.0.0.1:0", "-rpc-addr=none", "-rejoin", "true", "-check-config"]
     done = subprocess.run(words, capture_output=True, text=True, timeout=20, check=False)
     assert "The configuration is good" in done.stdout and "Starting" not in done.stdout
+
+
+@pytest.mark.parametrize("value, reason", [
+    ("500ms", "too short; the minimum is 1s"), ("-1s", "the minimum is 1s"), ("61m", "too long; the maximum is 1h"),
+    ("1s", "configuration is good")])
+def test_a_range_error_names_the_bound_that_was_crossed(value, reason):
+    assert reason in check(SERF_AGENT_CHECK_INTERVAL=value).stdout
+
+
+def test_a_port_may_be_any_spelling_of_a_whole_number(cluster, tmp_path):
+    (tmp_path / "a.json").write_text('{"services": {"a": 9100.0, "b": 9.1e3, "c": {"port": 9100.0}, "d": "9100"}}')
+    agent = cluster.agent(OURS, "a", f"-config-file={tmp_path}/a.json")
+    assert agent.members()["a"]["tags"] == {f"svc:{name}": "9100:passing" for name in "abcd"}
+
+
+@pytest.mark.parametrize("port", ["9100.5", "0.0", "-80.0", "65616.0", "1e99"])
+def test_another_number_is_no_bare_port(port):
+    assert "a port from 1 to 65535" in check(SERF_AGENT_SERVICES=f'{{"web": {port}}}').stdout

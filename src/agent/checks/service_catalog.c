@@ -91,13 +91,25 @@ static bool add_service_checks(const struct loader *loader, const char *service,
     return true;
 }
 
+/* Some template engines write 9100 as 9100.0. */
+static enum port_text read_bare_port(const struct json_value *value, uint16_t *port)
+{
+    int64_t number;
+    if (value->kind == JSON_IS_STRING)
+        return port_from_number(value->text, port);
+    if (!json_whole_number(value, &number) || number < 0 || number > UINT16_MAX ||
+        strtod((const char *)value->text.data, NULL) > (double)number)
+        return PORT_UNKNOWN;
+    *port = (uint16_t)number;
+    return PORT_GOOD;
+}
+
 /* A bare port declares a service without checks. A bare URL is the check, and gives the port. */
 static bool parse_short_form(const struct loader *loader, struct declared_service *service,
                              const struct json_value *definition)
 {
     const struct service_catalog *catalog = loader->catalog;
-    bool scalar = definition->kind == JSON_IS_STRING || definition->kind == JSON_IS_NUMBER;
-    enum port_text is = scalar ? port_from_number(definition->text, &service->port) : PORT_UNKNOWN;
+    enum port_text is = read_bare_port(definition, &service->port);
     if (is == PORT_GOOD && service->port > 0)
         return true;
     if (is != PORT_UNKNOWN || definition->kind != JSON_IS_STRING ||

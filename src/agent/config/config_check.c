@@ -182,13 +182,12 @@ static bool is_in_range(const struct config_key *key, int64_t value)
 static bool refuse_number(const struct agent_config *config, const struct config_key *key,
                           int64_t value, struct buffer *error)
 {
-    if (key->type == CONFIG_DURATION && key->smallest > 0)
-        buffer_printf(error, "Invalid %s: %s; expected a duration from %s to %s, or 0s for off",
-                      key->name, DURATION_TEXT(value), DURATION_TEXT(key->smallest),
-                      DURATION_TEXT(key->largest));
-    else if (key->type == CONFIG_DURATION && value > 0)
+    if (key->type == CONFIG_DURATION && value > key->largest)
         buffer_printf(error, "Invalid %s: %s is too long; the maximum is %s", key->name,
                       DURATION_TEXT(value), DURATION_TEXT(key->largest));
+    else if (key->type == CONFIG_DURATION && key->smallest > 0)
+        buffer_printf(error, "Invalid %s: %s is too short; the minimum is %s", key->name,
+                      DURATION_TEXT(value), DURATION_TEXT(key->smallest));
     else if (key->type == CONFIG_DURATION)
         buffer_printf(error, "Invalid %s: %s is negative; expected a duration such as 30s",
                       key->name, DURATION_TEXT(value));
