@@ -45,16 +45,14 @@ static size_t distance_max(struct span wanted)
     return most < 3 ? most : 3;
 }
 
-/* Returns true if `wanted` has no letter that `candidate` lacks, and lacks at most one itself. */
-static bool is_obvious_typo(struct span wanted, struct span candidate)
+/* Recognizes the single edits that tend to make a word of its own: another first letter, as in "get"
+ * for "set", and an ending, as in "runs", "used" and "user". */
+static bool is_another_word(struct span wanted, struct span candidate)
 {
-    uint8_t unused[UINT8_MAX + 1] = {0};
-    for (size_t i = 0; i < candidate.size; i++)
-        unused[tolower(candidate.data[i])]++;
-    for (size_t i = 0; i < wanted.size; i++)
-        if (isalpha(wanted.data[i]) && unused[tolower(wanted.data[i])]-- == 0)
-            return false;
-    return wanted.size + 1 >= candidate.size;
+    if (wanted.size == candidate.size)
+        return same_letters(wanted.data + 1, candidate.data + 1, candidate.size - 1);
+    return wanted.size > candidate.size && strchr("dsr", tolower(wanted.data[candidate.size])) &&
+           same_letters(wanted.data, candidate.data, candidate.size);
 }
 
 void nearest_word_init(struct nearest_word *nearest, struct span wanted)
@@ -73,7 +71,7 @@ void nearest_word_try(struct nearest_word *nearest, struct span candidate)
     if (errors >= nearest->distance)
         return;
     if (words_include(nearest->risky, candidate) &&
-        (errors > 1 || !is_obvious_typo(wanted, candidate)))
+        (errors > 1 || (errors == 1 && is_another_word(wanted, candidate))))
         return;
     nearest->distance = errors;
     nearest->found = candidate;

@@ -12,7 +12,7 @@ struct nearest_word {
     struct span found;  /* borrowed; the best candidate so far, or empty if none is close */
     size_t distance;    /* edit distance of `found` */
     /* Candidates that would do harm if they were not meant, separated by spaces, or NULL. They match
-     * only if letters were swapped or one was omitted, which rarely makes a different word. */
+     * only an abbreviation, or a single edit that is unlikely to make a different word. */
     const char *risky;
 };
 

@@ -9,7 +9,7 @@
 static const struct {
     const char *words, *hint;
 } guesses[] = {
-    {"job jobs leader leaders owner",
+    {"job jobs lea lead leader leaders owner",
      "\"serf status\" shows where each job runs; to start one, see \"serf help run\""},
     {"lock lease elect cron", "to run a job on one member at a time, see \"serf help run\""},
     {"drain undrain cordon uncordon maintenance",
@@ -28,9 +28,8 @@ static const struct {
     {"key keyring", "\"serf keys -list\" lists the encryption keys"},
 };
 
-/* The commands that can change something. */
-static const char actions[] =
-    "agent event force-leave join keys leave maint query render rotate-key run tags";
+/* The commands that can change something, and whose names resemble harmless words. */
+static const char actions[] = "agent event join keys leave maint query render run tags";
 
 void advise_about_command(const struct command *const *commands, size_t count, const char *name)
 {

@@ -73,7 +73,9 @@ def test_the_error_is_printed_last(words, status, parts):
 @pytest.mark.parametrize("guess, hint", [
     ("jobs", "serf status"), ("lock", "serf help run"), ("drain", "serf help maint"), ("reload", "SIGHUP"),
     ("validate", "-check-config"), ("service", '"services"'), ("jion", '"join"'), ("leav", '"leave"'),
-    ("force_leave", '"force-leave"'), ("maint -enabel", "-enable?"), ("keys -instal", "-install?")])
+    ("force_leave", '"force-leave"'), ("maint -enabel", "-enable?"), ("keys -instal", "-install?"),
+    ("rotate-keys", '"rotate-key"'), ("rotate", '"rotate-key"'), ("force", '"force-leave"'), ("tags -del", "-delete?"),
+    ("keys -rem", "-remove?"), ("maint -dis", "-disable?"), ("joim", '"join"'), ("querry", '"query"'), ("JOIN", '"join"')])
 def test_a_guess_or_a_typo_gets_a_hint(guess, hint):
     done = run(OURS, *guess.split())
     assert done.returncode == (1 if " " in guess else 127) and hint in last_line(done)
@@ -81,7 +83,8 @@ def test_a_guess_or_a_typo_gets_a_hint(guess, hint):
 
 @pytest.mark.parametrize("guess", [
     "leader", "lea", "lease", "leaves", "level", "events", "agents", "joined", "login", "runs", "maint list",
-    "maint -enabled", "maint -disabled", "keys -used", "keys -installed", "tags -get"])
+    "maint -enabled", "maint -disabled", "keys -used", "keys -installed", "tags -get", "lead", "keys -user",
+    "keys -uninstall", "tags -unset"])
 def test_no_hint_steers_a_harmless_guess_toward_a_change(guess):
     assert not re.search(r"did you mean|serf (leave|join|event|maint -)", last_line(run(OURS, *guess.split())))
 
