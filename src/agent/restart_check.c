@@ -51,8 +51,9 @@ static void read_files(void *context)
     maintenance_init(&maintenance, &(struct maintenance_config){.log = trial->muted}, settings,
                      &trial->maintenance_error);
     maintenance_fini(&maintenance, 0);
-    if (settings->snapshot_path)
-        snapshot_file_check(settings->snapshot_path, &trial->snapshot_error);
+    if (settings->snapshot_path &&
+        !snapshot_file_check(settings->snapshot_path, &trial->snapshot_error))
+        agent_config_append_origin(&trial->snapshot_error, settings, "snapshot_path", NULL);
 }
 
 /* --- reporting, on the loop --- */
@@ -159,10 +160,14 @@ static void trial_free(void *context)
     free(trial);
 }
 
-static bool copy_setting(char **copy, const char *value)
+static bool copy_settings(struct agent_config *copy, const struct agent_config *settings)
 {
-    *copy = value ? strdup(value) : NULL;
-    return *copy || !value;
+    static const char *const names[] = {"encrypt_key", "keyring_file", "keyring_source",
+                                        "tags_file", "snapshot_path"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (!agent_config_copy_text(copy, settings, names[i]))
+            return false;
+    return true;
 }
 
 /* Until the agent's own write has succeeded, the file is expected to differ. */
@@ -191,12 +196,7 @@ static struct restart_trial *trial_new(struct restart_check *check,
         .maintenance_error.maximum = ERROR_SIZE_MAX,
         .snapshot_error.maximum = ERROR_SIZE_MAX,
     };
-    struct agent_config *own = &trial->settings;
-    if (trial->muted && copy_setting(&own->encrypt_key, settings->encrypt_key) &&
-        copy_setting(&own->keyring_file, settings->keyring_file) &&
-        copy_setting(&own->keyring_source, settings->keyring_source) &&
-        copy_setting(&own->tags_file, settings->tags_file) &&
-        copy_setting(&own->snapshot_path, settings->snapshot_path))
+    if (trial->muted && copy_settings(&trial->settings, settings))
         return trial;
     trial_free(trial);
     return NULL;

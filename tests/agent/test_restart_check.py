@@ -122,6 +122,12 @@ def test_a_file_that_fails_the_next_start_is_reported(agent, tmp_path, name, fil
     wait_until(lambda: agent.process.poll() == 1, "the start fails")
 
 
+@pytest.mark.parametrize("file, key", [("keyring", "keyring_file"), ("tags", "tags_file"), ("snapshot", "snapshot_path")])
+def test_the_warning_about_a_broken_file_names_the_line_of_its_setting(agent, tmp_path, file, key):
+    replace_with_directory(tmp_path / file)
+    assert f"from: {key} in {tmp_path}/agent.json, line 1" in warnings_of_reload(agent)
+
+
 def test_a_keyring_source_or_encrypt_key_that_missed_a_rotation_is_reported(cluster, tmp_path):
     source = tmp_path / "source"
     source.write_text(json.dumps([OLD]))

@@ -212,6 +212,23 @@ bool agent_config_append_origin(struct buffer *out, const struct agent_config *c
     return false;
 }
 
+bool agent_config_copy_text(struct agent_config *to, const struct agent_config *from,
+                            const char *name)
+{
+    const struct config_key *key = agent_config_key(name);
+    const struct config_source *source = find_source(from, key, NULL);
+    const char *value = *(char *const *)agent_config_value(key, from);
+    char **copy = agent_config_value(key, to);
+    if (source) {
+        to->origin = source->origin;
+        to->line = source->line;
+        config_note_source(to, key, SPAN_EMPTY);
+        to->origin = NULL;
+    }
+    *copy = value ? strdup(value) : NULL;
+    return *copy || !value;
+}
+
 /* --- -check-config --- */
 
 void agent_config_report(const struct agent_config *config, struct buffer *out)
