@@ -279,10 +279,13 @@ def test_zsh_takes_the_specifications(path):
         os.execvpe("zsh", ["zsh", "-f", "-i"], {**path, "TERM": "dumb", "PS1": "> "})
     try:
         type_line(terminal, f"fpath=({COMPLETION} $fpath); autoload -Uz compinit; "
-                            "compinit -u -D; print re''ady\n", r"ready\r?\n")
+                            "bindkey -e; compinit -u -D; print re''ady\n", r"ready\r?\n")
         type_line(terminal, "serf agent -log-level=de\t", r"-log-level=debug")
         type_line(terminal, "\x15serf mem\t", r"serf members ")
-        type_line(terminal, "-det\t\t", r"serf members -detailed")  # listed first
+        type_line(terminal, "-det\t", r"-detailed ")
+        for keys, line in (("query -rol", "query -rolling"), ("run backup -if", "run backup -if-owner"),
+                           ("services -al", "services -all"), ("event x", "event x")):
+            type_line(terminal, f"\x15serf {keys}\t\x01print -r -- do''ne \n", rf"done serf {line}\r?\n")
         type_line(terminal, "\x15serf run backup -- whoam\t", r"whoami")
     finally:
         os.kill(pid, signal.SIGKILL)
