@@ -20,7 +20,7 @@ static const char help[] =
     "\n"
     "Examples:\n"
     "\n"
-    "  serf wait -alive=3 -timeout=2m && serf event deploy v42\n"
+    "  serf wait -alive=3 -timeout=2m && serf event purge-cache /products\n"
     "\n"
     "Options:\n"
     "\n"
