@@ -91,8 +91,8 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "`serf status -all` shows why each check fails.",
         .properties = FINDING_IS_FROM_TAGS, .subject_key = "service"},
     [FINDING_MAINTENANCE] = {.name = "maintenance", .fix =
-        "When the work is done, run `serf maint -disable` there, with `-service=NAME` for a "
-        "service.",
+        "The drain of a rollout or of `serf maint -run` ends by itself. Only maintenance that was "
+        "enabled by hand needs `serf maint -disable` there, with `-service=NAME` for a service.",
         .subject_key = "service"},
     [FINDING_TCP_BLOCKED] = {.name = "tcp-blocked", .fix =
         "Allow the gossip port for TCP as well as UDP, in both directions. Until then, "

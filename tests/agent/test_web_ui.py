@@ -230,6 +230,15 @@ def test_the_timeline_counts_a_failed_member_once_and_no_maintenance_or_recovery
       {TIMELINE}""") == "In the last hour: 1 failure, 1 event"
 
 
+def test_a_rollout_is_in_the_timeline_and_its_drain_needs_no_action(start):
+    first, _, page = start("-tag=svc:web=80:passing", "-event-handler=query:<b>=true")
+    first.cli("query", "-service=web", "-rolling", "-min-healthy=0", "-settle=0", "<b>")
+    page.wait(TIMELINE, "In the last hour: 0 failures, 2 events")
+    page.wait("document.querySelector('#changes').textContent.includes('rollout <b> succeeded for service web')", True)
+    first.cli("maint", "-enable", "-service=web", "-reason=terminating")
+    page.wait("document.body.textContent.includes('ends by itself')", True)
+
+
 def test_each_job_is_shown_with_its_runner(cluster, start):
     first, _, page = start()
     page.wait("document.querySelector('#jobs')?.hidden", True)

@@ -7,6 +7,7 @@
 #include "network_coordinate.h"
 #include "pair_list.h"
 #include "status_all.h"
+#include "turn_message.h"
 
 #include <assert.h>
 
@@ -26,6 +27,8 @@ static void read_response(struct span body)
     event_reports_read(&reports, body, &error);
     network_coordinate_read(body, &coordinate);
     rpc_gap_read(body, &gap);
+    rpc_read(body, &turn_request_structure, &(struct turn_request){0});
+    rpc_read(body, &turn_report_structure, &(struct turn_report){0});
 }
 
 static void show_reports(struct span lines)

@@ -50,6 +50,8 @@ DATAGRAMS = {
     "ack-extended": p.message(p.ACK, {"Answer": b"\1", "Payload": None, "SeqNo": 1, "Sum": 2**31}),
     "join-extended": p.compound(ALIVE, p.user(p.SERF_JOIN, {"LTime": 5, "Node": "friend", "Restart": 2**40, "Skipped": 900})),
     "event-extended": p.user(p.SERF_EVENT, {"Age": 2**33, "CC": True, "ID": 2**31, "LTime": 4, "Name": "e", "Payload": b"x"}),
+    "query-turn": p.user(p.SERF_QUERY, {"Addr": p.address("10.0.0.3"), "Flags": 1, "ID": 7, "LTime": 4, "Name": "_serf_ping",
+                                        "Port": 7946, "Timeout": 10**9, "Turn": p.pack({"Rollout": 1, "Service": "web"})}),
     "query-tag": p.query("load", 4, "10.0.0.3", 7946, filters=[b"\1" + p.pack({"Expr": "^web", "Tag": "role"})], flags=9),
     "relay": p.user(p.SERF_RELAY, {"DestAddr": {"IP": p.address("10.0.0.3"), "Port": 7946, "Zone": ""}, "DestName": "friend"}) +
     bytes([p.SERF_RESPONSE]) + p.pack({"Flags": 0, "From": "other", "ID": 7, "LTime": 4, "Payload": b"x"}),
@@ -300,6 +302,7 @@ CLIENT = {
     "members": b"\0" + p.pack({"Members": [{"Addr": p.address("10.0.0.3"), "Name": name, "Port": 7946, "Status": "alive",
                                             "Tags": {"role": "web"}} for name in "ba"]}),
     "receipts": b"\0" + p.pack({"Reports": [{"Member": "a", "Result": "failed", "Status": 3}]}),
+    "turn": b"\0" + p.pack({"Agent": 1, "Note": "started", "Passed": True, "Rank": 2**32, "Service": "web", "State": 2}),
     "gap": b"\0" + p.pack({"Count": 3, "Event": "gap", "Reason": "missed"}),
     "stats": b"\0" + p.pack({"agent": {"name": "a"}, "tags": {}}), "coordinate": b"\0" + COORDINATE,
     "reports": b"\1" + status_report(1700000000, "check-failing", "a", omitted=1, services=["web is drained"]) +

@@ -1,5 +1,5 @@
 """Follows docs/production.md on three Debian machines under systemd, with the package from `make deb`, and then puts
-that cluster through restarts, a bad release, a power cut and the recipes of other pages.
+that cluster through restarts, bad releases, a power cut and the recipes of other pages.
 tools/debian-root prepares the machines, so no network is needed.
 
 The commands and files come from the page. The last machines that it names in bold run each code block, and a block
@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.artifact("packages"), pytest.mark.unsharded, pytest.ma
 ADDRESSES = {"lb-1": "10.0.0.1", "web-1": "10.0.0.2", "web-2": "10.0.0.3"}
 ROLLING_RESTART, OUTAGE = "Restart or deploy without downtime", "Cause an outage"
 SECTIONS = sections("production.md")
-DEPLOY = code_block("production.md", "serf query").removeprefix("$ ")
+DEPLOY = code_block("production.md", "serf query").splitlines()[0].removeprefix("$ ")
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -54,8 +54,14 @@ class Site:
             if "keygen" in command:
                 self.key = printed.strip()
 
-    def deploy(self):
-        return self.lb.run(DEPLOY)
+    def deploy(self, version="v2"):
+        return self.lb.run(DEPLOY.replace("v2", version))
+
+    def wait_versions(self, *versions):
+        def served():
+            seen = tuple(self.lb.run(f"curl -s http://{web.address}:8000/").stdout.strip() for web in self.webs)
+            return seen == versions, seen
+        wait_until(served, f"the instances serve {versions}")
 
     def wait_states(self, *states):
         def seen():
@@ -138,10 +144,21 @@ def test_the_cluster_is_encrypted_and_closed_to_ordinary_users(site):
     assert denied.returncode == 1 and "sudo" in denied.stderr
 
 
-def test_the_rolling_restart_has_run_the_handler_on_each_machine(site):
+def test_the_deploy_has_run_once_on_each_machine_from_inside_the_sandbox(site):
+    site.wait_versions("v2", "v2")
     for web in site.webs:
-        assert web.must("sudo journalctl --output=cat --unit=nginx").count("Stopped nginx") == 2  # also for its group
-        assert "Service web is no longer in maintenance" in web.journal()
+        assert web.must("sudo journalctl --output=cat --unit=release@v2").count("Finished") == 1
+        assert web.must("grep NoNewPrivs /proc/$(systemctl show --value -p MainPID serf)/status") == "NoNewPrivs:\t1\n"
+        assert web.run("sudo -u _cserf systemctl stop web").returncode != 0
+
+
+@pytest.mark.parametrize("version, status", [("v404", 1), ("'v1; reboot'", 2)])
+def test_a_version_that_is_missing_or_malformed_changes_nothing(site, version, status):
+    with no_request_fails():
+        done = site.deploy(version)
+        assert done.returncode == 1 and f"Exit status {status} from 'web-1'" in done.stderr, done
+        site.wait_versions("v2", "v2")
+        site.wait_healthy()
 
 
 def test_restarting_each_agent_fails_no_request_and_fires_no_alert(site):
@@ -159,24 +176,53 @@ def test_an_application_has_access_after_each_restart_of_the_agent(site):
     site.wait_healthy()
 
 
-@pytest.mark.parametrize("broken", [["web-1", "web-2"], ["web-2"]], ids=["everywhere", "on the last machine"])
-def test_a_release_that_does_not_start_takes_down_one_instance_until_it_is_fixed(site, broken):
-    releases = [web.root / "etc/nginx/conf.d/release.conf" for web in site.webs if web.name in broken]
-    with no_request_fails():
-        for release in releases:
-            release.write_text("not a directive;\n", "utf-8")
-        for _ in range(2):
-            done = site.deploy()
-            assert done.returncode == 1 and f"Exit status 1 from '{broken[0]}'" in done.stderr, done
-            site.wait_serving(*(web.name for web in site.webs if web.name != broken[0]))
-            site.wait_states(*("failing" if web.name == broken[0] else "passing" for web in site.webs))
-        wait_until(lambda: f"web is failing on {broken[0]}" in site.lb.run("sudo serf status -check").stdout,
-                   "the broken release is reported", timeout_after(30))
-        for release in releases:
-            release.unlink()
-        done = site.deploy()
-        assert done.returncode == 0 and all(f"Ack from '{web.name}'" in done.stdout for web in site.webs), done
-        site.wait_healthy()
+# Both pass the check that follows the reload.
+BAD_RELEASES = {
+    "v3": """import time
+started = time.monotonic()
+def application(environ, start_response):
+    start_response("200 OK" if time.monotonic() < started + 4 else "500 Internal Server Error", [])
+    return [b"v3"]
+""",
+    "v4": """import os, signal, threading
+threading.Timer(12, os.killpg, [0, signal.SIGKILL]).start()
+def application(environ, start_response):
+    start_response("200 OK", [])
+    return [b"v4"]
+""",
+}
+
+
+@pytest.mark.parametrize("version, previous", [("v3", "v1"), ("v4", "v2")], ids=["broken by a reload", "crashes late"])
+def test_a_bad_release_stops_at_one_instance_even_if_retried_and_can_be_rolled_back(site, version, previous):
+    for web in site.webs:
+        web.must(f"sudo mkdir /srv/web/{version}")
+        web.write(f"/srv/web/{version}/app.py", BAD_RELEASES[version])
+    for _ in range(2):
+        done = site.deploy(version)
+        assert done.returncode == 1 and "Failed: web-1\nUntouched: web-2\n" in done.stderr, done
+        assert site.webs[1].must("readlink /srv/web/current").strip() != version
+    done = site.deploy(previous)
+    assert done.returncode == 0 and "Done: web-1, web-2" in done.stderr, done
+    site.wait_versions(previous, previous)
+    site.wait_healthy()
+
+
+def test_the_rolling_reboot_of_the_manual_fails_no_request(site):
+    for web in site.webs:
+        web.write("/etc/systemd/system/reboot-soon.service", code_block("deploys.md", "sleep 5"))
+        web.write("/etc/polkit-1/rules.d/serf-reboot.rules", code_block("deploys.md", "addRule"))
+        web.write("/etc/serf/reboot.json", code_block("deploys.md", "query:reboot"))
+        web.must("sudo systemctl reload serf")
+    command = site.lb.command(code_block("deploys.md", "15m reboot").splitlines()[0].removeprefix("$ "))
+    with no_request_fails(), subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as rollout:
+        for web in site.webs:  # systemd-nspawn exits for a reboot, and expects to be started again.
+            web.process.wait(timeout_after(30))
+            web.power_off()
+            web.boot()
+        printed = rollout.stdout.read()
+        assert rollout.wait() == 0 and "web-1, which is in maintenance" in printed, printed
+    site.wait_healthy()
 
 
 @pytest.mark.parametrize("scope", ["-service=web", ""], ids=["service", "machine"])
@@ -186,7 +232,7 @@ def test_the_deploy_keeps_an_operators_drain_and_the_last_healthy_instance(site,
         site.wait_serving("web-1")
         done = site.deploy()
         assert done.returncode == 1 and "Skipped web-2" in done.stdout and "web-1 is the last healthy" in done.stdout, done
-        assert "is in maintenance" in site.lb.must("sudo serf query -node=web-2 -until-complete -timeout=2m restart")
+        assert "is in maintenance" in site.lb.must("sudo serf query -node=web-2 -until-complete -timeout=2m deploy v2")
         site.wait_states("passing", "maint")
         site.webs[1].must(f"sudo serf maint -disable {scope}")
         site.wait_healthy()
@@ -215,9 +261,9 @@ def test_the_cron_line_of_the_manual_runs_its_job_once_as_the_application(site):
     user, command = line.split(maxsplit=6)[5:]
     for web in site.webs:
         web.write("/usr/bin/make-report", "#!/bin/sh\nid -un\n")
-        web.must("sudo chmod +x /usr/bin/make-report && sudo useradd app && sudo serf tags -set role=web")
+        web.must("sudo chmod +x /usr/bin/make-report && sudo useradd app")
     for web in site.webs:
-        web.must("sudo serf wait -tag role=web -alive=2")
+        web.must("sudo serf wait -service=web -alive=2")
     cron = shlex.join(["sudo", "-u", user, "env", "-i", "PATH=/usr/bin:/bin", *variables, "sh", "-c", command])
     assert sorted(web.must(cron) for web in site.webs) == ["", "app\n"]
 
@@ -226,7 +272,7 @@ def test_the_upgrade_steps_leave_no_process_with_the_old_binary(site):
     steps = code_block("install.md", "try-restart").replace("install ./dist/", "install --reinstall -y ./")
     with no_request_fails():
         for machine in site.machines:
-            site.type(machine, steps.replace("serf-render backup", "serf-render" if machine is site.lb else "backup"))
+            site.type(machine, steps.replace("backup", "serf-render") if machine is site.lb else steps)
             programs = machine.run("sudo sh -c 'readlink /proc/[0-9]*/exe'").stdout
             assert programs.count("/usr/bin/serf\n") >= 2 and "/usr/bin/serf (deleted)" not in programs, programs
             site.wait_healthy()
@@ -311,7 +357,6 @@ def test_the_drop_in_of_the_manual_allows_dns_on_port_53(site):
     site.lb.write("/etc/serf/dns.json", '{"dns_addr": "10.0.0.1:53"}')
     assert site.lb.run("sudo systemctl restart serf").returncode != 0
     assert "AmbientCapabilities=CAP_NET_BIND_SERVICE" in site.lb.journal()
-    (site.lb.root / "etc/systemd/system/serf.service.d").mkdir()
     site.lb.write("/etc/systemd/system/serf.service.d/override.conf", re.search(r"(?ms)^# Port 53\n(.*?)^```", page)[1])
     site.lb.must("sudo systemctl daemon-reload && sudo systemctl restart serf")
     site.wait_healthy()

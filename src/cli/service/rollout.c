@@ -91,11 +91,12 @@ static bool is_consistent(const struct rollout_instance *instance)
 enum instance_outcome rollout_outcome(const struct rollout *rollout,
                                       const struct rollout_instance *instance)
 {
+    /* The drain of an earlier turn is waited for, unlike that of an operator. */
+    bool is_available = instance->view.state != HEALTH_MAINTENANCE || instance->report.running;
     if (instance->phase == TURN_PENDING && !instance->view.selected)
         return OUTCOME_NONE;
     if (instance->phase == TURN_PENDING)
-        return is_alive(instance) && instance->view.state != HEALTH_MAINTENANCE ? OUTCOME_UNTOUCHED
-                                                                                : OUTCOME_SKIPPED;
+        return is_alive(instance) && is_available ? OUTCOME_UNTOUCHED : OUTCOME_SKIPPED;
     if (instance == rollout->subject && rollout->status > ROLLOUT_SUCCEEDED)
         return rollout->status >= ROLLOUT_NO_RESPONSE ? OUTCOME_FAILED : OUTCOME_UNVERIFIED;
     return instance->phase == TURN_VERIFIED ? OUTCOME_DONE : OUTCOME_UNVERIFIED;

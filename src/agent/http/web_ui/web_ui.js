@@ -436,6 +436,7 @@ function recentChanges() {
 
 function describe({event, names, detail, text}) {
   if (event.startsWith("finding-")) return [make("span", "", VERBS[event] + (text ?? detail))];
+  if (event === "rollout") return [make("span", "", "rollout "), make("b", "name", names[0]), make("span", "", " " + detail)];
   if (event === "user" || event === "query")
     return [make("span", "", event === "user" ? "event " : "query "), make("b", "name", names[0])];
   const more = names.length > 3 ? names.length - 2 : 0;
@@ -479,7 +480,7 @@ function drawStrip() {
     const age = Math.max(0, now - Date.parse(time));  // the agent's clock may be ahead
     if (age >= STRIP_MS) continue;
     if (failing.has(entry)) failures[Math.floor(age / 60000)]++;
-    if (event === "user") events.push([x(now - age), name]);
+    if (event === "user" || event === "rollout") events.push([x(now - age), name]);
   }
   pen.fillStyle = color("line");
   pen.fillRect(0, base, width, 1);

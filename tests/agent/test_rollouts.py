@@ -1,0 +1,214 @@
+"""The promises of `serf query -rolling` with real agents. The decisions are checked under random faults in
+tests/unit/cli/service, so these tests are about what the agent and the command contribute."""
+
+import json
+import signal
+import subprocess
+
+import pytest
+
+from agents import OURS, TIMEOUT_S, run, wait_until
+from deploy_site import PAUSE, ROLLING, Site
+from http_api import Api
+from previous import previous_release
+from rpc import RpcClient
+
+ALONE = (*ROLLING, "-min-healthy=0", "-settle=0")
+
+
+@pytest.fixture
+def site(cluster, tmp_path):
+    return Site(cluster, tmp_path)
+
+
+def single(cluster, *handlers, **config):
+    return cluster.agent(OURS, "a", profile="local", config={"services": {"web": 80}, "event_handlers": handlers, **config})
+
+
+def read_until(process, text):
+    assert any(text in line for line in process.stdout), f"the rollout ended without printing {text}"
+
+
+@pytest.mark.parametrize("handlers, status, said", [
+    (["echo logged", "query:go=exit 3"], 1, "exited with status 3"),
+    (["query=echo logged", "query:go=echo deployed"], 0, "'a': deployed"),
+    (["exit 4", "query:go=true"], 0, "a is healthy"),
+    (["query:go=echo first", "query:go=exit 5"], 1, "exited with status 5"),
+    (["query:go=echo first", "query:go=echo second"], 0, "'a': first"),
+    (["echo logged", "exit 6"], 1, "exited with status 6"),
+    (["echo routed $SERF_ROLLOUT"], 0, "'a': routed 1"),
+    (["query:go=seq 2000"], 0, "a is healthy"),
+    (["query:other=true"], 1, "has no handler"),
+])
+def test_the_handlers_that_name_the_query_decide_its_turn(cluster, handlers, status, said):
+    done = single(cluster, *handlers).run(*ALONE, "go")
+    assert done.returncode == status and said in done.stdout, done
+
+
+def test_an_ordinary_query_still_takes_the_first_response_and_any_payload(cluster):
+    agent = single(cluster, "query=cat; echo $SERF_ROLLOUT", "query:go=exit 3")
+    assert "Response from 'a': -settle=1s\n\n" in agent.cli("query", "-until-complete", "go", "-settle=1s")
+
+
+def test_a_turn_takes_as_large_a_payload_as_an_ordinary_query(cluster):
+    assert "'a': 881" in single(cluster, "query:go=wc -c").cli(*ALONE, "go", "x" * 880)
+
+
+@pytest.mark.parametrize("stream, handlers", [("query:go", ["exit 3"]), ("query", [])])
+def test_an_rpc_client_can_take_the_turn(site, cluster, stream, handlers):
+    with RpcClient(single(cluster, *handlers)).stream(stream) as client, site.background(*ALONE, "go") as rollout:
+        read_until(rollout, "Waiting for the handler on a")
+        client.respond(client.next_record()["ID"], b"done")
+        assert "'a': done" in rollout.stdout.read() and rollout.wait(TIMEOUT_S) == 0
+
+
+def test_a_retry_waits_for_a_watcher_that_names_the_query(site, cluster):
+    watcher = Api(single(cluster, "true")).watch("?event=go")
+    with site.background(*ALONE, "go") as first:
+        read_until(first, "Waiting for the handler on a")
+        assert "earlier rollout is still running" in site.serf(*ALONE, "-timeout=1s", "go").stdout
+    watcher.response.close()
+
+
+def test_a_client_cannot_pass_the_turn_of_a_script(site, cluster, tmp_path):
+    agent = single(cluster, f"query:go=cd {tmp_path}; {PAUSE}; exit 3")
+    with RpcClient(agent).stream("query") as client, site.background(*ALONE, "go") as rollout:
+        assert client.respond(client.next_record()["ID"], b"fine")
+        site.proceed()
+        assert "exited with status 3" in rollout.stdout.read()
+
+
+@pytest.mark.parametrize("interval", ["2s", pytest.param("1h", marks=pytest.mark.slow)])
+def test_a_release_that_fails_only_its_later_checks_stops_at_one_instance(site, interval):
+    site.start("abc", interval=interval, failure_threshold=4)
+    site.release("touch $SERF_SELF_NAME.broken")
+    done = site.serf(*ROLLING, "-format=json", "undrained")
+    assert (done.returncode, site.restarts()) == (1, "a") and "Failed: a\nUntouched: b, c\n" in done.stderr, done
+    outcomes = {"Done": [], "Failed": ["a"], "Unverified": [], "Skipped": [], "Untouched": ["b", "c"]}
+    assert outcomes.items() <= json.loads(done.stdout).items()
+
+
+def test_a_failure_that_the_command_did_not_see_still_stops_it(site, tmp_path):
+    site.start("abc")
+    site.release(f"[ $SERF_SELF_NAME = a ] || {{ {PAUSE}; }}")
+    with site.background(*ROLLING, "restart") as rollout:
+        site.wait_paused()
+        rollout.send_signal(signal.SIGSTOP)
+        try:
+            site.fail("a")
+            (tmp_path / "a.broken").unlink()
+            site.wait(a="passing")
+        finally:
+            rollout.send_signal(signal.SIGCONT)
+        site.proceed()
+        assert "a has started failing" in rollout.stdout.read()
+    assert site.restarts() == "ab"
+
+
+def test_a_failure_that_is_set_by_hand_stops_the_rollout(site, cluster):
+    agent = single(cluster, "true")
+    with site.background(*ALONE, "-settle=1m", "go") as rollout:
+        read_until(rollout, "Waiting for a to stay healthy for 1m0s")
+        agent.cli("tags", "-set=health=failing")
+        assert "a has started failing" in rollout.stdout.read()
+
+
+@pytest.mark.parametrize("query", ["restart", "undrained"])
+def test_a_later_rollout_waits_for_the_running_turn_and_takes_over(site, query):
+    site.start("ab")
+    site.release(PAUSE)
+    with site.background(*ROLLING, query) as first:
+        site.wait_paused()
+        with site.background(*ROLLING, "-settle=0", query) as second:
+            assert "a newer rollout of web" in first.stdout.read() and first.wait(TIMEOUT_S) == 1
+            read_until(second, "the turn of an earlier rollout to end on a")
+            assert site.restarts() == "a"
+            site.proceed()
+            assert second.wait(TIMEOUT_S) == 0 and site.restarts() == "aab"
+
+
+def test_rollouts_over_disjoint_selections_run_side_by_side(site):
+    site.start("abc")
+    site.release(f"[ $SERF_SELF_NAME = b ] || {{ {PAUSE}; }}")
+    with site.background(*ROLLING, "-node=a", "restart") as first:
+        site.wait_paused()
+        assert site.serf(*ROLLING, "-node=b", "restart").returncode == 0
+        site.proceed()
+        assert first.wait(TIMEOUT_S) == 0
+
+
+def test_a_restart_in_mid_turn_is_reported_and_the_surviving_handler_holds_up_a_retry(site, cluster):
+    first, agent, _ = site.start("abc", settings={"suspicion_time": "1m"})
+    site.release(PAUSE)
+    with site.background(*ROLLING, "-node=b", "restart") as rollout:
+        site.wait_paused()
+        agent.kill()
+        restarted = cluster.agent(OURS, "b", host=agent.host, config=agent.config, join=[first])
+        assert "the agent on b restarted" in rollout.stdout.read()
+        restarted.wait_log("Service web is in maintenance")
+        retry = site.serf(*ROLLING, "-timeout=1s", "restart")
+        assert "still running on b" in retry.stdout and "Untouched: a, b, c" in retry.stderr and site.restarts() == "b"
+
+
+def test_an_operators_maint_run_is_skipped_and_listed_unless_that_is_forbidden(site):
+    site.start("abc")
+    with site.background("maint", "-service=web", "-delay=0", f"-run={PAUSE}"):
+        site.wait_paused()
+        refused = site.serf(*ROLLING, "-no-skip", "restart")
+        assert (refused.returncode, site.restarts()) == (1, "") and "a is in maintenance" in refused.stdout
+        done = site.serf(*ROLLING, "-settle=0", "-format=json", "restart")
+        assert (done.returncode, json.loads(done.stdout)["Skipped"]) == (0, ["a"])
+
+
+def test_a_lost_response_is_sent_again(private_network, site):
+    def nft(*words):
+        return subprocess.run(["nft", *words], check=True, capture_output=True, text=True).stdout
+    _, agent = site.start("ab", settings={"enable_compression": False})
+    site.release(f"{PAUSE}; printf %0900d 7")
+    with site.background(*ROLLING, "-node=b", "-timeout=1m", "undrained") as rollout:
+        site.wait_paused()
+        nft(f"table ip lossy {{ chain input {{ type filter hook input priority 0; ip saddr {agent.host} "
+            "udp length > 900 counter drop; }; }")
+        try:
+            site.proceed()
+            wait_until(lambda: "packets 0 " not in nft("list table ip lossy"), "the response is dropped")
+        finally:
+            nft("delete table ip lossy")
+        assert "0007\n" in rollout.stdout.read() and rollout.wait(TIMEOUT_S) == 0 and site.restarts() == "b"
+
+
+@pytest.mark.parametrize("sender", ["new", "old"])
+@pytest.mark.parametrize("old", ["last release", "HashiCorp Serf"])
+def test_a_rollout_works_in_a_mixed_cluster(request, cluster, old, sender):
+    programs = {"new": OURS, "old": previous_release() if old == "last release" else request.getfixturevalue("hashicorp_serf")}
+    agents = {name: cluster.agent(program, name, "-tag=svc:web=80:passing", "-event-handler=query:go=echo ok", profile="local",
+                                  join=cluster.agents[:1]) for name, program in programs.items()}
+    cluster.wait_all_alive()
+    done = agents[sender].run(*ROLLING, "-settle=1s", "go", program=OURS)
+    assert done.returncode == 0 and "Done: new, old" in done.stderr, done
+    assert [len(agent.log_lines("Received event: query")) for agent in cluster.agents] == [1, 1]
+
+
+def test_the_history_has_the_start_and_the_end_even_after_an_interrupt(site):
+    sender, other = site.start("ab")
+    site.release(PAUSE)
+    with site.background(*ROLLING, "-node=b", "restart") as rollout:
+        site.wait_paused()
+        rollout.send_signal(signal.SIGINT)
+        assert rollout.wait(TIMEOUT_S) == 1
+    wait_until(lambda: "rollout restart: stopped for service web: it was interrupted" in sender.cli("history"), "it is recorded")
+    assert "rollout restart: started for service web" in sender.cli("history") and "rollout" not in other.cli("history")
+
+
+def test_the_refusal_of_a_single_instance_names_the_option(cluster):
+    done = single(cluster, "true").run(*ROLLING, "go")
+    assert done.returncode == 1 and "-min-healthy=0" in done.stdout
+
+
+@pytest.mark.parametrize("words, reason", [
+    ("-settle=1s x", "require -rolling"), ("-min-healthy=1 x", "require -rolling"), ("-no-skip x", "require -rolling"),
+    ("-rolling -settle=-1s x", "not be negative"), ("-rolling -min-healthy=-1 x", "not be negative"),
+    ("-rolling x -no-skip", "must come before")])
+def test_options_that_cannot_work_are_rejected(words, reason):
+    done = run(OURS, "query", "-service=web", *words.split())
+    assert done.returncode == 1 and reason in done.stdout
