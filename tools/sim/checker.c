@@ -18,9 +18,10 @@ static const char *const clock_names[] = {"incarnation", "member clock", "event 
 
 const char *invariant_name(enum invariant invariant)
 {
-    static const char *const names[] = {
-        "false failure", "crash known", "going back", "delivered twice", "queue limit", "agreement",
-        "cross-check",   "isolation",   "guarantee",  "resets",          "expectation"};
+    static const char *const names[] = {"false failure",   "crash known", "going back",
+                                        "delivered twice", "queue limit", "agreement",
+                                        "cross-check",     "isolation",   "guarantee",
+                                        "resets",          "exclusions",  "expectation"};
     return names[invariant];
 }
 

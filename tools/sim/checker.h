@@ -16,6 +16,7 @@
  *   isolation        No member lists a foreign node that has taken over a member's address.
  *   guarantee        User events are handled exactly once across restarts (guarantee.h).
  *   resets           Only members without a majority get the reset "dropped" (resets.h).
+ *   exclusions       Only machines that do not answer are listed as unreachable (exclusions.h).
  *   expectation      The scenario's own `expect` statements hold.
  *
  * Only the first violation is kept. Members are numbered from 0. Times are virtual nanoseconds. */
@@ -185,6 +186,7 @@ enum invariant {
     INVARIANT_ISOLATION,
     INVARIANT_GUARANTEE,
     INVARIANT_RESETS,
+    INVARIANT_EXCLUSIONS,
     INVARIANT_EXPECTATION,
 };
 

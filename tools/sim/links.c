@@ -138,7 +138,7 @@ bool links_blocked(const struct links *links, uint32_t from, uint32_t to)
     return false;
 }
 
-static const struct link *link_between(const struct links *links, uint32_t from, uint32_t to)
+const struct link *links_between(const struct links *links, uint32_t from, uint32_t to)
 {
     return links->is_special[from] || links->is_special[to] ? &links->special : &links->present;
 }
@@ -166,7 +166,7 @@ uint32_t links_send(const struct links *links, struct random *random, uint32_t f
 {
     if (links_blocked(links, from, to))
         return 0;
-    const struct link *link = link_between(links, from, to);
+    const struct link *link = links_between(links, from, to);
     if (on_scheduled(random, link->loss))
         return 0;
     uint64_t distance = links_distance(links, from, to);
@@ -188,7 +188,7 @@ uint64_t links_retransmit_wait(uint32_t losses, bool connect)
 uint64_t links_stream_delay(const struct links *links, struct random *random, uint32_t from,
                             uint32_t to)
 {
-    const struct link *link = link_between(links, from, to);
+    const struct link *link = links_between(links, from, to);
     uint64_t delay = links_distance(links, from, to) + draw_delay(random, link);
     for (uint32_t losses = 0; losses < LINK_RETRANSMITS_MAX && on_scheduled(random, link->loss);
          losses++)

@@ -64,6 +64,7 @@ static struct serf *new_process(struct simulation *simulation, struct machine *m
     if (machine->foreign)
         name[0] = 'x';
     config.swim.name = span_text(name);
+    config.swim.failover_time = machine->failover_time;
     config.swim.log_level = simulation->trace.file ? LOG_LEVEL_DEBUG : LOG_LEVEL_NONE;
     address_endpoint(machine->address, &config.swim.advertise);
     size_t tags = sim_tag_of(machine->tag_version, text, &tag);

@@ -3,6 +3,7 @@ sim_sources = files(
   'checker.c',
   'deliveries.c',
   'effects.c',
+  'exclusions.c',
   'guarantee.c',
   'links.c',
   'machine.c',

@@ -119,6 +119,14 @@ def restart_scenario(dice: Dice) -> list[str]:
             f"at {FORMING_S - 5}s every {every}ms {(until - FORMING_S + 5) * 1000 // every} times event any 1"]
 
 
+def failover_times(dice: Dice, members: int) -> list[str]:
+    """A third of the scenarios set failover_time: on all members or on some, and perhaps to two different values."""
+    if dice.draw(0, 2):
+        return []
+    sets = ["all", f"1..{dice.draw(1, members)}", f"{dice.draw(1, members)}..{members}"][dice.draw(0, 1):][:dice.draw(1, 2)]
+    return [f"failover {('200ms', '500ms', '500ms', '2s', '5s')[dice.draw(0, 4)]} of {some}" for some in sets]
+
+
 def random_scenario(seed: int) -> str:
     dice = Dice(seed)
     if seed % 4 == 3:
@@ -142,5 +150,6 @@ def random_scenario(seed: int) -> str:
     for _ in range(dice.draw(0, 1) * dice.draw(1, 3)):
         lines.append(f"at {dice.draw(FORMING_S, FORMING_S + FAULTS_S)}s restart any {dice.draw(1, members)} over "
                      f"{dice.draw(1, 40)}s{' gracefully' * dice.draw(0, 1)} after {dice.draw(0, 8000)}ms")
+    lines += failover_times(dice, members)
     # Most runs end soon after convergence. One in eight checks that the views then stay stable.
     return "\n".join([*lines, "run until settled" if seed % 8 == 0 else "run until agreed for 60s", ""])

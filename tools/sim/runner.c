@@ -356,6 +356,7 @@ static void run(struct runner *runner, void (*progress)(const struct simulation 
     checker_finish(simulation->checker, simulation->now);
     past_finish(simulation);
     resets_finish(simulation);
+    exclusions_finish(simulation);
     if (simulation->guarantee)
         guarantee_finish(simulation);
     if (!simulation->checker->violation.found &&
@@ -384,6 +385,21 @@ static void set_bounds(const struct scenario *scenario, struct checker *checker)
     checker->deliveries.event_deadline = scenario->event_deadline;
 }
 
+static void set_failover_times(struct runner *runner)
+{
+    const struct scenario *scenario = runner->scenario;
+    if (scenario->failover_count == 0)
+        return;
+    for (uint32_t i = 0; i < scenario->failover_count; i++) {
+        resolve(runner, &scenario->failovers[i].set);
+        for (uint32_t member = 0; member < runner->member_count; member++)
+            if (runner->members[member])
+                runner->simulation->machines[member].failover_time = scenario->failovers[i].time;
+    }
+    runner->simulation->exclusions = exclusions_new(runner->member_count);
+    exclusions_network_changed(runner->simulation);
+}
+
 json_t *run_request(const json_t *request, FILE *trace,
                     void (*progress)(const struct simulation *simulation))
 {
@@ -404,6 +420,7 @@ json_t *run_request(const json_t *request, FILE *trace,
         runner.simulation->guarantee = guarantee_new(config.member_count);
     if (scenario.expect.resets)
         runner.simulation->resets = resets_new(config.member_count);
+    set_failover_times(&runner);
     runner.simulation->trace.file = trace;
     runner.simulation->on_scheduled = run_step;
     runner.simulation->left = on_left;
@@ -416,6 +433,7 @@ json_t *run_request(const json_t *request, FILE *trace,
         schedule(&runner, scenario.actions[i].at, STEP_ACTION, i, 0);
     run(&runner, progress);
     record_end(&runner.record, runner.simulation);
+    exclusions_record(runner.simulation, runner.record.result);
     json_object_set_new(runner.record.result, "cpu_seconds",
                         json_real((double)(clock() - began) / CLOCKS_PER_SEC));
     simulation_free(runner.simulation);

@@ -111,6 +111,16 @@ static void read_action(const json_t *object, struct action *action)
         read_set(json_array_get(sets, action->set_count), &action->sets[action->set_count]);
 }
 
+static void read_failovers(const json_t *rules, struct scenario *scenario)
+{
+    for (; scenario->failover_count < json_array_size(rules); scenario->failover_count++) {
+        const json_t *from = json_array_get(rules, scenario->failover_count);
+        struct failover_rule *rule = &scenario->failovers[scenario->failover_count];
+        rule->time = (uint64_t)json_integer_value(json_object_get(from, "time"));
+        read_set(json_object_get(from, "set"), &rule->set);
+    }
+}
+
 void scenario_read(struct scenario *scenario, const json_t *object)
 {
     const json_t *actions = json_object_get(object, "actions");
@@ -122,6 +132,7 @@ void scenario_read(struct scenario *scenario, const json_t *object)
     read_values(object, scenario_values, scenario);
     read_values(object, expectation_values, &scenario->expect);
     read_values(json_object_get(object, "link"), link_values, &scenario->link);
+    read_failovers(json_object_get(object, "failovers"), scenario);
     for (; scenario->profile_count < json_array_size(profiles); scenario->profile_count++) {
         const json_t *from = json_array_get(profiles, scenario->profile_count);
         struct profile_rule *rule = &scenario->profiles[scenario->profile_count];

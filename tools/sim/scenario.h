@@ -100,11 +100,18 @@ struct profile_rule {
     struct member_set set;
 };
 
+struct failover_rule {
+    uint64_t time;
+    struct member_set set;
+};
+
 struct scenario {
     const char *name; /* borrowed */
     uint32_t member_count;
     struct profile_rule profiles[PROFILE_RULES_MAX]; /* The last matching rule wins. */
     uint32_t profile_count;
+    struct failover_rule failovers[PROFILE_RULES_MAX]; /* likewise */
+    uint32_t failover_count;
     uint32_t event_window;      /* overrides event_buffer, unless it is 0 */
     uint64_t reconnect_timeout; /* likewise */
     struct link link;

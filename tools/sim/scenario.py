@@ -219,6 +219,14 @@ class Reader:
                 "a round trip of up to 10s, from the first region to another"))
         return regions
 
+    def failover(self) -> None:
+        rules = self.scenario.setdefault("failovers", [])
+        if len(rules) == PROFILE_RULES_MAX:
+            self.expected(f"at most {PROFILE_RULES_MAX} failover times")
+        time = self.value(lambda text: value if (value := nanoseconds(text)) and 2 * 10**8 <= value <= 5 * 10**9 else None,
+                          "a failover time from 200ms to 5s")
+        rules.append({"time": time, "set": self.set() if self.take("of") else [[ALL, 0, 0]]})
+
     def run(self) -> dict[str, Any]:
         fields: dict[str, Any] = {"run": 0, "agreed_for": 0, "run_until_settled": False}
         if not self.take("until"):
@@ -251,6 +259,8 @@ class Reader:
             scenario[durations[what][1]] = self.duration()
         elif self.take("suspicion"):
             scenario["swim"] = scenario.get("swim", {}) | {"suspicion_time": self.duration()}
+        elif self.take("failover"):
+            self.failover()
         elif self.take("digestless"):
             scenario["swim"] = scenario.get("swim", {}) | {"left_out": SWIM_RULE_STATE_DIGESTS}
         elif self.take("plane"):
@@ -266,7 +276,7 @@ class Reader:
         elif self.take("at"):
             scenario["actions"].append(self.action())
         else:
-            self.expected("members, profile, suspicion, link, plane, regions, names lag, crash bound, healing bound, "
+            self.expected("members, profile, suspicion, failover, link, plane, regions, names lag, crash bound, healing bound, "
                           "settle within, expect, run or at")
         if self.words:
             self.expected("the end of the line")
@@ -319,6 +329,8 @@ def scenario_of(name: str, text: str, members: int = 0) -> dict[str, Any]:
     members = scenario["member_count"] = members or scenario["member_count"]
     for rule in scenario["profiles"]:
         fit(rule["set"], members, f"{name}: a profile")
+    for rule in scenario.get("failovers", []):
+        fit(rule["set"], members, f"{name}: a failover time")
     for action in scenario["actions"]:
         for items in (*action["sets"], action.get("join", {}).get("seeds", [])):
             fit(items, members, f"{name}:{action['line']}: it")

@@ -135,6 +135,8 @@ void simulation_free(struct simulation *simulation)
 {
     if (!simulation)
         return;
+    exclusions_free(simulation->exclusions); /* first, or it would follow the crashes below */
+    simulation->exclusions = NULL;
     for (uint32_t i = 0; i < simulation->member_count; i++) {
         if (simulation->machines[i].serf)
             simulation_crash(simulation, i, true);
@@ -372,6 +374,7 @@ void simulation_update_health(struct simulation *simulation)
     bool healthy = links_are_healthy(&simulation->links) && simulation->paused_count == 0 &&
                    simulation->slowed_count == 0 && simulation->stalled_count == 0;
     resets_network_changed(simulation);
+    exclusions_network_changed(simulation);
     if (!healthy && simulation->checker->healthy)
         checker_fault_began(simulation->checker);
     else if (healthy && !simulation->checker->healthy)

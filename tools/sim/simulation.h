@@ -84,6 +84,7 @@ void links_degrade(struct links *links, const struct link *link, const uint8_t *
 void links_heal(struct links *links);
 bool links_are_healthy(const struct links *links);
 
+const struct link *links_between(const struct links *links, uint32_t from, uint32_t to);
 bool links_cross_regions(const struct links *links, uint32_t from, uint32_t to);
 bool links_blocked(const struct links *links, uint32_t from, uint32_t to);
 
@@ -131,6 +132,7 @@ struct machine {
     uint32_t instance; /* incremented at every process start and exit */
     uint32_t profile;  /* index into the simulation's configurations */
     uint32_t tag_version;
+    uint64_t failover_time;
     bool powered_off; /* The machine is off, and does not even refuse connections. */
     bool foreign;     /* The process is a foreign node; see simulation_reuse_address. */
     bool paused;      /* The process neither sends nor reads, as under SIGSTOP. */
@@ -210,10 +212,11 @@ struct simulation {
     uint32_t listed_count;
     uint32_t paused_count, slowed_count, stalled_count; /* Machines with a temporary fault. */
     struct serf_config profiles[PROFILES_MAX];
-    struct checker *checker;     /* owned */
-    struct guarantee *guarantee; /* owned; NULL unless the scenario expects it (guarantee.h) */
-    struct resets *resets;       /* owned; likewise (resets.h) */
-    uint64_t past_end;           /* the first Lamport time after those of past.h, or 0 */
+    struct checker *checker;       /* owned */
+    struct guarantee *guarantee;   /* owned; NULL unless the scenario expects it (guarantee.h) */
+    struct resets *resets;         /* owned; likewise (resets.h) */
+    uint64_t past_end;             /* the first Lamport time after those of past.h, or 0 */
+    struct exclusions *exclusions; /* owned; NULL unless a member has a failover_time */
     struct sim_trace trace;
     struct simulation_counts counts;
     uint32_t unchecked_steps; /* since the last call of serf_check_invariants */

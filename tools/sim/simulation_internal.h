@@ -2,6 +2,7 @@
 #ifndef SIM_SIMULATION_INTERNAL_H
 #define SIM_SIMULATION_INTERNAL_H
 
+#include "exclusions.h"
 #include "guarantee.h"
 #include "resets.h"
 #include "simulation.h"
