@@ -175,7 +175,8 @@ static void end_handler(struct world *world, struct machine *machine)
         world->now + (release == RELEASE_REBOOTS ? SECONDS(1) : machine->deployed->delay);
     if (release != RELEASE_FAILS)
         last_visit(world, machine)->succeeded_at = world->now;
-    restart_check(machine);
+    if (!world->keeps_schedule || !machine->passing)
+        restart_check(machine);
     send_answer(world, machine);
 }
 

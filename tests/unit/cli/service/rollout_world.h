@@ -80,6 +80,7 @@ struct world {
     uint64_t now, tick;
     uint64_t check_interval;
     uint16_t threshold;
+    bool keeps_schedule;   /* a passing check does not start over after the handler */
     unsigned loss_percent; /* a lossy network also delays, reorders and duplicates */
     struct machine machines[MACHINES_MAX];
     size_t count;

@@ -153,6 +153,23 @@ TEST(one_failed_run_on_a_verified_instance_holds_up_the_next_turn)
     assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_UNTOUCHED), 3);
 }
 
+TEST(a_rollout_stops_as_soon_as_a_later_one_has_polled)
+{
+    WORLD(3);
+    run_until(world, &world->machines[0].handler_ends_at);
+    pipeline[1].start_at = world->now;
+    assert_ends(world, ROLLOUT_SUPERSEDED, 1);
+    assert_int_equal(pipeline[1].rollout.turns, 0);
+}
+
+TEST(a_turn_of_another_rollout_is_noticed_whatever_its_rank)
+{
+    WORLD(3);
+    run_until(world, &pipeline->visits[0].finished_at);
+    world->machines[0].record.owner++;
+    assert_ends(world, ROLLOUT_SUPERSEDED, 1);
+}
+
 TEST(a_canary_that_leaves_is_no_success)
 {
     WORLD(2);

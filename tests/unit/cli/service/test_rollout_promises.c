@@ -146,6 +146,7 @@ static struct scenario draw_scenario(struct world *world)
     world->check_interval = intervals_ms[draw(world, 5)] * NANOSECONDS_PER_MS;
     world->threshold = (uint16_t)(1 + draw(world, 3));
     world->loss_percent = losses[draw(world, 4)];
+    world->keeps_schedule = draw(world, 3) == 0;
     draw_pipeline(world, first);
     draw_pipeline(world, second);
     first->end = second->end = world->count - 1;
