@@ -223,23 +223,25 @@ static void check_for_restart(struct serf *serf, struct span status_ltimes)
         intents_check_restart(serf, ltime);
 }
 
-/* StatusLTimes lists a failed member until it is reaped. After that, a group still shows that it has
- * run without us. A lone peer looks like a restarted one, so it counts only if we have reaped all of
- * our peers too. The majority is spared, or every returning member would clear all of its caches. */
-bool push_pull_state_shows_outage(void *context, const struct swim_absence *absence)
+/* StatusLTimes lists a failed member until it is reaped. After that, only the cluster id remains. A
+ * lone peer without it looks like a newcomer, so it counts only if we have reaped all of our peers too. */
+enum shared_past push_pull_state_shared_past(void *context, struct span bytes, bool is_alone)
 {
     const struct serf *serf = context;
-    struct span bytes = absence->remote_state;
     struct serf_push_pull state;
+    struct event_summary summary;
     uint64_t ltime;
     if (bytes.size == 0 || bytes.data[0] != SERF_PUSH_PULL ||
-        !message_read(span_from(bytes, 1), &serf_push_pull_structure, &state))
-        return false;
-    bool is_outnumbered = absence->missing <= absence->remote_live;
+        !message_read(span_from(bytes, 1), &serf_push_pull_structure, &state) ||
+        !event_summary_read(&state, &summary))
+        return SHARED_PAST_NONE;
     if (find_own_ltime(serf, state.status_ltimes, &ltime))
-        return is_outnumbered || absence->missing <= serf->core.table.status_count[STATUS_FAILED];
-    return is_outnumbered && serf->metrics.failed > 0 &&
-           (absence->remote_live > 1 || serf->list_trust.lost_cluster);
+        return SHARED_PAST_MEMBER;
+    if (summary.cluster == serf->cutoff.cluster)
+        return SHARED_PAST_CLUSTER;
+    if (is_alone && !serf->list_trust.lost_cluster)
+        return SHARED_PAST_NONE;
+    return summary.cluster > serf->cutoff.cluster ? SHARED_PAST_UNLIKELY : SHARED_PAST_UNKNOWN;
 }
 
 /* Decodes the whole state without applying it, so that a state that is corrupt in the middle is not

@@ -9,10 +9,9 @@
 
 #include "buffer.h"
 #include "endpoint.h"
+#include "swim.h"
 
 struct serf;
-struct swim_absence;
-struct swim_state_request;
 
 /* Appends the local state. This is the `local_state` hook of the SWIM layer, like LocalState in
  * memberlist. */
@@ -24,9 +23,7 @@ void push_pull_state_write(void *context, const struct swim_state_request *reque
 void push_pull_state_merge(struct serf *serf, struct span bytes, uint32_t stream,
                            const struct endpoint *from, bool reply, bool prompt);
 
-/* Returns whether a state lacks this member because its side of a partition, which had no majority,
- * was declared failed. The alternative is that the peer has just started. This is the `was_dropped`
- * hook of the SWIM layer. */
-bool push_pull_state_shows_outage(void *context, const struct swim_absence *absence);
+/* The `shared_past` hook of the SWIM layer. A malformed state shows no past. */
+enum shared_past push_pull_state_shared_past(void *context, struct span bytes, bool is_alone);
 
 #endif

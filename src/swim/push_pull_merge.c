@@ -1,8 +1,6 @@
 /* Merges a peer's state into the member table. */
 #include "push_pull_merge.h"
 
-#include "death_notice.h"
-#include "refutation.h"
 #include "state.h"
 #include "stream_failure.h"
 #include "swim_internal.h"
@@ -161,7 +159,8 @@ static void apply_alive(struct swim *swim, struct swim_stream *stream,
 }
 
 /* A member that the peer lists as dead only becomes suspect here, so that it can still refute. */
-static void apply_suspect_or_dead(struct swim *swim, const struct push_node_state *node)
+static void apply_suspect_or_dead(struct swim *swim, struct merge *merge,
+                                  const struct push_node_state *node)
 {
     if (is_other_instance(swim, node) ||
         !validate_suspect_incarnation(swim, node->name, node->incarnation))
@@ -170,7 +169,7 @@ static void apply_suspect_or_dead(struct swim *swim, const struct push_node_stat
         address_conflict_on_own_name(swim, node->address, swim_port_or_default(swim, node->port),
                                      node->incarnation);
     if (node->state == NODE_DEAD && local_name_is(swim, node->name))
-        refutation_note_death(swim, node->incarnation);
+        merge->evidence.incarnation = node->incarnation;
     struct suspect_message suspect = {
         .incarnation = node->incarnation, .node = node->name, .from = local_name(swim)};
     state_apply_suspect(swim, &suspect);
@@ -196,10 +195,10 @@ static void apply_node(struct swim *swim, struct swim_stream *stream,
         /* Suspect messages about unknown members are ignored, so a new member adds it first. */
         if (stream->push_pull.was_alone && swim_find_member(swim, node->name) == MEMBER_NONE)
             apply_alive(swim, stream, node);
-        apply_suspect_or_dead(swim, node);
+        apply_suspect_or_dead(swim, &stream->push_pull.merge, node);
         break;
     case NODE_DEAD:
-        apply_suspect_or_dead(swim, node);
+        apply_suspect_or_dead(swim, &stream->push_pull.merge, node);
         break;
     case NODE_LEFT:
         apply_left(swim, node);
@@ -234,8 +233,9 @@ static void finish_merge(struct swim *swim, struct swim_stream *stream)
             &swim->core->outbox,
             (struct effect){.kind = EFFECT_SWIM_REMOTE_STATE,
                             .payload = {state, stream->id, stream->remote, is_reply, is_prompt}});
-    if (!stream->push_pull.merge.lists_local || stream->push_pull.merge.lists_local_as_dead)
-        death_notice_on_state(swim, stream_reader_message(&stream->reader));
+    if (!stream->push_pull.merge.lists_local || stream->push_pull.merge.evidence.incarnation > 0)
+        death_notice_on_state(swim, stream_reader_message(&stream->reader),
+                              &stream->push_pull.merge.evidence, stream->push_pull.new_members);
     if (is_reply && !stream->push_pull.reached_self)
         listing_check_on_reply(swim, stream, stream->push_pull.merge.lists_local);
     if (stream->kind == STREAM_KIND_JOIN)
@@ -273,10 +273,11 @@ static bool visit_node(struct swim *swim, struct swim_stream *stream,
     struct merge *merge = &stream->push_pull.merge;
     switch (merge->pass) {
     case MERGE_SURVEY:
-        if (local_name_is(swim, node->name)) {
+        if (local_name_is(swim, node->name))
             merge->lists_local = true;
-            merge->lists_local_as_dead = node->state == NODE_DEAD && node->incarnation > 0;
-        }
+        if (merge->evidence.awaited_reaped && is_live(node->state))
+            merge->evidence.may_list_reaped |=
+                member_table_find(&swim->core->table, node->name) == MEMBER_NONE;
         survey_node(swim, merge, node);
         break;
     case MERGE_VERIFY:
@@ -347,7 +348,8 @@ void push_pull_merge_begin(struct swim *swim, struct swim_stream *stream)
     struct span message = stream_reader_message(&stream->reader);
     timer_cancel(&swim->core->timers, &stream->timer);
     stream->stage = STREAM_STAGE_MERGING;
-    *merge = (struct merge){.compatible = version_survey_empty()};
+    *merge =
+        (struct merge){.compatible = version_survey_empty(), .evidence = death_notice_begin(swim)};
     if (!push_pull_open(&merge->nodes, message)) {
         refuse_merge(swim, stream, "malformed state");
         return;

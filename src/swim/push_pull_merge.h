@@ -6,6 +6,7 @@
 #ifndef SWIM_PUSH_PULL_MERGE_H
 #define SWIM_PUSH_PULL_MERGE_H
 
+#include "death_notice.h"
 #include "version_check.h"
 
 #include "stream.h"
@@ -27,7 +28,7 @@ struct merge {
     struct version_survey combined;   /* those and all members of the local table */
     bool has_compatible, has_incompatible;
     bool lists_local; /* the state has an entry with the local member's name */
-    bool lists_local_as_dead;
+    struct death_evidence evidence;
     /* Only if the local member was alone when it sent its own state. */
     struct endpoint group; /* one of the live members in the state; port 0 if there is none */
     bool overlaps;         /* another state has listed some of them too */

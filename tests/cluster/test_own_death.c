@@ -11,13 +11,18 @@ enum { REAP_S = 300, SEEDS = 5 };
 
 static struct network *network;
 
-static void start(uint32_t number)
+static struct host *start_alone(uint32_t number)
 {
     struct serf_config config = network_config();
     char name[16];
     config.reconnect_timeout = SECONDS(REAP_S);
     snprintf(name, sizeof name, "m%u", number);
-    host_retry_join(network, network_start(network, number, name, &config), "10.0.0.1", 0);
+    return network_start(network, number, name, &config);
+}
+
+static void start(uint32_t number)
+{
+    host_retry_join(network, start_alone(number), "10.0.0.1", 0);
 }
 
 static void settle(void)
@@ -96,16 +101,144 @@ TEST(all_members_learn_of_their_deaths_if_no_side_had_a_majority)
     }
 }
 
-TEST(the_return_of_an_isolated_member_is_no_death_of_the_majority)
+static void assert_only_told(uint32_t first, uint32_t end)
 {
-    form(1, 5);
-    cut_off(4);
-    heal_after(200);
-    uint32_t told = 0;
-    for (uint32_t host = 0; host < 4; host++)
-        told += deaths(host) > 0;
-    assert_true(told <= 1); /* the dead message about its last peer is still in its queue */
+    for (uint32_t host = 0; host < network->host_count; host++)
+        if (network->hosts[host].serf && (deaths(host) > 0) != (host >= first && host < end))
+            fail_msg("m%u has counted %d deaths", host, (int)deaths(host));
+}
+
+/* Returns as soon as all survivors have noticed. */
+static void crash_from(uint32_t first)
+{
+    for (uint32_t host = first; host < network->host_count; host++)
+        network_kill(network, &network->hosts[host]);
+    assert_true(network_run_until(network, SECONDS(120), network_agrees));
+}
+
+static void assert_majority_is_spared(uint32_t size, uint32_t minority, uint32_t crashed)
+{
+    static const uint32_t outages[] = {20, 35, 50, 75, 200, 3 * REAP_S};
+    for (size_t i = 0; i < sizeof outages / sizeof *outages; i++)
+        for (uint64_t seed = 0; seed < SEEDS; seed++) {
+            form(seed, size + crashed);
+            crash_from(size);
+            cut_off(size - minority);
+            heal_after(outages[i]);
+            assert_only_told(size - minority, size);
+            network_free(network);
+        }
+}
+
+TEST(the_return_of_a_minority_is_no_death_of_the_majority)
+{
+    assert_majority_is_spared(3, 1, 0);
+    assert_majority_is_spared(5, 1, 0);
+    assert_majority_is_spared(7, 3, 0);
+}
+
+TEST(old_failures_do_not_count_against_the_majority)
+{
+    assert_majority_is_spared(4, 1, 3);
+    assert_majority_is_spared(5, 2, 6);
+}
+
+TEST(old_failures_do_not_spare_either_half)
+{
+    form(1, 7);
+    crash_from(4);
+    cut_off(2);
+    heal_after(120);
+    assert_only_told(0, 4);
     network_free(network);
+}
+
+TEST(a_side_that_is_still_away_counts_against_the_larger_of_two_that_meet)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        form(seed, 5);
+        cut_off(2);
+        cut_off(3);
+        network_run(network, SECONDS(120));
+        network_heal(network);
+        cut_off(3);
+        network_run(network, SECONDS(60));
+        assert_only_told(0, 3);
+        network_free(network);
+    }
+}
+
+TEST(a_side_that_lost_its_majority_in_two_steps_learns_of_its_death)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        form(seed, 5);
+        cut_off(3);
+        network_run(network, SECONDS(60));
+        cut_off(2);
+        heal_after(120);
+        assert_only_told(0, 5);
+        network_free(network);
+    }
+}
+
+/* After 38 s, only the minority still gossips to the dead, so the sides can meet without a state. */
+TEST(the_minority_learns_of_its_death_over_a_lossy_network)
+{
+    for (uint64_t seed = 0; seed < 80; seed++) {
+        form(seed, 7);
+        network->packet_loss = 0.08;
+        cut_off(4);
+        heal_after(seed % 2 ? 38 : 2 * REAP_S);
+        for (uint32_t host = 4; host < 7; host++)
+            assert_true(deaths(host) > 0);
+        network_free(network);
+    }
+}
+
+TEST(a_member_that_joined_during_the_partition_does_not_drop_the_majority)
+{
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        form(seed, 7);
+        cut_off(4);
+        network_run(network, SECONDS(20));
+        start(7);
+        for (uint32_t host = 4; host < 7; host++)
+            network_cut(network, &network->hosts[host], &network->hosts[7], true, true);
+        heal_after(5);
+        assert_only_told(4, 7);
+        network_free(network);
+    }
+}
+
+TEST(newcomers_that_met_each_other_first_are_no_death_of_a_cluster_that_saw_crashes)
+{
+    for (uint32_t crashed = 0; crashed <= 4; crashed++) {
+        form(crashed, 3 + crashed);
+        crash_from(3);
+        struct host *first = &network->hosts[network->host_count];
+        for (int i = 0; i < 3; i++) {
+            struct host *host = start_alone(network->host_count);
+            host_join(network, host, ENDPOINT_TEXT(&first->endpoint));
+        }
+        network_run(network, SECONDS(5));
+        host_join(network, first, "10.0.0.1");
+        settle();
+        assert_only_told(0, 0);
+        network_free(network);
+    }
+}
+
+TEST(a_long_pause_is_a_death_only_of_the_paused_member)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        form(seed, 3);
+        network->hosts[2].paused = true;
+        network_run(network, SECONDS(45));
+        network->hosts[2].paused = false;
+        settle();
+        assert_only_told(2, 3);
+        network_free(network);
+    }
 }
 
 TEST(peers_that_crash_and_restart_are_no_death_of_the_survivors)

@@ -9,6 +9,7 @@
 
 struct peer {
     bool unreachable;
+    bool has_reaped;     /* the member */
     uint64_t dropped_at; /* when it declared the member failed, if that calls for a reset; or 0 */
 };
 
@@ -64,7 +65,7 @@ static bool has_clear_sides(const struct simulation *simulation)
 static void assess_side(struct simulation *simulation, uint32_t member)
 {
     struct watched_member *watched = &simulation->resets->members[member];
-    uint32_t side = 0, beyond = 0, uncertain = 0;
+    uint32_t side = 0, unmet = 0, beyond = 0, uncertain = 0;
     bool has_healed = false, is_detecting = false;
     for (uint32_t other = 0; other < simulation->member_count; other++) {
         enum member_status status = view_table_status(&simulation->checker->views, member, other);
@@ -74,14 +75,16 @@ static void assess_side(struct simulation *simulation, uint32_t member)
         has_healed |= peer->unreachable && reachable;
         is_detecting |= peer->unreachable && status == STATUS_ALIVE;
         peer->unreachable = !reachable;
-        if (reachable)
-            side += status != STATUS_NONE || other == member;
+        if (reachable && status == STATUS_NONE && other != member)
+            unmet++;
+        else if (reachable)
+            side++;
         else if (runs && status == STATUS_ALIVE)
             beyond++;
         else
             uncertain += runs || status == STATUS_ALIVE;
     }
-    watched->lacks_majority = side <= beyond;
+    watched->lacks_majority = side + unmet <= beyond;
     watched->may_reset |=
         side <= beyond + uncertain || (has_healed && is_detecting) || !has_clear_sides(simulation);
 }
@@ -101,6 +104,9 @@ void resets_started(struct simulation *simulation, uint32_t member)
     for (uint32_t other = 0; other < simulation->member_count; other++)
         *peer_of(simulation, member, other) = *peer_of(simulation, other, member) =
             (struct peer){0};
+    for (size_t i = 0; i < (size_t)simulation->member_count * simulation->member_count; i++)
+        if (simulation->resets->peers[i].has_reaped)
+            simulation->resets->peers[i].dropped_at = 0;
     resets_network_changed(simulation);
 }
 
@@ -122,6 +128,9 @@ void resets_member_event(struct simulation *simulation, uint32_t viewer,
     if (type == MEMBER_EVENT_FAILED && watched->lacks_majority && peer->unreachable &&
         has_clear_sides(simulation))
         peer->dropped_at = simulation->now;
+    peer->has_reaped = type == MEMBER_EVENT_REAP;
+    if (peer->has_reaped && simulation->resets->members[viewer].lacks_majority)
+        peer->dropped_at = 0;
     if (type == MEMBER_EVENT_JOIN && watched->owed_since < peer->dropped_at)
         watched->owed_since = peer->dropped_at;
 }

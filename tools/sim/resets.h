@@ -4,7 +4,9 @@
  *
  *   false    A member whose side has always been a majority gets no such reset.
  *   missing  If a member is declared failed from outside a side without a majority, and the instance
- *            that did so later lists it as alive again, it gets a reset.
+ *            that did so later lists it as alive again, it gets a reset. A peer that has reaped
+ *            the member knows nothing of it, so then this holds only if the peer's side is the
+ *            majority, and no newcomer can have brought the sides together.
  *
  * A reset is allowed, but not required, where a member cannot know that it was in the majority:
  *

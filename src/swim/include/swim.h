@@ -31,11 +31,13 @@ struct swim_state_request {
     struct span remote_state; /* for a reply: the Serf layer's part of the request */
 };
 
-/* A peer's state that omits the local member, or lists it as dead. */
-struct swim_absence {
-    struct span remote_state; /* the Serf layer's part, not yet validated */
-    uint32_t remote_live;     /* the live members in the state */
-    uint32_t missing;         /* our live members that it lacks, including the local one */
+/* What the Serf layer's part of a peer's state shows about a past with the local member. */
+enum shared_past {
+    SHARED_PAST_NONE,     /* the peer may just have started */
+    SHARED_PAST_UNLIKELY, /* its cluster was founded after ours */
+    SHARED_PAST_UNKNOWN,
+    SHARED_PAST_CLUSTER, /* it is of our cluster, and may have reaped the local member */
+    SHARED_PAST_MEMBER,  /* it still lists the local member, as failed or otherwise */
 };
 
 /* Synchronous requests from the SWIM layer to the Serf layer (memberlist's Delegate and
@@ -62,8 +64,9 @@ struct swim_hooks {
     /* Offers an ack that no probe is waiting for, and returns whether it belongs to a swim_ask.
      * `answer` is empty if the peer does not understand questions. May be NULL. */
     bool (*answered)(void *context, uint32_t sequence, struct span answer);
-    /* Returns whether the missing members should learn that they were declared dead. May be NULL. */
-    bool (*was_dropped)(void *context, const struct swim_absence *absence);
+    /* Examines the Serf layer's part of a state, which has not been validated yet. `is_alone` says
+     * that the peer lists no other live member. May be NULL. */
+    enum shared_past (*shared_past)(void *context, struct span remote_state, bool is_alone);
 };
 
 /* --- lifetime --- */
