@@ -280,7 +280,8 @@ static void run_handler(struct simulation *simulation, uint32_t member,
     const char *fault = NULL;
     if (history->ran[event->number] >> handler & 1)
         fault = "for the second time";
-    else if (sent + transit_time + simulation->guarantee->pauses < history->began)
+    else if (sent + transit_time + simulation->guarantee->pauses + simulation->guarantee->jumps <
+             history->began)
         fault = "although it is older than the member";
     else if (is_deploy(event->number) && is_stale(simulation, history, event))
         fault = "after a newer deploy";

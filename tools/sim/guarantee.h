@@ -39,8 +39,8 @@ void guarantee_back_up(struct simulation *simulation, uint32_t member);
 void guarantee_restore(struct simulation *simulation, uint32_t member);
 
 /* Note the faults that falsify ages. An event looks younger by the time that it waits in the socket
- * of a paused process. It looks older after a jump of the monotonic clock, which no real machine
- * makes. */
+ * of a paused process. A jump of the monotonic clock, which no real machine makes, ages both the
+ * member's events and its own join. */
 void guarantee_paused(struct guarantee *guarantee, uint64_t duration);
 void guarantee_jumped(struct guarantee *guarantee, uint64_t by);
 
