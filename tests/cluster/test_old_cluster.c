@@ -313,6 +313,98 @@ TEST(evicted_ids_cross_a_slow_link)
     network_free(network);
 }
 
+/* The other member on this side can open no connection, so only a broadcast reaches it. */
+TEST(events_that_are_fetched_after_a_partition_are_rebroadcast)
+{
+    struct network *network = cluster(3, uncompressed());
+    struct host *fetcher = &network->hosts[1], *other = &network->hosts[2];
+    partition(network, 1);
+    make_past(network, "owed", 100);
+    network_run(network, SECONDS(60));
+    network_heal(network);
+    network_cut(network, other, &network->hosts[0], true, true);
+    network_cut(network, other, fetcher, false, true);
+    network_cut(network, fetcher, &network->hosts[0], true, false);
+    join(network, fetcher, 0);
+    network_run(network, SECONDS(3));
+    assert_int_equal(runs(other, "owed"), 100);
+    network_free(network);
+}
+
+TEST(member_sends_its_own_events_back_when_its_fetch_is_complete)
+{
+    struct serf_config config = *uncompressed();
+    config.swim.push_pull_interval = 0;
+    struct network *network = cluster(2, &config);
+    struct host *source = &network->hosts[0], *fetcher = &network->hosts[1];
+    partition(network, 1);
+    send_event(network, fetcher, "own");
+    make_past(network, "owed", 100);
+    network_run(network, SECONDS(60));
+    network_heal(network);
+    network_cut(network, source, fetcher, true, false);
+    join(network, fetcher, 0);
+    network_run(network, SECONDS(1));
+    assert_int_equal(runs(fetcher, "owed"), 100);
+    assert_int_equal(runs(source, "own"), 1);
+    network_free(network);
+}
+
+/* The gap has nearly lasted long enough to be reported when the only holder becomes reachable. */
+TEST(no_gap_is_given_up_during_a_fetch)
+{
+    enum { COUNT = 1000 };
+    struct network *network = cluster(3, uncompressed());
+    struct host *host = &network->hosts[2];
+    partition(network, 1);
+    make_past(network, "owed", COUNT);
+    host_hears_event(network, host, COUNT + 1, "last", SPAN_EMPTY);
+    network_run(network, SECONDS(280));
+    network_kill(network, &network->hosts[1]);
+    network_heal(network);
+    host->bandwidth = 64 * (uint64_t)KBIT;
+    join(network, host, 0);
+    assert_true(network_run_until(network, SECONDS(200), windows_agree));
+    assert_ran_in_order(host, "owed", COUNT);
+    network_free(network);
+}
+
+/* --- peers that cannot fetch --- */
+
+/* Returns the size of the reply to an empty member's push/pull. Serf agents send no summary, and
+ * releases before 0.6.0 one without a name. */
+static size_t reply_size(struct host *host, bool has_summary)
+{
+    BUFFER(summary, 256);
+    BUFFER(request, 512);
+    BUFFER(reply, PUSH_PULL_STATE_MAX);
+    if (has_summary)
+        msgpack_write_structure(&summary, &event_summary_structure, MSGPACK_GOSSIP,
+                                &(struct event_summary){.cluster = 1});
+    serf_message_write(
+        &request, SERF_PUSH_PULL, &serf_push_pull_structure,
+        &(struct serf_push_pull){.event_ltime = 1, .event_summary = buffer_span(&summary)});
+    event_exchange_write(
+        host->serf,
+        &(struct swim_state_request){.is_reply = true, .remote_state = buffer_span(&request)},
+        &reply);
+    return reply.size;
+}
+
+TEST(transfers_to_peers_that_cannot_fetch_are_rate_limited)
+{
+    for (int has_summary = 0; has_summary < 2; has_summary++) {
+        struct network *network = old_cluster(1);
+        size_t total = 0, least = (size_t)SERF_EVENT_TIMES * PAYLOAD_SIZE;
+        for (int i = 0; i < 50; i++)
+            total += reply_size(&network->hosts[0], has_summary);
+        assert_in_range(total, least, EVENT_TRANSFER_BYTES_PER_S + WINDOW_BYTES);
+        network_run(network, SECONDS(3));
+        assert_true(reply_size(&network->hosts[0], has_summary) > least);
+        network_free(network);
+    }
+}
+
 /* --- the ends of a fetch --- */
 
 static uint64_t leave_duration(struct network *network, struct host *host)
@@ -334,6 +426,26 @@ TEST(leave_waits_only_for_an_unfinished_fetch_and_within_its_timeout)
                         slow ? uncompressed()->leave_timeout : SECONDS(3));
         network_free(network);
     }
+}
+
+/* Canceling the fetch's timer moves those of the queries, which are freed before it. Only a sanitizer
+ * sees that access, so a timer of the test stands in for them too. */
+TEST(member_that_is_freed_during_a_fetch_first_disarms_all_timers)
+{
+    struct network *network = old_cluster(1);
+    struct host *host = add_host(network);
+    host->bandwidth = 256 * (uint64_t)KBIT;
+    join(network, host, 0);
+    network_run(network, SECONDS(1));
+    assert_true(event_fetch_source(host->serf).size > 0);
+    struct timer bystander = {0};
+    assert_true(timer_set(&host->serf->core.timers, &bystander, network->now + SECONDS(60)));
+    const struct serf_query_parameters query = {.name = span_text("open"), .timeout = SECONDS(60)};
+    for (int i = 0; i < 32; i++)
+        assert_true(serf_query(host->serf, network->now, &query, IGNORED_ERROR));
+    network_kill(network, host); /* calls serf_free */
+    assert_false(timer_armed(&bystander));
+    network_free(network);
 }
 
 TEST(fetch_gives_up_on_a_foreign_node_at_the_address_of_its_source)
