@@ -63,7 +63,7 @@ static void check_delivery(const struct serf *serf)
     assert(serf->coalescer.by_member.count <= serf->coalescer.count);
     assert(serf->event_coalescer.count == 0 || timer_armed(&serf->event_coalescer.quiescent));
     assert(serf->event_coalescer.count <= COALESCED_EVENTS_MAX);
-    assert((serf->fetch.source != NULL) == timer_armed(&serf->fetch.timer));
+    event_fetch_check_invariants(serf);
     assert(serf->window.bytes <= EVENT_WINDOW_BYTES_MAX);
     assert(serf->progress.interrupted <= serf->progress.count);
     assert((serf->gaps.missed == 0 && serf->progress.interrupted == 0) ||

@@ -202,7 +202,7 @@ static void step(struct world *world, struct span *input)
     struct serf *serf = world->serf;
     const struct span seed = span_text("10.0.0.3");
     uint8_t operation = take(input) % OPERATIONS, options = take(input);
-    uint32_t stream = options & PARTIAL ? serf->fetch.stream : world->stream;
+    uint32_t stream = options & PARTIAL ? event_fetch_stream(serf) : world->stream;
     switch (operation) {
     case GOSSIP:
         receive_gossip(world, options % 32, input);

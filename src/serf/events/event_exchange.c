@@ -219,13 +219,14 @@ void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state,
     if (stream == exchange->follow_up_stream)
         continue_follow_up(serf, &summary, from);
     else if (has_more(serf, state, &summary, reply, clock))
-        event_fetch_start(serf, &summary, reply ? from : NULL);
+        event_fetch_offer(serf, &summary, reply ? from : NULL);
     else if (reply && (is_legacy || event_fetch_source(serf).size == 0))
         follow_up(serf, is_legacy ? unsent : select_for(serf, &summary, (struct slice_cursor){0}),
                   from);
-    if (reply || serf->fetch.source)
-        exchange->replay_pending = exchange->replaying && serf->fetch.source;
-    serf->gaps.states += !serf->fetch.source;
+    bool is_fetching = event_fetch_is_running(serf);
+    if (reply || is_fetching)
+        exchange->replay_pending = exchange->replaying && is_fetching;
+    serf->gaps.states += !is_fetching;
     exchange->has_met = true;
     /* The other members on this side of the partition have missed the same events. */
     if (some_missed)
@@ -236,15 +237,16 @@ void event_exchange_merge(struct serf *serf, const struct serf_push_pull *state,
 
 void event_exchange_merge_partial(struct serf *serf, uint32_t stream, struct span bytes)
 {
-    struct event_summary summary;
+    struct fetch_result result;
     serf->exchange.replaying = serf->exchange.replay_pending;
-    if (!event_fetch_take_reply(serf, stream, bytes, &summary))
+    if (!event_fetch_take_reply(serf, stream, bytes, &result))
         return;
     serf->exchange.replay_pending = false;
     serf->gaps.states++;
     /* Only the initiator follows up, or a difference that remains would go back and forth forever. */
-    if (serf->fetch.from_reply)
-        follow_up(serf, select_for(serf, &summary, (struct slice_cursor){0}), &serf->fetch.address);
-    if (serf->fetch.some_missed)
+    if (result.is_initiator)
+        follow_up(serf, select_for(serf, &result.summary, (struct slice_cursor){0}),
+                  &result.address);
+    if (result.some_missed)
         swim_request_push_pull(serf->swim, PUSH_PULL_MISSING_EVENTS);
 }

@@ -1,9 +1,13 @@
-/* The receiving side of a transfer in slices (see event_fetch.h). */
+/* The receiving side of a transfer in slices (see event_fetch.h).
+ *
+ * A fetch is a state machine. `transitions`, near the end of this file, shows what each input does
+ * in each phase. */
 #include "event_fetch.h"
 
 #include "serf_internal.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 enum {
     SLICE_BYTES_FIRST = 32768,
@@ -19,33 +23,139 @@ static const uint64_t retry_delay = 50 * NANOSECONDS_PER_MS;
 /* A link on which a slice takes longer could not carry the three copies of a rebroadcast. */
 static const uint64_t fast_slice_time = 250 * NANOSECONDS_PER_MS;
 
-void event_fetch_stop(struct serf *serf)
+enum fetch_phase {
+    PHASE_IDLE,       /* there is no fetch */
+    PHASE_CONTACTING, /* a request is pending, and the source may be unreachable */
+    PHASE_RECEIVING,  /* a request is pending, and the source has answered the previous one */
+    PHASE_PAUSED,     /* waiting for the source's rate limit, or to leave a slow link to others */
+    PHASE_RETRYING,   /* waiting after a failed request */
+    PHASES,
+};
+
+enum fetch_input_kind {
+    INPUT_OFFER, /* a push/pull has named a member with more events */
+    INPUT_TIMER,
+    INPUT_SLICE,
+    INPUT_END,     /* the source has nothing more */
+    INPUT_REFUSAL, /* the source has reached its rate limit */
+    INPUT_FAILURE, /* the request got no valid reply from the source */
+    INPUT_KINDS,
+};
+
+struct fetch_input {
+    const struct event_summary *summary; /* of an offer or a valid reply */
+    const struct endpoint *dialed;       /* see event_fetch_offer */
+    const struct serf_push_pull *state;  /* of a valid reply */
+    size_t size;                         /* its bytes */
+    struct fetch_result *result;         /* filled in at the end */
+};
+
+/* What a request asks for, in order of priority. The events that this member has to run must not
+ * wait for those that it only keeps. */
+enum fetch_goal {
+    GOAL_OWED,   /* events from the first gap on */
+    GOAL_WINDOW, /* all events that differ, and then the ids */
+    GOAL_IDS,    /* only ids: following newer events would never end under steady traffic */
+};
+
+enum fetch_progress {
+    PROGRESS_NONE,
+    PROGRESS_REFERRED, /* no slice yet, but the successors have been told of the source */
+    PROGRESS_SLICES,
+};
+
+struct event_fetch {
+    enum fetch_phase phase;
+    struct timer timer; /* ends the phase; always armed */
+    enum fetch_progress progress;
+    bool continues_first_state; /* of this instance, so the other members have these events */
+    struct fetch_result result;
+
+    struct atom *source;                    /* its name; reference held */
+    struct endpoint address, other_address; /* they take turns after a failure */
+    uint32_t failures, refusals;            /* in a row */
+
+    struct slice_cursor owed, sweep; /* for GOAL_OWED, and for the other goals */
+    uint64_t sweep_end;              /* the event clock when the fetch began */
+
+    /* The latest request. */
+    enum fetch_goal goal;
+    uint32_t stream;
+    uint32_t limit; /* bytes */
+    uint64_t requested_at;
+};
+
+/* --- questions --- */
+
+static enum fetch_phase current_phase(const struct serf *serf)
 {
-    timer_cancel(&serf->core.timers, &serf->fetch.timer);
-    intern_release(serf->core.pool, serf->fetch.source);
-    serf->fetch.source = NULL;
-    serf->fetch.stream = 0;
+    return serf->fetch ? serf->fetch->phase : PHASE_IDLE;
+}
+
+bool event_fetch_is_running(const struct serf *serf)
+{
+    return current_phase(serf) != PHASE_IDLE;
+}
+
+bool event_fetch_awaits_first_slice(const struct serf *serf)
+{
+    return serf->fetch && serf->fetch->progress != PROGRESS_SLICES;
 }
 
 struct span event_fetch_source(const struct serf *serf)
 {
-    return serf->fetch.source && serf->fetch.confirmed ? atom_span(serf->fetch.source) : SPAN_EMPTY;
+    enum fetch_phase phase = current_phase(serf);
+    return phase == PHASE_RECEIVING || phase == PHASE_PAUSED ? atom_span(serf->fetch->source)
+                                                             : SPAN_EMPTY;
+}
+
+uint32_t event_fetch_stream(const struct serf *serf)
+{
+    enum fetch_phase phase = current_phase(serf);
+    return phase == PHASE_CONTACTING || phase == PHASE_RECEIVING ? serf->fetch->stream : 0;
+}
+
+bool event_fetch_lacks_window(const struct serf *serf)
+{
+    return serf->window.floor > 0 && !event_window_first(&serf->window, serf->window.floor);
 }
 
 bool event_fetch_may_supersede(const struct serf *serf, uint64_t ltime)
 {
-    const struct event_fetch *fetch = &serf->fetch;
-    return fetch->source && fetch->sweep.ltime < fetch->end &&
-           (ltime <= fetch->sweep.ltime || event_gaps_find(serf, ltime, fetch->end) < fetch->end);
+    const struct event_fetch *fetch = serf->fetch;
+    return fetch && fetch->sweep.ltime < fetch->sweep_end &&
+           (ltime <= fetch->sweep.ltime ||
+            event_gaps_find(serf, ltime, fetch->sweep_end) < fetch->sweep_end);
 }
 
-/* --- requests --- */
+void event_fetch_check_invariants(const struct serf *serf)
+{
+    const struct event_fetch *fetch = serf->fetch;
+    assert(!fetch || (fetch->phase != PHASE_IDLE && fetch->source && timer_armed(&fetch->timer)));
+}
 
-static void back_off(struct serf *serf, uint32_t attempts)
+/* --- changing the phase --- */
+
+static void enter(struct serf *serf, enum fetch_phase phase, uint64_t timeout)
+{
+    serf->fetch->phase = phase;
+    timer_set(&serf->core.timers, &serf->fetch->timer, serf->core.now + timeout);
+}
+
+void event_fetch_stop(struct serf *serf)
+{
+    if (!serf->fetch)
+        return;
+    timer_cancel(&serf->core.timers, &serf->fetch->timer);
+    intern_release(serf->core.pool, serf->fetch->source);
+    free(serf->fetch);
+    serf->fetch = NULL;
+}
+
+static uint64_t backoff(struct serf *serf, uint32_t attempts)
 {
     uint64_t delay = retry_delay << (attempts < DOUBLINGS_MAX ? attempts : DOUBLINGS_MAX);
-    timer_set(&serf->core.timers, &serf->fetch.timer,
-              serf->core.now + delay + random_below(&serf->core.random, delay));
+    return delay + random_below(&serf->core.random, delay);
 }
 
 static void shrink_slices(struct event_fetch *fetch)
@@ -54,9 +164,10 @@ static void shrink_slices(struct event_fetch *fetch)
         fetch->limit /= 2;
 }
 
-static void fail(struct serf *serf)
+static void fail(struct serf *serf, const struct fetch_input *input)
 {
-    struct event_fetch *fetch = &serf->fetch;
+    (void)input;
+    struct event_fetch *fetch = serf->fetch;
     if (++fetch->failures == FETCH_FAILURES_MAX) {
         serf_log(
             serf, serf->state == SERF_ALIVE ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG,
@@ -68,11 +179,11 @@ static void fail(struct serf *serf)
     struct endpoint failed = fetch->address;
     fetch->address = fetch->other_address;
     fetch->other_address = failed;
-    fetch->stream = 0;
-    fetch->confirmed = false;
     shrink_slices(fetch);
-    back_off(serf, fetch->failures);
+    enter(serf, PHASE_RETRYING, backoff(serf, fetch->failures));
 }
+
+/* --- requests --- */
 
 /* Returns the first time from `from` on with an event that has yet to run here, or the clock. */
 static uint64_t first_owed(const struct serf *serf, uint64_t from)
@@ -86,99 +197,146 @@ static uint64_t first_owed(const struct serf *serf, uint64_t from)
     return first;
 }
 
-static void request_slice(struct serf *serf)
+/* Enters `phase`, unless the request fails at once, which may end the fetch. */
+static void request_slice(struct serf *serf, enum fetch_phase phase)
 {
-    struct event_fetch *fetch = &serf->fetch;
-    assert(fetch->source);
-    if (fetch->urgent.index == 0)
-        fetch->urgent.ltime = first_owed(serf, fetch->urgent.ltime);
-    fetch->urgent.id_ltime = UINT64_MAX;
-    fetch->is_urgent = fetch->urgent.ltime < serf->clocks.event;
+    struct event_fetch *fetch = serf->fetch;
+    if (fetch->owed.index == 0)
+        fetch->owed.ltime = first_owed(serf, fetch->owed.ltime);
+    if (fetch->owed.ltime < serf->clocks.event)
+        fetch->goal = GOAL_OWED;
+    else
+        fetch->goal = fetch->sweep.ltime < fetch->sweep_end ? GOAL_WINDOW : GOAL_IDS;
     fetch->requested_at = serf->core.now;
     fetch->stream = swim_partial_push_pull(serf->swim, &fetch->address);
     /* The stream times out sooner, but its report is lost if memory runs out. */
-    timer_set(&serf->core.timers, &fetch->timer,
-              serf->core.now + 3 * serf->config.swim.tcp_timeout);
+    enter(serf, phase, 3 * serf->config.swim.tcp_timeout);
     if (fetch->stream == 0)
-        fail(serf);
+        fail(serf, NULL);
+}
+
+static struct slice_cursor requested_cursor(const struct event_fetch *fetch)
+{
+    struct slice_cursor cursor = fetch->goal == GOAL_OWED ? fetch->owed : fetch->sweep;
+    if (fetch->goal == GOAL_OWED)
+        cursor.id_ltime = SLICE_CURSOR_END;
+    if (fetch->goal == GOAL_IDS)
+        cursor.ltime = SLICE_CURSOR_END;
+    return cursor;
+}
+
+void event_fetch_write_request(struct serf *serf, struct buffer *out)
+{
+    struct event_summary summary = {0};
+    if (serf->fetch)
+        summary = (struct event_summary){.next = requested_cursor(serf->fetch),
+                                         .limit = serf->fetch->limit};
+    event_slice_write(serf, &(struct event_slice){0}, serf->clocks.event, &summary, out);
+}
+
+static void resume(struct serf *serf, const struct fetch_input *input)
+{
+    (void)input;
+    request_slice(serf, PHASE_RECEIVING);
 }
 
 /* Starts a push/pull with a member other than the source, whose address may be a foreign node's by
  * now. The reply offers a new source. */
 static void ask_another_member(struct serf *serf)
 {
-    uint32_t source = member_table_find(&serf->core.table, atom_span(serf->fetch.source)), member;
+    uint32_t source = member_table_find(&serf->core.table, atom_span(serf->fetch->source)), member;
     if (core_pick_alive(&serf->core, 1, &member, source) == 0)
         return;
     struct endpoint address = member_endpoint(&serf->core.table, member);
     swim_push_pull_with(serf->swim, &address);
 }
 
-void event_fetch_timer(struct serf *serf)
+static void retry(struct serf *serf, const struct fetch_input *input)
 {
-    if (serf->fetch.failures > 0)
-        ask_another_member(serf);
-    request_slice(serf);
+    (void)input;
+    ask_another_member(serf);
+    request_slice(serf, PHASE_CONTACTING);
 }
 
-void event_fetch_write_request(struct serf *serf, struct buffer *out)
+/* --- offers --- */
+
+static struct span offered_name(const struct event_summary *summary)
 {
-    const struct event_fetch *fetch = &serf->fetch;
-    const struct event_summary summary = {.next = fetch->is_urgent ? fetch->urgent : fetch->sweep,
-                                          .limit = fetch->limit};
-    event_slice_write(serf, &(struct event_slice){0}, serf->clocks.event, &summary, out);
+    return summary->source.size > 0 ? summary->source : summary->name;
 }
 
-/* --- starting --- */
-
-static bool wants_source(const struct event_fetch *fetch, struct span name, bool confirmed)
+/* Returns whether the offered member has itself just replied, and is thus known to be reachable. */
+static bool is_direct(const struct fetch_input *offer)
 {
-    bool is_stalled = !fetch->confirmed || fetch->refusals >= REFUSALS_STALLED;
-    return !fetch->source ||
-           (is_stalled && confirmed && !span_equal(name, atom_span(fetch->source)));
+    return offer->dialed && offer->summary->source.size == 0;
 }
 
-void event_fetch_start(struct serf *serf, const struct event_summary *summary,
-                       const struct endpoint *dialed)
+static struct endpoint advertised_address(const struct serf *serf, struct span name)
 {
-    struct event_fetch *fetch = &serf->fetch;
-    bool is_referral = summary->source.size > 0, confirmed = dialed && !is_referral;
-    struct span name = is_referral ? summary->source : summary->name;
-    uint32_t member = member_table_find(&serf->core.table, name);
-    if (member == MEMBER_NONE || member == serf->core.self || !wants_source(fetch, name, confirmed))
+    return member_endpoint(&serf->core.table, member_table_find(&serf->core.table, name));
+}
+
+static void use_source(struct serf *serf, const struct fetch_input *offer)
+{
+    struct event_fetch *fetch = serf->fetch;
+    struct span name = offered_name(offer->summary);
+    intern_release(serf->core.pool, fetch->source);
+    fetch->source = intern(serf->core.pool, name);
+    if (!fetch->source) {
+        event_fetch_stop(serf);
         return;
-    struct atom *source = intern(serf->core.pool, name);
-    if (!source)
+    }
+    /* The dialed address may be a load balancer, and the advertised one out of date. */
+    fetch->address = advertised_address(serf, name);
+    fetch->other_address = is_direct(offer) ? *offer->dialed : fetch->address;
+    fetch->result.is_initiator = offer->dialed != NULL;
+    fetch->refusals = fetch->sweep.index = fetch->owed.index = 0;
+    serf_log(serf, LOG_LEVEL_DEBUG, "serf: Fetching past user events from %.*s", SPAN_PRINT(name));
+    request_slice(serf, is_direct(offer) ? PHASE_RECEIVING : PHASE_CONTACTING);
+}
+
+static void start(struct serf *serf, const struct fetch_input *offer)
+{
+    serf->fetch = timer_heap_reserve(&serf->core.timers, 1) ? malloc(sizeof *serf->fetch) : NULL;
+    if (!serf->fetch)
         return;
     /* After a partition, events can be missing without a gap, and only the sweep keeps them in order. */
-    if (!fetch->source)
-        *fetch =
-            (struct event_fetch){.timer.kind = TIMER_EVENT_FETCH,
-                                 .limit = SLICE_BYTES_FIRST,
-                                 .urgent.ltime = serf->exchange.has_met ? serf->clocks.event : 0,
-                                 .end = serf->clocks.event,
-                                 .is_first = !serf->exchange.has_met};
-    intern_release(serf->core.pool, fetch->source);
-    fetch->source = source;
-    /* The dialed address may be a load balancer, and the advertised one out of date. */
-    fetch->address = member_endpoint(&serf->core.table, member);
-    fetch->other_address = confirmed ? *dialed : fetch->address;
-    fetch->confirmed = confirmed;
-    fetch->from_reply = dialed != NULL;
-    fetch->refusals = fetch->sweep.index = fetch->urgent.index = 0;
-    serf_log(serf, LOG_LEVEL_DEBUG, "serf: Fetching past user events from %.*s", SPAN_PRINT(name));
-    request_slice(serf);
+    *serf->fetch =
+        (struct event_fetch){.timer.kind = TIMER_EVENT_FETCH,
+                             .limit = SLICE_BYTES_FIRST,
+                             .owed.ltime = serf->exchange.has_met ? serf->clocks.event : 0,
+                             .sweep_end = serf->clocks.event,
+                             .continues_first_state = !serf->exchange.has_met};
+    use_source(serf, offer);
+}
+
+static bool is_alternative(const struct serf *serf, const struct fetch_input *offer)
+{
+    return is_direct(offer) && !span_equal(offer->summary->name, atom_span(serf->fetch->source));
+}
+
+static void switch_source(struct serf *serf, const struct fetch_input *offer)
+{
+    if (is_alternative(serf, offer))
+        use_source(serf, offer);
+}
+
+/* A source that answers is kept, unless it goes on refusing. */
+static void pick_source(struct serf *serf, const struct fetch_input *offer)
+{
+    if (serf->fetch->refusals >= REFUSALS_STALLED)
+        switch_source(serf, offer);
 }
 
 /* --- replies --- */
 
 static void accept_fetched(struct serf *serf, const struct user_event *received)
 {
-    uint64_t elapsed = serf->core.now - serf->fetch.requested_at;
+    uint64_t elapsed = serf->core.now - serf->fetch->requested_at;
     struct user_event event = *received;
     event_cutoff_correct_transit(&serf->cutoff, &event, elapsed);
     event_slice_accept(serf, &event,
-                       !serf->fetch.is_first && !serf->exchange.replaying &&
+                       !serf->fetch->continues_first_state && !serf->exchange.replaying &&
                            elapsed < fast_slice_time);
 }
 
@@ -187,14 +345,14 @@ static void merge_slice(struct serf *serf, const struct serf_push_pull *state,
 {
     uint64_t clock = serf->clocks.event;
     event_slice_merge(serf, state, accept_fetched);
-    serf->fetch.some_missed |= evicted_events_merge(serf, summary);
-    serf->fetch.has_slice = true;
+    serf->fetch->result.some_missed |= evicted_events_merge(serf, summary);
+    serf->fetch->progress = PROGRESS_SLICES;
     event_gaps_notice(serf, clock);
 }
 
 static void adapt_limit(struct serf *serf, size_t received)
 {
-    struct event_fetch *fetch = &serf->fetch;
+    struct event_fetch *fetch = serf->fetch;
     uint64_t elapsed = serf->core.now - fetch->requested_at,
              timeout = serf->config.swim.tcp_timeout;
     if (elapsed > timeout / SHRINK_DIVISOR)
@@ -204,19 +362,15 @@ static void adapt_limit(struct serf *serf, size_t received)
         fetch->limit *= 2;
 }
 
-bool event_fetch_lacks_window(const struct serf *serf)
-{
-    return serf->window.floor > 0 && !event_window_first(&serf->window, serf->window.floor);
-}
-
 /* Newcomers that met each other first all see the clock jump, and would report the times before the
  * window as missed unless they soon learn how old those are. A push/pull names the source. */
 static void refer_successors(struct serf *serf)
 {
     const struct neighbors *successors = &serf->overlay.topology.successors;
-    if (serf->fetch.is_first || serf->fetch.has_referred || !event_fetch_lacks_window(serf))
+    if (serf->fetch->continues_first_state || serf->fetch->progress != PROGRESS_NONE ||
+        !event_fetch_lacks_window(serf))
         return;
-    serf->fetch.has_referred = true;
+    serf->fetch->progress = PROGRESS_REFERRED;
     for (uint32_t i = 0; i < successors->count && i < OVERLAY_RINGS; i++) {
         if (!overlay_is_live_peer(serf, successors->members[i]))
             continue;
@@ -230,55 +384,113 @@ static void refer_successors(struct serf *serf)
 static void continue_fetch(struct serf *serf, bool some_delivered)
 {
     const struct member_table *table = &serf->core.table;
-    uint32_t source = member_table_find(table, atom_span(serf->fetch.source));
+    uint32_t source = member_table_find(table, atom_span(serf->fetch->source));
     bool stays = source != MEMBER_NONE && member_at(table, source)->status == STATUS_ALIVE;
     uint64_t pause = serf->config.swim.tcp_timeout / GROW_DIVISOR;
-    if (stays && !some_delivered && serf->core.now - serf->fetch.requested_at >= pause)
-        timer_set(&serf->core.timers, &serf->fetch.timer, serf->core.now + pause);
+    if (stays && !some_delivered && serf->core.now - serf->fetch->requested_at >= pause)
+        enter(serf, PHASE_PAUSED, pause);
     else
-        request_slice(serf);
+        request_slice(serf, PHASE_RECEIVING);
 }
 
-static bool is_refusal(const struct event_summary *summary, const struct slice_cursor *asked)
+static void advance(struct serf *serf, const struct fetch_input *reply)
 {
-    return summary->more && summary->next.ltime == asked->ltime &&
-           summary->next.index == asked->index && summary->next.id_ltime == asked->id_ltime;
+    struct event_fetch *fetch = serf->fetch;
+    const struct event_summary *summary = reply->summary;
+    uint64_t delivered = serf->metrics.events;
+    fetch->failures = fetch->refusals = 0;
+    if (summary->more)
+        refer_successors(serf);
+    merge_slice(serf, reply->state, summary);
+    if (fetch->goal != GOAL_OWED)
+        fetch->sweep = summary->next;
+    else
+        fetch->owed =
+            summary->more ? summary->next : (struct slice_cursor){.ltime = serf->clocks.event};
+    adapt_limit(serf, reply->size);
+    continue_fetch(serf, serf->metrics.events > delivered);
+}
+
+static void finish(struct serf *serf, const struct fetch_input *reply)
+{
+    merge_slice(serf, reply->state, reply->summary);
+    *reply->result = serf->fetch->result;
+    reply->result->summary = *reply->summary;
+    reply->result->address = serf->fetch->address;
+    event_fetch_stop(serf);
+}
+
+static void back_off(struct serf *serf, const struct fetch_input *reply)
+{
+    (void)reply;
+    serf->fetch->failures = 0;
+    refer_successors(serf);
+    enter(serf, PHASE_PAUSED, backoff(serf, ++serf->fetch->refusals));
+}
+
+/* --- the state machine --- */
+
+typedef void fetch_action(struct serf *serf, const struct fetch_input *input);
+
+/* NULL marks what cannot happen: only a pending request has a reply, and only a fetch a timer. */
+/* clang-format off */
+static fetch_action *const transitions[PHASES][INPUT_KINDS] = {
+    /*                    offer          timer   slice    end     refusal   failure */
+    [PHASE_IDLE]       = {start,         NULL,   NULL,    NULL,   NULL,     NULL},
+    [PHASE_CONTACTING] = {switch_source, retry,  advance, finish, back_off, fail},
+    [PHASE_RECEIVING]  = {pick_source,   resume, advance, finish, back_off, fail},
+    [PHASE_PAUSED]     = {pick_source,   resume, NULL,    NULL,   NULL,     NULL},
+    [PHASE_RETRYING]   = {switch_source, retry,  NULL,    NULL,   NULL,     NULL},
+};
+/* clang-format on */
+
+static void handle(struct serf *serf, enum fetch_input_kind kind, const struct fetch_input *input)
+{
+    fetch_action *action = transitions[current_phase(serf)][kind];
+    assert(action);
+    action(serf, input);
+}
+
+void event_fetch_offer(struct serf *serf, const struct event_summary *summary,
+                       const struct endpoint *dialed)
+{
+    uint32_t member = member_table_find(&serf->core.table, offered_name(summary));
+    if (member != MEMBER_NONE && member != serf->core.self)
+        handle(serf, INPUT_OFFER, &(struct fetch_input){.summary = summary, .dialed = dialed});
+}
+
+void event_fetch_timer(struct serf *serf)
+{
+    handle(serf, INPUT_TIMER, NULL);
+}
+
+static enum fetch_input_kind read_reply(struct serf *serf, struct span bytes,
+                                        struct serf_push_pull *state, struct event_summary *summary)
+{
+    if (!event_summary_read_state(bytes, state, summary) ||
+        !span_equal(summary->name, atom_span(serf->fetch->source)) ||
+        !event_slice_visit(NULL, state->events, NULL) ||
+        !lamport_time_is_plausible(serf, "a state", state->event_ltime))
+        return INPUT_FAILURE;
+    if (!summary->more)
+        return serf->fetch->goal == GOAL_OWED ? INPUT_SLICE : INPUT_END;
+    const struct slice_cursor asked = requested_cursor(serf->fetch), next = summary->next;
+    bool has_moved =
+        next.ltime != asked.ltime || next.index != asked.index || next.id_ltime != asked.id_ltime;
+    return has_moved ? INPUT_SLICE : INPUT_REFUSAL;
 }
 
 bool event_fetch_take_reply(struct serf *serf, uint32_t stream, struct span bytes,
-                            struct event_summary *summary)
+                            struct fetch_result *result)
 {
-    struct event_fetch *fetch = &serf->fetch;
-    struct slice_cursor *cursor = fetch->is_urgent ? &fetch->urgent : &fetch->sweep;
     struct serf_push_pull state;
-    if (stream != fetch->stream)
+    struct event_summary summary;
+    assert(stream != 0);
+    if (stream != event_fetch_stream(serf))
         return false;
-    if (!event_summary_read_state(bytes, &state, summary) ||
-        !span_equal(summary->name, atom_span(fetch->source)) ||
-        !event_slice_visit(NULL, state.events, NULL) ||
-        !lamport_time_is_plausible(serf, "a state", state.event_ltime)) {
-        fail(serf);
-        return false;
-    }
-    fetch->stream = fetch->failures = 0;
-    fetch->confirmed = true;
-    if (summary->more && !fetch->has_slice)
-        refer_successors(serf);
-    if (is_refusal(summary, cursor)) {
-        back_off(serf, ++fetch->refusals);
-        return false;
-    }
-    fetch->refusals = 0;
-    uint64_t delivered = serf->metrics.events;
-    merge_slice(serf, &state, summary);
-    if (!summary->more && !fetch->is_urgent) {
-        event_fetch_stop(serf);
-        return true;
-    }
-    *cursor = summary->more ? summary->next : (struct slice_cursor){.ltime = serf->clocks.event};
-    if (fetch->sweep.ltime >= fetch->end) /* it would never catch up with a steady stream */
-        fetch->sweep.ltime = UINT64_MAX;
-    adapt_limit(serf, bytes.size);
-    continue_fetch(serf, serf->metrics.events > delivered);
-    return false;
+    enum fetch_input_kind kind = read_reply(serf, bytes, &state, &summary);
+    const struct fetch_input reply = {
+        .summary = &summary, .state = &state, .size = bytes.size, .result = result};
+    handle(serf, kind, &reply);
+    return kind == INPUT_END;
 }

@@ -56,7 +56,8 @@ void event_server_write_reply(struct serf *serf, struct span request, struct buf
         ours = (struct event_summary){.more = slice.bytes > 0, .next = slice.to};
         if (ours.more)
             event_server_expect(serf, theirs.name);
-        else if (serf->server.peer == crc32_ieee(theirs.name) && theirs.next.id_ltime != UINT64_MAX)
+        else if (serf->server.peer == crc32_ieee(theirs.name) &&
+                 theirs.next.id_ltime != SLICE_CURSOR_END)
             serf->server.needed_until = 0;
         if (!event_server_admit(serf, &slice)) {
             slice = (struct event_slice){0};

@@ -16,6 +16,9 @@ struct event_slice {
     struct span topics;
 };
 
+/* As either time of a cursor, this is beyond all events or ids, and so asks for none of them. */
+#define SLICE_CURSOR_END UINT64_MAX
+
 /* The most that an ordinary push/pull carries between members that can fetch (event_fetch.h). */
 enum { EVENT_SLICE_BYTES_INLINE = 16384 };
 
