@@ -18,7 +18,7 @@ bool config_source_has_set(const struct agent_config *config, const struct confi
                            const char *element);
 /* Records that config->origin has a value for this key, if that matters (`empty_is_value`). */
 void config_note_set(struct agent_config *config, const struct config_key *key);
-/* Returns whether that has been recorded since the key was last reset. */
+/* Returns whether any source has set the key since it was last reset. */
 bool config_is_set(const struct agent_config *config, const struct config_key *key);
 void config_forget_sources(struct agent_config *config, const struct config_key *key);
 /* Appends the origin of the value: "default", a path or "flag -node". A list can have several. */

@@ -159,7 +159,7 @@ void config_note_set(struct agent_config *config, const struct config_key *key)
 
 bool config_is_set(const struct agent_config *config, const struct config_key *key)
 {
-    return find_source(config, key, WHOLE_VALUE) != NULL;
+    return find_source(config, key, key->empty_is_value ? WHOLE_VALUE : NULL) != NULL;
 }
 
 enum origin { FROM_FILE, FROM_VARIABLE, FROM_FLAG }; /* in order of precedence */
