@@ -459,3 +459,12 @@ def test_it_loads_nothing_from_elsewhere(cluster):
     assert policy.startswith("default-src 'none'; ") and "unsafe" not in policy
     assert set(re.findall(r"\w+://[^'\" ]+", text)) == {"http://www.w3.org/2000/svg"}
     assert len(text) < 60_000
+
+
+def test_an_unreachable_member_is_not_shown_as_healthy(start):
+    _, _, page = start()
+    lost = {"unreachable": True, "healthy": False, "services": {"web": {"port": 80, "state": "passing"}}}
+    page.show([member("first"), member("lost") | lost])
+    page.wait(HEADLINE, "1 of 2 members is unreachable")
+    page.wait(LEVEL, "warn")
+    page.wait_texts("#rows [data-state=unreachable]", ["alive, unreachable", "web unreachable"])

@@ -429,7 +429,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     config.reports_restarts = host & 8;
     config.expression_matches = matches;
     struct keyring *keyring = NULL;
-    if (take(&input) & 1) { /* read and written in the clear, or no input would get in */
+    uint8_t features = take(&input);
+    config.swim.failover_time = features & 2 ? 500 * NANOSECONDS_PER_MS : 0;
+    if (features & 1) { /* read and written in the clear, or no input would get in */
         keyring = keyring_new();
         keyring_add(keyring, span_text("0123456789abcdef"));
         config.swim.keyring = keyring;

@@ -48,6 +48,8 @@ DATAGRAMS = {
     "compressed": p.compress(p.compound(ALIVE, p.suspect("friend"))),
     "ping-padded": p.ping("self", Padding=bytes(40)),
     "ack-extended": p.message(p.ACK, {"Answer": b"\1", "Payload": None, "SeqNo": 1, "Sum": 2**31}),
+    "ack-heartbeat": p.message(p.ACK, {"Failover": 500, "Payload": None, "SeqNo": 1}),
+    "alert": p.message(p.NACK, {"RTT": 3, "SeqNo": 0, "Silent": "friend"}),
     "join-extended": p.compound(ALIVE, p.user(p.SERF_JOIN, {"LTime": 5, "Node": "friend", "Restart": 2**40, "Skipped": 900})),
     "event-extended": p.user(p.SERF_EVENT, {"Age": 2**33, "CC": True, "ID": 2**31, "LTime": 4, "Name": "e", "Payload": b"x"}),
     "query-turn": p.user(p.SERF_QUERY, {"Addr": p.address("10.0.0.3"), "Flags": 1, "ID": 7, "LTime": 4, "Name": "_serf_ping",
@@ -83,7 +85,7 @@ RPC = {
     rpc("use-key", 3, {"Key": "AAECAwQFBgcICQoLDA0ODw=="}) +
     rpc("remove-key", 4, {"Key": "*"}) + rpc("list-keys", 5),
     "extensions": rpc("tracked-event", 1, {"Name": "deploy", "Wait": 10**9}) + rpc("tags", 2, {"Hold": True}) +
-    rpc("stream", 3, {"Gaps": True, "Type": "*"}) + rpc("query", 4, {"Name": "load", "Statuses": True}) +
+    rpc("stream", 3, {"Changes": True, "Gaps": True, "Type": "*"}) + rpc("query", 4, {"Name": "load", "Statuses": True}) +
     rpc("maintenance", 5, {"Enable": True, "Reason": "upgrade", "Service": "web"}) +
     rpc("lease", 6, {"Action": 1, "Duration": 10**10, "Name": 7, "Quorum": 2, "StopTime": 10**9, "Token": 1}) +
     rpc("report", 7, {"Name": "status", "Seconds": 60}),
@@ -164,8 +166,8 @@ def step(operation, *arguments, options=0):
     return bytes([operation, options, 3, 0]) + b"".join(bytes([a]) if isinstance(a, int) else chunk(a) for a in arguments)
 
 
-def core(*steps, driver=1, keyring=False):
-    return bytes([driver, keyring]) + b"".join(steps)
+def core(*steps, driver=1, keyring=False, failover=False):
+    return bytes([driver, keyring + 2 * failover]) + b"".join(steps)
 
 
 def packet(data):
@@ -222,6 +224,9 @@ CORE = {
                     packet(DATAGRAMS["dead"]), step(EVENT, b"again"), WAIT),
     # Eight commands before the driver takes the first effect, on a protocol without queries.
     "crowd": core(step(KEYS, b"", options=192) * 8, driver=0x75),
+    "unreachable": core(PEERS, (SECOND * 2 + packet(DATAGRAMS["alert"]) + MOMENT * 3) * 2, packet(DATAGRAMS["dead"]), WAIT,
+                        failover=True),
+    "handshake": core(PEERS, MOMENT * 2, step(OPENED), WAIT, failover=True),
     "coordinates": core(PEERS, (step(WAIT_STEPS, 4) + acks(coordinate=b"\1" + COORDINATE)) * 14),
     "lease-holder": core(PEERS, SECOND * 4, step(LEASE, 2, 9, options=ACQUIRE), acks(b"\1"), step(LEASE, 2, 9, options=RENEW),
                          acks(b"\2"), step(LEASE, 2, 9, options=RENEW), LEAVE, acks(b"\2")),

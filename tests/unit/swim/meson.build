@@ -16,6 +16,7 @@ foreach name : [
     'test_probe_failure',
     'test_push_pull',
     'test_rate_limit',
+    'test_reachability',
     'test_refutation',
     'test_regions',
     'test_state',

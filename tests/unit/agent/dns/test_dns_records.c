@@ -150,3 +150,37 @@ ZONE_TEST(the_ttl_applies_to_positive_and_negative_answers)
     assert_int_equal(reply.ttl, 30);
     assert_string_equal(section(DNS_AUTHORITY), "serf SOA 30");
 }
+
+/* --- unreachable members --- */
+
+static void set_unreachable(const char *name, bool unreachable)
+{
+    struct member_table *table = &serf_core(node->serf)->table;
+    member_set_unreachable(table, member_table_find(table, span_text(name)), unreachable);
+}
+
+ZONE_TEST(only_service_names_omit_an_unreachable_member)
+{
+    announce_range(2, 4, "svc:web=80:passing,role=web");
+    assert_lookup("web.service.serf", A, "10.0.0.2, 10.0.0.3");
+    set_unreachable("m2", true);
+    assert_lookup("web.service.serf", A, "10.0.0.3");
+    assert_lookup("_web._tcp.serf", SRV, "1 80 m3.node.serf");
+    for (int i = 0; i < 4; i++)
+        assert_lookup("web.one.serf", A, "10.0.0.3");
+    assert_lookup("web.role.tag.serf", A, "10.0.0.2, 10.0.0.3");
+    assert_lookup("m2.node.serf", A, "10.0.0.2");
+    set_unreachable("m2", false);
+    assert_lookup("web.service.serf", A, "10.0.0.2, 10.0.0.3");
+}
+
+ZONE_TEST(an_unreachable_member_stays_in_each_answer_that_would_be_empty)
+{
+    announce("m2", "10.0.0.2", "svc:web=80:passing");
+    announce("m3", "fd00::3", "svc:web=0:passing");
+    set_unreachable("m2", true);
+    assert_lookup("web.service.serf", ANY, "fd00::3");
+    assert_lookup("web.service.serf", A, "10.0.0.2");
+    assert_lookup("web.one.serf", A, "10.0.0.2");
+    assert_lookup("web.service.serf", SRV, "1 80 m2.node.serf");
+}

@@ -261,3 +261,25 @@ TEST(cost_is_not_blocks_times_members)
         assert_in_range(rendering_cost(blocks[i][0], blocks[i][1], 1000), small, 20 * small);
     }
 }
+
+TEST(each_block_by_service_omits_unreachable_members_unless_it_would_be_empty)
+{
+    static const char text[] = "{{each service=web}}{{number}}{{name}}{{between}},{{end}} "
+                               "{{each service=web name!=b}}{{name}}{{else}}none{{end}} "
+                               "{{each declares=web}}{{name}}{{end}} "
+                               "{{each service!=db}}{{name}}{{end}} {{each}}{{name}}{{end}}";
+    const struct rpc_member instance = {.addr = span_make(address, 4),
+                                        .status = span_text("alive"),
+                                        .tags = span_text("\x81\xa7svc:web\xaa"
+                                                          "80:passing")};
+    struct rpc_member members[] = {instance, instance};
+    const struct member_list list = {.members = members, .count = 2};
+    members[0].name = span_text("a");
+    members[0].unreachable = true;
+    members[1].name = span_text("b");
+    BUFFER(out, 4096);
+    struct member_template *template = member_template_new(span_text(text), NULL, IGNORED_ERROR);
+    assert_true(member_template_render(template, &list, ESCAPE_WORD, &out, NULL));
+    assert_string_equal(buffer_text(&out), "1b a ab ab ab");
+    member_template_free(template);
+}
