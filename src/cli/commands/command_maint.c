@@ -13,7 +13,8 @@ static const char help[] =
     "Usage: serf maint [options]\n"
     "\n"
     "  Takes this machine or one of its services out of rotation. Without options,\n"
-    "  lists what is in maintenance.\n"
+    "  lists what is in maintenance on this machine only. For the whole cluster, use\n"
+    "  serf status.\n"
     "\n"
     "Examples:\n"
     "\n"
@@ -144,7 +145,11 @@ static int run_connected(const struct maint_options *options, struct rpc_client 
     } else {
         append_list(&out, entries);
     }
-    return client_print(&options->client, options->format, &out, &error);
+    int status = client_print(&options->client, options->format, &out, &error);
+    if (!change && !options->run && !options->client.json_output && stderr_is_terminal())
+        advise("this covers only %sthis machine; \"serf status\" shows the whole cluster",
+               options->service ? "that service on " : "");
+    return status;
 }
 
 static int run_command(const struct maint_options *options, struct rpc_client **client)

@@ -17,6 +17,10 @@
 #define STEP_NS (100 * NANOSECONDS_PER_MS)
 /* Shorter than the 5 seconds that an event handler has between SIGTERM and SIGKILL. */
 #define STOP_GRACE_NS (3 * NANOSECONDS_PER_S)
+/* Longer than the 5 seconds that a healthy agent may take to broadcast the change. */
+#define STALL_NOTICE_NS (6 * NANOSECONDS_PER_S)
+
+enum { WATCHDOG_POLL_MS = 10 };
 
 /* --- the drain --- */
 
@@ -50,20 +54,38 @@ static void keep_drain(const struct drained_run *run, struct rpc_client **client
         set_drain(run, *client, true, &error);
 }
 
-/* Uses a new connection, because the old one may have broken unnoticed. Returns false after printing
- * an error. */
-static bool end_drain(const struct drained_run *run, struct rpc_client **client)
+static bool remove_entry(const struct drained_run *run, struct rpc_client *client,
+                         struct buffer *error)
 {
-    BUFFER(error, CLI_ERROR_SIZE_MAX);
-    rpc_client_free(*client);
-    *client = client_options_connect(run->options);
-    if (!*client)
-        return false;
-    SCOPED(json_decrefp) json_t *report = local_services_fetch(*client, &error);
-    if (report && (!has_temporary_entry(run, report) || set_drain(run, *client, false, &error)))
-        return true;
-    client_error(run->options, "Error ending maintenance", &error);
-    return false;
+    SCOPED(json_decrefp) json_t *report = local_services_fetch(client, error);
+    return report && (!has_temporary_entry(run, report) || set_drain(run, client, false, error));
+}
+
+/* A local agent that is stalled cannot even be connected to once its backlog is full. */
+static bool is_stalled(const struct rpc_client *client, const struct rpc_open_failure *failure)
+{
+    if (client)
+        return rpc_client_failure(client) == RPC_CLIENT_TIMED_OUT;
+    return failure->code == RPC_OPEN_TIMED_OUT ||
+           (failure->code == RPC_OPEN_CONNECT_FAILED && failure->local);
+}
+
+/* An agent that has exited has forgotten the drain, but a stalled one keeps it for however long the
+ * stall lasts. */
+static bool remove_entry_despite_stalls(const struct drained_run *run)
+{
+    for (;;) {
+        struct rpc_open_failure failure;
+        BUFFER(error, CLI_ERROR_SIZE_MAX);
+        SCOPED(client_close)
+        struct rpc_client *client =
+            client_open(run->options, RPC_WAIT, &failure, &error, IGNORED_ERROR);
+        if (client && remove_entry(run, client, &error))
+            return true;
+        if (!is_stalled(client, &failure))
+            return false;
+        poll(NULL, 0, STEP_NS / NANOSECONDS_PER_MS);
+    }
 }
 
 /* --- signals --- */
@@ -85,17 +107,41 @@ static void handle_signals(void (*handler)(int))
         sigaction(SIGHUP, &action, NULL);
 }
 
-/* A child process that ends the drain if we die first, as from SIGKILL. It waits for the end of a
- * pipe whose only writer we are. */
+/* The command may be halfway through a restart, so the drain has to stay. */
+static void on_suspend(int number)
+{
+    static const char notice[] =
+        "\nserf: the drain stays while this command is suspended; use fg or kill to end it\n";
+    int error = errno;
+    struct sigaction own;
+    ssize_t written = write(STDERR_FILENO, notice, sizeof notice - 1);
+    (void)written;
+    sigaction(number, &(struct sigaction){.sa_handler = SIG_DFL}, &own);
+    raise(number);
+    sigaction(number, &own, NULL);
+    errno = error;
+}
+
+static void handle_suspension(void (*handler)(int))
+{
+    const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART | SA_NODEFER};
+    struct sigaction before;
+    if (sigaction(SIGTSTP, NULL, &before) == 0 && before.sa_handler != SIG_IGN)
+        sigaction(SIGTSTP, &action, NULL);
+}
+
+/* --- ending the drain --- */
+
+/* A child process that ends the drain, even if we die first, as from SIGKILL. It waits for the end of
+ * a pipe whose only writer we are. */
 struct watchdog {
     pid_t pid;
     int pipe[2];
 };
 
-/* Returns false and sets errno on failure. Call watchdog_stop in either case. */
+/* Returns false and sets errno on failure. Call watchdog_finish in either case. */
 static bool watchdog_start(struct watchdog *watchdog, const struct drained_run *run)
 {
-    struct rpc_client *client = NULL;
     char byte;
     *watchdog = (struct watchdog){.pid = -1, .pipe = {-1, -1}};
     if (pipe2(watchdog->pipe, O_CLOEXEC) == 0)
@@ -103,15 +149,60 @@ static bool watchdog_start(struct watchdog *watchdog, const struct drained_run *
     if (watchdog->pid != 0) /* in its own group, it survives a SIGKILL to ours */
         return watchdog->pid > 0 && setpgid(watchdog->pid, watchdog->pid) == 0;
     close(watchdog->pipe[1]);
-    _exit(read(watchdog->pipe[0], &byte, 1) == 0 && end_drain(run, &client) ? 0 : 1);
+    /* It may outlive us, and must not keep a reader of our output waiting. */
+    for (int descriptor = STDIN_FILENO; descriptor <= STDERR_FILENO; descriptor++)
+        if (descriptor != watchdog->pipe[0])
+            close(descriptor);
+    _exit(read(watchdog->pipe[0], &byte, 1) == 0 && remove_entry_despite_stalls(run) ? 0 : 1);
 }
 
-static void watchdog_stop(struct watchdog *watchdog)
+/* After a signal, a user at the keyboard expects the prompt soon. A supervisor gets a longer wait,
+ * because it may kill the watchdog as soon as we exit. */
+static bool has_waited_enough(uint64_t waited)
 {
-    if (watchdog->pid > 0 && kill(watchdog->pid, SIGKILL) == 0)
-        waitpid(watchdog->pid, NULL, 0);
+    return stop_signal &&
+           waited >= (stop_signal == SIGINT ? STALL_NOTICE_NS : RPC_ANSWER_TIMEOUT_NS);
+}
+
+enum watchdog_result { WATCHDOG_SUCCEEDED, WATCHDOG_FAILED, WATCHDOG_STILL_WAITING };
+
+/* Makes the watchdog end the drain, and waits for it. */
+static enum watchdog_result watchdog_finish(struct watchdog *watchdog)
+{
+    uint64_t start = loop_now();
+    bool has_warned = false;
+    int status = -1;
     for (size_t i = 0; i < 2 && watchdog->pipe[i] >= 0; i++)
         close(watchdog->pipe[i]);
+    while (watchdog->pid > 0 && waitpid(watchdog->pid, &status, WNOHANG) == 0) {
+        uint64_t waited = loop_now() - start;
+        if (waited >= STALL_NOTICE_NS && !has_warned) {
+            advise("waiting for the agent; the drain ends once it answers, even if you interrupt "
+                   "this command");
+            has_warned = true;
+        }
+        if (has_waited_enough(waited))
+            return WATCHDOG_STILL_WAITING;
+        poll(NULL, 0, WATCHDOG_POLL_MS);
+    }
+    return status == 0 ? WATCHDOG_SUCCEEDED : WATCHDOG_FAILED;
+}
+
+/* Replaces the connection, because the old one may have broken unnoticed. Returns false after
+ * printing the reason. */
+static bool end_drain(const struct drained_run *run, struct watchdog *watchdog,
+                      struct rpc_client **client)
+{
+    BUFFER(error, CLI_ERROR_SIZE_MAX);
+    enum watchdog_result result = watchdog_finish(watchdog);
+    rpc_client_free(*client);
+    *client = result == WATCHDOG_STILL_WAITING ? NULL : client_options_connect(run->options);
+    if (!*client)
+        return false;
+    if (result == WATCHDOG_SUCCEEDED || remove_entry(run, *client, &error))
+        return true;
+    client_error(run->options, "Error ending maintenance", &error);
+    return false;
 }
 
 /* --- the command --- */
@@ -151,13 +242,14 @@ static int execute_drained(const struct drained_run *run, struct rpc_client **cl
     int status = 1;
     signal(SIGCHLD, SIG_DFL); /* if it were ignored, the exit status would be lost */
     handle_signals(on_signal);
+    handle_suspension(on_suspend);
     if (!watchdog_start(&watchdog, run))
         buffer_printf(&error, "cannot start a process: %s", strerror(errno));
     else if (set_drain(run, *client, true, &error))
         status = execute(run, client, &error);
+    handle_suspension(SIG_DFL);
     /* Even a request that has failed may have taken effect. */
-    bool has_ended = end_drain(run, client);
-    watchdog_stop(&watchdog);
+    bool has_ended = end_drain(run, &watchdog, client);
     handle_signals(SIG_DFL);
     if (status != 0) {
         client_error(run->options, "Error", &error);

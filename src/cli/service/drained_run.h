@@ -19,7 +19,8 @@ struct drained_run {
 
 /* Returns 0 if the command has succeeded, and the service is healthy or in an operator's
  * maintenance. Otherwise prints the reason, and returns the command's exit status, 128 + N after
- * signal N, or 1. If the agent restarts, `*client` is replaced; after a failure it may be NULL. */
+ * signal N, or 1. If the agent restarts, `*client` is replaced; after a failure it may be NULL.
+ * If the agent is stalled at the end, this waits until it answers or a signal arrives. */
 int drained_run(const struct drained_run *run, struct rpc_client **client);
 
 #endif

@@ -17,8 +17,9 @@ json_t *local_services_fetch(struct rpc_client *client, struct buffer *error)
     struct rpc_report_response response;
     if (!client_call(client, RPC_REPORT, &request, RPC_ANSWER_TIMEOUT_NS,
                      &rpc_report_response_structure, &response, error)) {
-        buffer_append_text(error,
-                           "; maintenance mode requires an agent running cserf 0.3 or later");
+        if (rpc_client_failure(client) != RPC_CLIENT_TIMED_OUT)
+            buffer_append_text(error,
+                               "; maintenance mode requires an agent running cserf 0.3 or later");
         return NULL;
     }
     json_t *report = json_tree_parse(response.report, NULL);
@@ -102,8 +103,10 @@ bool local_services_wait(struct rpc_client *client, const char *service, bool ac
             return false;
         if (is_healthy(report, service, accept_standby, error))
             return true;
-        if (loop_now() >= deadline)
+        if (loop_now() >= deadline) {
+            buffer_append_text(error, "; if it needs longer to start, raise -wait of serf maint");
             return buffer_introduce(error, 0, "not healthy after %s: ", DURATION_TEXT(timeout));
+        }
         buffer_reset(error);
         poll(NULL, 0, POLL_INTERVAL_MS);
     }
