@@ -14,6 +14,16 @@ static void on_check_results_changed(void *context)
     diagnosis_refresh(&agent->diagnosis);
 }
 
+/* A check of the machine may depend on any of its services. */
+static bool is_excused_by_maintenance(void *context, const char *service)
+{
+    const struct agent *agent = context;
+    if (!service)
+        return agent->maintenance.count > 0;
+    return maintenance_find(&agent->maintenance, span_text(service)) ||
+           maintenance_find(&agent->maintenance, SPAN_EMPTY);
+}
+
 static struct member_addresses current_addresses(void *context)
 {
     const struct agent *agent = context;
@@ -34,6 +44,7 @@ struct checks *agent_new_checks(void *context, const struct agent_config *settin
                                          .log = agent->log,
                                          .context = agent,
                                          .changed = on_check_results_changed,
+                                         .is_excused = is_excused_by_maintenance,
                                          .watch_ports = settings->watch_ports,
                                          .addresses = current_addresses};
     SCOPED(service_catalog_fini) struct service_catalog catalog = {0};

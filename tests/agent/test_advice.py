@@ -346,3 +346,22 @@ def test_a_query_is_sent_on_a_terminal_when_the_member_list_is_unavailable(clust
         proxy.shutdown()
     assert status == 0, text
     wait_until((tmp_path / "asked").exists, "the handler has run")
+
+
+def test_the_maintenance_list_says_what_it_covers_but_not_to_a_script(cluster):
+    agent = cluster.agent(OURS)
+    done = agent.run("maint")
+    assert (done.stdout, done.stderr) == ("Nothing is in maintenance\n", "")
+    assert "only this machine" in on_a_terminal(agent, "maint")[1]
+    assert "only that service on this machine" in on_a_terminal(agent, "maint", "-service=web")[1]
+
+
+@pytest.mark.parametrize("command, scope", [("maint", "this machine only"), ("services", "Without NAME")])
+def test_the_help_says_what_a_list_covers(command, scope):
+    assert scope in run(OURS, "help", command).stderr
+
+
+def test_a_start_that_takes_too_long_names_the_option_that_allows_more(cluster):
+    agent = cluster.agent(OURS, config={"services": {"web": {"port": 80, "check": "false"}}})
+    done = agent.run("maint", "-service=web", "-delay=0", "-wait=100ms", "-run=true")
+    assert done.returncode == 1 and "raise -wait" in done.stdout

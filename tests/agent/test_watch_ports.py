@@ -344,3 +344,25 @@ def test_a_reload_of_a_real_proxy_changes_nothing(machine, tmp_path, name):
         finally:
             proxy.terminate()
     machine.wait_state("failing")
+
+
+@pytest.mark.parametrize("options, maintenance, outages", [
+    ({}, None, 2), ({"discovery_only": True}, None, 0), ({}, ["-service=web"], 0), ({}, [], 0), ({}, ["-service=marker"], 2),
+], ids=["crashes", "discovery only", "deploys", "machine drained", "another service drained"])
+def test_only_unplanned_outages_are_counted(machine, options, maintenance, outages):
+    agent, address = machine.agent, f"{machine.host}:{next_port()}"
+    machine.settings["http_addr"] = address
+    machine.start(check=check(machine.url, interval="100ms", failure_threshold=1, success_threshold=1, **options))
+    agent.wait_log(FAILING)
+    for _ in range(2):
+        mark = agent.log_mark()
+        with machine.listen():
+            agent.wait_log(PASSING, since=mark)
+            if maintenance is not None:
+                agent.cli("maint", "-enable", *maintenance)
+            mark = agent.log_mark()
+        agent.wait_log(FAILING, since=mark)
+        if maintenance is not None:
+            agent.cli("maint", "-disable", *maintenance)
+    with urllib.request.urlopen(f"http://{address}/metrics", timeout=TIMEOUT_S) as page:
+        assert f'serf_check_outages_total{{service="web",check="default"}} {outages}\n' in page.read().decode()

@@ -108,6 +108,15 @@ def test_a_service_that_is_not_down_raises_no_alert(tmp_path, instances, healthy
     check_alerts(tmp_path, inputs + on_all_pods("serf_service_instances", instances, service="db"), [])
 
 
+@pytest.mark.parametrize("outages, fires", [
+    ("0+3x30", True), (" ".join(str(minute // 2) for minute in range(30)), True), ("0x9 1x20", False),
+    ("0x9 3+3x3 12x20", False), ("0x4 1x4 2x4 3x4 4x4 5x4", False), ("145x9 0x20", False),
+], ids=["every 20 s", "every 2 minutes", "once", "a burst", "every 5 minutes", "the agent restarts"])
+def test_only_a_lasting_crash_loop_raises_an_alert(tmp_path, outages, fires):
+    inputs = on_all_pods("serf_check_outages_total", outages, service="serf-http", exported_service="web", check="default")
+    check_alerts(tmp_path, inputs, ['alertname="SerfCheckFlapping", service="web"'] * fires)
+
+
 def test_a_job_that_keeps_failing_raises_an_alert(tmp_path):
     inputs = [series("serf_job_failing", value, "serf-0", FAMILIES[0], name=name)
               for name, value in (("backup", "0x19 1 1 0 1 1 0"), ("recovered", "0x9 1 0x20"), ("report", 0))]

@@ -72,7 +72,7 @@ def agent(cluster):
     """An agent with the base's setting of HTTP, at a port of its own."""
     started = cluster.prepare(OURS, None, "-event-handler=true", "-tag=svc:web=80:passing", "-tag=job:backup=running:5")
     started.http_port = next_port()
-    started.variables = {"SERF_AGENT_HTTP_ADDR": f":{started.http_port}"}
+    started.variables = {"SERF_AGENT_HTTP_ADDR": f":{started.http_port}", "SERF_AGENT_CHECKS": '{"disk": "true"}'}
     started.start()
     return started
 

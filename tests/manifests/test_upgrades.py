@@ -17,8 +17,8 @@ from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
 RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84", "b5961f4")
-# Since the last release, two alerts can no longer be held back indefinitely, and two have new descriptions.
-CORRECTED = re.compile(r"PrometheusRule/.*/rules/([19]/expr|(2|11)/annotations/description)")
+# The alert SerfCheckFlapping is new since the last release.
+ADDED = re.compile(r"PrometheusRule/.*/rules/14/.*")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
@@ -71,8 +71,7 @@ def test_released_values_make_the_same_objects(released, present, flavor):
     for release in RELEASES:
         words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVORS[flavor]]
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
-        assert now.keys() == then.keys()
-        assert not {path: (then[path], now[path]) for path in then if then[path] != now[path] and not CORRECTED.fullmatch(path)}
+        assert {path: value for path, value in now.items() if not ADDED.fullmatch(path)} == then
 
 
 @pytest.mark.parametrize("value, limit", [

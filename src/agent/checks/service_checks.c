@@ -106,6 +106,13 @@ static void log_failure(const struct check *check, enum log_level level, const c
                      status->reason, *status->output ? ": " : "", status->output);
 }
 
+static bool is_failure_normal(const struct check *check)
+{
+    const struct checks_config *config = &check->checks->config;
+    return check->status->discovery_only ||
+           (config->is_excused && config->is_excused(config->context, check->status->service));
+}
+
 static void change_state(struct check *check, bool passing, bool first)
 {
     struct checks *checks = check->checks;
@@ -113,6 +120,8 @@ static void change_state(struct check *check, bool passing, bool first)
     enum health_state before = checks_service_state(checks, status->service);
     if (status->passing != passing)
         status->since = loop_now();
+    if (status->passing && !passing && !is_failure_normal(check))
+        status->outages++;
     status->passing = passing;
     status->has_result = true;
     check->has_passed |= passing;

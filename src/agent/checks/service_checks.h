@@ -24,6 +24,9 @@ struct checks_config {
     void *context;
     /* Called from the loop after results have changed. Use checks_add_tags to read them. */
     void (*changed)(void *context);
+    /* Returns whether maintenance excuses the checks of `service`, or for NULL those of the machine.
+     * Optional. */
+    bool (*is_excused)(void *context, const char *service);
     /* Runs a service's checks as soon as one of its listeners appears or disappears. */
     bool watch_ports;
     struct member_addresses (*addresses)(void *context); /* required with watch_ports */

@@ -185,6 +185,18 @@ static void write_check_failures(struct page *page, const struct local_services 
     }
 }
 
+static void write_check_outages(struct page *page, const struct local_services *local)
+{
+    static const char name[] = "serf_check_outages_total";
+    for (size_t i = 0; i < local->check_count; i++) {
+        write_metadata(page, name,
+                       "Changes of this local check from passing to failing, unless in maintenance "
+                       "or discovery_only.",
+                       "counter");
+        write_check_sample(page, name, &local->checks[i], local->checks[i].outages);
+    }
+}
+
 static void write_maintenance(struct page *page, const struct local_services *local)
 {
     static const char name[] = "serf_maintenance";
@@ -446,6 +458,7 @@ void metric_page_write(const struct metric_sources *sources, struct buffer *out)
         metric_page_write_peers(out, sources->peers, &sources->agent->members);
     write_check_states(&page, &sources->services);
     write_check_failures(&page, &sources->services);
+    write_check_outages(&page, &sources->services);
     write_maintenance(&page, &sources->services);
     write_services(&page, sources->census);
     write_jobs(&page, sources->jobs);

@@ -166,3 +166,15 @@ groups:
         annotations:
           summary: No agent of {{ $labels.namespace }}/{{ $labels.job }} is up.
           description: The agents are down, or Prometheus cannot reach them. No other alert of this cluster can fire.
+      # The outages of a crash loop are too brief for the other alerts, and can fall between two scrapes. This takes two
+      # in every five minutes; the threshold is 1.5 because increase() extrapolates.
+      - alert: SerfCheckFlapping
+        expr: >-
+          max by (namespace, job, pod, service, check) (label_replace(
+          increase(serf_check_outages_total[5m]), "service", "$1", "exported_service", "(.+)")) > 1.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A health check on {{ $labels.pod }} keeps failing and recovering.
+          description: Its service may be in a crash loop. `serf history` shows each outage, and the agent's log the reason.
