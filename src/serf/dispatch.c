@@ -187,6 +187,7 @@ static void member_departed(struct serf *serf, uint32_t member)
 {
     if (member_at(&serf->core.table, member)->in_serf) {
         retry_join_member_departed(serf);
+        event_server_release(serf, member_name(&serf->core.table, member));
         members_handle_leave(serf, member);
     }
     leave_peer_gone(serf);

@@ -160,7 +160,7 @@ void leave_timer(struct serf *serf, struct command *command)
         return;
     }
     uint64_t next_check = serf->core.now + serve_check_interval;
-    if (event_server_is_needed(serf) && has_peers(serf) && next_check < command->serves_until) {
+    if (event_server_is_needed(serf) && next_check < command->serves_until) {
         timer_set(&serf->core.timers, &command->timer, next_check);
         return;
     }

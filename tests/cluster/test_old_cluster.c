@@ -428,6 +428,64 @@ TEST(leave_waits_only_for_an_unfinished_fetch_and_within_its_timeout)
     }
 }
 
+/* Returns the seed node that the newcomer is fetching from. */
+static uint32_t join_both_seeds(struct network *network, struct host *host)
+{
+    const struct span seeds[] = {span_text("10.0.0.1"), span_text("10.0.0.2")};
+    uint32_t command = serf_join(host->serf, network->now, seeds, 2, false);
+    host_drain(network, host);
+    await_command(network, host, command);
+    return span_equal_text(event_fetch_source(host->serf), "n2");
+}
+
+TEST(leave_does_not_wait_for_a_fetch_that_another_seed_node_serves)
+{
+    for (int slow = 0; slow < 2; slow++) {
+        struct network *network = old_cluster(2);
+        struct host *host = add_host(network);
+        host->bandwidth = slow ? 2000 * (uint64_t)KBIT : 0;
+        uint32_t source = join_both_seeds(network, host);
+        assert_in_range(leave_duration(network, &network->hosts[1 - source]), 0, SECONDS(3));
+        network_free(network);
+    }
+}
+
+TEST(leave_of_the_seed_node_that_was_chosen_waits_for_the_fetch)
+{
+    struct network *network = old_cluster(2);
+    struct host *host = add_host(network);
+    host->bandwidth = 2000 * (uint64_t)KBIT;
+    leave_duration(network, &network->hosts[join_both_seeds(network, host)]);
+    assert_true(windows_agree(network));
+    network_free(network);
+}
+
+TEST(end_of_one_fetch_does_not_end_the_wait_for_another)
+{
+    struct network *network = old_cluster(1);
+    struct host *slow = add_host(network);
+    slow->bandwidth = 64 * (uint64_t)KBIT;
+    join(network, slow, 0);
+    network_run(network, SECONDS(1));
+    join(network, add_host(network), 0);
+    network_run(network, SECONDS(1));
+    assert_true(event_server_is_needed(network->hosts[0].serf));
+    network_free(network);
+}
+
+TEST(leave_does_not_wait_for_the_fetch_of_a_member_that_has_left)
+{
+    struct network *network = old_cluster(2);
+    struct host *host = add_host(network);
+    host->bandwidth = 1000 * (uint64_t)KBIT;
+    join(network, host, 0);
+    network_run(network, SECONDS(1));
+    leave_duration(network, host);
+    network_kill(network, host);
+    assert_false(event_server_is_needed(network->hosts[0].serf));
+    network_free(network);
+}
+
 /* Canceling the fetch's timer moves those of the queries, which are freed before it. Only a sanitizer
  * sees that access, so a timer of the test stands in for them too. */
 TEST(member_that_is_freed_during_a_fetch_first_disarms_all_timers)

@@ -75,7 +75,7 @@ void event_exchange_write(struct serf *serf, const struct swim_state_request *re
         if (request->is_reply)
             event_server_write_reply(serf, request->remote_state, out);
         else
-            event_fetch_write_request(serf, out);
+            event_fetch_write_request(serf, request->stream, out);
         return;
     }
     BUFFER(topics, PUSH_PULL_STATE_MAX);

@@ -225,10 +225,12 @@ static struct slice_cursor requested_cursor(const struct event_fetch *fetch)
     return cursor;
 }
 
-void event_fetch_write_request(struct serf *serf, struct buffer *out)
+void event_fetch_write_request(struct serf *serf, uint32_t stream, struct buffer *out)
 {
-    struct event_summary summary = {0};
-    if (serf->fetch)
+    /* The last request of a sweep, whose reply is empty. */
+    struct event_summary summary = {.next = {.ltime = SLICE_CURSOR_END, .id_ltime = LTIME_MAX},
+                                    .limit = SLICE_BYTES_MIN};
+    if (stream == event_fetch_stream(serf))
         summary = (struct event_summary){.next = requested_cursor(serf->fetch),
                                          .limit = serf->fetch->limit};
     event_slice_write(serf, &(struct event_slice){0}, serf->clocks.event, &summary, out);
@@ -321,11 +323,18 @@ static void switch_source(struct serf *serf, const struct fetch_input *offer)
         use_source(serf, offer);
 }
 
-/* A source that answers is kept, unless it goes on refusing. */
+/* A source that answers is kept, unless it goes on refusing. Both members expect requests now, so the
+ * other one is told, or its shutdown would wait for them. */
 static void pick_source(struct serf *serf, const struct fetch_input *offer)
 {
-    if (serf->fetch->refusals >= REFUSALS_STALLED)
-        switch_source(serf, offer);
+    if (!is_alternative(serf, offer))
+        return;
+    bool is_stalled = serf->fetch->refusals >= REFUSALS_STALLED;
+    struct endpoint declined =
+        is_stalled ? serf->fetch->address : advertised_address(serf, offer->summary->name);
+    swim_partial_push_pull(serf->swim, &declined);
+    if (is_stalled)
+        use_source(serf, offer);
 }
 
 /* --- replies --- */

@@ -63,8 +63,9 @@ bool event_fetch_lacks_window(const struct serf *serf);
 /* Returns whether a later slice may bring an event that supersedes one with this time. */
 bool event_fetch_may_supersede(const struct serf *serf, uint64_t ltime);
 
-/* Appends the keys of event_slice_write, as the request of a partial push/pull. */
-void event_fetch_write_request(struct serf *serf, struct buffer *out);
+/* Appends the keys of event_slice_write, as the request of a partial push/pull. On any stream but
+ * that of the pending request, it tells the peer that nothing more is wanted. */
+void event_fetch_write_request(struct serf *serf, uint32_t stream, struct buffer *out);
 
 void event_fetch_check_invariants(const struct serf *serf);
 

@@ -33,15 +33,40 @@ bool event_server_admit(struct serf *serf, const struct event_slice *slice)
     return true;
 }
 
+/* Returns the peer's entry, or else the one that expires first. */
+static struct fetching_peer *find_peer(struct event_server *server, uint32_t name_checksum)
+{
+    struct fetching_peer *oldest = server->peers;
+    for (int i = 0; i < FETCHING_PEERS_MAX; i++) {
+        if (server->peers[i].name_checksum == name_checksum)
+            return &server->peers[i];
+        if (server->peers[i].expected_until < oldest->expected_until)
+            oldest = &server->peers[i];
+    }
+    return oldest;
+}
+
 void event_server_expect(struct serf *serf, struct span name)
 {
-    serf->server.peer = crc32_ieee(name);
-    serf->server.needed_until = serf->core.now + serf->config.swim.tcp_timeout / 2;
+    uint32_t checksum = crc32_ieee(name);
+    *find_peer(&serf->server, checksum) =
+        (struct fetching_peer){checksum, serf->core.now + serf->config.swim.tcp_timeout / 2};
+}
+
+void event_server_release(struct serf *serf, struct span name)
+{
+    uint32_t checksum = crc32_ieee(name);
+    struct fetching_peer *peer = find_peer(&serf->server, checksum);
+    if (peer->name_checksum == checksum)
+        peer->expected_until = 0;
 }
 
 bool event_server_is_needed(const struct serf *serf)
 {
-    return serf->core.now < serf->server.needed_until;
+    for (int i = 0; i < FETCHING_PEERS_MAX; i++)
+        if (serf->core.now < serf->server.peers[i].expected_until)
+            return true;
+    return false;
 }
 
 /* "More" is set until a slice is empty, so the last request confirms that everything has arrived. */
@@ -56,9 +81,8 @@ void event_server_write_reply(struct serf *serf, struct span request, struct buf
         ours = (struct event_summary){.more = slice.bytes > 0, .next = slice.to};
         if (ours.more)
             event_server_expect(serf, theirs.name);
-        else if (serf->server.peer == crc32_ieee(theirs.name) &&
-                 theirs.next.id_ltime != SLICE_CURSOR_END)
-            serf->server.needed_until = 0;
+        else if (theirs.next.id_ltime != SLICE_CURSOR_END) /* or the sweep is still to come */
+            event_server_release(serf, theirs.name);
         if (!event_server_admit(serf, &slice)) {
             slice = (struct event_slice){0};
             ours.next = theirs.next;

@@ -1,9 +1,9 @@
 /* The sending side of a fetch (event_fetch.h), and the rate limit on all replies that carry many
  * events.
  *
- * The requester holds the cursor, so a source keeps nothing per peer. Near the limit, it prefers
- * the requests that are closest to the end of the window. Some newcomers then finish early and can
- * serve the others, instead of all finishing late. */
+ * The requester holds the cursor, so a source remembers only who is fetching. Near the limit, it
+ * prefers the requests that are closest to the end of the window. Some newcomers then finish early
+ * and can serve the others, instead of all finishing late. */
 #ifndef SERF_EVENT_SERVER_H
 #define SERF_EVENT_SERVER_H
 
@@ -12,15 +12,18 @@
 enum {
     EVENT_SLICE_BYTES_MAX = 262144,
     EVENT_TRANSFER_BYTES_PER_S = 4194304, /* in bursts of up to one second's worth */
+    FETCHING_PEERS_MAX = 32, /* a further one replaces the peer that has been silent the longest */
+};
+
+struct fetching_peer {
+    uint32_t name_checksum;
+    uint64_t expected_until; /* its next request */
 };
 
 struct event_server {
     uint64_t paid_until;  /* when the bytes sent so far will have used up their time at that rate */
     uint64_t quiet_until; /* the limit is logged once for each busy period */
-    /* The latest peer that has more to fetch, as a checksum of its name, and until when its next
-     * request can be expected. */
-    uint32_t peer;
-    uint64_t needed_until;
+    struct fetching_peer peers[FETCHING_PEERS_MAX];
 };
 
 /* Charges a slice to the rate limit. Returns false if it must not be sent now. */
@@ -29,7 +32,10 @@ bool event_server_admit(struct serf *serf, const struct event_slice *slice);
 /* Notes that the member with this name is about to fetch from here. */
 void event_server_expect(struct serf *serf, struct span name);
 
-/* Returns whether a peer is still fetching, so that a leave should wait. */
+/* Notes that it has finished, has chosen another source or is gone. */
+void event_server_release(struct serf *serf, struct span name);
+
+/* Returns whether a peer is still fetching, so that a shutdown should wait. */
 bool event_server_is_needed(const struct serf *serf);
 
 /* Appends the keys of event_slice_write, as the reply to a partial push/pull. */
