@@ -94,6 +94,7 @@ static void on_events_flushed(void *context, bool ok, uint32_t count, struct spa
 void lifecycle_exit_without_leave(struct lifecycle *lifecycle)
 {
     begin_shutdown(lifecycle);
+    report_change(lifecycle);
     node_release_events(lifecycle->config.node, on_events_flushed, lifecycle);
 }
 

@@ -16,6 +16,7 @@ enum { COMMANDS_MAX = 4096 }; /* in progress at once */
 
 enum command_kind {
     COMMAND_LEAVE,
+    COMMAND_STOP, /* a shutdown without a leave */
     COMMAND_FORCE_LEAVE,
     COMMAND_SET_TAGS,
     COMMAND_USER_EVENT,
@@ -34,7 +35,7 @@ struct command {
     enum leave_stage leave_stage;
     struct atom *message;  /* the broadcast that the command waits for (reference held), or NULL */
     uint64_t linger;       /* nanoseconds between the end of that broadcast and the timer */
-    uint64_t serves_until; /* how long a leave may wait for peers that are fetching events */
+    uint64_t serves_until; /* the end of a shutdown's wait for peers that are fetching events */
 
     struct polled_event *event; /* for COMMAND_USER_EVENT; receipt_polling.c owns it */
 };

@@ -271,6 +271,8 @@ static void command_timer(struct serf *serf, struct timer *timer)
         receipt_polling_timer(serf, command);
     else if (command->kind == COMMAND_FORCE_LEAVE)
         force_leave_timer(serf, command);
+    else if (command->kind == COMMAND_STOP)
+        stop_timer(serf, command);
     else
         leave_timer(serf, command);
 }

@@ -1,4 +1,4 @@
-/* The leave and force-leave commands (see leave.h). */
+/* The leave, stop and force-leave commands (see leave.h). */
 #include "leave.h"
 
 #include "serf_internal.h"
@@ -140,13 +140,22 @@ uint32_t leave_start(struct serf *serf)
     return id;
 }
 
-void leave_flush_events(struct serf *serf)
+/* Delivers the events that are being coalesced, and sends the queued user events and queries. */
+static void flush_events(struct serf *serf)
 {
     coalesce_flush(serf);
     event_coalescing_flush(serf);
     overlay_flush(serf);
     receipt_polling_check(serf);
     queues_flush(serf);
+}
+
+/* Sets the command's timer and returns true if it has to wait for a peer's fetch. */
+static bool keep_serving(struct serf *serf, struct command *command)
+{
+    uint64_t next_check = serf->core.now + serve_check_interval;
+    return event_server_is_needed(serf) && next_check < command->serves_until &&
+           timer_set(&serf->core.timers, &command->timer, next_check);
 }
 
 void leave_timer(struct serf *serf, struct command *command)
@@ -159,14 +168,46 @@ void leave_timer(struct serf *serf, struct command *command)
         announce_departure(serf, command);
         return;
     }
-    uint64_t next_check = serf->core.now + serve_check_interval;
-    if (event_server_is_needed(serf) && next_check < command->serves_until) {
-        timer_set(&serf->core.timers, &command->timer, next_check);
+    if (keep_serving(serf, command))
         return;
-    }
     serf->state = SERF_LEFT;
-    leave_flush_events(serf);
+    flush_events(serf);
     record_clock(serf);
+    command_end(serf, command, true, NULL);
+}
+
+/* --- stop --- */
+
+static void finish_stop(struct serf *serf)
+{
+    flush_events(serf);
+    /* Events that arrive from now on stay unfinished, so the next instance delivers them. */
+    serf->recorder.ended = true;
+}
+
+uint32_t stop_start(struct serf *serf)
+{
+    struct command *command = event_server_is_needed(serf) ? command_new(serf, COMMAND_STOP) : NULL;
+    uint32_t id = command ? command->id : command_next_id(serf);
+    serf->server.stopping = true;
+    if (!command) {
+        finish_stop(serf);
+        command_done(serf, id, true, 0, NULL);
+        return id;
+    }
+    serf_log(serf, LOG_LEVEL_INFO, "serf: Waiting for members that are fetching past user events");
+    flush_events(serf); /* so that the wait takes no time from their handlers */
+    command->serves_until = serf->core.now + stage_timeout(serf, UINT64_MAX, LEAVE_PARTS_SERVE);
+    stop_timer(serf, command);
+    return id;
+}
+
+void stop_timer(struct serf *serf, struct command *command)
+{
+    assert(command->kind == COMMAND_STOP);
+    if (keep_serving(serf, command))
+        return;
+    finish_stop(serf);
     command_end(serf, command, true, NULL);
 }
 

@@ -217,7 +217,8 @@ uint32_t serf_join(struct serf *serf, uint64_t now, const struct span *addresses
 uint32_t serf_leave(struct serf *serf, uint64_t now);
 
 /* Prepares for shutdown without a leave. Before the command ends, all held member and user events
- * are delivered, and the queued user events and queries are sent. */
+ * are delivered, and the queued user events and queries are sent. Like a leave, it waits for most
+ * of leave_timeout while peers are fetching events from this member. */
 uint32_t serf_flush_events(struct serf *serf, uint64_t now);
 
 /* Records the member clock now instead of half a second later. For shutdown without a leave. */

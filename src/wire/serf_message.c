@@ -113,6 +113,7 @@ static const struct msgpack_field event_summary_fields[] = {
     {MSGPACK_NAME("SendSums"), FIELD_BYTES, offsetof(struct event_summary, nonce_sums), 7, true},
     {MSGPACK_NAME("Skipped"), FIELD_U64, offsetof(struct event_summary, skipped_to), 2, true},
     {MSGPACK_NAME("Source"), FIELD_STRING, offsetof(struct event_summary, source), 14, true},
+    {MSGPACK_NAME("Stopping"), FIELD_BOOL, offsetof(struct event_summary, stopping), 16, true},
     {MSGPACK_NAME("Sums"), FIELD_BYTES, offsetof(struct event_summary, checksums), 3, true},
     {MSGPACK_NAME("Topics"), FIELD_BYTES, offsetof(struct event_summary, topics), 15, true},
 };

@@ -141,6 +141,7 @@ struct event_summary {
     /* Only in a partial push/pull. */
     struct slice_cursor next;
     uint32_t limit; /* the bytes that the request asks for */
+    bool stopping;  /* the source is shutting down without a leave */
 };
 
 /* The response to a name conflict query. If the name is unknown, nil is sent instead. */

@@ -113,6 +113,41 @@ TEST(fast_rollout_keeps_the_events_that_an_absent_member_is_owed)
     }
 }
 
+/* Shuts down without a leave, as after SIGTERM. Returns how long that took. */
+static uint64_t stop(struct network *network, struct host *host)
+{
+    uint64_t began = network->now;
+    uint32_t command = serf_flush_events(host->serf, network->now);
+    host->done_command = 0;
+    host_drain(network, host);
+    await_command(network, host, command);
+    network_kill(network, host);
+    return network->now - began;
+}
+
+/* The slower link is fast enough only if the fetch does not pause between slices. */
+TEST(rolling_restart_without_leaves_keeps_the_events_that_an_absent_member_is_owed)
+{
+    for (int slow = 0; slow < 2; slow++) {
+        uint32_t count = slow ? 700 : OWED;
+        struct network *network = cluster(3, uncompressed());
+        struct host *absent = &network->hosts[2];
+        kill_host(network, absent, false);
+        make_past(network, "owed", count);
+        network->hosts[0].bandwidth = (slow ? 240U : 10000U) * (uint64_t)KBIT;
+        for (uint32_t holder = 0; holder < 2; holder++) {
+            stop(network, &network->hosts[holder]);
+            struct host *host = start(network, holder, uncompressed());
+            while (host_count(host, STATUS_ALIVE) < 2)
+                network_run(network, NANOSECONDS_PER_MS);
+        }
+        start(network, absent->number, uncompressed());
+        network_run(network, SECONDS(90));
+        assert_ran_in_order(absent, "owed", count);
+        network_free(network);
+    }
+}
+
 TEST(replay_runs_the_whole_window_in_order)
 {
     for (int met_before = 0; met_before < 2; met_before++) {
@@ -426,6 +461,26 @@ TEST(leave_waits_only_for_an_unfinished_fetch_and_within_its_timeout)
                         slow ? uncompressed()->leave_timeout : SECONDS(3));
         network_free(network);
     }
+}
+
+TEST(stop_does_not_wait_once_the_fetch_is_complete)
+{
+    struct network *network = old_cluster(2);
+    join(network, add_host(network), 0);
+    network_run(network, SECONDS(1));
+    assert_int_equal(stop(network, &network->hosts[0]), 0);
+    network_free(network);
+}
+
+TEST(stop_serves_a_slow_fetch_only_within_the_timeout_of_a_leave)
+{
+    struct network *network = old_cluster(2);
+    struct host *host = add_host(network);
+    host->bandwidth = 256 * (uint64_t)KBIT;
+    join(network, host, 0);
+    network_run(network, SECONDS(1));
+    assert_in_range(stop(network, &network->hosts[0]), SECONDS(10), uncompressed()->leave_timeout);
+    network_free(network);
 }
 
 /* Returns the seed node that the newcomer is fetching from. */

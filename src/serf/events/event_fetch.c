@@ -390,13 +390,13 @@ static void refer_successors(struct serf *serf)
 
 /* Events that are only kept for others must not monopolize a slow link, unless their source is about
  * to go away. */
-static void continue_fetch(struct serf *serf, bool some_delivered)
+static void continue_fetch(struct serf *serf, bool is_urgent)
 {
     const struct member_table *table = &serf->core.table;
     uint32_t source = member_table_find(table, atom_span(serf->fetch->source));
     bool stays = source != MEMBER_NONE && member_at(table, source)->status == STATUS_ALIVE;
     uint64_t pause = serf->config.swim.tcp_timeout / GROW_DIVISOR;
-    if (stays && !some_delivered && serf->core.now - serf->fetch->requested_at >= pause)
+    if (stays && !is_urgent && serf->core.now - serf->fetch->requested_at >= pause)
         enter(serf, PHASE_PAUSED, pause);
     else
         request_slice(serf, PHASE_RECEIVING);
@@ -417,7 +417,7 @@ static void advance(struct serf *serf, const struct fetch_input *reply)
         fetch->owed =
             summary->more ? summary->next : (struct slice_cursor){.ltime = serf->clocks.event};
     adapt_limit(serf, reply->size);
-    continue_fetch(serf, serf->metrics.events > delivered);
+    continue_fetch(serf, serf->metrics.events > delivered || summary->stopping);
 }
 
 static void finish(struct serf *serf, const struct fetch_input *reply)

@@ -78,7 +78,8 @@ void event_server_write_reply(struct serf *serf, struct span request, struct buf
     if (event_summary_read_state(request, &state, &theirs) && theirs.limit > 0) {
         size_t limit = theirs.limit < EVENT_SLICE_BYTES_MAX ? theirs.limit : EVENT_SLICE_BYTES_MAX;
         slice = event_slice_select(serf, &theirs, theirs.next, limit);
-        ours = (struct event_summary){.more = slice.bytes > 0, .next = slice.to};
+        ours = (struct event_summary){
+            .more = slice.bytes > 0, .next = slice.to, .stopping = serf->server.stopping};
         if (ours.more)
             event_server_expect(serf, theirs.name);
         else if (theirs.next.id_ltime != SLICE_CURSOR_END) /* or the sweep is still to come */

@@ -24,6 +24,7 @@ struct event_server {
     uint64_t paid_until;  /* when the bytes sent so far will have used up their time at that rate */
     uint64_t quiet_until; /* the limit is logged once for each busy period */
     struct fetching_peer peers[FETCHING_PEERS_MAX];
+    bool stopping; /* asks them not to pause, as a leave intent would */
 };
 
 /* Charges a slice to the rate limit. Returns false if it must not be sent now. */
