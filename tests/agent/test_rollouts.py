@@ -88,6 +88,19 @@ def test_a_release_that_fails_only_its_later_checks_stops_at_one_instance(site, 
     assert outcomes.items() <= json.loads(done.stdout).items()
 
 
+def test_a_release_that_puts_its_instance_on_standby_gets_no_further(site):
+    site.start("abc", interval="2s", failure_threshold=4, discovery_only=True)
+    site.release("touch $SERF_SELF_NAME.broken")
+    with site.background(*ROLLING, "undrained") as rollout:
+        read_until(rollout, "a, which is on standby")
+        assert site.restarts() == "a"
+
+
+def test_polls_are_not_subject_to_the_size_limit_of_queries(site):
+    site.start([letter * 60 for letter in "abc"], settings={"query_size_limit": 300})
+    assert site.serf(*ROLLING, "-settle=0", "undrained").returncode == 0
+
+
 def test_a_failure_that_the_command_did_not_see_still_stops_it(site, tmp_path):
     site.start("abc")
     site.release(f"[ $SERF_SELF_NAME = a ] || {{ {PAUSE}; }}")

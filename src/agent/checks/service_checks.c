@@ -447,19 +447,20 @@ void checks_restart(struct checks *checks, struct span service)
 
 static bool gives_evidence(const struct check_status *status, const char *service)
 {
-    return status->service ? belongs_to(status, service) && !status->discovery_only
-                           : strcmp(status->name, HEALTH_TAG) == 0;
+    return status->service ? belongs_to(status, service) : strcmp(status->name, HEALTH_TAG) == 0;
 }
 
 static void start_trial(struct check *check)
 {
+    bool is_standby = checks_service_state(check->checks, check->status->service) == HEALTH_STANDBY;
     check_trial_start(&check->trial, loop_now(), check->spec->interval,
-                      check->spec->failure_threshold);
+                      is_standby && check->spec->discovery_only ? 0
+                                                                : check->spec->failure_threshold);
 }
 
 static void continue_trial(struct check *check)
 {
-    if (check->trial.threshold == 0) /* A reload has added it. */
+    if (check->trial.length == 0) /* A reload has added it. */
         start_trial(check);
     check->watched_until = loop_now() + WATCH_NS;
     if (timer_armed(&check->timer.timer))
@@ -484,12 +485,14 @@ struct check_evidence checks_watch(struct checks *checks, const char *service, b
             continue;
         if (in_trial)
             continue_trial(check);
+        evidence.passed &= check->trial.remaining == 0;
+        if (status->discovery_only)
+            continue;
         if (!status->passing)
             evidence.state = HEALTH_FAILING;
         if (check->failed_at > evidence.failed_at)
             evidence.failed_at = check->failed_at;
         evidence.is_pending |= !status->has_result;
-        evidence.passed &= check->trial.remaining == 0;
         evidence.doubtful |= !status->passing || check->opposite_results > 0;
     }
     return evidence;

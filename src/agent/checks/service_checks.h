@@ -57,8 +57,9 @@ const struct check_status *checks_status(const struct checks *checks, size_t *co
 /* Returns the state that a service's checks give it, which is never HEALTH_MAINTENANCE. */
 enum health_state checks_service_state(const struct checks *checks, const char *service);
 
-/* What the checks of a service, and the machine's `health` check, tell a rollout. Those that are
- * only for discovery are left out, because their failure is normal. */
+/* What the checks of a service, and the machine's `health` check, tell a rollout. A check that is
+ * only for discovery never counts as a failure, but must pass the trial unless the service was on
+ * standby at its start. */
 struct check_evidence {
     enum health_state state;
     uint64_t failed_at; /* loop_now time of the last run that left a check failing, or 0 */

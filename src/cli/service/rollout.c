@@ -146,6 +146,12 @@ static bool has_failed_between(const struct turn_report *before, const struct tu
            before->state != HEALTH_MAINTENANCE && after->state != HEALTH_MAINTENANCE;
 }
 
+static bool is_in_doubt(const struct turn_report *report)
+{
+    return report->state == HEALTH_FAILING ||
+           (report->doubtful && report->state != HEALTH_MAINTENANCE);
+}
+
 static void compare_reports(struct rollout *rollout, struct rollout_instance *instance,
                             const struct turn_report *before)
 {
@@ -197,6 +203,8 @@ void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled
     const struct turn_report before = instance->report;
     instance->report = *report;
     instance->heard_at = polled_at;
+    if (!is_in_doubt(report))
+        instance->cleared_at = polled_at;
     compare_reports(rollout, instance, &before);
 }
 
@@ -211,7 +219,7 @@ static void begin_turn(struct rollout *rollout, struct rollout_instance *instanc
                                                   .agent = instance->report.agent,
                                                   .owner = instance->report.owner};
     rollout->turn.sent_at = 0;
-    rollout->turn.was_standby = instance->view.state == HEALTH_STANDBY;
+    instance->was_standby = instance->view.state == HEALTH_STANDBY;
     rollout->turns++;
     rollout->step_began = now;
     set_status(rollout, ROLLOUT_AWAITS_HANDLERS, instance);
@@ -235,11 +243,11 @@ static uint64_t steady_at(const struct rollout *rollout, const struct rollout_in
     return instance->healthy_since + (is_shorter ? options->settle : ROLLOUT_STEADY_NS);
 }
 
-static bool is_recovered(const struct rollout *rollout, const struct rollout_instance *instance)
+static bool is_recovered(const struct rollout_instance *instance)
 {
     return is_alive(instance) && is_consistent(instance) &&
            (instance->view.state == HEALTH_PASSING ||
-            (instance->view.state == HEALTH_STANDBY && rollout->turn.was_standby));
+            (instance->view.state == HEALTH_STANDBY && instance->was_standby));
 }
 
 static void follow_turn(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
@@ -249,7 +257,7 @@ static void follow_turn(struct rollout *rollout, struct rollout_instance *instan
             set_status(rollout, ROLLOUT_LOST_IN_TURN, instance);
         return;
     }
-    if (!is_recovered(rollout, instance)) {
+    if (!is_recovered(instance)) {
         instance->healthy_since = 0;
         set_status(rollout, ROLLOUT_AWAITS_HEALTH, instance);
         return;
@@ -268,13 +276,27 @@ static void follow_turn(struct rollout *rollout, struct rollout_instance *instan
 
 /* --- instances that have finished their turn --- */
 
-static bool has_evidence(const struct rollout *rollout, const struct rollout_instance *instance)
+/* For an instance that is judged by the clock. */
+static uint64_t settled_at(const struct rollout *rollout, const struct rollout_instance *instance)
 {
-    if (rollout->options.has_settle)
-        return instance->heard_at >= instance->healthy_since + rollout->options.settle;
-    if (is_legacy(instance))
-        return instance->heard_at >= instance->healthy_since + ROLLOUT_LEGACY_TRIAL_NS;
-    return instance->report.trial == instance->healthy_since && instance->report.passed;
+    const struct rollout_options *options = &rollout->options;
+    return instance->healthy_since +
+           (options->has_settle ? options->settle : ROLLOUT_LEGACY_TRIAL_NS);
+}
+
+static void verify(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
+{
+    bool has_evidence = false;
+    if (!rollout->options.has_settle && !is_legacy(instance))
+        has_evidence = instance->report.trial == instance->healthy_since && instance->report.passed;
+    else if (is_recovered(instance))
+        has_evidence = instance->heard_at >= settled_at(rollout, instance);
+    else
+        instance->healthy_since = now;
+    if (has_evidence) {
+        instance->phase = TURN_VERIFIED;
+        rollout->verified_at = now;
+    }
 }
 
 static void watch_finished(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
@@ -287,9 +309,8 @@ static void watch_finished(struct rollout *rollout, struct rollout_instance *ins
         rollout->departed = instance;
     } else if (is_legacy(instance) && instance->view.state == HEALTH_FAILING) {
         set_status(rollout, ROLLOUT_FAILED_LATER, instance);
-    } else if (instance->phase == TURN_VERIFYING && has_evidence(rollout, instance)) {
-        instance->phase = TURN_VERIFIED;
-        rollout->verified_at = now;
+    } else if (instance->phase == TURN_VERIFYING) {
+        verify(rollout, instance, now);
     }
 }
 
@@ -308,26 +329,26 @@ static struct rollout_instance *choose_next(const struct rollout *rollout)
     return next;
 }
 
-/* After a failed run, bad news may be on its way, so the check's next run is awaited. */
-static bool is_in_doubt(const struct rollout_instance *instance)
-{
-    return instance->report.state == HEALTH_FAILING ||
-           (instance->report.doubtful && instance->report.state != HEALTH_MAINTENANCE);
-}
-
-static bool holds_up(const struct rollout_instance *instance, bool is_last_step)
+/* After a failed run of a check, bad news may be on its way, so its next run is awaited. To keep
+ * the pace among many flaky checks, most instances hold up only the last step, and only once. */
+static bool holds_up(const struct rollout *rollout, const struct rollout_instance *instance,
+                     bool is_last_step)
 {
     if (instance->phase == TURN_PENDING)
         return instance->report.running;
     if (instance->phase == TURN_VERIFYING)
         return instance->holds_next_turn || is_last_step;
-    return is_in_doubt(instance);
+    return is_in_doubt(&instance->report) &&
+           (instance->holds_next_turn ||
+            (is_last_step && instance->cleared_at < rollout->verified_at));
 }
 
 static bool needs_report(const struct rollout *rollout, const struct rollout_instance *instance)
 {
+    if (is_legacy(instance))
+        return instance->heard_at == 0;
     return instance->heard_at < rollout->fresh_from || !is_consistent(instance) ||
-           (!is_legacy(instance) && instance->report.rank != rollout->rank);
+           instance->report.rank != rollout->rank;
 }
 
 /* Returns whether the next step has to wait, and if so, sets the status. */
@@ -338,7 +359,7 @@ static bool must_wait(struct rollout *rollout, bool is_last_step, uint64_t now)
         rollout->fresh_from = rollout->verified_at;
     for (size_t i = 0; i < rollout->count; i++) {
         const struct rollout_instance *instance = rollout->instances[i];
-        if (is_polled(instance) && holds_up(instance, is_last_step)) {
+        if (is_polled(instance) && holds_up(rollout, instance, is_last_step)) {
             bool is_ours = instance->phase != TURN_PENDING;
             set_status(rollout, is_ours ? ROLLOUT_AWAITS_CHECKS : ROLLOUT_AWAITS_OTHER_TURN,
                        instance);
@@ -427,15 +448,32 @@ static bool make_start(struct rollout *rollout, uint64_t now, struct rollout_que
     return true;
 }
 
+/* A query for HashiCorp Serf is gossiped to every member, so it is sent only for a needed ack. */
+static uint64_t next_legacy_poll_at(const struct rollout *rollout,
+                                    const struct rollout_instance *instance)
+{
+    uint64_t needed_at = UINT64_MAX;
+    if (instance->heard_at == 0)
+        needed_at = rollout->step_began;
+    else if (instance->phase == TURN_RECOVERING && instance->healthy_since != 0)
+        needed_at = steady_at(rollout, instance);
+    else if (instance->phase == TURN_VERIFYING && is_recovered(instance))
+        needed_at = settled_at(rollout, instance);
+    return instance->polled_at < needed_at ? needed_at : instance->polled_at + POLL_INTERVAL_NS;
+}
+
+/* Routine polls fall on whole intervals, so that they can share queries. */
 static uint64_t next_poll_at(const struct rollout *rollout, const struct rollout_instance *instance)
 {
     uint64_t needed_at = 0; /* a report from this time on is awaited */
+    if (is_legacy(instance))
+        return next_legacy_poll_at(rollout, instance);
     if (instance->phase == TURN_RECOVERING)
         needed_at = steady_at(rollout, instance);
     else if (rollout->status == ROLLOUT_AWAITS_REPORT && needs_report(rollout, instance))
         needed_at = rollout->fresh_from;
     else if (instance != rollout->subject)
-        return instance->polled_at + POLL_INTERVAL_NS;
+        return (instance->polled_at / POLL_INTERVAL_NS + 1) * POLL_INTERVAL_NS;
     uint64_t usual = instance->polled_at + AWAITED_INTERVAL_NS;
     return needed_at > instance->polled_at && needed_at < usual ? needed_at : usual;
 }

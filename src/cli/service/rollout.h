@@ -11,13 +11,14 @@
  * 1. A turn succeeds only when the query's handlers have finished and succeeded. If a handler names
  *    the query, one for all events can neither pass nor fail the turn (agent_turns.c).
  * 2. The second turn begins only after the first instance has passed as many further runs of its
- *    checks as would reveal a failure. That takes 2 to 30 seconds, and 20 with default checks. Later
- *    turns do not wait for this, but success needs the same evidence from every instance.
+ *    checks as would reveal a failure. The last one begins after 2 to 28 seconds, and after 20 with
+ *    default checks. Later turns do not wait for this, but success needs the same evidence from
+ *    every instance.
  * 3. Once an instance has finished its turn, any failure of it or of its machine stops the rollout.
  *    Within its turn, it may restart or reboot. One finished instance may leave, as in a scale-in. A
  *    second cannot be told from a bad release, and stops the rollout.
  * 4. No turn starts while one of an earlier rollout is running on a selected instance. Of two
- *    overlapping rollouts, the later one continues, and neither succeeds once the other has
+ *    overlapping rollouts, the later one takes over, and neither succeeds once the other has
  *    overwritten its work. Rollouts over disjoint selections run side by side.
  * 5. Lost packets cost seconds, no handler runs twice, and an agent that restarts while its
  *    handlers run is reported as soon as it answers again.
@@ -76,8 +77,10 @@ struct rollout_instance {
     enum turn_phase phase;
     uint64_t polled_at;
     uint64_t heard_at;      /* when the poll was sent that `report` answers, or 0 */
+    uint64_t cleared_at;    /* likewise, for the last report without a failed run of a check */
     uint64_t healthy_since; /* after the handlers, or 0; also numbers the trial */
     bool holds_next_turn;   /* until it is verified */
+    bool was_standby;       /* before its turn */
 };
 
 /* What the rollout is waiting for, or from ROLLOUT_SUCCEEDED on, how it has ended. */
@@ -122,7 +125,6 @@ struct rollout {
         struct rollout_instance *instance; /* NULL between turns */
         struct turn_request request;
         uint64_t sent_at;
-        bool was_standby;
     } turn;
     uint64_t rank;
     uint64_t step_began;  /* the turn, or the wait between two turns */

@@ -23,10 +23,18 @@ const char *rollout_phrase(const struct rollout_instance *instance)
                                                                 : instance->view.state];
 }
 
+static bool is_out_of_discovery(const struct rollout_instance *instance)
+{
+    return instance->view.state > (instance->was_standby ? HEALTH_STANDBY : HEALTH_PASSING);
+}
+
 static bool append_verification(struct buffer *out, const struct rollout *rollout, const char *name)
 {
     if (rollout->subject->phase == TURN_VERIFIED)
         return buffer_printf(out, "Waiting for %s to repeat a check that has just failed", name);
+    if (is_out_of_discovery(rollout->subject))
+        return buffer_printf(out, "Waiting to verify %s, which %s", name,
+                             rollout_phrase(rollout->subject));
     if (rollout->options.has_settle)
         return buffer_printf(out, "Waiting for %s to stay healthy for %s", name,
                              DURATION_TEXT((int64_t)rollout->options.settle));
@@ -85,7 +93,8 @@ static bool append_status(struct buffer *out, const struct rollout *rollout, con
     case ROLLOUT_OTHER_TURN_HANGS:
         return buffer_printf(out,
                              "the turn of an earlier rollout is still running on %s after %s "
-                             "(-timeout); stop its handler there, or wait for it to end",
+                             "(-timeout); stop its handler there, or if that has already exited, "
+                             "end its drain with \"serf maint -disable\"",
                              name, timeout);
     case ROLLOUT_SILENT:
         return buffer_printf(out,
@@ -110,6 +119,8 @@ static bool append_status(struct buffer *out, const struct rollout *rollout, con
     case ROLLOUT_NOT_RECOVERED:
         return buffer_printf(out, "%s %s after %s (-timeout)", name, phrase, timeout);
     case ROLLOUT_NOT_VERIFIED:
+        if (is_out_of_discovery(rollout->subject))
+            return buffer_printf(out, "%s could not be verified, because it %s", name, phrase);
         return buffer_printf(out, "%s has not shown that it keeps passing its checks", name);
     case ROLLOUT_FAILED_LATER:
         return buffer_printf(out, "%s has started failing since its turn", name);

@@ -188,7 +188,8 @@ struct collector *query_start(struct serf *serf, const struct query_owner *owner
     };
     serf_message_write(&message, SERF_QUERY, &query_structure, &query);
     uint32_t limit = serf->config.query_size_limit;
-    bool is_too_large = message.size > limit || parameters->payload.size > limit ||
+    bool is_poll = parameters->turn.size > 0 && span_equal_text(query.name, SERF_PING_QUERY);
+    bool is_too_large = (message.size > limit && !is_poll) || parameters->payload.size > limit ||
                         parameters->turn.size > TURN_REQUEST_SIZE_MAX;
     if (parameters->turn.size > 0) {
         query.turn = parameters->turn;

@@ -281,6 +281,7 @@ static void step_pipeline(struct world *world, struct pipeline *pipeline)
             abort();
     }
     bool has_query = rollout_advance(rollout, world->now, &query);
+    world->queries += has_query;
     for (size_t i = 0, sent = 0; i < world->count; i++) {
         if (rollout->instances[i]->phase >= TURN_VERIFYING && !pipeline->visits[i].finished_at)
             pipeline->visits[i].finished_at = world->now;

@@ -87,6 +87,7 @@ struct world {
     struct pipeline pipelines[PIPELINES];
     struct packet packets[PACKETS_MAX];
     size_t packet_count;
+    size_t queries; /* that the rollouts have sent */
     void (*before_handler)(struct world *world, struct pipeline *pipeline, size_t machine);
 };
 

@@ -141,7 +141,7 @@ TEST(an_operator_may_drain_and_stop_a_verified_instance)
     assert_ends(world, ROLLOUT_SUCCEEDED, 3);
 }
 
-TEST(one_failed_run_on_a_verified_instance_holds_up_the_next_turn)
+TEST(one_failed_run_on_the_first_instance_holds_up_the_next_turn)
 {
     WORLD(5);
     pipeline->handler_time = SECONDS(10);
@@ -168,6 +168,44 @@ TEST(a_turn_of_another_rollout_is_noticed_whatever_its_rank)
     run_until(world, &pipeline->visits[0].finished_at);
     world->machines[0].record.owner++;
     assert_ends(world, ROLLOUT_SUPERSEDED, 1);
+}
+
+TEST(one_failed_run_on_a_later_instance_holds_up_only_the_end)
+{
+    WORLD(4);
+    pipeline->handler_time = SECONDS(22);
+    world->check_interval = SECONDS(5);
+    world->threshold = 4;
+    run_until(world, &pipeline->visits[1].proven_at);
+    for (int i = 0; i < 25; i++) /* until it is verified */
+        world_step(world);
+    world->machines[1].fails_once = true;
+    world->machines[1].next_run = 0;
+    run_until(world, &pipeline->visits[3].finished_at);
+    assert_int_equal(pause_after(pipeline, 2), 2);
+    while (world->now < pipeline->visits[3].finished_at + SECONDS(10))
+        world_step(world);
+    world->machines[1].is_broken = true;
+    assert_ends(world, ROLLOUT_FAILED_LATER, 4);
+}
+
+TEST(time_in_maintenance_does_not_count_toward_settle)
+{
+    WORLD(2);
+    pipeline->rollout.options.has_settle = true;
+    pipeline->rollout.options.settle = SECONDS(12);
+    run_until(world, &pipeline->visits[0].finished_at);
+    world->machines[0].in_maintenance = true;
+    assert_ends(world, ROLLOUT_NOT_VERIFIED, 1);
+}
+
+TEST(a_legacy_instance_costs_three_queries)
+{
+    WORLD(10);
+    for (size_t i = 0; i < pipeline->end; i++)
+        world->machines[i].is_legacy = true;
+    assert_ends(world, ROLLOUT_SUCCEEDED, 10);
+    assert_int_equal(world->queries, 1 + 3 * 10);
 }
 
 TEST(a_canary_that_leaves_is_no_success)
