@@ -83,7 +83,9 @@ static bool count_members(struct waiting *waiting, struct buffer *error)
             return false;
         member_selection_apply(&(struct member_selection){.service = waiting->options->service},
                                &list);
-        waiting->alive = (int64_t)list.count;
+        waiting->alive = 0;
+        for (size_t i = 0; i < list.count; i++) /* an unreachable one is alive, but not healthy */
+            waiting->alive += !(waiting->options->service && list.members[i].unreachable);
         return true;
     }
     enum rpc_client_failure failure = rpc_client_failure(waiting->client);
