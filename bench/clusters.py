@@ -130,12 +130,12 @@ class Cluster:
     """Many agents of one program. The first is there before the others, which start at once and
     join it."""
 
-    def __init__(self, directory, program, count, profile="lan"):
+    def __init__(self, directory, program, count, profile="lan", config=None):
         self.program = program
-        first = Agent(directory, program, "member-000", profile=profile)
+        first = Agent(directory, program, "member-000", profile=profile, config=config)
         self.agents = [first] + [
             Agent(directory, program, f"member-{number:03}", f"-join={first.address}",
-                  profile=profile) for number in range(1, count)]
+                  profile=profile, config=config) for number in range(1, count)]
         self.reader = None
         self.started = None
         self.restarts = 0

@@ -1,5 +1,6 @@
 """Clusters of cserf and Consul for the failover rows, behind one interface. Each machine has an agent and a web service
-of its own name with an HTTP check. One more agent has no service, and answers the client's DNS queries."""
+of its own name with an HTTP check, and is an instance of a shared service without one. One more agent has no service, and
+answers the client's DNS queries."""
 
 import contextlib
 import socket
@@ -16,6 +17,7 @@ import dns_client  # type: ignore
 from agents import next_host  # type: ignore
 
 SERVICE_PORT = 8080
+SHARED_SERVICE = "shared"
 
 
 class Service:
@@ -50,6 +52,14 @@ class Machine:
     agent: subprocess.Popen[bytes]
     job_command: list[str]  # followed by a shell command, it runs that on one machine at a time
 
+    def cut_link(self) -> None:
+        """Drops every packet from and to the machine's address. Otherwise the kernel would still refuse connections."""
+        host = self.service.host
+        rules = f"""table ip crashed {{
+            chain input {{ type filter hook input priority 0; ip saddr {host} drop; ip daddr {host} drop; }}
+        }}"""
+        subprocess.run(["nft", "--file", "-"], input=rules, text=True, check=True)
+
 
 @dataclass
 class Site:
@@ -66,6 +76,14 @@ class Site:
             return None
         return bool(answer.texts) if answer.result in (0, 3) else None  # NOERROR, NXDOMAIN
 
+    def omits(self, machine: Machine) -> bool:
+        """Returns whether the shared service has other instances, but not this one. Over UDP, Consul lists only three."""
+        try:
+            answer = dns_client.ask(self.dns_host, f"{SHARED_SERVICE}.service.{self.domain}", port=self.dns_port, tcp=True)
+        except OSError:
+            return False
+        return bool(answer.texts) and machine.service.host not in answer.texts
+
 
 @contextlib.contextmanager
 def services(count: int) -> Iterator[list[Service]]:
@@ -78,7 +96,7 @@ def services(count: int) -> Iterator[list[Service]]:
 
 
 @contextlib.contextmanager
-def cserf_site(bench: Any, settings: dict[str, object], *job_options: str) -> Iterator[Site]:
+def cserf_site(bench: Any, settings: dict[str, object], check: dict[str, Any], *job_options: str) -> Iterator[Site]:
     program, count, dns_host = bench.programs[0], bench.scale.failover_machines, next_host()
     with contextlib.ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory(dir=bench.directory))
@@ -91,7 +109,8 @@ def cserf_site(bench: Any, settings: dict[str, object], *job_options: str) -> It
         start("client", dns_host, dns_addr=dns_host)
         machines = []
         for service in stack.enter_context(services(count)):
-            agent = start(service.name, service.host, start_join=[dns_host], services={service.name: service.url})
+            declared = {service.name: {"port": SERVICE_PORT, "check": {"url": service.url, **check}}, SHARED_SERVICE: 80}
+            agent = start(service.name, service.host, start_join=[dns_host], services=declared)
             job = [program.path, "run", f"-rpc-addr={agent.rpc_address}", f"-alive={(count + 1) // 2 + 1}", *job_options,
                    "job", "--", "sh", "-c"]
             machines.append(Machine(service, agent.process, job))
@@ -99,13 +118,13 @@ def cserf_site(bench: Any, settings: dict[str, object], *job_options: str) -> It
 
 
 @contextlib.contextmanager
-def consul_site(bench: Any, program: str, interval: str) -> Iterator[Site]:
-    """As in cserf, a check times out after its interval."""
+def consul_site(bench: Any, program: str, interval: str, timeout: str) -> Iterator[Site]:
     dns_host = next_host()
     with services(bench.scale.failover_machines) as started:
         clients: dict[str, dict[str, object]] = {
-            service.host: {"service": {"name": service.name, "port": SERVICE_PORT,
-                                       "check": {"http": service.url, "interval": interval, "timeout": interval}}}
+            service.host: {"services": [{"name": service.name, "port": SERVICE_PORT,
+                                         "check": {"http": service.url, "interval": interval, "timeout": timeout}},
+                                        {"name": SHARED_SERVICE, "port": 80}]}
             for service in started}
         with consul_agents(program, {**clients, dns_host: {}}) as agents:
             yield Site([Machine(service, agents[service.host], [program, "lock", f"-http-addr={service.host}:{HTTP_PORT}", "job"])

@@ -25,7 +25,9 @@ SCENARIO_SECONDS = 400
 POLL_SECONDS_MIN = 0.002
 POLL_SHARE = 0.02  # of the time so far, which bounds the relative error
 JOB_SETTLE_SECONDS = 4
-TUNED: dict[str, object] = {"check_interval": "1s", "suspicion_time": "250ms"}
+FAILOVER: dict[str, object] = {"failover_time": "500ms"}
+TUNED: dict[str, object] = {"suspicion_time": "250ms"}
+TUNED_CHECK: dict[str, Any] = {"interval": "1s", "timeout": "4s", "failure_threshold": 1}
 TUNED_JOB = ("-stop-timeout=1s",)
 WATCHED_SERVICES = 20
 CONNECTIONS = 3000
@@ -94,14 +96,16 @@ def crash_runners(site: Site, crashes: int, outages: Outages) -> None:
         seconds_until(runs, time.monotonic(), f"the job starts under {site.domain}")
         for _ in range(crashes):
             time.sleep(JOB_SETTLE_SECONDS + random.random())
-            before, start = runs(), time.monotonic()
+            before = runs()
             machine, supervisor = site.machines[before[-1][0]], supervisors[before[-1][0]]
+            assert not site.omits(machine), f"a running machine is missing from {site.domain}"
+            start = time.monotonic()
+            machine.cut_link()
             machine.agent.kill()  # first, so that it cannot report the end of the others
             supervisor.kill()
             kill_job()
             machine.service.crash()
-            outages.machine.append(seconds_until(lambda: site.resolves(machine.service) is False, start,
-                                                 f"a crashed machine leaves {site.domain}"))
+            outages.machine.append(seconds_until(lambda: site.omits(machine), start, f"a crashed machine leaves {site.domain}"))
             outages.job.append(seconds_until(lambda: runs() != before, start, f"the job moves under {site.domain}"))
 
 
@@ -123,26 +127,29 @@ def row(what: str, ours: list[float], theirs: list[float], baseline: str = "", r
 
 def failover_rows(bench: Any) -> Iterator[Row]:
     bench.cutoff(SCENARIO_SECONDS)
-    variants = [cserf_site(bench, {}), cserf_site(bench, {"watch_ports": True}), cserf_site(bench, TUNED, *TUNED_JOB)]
+    variants = [cserf_site(bench, {}, {}), cserf_site(bench, FAILOVER, {}), cserf_site(bench, TUNED, TUNED_CHECK, *TUNED_JOB)]
     if program := find_consul():
         bench.progress(f"{consul_version(program)} with {SERVERS} servers")
-        variants += [consul_site(bench, program, f"{CHECK_INTERVAL_SECONDS}s"), consul_site(bench, program, "1s")]
+        variants += [consul_site(bench, program, f"{CHECK_INTERVAL_SECONDS}s", f"{CHECK_INTERVAL_SECONDS}s"),
+                     consul_site(bench, program, TUNED_CHECK["interval"], TUNED_CHECK["timeout"])]
     with contextlib.ExitStack() as stack, ThreadPoolExecutor(len(variants)) as pool:
         runs = [pool.submit(measure_site, stack.enter_context(variant), bench.scale) for variant in variants]
-        default, watching, tuned, *baselines = [run.result() for run in runs]
+        default, fast, tuned, *baselines = [run.result() for run in runs]
     consul, consul_fast = baselines or (Outages(), Outages())
     for kind, what, ratio in (("crash", "service crashes until out of DNS", 1 / 50),
                               ("restart", "service returns until back in DNS", 1 / 50),
                               ("hang", "service hangs until out of DNS", None)):
-        yield row(f"{what}, watch_ports", getattr(watching, kind), getattr(consul, kind), ratio=ratio)
+        yield row(f"{what}, failover_time", getattr(fast, kind), getattr(consul, kind), ratio=ratio)
         yield row(f"{what}, defaults", getattr(default, kind), getattr(consul, kind))
         yield row(f"{what}, check every second", getattr(tuned, kind), getattr(consul_fast, kind), ", the same")
-    # Checks play no part in these, so the variants that differ only in their checks count together.
+    # Checks play no part in these, so both of Consul's clusters count together.
     what = "machine crashes until out of DNS"
-    yield row(what, default.machine + watching.machine, consul.machine + consul_fast.machine)
+    yield row(f"{what}, failover_time", fast.machine, consul.machine + consul_fast.machine, ratio=1 / 10)
+    yield row(f"{what}, defaults", default.machine, consul.machine + consul_fast.machine)
     yield row(f"{what}, suspicion_time {TUNED['suspicion_time']}", tuned.machine, [])
     what = "machine crashes until its job runs again"
-    yield row(what, default.job + watching.job, consul.job + consul_fast.job)
+    yield row(f"{what}, failover_time", fast.job, consul.job + consul_fast.job)
+    yield row(f"{what}, defaults", default.job, consul.job + consul_fast.job)
     yield row(f"{what}, suspicion_time {TUNED['suspicion_time']}, {' '.join(TUNED_JOB)}", tuned.job, [])
     if not program:
         raise Skipped("Consul is not installed; it comes from conda-forge if micromamba is, or from the PATH")

@@ -400,9 +400,9 @@ def not_whole(bench, agreed):
 def idle_rows(bench):
     scale = bench.scale
 
-    def idle(program):
+    def idle(program, config=None):
         bench.progress(program.kind)
-        with Cluster(bench.directory, program, scale.agents) as cluster:
+        with Cluster(bench.directory, program, scale.agents, config=config) as cluster:
             agreed = cluster.settle(bench.cutoff(scale.settle_cutoff))
             time.sleep(scale.idle_pause)
             before, sent, start = cluster.cpu_seconds(), loopback_bytes(), time.monotonic()
@@ -423,6 +423,12 @@ def idle_rows(bench):
               ratio=1 / 6, note=note)
     yield Row(f"bytes a second sent by an agent in {where}", ours[3], reference[3], "B", ratio=1,
               note=note)
+    fast = idle(bench.programs[0], failover_rows.FAILOVER)
+    note = not_whole(bench, (fast[2], reference[2])).lstrip("; ")
+    yield Row(f"CPU per minute of an agent in {where}, failover_time", fast[1] * 1e3,
+              reference[1] * 1e3, "ms", ratio=1, note=note)
+    yield Row(f"bytes a second sent by an agent in {where}, failover_time", fast[3], reference[3],
+              "B", note=note)
 
 
 def form(bench, program, count, seconds):
