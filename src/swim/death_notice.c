@@ -145,6 +145,8 @@ void death_notice_on_state(struct swim *swim, struct span message,
         refutation_note_death(swim, evidence->incarnation);
     if (!is_overruled && was_dropped(&sides, evidence)) {
         swim->metrics.own_deaths += evidence->incarnation == 0;
+        if (evidence->may_list_reaped)
+            majority_on_reaped_return(swim, arrivals);
         start_notices(swim, deaths);
         return;
     }

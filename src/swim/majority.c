@@ -84,6 +84,11 @@ void majority_on_return(struct swim *swim, uint32_t member)
         swim->metrics.own_deaths++;
 }
 
+void majority_on_reaped_return(struct swim *swim, uint32_t count)
+{
+    swim->majority.lacking -= count < swim->majority.lacking ? count : swim->majority.lacking;
+}
+
 void majority_overrule_death(struct swim *swim)
 {
     swim->majority.returned = count_returned(swim);

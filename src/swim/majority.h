@@ -34,6 +34,9 @@ void majority_on_transition(struct swim *swim, uint32_t member, enum node_state 
 /* Call it when a failed member becomes alive again. */
 void majority_on_return(struct swim *swim, uint32_t member);
 
+/* Notes that members have returned after they were reaped. */
+void majority_on_reaped_return(struct swim *swim, uint32_t count);
+
 /* Call it for each suspect message that applies to a member. */
 void majority_on_suspicion(struct swim *swim);
 

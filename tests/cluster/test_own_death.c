@@ -181,18 +181,65 @@ TEST(a_side_that_lost_its_majority_in_two_steps_learns_of_its_death)
     }
 }
 
-/* After 38 s, only the minority still gossips to the dead, so the sides can meet without a state. */
-TEST(the_minority_learns_of_its_death_over_a_lossy_network)
+/* Heals a partition of five members such that the last one sees no state, and gets no datagram from
+ * the member of its side that does. */
+static void heal_without_telling_the_last(uint32_t outage)
 {
-    for (uint64_t seed = 0; seed < 80; seed++) {
-        form(seed, 7);
-        network->packet_loss = 0.08;
-        cut_off(4);
-        heal_after(seed % 2 ? 38 : 2 * REAP_S);
-        for (uint32_t host = 4; host < 7; host++)
-            assert_true(deaths(host) > 0);
-        network_free(network);
-    }
+    struct host *last = &network->hosts[4];
+    cut_off(3);
+    network_run(network, SECONDS(outage));
+    network_heal(network);
+    for (uint32_t host = 0; host < 4; host++)
+        network_cut(network, &network->hosts[host], last, host == 3, true);
+    host_join(network, &network->hosts[3], "10.0.0.1");
+}
+
+TEST(a_member_learns_of_its_death_from_the_peers_that_revive_it)
+{
+    form(1, 5);
+    heal_without_telling_the_last(120);
+    network_run(network, SECONDS(3));
+    assert_only_told(3, 5);
+    network_free(network);
+}
+
+TEST(a_reaped_member_learns_of_its_death_even_if_the_first_notice_is_lost)
+{
+    form(1, 5);
+    heal_without_telling_the_last(2 * REAP_S);
+    network_run(network, SECONDS(1));
+    heal_after(0);
+    assert_only_told(3, 5);
+    network_free(network);
+}
+
+TEST(all_sides_without_a_majority_learn_of_their_deaths_after_they_were_reaped)
+{
+    form(1, 4);
+    cut_off(2);
+    cut_off(3);
+    heal_after(2 * REAP_S);
+    assert_only_told(0, 4);
+    network_free(network);
+}
+
+/* m4 has reaped all of its peers, while m5 keeps them for the default time. */
+TEST(a_member_that_has_returned_does_not_drop_the_majority_when_it_meets_a_third_side)
+{
+    form(1, 5);
+    host_join(network, network_start(network, 5, "m5", NULL), "10.0.0.1");
+    settle();
+    cut_off(4);
+    cut_off(5);
+    network_run(network, SECONDS(2 * REAP_S));
+    network_heal(network);
+    cut_off(5);
+    network_run(network, SECONDS(60));
+    network_heal(network);
+    host_join(network, &network->hosts[5], "10.0.0.5");
+    settle();
+    assert_only_told(4, 6);
+    network_free(network);
 }
 
 TEST(a_member_that_joined_during_the_partition_does_not_drop_the_majority)

@@ -89,9 +89,20 @@ static void assess_side(struct simulation *simulation, uint32_t member)
         side <= beyond + uncertain || (has_healed && is_detecting) || !has_clear_sides(simulation);
 }
 
+static void excuse_reaped(struct simulation *simulation)
+{
+    for (size_t i = 0; i < (size_t)simulation->member_count * simulation->member_count; i++)
+        if (simulation->resets->peers[i].has_reaped)
+            simulation->resets->peers[i].dropped_at = 0;
+}
+
 void resets_network_changed(struct simulation *simulation)
 {
-    for (uint32_t i = 0; simulation->resets && i < simulation->up_count; i++)
+    if (!simulation->resets)
+        return;
+    if (simulation->links.partitioned)
+        excuse_reaped(simulation);
+    for (uint32_t i = 0; i < simulation->up_count; i++)
         assess_side(simulation, simulation->up[i]);
 }
 
@@ -104,9 +115,7 @@ void resets_started(struct simulation *simulation, uint32_t member)
     for (uint32_t other = 0; other < simulation->member_count; other++)
         *peer_of(simulation, member, other) = *peer_of(simulation, other, member) =
             (struct peer){0};
-    for (size_t i = 0; i < (size_t)simulation->member_count * simulation->member_count; i++)
-        if (simulation->resets->peers[i].has_reaped)
-            simulation->resets->peers[i].dropped_at = 0;
+    excuse_reaped(simulation);
     resets_network_changed(simulation);
 }
 

@@ -6,7 +6,7 @@
  *   missing  If a member is declared failed from outside a side without a majority, and the instance
  *            that did so later lists it as alive again, it gets a reset. A peer that has reaped
  *            the member knows nothing of it, so then this holds only if the peer's side is the
- *            majority, and no newcomer can have brought the sides together.
+ *            majority, and the sides meet before another member starts or a new partition begins.
  *
  * A reset is allowed, but not required, where a member cannot know that it was in the majority:
  *
