@@ -38,3 +38,36 @@ def test_losing_the_past_is_a_violation(tmp_path):
 def test_newcomers_that_met_each_other_first_report_none_of_the_past_as_missed(tmp_path, seed):
     text = "members 33\npast 3\nat 0s every 200ms 200 times event 1\nat 2s start 4..33 join 4\nat 6s join 5 once 1\nrun 60s\n"
     assert violation(tmp_path, text, "--seed", str(seed)) is None
+
+
+@pytest.mark.parametrize("faults", [
+    "at 0s partition 1..3 | 4\nat 75s heal", "at 0s partition 1,2 | 3,4\nat 38s heal", "at 0s pause 4 for 45s",
+    "at 0s start 5..9 join 5\nat 5s join 5 once 1"], ids=["isolated", "halves", "pause", "scale-up"])
+def test_the_right_members_of_an_old_cluster_get_a_reset(tmp_path, faults):
+    assert violation(tmp_path, f"members 9\npast 4\nexpect resets\n{faults}\nrun 150s\n") is None
+
+
+def test_a_twin_that_is_lost_with_its_sender_is_not_owed_to_it(tmp_path):
+    """The second event has a twin from member 2, which reaches no other member."""
+    text = """members 3
+        expect guarantee
+        at 0s start all over 1s join 1
+        at 5s event 1
+        at 10s block 2 to 1,3
+        at 10s event 1
+        at 10050ms restart 2 after 1s
+        at 10500ms heal
+        run 60s"""
+    assert violation(tmp_path, text) is None
+
+
+def test_a_later_deploy_from_newcomers_with_their_own_clock_is_not_stale(tmp_path):
+    text = """members 4
+        expect guarantee
+        at 0s start 1,2 join 1
+        at 5s every 1s 8 times event 1
+        at 20s start 3,4 join 3
+        at 25s every 1s 3 times event 3
+        at 30s join 3 once 1
+        run 90s"""
+    assert violation(tmp_path, text) is None

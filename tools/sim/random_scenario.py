@@ -127,10 +127,44 @@ def failover_times(dice: Dice, members: int) -> list[str]:
     return [f"failover {('200ms', '500ms', '500ms', '2s', '5s')[dice.draw(0, 4)]} of {some}" for some in sets]
 
 
+def outage(dice: Dice, running: list[int], at: int) -> tuple[list[str], int]:
+    """Returns a pause or a partition into two or three sides, and when it ends."""
+    duration = dice.draw(5, (40, 100, 400)[dice.draw(0, 2)])
+    if dice.draw(0, 3) == 0:
+        return [f"at {at}s pause any {dice.draw(1, len(running) // 2)} for {duration}s"], at + duration
+    cuts = sorted({0, len(running), *(dice.draw(1, len(running) - 1) for _ in range(dice.draw(1, 2)))})
+    sides = " | ".join(",".join(map(str, running[first:last])) for first, last in zip(cuts, cuts[1:]))
+    return [f"at {at}s partition {sides}", f"at {at + duration}s heal"], at + duration
+
+
+def aging_scenario(dice: Dice) -> list[str]:
+    """Returns a scenario with crashes, scale-ups and outages in turn, so that each finds what the earlier ones left behind."""
+    members, at = dice.draw(3, 10), FORMING_S
+    running = list(range(1, members + 1))
+    lines = [links(dice), f"at 0s start 1..{members} join service"]
+    lines += ["reconnect timeout 150s"] if dice.draw(0, 1) else [f"past {members}"] * (dice.draw(0, 9) == 0)
+    for _ in range(dice.draw(2, 4)):
+        kind = dice.draw(0, 3)
+        if kind == 0 and len(running) > 2:
+            lines += [f"at {at}s crash {running.pop()}" for _ in range(dice.draw(1, len(running) - 2))]
+        elif kind == 1:  # the newcomers meet each other first
+            first, members = members + 1, members + dice.draw(1, 6)
+            running += range(first, members + 1)
+            lines += [f"at {at}s start {first}..{members} join {first}", f"at {at + 3}s join {first}..{members} service"]
+            lines.append(f"at {at + 3}s join {first} once 1")
+        else:
+            fault, at = outage(dice, running, at)
+            lines += fault
+        at += dice.draw(10, 120)
+    # The computed crash bound assumes that most members survive, and go on probing at the normal rate.
+    return [f"members {members}", *lines, "crash bound 5m", "expect guarantee", f"at {at}s every 1s 10 times event any 1"]
+
+
 def random_scenario(seed: int) -> str:
     dice = Dice(seed)
-    if seed % 4 == 3:
-        return "\n".join([f"# Random scenario {seed}.", *restart_scenario(dice), "run until agreed for 60s", ""])
+    if seed % 2 == 1:
+        lines = restart_scenario(dice) if seed % 4 == 3 else aging_scenario(dice)
+        return "\n".join([f"# Random scenario {seed}.", *lines, "expect resets", "run until agreed for 60s", ""])
     members = dice.draw(3, 24)
     lines = [f"# Random scenario {seed}.", f"members {members}"]
     choice = dice.draw(0, 8)
@@ -152,4 +186,4 @@ def random_scenario(seed: int) -> str:
                      f"{dice.draw(1, 40)}s{' gracefully' * dice.draw(0, 1)} after {dice.draw(0, 8000)}ms")
     lines += failover_times(dice, members)
     # Most runs end soon after convergence. One in eight checks that the views then stay stable.
-    return "\n".join([*lines, "run until settled" if seed % 8 == 0 else "run until agreed for 60s", ""])
+    return "\n".join([*lines, "expect resets", "run until settled" if seed % 8 == 0 else "run until agreed for 60s", ""])
