@@ -6,7 +6,9 @@ import socket
 
 import pytest
 
+import protocol
 from agents import GOSSIP_PORT, OURS, environment, next_host, run, wait_until, wait_until_it_has_slept
+from past import send_events
 
 
 @pytest.fixture
@@ -206,3 +208,23 @@ def test_an_agent_stopped_during_a_join_runs_its_handlers(cluster, end, tmp_path
     done.touch()
     assert agent.wait_exit() == (0 if end == "serf leave" else 1)
     assert lines(diary) == ["first", "second"]
+
+
+def fetch_slice(agent, first):
+    """Asks for the events from a Lamport time on, as a member does that is fetching. Returns the reply's state."""
+    summary = {"Cluster": 1, "Name": "fetcher", "Limit": 2048, "Next": first}
+    state = bytes([protocol.SERF_PUSH_PULL]) + protocol.pack({"EventLTime": 1, "EventSummary": summary})
+    header = protocol.message(protocol.PUSH_PULL, {"Nodes": 0, "Partial": True, "UserStateLen": len(state)})
+    return protocol.exchange(agent, header + state)[1]
+
+
+def test_an_agent_that_stops_without_a_leave_first_serves_a_running_fetch(cluster):
+    agent = cluster.agent(OURS, "holder", config={"enable_compression": False})
+    send_events(agent, 30)
+    replies = [fetch_slice(agent, 0)]
+    agent.process.send_signal(signal.SIGTERM)
+    agent.wait_log("Waiting for members that are fetching")
+    while replies[-1]["EventSummary"].get("More"):
+        replies.append(fetch_slice(agent, replies[-1]["EventSummary"]["Next"]))
+    assert sum(len(reply["Events"]) for reply in replies) == 30
+    assert agent.wait_exit() == 1
