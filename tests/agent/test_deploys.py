@@ -1,14 +1,12 @@
 """`serf maint -run` and `serf query -service [-rolling]`. The main paths also run against agents of the last release."""
 
-import contextlib
 import json
 import os
 import signal
-import subprocess
 
 import pytest
 
-from agents import OURS, TIMEOUT_S, environment, run, wait_until
+from agents import OURS, TIMEOUT_S, run, wait_until
 from deploy_site import PAUSE, ROLLING, Site
 from jobs import is_locked
 from previous import previous_release

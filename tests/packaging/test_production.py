@@ -185,7 +185,9 @@ def application(environ, start_response):
     return [b"v3"]
 """,
     "v4": """import os, signal, threading
-threading.Timer(12, os.killpg, [0, signal.SIGKILL]).start()
+crash = threading.Timer(12, os.killpg, [0, signal.SIGKILL])
+crash.daemon = True
+crash.start()
 def application(environ, start_response):
     start_response("200 OK", [])
     return [b"v4"]
@@ -314,7 +316,7 @@ def test_a_crashed_machine_leaves_the_load_balancer_and_returns_by_itself(site):
 
 def test_a_dead_machine_can_be_pruned_as_the_manual_says_and_replaced_under_its_name(site):
     site.webs[1].power_off(graceful=False)
-    site.wait_serving("web-1")
+    site.wait_states("passing", "down")
     site.type(site.lb, code_block("removing.md", "xargs"))
     wait_until(lambda: "web-2" not in site.webs[0].must("sudo serf members"), "web-2 is gone from the other member too")
     (site.webs[1].root / "var/lib/serf/snapshot").unlink()

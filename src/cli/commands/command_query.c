@@ -309,6 +309,7 @@ static int send_rolling(struct query_state *state, struct rpc_client *client,
     state->results.context = &rollout;
     if (state->json && !print_json(state, error))
         good = false;
+    state->results.context = NULL;
     return good ? 0 : client_error(&options->client, "Error: the rollout stopped", error);
 }
 
