@@ -561,3 +561,27 @@ TEST(torn_or_malformed_event_lines_mark_nothing_as_done)
              id_of(1, "e", "0").mark);
     assert_int_equal(runs_with_snapshot(true, lines), 14);
 }
+
+/* n1 meets the newcomers. If it took their clock for a reason to go by send times, it alone would
+ * run v2. */
+TEST(newcomers_without_events_do_not_change_which_deploy_wins_after_a_partition)
+{
+    struct network *network = cluster(3, NULL);
+    partition(network, 2);
+    send_many(network, &network->hosts[0], "other", 5);
+    deploy(network, &network->hosts[0], "v1");
+    network_run(network, SECONDS(60));
+    deploy(network, &network->hosts[2], "v2");
+    struct host *first = start(network, 3, NULL), *second = start(network, 4, NULL);
+    network_cut(network, first, &network->hosts[2], true, true);
+    network_cut(network, second, &network->hosts[2], true, true);
+    join(network, second, first->number);
+    network_run(network, SECONDS(1));
+    join(network, first, 0);
+    network_run(network, SECONDS(5));
+    heal(network);
+    assert_int_equal(runs(&network->hosts[0], "deploy v2") + runs(&network->hosts[1], "deploy v2"),
+                     0);
+    assert_int_equal(runs(&network->hosts[2], "deploy v1"), 1);
+    network_free(network);
+}

@@ -131,11 +131,12 @@ static bool bound_undated_events(struct event_cutoff *cutoff, const struct clust
     return true;
 }
 
-/* Returns whether both sides have had an event clock, and it was not the same one. */
+/* Returns whether both sides have had events, and did not take their times from the same clock. */
 static bool had_separate_clocks(const struct event_cutoff *cutoff,
                                 const struct cluster_meeting *meeting)
 {
-    return meeting->cluster != 0 && meeting->cluster != cutoff->cluster &&
+    return meeting->event_ltime > 1 && meeting->own_ltime > 1 && meeting->cluster != 0 &&
+           meeting->cluster != cutoff->cluster &&
            !((meeting->cluster | cutoff->cluster) & CLUSTER_ID_PROPOSED);
 }
 
