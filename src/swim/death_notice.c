@@ -106,14 +106,16 @@ void death_notice_on_return(struct swim *swim, uint32_t member)
 static bool was_dropped(const struct comparison *sides, const struct death_evidence *evidence)
 {
     bool is_outnumbered = sides->missing <= sides->remote_live;
+    bool may_be_lost_side = is_outnumbered && (sides->apart > 0 || evidence->may_list_reaped) &&
+                            (evidence->absent >= sides->missing || evidence->had_lost_majority);
     switch (sides->past) {
     case SHARED_PAST_MEMBER:
         return is_outnumbered || evidence->had_lost_majority;
     case SHARED_PAST_CLUSTER: /* a lone peer that we still list has only been restarted */
-        return evidence->may_list_reaped ||
-               (is_outnumbered && sides->remote_live > 1 && evidence->absent > 0);
+        return (evidence->may_list_reaped && evidence->awaited_reaped) ||
+               (may_be_lost_side && sides->remote_live > 1);
     case SHARED_PAST_UNKNOWN:
-        return is_outnumbered && evidence->absent >= sides->missing;
+        return may_be_lost_side;
     case SHARED_PAST_UNLIKELY: /* unless the other side has restarted without snapshots */
         return is_outnumbered && sides->apart > 0 && evidence->had_lost_majority;
     case SHARED_PAST_NONE:

@@ -23,7 +23,7 @@ struct death_notices {
 /* What a merge would otherwise erase. */
 struct death_evidence {
     bool had_lost_majority, awaited_reaped; /* see majority.h */
-    bool may_list_reaped; /* they were awaited, and the state has live members that are new */
+    bool may_list_reaped; /* some were absent, and the state has live members that are new */
     uint32_t absent;      /* see majority_absent_count */
     /* At which the state lists the local member as dead, or 0. Incarnation 0 on the wire is no death
      * either: it stands for a member that the peer has not confirmed since a pause. */

@@ -86,6 +86,7 @@ void majority_on_return(struct swim *swim, uint32_t member)
 
 void majority_on_reaped_return(struct swim *swim, uint32_t count)
 {
+    swim->majority.absent -= count < swim->majority.absent ? count : swim->majority.absent;
     swim->majority.lacking -= count < swim->majority.lacking ? count : swim->majority.lacking;
 }
 

@@ -275,7 +275,7 @@ static bool visit_node(struct swim *swim, struct swim_stream *stream,
     case MERGE_SURVEY:
         if (local_name_is(swim, node->name))
             merge->lists_local = true;
-        if (merge->evidence.awaited_reaped && is_live(node->state))
+        if (merge->evidence.absent > 0 && is_live(node->state))
             merge->evidence.may_list_reaped |=
                 member_table_find(&swim->core->table, node->name) == MEMBER_NONE;
         survey_node(swim, merge, node);

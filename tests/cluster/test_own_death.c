@@ -112,7 +112,8 @@ static void assert_only_told(uint32_t first, uint32_t end)
 static void crash_from(uint32_t first)
 {
     for (uint32_t host = first; host < network->host_count; host++)
-        network_kill(network, &network->hosts[host]);
+        if (network->hosts[host].serf)
+            network_kill(network, &network->hosts[host]);
     assert_true(network_run_until(network, SECONDS(120), network_agrees));
 }
 
@@ -181,6 +182,41 @@ TEST(a_side_that_lost_its_majority_in_two_steps_learns_of_its_death)
     }
 }
 
+static void hear_dead(uint32_t host, const char *subject, const char *reporter)
+{
+    BUFFER(datagram, 128);
+    const struct suspect_message dead = {
+        .incarnation = 10, .node = span_text(subject), .from = span_text(reporter)};
+    message_write(&datagram, MESSAGE_DEAD, &suspect_structure, &dead);
+    host_deliver(network, &network->hosts[host], buffer_span(&datagram));
+}
+
+TEST(an_ignored_death_counts_once_as_many_members_have_returned_as_had_stayed)
+{
+    form(1, 4);
+    crash_from(3);
+    crash_from(2);
+    hear_dead(0, "m0", "m2");
+    for (uint32_t host = 2; host < 4; host++) {
+        assert_int_equal(deaths(0), 0);
+        start(host);
+        settle();
+    }
+    assert_int_equal(deaths(0), 1);
+    network_free(network);
+}
+
+TEST(the_majority_still_believes_the_dead_messages_of_its_own_side)
+{
+    form(1, 4);
+    crash_from(3);
+    hear_dead(0, "m0", "m1");
+    hear_dead(0, "m2", "m1");
+    assert_int_equal(deaths(0), 1);
+    assert_int_equal(host_sees(&network->hosts[0], "m2"), STATUS_FAILED);
+    network_free(network);
+}
+
 /* Heals a partition of five members such that the last one sees no state, and gets no datagram from
  * the member of its side that does. */
 static void heal_without_telling_the_last(uint32_t outage)
@@ -244,13 +280,16 @@ TEST(a_member_that_has_returned_does_not_drop_the_majority_when_it_meets_a_third
 
 TEST(a_member_that_joined_during_the_partition_does_not_drop_the_majority)
 {
-    for (uint64_t seed = 0; seed < 20; seed++) {
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
         form(seed, 7);
         cut_off(4);
         network_run(network, SECONDS(20));
         start(7);
         for (uint32_t host = 4; host < 7; host++)
             network_cut(network, &network->hosts[host], &network->hosts[7], true, true);
+        network_run(network, SECONDS(1));
+        hear_dead(7, "m1", "m4");
+        assert_int_equal(host_sees(&network->hosts[7], "m1"), STATUS_ALIVE);
         heal_after(5);
         assert_only_told(4, 7);
         network_free(network);
@@ -273,6 +312,30 @@ TEST(newcomers_that_met_each_other_first_are_no_death_of_a_cluster_that_saw_cras
         assert_only_told(0, 0);
         network_free(network);
     }
+}
+
+TEST(members_that_left_and_return_as_a_group_are_no_death_of_a_cluster_that_saw_crashes)
+{
+    struct serf_config config = network_config();
+    static const char *const names[] = {"a", "b", "c"};
+    config.record = true; /* the snapshot keeps the cluster id */
+    form(1, 6);
+    crash_from(3);
+    struct host *group = &network->hosts[6];
+    for (uint32_t i = 0; i < 3; i++)
+        host_join(network, network_start(network, 6 + i, names[i], &config), "10.0.0.1");
+    settle();
+    for (uint32_t i = 0; i < 3; i++)
+        host_leave(network, &group[i]);
+    network_run(network, SECONDS(60));
+    crash_from(6);
+    for (uint32_t i = 0; i < 3; i++)
+        host_join(network, network_start(network, 6 + i, names[i], &config), "10.0.0.7");
+    network_run(network, SECONDS(5));
+    host_join(network, group, "10.0.0.1");
+    settle();
+    assert_int_equal(deaths(0) + deaths(1) + deaths(2), 0);
+    network_free(network);
 }
 
 TEST(a_long_pause_is_a_death_only_of_the_paused_member)

@@ -84,6 +84,10 @@ static void assess_side(struct simulation *simulation, uint32_t member)
         else
             uncertain += runs || status == STATUS_ALIVE;
     }
+    bool has_outlived_rest =
+        !has_healed && 2 * side > simulation->up_count && side + unmet < simulation->up_count;
+    for (uint32_t other = 0; has_outlived_rest && other < simulation->member_count; other++)
+        peer_of(simulation, member, other)->dropped_at = 0;
     watched->lacks_majority = side + unmet <= beyond;
     watched->may_reset |=
         side <= beyond + uncertain || (has_healed && is_detecting) || !has_clear_sides(simulation);
@@ -110,11 +114,14 @@ void resets_started(struct simulation *simulation, uint32_t member)
 {
     if (!simulation->resets)
         return;
-    simulation->resets->members[member] =
-        (struct watched_member){.may_reset = simulation->machines[member].instance > 1};
+    bool is_restart = simulation->machines[member].instance > 1;
+    simulation->resets->members[member] = (struct watched_member){.may_reset = is_restart};
     for (uint32_t other = 0; other < simulation->member_count; other++)
         *peer_of(simulation, member, other) = *peer_of(simulation, other, member) =
             (struct peer){0};
+    bool was_half_down = simulation->up_count - 1 <= simulation->checker->views.dead + 1;
+    for (uint32_t i = 0; is_restart && was_half_down && i < simulation->up_count; i++)
+        resets_allow(simulation, simulation->up[i]);
     excuse_reaped(simulation);
     resets_network_changed(simulation);
 }
