@@ -18,6 +18,8 @@ struct service_turns {
     char service[SERVICE_NAME_SIZE_MAX + 1];
     struct turn_record record;
     uint64_t machine;
+    uint64_t trial_began;
+    bool failed_trial;           /* see struct turn_report */
     uint32_t query;              /* of the last turn, or 0 */
     struct handler_event *event; /* reference held, if scripts decide that turn */
     bool is_named_by_client;     /* unlike `serf monitor`, such a client is at work on it */
@@ -100,8 +102,10 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
 {
     const struct turn_record *record = &turns->record;
     BUFFER(response, TURN_REQUEST_SIZE_MAX);
-    if (turn_record_poll(&turns->record, request))
+    if (turn_record_poll(&turns->record, request)) {
         checks_start_trial(agent->checks, turns->service);
+        turns->trial_began = loop_now();
+    }
     struct turn_report report = {.agent = record->agent,
                                  .machine = turns->machine,
                                  .rank = record->rank,
@@ -110,6 +114,9 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
                                  .running = is_running(agent, turns),
                                  .unhandled = record->owner != 0 && turns->query == 0};
     report_health(agent, turns->service, &report);
+    if (record->trial != 0)
+        turns->failed_trial = report.failure > turns->trial_began;
+    report.failed_trial = turns->failed_trial;
     msgpack_write_structure(&response, &turn_report_structure, MSGPACK_GOSSIP, &report);
     if (request->repeat && request->rollout == record->owner)
         serf_repeat_answer(node_core(agent->node), loop_now(), turns->query);

@@ -20,6 +20,7 @@ static const struct msgpack_field request_fields[] = {
 static const struct msgpack_field report_fields[] = {
     FIELD(turn_report, 0, "Agent", U64, agent),
     FIELD(turn_report, 1, "Doubtful", BOOL, doubtful),
+    FIELD(turn_report, 11, "FailedTrial", BOOL, failed_trial),
     FIELD(turn_report, 2, "Failure", U64, failure),
     FIELD(turn_report, 3, "Machine", U64, machine),
     FIELD(turn_report, 4, "Owner", U64, owner),

@@ -29,17 +29,18 @@ struct turn_request {
 };
 
 struct turn_report {
-    uint64_t agent;   /* changes when the agent restarts; never 0 */
-    uint64_t machine; /* changes when the machine reboots; 0 if unknown */
-    uint64_t rank;    /* the highest one that has polled */
-    uint64_t owner;   /* the rollout that started the last turn, or 0 */
-    uint64_t trial;   /* the last one that was started */
-    uint64_t failure; /* increases whenever the instance is found to be failing */
-    uint8_t state;    /* an enum health_state */
-    bool running;     /* the handlers of a turn, or a drain that they began, have not ended */
-    bool unhandled;   /* nothing has taken the query of the last turn */
-    bool passed;      /* every check has passed the trial */
-    bool doubtful;    /* the last run of a check failed */
+    uint64_t agent;    /* changes when the agent restarts; never 0 */
+    uint64_t machine;  /* changes when the machine reboots; 0 if unknown */
+    uint64_t rank;     /* the highest one that has polled */
+    uint64_t owner;    /* the rollout that started the last turn, or 0 */
+    uint64_t trial;    /* the last one that was started */
+    uint64_t failure;  /* increases whenever the instance is found to be failing */
+    uint8_t state;     /* an enum health_state */
+    bool running;      /* the handlers of a turn, or a drain that they began, have not ended */
+    bool unhandled;    /* nothing has taken the query of the last turn */
+    bool passed;       /* every check has passed the trial */
+    bool doubtful;     /* the last run of a check failed */
+    bool failed_trial; /* the rollout of the last turn saw the instance fail after that turn */
 };
 
 extern const struct msgpack_structure turn_request_structure, turn_report_structure;

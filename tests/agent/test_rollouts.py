@@ -118,6 +118,19 @@ def test_a_failure_that_the_command_did_not_see_still_stops_it(site, tmp_path):
     assert site.restarts() == "ab"
 
 
+def test_a_retry_starts_with_the_instance_that_failed_even_if_it_is_healthy_again(site, tmp_path):
+    site.start("ab")
+    with site.background(*ROLLING, "-node=b", "-settle=1m", "restart") as rollout:
+        read_until(rollout, "b is healthy")
+        site.fail("b")
+        assert rollout.wait(TIMEOUT_S) == 1
+    (tmp_path / "b.broken").unlink()
+    site.wait(b="passing")
+    for _ in range(2):
+        assert site.serf(*ROLLING, "-settle=0", "restart").returncode == 0
+    assert site.restarts() == "b" + "ba" + "ab"
+
+
 def test_a_failure_that_is_set_by_hand_stops_the_rollout(site, cluster):
     agent = single(cluster, "true")
     with site.background(*ALONE, "-settle=1m", "go") as rollout:
@@ -202,13 +215,14 @@ def test_a_rollout_works_in_a_mixed_cluster(hashicorp_serf, cluster, old, sender
     assert [len(agent.log_lines("Received event: query")) for agent in cluster.agents] == [1, 1]
 
 
-def test_the_history_has_the_start_and_the_end_even_after_an_interrupt(site):
+@pytest.mark.parametrize("number, status", [(signal.SIGINT, 1), (signal.SIGTERM, -signal.SIGTERM)])
+def test_a_signal_still_leaves_a_result_and_a_complete_history(site, number, status):
     sender, other = site.start("ab")
     site.release(PAUSE)
-    with site.background(*ROLLING, "-node=b", "restart") as rollout:
+    with site.background(*ROLLING, "-node=b", "-format=json", "restart") as rollout:
         site.wait_paused()
-        rollout.send_signal(signal.SIGINT)
-        assert rollout.wait(TIMEOUT_S) == 1
+        rollout.send_signal(number)
+        assert json.load(rollout.stdout)["Unverified"] == ["b"] and rollout.wait(TIMEOUT_S) == status
     wait_until(lambda: "rollout restart: stopped for service web: it was interrupted" in sender.cli("history"), "it is recorded")
     assert "rollout restart: started for service web" in sender.cli("history") and "rollout" not in other.cli("history")
 

@@ -310,7 +310,9 @@ static int send_rolling(struct query_state *state, struct rpc_client *client,
     if (state->json && !print_json(state, error))
         good = false;
     state->results.context = NULL;
-    return good ? 0 : client_error(&options->client, "Error: the rollout stopped", error);
+    int status = good ? 0 : client_error(&options->client, "Error: the rollout stopped", error);
+    rolling_query_deliver_signal();
+    return status;
 }
 
 static int send_to_all(struct query_state *state, struct rpc_client **client,

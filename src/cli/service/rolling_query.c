@@ -47,11 +47,30 @@ struct driver {
     uint64_t print_wait_at;
 };
 
-static volatile sig_atomic_t is_interrupted;
+static volatile sig_atomic_t stop_signal;
 
-static void on_interrupt(int number)
+static void on_signal(int number)
 {
-    is_interrupted = number;
+    stop_signal = number;
+}
+
+/* A second signal ends the process, in case the agent has stalled. */
+static void catch_signals(void)
+{
+    const struct sigaction action = {.sa_handler = on_signal,
+                                     .sa_flags = (int)(SA_RESTART | SA_RESETHAND)};
+    struct sigaction hangup;
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
+        sigaction(SIGHUP, &action, NULL);
+}
+
+void rolling_query_deliver_signal(void)
+{
+    fflush(NULL);
+    if (stop_signal != 0 && stop_signal != SIGINT)
+        raise(stop_signal);
 }
 
 /* --- inputs --- */
@@ -132,7 +151,7 @@ static bool receive(struct driver *driver, struct rpc_client *client)
     while (rpc_client_take(client, true, driver->error)) {
     }
     if (rpc_client_failure(client) != RPC_CLIENT_TIMED_OUT)
-        return buffer_introduce(driver->error, 0, "lost the agent: ");
+        return buffer_introduce(driver->error, 0, "lost the connection to the local agent: ");
     buffer_reset(driver->error);
     return true;
 }
@@ -323,7 +342,7 @@ static bool explain_end(struct driver *driver)
 
 static bool roll(struct driver *driver)
 {
-    while (!is_interrupted) {
+    while (!stop_signal) {
         if (!step(driver))
             return false;
         if (rollout_has_ended(driver->rollout))
@@ -338,16 +357,13 @@ static bool roll(struct driver *driver)
 bool rolling_query_run(const struct rolling_query *rolling, struct rollout *rollout,
                        struct rpc_client *client, struct buffer *error)
 {
-    /* A second SIGINT ends the process, in case the agent has stalled. */
-    const struct sigaction action = {.sa_handler = on_interrupt,
-                                     .sa_flags = (int)(SA_RESTART | SA_RESETHAND)};
     struct driver driver = {.rolling = rolling,
                             .rollout = rollout,
                             .error = error,
                             .client = client,
                             .details.service = rolling->service};
     buffer_init(&driver.wait, CLI_ERROR_SIZE_MAX);
-    sigaction(SIGINT, &action, NULL);
+    catch_signals();
     rpc_client_on_record(client, on_poll_record, &driver);
     bool good = prepare(&driver);
     if (good) {

@@ -12,6 +12,7 @@
 #define AWAITED_INTERVAL_NS (200 * NANOSECONDS_PER_MS) /* for an instance that holds things up */
 #define POLL_SPACING_NS     (20 * NANOSECONDS_PER_MS)  /* between two polls, whatever the size */
 #define RESEND_AFTER_NS     NANOSECONDS_PER_S
+#define RETURN_NS           (15 * NANOSECONDS_PER_S) /* for an agent that has left only to restart */
 
 /* --- instances --- */
 
@@ -179,7 +180,11 @@ static void compare_reports(struct rollout *rollout, struct rollout_instance *in
             set_status(rollout, ROLLOUT_REBOOTED_LATER, instance);
         if (has_failed_between(before, report))
             set_status(rollout, ROLLOUT_FAILED_LATER, instance);
-        if (has_restarted) { /* That is no failure of the service, but the evidence is lost. */
+        /* After a graceful restart or an upgrade of the agent, only the evidence is lost. */
+        if (has_restarted && before->agent != 0 && instance->left_at == 0) {
+            set_status(rollout, ROLLOUT_RESTARTED_LATER, instance);
+        } else if (has_restarted) {
+            instance->left_at = 0;
             instance->phase = TURN_VERIFYING;
             instance->healthy_since = instance->heard_at;
             instance->holds_next_turn = true;
@@ -307,6 +312,8 @@ static void watch_finished(struct rollout *rollout, struct rollout_instance *ins
         if (rollout->departed && rollout->departed != instance && !is_alive(rollout->departed))
             set_status(rollout, ROLLOUT_DEPARTED, instance);
         rollout->departed = instance;
+        if (instance->left_at == 0)
+            instance->left_at = now;
     } else if (is_legacy(instance) && instance->view.state == HEALTH_FAILING) {
         set_status(rollout, ROLLOUT_FAILED_LATER, instance);
     } else if (instance->phase == TURN_VERIFYING) {
@@ -316,6 +323,12 @@ static void watch_finished(struct rollout *rollout, struct rollout_instance *ins
 
 /* --- between turns --- */
 
+/* An instance in a crash loop is healthy at times, so its past counts too. */
+static unsigned urgency(const struct rollout_instance *instance)
+{
+    return 2 * (unsigned)instance->view.state + instance->report.failed_trial;
+}
+
 /* Returns the instance in the worst state, and among equals the first by name. */
 static struct rollout_instance *choose_next(const struct rollout *rollout)
 {
@@ -323,24 +336,26 @@ static struct rollout_instance *choose_next(const struct rollout *rollout)
     for (size_t i = 0; i < rollout->count; i++) {
         struct rollout_instance *instance = rollout->instances[i];
         if (rollout_outcome(rollout, instance) == OUTCOME_UNTOUCHED &&
-            (!next || instance->view.state > next->view.state))
+            (!next || urgency(instance) > urgency(next)))
             next = instance;
     }
     return next;
 }
 
-/* After a failed run of a check, bad news may be on its way, so its next run is awaited. To keep
- * the pace among many flaky checks, most instances hold up only the last step, and only once. */
 static bool holds_up(const struct rollout *rollout, const struct rollout_instance *instance,
-                     bool is_last_step)
+                     bool is_last_step, uint64_t now)
 {
     if (instance->phase == TURN_PENDING)
-        return instance->report.running;
+        return is_polled(instance) && instance->report.running;
+    if (!instance->holds_next_turn && !is_last_step)
+        return false;
     if (instance->phase == TURN_VERIFYING)
-        return instance->holds_next_turn || is_last_step;
-    return is_in_doubt(&instance->report) &&
-           (instance->holds_next_turn ||
-            (is_last_step && instance->cleared_at < rollout->verified_at));
+        return is_alive(instance) || now < instance->left_at + RETURN_NS;
+    /* After a failed run of a check, bad news may be on its way. Each instance is waited for only
+     * once, because many flaky checks might never all pass at the same time. */
+    return is_alive(instance) && is_in_doubt(&instance->report) &&
+           (instance->cleared_at < rollout->step_began ||
+            instance->cleared_at < rollout->verified_at);
 }
 
 static bool needs_report(const struct rollout *rollout, const struct rollout_instance *instance)
@@ -359,7 +374,7 @@ static bool must_wait(struct rollout *rollout, bool is_last_step, uint64_t now)
         rollout->fresh_from = rollout->verified_at;
     for (size_t i = 0; i < rollout->count; i++) {
         const struct rollout_instance *instance = rollout->instances[i];
-        if (is_polled(instance) && holds_up(rollout, instance, is_last_step)) {
+        if (holds_up(rollout, instance, is_last_step, now)) {
             bool is_ours = instance->phase != TURN_PENDING;
             set_status(rollout, is_ours ? ROLLOUT_AWAITS_CHECKS : ROLLOUT_AWAITS_OTHER_TURN,
                        instance);

@@ -79,6 +79,7 @@ struct rollout_instance {
     uint64_t heard_at;      /* when the poll was sent that `report` answers, or 0 */
     uint64_t cleared_at;    /* likewise, for the last report without a failed run of a check */
     uint64_t healthy_since; /* after the handlers, or 0; also numbers the trial */
+    uint64_t left_at;       /* after its turn, or 0 */
     bool holds_next_turn;   /* until it is verified */
     bool was_standby;       /* before its turn */
 };
@@ -109,6 +110,7 @@ enum rollout_status {
     ROLLOUT_FAILED_LATER,
     ROLLOUT_DOWN_LATER,
     ROLLOUT_REBOOTED_LATER,
+    ROLLOUT_RESTARTED_LATER,
     ROLLOUT_DEPARTED,
 };
 

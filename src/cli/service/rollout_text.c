@@ -25,7 +25,8 @@ const char *rollout_phrase(const struct rollout_instance *instance)
 
 static bool is_out_of_discovery(const struct rollout_instance *instance)
 {
-    return instance->view.state > (instance->was_standby ? HEALTH_STANDBY : HEALTH_PASSING);
+    return instance->view.presence != PRESENCE_ALIVE ||
+           instance->view.state > (instance->was_standby ? HEALTH_STANDBY : HEALTH_PASSING);
 }
 
 static bool append_verification(struct buffer *out, const struct rollout *rollout, const char *name)
@@ -50,6 +51,11 @@ static bool append_shortage(struct buffer *out, const struct rollout *rollout, c
                             const char *service)
 {
     size_t others = rollout_count_healthy(rollout, rollout->subject);
+    size_t unreachable = 0;
+    for (size_t i = 0; i < rollout->count; i++)
+        unreachable += rollout->instances[i]->view.unreachable;
+    if (unreachable > 0)
+        buffer_printf(out, "with %zu unreachable, ", unreachable);
     if (others == 0)
         return buffer_printf(out,
                              "%s is the last healthy instance of %s; try again when another one is "
@@ -68,7 +74,7 @@ static bool append_status(struct buffer *out, const struct rollout *rollout, con
     const char *timeout = DURATION_TEXT((int64_t)rollout->options.timeout);
     switch (rollout->status) {
     case ROLLOUT_AWAITS_REPORT:
-        return buffer_printf(out, "Waiting for %s to confirm its state", name);
+        return buffer_printf(out, "Waiting for a report from the agent on %s", name);
     case ROLLOUT_AWAITS_OTHER_TURN:
         return buffer_printf(out, "Waiting for the turn of an earlier rollout to end on %s", name);
     case ROLLOUT_AWAITS_HANDLERS:
@@ -123,11 +129,15 @@ static bool append_status(struct buffer *out, const struct rollout *rollout, con
             return buffer_printf(out, "%s could not be verified, because it %s", name, phrase);
         return buffer_printf(out, "%s has not shown that it keeps passing its checks", name);
     case ROLLOUT_FAILED_LATER:
-        return buffer_printf(out, "%s has started failing since its turn", name);
+        return buffer_printf(out, "%s has started failing since its turn; its agent's log says why",
+                             name);
     case ROLLOUT_DOWN_LATER:
         return buffer_printf(out, "%s has gone down since its turn", name);
     case ROLLOUT_REBOOTED_LATER:
         return buffer_printf(out, "%s has rebooted since its turn", name);
+    case ROLLOUT_RESTARTED_LATER:
+        return buffer_printf(
+            out, "the agent on %s has restarted without a graceful leave since its turn", name);
     case ROLLOUT_DEPARTED:
         return buffer_printf(out, "%s %s, %s", name, phrase,
                              rollout->turns > 1 ? "and is the second instance to go after its turn"

@@ -208,6 +208,33 @@ TEST(a_legacy_instance_costs_three_queries)
     assert_int_equal(world->queries, 1 + 3 * 10);
 }
 
+TEST(the_first_instance_is_verified_again_only_if_its_agent_restarts_gracefully)
+{
+    for (int leaves = 0; leaves < 2; leaves++) {
+        WORLD(2);
+        run_until(world, &pipeline->visits[0].finished_at);
+        world->machines[0].has_left = leaves;
+        while (world->now < pipeline->visits[0].finished_at + SECONDS(3))
+            world_step(world);
+        world->machines[0].has_left = false;
+        world_restart_agent(world, world->machines);
+        assert_ends(world, leaves ? ROLLOUT_SUCCEEDED : ROLLOUT_RESTARTED_LATER, leaves ? 2 : 1);
+        if (leaves)
+            assert_int_equal(pause_after(pipeline, 0), 2 + 3 + 20);
+    }
+}
+
+TEST(a_graceful_reboot_after_the_turn_stops_the_rollout)
+{
+    WORLD(2);
+    run_until(world, &pipeline->visits[0].finished_at);
+    world->machines[0].has_left = true;
+    world_step(world);
+    world->machines[0].has_left = false;
+    world_power_off(world, world->machines, SECONDS(3));
+    assert_ends(world, ROLLOUT_REBOOTED_LATER, 1);
+}
+
 TEST(a_canary_that_leaves_is_no_success)
 {
     WORLD(2);

@@ -159,16 +159,6 @@ static struct scenario draw_scenario(struct world *world)
     return scenario;
 }
 
-static bool is_in_phase(const struct world *world, size_t index, enum turn_phase phase)
-{
-    bool found = false;
-    for (size_t i = 0; i < PIPELINES; i++) {
-        const struct rollout *rollout = &world->pipelines[i].rollout;
-        found |= rollout->count > 0 && rollout->instances[index]->phase == phase;
-    }
-    return found;
-}
-
 static void cause_incident(struct world *world, struct scenario *scenario)
 {
     size_t index = scenario->incident == LAST_ONE_CRASHES ? world->count - 2
@@ -177,12 +167,10 @@ static void cause_incident(struct world *world, struct scenario *scenario)
     const struct visit *visit = &world->pipelines[0].visits[index];
     switch (scenario->incident) {
     case AGENT_RESTARTS:
-        /* An agent takes its memory of a failure with it, and the drain before a reboot. */
-        if (!machine->down_since && !machine->failed_at &&
-            (!machine->is_drained || machine->handler_ends_at))
+        if (!machine->down_since && (!machine->is_drained || machine->handler_ends_at))
             world_restart_agent(world, machine);
-        scenario->may_stop = !visit->succeeded_at || is_in_phase(world, index, TURN_RUNNING) ||
-                             scenario->rival != NO_RIVAL;
+        scenario->may_stop = scenario->rival != NO_RIVAL || visit->runs > 0 ||
+                             world->pipelines[0].rollout.turns + 2 > index;
         break;
     case FINISHED_ONE_LEAVES:
         machine->has_left |= visit->finished_at && !visit->failed_at && scenario->rival == NO_RIVAL;
@@ -233,7 +221,8 @@ TEST(promises_hold_under_random_faults)
         ROLLOUT_SUCCEEDED,       ROLLOUT_SUPERSEDED,     ROLLOUT_OTHER_TURN_HANGS,
         ROLLOUT_NO_RESPONSE,     ROLLOUT_HANDLER_FAILED, ROLLOUT_LOST_IN_TURN,
         ROLLOUT_AGENT_RESTARTED, ROLLOUT_NOT_RECOVERED,  ROLLOUT_FAILED_LATER,
-        ROLLOUT_DOWN_LATER,      ROLLOUT_REBOOTED_LATER, ROLLOUT_DEPARTED};
+        ROLLOUT_DOWN_LATER,      ROLLOUT_REBOOTED_LATER, ROLLOUT_RESTARTED_LATER,
+        ROLLOUT_DEPARTED};
     const char *wanted = getenv("ROLLOUT_SEEDS");
     uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : SEEDS;
     size_t endings[ROLLOUT_DEPARTED + 1] = {0}, violations = 0;
