@@ -19,6 +19,7 @@ from previous import previous_release
 
 PATIENT = {"suspicion_time": "1h"}
 FAILOVER = {**PATIENT, "failover_time": "500ms"}
+RENDER_TIMEOUT_S = 40  # after a minute, `serf render` would look at the members without being notified
 KEY = "MDEyMzQ1Njc4OWFiY2RlZg=="
 
 
@@ -73,7 +74,7 @@ def rendering(agent, directory, *flags):
     with subprocess.Popen(command, env=environment()) as process:
         try:
             yield lambda names: wait_until(lambda: output.exists() and output.read_text("utf-8").split() == names,
-                                           f"the file lists {names}")
+                                           f"the file lists {names}", RENDER_TIMEOUT_S)
         finally:
             process.terminate()
 
