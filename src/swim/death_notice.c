@@ -145,7 +145,7 @@ void death_notice_on_state(struct swim *swim, struct span message,
         majority_overrule_death(swim);
     if (!is_overruled && evidence->incarnation > 0)
         refutation_note_death(swim, evidence->incarnation);
-    if (!is_overruled && was_dropped(&sides, evidence)) {
+    if (deaths && !is_overruled && was_dropped(&sides, evidence)) {
         swim->metrics.own_deaths += evidence->incarnation == 0;
         if (evidence->may_list_reaped)
             majority_on_reaped_return(swim, arrivals);
@@ -161,8 +161,8 @@ bool death_notice_overrule(struct swim *swim, const struct suspect_message *dead
     if (is_leave || !majority_was_apart(swim, member_table_find(&swim->core->table, dead->from)))
         return false;
     bool outnumbers = majority_outnumbers(swim, 1);
-    if (!local_name_is(swim,
-                       dead->node)) /* a member that joined during the outage has no verdict */
+    /* A member that joined during the outage has no verdict, and sides with those that it joined. */
+    if (!local_name_is(swim, dead->node))
         return outnumbers || !majority_has_seen_outage(swim);
     if (outnumbers)
         majority_overrule_death(swim);

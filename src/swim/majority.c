@@ -21,8 +21,8 @@ static void note_failure(struct swim *swim, bool others_are_suspect)
 {
     struct majority *majority = &swim->majority;
     uint32_t lost = majority->is_open ? majority->lost + 1 : 1;
-    uint32_t stayed =
-        core_other_live_count(swim->core); /* without that member, but with this one */
+    /* The failing member is still live, and makes up for the local one in this count. */
+    uint32_t stayed = core_other_live_count(swim->core);
     *majority = (struct majority){
         .absent = majority->absent + 1,
         .lost = lost,
@@ -53,7 +53,7 @@ void majority_on_transition(struct swim *swim, uint32_t member, enum node_state 
         swim->majority.absent++;
 }
 
-/* They bring suspicions along too. Only our own probes show that we may be losing contact. */
+/* Members that return bring suspicions along. Only our own probes show a loss of contact. */
 void majority_on_suspicion(struct swim *swim)
 {
     if (swim->metrics.probes_unanswered == 0)
@@ -96,7 +96,8 @@ void majority_overrule_death(struct swim *swim)
     swim->majority.overruled_at = swim->core->now;
 }
 
-/* Without an outage, it was the previous instance that had failed. */
+/* A peer that we never missed disproves our count of the sides. And if this instance has seen no
+ * outage, it was the previous instance that had failed. */
 void majority_on_revival(struct swim *swim, uint32_t peer)
 {
     bool counts_as_ours = peer != MEMBER_NONE &&
