@@ -145,14 +145,17 @@ void death_notice_on_state(struct swim *swim, struct span message,
         majority_overrule_death(swim);
     if (!is_overruled && evidence->incarnation > 0)
         refutation_note_death(swim, evidence->incarnation);
-    if (deaths && !is_overruled && was_dropped(&sides, evidence)) {
+    bool is_dropped = deaths && !is_overruled && was_dropped(&sides, evidence);
+    if (is_dropped) {
         swim->metrics.own_deaths += evidence->incarnation == 0;
         if (evidence->may_list_reaped)
             majority_on_reaped_return(swim, arrivals);
-        start_notices(swim, deaths);
-        return;
     }
-    free(deaths);
+    /* A member that started during the outage does not know who was on which side. */
+    if (is_dropped && majority_has_seen_outage(swim))
+        start_notices(swim, deaths);
+    else
+        free(deaths);
 }
 
 bool death_notice_overrule(struct swim *swim, const struct suspect_message *dead)

@@ -64,11 +64,19 @@ void majority_on_suspicion(struct swim *swim)
 
 /* --- healing --- */
 
+/* Both sides revive each other within the time that a refutation may take to spread. */
+static bool is_same_meeting(const struct swim *swim, uint64_t time)
+{
+    return time > 0 && swim->core->now - time <= swim->config.suspicion_time;
+}
+
 /* Members that came back without declaring us dead had only been restarted. */
 static uint32_t count_returned(const struct swim *swim)
 {
     const struct majority *majority = &swim->majority;
-    return is_healing(swim) || majority->overruled_at > 0 ? majority->returned : 0;
+    return is_same_meeting(swim, majority->returned_at) || majority->overruled_at > 0
+               ? majority->returned
+               : 0;
 }
 
 void majority_on_return(struct swim *swim, uint32_t member)
@@ -79,8 +87,7 @@ void majority_on_return(struct swim *swim, uint32_t member)
     majority->absent -= majority->absent > 0;
     majority->lacking -= majority->lacking > 0;
     majority->returned_at = swim->core->now;
-    if (majority->returned == majority->stayed && majority->overruled_at > 0 &&
-        is_recent(swim, swim->core->now - majority->overruled_at))
+    if (majority->returned == majority->stayed && is_same_meeting(swim, majority->overruled_at))
         swim->metrics.own_deaths++;
 }
 
@@ -152,8 +159,8 @@ bool majority_is_lost(const struct swim *swim)
 
 bool majority_awaits_reaped(const struct swim *swim)
 {
-    return 2 * (core_other_live_count(swim->core) + 1) <=
-           swim->majority.lost + swim->majority.stayed;
+    return majority_is_lost(swim) && 2 * (core_other_live_count(swim->core) + 1) <=
+                                         swim->majority.lost + swim->majority.stayed;
 }
 
 uint32_t majority_absent_count(const struct swim *swim)

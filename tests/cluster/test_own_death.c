@@ -144,6 +144,24 @@ TEST(old_failures_do_not_count_against_the_majority)
     assert_majority_is_spared(5, 2, 6);
 }
 
+TEST(crashed_members_that_restart_around_the_end_of_an_outage_do_not_count_against_the_majority)
+{
+    for (int heals_first = 0; heals_first < 2; heals_first++) {
+        form(1, 7);
+        crash_from(4);
+        for (uint32_t host = 0; host < 7; host++)
+            network_cut(network, &network->hosts[host], &network->hosts[3], true, true);
+        network_run(network, SECONDS(90));
+        if (heals_first)
+            heal_after(0);
+        for (uint32_t host = 4; host < 7; host++)
+            start(host);
+        heal_after(10);
+        assert_only_told(3, 4);
+        network_free(network);
+    }
+}
+
 TEST(old_failures_do_not_spare_either_half)
 {
     form(1, 7);
@@ -200,7 +218,7 @@ TEST(an_ignored_death_counts_once_as_many_members_have_returned_as_had_stayed)
     for (uint32_t host = 2; host < 4; host++) {
         assert_int_equal(deaths(0), 0);
         start(host);
-        settle();
+        network_run(network, SECONDS(1));
     }
     assert_int_equal(deaths(0), 1);
     network_free(network);
@@ -335,6 +353,25 @@ TEST(members_that_left_and_return_as_a_group_are_no_death_of_a_cluster_that_saw_
     host_join(network, group, "10.0.0.1");
     settle();
     assert_int_equal(deaths(0) + deaths(1) + deaths(2), 0);
+    network_free(network);
+}
+
+TEST(a_reaped_member_that_restarts_is_no_death_of_a_cluster_that_has_scaled_down)
+{
+    struct serf_config config = network_config();
+    config.record = true;
+    form(1, 5);
+    host_join(network, network_start(network, 5, "m5", &config), "10.0.0.1");
+    settle();
+    crash_from(5);
+    for (uint32_t host = 2; host < 5; host++)
+        host_leave(network, &network->hosts[host]);
+    network_run(network, SECONDS(10));
+    crash_from(2);
+    network_run(network, SECONDS(2 * REAP_S));
+    host_join(network, network_start(network, 5, "m5", &config), "10.0.0.1");
+    settle();
+    assert_only_told(0, 0);
     network_free(network);
 }
 

@@ -16,6 +16,7 @@ struct peer {
 struct watched_member {
     uint64_t drops, joins; /* the counters from which the agent derives its resets */
     uint64_t reset_at;
+    uint64_t healed_at;  /* when a peer last became reachable again, or 0 */
     uint64_t owed_since; /* there must be a reset at this time or later */
     bool may_reset;
     bool lacks_majority;
@@ -62,17 +63,25 @@ static bool has_clear_sides(const struct simulation *simulation)
            simulation->slowed_count + simulation->stalled_count == 0;
 }
 
+/* Returns whether the member has had time to forget those that were dead at `time`. */
+static bool has_forgotten(const struct simulation *simulation, uint32_t member, uint64_t time)
+{
+    const struct serf_config *config = &simulation->profiles[simulation->machines[member].profile];
+    return simulation->now > time + config->swim.gossip_to_the_dead_time;
+}
+
 static void assess_side(struct simulation *simulation, uint32_t member)
 {
     struct watched_member *watched = &simulation->resets->members[member];
     uint32_t side = 0, unmet = 0, beyond = 0, uncertain = 0;
-    bool has_healed = false, is_detecting = false;
+    bool has_healed = false, has_lost = false, is_detecting = false;
     for (uint32_t other = 0; other < simulation->member_count; other++) {
         enum member_status status = view_table_status(&simulation->checker->views, member, other);
         struct peer *peer = peer_of(simulation, member, other);
         bool runs = simulation->machines[other].serf && !simulation->machines[other].foreign;
         bool reachable = runs && are_connected(simulation, member, other);
         has_healed |= peer->unreachable && reachable;
+        has_lost |= !peer->unreachable && !reachable && status == STATUS_ALIVE;
         is_detecting |= peer->unreachable && status == STATUS_ALIVE;
         peer->unreachable = !reachable;
         if (reachable && status == STATUS_NONE && other != member)
@@ -84,10 +93,14 @@ static void assess_side(struct simulation *simulation, uint32_t member)
         else
             uncertain += runs || status == STATUS_ALIVE;
     }
-    bool has_outlived_rest =
-        !has_healed && 2 * side > simulation->up_count && side + unmet < simulation->up_count;
-    for (uint32_t other = 0; has_outlived_rest && other < simulation->member_count; other++)
+    bool has_become_majority =
+        2 * side > simulation->up_count && side + unmet < simulation->up_count;
+    for (uint32_t other = 0; has_become_majority && other < simulation->member_count; other++)
         peer_of(simulation, member, other)->dropped_at = 0;
+    if (has_healed)
+        watched->healed_at = simulation->now;
+    watched->may_reset |= has_lost && watched->healed_at > 0 &&
+                          !has_forgotten(simulation, member, watched->healed_at);
     watched->lacks_majority = side + unmet <= beyond;
     watched->may_reset |=
         side <= beyond + uncertain || (has_healed && is_detecting) || !has_clear_sides(simulation);
@@ -151,12 +164,11 @@ void resets_member_event(struct simulation *simulation, uint32_t viewer,
         watched->owed_since = peer->dropped_at;
 }
 
-static bool has_recovered(const struct simulation *simulation, const struct machine *machine)
+static bool has_recovered(const struct simulation *simulation, uint32_t member)
 {
     const struct checker *checker = simulation->checker;
-    uint64_t memory = simulation->profiles[machine->profile].swim.gossip_to_the_dead_time;
-    return checker->healthy && simulation->now > checker->healthy_since + memory &&
-           checker->agrees && simulation->now > checker->agrees_since + memory;
+    return checker->healthy && has_forgotten(simulation, member, checker->healthy_since) &&
+           checker->agrees && has_forgotten(simulation, member, checker->agrees_since);
 }
 
 void resets_check(struct simulation *simulation, uint32_t member)
@@ -177,7 +189,7 @@ void resets_check(struct simulation *simulation, uint32_t member)
     if (is_dropped && !watched->may_reset && !machine->leaving)
         checker_violate(simulation->checker, INVARIANT_RESETS, simulation->now, member,
                         CHECKER_NO_MEMBER, "it got a reset although it stayed with the majority");
-    if (has_recovered(simulation, machine))
+    if (has_recovered(simulation, member))
         watched->may_reset = false;
 }
 

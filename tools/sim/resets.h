@@ -10,9 +10,11 @@
  *
  * A reset is allowed, but not required, where a member cannot know that it was in the majority:
  *
- * - Its side is a majority only without the members that crashed just before or during the outage.
+ * - Its side is a majority only without the members that crashed just before or during the outage,
+ *   or only since a paused member has resumed.
  * - Half of the members had crashed, and one of them restarts.
  * - An outage ended before the member had declared all unreachable members failed.
+ * - A new outage began while the previous one was still healing.
  * - It has restarted, or its clock has jumped.
  * - Links were degraded or blocked in one direction, or a process was slow or stalled.
  *
