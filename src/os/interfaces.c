@@ -112,15 +112,14 @@ static bool is_container_bridge(const char *name)
 }
 
 /* The order in which Linux lists an interface's IPv6 addresses cannot be relied on, so their ages
- * decide. The kernel's timestamps are coarse, and in a tie the lower address counts as older. */
+ * decide. The kernel's timestamps are coarse, and addresses that are configured together tie. The
+ * list is then taken to be newest first. Both entries must be in the same table. */
 static bool is_older_sibling(const struct interface_address *a, const struct interface_address *b)
 {
     if (a->address.address_size != 16 || b->address.address_size != 16 ||
         strcmp(a->interface, b->interface) != 0)
         return false;
-    if (a->created != b->created)
-        return a->created < b->created;
-    return memcmp(a->address.address, b->address.address, sizeof a->address.address) < 0;
+    return a->created != b->created ? a->created < b->created : a > b;
 }
 
 enum age_preference { PREFER_OLDEST, PREFER_NEWEST };

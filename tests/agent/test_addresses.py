@@ -196,7 +196,7 @@ MATCHES = {
 def test_the_machines_own_address_is_preferred_to_a_floating_one(cluster, ip, addresses, flag, chosen):
     if ":" in chosen and not os.path.exists("/proc/net/if_inet6"):
         pytest.skip("this machine has no IPv6")
-    ip(*(f"address add dev lan0 {address}" for address in addresses))
+    add_one_by_one(ip, *addresses)
     assert cluster.agent(OURS, "a", "-bind=0.0.0.0", flag).members()["a"]["addr"] == f"{chosen}:7946"
 
 

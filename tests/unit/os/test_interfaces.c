@@ -210,29 +210,31 @@ TEST(among_several_matches_bridges_and_floating_addresses_come_last)
     assert_string_equal(chosen_in("10.1.0.6/24", NULL), "10.1.0.6");
 }
 
-static void assert_ages_decide(struct interface_address older, struct interface_address newer)
+/* A subnet selects the older of the two addresses, and the other choices select the newer. */
+static void assert_older_is(size_t older, struct interface_address first,
+                            struct interface_address second)
 {
-    struct interface_address orders[][2] = {{newer, older}, {older, newer}};
+    struct interface_address entries[] = {first, second};
+    const struct interface_table table = {entries, 2};
     const struct subnet subnet = {address("fd00::"), 64};
     struct endpoint choice;
-    for (size_t i = 0; i < 2; i++) {
-        const struct interface_table table = {orders[i], 2};
-        assert_true(subnet_address_choose(&table, &subnet, NULL, &choice));
-        assert_true(endpoint_equal(&choice, &older.address));
-        assert_true(private_address_choose(&table, &choice));
-        assert_true(endpoint_equal(&choice, &newer.address));
-        assert_true(interface_first_address(&table, "eth0", &choice));
-        assert_true(endpoint_equal(&choice, &newer.address));
-    }
+    assert_true(subnet_address_choose(&table, &subnet, NULL, &choice));
+    assert_true(endpoint_equal(&choice, &entries[older].address));
+    assert_true(private_address_choose(&table, &choice));
+    assert_true(endpoint_equal(&choice, &entries[1 - older].address));
+    assert_true(interface_first_address(&table, "eth0", &choice));
+    assert_true(endpoint_equal(&choice, &entries[1 - older].address));
 }
 
-TEST(the_choice_among_ipv6_addresses_does_not_depend_on_their_order)
+TEST(the_order_of_ipv6_addresses_matters_only_if_their_ages_are_equal)
 {
     struct interface_address low = entry("eth0", "fd00::5", 64, true, true);
     struct interface_address high = entry("eth0", "fd00::99", 64, true, true);
-    assert_ages_decide(low, high);
+    assert_older_is(1, low, high);
+    assert_older_is(1, high, low);
     low.created++;
-    assert_ages_decide(high, low);
+    assert_older_is(1, low, high);
+    assert_older_is(0, high, low);
 }
 
 TEST(loopback_matches_only_its_own_subnet)
