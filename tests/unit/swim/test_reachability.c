@@ -104,7 +104,7 @@ NODE_TEST(the_hold_down_doubles_up_to_its_limit_and_is_forgotten)
     assert_false(run(true, 500));
 }
 
-NODE_TEST(a_member_that_fails_and_returns_is_reachable_at_once)
+NODE_TEST(a_member_that_fails_and_returns_is_reachable_and_not_held_down)
 {
     start(2, MS(500));
     assert_true(run(false, 500));
@@ -112,6 +112,9 @@ NODE_TEST(a_member_that_fails_and_returns_is_reachable_at_once)
     swim_node_receive_alive_with(node, 2, 2, 5 | VSN_FLAG_OVERLAY, "");
     assert_false(swim_node_record(node, 2)->unreachable);
     assert_int_equal(swim_metrics(node->swim)->unreachable, 0);
+    run(true, 500);
+    assert_true(run(false, 500));
+    assert_false(run(true, 500));
 }
 
 NODE_TEST(alerts_about_oneself_or_an_unknown_member_are_ignored)
