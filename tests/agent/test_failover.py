@@ -133,6 +133,7 @@ def test_nothing_calls_an_unreachable_instance_healthy_and_no_finding_alerts(cli
         assert re.search(r"web +degraded +1 of 2 healthy; 1 unreachable", client.cli("services"))
         assert client.cli("wait", "-service=web") == "1 instance of web is healthy\n"
         assert client.cli("wait") == "3 members are alive\n"
+        assert "1 of these members cannot be reached" in client.run("members", "-service=web").stderr
         status = client.cli("status")
         assert "1 of 3 members is unreachable" in status and "Unreachable members\n  lost " in status
         assert [member["name"] for member in json.loads(client.cli("status", "-format=json"))["unreachable"]] == ["lost"]

@@ -119,6 +119,17 @@ static void advise_about_empty_list(const struct members_options *options)
                *options->status ? "; the status must be alive, leaving, left or failed" : "");
 }
 
+/* They stay in the list, because scripts choose leaders and owners from it. */
+static void advise_about_unreachable(const char *service, const struct member_list *list)
+{
+    size_t count = 0;
+    for (size_t i = 0; service && i < list->count; i++)
+        count += list->members[i].unreachable;
+    if (count > 0)
+        advise("%zu of these members cannot be reached; see \"serf services -all %s\"", count,
+               service);
+}
+
 static int list_members(const struct members_options *options, struct span filters)
 {
     const struct client_options *client_options = &options->client;
@@ -145,6 +156,7 @@ static int list_members(const struct members_options *options, struct span filte
     }
     if (options->first)
         keep_leader(&list, options->key);
+    advise_about_unreachable(options->service, &list);
     if (strstr(options->format, "{{")) {
         if (!render_format(options, &list, &out, &error))
             return client_error(client_options, "Invalid format", &error);
