@@ -108,7 +108,7 @@ uint64_t links_retransmit_wait(uint32_t losses, bool connect);
 enum {
     SOCKET_BUFFER_BYTES = 2 * 1024 * 1024, /* the SO_RCVBUF of the agent (os/udp.h) */
     SOCKET_BUFFER_OVERHEAD = 768,          /* Linux's accounting overhead per small datagram */
-    ACCEPT_BACKLOG = 128,                  /* listen backlog */
+    ACCEPT_BACKLOG = 4096,                 /* the listen backlog of the agent (os/listener.c) */
     MEMBER_NAME_SIZE = 12,
 };
 
