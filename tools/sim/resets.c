@@ -160,6 +160,12 @@ void resets_member_event(struct simulation *simulation, uint32_t viewer,
     peer->has_reaped = type == MEMBER_EVENT_REAP;
     if (peer->has_reaped && simulation->resets->members[viewer].lacks_majority)
         peer->dropped_at = 0;
+    if (peer->has_reaped && watched->lacks_majority)
+        peer_of(simulation, viewer, subject)->dropped_at = 0;
+    if (type == MEMBER_EVENT_FAILED && simulation->links.normal.loss > 0 &&
+        simulation->checker->healthy &&
+        has_forgotten(simulation, viewer, simulation->checker->healthy_since))
+        watched->may_reset = true;
     if (type == MEMBER_EVENT_JOIN && watched->owed_since < peer->dropped_at)
         watched->owed_since = peer->dropped_at;
 }

@@ -4,9 +4,9 @@
  *
  *   false    A member whose side has always been a majority gets no such reset.
  *   missing  If a member is declared failed from outside a side without a majority, and the instance
- *            that did so later lists it as alive again, it gets a reset. A peer that has reaped
- *            the member knows nothing of it, so then this holds only if the peer's side is the
- *            majority, and the sides meet before another member starts or a new partition begins.
+ *            that did so later lists it as alive again, it gets a reset. Reaping erases evidence,
+ *            so after that this holds only if the peer's side is the majority, and the sides meet
+ *            before another member starts or a new partition begins.
  *
  * A reset is allowed, but not required, where a member cannot know that it was in the majority:
  *
@@ -15,6 +15,7 @@
  * - Half of the members had crashed, and one of them restarts.
  * - An outage ended before the member had declared all unreachable members failed.
  * - A new outage began while the previous one was still healing.
+ * - Packet loss alone has made a peer declare it failed.
  * - It has restarted, or its clock has jumped.
  * - Links were degraded or blocked in one direction, or a process was slow or stalled.
  *
