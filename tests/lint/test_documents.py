@@ -166,7 +166,7 @@ def test_measurements_are_written_between_their_marks(tmp_path):
 def test_the_page_of_measurements_names_commands_that_exist():
     options = set(re.findall(r"--[a-z-]+", simulator("--help")))
     places = re.findall(r"<!-- build/serf-sim (.*?) -->", read("docs/failure-detection.md") + read("bench/failure-detection.md"))
-    assert len(places) == 3
+    assert len(places) == 4
     for place in places:
         assert set(re.findall(r"--[a-z-]+", place)) <= options
 

@@ -310,7 +310,7 @@ TEST_F(each_changed_key_that_waits_for_a_restart_is_named, set_up, tear_down)
     for (size_t i = 0; i < config_key_count; i++) {
         static const char *const values[] = {
             [CONFIG_STRING] = "\"other\"", [CONFIG_BOOL] = "true",
-            [CONFIG_INTEGER] = "2",        [CONFIG_DURATION] = "\"77s\"",
+            [CONFIG_INTEGER] = "2",        [CONFIG_DURATION] = "\"3.5s\"",
             [CONFIG_LIST] = "[\"other\"]", [CONFIG_MAP] = "{\"other\": \"1\"}"};
         const struct config_key *key = &config_keys[i];
         const char *dot = strchr(key->name, '.');
