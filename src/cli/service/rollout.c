@@ -37,7 +37,7 @@ static struct rollout_instance *find(const struct rollout *rollout, struct span 
 void rollout_clear_list(struct rollout *rollout)
 {
     for (size_t i = 0; i < rollout->count; i++)
-        rollout->instances[i]->view = (struct instance_view){PRESENCE_GONE};
+        rollout->instances[i]->view = (struct instance_view){.presence = PRESENCE_GONE};
 }
 
 bool rollout_list(struct rollout *rollout, struct span name, struct instance_view view)
