@@ -35,6 +35,7 @@ struct history {
     uint64_t in_cluster;          /* since when; TIME_NEVER until then */
     uint64_t newest_deploy;       /* the Lamport time of the last one that ran */
     uint32_t deploy_number;       /* of that one */
+    uint64_t clock_cluster;       /* its cluster id, once it has peers and its clock has moved */
     bool restarted;               /* since it ran */
     uint64_t missed;              /* as reported by the core */
     uint8_t ran[USER_EVENTS_MAX]; /* a bit for each handler */
@@ -58,6 +59,7 @@ struct guarantee {
     bool rebuilt;              /* all members have been down at once */
     struct history *histories; /* owned; by member */
     bool formed;               /* all members have agreed once, and were then in the cluster */
+    uint64_t merged_at;        /* when a member last changed its clock_cluster */
     uint64_t pauses, jumps;    /* their total durations */
     bool from_cluster[USER_EVENTS_MAX]; /* the sender was in the cluster */
     bool has_twin[USER_EVENTS_MAX];     /* the next event has the same payload */
@@ -99,6 +101,7 @@ void guarantee_started(struct simulation *simulation, uint32_t member, bool rest
     history->next = history->count = 0;
     history->started = simulation->now;
     history->restarted = true;
+    history->clock_cluster = 0;
     simulation->guarantee->rebuilt |= simulation->guarantee->formed && simulation->up_count == 1;
 }
 
@@ -245,10 +248,23 @@ static void queue_event(struct simulation *simulation, uint32_t member, const st
         (struct waiting_event){{effect->user.ltime, effect->user.mark}, number};
 }
 
+/* Newcomers that met each other first have their own cluster id. If their clock has moved, even by
+ * gossip, the members that meet them order all earlier deploys by send time (docs/limits.md). */
+static void note_merge(struct simulation *simulation, struct history *history,
+                       const struct serf *serf)
+{
+    uint64_t cluster = serf->cutoff.cluster;
+    if (history->clock_cluster != 0 && history->clock_cluster != cluster)
+        simulation->guarantee->merged_at = simulation->now;
+    if (serf->clocks.event > 1 && !(cluster & CLUSTER_ID_PROPOSED))
+        history->clock_cluster = cluster;
+}
+
 void guarantee_effect(struct simulation *simulation, struct machine *machine,
                       const struct effect *effect)
 {
     struct history *history = &simulation->guarantee->histories[machine->number];
+    note_merge(simulation, history, machine->serf);
     if (effect->kind == EFFECT_RECORD)
         buffer_append_span(&machine->snapshot, effect->record.lines);
     else if (effect->kind == EFFECT_MEMBER_EVENT)
@@ -267,6 +283,7 @@ static bool is_stale(const struct simulation *simulation, const struct history *
     const uint64_t *sent = simulation->checker->deliveries.event_times;
     uint32_t last = history->deploy_number;
     bool clock_may_differ = history->restarted || guarantee->rebuilt ||
+                            sent[last] < guarantee->merged_at ||
                             guarantee->clusters[event->number] != guarantee->clusters[last];
     return event->id.ltime < history->newest_deploy &&
            !(clock_may_differ && sent[event->number] + guarantee->pauses > sent[last]);

@@ -18,6 +18,10 @@ struct watched_member {
     uint64_t reset_at;
     uint64_t healed_at;  /* when a peer last became reachable again, or 0 */
     uint64_t owed_since; /* there must be a reset at this time or later */
+    uint64_t stale_at;   /* when data from before its reset last reached any member */
+    uint64_t lost_at;    /* when it last declared a peer failed */
+    uint32_t series;     /* of such failures in close succession */
+    uint32_t side;       /* its size */
     bool may_reset;
     bool lacks_majority;
 };
@@ -70,6 +74,12 @@ static bool has_forgotten(const struct simulation *simulation, uint32_t member, 
     return simulation->now > time + config->swim.gossip_to_the_dead_time;
 }
 
+static bool is_healing(const struct simulation *simulation, uint32_t member)
+{
+    uint64_t healed_at = simulation->resets->members[member].healed_at;
+    return healed_at > 0 && !has_forgotten(simulation, member, healed_at);
+}
+
 static void assess_side(struct simulation *simulation, uint32_t member)
 {
     struct watched_member *watched = &simulation->resets->members[member];
@@ -83,6 +93,7 @@ static void assess_side(struct simulation *simulation, uint32_t member)
         has_healed |= peer->unreachable && reachable;
         has_lost |= !peer->unreachable && !reachable && status == STATUS_ALIVE;
         is_detecting |= peer->unreachable && status == STATUS_ALIVE;
+        watched->may_reset |= peer->unreachable && reachable && status == STATUS_LEFT;
         peer->unreachable = !reachable;
         if (reachable && status == STATUS_NONE && other != member)
             unmet++;
@@ -96,11 +107,12 @@ static void assess_side(struct simulation *simulation, uint32_t member)
     bool has_become_majority =
         2 * side > simulation->up_count && side + unmet < simulation->up_count;
     for (uint32_t other = 0; has_become_majority && other < simulation->member_count; other++)
-        peer_of(simulation, member, other)->dropped_at = 0;
+        if (peer_of(simulation, member, other)->unreachable)
+            peer_of(simulation, member, other)->dropped_at = 0;
     if (has_healed)
         watched->healed_at = simulation->now;
-    watched->may_reset |= has_lost && watched->healed_at > 0 &&
-                          !has_forgotten(simulation, member, watched->healed_at);
+    watched->may_reset |= has_lost && is_healing(simulation, member);
+    watched->side = side;
     watched->lacks_majority = side + unmet <= beyond;
     watched->may_reset |=
         side <= beyond + uncertain || (has_healed && is_detecting) || !has_clear_sides(simulation);
@@ -145,7 +157,26 @@ void resets_allow(struct simulation *simulation, uint32_t member)
         simulation->resets->members[member].may_reset = true;
 }
 
+void resets_stream_data(struct simulation *simulation, uint64_t sent_at)
+{
+    for (uint32_t i = 0; simulation->resets && i < simulation->up_count; i++) {
+        struct watched_member *watched = &simulation->resets->members[simulation->up[i]];
+        if (watched->drops > 0 && sent_at < watched->reset_at) {
+            watched->may_reset = true;
+            watched->stale_at = simulation->now;
+        }
+    }
+}
+
 /* --- what the members report --- */
+
+static void note_loss(struct simulation *simulation, uint32_t member)
+{
+    struct watched_member *watched = &simulation->resets->members[member];
+    watched->series = has_forgotten(simulation, member, watched->lost_at) ? 1 : watched->series + 1;
+    watched->lost_at = simulation->now;
+    watched->may_reset |= watched->side <= watched->series;
+}
 
 void resets_member_event(struct simulation *simulation, uint32_t viewer,
                          enum member_event_type type, uint32_t subject)
@@ -154,6 +185,8 @@ void resets_member_event(struct simulation *simulation, uint32_t viewer,
         return;
     struct watched_member *watched = &simulation->resets->members[subject];
     struct peer *peer = peer_of(simulation, subject, viewer);
+    if (type == MEMBER_EVENT_FAILED)
+        note_loss(simulation, viewer);
     if (type == MEMBER_EVENT_FAILED && watched->lacks_majority && peer->unreachable &&
         has_clear_sides(simulation))
         peer->dropped_at = simulation->now;
@@ -190,12 +223,14 @@ void resets_check(struct simulation *simulation, uint32_t member)
         watched->reset_at = simulation->now;
     watched->drops = drops;
     watched->joins = metrics->history_skips;
+    watched->may_reset |= simulation->links.normal.loss > 0 && is_healing(simulation, member) &&
+                          serf_swim_metrics(machine->serf)->probes_unanswered > 0;
     if (is_dropped)
         sim_trace_line(simulation, member, "reset dropped");
     if (is_dropped && !watched->may_reset && !machine->leaving)
         checker_violate(simulation->checker, INVARIANT_RESETS, simulation->now, member,
                         CHECKER_NO_MEMBER, "it got a reset although it stayed with the majority");
-    if (has_recovered(simulation, member))
+    if (has_recovered(simulation, member) && has_forgotten(simulation, member, watched->stale_at))
         watched->may_reset = false;
 }
 

@@ -6,7 +6,8 @@
  *   missing  If a member is declared failed from outside a side without a majority, and the instance
  *            that did so later lists it as alive again, it gets a reset. Reaping erases evidence,
  *            so after that this holds only if the peer's side is the majority, and the sides meet
- *            before another member starts or a new partition begins.
+ *            before another member starts or a new partition begins. Nor does it hold if the member's
+ *            side becomes the majority while that peer is still unreachable.
  *
  * A reset is allowed, but not required, where a member cannot know that it was in the majority:
  *
@@ -14,7 +15,10 @@
  *   or only since a paused member has resumed.
  * - Half of the members had crashed, and one of them restarts.
  * - An outage ended before the member had declared all unreachable members failed.
- * - A new outage began while the previous one was still healing.
+ * - A new outage began while the previous one was still healing, or packet loss made a probe fail
+ *   in that time, which looks the same.
+ * - A member that had left was running again on the other side, and so was never missed.
+ * - TCP delivers a state from before the member's previous reset, which may repeat that reset.
  * - Packet loss alone has made a peer declare it failed.
  * - It has restarted, or its clock has jumped.
  * - Links were degraded or blocked in one direction, or a process was slow or stalled.
@@ -40,6 +44,9 @@ void resets_allow(struct simulation *simulation, uint32_t member);
 
 /* Works out the sides again. Call it after a process or link has changed. */
 void resets_network_changed(struct simulation *simulation);
+
+/* Call it before any member reads data from a stream. */
+void resets_stream_data(struct simulation *simulation, uint64_t sent_at);
 
 void resets_member_event(struct simulation *simulation, uint32_t viewer,
                          enum member_event_type type, uint32_t subject);
