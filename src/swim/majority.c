@@ -17,14 +17,36 @@ static bool is_healing(const struct swim *swim)
 
 /* --- the outage --- */
 
-static void note_failure(struct swim *swim, bool others_are_suspect)
+static bool series_may_continue(const struct swim *swim)
+{
+    uint64_t failed_at = swim->majority.failed_at;
+    return failed_at > swim->majority.returned_at && is_recent(swim, swim->core->now - failed_at);
+}
+
+static void mark_all_silent(const struct member_table *table)
+{
+    for (uint32_t member = 0; member < table->slot_count; member++)
+        if (member_is_live(member_at(table, member)))
+            member_at(table, member)->silent = true;
+}
+
+void majority_on_contact(struct swim *swim, uint32_t member)
+{
+    if (member != MEMBER_NONE)
+        member_at(&swim->core->table, member)->silent = false;
+}
+
+static void note_failure(struct swim *swim, bool was_silent, bool others_are_suspect)
 {
     struct majority *majority = &swim->majority;
     uint32_t lost = majority->is_open ? majority->lost + 1 : 1;
     /* The failing member is still live, and makes up for the local one in this count. */
     uint32_t stayed = core_other_live_count(swim->core);
+    bool continues_series = majority->is_open || (was_silent && series_may_continue(swim));
     *majority = (struct majority){
         .absent = majority->absent + 1,
+        .series = continues_series ? majority->series + 1 : 1,
+        .failed_at = swim->core->now,
         .lost = lost,
         .stayed = stayed,
         .lacking = stayed > lost ? 0 : (lost - stayed) / 2 + 1,
@@ -43,12 +65,14 @@ void majority_on_transition(struct swim *swim, uint32_t member, enum node_state 
         return;
     bool was_suspect = record->state == NODE_SUSPECT;
     bool others_are_suspect = swim->core->table.state_count[NODE_SUSPECT] > (was_suspect ? 1U : 0U);
+    if (state == NODE_SUSPECT && !others_are_suspect && !series_may_continue(swim))
+        mark_all_silent(&swim->core->table);
     /* The transition restarts the member's age. */
     record->was_failed = state == NODE_DEAD || majority_was_apart(swim, member);
     if (state != NODE_DEAD)
         swim->majority.is_open &= others_are_suspect;
     else if (was_suspect || !is_healing(swim))
-        note_failure(swim, others_are_suspect);
+        note_failure(swim, record->silent, others_are_suspect);
     else /* members that return bring old dead messages along, which are no new outage */
         swim->majority.absent++;
 }
@@ -143,7 +167,7 @@ bool majority_was_apart(const struct swim *swim, uint32_t member)
 bool majority_outnumbers(const struct swim *swim, uint32_t others)
 {
     const struct majority *majority = &swim->majority;
-    return !majority->is_uncertain && majority->stayed > majority->lost &&
+    return !majority->is_uncertain && majority->stayed > majority->series &&
            majority->stayed > others && majority->stayed > count_returned(swim);
 }
 

@@ -4,8 +4,9 @@
  * others. The failed members do not tell the sides apart, because some crashed long ago. So only the
  * failures of one outage are counted, which lasts for as long as any member is suspect.
  *
- * Detection may pause in the middle of a partition, which then looks like two smaller outages. The
- * verdict is therefore withdrawn if as many members return as had stayed. */
+ * Detection may pause in the middle of a partition, which then looks like two smaller outages. So a
+ * side is spared only if it also outnumbers the whole series of failures, and that verdict is withdrawn
+ * if as many members return as had stayed. */
 #ifndef SWIM_MAJORITY_H
 #define SWIM_MAJORITY_H
 
@@ -13,6 +14,10 @@
 
 struct majority {
     uint32_t absent; /* failures of all outages, less the returns */
+
+    /* The latest failures that came in close succession, of members that were silent throughout. */
+    uint32_t series;
+    uint64_t failed_at;
 
     /* The latest outage. */
     uint32_t lost, stayed; /* members; the local one has stayed */
@@ -30,6 +35,9 @@ struct majority {
 
 /* Call it before a member changes its state. */
 void majority_on_transition(struct swim *swim, uint32_t member, enum node_state state);
+
+/* Notes a sign of life from a member, which may be MEMBER_NONE. */
+void majority_on_contact(struct swim *swim, uint32_t member);
 
 /* Call it when a failed member becomes alive again. */
 void majority_on_return(struct swim *swim, uint32_t member);

@@ -187,6 +187,22 @@ TEST(a_side_that_is_still_away_counts_against_the_larger_of_two_that_meet)
     }
 }
 
+/* With some of these seeds, no member is suspect for a moment before the last failure. */
+TEST(a_pause_in_failure_detection_does_not_make_a_side_the_majority)
+{
+    for (uint64_t seed = 0; seed < 30; seed++) {
+        form(seed, 10);
+        cut_off(4);
+        cut_off(7);
+        network_run(network, SECONDS(90));
+        network_heal(network);
+        cut_off(7);
+        network_run(network, SECONDS(90));
+        assert_only_told(0, 7);
+        network_free(network);
+    }
+}
+
 TEST(a_side_that_lost_its_majority_in_two_steps_learns_of_its_death)
 {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
