@@ -21,7 +21,7 @@ STATE = p.push_pull([p.node_state("friend", "10.0.0.3"),
                     join=True)
 SUMMARY = {"Cluster": 9, "Floor": 904, "IDFrom": 1, "IDSums": b"\0\7", "IDs": b"\1\2\3", "Limit": 4096, "More": True,
            "Name": "friend", "Next": 905, "NextID": 2, "NextIndex": 1, "SendSums": b"abcd", "Skipped": 1, "Source": "",
-           "Sums": b"abcd", "Topics": b"\7"}
+           "Stopping": True, "Sums": b"abcd", "Topics": b"\7"}
 EXTENDED_STATE = bytes([p.SERF_PUSH_PULL]) + p.pack({
     "EventLTime": 5000, "EventSummary": SUMMARY, "Time": 1700000000,
     "Events": [{"Events": [{"Age": 2**33, "CC": True, "ID": 7, "Name": "e", "Payload": b"x"}], "LTime": 904}],
@@ -47,6 +47,7 @@ DATAGRAMS = {
     "compound": p.with_crc(p.compound(ALIVE, p.join_intent("friend", 2), p.ping("self"))),
     "compressed": p.compress(p.compound(ALIVE, p.suspect("friend"))),
     "ping-padded": p.ping("self", Padding=bytes(40)),
+    "ping-revived": p.ping("self", Revived=True),
     "ack-extended": p.message(p.ACK, {"Answer": b"\1", "Payload": None, "SeqNo": 1, "Sum": 2**31}),
     "ack-heartbeat": p.message(p.ACK, {"Failover": 500, "Payload": None, "SeqNo": 1}),
     "alert": p.message(p.NACK, {"RTT": 3, "SeqNo": 0, "Silent": "friend"}),
