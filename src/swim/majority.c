@@ -17,7 +17,7 @@ static bool is_healing(const struct swim *swim)
 
 /* --- the outage --- */
 
-static bool series_may_continue(const struct swim *swim)
+static bool outage_may_resume(const struct swim *swim)
 {
     uint64_t failed_at = swim->majority.failed_at;
     return failed_at > swim->majority.returned_at && is_recent(swim, swim->core->now - failed_at);
@@ -39,13 +39,12 @@ void majority_on_contact(struct swim *swim, uint32_t member)
 static void note_failure(struct swim *swim, bool was_silent, bool others_are_suspect)
 {
     struct majority *majority = &swim->majority;
-    uint32_t lost = majority->is_open ? majority->lost + 1 : 1;
+    bool continues = majority->is_open || (was_silent && outage_may_resume(swim));
+    uint32_t lost = continues ? majority->lost + 1 : 1;
     /* The failing member is still live, and makes up for the local one in this count. */
     uint32_t stayed = core_other_live_count(swim->core);
-    bool continues_series = majority->is_open || (was_silent && series_may_continue(swim));
     *majority = (struct majority){
         .absent = majority->absent + 1,
-        .series = continues_series ? majority->series + 1 : 1,
         .failed_at = swim->core->now,
         .lost = lost,
         .stayed = stayed,
@@ -65,7 +64,7 @@ void majority_on_transition(struct swim *swim, uint32_t member, enum node_state 
         return;
     bool was_suspect = record->state == NODE_SUSPECT;
     bool others_are_suspect = swim->core->table.state_count[NODE_SUSPECT] > (was_suspect ? 1U : 0U);
-    if (state == NODE_SUSPECT && !others_are_suspect && !series_may_continue(swim))
+    if (state == NODE_SUSPECT && !others_are_suspect && !outage_may_resume(swim))
         mark_all_silent(&swim->core->table);
     /* The transition restarts the member's age. */
     record->was_failed = state == NODE_DEAD || majority_was_apart(swim, member);
@@ -167,7 +166,7 @@ bool majority_was_apart(const struct swim *swim, uint32_t member)
 bool majority_outnumbers(const struct swim *swim, uint32_t others)
 {
     const struct majority *majority = &swim->majority;
-    return !majority->is_uncertain && majority->stayed > majority->series &&
+    return !majority->is_uncertain && majority->stayed > majority->lost &&
            majority->stayed > others && majority->stayed > count_returned(swim);
 }
 

@@ -4,9 +4,9 @@
  * others. The failed members do not tell the sides apart, because some crashed long ago. So only the
  * failures of one outage are counted, which lasts for as long as any member is suspect.
  *
- * Detection may pause in the middle of a partition, which then looks like two smaller outages. So a
- * side is spared only if it also outnumbers the whole series of failures, and that verdict is withdrawn
- * if as many members return as had stayed. */
+ * Detection may pause in the middle of a partition, so the outage resumes if a member that has been
+ * silent throughout fails soon afterward. A side is spared if it outnumbers the members that it lost,
+ * and that verdict is withdrawn if as many members return as had stayed. */
 #ifndef SWIM_MAJORITY_H
 #define SWIM_MAJORITY_H
 
@@ -15,13 +15,10 @@
 struct majority {
     uint32_t absent; /* failures of all outages, less the returns */
 
-    /* The latest failures that came in close succession, of members that were silent throughout. */
-    uint32_t series;
-    uint64_t failed_at;
-
     /* The latest outage. */
     uint32_t lost, stayed; /* members; the local one has stayed */
     uint32_t lacking;      /* how many must return before this side is a majority */
+    uint64_t failed_at;    /* the time of its latest failure */
     bool is_open;          /* further failures belong to it */
     bool is_uncertain;     /* some that have stayed may yet turn out to be unreachable */
     uint64_t own_deaths;   /* that metric at its latest failure or failed probe */
