@@ -420,3 +420,73 @@ TEST(peers_that_crash_and_restart_are_no_death_of_the_survivors)
             network_free(network);
         }
 }
+
+TEST(a_side_that_lost_its_majority_in_two_steps_learns_of_its_death_after_it_was_reaped)
+{
+    form(1, 5);
+    cut_off(3);
+    network_run(network, SECONDS(90));
+    cut_off(2);
+    heal_after(2 * REAP_S);
+    assert_true(deaths(0) > 0 && deaths(1) > 0);
+    network_free(network);
+}
+
+TEST(a_reaped_member_that_restarts_is_no_death_of_a_cluster_that_has_replaced_its_crashed_half)
+{
+    struct serf_config config = network_config();
+    config.record = true;
+    form(1, 3);
+    host_join(network, network_start(network, 3, "m3", &config), "10.0.0.1");
+    settle();
+    crash_from(2);
+    start(4);
+    start(5);
+    network_run(network, SECONDS(2 * REAP_S));
+    host_join(network, network_start(network, 3, "m3", &config), "10.0.0.1");
+    settle();
+    assert_only_told(0, 0);
+    network_free(network);
+}
+
+TEST(an_isolated_member_learns_of_its_death_if_the_others_have_restarted_without_snapshots)
+{
+    form(1, 3);
+    cut_off(1);
+    network_run(network, SECONDS(60));
+    crash_from(1);
+    host_join(network, start_alone(1), "10.0.0.2");
+    host_join(network, start_alone(2), "10.0.0.2");
+    heal_after(10);
+    assert_only_told(0, 1);
+    network_free(network);
+}
+
+/* The first hosts form one cluster, and the rest form a younger one, in which some crash. */
+static void assert_older_cluster_drops_no_member(uint32_t older, uint32_t live, uint32_t crashed)
+{
+    form(1, older);
+    struct host *first = &network->hosts[older];
+    for (uint32_t host = older; host < older + live + crashed; host++) {
+        struct host *started = start_alone(host);
+        host_join(network, started, ENDPOINT_TEXT(&first->endpoint));
+    }
+    network_run(network, SECONDS(10));
+    for (uint32_t i = 0; i < crashed; i++)
+        network_kill(network, &first[live + i]);
+    network_run(network, SECONDS(90));
+    host_join(network, first, "10.0.0.1");
+    settle();
+    assert_only_told(0, 0);
+    network_free(network);
+}
+
+TEST(joining_an_older_cluster_is_no_death_of_a_cluster_that_saw_a_crash)
+{
+    assert_older_cluster_drops_no_member(3, 3, 1);
+}
+
+TEST(joining_a_smaller_cluster_is_no_death_of_a_cluster_that_lost_half_to_crashes)
+{
+    assert_older_cluster_drops_no_member(2, 3, 3);
+}
