@@ -40,6 +40,8 @@ static void note_failure(struct swim *swim, bool was_silent, bool others_are_sus
 {
     struct majority *majority = &swim->majority;
     bool continues = majority->is_open || (was_silent && outage_may_resume(swim));
+    if (!continues && outage_may_resume(swim)) /* the marks belong to the previous outage */
+        mark_all_silent(&swim->core->table);
     uint32_t lost = continues ? majority->lost + 1 : 1;
     /* The failing member is still live, and makes up for the local one in this count. */
     uint32_t stayed = core_other_live_count(swim->core);
@@ -130,9 +132,9 @@ void majority_overrule_death(struct swim *swim)
  * outage, it was the previous instance that had failed. */
 void majority_on_revival(struct swim *swim, uint32_t peer)
 {
-    bool counts_as_ours = peer != MEMBER_NONE &&
-                          member_is_live(member_at(&swim->core->table, peer)) &&
-                          !is_recent(swim, core_member_age(swim->core, peer));
+    bool counts_as_ours =
+        peer != MEMBER_NONE && member_is_live(member_at(&swim->core->table, peer)) &&
+        core_member_age(swim->core, peer) > swim->core->now - swim->majority.failed_at;
     if (majority_outnumbers(swim, 1) && !counts_as_ours)
         majority_overrule_death(swim);
     else if (majority_has_seen_outage(swim))

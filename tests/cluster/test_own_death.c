@@ -251,6 +251,43 @@ TEST(the_majority_still_believes_the_dead_messages_of_its_own_side)
     network_free(network);
 }
 
+static void hear_revival(uint32_t host, const char *sender)
+{
+    BUFFER(datagram, 128);
+    const struct ping_message ping = {.source_node = span_text(sender), .revived = true};
+    message_write(&datagram, MESSAGE_PING, &ping_structure, &ping);
+    host_deliver(network, &network->hosts[host], buffer_span(&datagram));
+    network_run(network, SECONDS(2));
+}
+
+TEST(the_majority_believes_a_revival_only_from_a_peer_that_it_never_missed)
+{
+    form(1, 4);
+    crash_from(3);
+    network_run(network, SECONDS(1));
+    start(3);
+    network_run(network, SECONDS(1));
+    hear_revival(0, "m3");
+    assert_int_equal(deaths(0), 0);
+    hear_revival(0, "m1"); /* which joined less than 30 seconds ago */
+    assert_int_equal(deaths(0), 1);
+    network_free(network);
+}
+
+TEST(a_crash_shortly_before_a_partition_does_not_split_its_failures_into_two_outages)
+{
+    form(1, 7);
+    crash_from(6);
+    network_run(network, SECONDS(12));
+    cut_off(3);
+    hear_dead(0, "m3", "m1");
+    hear_dead(0, "m4", "m1");
+    hear_dead(0, "m5", "m1");
+    hear_revival(0, "m3");
+    assert_int_equal(deaths(0), 1);
+    network_free(network);
+}
+
 /* Heals a partition of five members such that the last one sees no state, and gets no datagram from
  * the member of its side that does. */
 static void heal_without_telling_the_last(uint32_t outage)
