@@ -9,7 +9,7 @@ import pytest
 
 from agents import OURS, REPOSITORY, SERF, Program, run, wait_until
 
-pytestmark = pytest.mark.artifact("armhf")
+pytestmark = [pytest.mark.artifact("armhf"), pytest.mark.unsharded]
 
 BINARY = REPOSITORY / "dist/serf-armhf"
 CROSS_FILE = REPOSITORY / "build/sysroot-armhf/meson-cross.ini"

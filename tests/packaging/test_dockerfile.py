@@ -16,7 +16,7 @@ from agents import REPOSITORY, wait_until
 from containers import LIMITS, TIGHT, podman, require_image, require_runtime, version
 from hardening import check_link
 
-pytestmark = pytest.mark.artifact("image")
+pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
 IMAGE = f"cserf:{version()}"
 # The other architecture, and its emulator.
