@@ -254,6 +254,7 @@ def test_the_default_run_tests_the_features_with_a_single_build(whole_tree):
     assert [path.name for path in whole_tree.glob("build*")] == ["build"]
     assert (whole_tree / "ran").read_text() == "test_feature build\n"
     assert "unit tests of build: 1 passed" in done.stdout and "] simulated clusters: 1 passed" in done.stdout
+    assert "] slow simulated clusters: 3 passed" in done.stdout
 
 
 def test_the_quick_stage_has_the_tour_and_no_pytest_file(whole_tree):

@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 
 from testrunner import reaper, stalls
-from testrunner.tally import ROOT, Tally, log, run
+from testrunner.tally import CPUS, ROOT, Tally, log, run
 
 MESON = os.environ.get("MESON") or shutil.which("meson", path=f"/usr/bin:{os.environ.get('PATH', '')}") or "meson"
 SANITIZED = "build-asan"
@@ -25,6 +25,7 @@ SANITIZERS = {
     "TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1",
 }
 TIMEOUT_MULTIPLIER = "10"  # Other jobs run at the same time.
+PROGRAMS_AT_ONCE = os.environ.get("MESON_TESTTHREADS", str(CPUS + 2))  # Many of them wait for timers.
 
 
 def build(directory: str, *targets: str) -> Tally:
@@ -68,7 +69,7 @@ def run_programs(directory: str, only: Sequence[str], wrapper: Sequence[str]) ->
         os.unlink(log)
     options = ["--timeout-multiplier", TIMEOUT_MULTIPLIER, *(["--wrapper", " ".join(wrapper)] if wrapper else [])]
     result = run([*reaper.launcher(), MESON, "test", "-C", directory, *options, *(only or ["--no-rebuild"])],
-                 {**SANITIZERS, "CMOCKA_MESSAGE_OUTPUT": "TAP"})
+                 {**SANITIZERS, "CMOCKA_MESSAGE_OUTPUT": "TAP", "MESON_TESTTHREADS": PROGRAMS_AT_ONCE})
     try:
         with open(log, encoding="utf-8") as lines:
             return [json.loads(line) for line in lines], result.stdout
