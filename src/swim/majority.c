@@ -40,7 +40,8 @@ static void note_failure(struct swim *swim, bool was_silent, bool others_are_sus
 {
     struct majority *majority = &swim->majority;
     bool continues = majority->is_open || (was_silent && outage_may_resume(swim));
-    if (!continues && outage_may_resume(swim)) /* the marks belong to the previous outage */
+    /* Silence is still measured from the start of the previous outage, so start over. */
+    if (!continues && outage_may_resume(swim))
         mark_all_silent(&swim->core->table);
     uint32_t lost = continues ? majority->lost + 1 : 1;
     /* The failing member is still live, and makes up for the local one in this count. */
