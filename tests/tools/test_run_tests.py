@@ -281,6 +281,18 @@ def test_a_machine_without_unshare_runs_the_tests_in_its_own_network(tmp_path, m
     assert suites.own_network.__wrapped__() == ([], "unshare is not installed")
 
 
+@pytest.mark.parametrize("login", ["", "builder"])
+def test_a_user_namespace_does_not_share_the_temporary_directory_of_root(tree, monkeypatch, login):
+    add_tool(tree, "unshare", '[ "$1" = --user ] && shift 6 && exec "$@"')
+    monkeypatch.setenv("PATH", f"{tree}/tools:{os.environ['PATH']}")
+    monkeypatch.setenv("TMPDIR", str(tree))
+    for name in ("LOGNAME", "USER"):
+        monkeypatch.setenv(name, login)
+    write(tree, "test_one.py", "def test_a(tmp_path):\n    pass\n")
+    assert run(tree, "suites").returncode == 0
+    assert [path.name for path in tree.glob("pytest-of-*")] == [f"pytest-of-{login or os.getuid()}"]
+
+
 def test_tests_find_programs_in_sbin_with_the_path_of_an_ordinary_user(tree, monkeypatch):
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
     write(tree, "test_path.py", "import shutil\n\ndef test_chroot():\n    assert shutil.which('chroot')\n")

@@ -82,7 +82,9 @@ def own_network() -> tuple[list[str], str]:
     shell = ["sh", "-c", 'ip link set lo up && exec "$0" "$@"']
     if not shutil.which("unshare"):
         return [], "unshare is not installed"
-    for launcher in (["unshare", "--net"], ["unshare", "--user", "--map-root-user", "--net"]):
+    # Without a login name, pytest would use the temporary directory of the real root in a user namespace.
+    login = f"LOGNAME={os.environ.get('LOGNAME') or os.getuid()}"
+    for launcher in (["unshare", "--net"], ["env", login, "unshare", "--user", "--map-root-user", "--net"]):
         if (result := run([*launcher, *shell, "true"])).returncode == 0:
             return [*launcher, *shell], ""
     return [], result.stdout.strip()
