@@ -18,7 +18,7 @@ struct service_turns {
     char service[SERVICE_NAME_SIZE_MAX + 1];
     struct turn_record record;
     uint64_t machine;
-    uint64_t trial_began;
+    uint64_t trial_began;        /* the first trial of a rollout, since a failure can restart it */
     bool failed_trial;           /* see struct turn_report */
     uint32_t query;              /* of the last turn, or 0 */
     struct handler_event *event; /* reference held, if scripts decide that turn */
@@ -102,10 +102,10 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
 {
     const struct turn_record *record = &turns->record;
     BUFFER(response, TURN_REQUEST_SIZE_MAX);
-    if (turn_record_poll(&turns->record, request)) {
-        checks_start_trial(agent->checks, turns->service);
+    if (record->trial == 0)
         turns->trial_began = loop_now();
-    }
+    if (turn_record_poll(&turns->record, request))
+        checks_start_trial(agent->checks, turns->service);
     struct turn_report report = {.agent = record->agent,
                                  .machine = turns->machine,
                                  .rank = record->rank,
@@ -114,7 +114,7 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
                                  .running = is_running(agent, turns),
                                  .unhandled = record->owner != 0 && turns->query == 0};
     report_health(agent, turns->service, &report);
-    if (record->trial != 0)
+    if (record->trial != 0 && request->rank == record->rank)
         turns->failed_trial = report.failure > turns->trial_began;
     report.failed_trial = turns->failed_trial;
     msgpack_write_structure(&response, &turn_report_structure, MSGPACK_GOSSIP, &report);

@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+import protocol
 from agents import OURS, SERF, TIMEOUT_S, run, wait_until
 from deploy_site import PAUSE, ROLLING, Site
 from http_api import Api
@@ -129,6 +130,29 @@ def test_a_retry_starts_with_the_instance_that_failed_even_if_it_is_healthy_agai
     for _ in range(2):
         assert site.serf(*ROLLING, "-settle=0", "restart").returncode == 0
     assert site.restarts() == "b" + "ba" + "ab"
+
+
+def reports_failed_trial(agent, **poll):
+    with RpcClient(agent) as client:
+        client.call("query", {"Name": "_serf_ping", "Turn": protocol.pack({"Service": "web", "Rollout": 1, **poll})})
+        return protocol.Reader.over(client.next_record()["Payload"]).value().get("FailedTrial", False)
+
+
+@pytest.mark.parametrize("polls, remembered", [
+    ([{"Rank": 2, "Trial": 1}], True),
+    ([{"Rank": 2, "Trial": 2}], True),
+    ([{"Rank": 1}], False),
+    ([{"Rank": 2}, {"Rank": 3}, {"Rank": 3, "Trial": 1}], False),
+], ids=["same trial", "restarted trial", "after the rollout", "next turn"])
+def test_a_failure_during_a_rollout_is_remembered_until_the_next_turn(site, tmp_path, polls, remembered):
+    [agent] = site.start("a")
+    assert not reports_failed_trial(agent, Rank=2, Trial=1)
+    site.fail("a")
+    (tmp_path / "a.broken").unlink()
+    site.wait(a="passing")
+    for poll in polls:
+        reports_failed_trial(agent, **poll)
+    assert reports_failed_trial(agent, Rank=4) == remembered
 
 
 def test_a_failure_that_is_set_by_hand_stops_the_rollout(site, cluster):
