@@ -32,9 +32,6 @@ enum {
 
 struct snapshot;
 
-/* The internal query that asks each member for its health. HashiCorp Serf only acknowledges it. */
-#define SERF_STATUS_QUERY "_serf_status"
-
 /* A gossip queue is pruned to its depth limit once it exceeds the limit by this many messages, so
  * that a full queue is not pruned for every new message. */
 enum { QUEUE_SLACK = 512 };

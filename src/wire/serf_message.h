@@ -7,6 +7,9 @@
 
 #include "msgpack.h"
 
+/* The internal query that asks each member for its health. HashiCorp Serf only acknowledges it. */
+#define SERF_STATUS_QUERY "_serf_status"
+
 enum serf_message_type {
     SERF_LEAVE = 0,
     SERF_JOIN = 1,

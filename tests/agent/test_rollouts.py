@@ -1,5 +1,5 @@
 """The promises of `serf query -rolling` with real agents. The decisions are checked under random faults in
-tests/unit/cli/service, so these tests are about what the agent and the command contribute."""
+tests/unit/cli/deploys, so these tests are about what the agent and the command contribute."""
 
 import json
 import signal

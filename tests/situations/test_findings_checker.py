@@ -31,7 +31,7 @@ def ends(number, time, **more):
 
 
 def test_every_rule_is_for_a_kind_that_the_agent_has():
-    source = (REPOSITORY / "src/wire/finding_kinds.c").read_text("utf-8")
+    source = (REPOSITORY / "src/model/finding_kinds.c").read_text("utf-8")
     assert set(RULES) <= set(re.findall(r'\.name = "([a-z-]+)",', source))
 
 

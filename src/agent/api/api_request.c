@@ -1,4 +1,4 @@
-/* The request parser of the HTTP API. os/http_request.c finds the head and reads its first line. */
+/* The request parser of the HTTP API. http/http_request.c finds the head and reads its first line. */
 #include "api_request.h"
 
 #include "words.h"

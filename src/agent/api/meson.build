@@ -12,6 +12,6 @@ api_sources = files(
 )
 api_includes = include_directories('.')
 api_library = static_library('api', api_sources, include_directories: api_includes,
-  dependencies: [http, rpc_server])
+  dependencies: [agent_http, rpc_server])
 api = declare_dependency(link_with: api_library, include_directories: api_includes,
-  dependencies: [http, rpc_server])
+  dependencies: [agent_http, rpc_server])

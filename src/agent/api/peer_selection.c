@@ -1,4 +1,4 @@
-/* Tags are matched by node/expression.h, and services by wire/service_tags.h. */
+/* Tags are matched by regex/expression.h, and services by model/service_tags.h. */
 #include "peer_selection.h"
 
 #include "array.h"

@@ -16,6 +16,6 @@ config_sources = files(
 )
 config_includes = include_directories('.')
 config_library = static_library('config', config_sources, include_directories: config_includes,
-  dependencies: [node, kube, log, libcrypto])
+  dependencies: [model, node, kube, log, libcrypto])
 config = declare_dependency(link_with: config_library, include_directories: config_includes,
-  dependencies: [node, kube, log, libcrypto])
+  dependencies: [model, node, kube, log, libcrypto])

@@ -1,11 +1,11 @@
-http_sources = files(
+agent_http_sources = files(
   'event_feed.c',
   'host_check.c',
   'http_endpoints.c',
   'member_lists.c',
 )
-http_includes = include_directories('.')
-http_library = static_library('http', http_sources, include_directories: http_includes,
-  dependencies: [diagnosis, web_ui])
-http = declare_dependency(link_with: http_library, include_directories: http_includes,
-  dependencies: [diagnosis, web_ui])
+agent_http_includes = include_directories('.')
+agent_http_library = static_library('agent_http', agent_http_sources,
+  include_directories: agent_http_includes, dependencies: [diagnosis, http, web_ui])
+agent_http = declare_dependency(link_with: agent_http_library, include_directories: agent_http_includes,
+  dependencies: [diagnosis, http, web_ui])

@@ -11,6 +11,6 @@ rpc_server_sources = files(
 )
 rpc_server_includes = include_directories('.')
 rpc_server_library = static_library('rpc_server', rpc_server_sources, include_directories: rpc_server_includes,
-  dependencies: [log, metrics, node, rpc, os])
+  dependencies: [http, log, metrics, node, regex, rpc, os])
 rpc_server = declare_dependency(link_with: rpc_server_library, include_directories: rpc_server_includes,
-  dependencies: [log, metrics, node, rpc, os])
+  dependencies: [http, log, metrics, node, regex, rpc, os])

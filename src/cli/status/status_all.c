@@ -8,7 +8,7 @@
 #include "query_run.h"
 #include "readable_text.h"
 #include "responders.h"
-#include "serf.h"
+#include "serf_message.h"
 #include "status_findings.h"
 #include "utf8.h"
 

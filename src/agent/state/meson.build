@@ -1,0 +1,14 @@
+state_sources = files(
+  'agent_keyring.c',
+  'agent_tags.c',
+  'keyring_file.c',
+  'maintenance.c',
+  'restart_check.c',
+  'state_file.c',
+  'tags_file.c',
+)
+state_includes = include_directories('.')
+state_library = static_library('state', state_sources, include_directories: state_includes,
+  dependencies: [checks, config, rpc])
+state = declare_dependency(link_with: state_library, include_directories: state_includes,
+  dependencies: [checks, config, rpc])

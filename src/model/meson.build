@@ -1,0 +1,11 @@
+model_sources = files(
+  'finding_kinds.c',
+  'job_tags.c',
+  'rendezvous.c',
+  'service_tags.c',
+)
+model_includes = include_directories('.')
+model_library = static_library('model', model_sources, include_directories: model_includes,
+  dependencies: [wire])
+model = declare_dependency(link_with: model_library, include_directories: model_includes,
+  dependencies: [wire])

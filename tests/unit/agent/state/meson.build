@@ -1,0 +1,5 @@
+foreach name : ['state_file']
+  test('test_' + name,
+    executable('test_agent_' + name, 'test_' + name + '.c', dependencies: [state, cmocka]),
+    suite: 'state')
+endforeach
