@@ -67,6 +67,11 @@ void checker_violate(struct checker *checker, enum invariant invariant, uint64_t
     va_end(arguments);
 }
 
+void checker_note_active(struct checker *checker, enum invariant invariant)
+{
+    checker->active[invariant] = true;
+}
+
 static double seconds(uint64_t nanoseconds)
 {
     return (double)nanoseconds / (double)NANOSECONDS_PER_S;

@@ -188,6 +188,7 @@ enum invariant {
     INVARIANT_RESETS,
     INVARIANT_EXCLUSIONS,
     INVARIANT_EXPECTATION,
+    INVARIANTS,
 };
 
 const char *invariant_name(enum invariant invariant);
@@ -254,6 +255,7 @@ struct checker {
     uint64_t agrees_since;
 
     struct violation violation;
+    bool active[INVARIANTS]; /* see checker_note_active */
 
     struct checker_totals totals;
 };
@@ -298,6 +300,11 @@ void checker_compare(struct checker *checker, uint64_t now, uint32_t viewer, uin
 void checker_violate(struct checker *checker, enum invariant invariant, uint64_t now,
                      int64_t viewer, int64_t subject, const char *format, ...)
     __attribute__((format(printf, 6, 7)));
+
+/* Records that the run has put an invariant to the test: something has happened that the cluster
+ * could have got wrong, and no exception applied. A search prints the share of such runs, which
+ * reveals a check that hardly ever applies. */
+void checker_note_active(struct checker *checker, enum invariant invariant);
 
 /* Return the bounds for healing and for agreement, given the faults so far. */
 uint64_t checker_healing_bound(const struct checker *checker);

@@ -160,10 +160,34 @@ def aging_scenario(dice: Dice) -> list[str]:
     return [f"members {members}", *lines, "crash bound 5m", "expect guarantee", f"at {at}s every 1s 10 times event any 1"]
 
 
+def random_sides(dice: Dice, members: int) -> list[str]:
+    """Deals the members to two or three sides at random, and returns those that are not empty."""
+    last = dice.draw(1, 2)
+    side_of = {member: dice.draw(0, last) for member in range(1, members + 1)}
+    return [",".join(str(member) for member in side_of if side_of[member] == side) for side in sorted(set(side_of.values()))]
+
+
+def staged_scenario(dice: Dice) -> list[str]:
+    """Returns a scenario whose partition changes several times before it heals, so that members carry outdated lists
+    from one side to another. Some members restart meanwhile."""
+    members, at = dice.draw(3, 8), FORMING_S
+    lines = [f"members {members}", links(dice), "at 0s start all join service"]
+    lines += ["reconnect timeout 60s"] * (dice.draw(0, 4) < 2)
+    for _ in range(dice.draw(1, 4)):
+        sides, duration = random_sides(dice, members), dice.draw(3, (15, 50, 120)[dice.draw(0, 2)])
+        lines.append(f"at {at}s partition {' | '.join(sides)}" if len(sides) > 1 else f"at {at}s heal")
+        if dice.draw(0, 3) == 0:
+            how = ("", " without memory", " gracefully")[dice.draw(0, 2)]
+            lines.append(f"at {at + dice.draw(0, duration)}s restart any 1{how} after {dice.draw(0, 20)}s")
+        at += duration
+    return [*lines, f"at {at}s heal", "crash bound 5m"]
+
+
 def random_scenario(seed: int) -> str:
     dice = Dice(seed)
-    if seed % 2 == 1:
-        lines = restart_scenario(dice) if seed % 4 == 3 else aging_scenario(dice)
+    if family := {1: aging_scenario, 3: restart_scenario, 5: aging_scenario, 6: staged_scenario,
+                  7: restart_scenario}.get(seed % 8):
+        lines = family(dice)
         return "\n".join([f"# Random scenario {seed}.", *lines, "expect resets", "run until agreed for 60s", ""])
     members = dice.draw(3, 24)
     lines = [f"# Random scenario {seed}.", f"members {members}"]

@@ -130,6 +130,14 @@ static void put_agreement(json_t *result, const struct checker *checker)
     json_object_set_new(result, "all_bounds_passed", json_boolean(checker_is_settled(checker)));
 }
 
+static void put_active_checks(json_t *result, const struct checker *checker)
+{
+    json_t *names = add_list(result, "active");
+    for (enum invariant i = 0; i < INVARIANTS; i++)
+        if (checker->active[i])
+            json_array_append_new(names, json_string(invariant_name(i)));
+}
+
 static json_t *member_json(int64_t member)
 {
     char name[MEMBER_NAME_SIZE] = "-";
@@ -203,6 +211,7 @@ void record_end(struct record *record, const struct simulation *simulation)
     put_counts(result, &simulation->counts, &checker->totals);
     put_deliveries(result, checker);
     put_agreement(result, checker);
+    put_active_checks(result, checker);
     put_coordinates(result, simulation);
     json_object_set_new(result, "violation", violation_json(&checker->violation));
 }
