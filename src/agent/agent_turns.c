@@ -7,6 +7,7 @@
 #include "handler_event.h"
 #include "rpc_server.h"
 #include "turn_record.h"
+#include "view_health.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,7 +38,7 @@ static bool find_instance(const struct agent *agent, struct span name, struct se
 {
     struct member_view self;
     serf_local_member(node_serf(agent->node), &self);
-    struct member_health health = member_health_of_meta(true, self.meta);
+    struct member_health health = member_health_of_view(&self);
     return member_health_find_service(&health, name, instance);
 }
 

@@ -12,6 +12,13 @@ const char *health_state_name(enum health_state state)
     return names[state];
 }
 
+enum fitness fitness_of(bool alive, bool unreachable, enum health_state state)
+{
+    if (!alive || state != HEALTH_PASSING)
+        return FITNESS_NONE;
+    return unreachable ? FITNESS_WORK : FITNESS_WORK_AND_TRAFFIC;
+}
+
 /* --- names --- */
 
 static uint8_t lower_case(uint8_t c)
@@ -90,7 +97,6 @@ bool service_tag_parse(struct span key, struct span value, struct service *servi
     if (state.size == 0 || (weight.size > 0 && !parse_u16(weight, &parsed.weight)))
         return false;
     parsed.state = parse_state(state);
-    parsed.healthy = parsed.state == HEALTH_PASSING;
     *service = parsed;
     return true;
 }
@@ -107,9 +113,9 @@ const char *service_tag_value(const struct service *service, char text[SERVICE_T
 
 /* --- a member --- */
 
-static struct member_health read_member(bool alive, struct tag_reader tags)
+static struct member_health read_member(bool alive, bool unreachable, struct tag_reader tags)
 {
-    struct member_health member = {.alive = alive, .state = HEALTH_PASSING, .tags = tags};
+    struct member_health member = {.state = HEALTH_PASSING, .tags = tags};
     struct span key, value;
     while (tag_reader_next(&tags, &key, &value)) {
         if (span_equal_text(key, MAINTENANCE_TAG)) {
@@ -121,24 +127,24 @@ static struct member_health read_member(bool alive, struct tag_reader tags)
             member.state = HEALTH_FAILING;
         }
     }
-    member.healthy = alive && member.state == HEALTH_PASSING;
+    member.fitness = fitness_of(alive, unreachable, member.state);
     return member;
 }
 
-struct member_health member_health_of_meta(bool alive, struct span meta)
+struct member_health member_health_of_meta(bool alive, bool unreachable, struct span meta)
 {
     struct tag_reader tags;
     if (!tag_reader_open(&tags, meta))
         tags.left = 0;
-    return read_member(alive, tags);
+    return read_member(alive, unreachable, tags);
 }
 
-struct member_health member_health_of_map(bool alive, struct span map)
+struct member_health member_health_of_map(bool alive, bool unreachable, struct span map)
 {
     struct tag_reader tags = {.reader = msgpack_reader_of(map)};
     if (msgpack_read_map(&tags.reader, &tags.left) != MSGPACK_OK)
         tags.left = 0;
-    return read_member(alive, tags);
+    return read_member(alive, unreachable, tags);
 }
 
 bool member_health_next_service(struct member_health *member, struct service *service)
@@ -149,7 +155,7 @@ bool member_health_next_service(struct member_health *member, struct service *se
             continue;
         if (member->state > service->state)
             service->state = member->state;
-        service->healthy = member->alive && service->state == HEALTH_PASSING;
+        service->fitness = service->state == HEALTH_PASSING ? member->fitness : FITNESS_NONE;
         return true;
     }
     return false;
@@ -165,8 +171,8 @@ bool member_health_find_service(const struct member_health *member, struct span 
     return false;
 }
 
-bool member_health_serves(const struct member_health *member, struct span name)
+enum fitness member_service_fitness(const struct member_health *member, struct span name)
 {
     struct service service;
-    return member->healthy && member_health_find_service(member, name, &service) && service.healthy;
+    return member_health_find_service(member, name, &service) ? service.fitness : FITNESS_NONE;
 }

@@ -1,4 +1,4 @@
-/* How services, their health and maintenance are carried in a member's tags, and the one definition
+/* How services, their health and maintenance are carried in a member's tags, and the two meanings
  * of "healthy" that DNS, the commands and the HTTP API share.
  *
  *     svc:web=8080:passing      the service "web" on port 8080; or "standby", "failing", "maint"
@@ -41,19 +41,44 @@ enum health_state {
  * of state never needs more space in the tags. */
 const char *health_state_name(enum health_state state);
 
+/* What a machine, or an instance of a service, can be used for. Ask with one of the two predicates. */
+enum fitness { FITNESS_NONE, FITNESS_WORK, FITNESS_WORK_AND_TRAFFIC };
+
+enum fitness fitness_of(bool alive, bool unreachable, enum health_state state);
+
+/* Alive and passing. All members come to agree on that, so it selects leaders, the owners of keys
+ * and the targets of queries. */
+static inline bool eligible_for_work(enum fitness fitness)
+{
+    return fitness != FITNESS_NONE;
+}
+
+/* Eligible for work, and not unreachable (reachability.h). That verdict is fast but local, so it
+ * only decides where requests go, and whether an instance counts as serving them. */
+static inline bool fit_for_traffic(enum fitness fitness)
+{
+    return fitness == FITNESS_WORK_AND_TRAFFIC;
+}
+
+/* Returns whether a candidate belongs in an answer that steers traffic. Unreachable ones are omitted
+ * unless the answer would be empty, because the fault is then more likely to be the asker's own.
+ * `any_is_fit` says whether some candidate for the answer is fit for traffic. */
+static inline bool receives_traffic(enum fitness fitness, bool any_is_fit)
+{
+    return any_is_fit ? fit_for_traffic(fitness) : eligible_for_work(fitness);
+}
+
 struct service {
     struct span name; /* points into the tags */
     uint16_t port;    /* 0 if the service has none */
     uint16_t weight;
     enum health_state state; /* the worse of the service's own state and the machine's */
-    bool healthy;            /* the member is alive and `state` is HEALTH_PASSING */
+    enum fitness fitness;
 };
 
 /* A member as far as health is concerned, and an iterator over its services. */
 struct member_health {
-    /* Alive, no `health=failing`, and not in maintenance. Selections by tag use this. */
-    bool healthy;
-    bool alive;
+    enum fitness fitness;           /* of the machine; selections by tag use this */
     enum health_state state;        /* of the machine, whether or not it is alive */
     struct span maintenance_reason; /* may be empty or shortened; untrusted text */
     struct tag_reader tags;         /* the position of member_health_next_service */
@@ -61,9 +86,9 @@ struct member_health {
 
 /* Reads a member's gossiped metadata (member_view.meta), which must outlive the result. Malformed
  * tags end the list. */
-struct member_health member_health_of_meta(bool alive, struct span meta);
+struct member_health member_health_of_meta(bool alive, bool unreachable, struct span meta);
 /* The same for a msgpack map of tags, as RPC responses have it (rpc_member.tags). */
-struct member_health member_health_of_map(bool alive, struct span map);
+struct member_health member_health_of_map(bool alive, bool unreachable, struct span map);
 
 /* Reads the next service, healthy or not. Returns false after the last one. */
 bool member_health_next_service(struct member_health *member, struct service *service);
@@ -73,9 +98,8 @@ bool member_health_next_service(struct member_health *member, struct service *se
 bool member_health_find_service(const struct member_health *member, struct span name,
                                 struct service *service);
 
-/* Returns true if the member has a healthy service of this name. This is what `-service=NAME` and
- * NAME.service.serf select. */
-bool member_health_serves(const struct member_health *member, struct span name);
+/* Returns the fitness of the member's service of this name, or FITNESS_NONE if it has none. */
+enum fitness member_service_fitness(const struct member_health *member, struct span name);
 
 /* A name has 1 to SERVICE_NAME_SIZE_MAX letters, digits, hyphens and underscores, and starts and
  * ends with a letter or a digit. */
@@ -85,7 +109,7 @@ bool service_name_equal(struct span a, struct span b);
     "use up to 62 letters, digits, hyphens and underscores, with a letter or digit at each end"
 
 /* Parses a single tag. Returns false if it does not declare a service. The result ignores the state
- * of the machine. */
+ * of the machine, and its fitness is not set. */
 bool service_tag_parse(struct span key, struct span value, struct service *service);
 
 /* Writes the value of a service's tag from its port, state and weight. Returns `text`. */

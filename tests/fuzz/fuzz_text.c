@@ -20,11 +20,11 @@ enum { OUTPUT_SIZE_MAX = 1 << 20 };
 
 static void service_tags(struct span meta)
 {
-    struct member_health member = member_health_of_meta(true, meta);
+    struct member_health member = member_health_of_meta(true, false, meta);
     struct service service, again;
     char value[SERVICE_TAG_VALUE_SIZE];
     while (member_health_next_service(&member, &service)) {
-        assert(service_name_is_valid(service.name) && (member.healthy || !service.healthy));
+        assert(service_name_is_valid(service.name) && service.fitness <= member.fitness);
         service_tag_value(&service, value);
         assert(service_tag_parse(span_text("svc:web"), span_text(value), &again));
         assert(again.port == service.port && again.state == service.state);

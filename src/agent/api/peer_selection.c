@@ -2,7 +2,7 @@
 #include "peer_selection.h"
 
 #include "array.h"
-#include "service_tags.h"
+#include "view_health.h"
 
 #include <stdlib.h>
 
@@ -75,6 +75,6 @@ bool peer_is_selected(const struct peer_selection *selection, const struct membe
     }
     if (selection->service.size == 0)
         return true;
-    struct member_health health = member_health_of_meta(true, member->meta);
-    return member_health_serves(&health, selection->service);
+    struct member_health health = member_health_of_view(member);
+    return eligible_for_work(member_service_fitness(&health, selection->service));
 }

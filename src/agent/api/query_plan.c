@@ -4,6 +4,7 @@
 #include "array.h"
 #include "duration.h"
 #include "time_units.h"
+#include "view_health.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,7 +92,7 @@ static bool list_instances(struct query_plan *plan, const struct serf *serf, str
     for (uint32_t at = 0; serf_next_member(serf, &at, &member);) {
         if (!is_named(plan, member.name) || !peer_is_selected(&plan->selection, &member))
             continue;
-        struct member_health health = member_health_of_meta(true, member.meta);
+        struct member_health health = member_health_of_view(&member);
         if (member_health_find_service(&health, plan->selection.service, &service))
             snprintf(plan->service_key, sizeof plan->service_key, SERVICE_TAG_PREFIX "%.*s",
                      SPAN_PRINT(service.name));

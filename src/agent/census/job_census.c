@@ -2,8 +2,8 @@
 #include "job_census.h"
 
 #include "array.h"
-#include "service_tags.h"
 #include "siphash.h"
+#include "view_health.h"
 
 #include <stdlib.h>
 
@@ -21,8 +21,7 @@ static bool add_member(struct job_census *census, const struct member_view *memb
     if (!tag_reader_open(&tags, member->meta))
         return true;
     entry.has_left = !entry.is_alive && member->status != STATUS_FAILED;
-    entry.is_retired =
-        !entry.is_alive && member_health_of_meta(true, member->meta).state == HEALTH_MAINTENANCE;
+    entry.is_retired = !entry.is_alive && member_health_of_view(member).state == HEALTH_MAINTENANCE;
     for (struct span key, value; tag_reader_next(&tags, &key, &value);) {
         if (!span_cut_start(key, JOB_TAG_PREFIX, &entry.job) || entry.job.size == 0)
             continue;

@@ -3,8 +3,8 @@
 #include "service_census.h"
 
 #include "array.h"
-#include "service_tags.h"
 #include "siphash.h"
+#include "view_health.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -139,7 +139,8 @@ static uint64_t grace_end(const struct builder *builder, const struct member_vie
 }
 
 static enum instance_state live_state(struct builder *builder, const struct member_view *member,
-                                      struct span service, enum health_state health)
+                                      struct span service, enum health_state health,
+                                      enum fitness fitness)
 {
     const struct census_input *input = builder->input;
     if (health == HEALTH_MAINTENANCE)
@@ -147,10 +148,10 @@ static enum instance_state live_state(struct builder *builder, const struct memb
     uint64_t key = record_key(RECORD_INSTANCE, service, member->name);
     uint64_t grace = health == HEALTH_FAILING ? grace_end(builder, member, key) : 0;
     remember(builder, key, grace);
-    if (health == HEALTH_PASSING && member->unreachable)
-        return INSTANCE_UNREACHABLE;
-    if (health != HEALTH_FAILING)
-        return health == HEALTH_STANDBY ? INSTANCE_STANDBY : INSTANCE_HEALTHY;
+    if (health == HEALTH_PASSING)
+        return fit_for_traffic(fitness) ? INSTANCE_HEALTHY : INSTANCE_UNREACHABLE;
+    if (health == HEALTH_STANDBY)
+        return INSTANCE_STANDBY;
     bool is_starting = span_equal(member->name, input->node_name)
                            ? is_starting_here(&input->local, service)
                            : input->now < grace;
@@ -164,10 +165,11 @@ static void append_instance(struct builder *builder, const struct service_instan
 }
 
 static void add_instance(struct builder *builder, const struct member_view *member,
-                         struct service_instance instance, enum health_state health)
+                         struct service_instance instance, enum health_state health,
+                         enum fitness fitness)
 {
     if (member->status == STATUS_ALIVE)
-        instance.state = live_state(builder, member, instance.service, health);
+        instance.state = live_state(builder, member, instance.service, health, fitness);
     else if (instance.service.size == 0)
         return;
     else if (health == HEALTH_MAINTENANCE)
@@ -183,13 +185,13 @@ static void add_instance(struct builder *builder, const struct member_view *memb
 
 static void add_member(struct builder *builder, const struct member_view *member)
 {
-    struct member_health health = member_health_of_meta(true, member->meta);
+    struct member_health health = member_health_of_view(member);
     struct service_instance instance = {
         .member = member->name, .machine_in_maintenance = health.state == HEALTH_MAINTENANCE};
-    add_instance(builder, member, instance, health.state);
+    add_instance(builder, member, instance, health.state, health.fitness);
     for (struct service service; member_health_next_service(&health, &service);) {
         instance.service = service.name;
-        add_instance(builder, member, instance, service.state);
+        add_instance(builder, member, instance, service.state, service.fitness);
     }
 }
 

@@ -5,8 +5,8 @@
 #include "name_list.h"
 #include "plural.h"
 #include "readable_text.h"
-#include "service_tags.h"
 #include "utf8.h"
+#include "view_health.h"
 
 #include <stdio.h>
 
@@ -42,7 +42,7 @@ static bool is_in_maintenance(const struct diagnose_input *input, const struct c
     struct service service;
     if (!serf_find_member(input->serf, input->node_name, &self))
         return false;
-    struct member_health health = member_health_of_meta(true, self.meta);
+    struct member_health health = member_health_of_view(&self);
     return health.state == HEALTH_MAINTENANCE ||
            (member_health_find_service(&health, span_text(check->service), &service) &&
             service.state == HEALTH_MAINTENANCE);
@@ -196,7 +196,7 @@ static struct span maintenance_reason(const struct diagnose_input *input, struct
             return span_text(local->maintenance[i].reason);
     if (service.size > 0 || !serf_find_member(input->serf, member, &view))
         return SPAN_EMPTY;
-    struct span reason = member_health_of_meta(true, view.meta).maintenance_reason;
+    struct span reason = member_health_of_view(&view).maintenance_reason;
     return span_equal_text(reason, MAINTENANCE_NO_REASON) ? SPAN_EMPTY : reason;
 }
 

@@ -160,7 +160,7 @@ struct answer {
     struct dns_response *response;
     const struct dns_selection *selection;
     uint16_t type;            /* DNS_TYPE_ANY stands for A and AAAA */
-    bool uses_last_resort;    /* no reachable member has a record of this type */
+    bool any_is_fit;          /* a member that is fit for traffic has a record of this type */
     struct dns_record record; /* reused, because it is large */
     struct buffer text;       /* the data of a TXT record */
     struct target *targets;   /* owned */
@@ -194,7 +194,7 @@ static uint16_t port_of(const struct answer *answer, const struct dns_entry *ent
 
 static bool has_record(const struct answer *answer, const struct dns_entry *entry)
 {
-    if (entry->is_last_resort && !answer->uses_last_resort)
+    if (!receives_traffic(entry->fitness, answer->any_is_fit))
         return false;
     if (answer->type == DNS_TYPE_A || answer->type == DNS_TYPE_AAAA)
         return answer->type == address_type(entry->is_ipv6);
@@ -362,10 +362,11 @@ static bool write_members(struct dns_response *response, const struct dns_select
     struct answer answer = {.response = response,
                             .selection = selection,
                             .type = type,
+                            .any_is_fit = true,
                             .record = {.name_offset = DNS_HEADER_SIZE, .type = type},
                             .text = {.maximum = 2 * META_SIZE_MAX},
                             .written_capacity = 2};
-    answer.uses_last_resort = first_with_record(&answer) == selection->node->count;
+    answer.any_is_fit = first_with_record(&answer) < selection->node->count;
     size_t most = response->limit / RECORD_SIZE_MIN + 1;
     if (most > selection->node->count)
         most = selection->node->count;

@@ -122,9 +122,7 @@ static void advise_about_empty_list(const struct members_options *options)
 /* They stay in the list, because scripts choose leaders and owners from it. */
 static void advise_about_unreachable(const char *service, const struct member_list *list)
 {
-    size_t count = 0;
-    for (size_t i = 0; service && i < list->count; i++)
-        count += list->members[i].unreachable;
+    size_t count = service ? list->count - instances_count(list, service, fit_for_traffic) : 0;
     if (count > 0)
         advise("%zu of these members cannot be reached; see \"serf services -all %s\"", count,
                service);

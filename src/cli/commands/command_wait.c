@@ -81,11 +81,8 @@ static bool count_members(struct waiting *waiting, struct buffer *error)
                         error)) {
         if (!member_list_read(&list, answer, error))
             return false;
-        member_selection_apply(&(struct member_selection){.service = waiting->options->service},
-                               &list);
-        waiting->alive = 0;
-        for (size_t i = 0; i < list.count; i++) /* an unreachable one is alive, but not healthy */
-            waiting->alive += !(waiting->options->service && list.members[i].unreachable);
+        const char *service = waiting->options->service;
+        waiting->alive = service ? instances_count(&list, service, fit_for_traffic) : list.count;
         return true;
     }
     enum rpc_client_failure failure = rpc_client_failure(waiting->client);

@@ -333,7 +333,7 @@ static bool explain_end(struct driver *driver)
         return true;
     if (driver->rollout->status != ROLLOUT_NO_INSTANCE)
         rollout_append_status(driver->error, driver->rollout, &driver->details);
-    else if (instances_count_healthy(&driver->members.list, service) == 0)
+    else if (instances_count(&driver->members.list, service, eligible_for_work) == 0)
         instances_explain_outage(&driver->members.list, service, driver->error);
     else
         buffer_printf(driver->error, "no available instance of %s matches -node and -tag", service);

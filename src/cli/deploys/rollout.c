@@ -116,8 +116,9 @@ size_t rollout_count_healthy(const struct rollout *rollout, const struct rollout
     size_t count = 0;
     for (size_t i = 0; i < rollout->count; i++) {
         const struct rollout_instance *other = rollout->instances[i];
-        count += other != instance && is_alive(other) && other->view.state == HEALTH_PASSING &&
-                 !other->view.unreachable;
+        count += other != instance &&
+                 fit_for_traffic(
+                     fitness_of(is_alive(other), other->view.unreachable, other->view.state));
     }
     return count;
 }

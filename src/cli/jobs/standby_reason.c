@@ -29,7 +29,7 @@ static void explain_service(struct buffer *out, const char *name, const struct r
 {
     const struct member_health health = member_health_of(self);
     struct service service;
-    if (!name || member_health_serves(&health, span_text(name)))
+    if (!name || eligible_for_work(instance_fitness(self, name)))
         return;
     const char *problem = "is not healthy";
     if (!member_health_find_service(&health, span_text(name), &service))

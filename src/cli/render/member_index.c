@@ -107,7 +107,8 @@ static bool add_services(struct member_index *index, const struct rpc_member *me
         const struct index_entry declares = {FIELD_DECLARES, SPAN_EMPTY, service.name, position};
         const struct index_entry serves = {FIELD_SERVICE, SPAN_EMPTY, service.name, position};
         if (!add_entry(index, declares) ||
-            (member_health_serves(&health, service.name) && !add_entry(index, serves)))
+            (eligible_for_work(member_service_fitness(&health, service.name)) &&
+             !add_entry(index, serves)))
             return false;
     }
     return true;

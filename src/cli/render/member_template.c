@@ -525,21 +525,24 @@ static size_t next_directive(const struct member_template *template, size_t posi
     return position;
 }
 
-/* A block that selects a service omits unreachable members, unless it would then be empty. */
-static bool omits_unreachable(const struct rendering *rendering,
-                              const struct member_condition *conditions, size_t count)
+static bool selects_service(const struct member_condition *conditions, size_t count)
 {
-    bool selects_service = false;
     for (size_t i = 0; i < count; i++)
-        selects_service |= conditions[i].field == FIELD_SERVICE && !conditions[i].negated;
-    for (size_t i = 0; selects_service; i++) {
+        if (conditions[i].field == FIELD_SERVICE && !conditions[i].negated)
+            return true;
+    return false;
+}
+
+static bool has_fit_member(const struct rendering *rendering,
+                           const struct member_condition *conditions, size_t count)
+{
+    for (size_t i = 0;; i++) {
         i = member_index_next(rendering->index, conditions, count, i);
         if (i == rendering->list->count)
-            break;
-        if (!rendering->list->members[i].unreachable)
+            return false;
+        if (fit_for_traffic(member_health_of(&rendering->list->members[i]).fitness))
             return true;
     }
-    return false;
 }
 
 /* Writes the block whose {{each}} is at position `each`. Returns the position after its {{end}}. */
@@ -555,14 +558,16 @@ static size_t write_block(const struct rendering *rendering, size_t each)
     const struct member_condition *conditions = &template->conditions[block->first_condition];
     /* A block with nothing to repeat only needs to know whether any member matches. */
     bool is_empty = between == each + 1 && other <= between + 1;
-    bool only_reachable = omits_unreachable(rendering, conditions, block->condition_count);
+    bool steers_traffic = selects_service(conditions, block->condition_count);
+    bool any_is_fit =
+        steers_traffic && has_fit_member(rendering, conditions, block->condition_count);
     size_t written = 0;
     for (size_t i = 0; !rendering->out->failed && !(is_empty && written > 0); i++) {
         i = member_index_next(rendering->index, conditions, block->condition_count, i);
         if (i == rendering->list->count)
             break;
         const struct rpc_member *member = &rendering->list->members[i];
-        if (only_reachable && member->unreachable)
+        if (steers_traffic && !receives_traffic(member_health_of(member).fitness, any_is_fit))
             continue;
         if (written++ > 0 && template->parts[between].kind == PART_BETWEEN)
             write_section(rendering, between + 1, member, written);

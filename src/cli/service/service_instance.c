@@ -13,7 +13,7 @@ bool instance_find(const struct rpc_member *member, const char *name, struct ser
 
 const char *instance_state(const struct rpc_member *member, const struct service *instance)
 {
-    if (member->unreachable && instance->healthy)
+    if (eligible_for_work(instance->fitness) && !fit_for_traffic(instance->fitness))
         return "unreachable";
     if (member_is_alive(member))
         return health_state_name(instance->state);
@@ -26,20 +26,11 @@ const char *instance_phrase(const struct rpc_member *member, const struct servic
                                           [HEALTH_STANDBY] = "is on standby",
                                           [HEALTH_FAILING] = "is failing",
                                           [HEALTH_MAINTENANCE] = "is in maintenance"};
-    if (member->unreachable && instance->healthy)
+    if (eligible_for_work(instance->fitness) && !fit_for_traffic(instance->fitness))
         return "is unreachable";
     if (member_is_alive(member))
         return phrases[instance->state];
     return span_equal_text(member->status, "failed") ? "is down" : "has left the cluster";
-}
-
-size_t instances_count_healthy(const struct member_list *list, const char *name)
-{
-    struct service instance;
-    size_t count = 0;
-    for (size_t i = 0; i < list->count; i++)
-        count += instance_find(&list->members[i], name, &instance) && instance.healthy;
-    return count;
 }
 
 bool instances_explain_outage(const struct member_list *list, const char *name,

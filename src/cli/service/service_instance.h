@@ -16,8 +16,6 @@ const char *instance_state(const struct rpc_member *member, const struct service
 /* Returns the same as the end of a sentence, such as "is in maintenance". */
 const char *instance_phrase(const struct rpc_member *member, const struct service *instance);
 
-size_t instances_count_healthy(const struct member_list *list, const char *name);
-
 /* Appends why the service has no healthy instance in `list`, and returns false. */
 bool instances_explain_outage(const struct member_list *list, const char *name,
                               struct buffer *error);

@@ -60,7 +60,7 @@ bool service_query_restrict(struct rpc_query *query, const char *service, struct
     if (!client_read_members(client, &responders.list, error) ||
         !responders_select(&responders, query, error))
         return false;
-    if (instances_count_healthy(&responders.list, service) == 0)
+    if (instances_count(&responders.list, service, eligible_for_work) == 0)
         return instances_explain_outage(&responders.list, service, error);
     const struct rpc_member *sample = write_names(&wanted, &responders, service);
     if (!sample || !instance_find(sample, service, &instance))

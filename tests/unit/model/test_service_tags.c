@@ -24,10 +24,10 @@ static struct span encode(const char *const *texts)
 
 static bool serves(bool alive, struct span meta, const char *name)
 {
-    struct member_health gossiped = member_health_of_meta(alive, meta);
-    struct member_health listed = member_health_of_map(alive, span_from(meta, 1));
-    bool result = member_health_serves(&gossiped, span_text(name));
-    assert_int_equal(member_health_serves(&listed, span_text(name)), result);
+    struct member_health gossiped = member_health_of_meta(alive, false, meta);
+    struct member_health listed = member_health_of_map(alive, false, span_from(meta, 1));
+    bool result = eligible_for_work(member_service_fitness(&gossiped, span_text(name)));
+    assert_int_equal(eligible_for_work(member_service_fitness(&listed, span_text(name))), result);
     return result;
 }
 
@@ -41,11 +41,29 @@ TEST(a_service_is_healthy_if_alive_passing_and_not_in_maintenance)
     assert_false(serves(true, META("svc:web", "80:passing", "Health", "failing"), "web"));
 }
 
+TEST(an_unreachable_instance_is_eligible_for_work_but_not_fit_for_traffic)
+{
+    struct member_health member =
+        member_health_of_meta(true, true, META("svc:db", "5432:failing", "svc:web", "80:passing"));
+    assert_true(eligible_for_work(member_service_fitness(&member, span_text("web"))));
+    assert_false(fit_for_traffic(member_service_fitness(&member, span_text("web"))));
+    assert_false(eligible_for_work(member_service_fitness(&member, span_text("db"))));
+}
+
+TEST(an_unreachable_instance_receives_traffic_only_if_no_other_is_fit)
+{
+    enum fitness unreachable = fitness_of(true, true, HEALTH_PASSING);
+    assert_false(receives_traffic(unreachable, true));
+    assert_true(receives_traffic(unreachable, false));
+    assert_true(receives_traffic(fitness_of(true, false, HEALTH_PASSING), true));
+    assert_false(receives_traffic(fitness_of(true, false, HEALTH_FAILING), false));
+}
+
 TEST(a_failing_service_affects_neither_the_machine_nor_other_services)
 {
     struct span meta = META("svc:db", "5432:failing", "svc:web", "80:passing", "disk", "failing");
     assert_true(serves(true, meta, "web"));
-    assert_true(member_health_of_meta(true, meta).healthy);
+    assert_true(fit_for_traffic(member_health_of_meta(true, false, meta).fitness));
 }
 
 TEST(service_names_match_as_a_whole_in_any_case)
@@ -58,8 +76,9 @@ TEST(service_names_match_as_a_whole_in_any_case)
 TEST(the_iterator_reports_port_weight_and_the_worst_state)
 {
     struct member_health member =
-        member_health_of_meta(true, META("svc:a", "1:failing:7", "role", "x", "serf:maint", "disk",
-                                         "health", "failing", "svc:b", "0:passing"));
+        member_health_of_meta(true, false,
+                              META("svc:a", "1:failing:7", "role", "x", "serf:maint", "disk",
+                                   "health", "failing", "svc:b", "0:passing"));
     struct service service;
     assert_bytes(member.maintenance_reason, span_text("disk"));
     assert_true(member_health_next_service(&member, &service));
@@ -102,11 +121,12 @@ TEST(the_weight_is_written_only_if_it_is_not_the_default)
 TEST(a_member_with_missing_or_malformed_tags_is_healthy_and_has_no_services)
 {
     struct service service;
-    struct member_health members[] = {
-        member_health_of_meta(true, SPAN_EMPTY), member_health_of_meta(true, hex("ff07")),
-        member_health_of_map(true, SPAN_EMPTY), member_health_of_map(true, hex("c0"))};
+    struct member_health members[] = {member_health_of_meta(true, false, SPAN_EMPTY),
+                                      member_health_of_meta(true, false, hex("ff07")),
+                                      member_health_of_map(true, false, SPAN_EMPTY),
+                                      member_health_of_map(true, false, hex("c0"))};
     for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
-        assert_true(members[i].healthy);
+        assert_true(fit_for_traffic(members[i].fitness));
         assert_false(member_health_next_service(&members[i], &service));
     }
 }
