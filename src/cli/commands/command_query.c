@@ -12,6 +12,7 @@
 #include "service_tags.h"
 #include "table.h"
 #include "time_units.h"
+#include "stop_signals.h"
 
 #include <unistd.h>
 
@@ -311,7 +312,8 @@ static int send_rolling(struct query_state *state, struct rpc_client *client,
         good = false;
     state->results.context = NULL;
     int status = good ? 0 : client_error(&options->client, "Error: the rollout stopped", error);
-    rolling_query_deliver_signal();
+    fflush(NULL);
+    stop_signals_deliver();
     return status;
 }
 

@@ -8,6 +8,7 @@
 #include "readable_text.h"
 #include "stream_gap.h"
 #include "watch_options.h"
+#include "stop_signals.h"
 
 #include <signal.h>
 #include <time.h>
@@ -236,21 +237,11 @@ static void exit_on_signal(int number)
     raise(number);
 }
 
-static void catch_signals(void)
-{
-    struct sigaction action = {.sa_handler = exit_on_signal}, hangup;
-    sigfillset(&action.sa_mask);
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
-    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
-        sigaction(SIGHUP, &action, NULL);
-}
-
 static int watch_members(const struct watch_options *options)
 {
     struct member_watch watch = {.options = options, .selection = {.service = options->service}};
     SCOPED(client_close) struct rpc_client *client = client_options_connect(&options->client);
-    catch_signals();
+    stop_signals_catch(exit_on_signal, 0);
     signal(SIGPIPE, options->command ? SIG_IGN : SIG_DFL);
     while (client && follow(&watch, client)) {
         rpc_client_free(client);

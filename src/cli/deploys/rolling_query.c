@@ -8,10 +8,10 @@
 #include "rollout_text.h"
 #include "service_instance.h"
 #include "utf8.h"
+#include "stop_signals.h"
 
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
@@ -46,32 +46,6 @@ struct driver {
     struct buffer wait;
     uint64_t print_wait_at;
 };
-
-static volatile sig_atomic_t stop_signal;
-
-static void on_signal(int number)
-{
-    stop_signal = number;
-}
-
-/* A second signal ends the process, in case the agent has stalled. */
-static void catch_signals(void)
-{
-    const struct sigaction action = {.sa_handler = on_signal,
-                                     .sa_flags = (int)(SA_RESTART | SA_RESETHAND)};
-    struct sigaction hangup;
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
-    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
-        sigaction(SIGHUP, &action, NULL);
-}
-
-void rolling_query_deliver_signal(void)
-{
-    fflush(NULL);
-    if (stop_signal != 0 && stop_signal != SIGINT)
-        raise(stop_signal);
-}
 
 /* --- inputs --- */
 
@@ -363,7 +337,8 @@ bool rolling_query_run(const struct rolling_query *rolling, struct rollout *roll
                             .client = client,
                             .details.service = rolling->service};
     buffer_init(&driver.wait, CLI_ERROR_SIZE_MAX);
-    catch_signals();
+    /* A second signal ends the process, in case the agent has stalled. */
+    stop_signals_catch(stop_signals_record, SA_RESTART | SA_RESETHAND);
     rpc_client_on_record(client, on_poll_record, &driver);
     bool good = prepare(&driver);
     if (good) {

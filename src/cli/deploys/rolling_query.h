@@ -18,11 +18,9 @@ struct rolling_query {
 };
 
 /* Runs a rollout whose options are set, except for the ID. Returns whether it has succeeded, and
- * otherwise puts the reason in `error`. SIGINT, SIGTERM and SIGHUP stop it. */
+ * otherwise puts the reason in `error`. SIGINT, SIGTERM and SIGHUP stop it; call
+ * stop_signals_deliver after the last output. */
 bool rolling_query_run(const struct rolling_query *rolling, struct rollout *rollout,
                        struct rpc_client *client, struct buffer *error);
-
-/* Ends the process if SIGTERM or SIGHUP has stopped the rollout. Call it after the last output. */
-void rolling_query_deliver_signal(void);
 
 #endif

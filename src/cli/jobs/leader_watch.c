@@ -14,6 +14,7 @@
 #include "loop.h"
 #include "queued_output.h"
 #include "standby_reason.h"
+#include "stop_signals.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -59,13 +60,13 @@ struct watch {
 
 /* --- signals --- */
 
-static volatile sig_atomic_t stop_signal, signal_count;
+static volatile sig_atomic_t signal_count;
 static volatile sig_atomic_t worker; /* in the parent: where signals are forwarded to */
 
 static void on_signal(int number)
 {
     int error = errno;
-    stop_signal = number;
+    stop_signals_record(number);
     signal_count++;
     if (worker > 0)
         kill(worker, number);
@@ -74,12 +75,7 @@ static void on_signal(int number)
 
 static void catch_signals(void)
 {
-    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
-    struct sigaction hangup;
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
-    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
-        sigaction(SIGHUP, &action, NULL);
+    stop_signals_catch(on_signal, SA_RESTART);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGCHLD, SIG_DFL);
 }
@@ -529,9 +525,6 @@ int leader_watch(const struct client_options *client, int64_t agent_timeout,
     if (duty->run)
         return run_in_worker(&watch);
     int status = run_watch(&watch);
-    if (stop_signal == SIGTERM || stop_signal == SIGHUP) { /* as without -first */
-        signal(stop_signal, SIG_DFL);
-        raise(stop_signal);
-    }
+    stop_signals_deliver(); /* as without -first */
     return status;
 }

@@ -5,6 +5,7 @@
 #include "local_services.h"
 #include "loop.h"
 #include "process_group.h"
+#include "stop_signals.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -89,23 +90,6 @@ static bool remove_entry_despite_stalls(const struct drained_run *run)
 }
 
 /* --- signals --- */
-
-static volatile sig_atomic_t stop_signal;
-
-static void on_signal(int number)
-{
-    stop_signal = number;
-}
-
-static void handle_signals(void (*handler)(int))
-{
-    const struct sigaction action = {.sa_handler = handler, .sa_flags = SA_RESTART};
-    struct sigaction hangup;
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
-    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
-        sigaction(SIGHUP, &action, NULL);
-}
 
 /* The command may be halfway through a restart, so the drain has to stay. */
 static void on_suspend(int number)
@@ -241,7 +225,7 @@ static int execute_drained(const struct drained_run *run, struct rpc_client **cl
     BUFFER(error, CLI_ERROR_SIZE_MAX);
     int status = 1;
     signal(SIGCHLD, SIG_DFL); /* if it were ignored, the exit status would be lost */
-    handle_signals(on_signal);
+    stop_signals_catch(stop_signals_record, SA_RESTART);
     handle_suspension(on_suspend);
     if (!watchdog_start(&watchdog, run))
         buffer_printf(&error, "cannot start a process: %s", strerror(errno));
@@ -250,7 +234,7 @@ static int execute_drained(const struct drained_run *run, struct rpc_client **cl
     handle_suspension(SIG_DFL);
     /* Even a request that has failed may have taken effect. */
     bool has_ended = end_drain(run, &watchdog, client);
-    handle_signals(SIG_DFL);
+    stop_signals_catch(SIG_DFL, 0);
     if (status != 0) {
         client_error(run->options, "Error", &error);
         return status;
