@@ -1,5 +1,5 @@
 web_ui_source = custom_target('web_ui.c',
-  input: ['web_ui.html', 'web_ui.css', 'web_ui.js'],
+  input: ['web_ui.html', 'web_ui.css', 'web_ui.js', '../../../model/finding_kinds.c'],
   output: 'web_ui.c',
   command: [python, files('embed-web-ui'), '@OUTPUT@', '@INPUT@'])
 web_ui_includes = include_directories('.')

@@ -340,9 +340,11 @@ const day = time => new Date(time).toLocaleDateString("en", {day: "numeric", mon
 const isOld = time => Date.now() - new Date(time) > 72000000;
 
 const moment = time => isOld(time) ? day(time) : clock(time, true);
+// The build fills in the kinds that have these properties in finding_kinds.c.
+const INCIDENTS = "{{FINDING_IS_INCIDENT}}".split(" "), RECURRING = "{{FINDING_IS_RECURRING}}".split(" ");
 const when = ({kind, since}) => !since ? ""
-  : !/^(failed|flapping|cut-off|paused|events-)/.test(kind) ? ` (since ${moment(since)})`
-  : (kind === "flapping" ? ", last at " : isOld(since) ? " on " : " at ") + moment(since);
+  : RECURRING.includes(kind) ? ", last at " + moment(since)
+  : INCIDENTS.includes(kind) ? (isOld(since) ? " on " : " at ") + moment(since) : ` (since ${moment(since)})`;
 
 // The counts are also the legend of the overview.
 function drawCounts() {
