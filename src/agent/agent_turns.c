@@ -149,14 +149,22 @@ static void start_turn(struct agent *agent, struct service_turns *turns, const s
     turns->is_named_by_client = clients == INTEREST_BY_NAME;
 }
 
+static void record_progress(struct agent *agent, const struct turn_request *request)
+{
+    if (request->note.size > 0)
+        diagnosis_record_rollout(&agent->diagnosis, request->query, request->note);
+    if (request->failed.size > 0)
+        diagnosis_record_failed_turn(&agent->diagnosis, request->service, request->failed);
+}
+
 void agent_handle_turn(struct agent *agent, const struct effect *query)
 {
     struct turn_request request;
     if (!rpc_read(query->query.turn, &turn_request_structure, &request) || request.rollout == 0)
         return;
-    if (request.note.size > 0) {
+    if (request.note.size > 0 || request.failed.size > 0) {
         if (span_equal_text(query->query.source, agent->config.node_name))
-            diagnosis_record_rollout(&agent->diagnosis, request.query, request.note);
+            record_progress(agent, &request);
         return;
     }
     struct service_turns *turns = find_turns(agent, request.service);

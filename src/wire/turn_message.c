@@ -7,6 +7,7 @@
 
 static const struct msgpack_field request_fields[] = {
     FIELD(turn_request, 0, "Agent", U64, agent),
+    FIELD(turn_request, 9, "Failed", STRING, failed),
     FIELD(turn_request, 1, "Note", STRING, note),
     FIELD(turn_request, 2, "Owner", U64, owner),
     FIELD(turn_request, 3, "Query", STRING, query),

@@ -26,6 +26,8 @@ struct turn_request {
 
     /* Instead of a poll, the rollout's own agent gets entries for its history. */
     struct span query, note;
+    /* Or the name of a member whose instance has failed its turn, and is no longer starting. */
+    struct span failed;
 };
 
 struct turn_report {

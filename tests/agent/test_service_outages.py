@@ -7,6 +7,7 @@ import re
 import pytest
 
 from agents import timeout_after, wait_until
+from deploy_site import ROLLING, Site
 from diagnosis import BUSY_MACHINE, entries, findings, member, observer, wait_output
 
 
@@ -119,6 +120,22 @@ def test_the_log_has_the_start_and_the_end_of_an_outage_and_the_history_has_each
     for agent, reason in ((first, ""), (database, ": exit status 1")):
         lines = [line for line in wait_output(agent, "ended after", "history").splitlines() if "failing" in line]
         assert [line.partition(": ")[2] for line in lines] == [outage + reason] * 2, lines
+
+
+def test_the_sender_of_a_rollout_does_not_call_its_failed_instance_starting(cluster, tmp_path):
+    site = Site(cluster, tmp_path)
+    sender, broken = site.start("ab")
+    broken.cli("maint", "-enable", "-service=web")
+    site.wait(b="maint")
+    wait_output(sender, "1 in maintenance", "services")
+    (tmp_path / "b.broken").touch()
+    broken.cli("maint", "-disable", "-service=web")
+    site.wait(b="failing")
+    assert "1 starting" in sender.cli("services")
+    site.release("exit 1")
+    assert "Failed: b" in site.serf(*ROLLING, "-node=b", "undrained").stderr
+    wait_until(lambda: "stopped for service web" in sender.cli("history"), "the rollout has ended")
+    assert "1 unhealthy" in sender.cli("services")
 
 
 def test_the_history_says_who_took_over_a_job(cluster):

@@ -17,6 +17,7 @@ enum { RESTART_SKEW_S = 3 };
 
 enum record_kind {
     RECORD_INSTANCE,    /* the time is the end of its grace period if it is failing, otherwise 0 */
+    RECORD_FAILED_TURN, /* the time until which the instance gets no grace period */
     RECORD_MAINTENANCE, /* of an instance; this and the following have the time when they began */
     RECORD_OUTAGE,
     RECORD_SHORTAGE,
@@ -51,13 +52,17 @@ static int by_key(const void *left, const void *right)
     return (a->key > b->key) - (a->key < b->key);
 }
 
+static struct census_record *find_record(const struct service_census *census, uint64_t key)
+{
+    if (census->record_count == 0)
+        return NULL;
+    return bsearch(&(struct census_record){.key = key}, census->records, census->record_count,
+                   sizeof *census->records, by_key);
+}
+
 static const struct census_record *recall(const struct builder *builder, uint64_t key)
 {
-    const struct service_census *previous = builder->previous;
-    if (previous->record_count == 0)
-        return NULL;
-    return bsearch(&(struct census_record){.key = key}, previous->records, previous->record_count,
-                   sizeof *previous->records, by_key);
+    return find_record(builder->previous, key);
 }
 
 static void remember(struct builder *builder, uint64_t key, uint64_t time)
@@ -138,11 +143,25 @@ static uint64_t grace_end(const struct builder *builder, const struct member_vie
     return record->time > 0 ? record->time : input->now;
 }
 
+/* The end of the turn's maintenance may reach this agent later than the rollout's verdict, so the
+ * verdict is kept until the instance passes, or a grace period would have ended anyway. */
+static bool has_failed_its_turn(struct builder *builder, struct span service, struct span member)
+{
+    const struct census_record *record =
+        recall(builder, record_key(RECORD_FAILED_TURN, service, member));
+    if (!record || builder->input->now >= record->time)
+        return false;
+    remember(builder, record->key, record->time);
+    return true;
+}
+
 static enum instance_state live_state(struct builder *builder, const struct member_view *member,
                                       struct span service, enum health_state health,
                                       enum fitness fitness)
 {
     const struct census_input *input = builder->input;
+    bool has_failed =
+        health >= HEALTH_FAILING && has_failed_its_turn(builder, service, member->name);
     if (health == HEALTH_MAINTENANCE)
         return INSTANCE_MAINTENANCE; /* without a RECORD_INSTANCE, it counts as new afterward */
     uint64_t key = record_key(RECORD_INSTANCE, service, member->name);
@@ -155,7 +174,7 @@ static enum instance_state live_state(struct builder *builder, const struct memb
     bool is_starting = span_equal(member->name, input->node_name)
                            ? is_starting_here(&input->local, service)
                            : input->now < grace;
-    return is_starting ? INSTANCE_STARTING : INSTANCE_UNHEALTHY;
+    return is_starting && !has_failed ? INSTANCE_STARTING : INSTANCE_UNHEALTHY;
 }
 
 static void append_instance(struct builder *builder, const struct service_instance *instance)
@@ -345,6 +364,20 @@ bool service_census_take(struct service_census *census, const struct census_inpu
     if (builder.failed)
         service_census_fini(census);
     return !builder.failed;
+}
+
+void service_census_deny_grace(struct service_census *census, struct span service,
+                               struct span member, uint64_t now)
+{
+    if (!service_name_is_valid(service))
+        return;
+    const struct census_record record = {record_key(RECORD_FAILED_TURN, service, member),
+                                         now + SERVICE_START_GRACE_NS};
+    struct census_record *earlier = find_record(census, record.key);
+    if (earlier)
+        *earlier = record;
+    else if (array_append(&census->records, &census->record_count, &record, sizeof record))
+        sort(census->records, census->record_count, sizeof record, by_key);
 }
 
 void service_census_fini(struct service_census *census)

@@ -110,6 +110,11 @@ struct census_input {
 bool service_census_take(struct service_census *census, const struct census_input *input);
 void service_census_fini(struct service_census *census);
 
+/* Makes later censuses count an instance as unhealthy instead of starting, because a rollout has
+ * given up on it. That ends when it passes its checks, or after SERVICE_START_GRACE_NS. */
+void service_census_deny_grace(struct service_census *census, struct span service,
+                               struct span member, uint64_t now);
+
 /* Returns the local check that explains why an instance on this member is unhealthy, or NULL. An
  * empty `service` stands for the machine. */
 const struct check_status *failed_check_of(const struct local_services *local, struct span service);

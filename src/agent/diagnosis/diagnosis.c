@@ -325,6 +325,13 @@ void diagnosis_record_rollout(struct diagnosis *diagnosis, struct span name, str
            (struct history_entry){.kind = HISTORY_ROLLOUT, .name = name, .detail = detail});
 }
 
+void diagnosis_record_failed_turn(struct diagnosis *diagnosis, struct span service,
+                                  struct span member)
+{
+    service_census_deny_grace(&diagnosis->census, service, member, loop_now());
+    diagnosis_refresh(diagnosis);
+}
+
 /* --- startup --- */
 
 static void write_duration_setting(struct json_writer *json, const char *name, uint64_t value,

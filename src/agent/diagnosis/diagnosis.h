@@ -56,6 +56,10 @@ void diagnosis_record_event(struct diagnosis *diagnosis, const struct effect *ev
 /* Adds the start or the end of a rollout of the query `name` to the history. */
 void diagnosis_record_rollout(struct diagnosis *diagnosis, struct span name, struct span detail);
 
+/* Records that a rollout has listed the instance of `service` on `member` as failed. */
+void diagnosis_record_failed_turn(struct diagnosis *diagnosis, struct span service,
+                                  struct span member);
+
 /* Evaluates the findings soon, so that the history has the time of a change. */
 void diagnosis_refresh(struct diagnosis *diagnosis);
 

@@ -191,21 +191,35 @@ static bool send_start(struct driver *driver, const struct rollout_query *wanted
     return send_query(driver, driver->turn_client, query, wanted, driver->error);
 }
 
-/* Adds an entry to the local agent's history. An older agent ignores it. */
-static void add_to_history(struct driver *driver, const char *verb, struct span reason)
+/* An older agent ignores what it does not understand. */
+static void send_to_own_agent(struct driver *driver, struct turn_request request)
 {
     const struct rollout_instance agent = {.name = span_text(driver->agent_name)};
+    request.rollout = driver->rollout->options.id;
+    const struct rollout_query query = {.request = request, .targets = {&agent}, .target_count = 1};
+    if (rpc_client_failure(driver->client) != RPC_CLIENT_LOST)
+        send_ping(driver, &query, IGNORED_ERROR);
+}
+
+/* Adds an entry to the local agent's history. */
+static void add_to_history(struct driver *driver, const char *verb, struct span reason)
+{
     BUFFER(note, CLI_ERROR_SIZE_MAX);
     buffer_printf(&note, "%s for service %s%s%.*s", verb, driver->rolling->service,
                   reason.size > 0 ? ": " : "", SPAN_PRINT(reason));
-    const struct rollout_query query = {
-        .request = {.rollout = driver->rollout->options.id,
-                    .query = utf8_prefix(driver->rolling->query->name, NOTE_PART_SIZE_MAX),
-                    .note = utf8_prefix(buffer_span(&note), NOTE_PART_SIZE_MAX)},
-        .targets = {&agent},
-        .target_count = 1};
-    if (rpc_client_failure(driver->client) != RPC_CLIENT_LOST)
-        send_ping(driver, &query, IGNORED_ERROR);
+    const struct turn_request request = {
+        .query = utf8_prefix(driver->rolling->query->name, NOTE_PART_SIZE_MAX),
+        .note = utf8_prefix(buffer_span(&note), NOTE_PART_SIZE_MAX)};
+    send_to_own_agent(driver, request);
+}
+
+/* Otherwise the local agent would call these instances "starting" until their grace period ends. */
+static void report_failed_instances(struct driver *driver)
+{
+    const struct rollout *rollout = driver->rollout;
+    for (size_t i = 0; i < rollout->count; i++)
+        if (rollout_outcome(rollout, rollout->instances[i]) == OUTCOME_FAILED)
+            send_to_own_agent(driver, (struct turn_request){.failed = rollout->instances[i]->name});
 }
 
 /* --- progress --- */
@@ -346,6 +360,7 @@ bool rolling_query_run(const struct rolling_query *rolling, struct rollout *roll
         good = roll(&driver);
         print_outcomes(&driver);
         rpc_client_on_record(client, NULL, NULL);
+        report_failed_instances(&driver);
         add_to_history(&driver, good ? "succeeded" : "stopped", buffer_span(error));
     }
     rpc_client_on_record(client, NULL, NULL);

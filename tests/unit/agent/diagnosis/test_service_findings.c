@@ -343,6 +343,36 @@ TEST_F(a_member_that_has_just_joined_gets_30_seconds_for_its_checks, set_up, tea
     expect_after(1, B_FAILS "\nThe health check is failing on b");
 }
 
+static void fail_turn(const char *service, const char *member)
+{
+    service_census_deny_grace(&census, span_text(service), span_text(member),
+                              (UNIX_START + now) * NANOSECONDS_PER_S);
+}
+
+TEST_F(only_the_instance_that_failed_its_turn_loses_its_grace_period, set_up, tear_down)
+{
+    set('b', STATUS_ALIVE, "svc:db=1:maint svc:web=2:failing");
+    set('d', STATUS_ALIVE, "svc:db=1:failing");
+    fail_turn("DB", "b"); /* the verdict is ahead of the tags */
+    expect_after(1, "Service db is in maintenance on b");
+    set('b', STATUS_ALIVE, "svc:db=1:failing svc:web=2:failing");
+    expect_after(1, "Service db is failing on b; 1 of 3 instances are healthy");
+    expect_report("'detail':'1 unhealthy, 1 starting'");
+}
+
+TEST_F(a_failed_turn_is_forgotten_after_a_pass_or_after_30_seconds, set_up, tear_down)
+{
+    for (int passes = 0; passes <= 1; passes++) {
+        fail_turn("db", "b");
+        set('b', STATUS_ALIVE, passes ? "svc:db=1:passing" : "svc:db=1:maint");
+        expect_after(passes ? 1 : 29, passes ? "" : "Service db is in maintenance on b");
+        set('b', STATUS_ALIVE, "svc:db=1:maint");
+        expect_after(0, "Service db is in maintenance on b");
+        set('b', STATUS_ALIVE, "svc:db=1:failing");
+        expect_after(1, "");
+    }
+}
+
 TEST_F(a_leave_and_a_join_between_two_evaluations_count_as_a_start, set_up, tear_down)
 {
     now += 2;
