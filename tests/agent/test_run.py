@@ -4,6 +4,7 @@ import contextlib
 import shutil
 import signal
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -89,6 +90,41 @@ def test_a_script_needs_no_interpreter_line(cluster, tmp_path):
     (tmp_path / "job").chmod(0o755)
     with recorded(cluster.agent(OURS), "a", "-delay=0", "--", tmp_path / "job") as (_, out, _):
         wait_text(out, "ran")
+
+
+def run_once(cluster, directory, command, *arguments, path="first:second"):
+    return run(OURS, "run", f"-rpc-addr={cluster.agent(OURS).rpc_address}", "-if-owner", "a", "--", command, *arguments,
+               launcher=["env", f"--chdir={directory}", f"PATH={path}"])
+
+
+def install(path, content, mode=0o755):
+    path.parent.mkdir(exist_ok=True)
+    path.write_bytes(content)
+    path.chmod(mode)
+
+
+@pytest.mark.parametrize("command", ["second/foreign", "foreign", "for-another-system", "with-foreign-interpreter"])
+def test_a_program_that_the_kernel_cannot_run_is_not_read_as_a_script(cluster, tmp_path, command):
+    native = Path(shutil.which("true")).read_bytes()
+    install(tmp_path / "second/foreign", native[:18] + b"\xfe\x7f" + native[20:])  # no machine has this number
+    install(tmp_path / "second/for-another-system", b"\xcf\xfa\xed\xfe\x07\0\0\x01\necho ran\n")
+    install(tmp_path / "second/with-foreign-interpreter", b"#!second/foreign\necho ran\n")
+    done = run_once(cluster, tmp_path, command)
+    assert (done.returncode, done.stdout) == (126, "") and "Exec format error" in done.stderr
+
+
+@pytest.mark.parametrize("start, end", [(b"", b""), (b"#!\n", b""), (b"", b"exit\n\0\0an archive")])
+def test_a_plain_script_in_the_path_gets_its_arguments(cluster, tmp_path, start, end):
+    install(tmp_path / "second/job", start + b"printf '%s,' \"$0\" \"$@\"\n" + end)
+    assert run_once(cluster, tmp_path, "job", "a b", "").stdout == "second/job,a b,,"
+
+
+@pytest.mark.parametrize("path, status", [("none:job:first:second", 2), ("first:", 3), ("first", 126), ("none", 127)])
+def test_the_search_skips_what_cannot_be_executed(cluster, tmp_path, path, status):
+    install(tmp_path / "first/job", b"exit 1", 0o644)
+    install(tmp_path / "second/job", b"exit 2")
+    install(tmp_path / "job", b"exit 3")
+    assert run_once(cluster, tmp_path, "job", path=path).returncode == status
 
 
 @pytest.mark.parametrize("mode, reason, status", [
