@@ -13,7 +13,16 @@
 
 /* /proc/PID/stat reads "PID (NAME) STATE PARENT GROUP ...". The name can contain anything,
  * including spaces and parentheses, so the other fields start after the last parenthesis. */
-enum { STAT_SIZE_MAX = 512, PATH_SIZE = 64 };
+enum { STAT_SIZE_MAX = 1024, PATH_SIZE = 64, STATE_FIELD = 3, EXIT_CODE_FIELD = 52 };
+
+/* The exit code of a stopped process is the signal that stopped it. */
+static int read_stop_signal(const char *from_state)
+{
+    struct span rest = span_text(from_state), field = SPAN_EMPTY;
+    for (int number = STATE_FIELD; number <= EXIT_CODE_FIELD; number++)
+        field = take_word(&rest);
+    return field.size > 0 ? (int)strtol((const char *)field.data, NULL, 10) : 0;
+}
 
 static bool parse(char *text, struct process_entry *entry)
 {
@@ -23,6 +32,7 @@ static bool parse(char *text, struct process_entry *entry)
         return false;
     snprintf(entry->name, sizeof entry->name, "%.*s", (int)(rest - name - 1), name + 1);
     entry->ended = rest[2] == 'Z' || rest[2] == 'X';
+    entry->stop_signal = rest[2] == 'T' ? read_stop_signal(rest + 2) : 0;
     word = rest + 3;
     entry->parent = (pid_t)strtol(word, &more, 10);
     if (more == word)

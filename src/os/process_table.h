@@ -12,6 +12,9 @@ struct process_entry {
     pid_t pid, parent, group;
     char name[PROCESS_NAME_SIZE]; /* the command name, truncated by the kernel */
     bool ended;                   /* a zombie that its parent has not reaped yet */
+    /* The signal that has stopped it. This is 0 if it runs, and also if its parent has waited for
+     * the stop, it belongs to another user, or the kernel does not say. */
+    int stop_signal;
 };
 
 /* Fills in `entry`. Returns false if there is no such process or /proc cannot be read. */

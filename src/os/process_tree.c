@@ -120,15 +120,13 @@ static void untie_group(struct process_tree *tree, size_t position)
     *group = tree->groups[--tree->group_count];
 }
 
-static void update_lifelines(struct process_tree *tree)
+static void update_lifelines(struct process_tree *tree, const struct processes *descendants)
 {
-    SCOPED(processes_fini) struct processes descendants = {0};
-    find_descendants(&descendants);
     for (size_t i = tree->group_count; i-- > 0;)
         if (kill(-tree->groups[i].id, 0) != 0 && errno == ESRCH)
             untie_group(tree, i);
-    for (size_t i = 0; i < descendants.count; i++) {
-        pid_t group = descendants.entries[i].group;
+    for (size_t i = 0; i < descendants->count; i++) {
+        pid_t group = descendants->entries[i].group;
         if (group > 1 && group != tree->command.id && group != getpgrp())
             tie_group(tree, group);
     }
@@ -141,6 +139,7 @@ bool process_tree_start(struct process_tree *tree, const struct process_group_op
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     tree->started = tree->next_scan = loop_now();
     tree->survivor.pid = 0;
+    tree->descendant_wants_terminal = false;
     return process_group_start(&tree->command, options);
 }
 
@@ -160,15 +159,32 @@ static bool has_children(struct process_tree *tree)
     return pid == 0;
 }
 
+static void scan(struct process_tree *tree)
+{
+    SCOPED(processes_fini) struct processes descendants = {0};
+    find_descendants(&descendants);
+    update_lifelines(tree, &descendants);
+    tree->descendant_wants_terminal = false;
+    for (size_t i = 0; i < descendants.count; i++) {
+        int number = descendants.entries[i].stop_signal;
+        tree->descendant_wants_terminal |= number == SIGTTIN || number == SIGTTOU;
+    }
+}
+
 bool process_tree_poll(struct process_tree *tree)
 {
     uint64_t now = loop_now();
     process_group_wait(&tree->command, 0);
     if (has_children(tree) && now >= tree->next_scan) {
         tree->next_scan = now + smaller((now - tree->started) / 4, SCAN_INTERVAL_MAX_NS);
-        update_lifelines(tree);
+        scan(tree);
     }
     return tree->command.exited;
+}
+
+bool process_tree_wants_terminal(const struct process_tree *tree)
+{
+    return tree->command.wants_terminal || tree->descendant_wants_terminal;
 }
 
 /* --- stopping --- */

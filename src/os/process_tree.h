@@ -37,7 +37,8 @@ struct tree_stop {
 struct process_tree {
     struct process_group command; /* its `id` is 0 exactly if there is no tree */
     uint64_t started;
-    uint64_t next_scan; /* for new process groups */
+    uint64_t next_scan;             /* for new process groups */
+    bool descendant_wants_terminal; /* at the last scan */
     struct tied_group groups[TREE_GROUPS_MAX];
     size_t group_count;
     struct tree_stop stop;
@@ -53,6 +54,10 @@ bool process_tree_start(struct process_tree *tree, const struct process_group_op
 /* Reaps the processes that have exited, and returns whether the shell is among them; its status is
  * then in `command.status`. It does not block. Call it about once a second. */
 bool process_tree_poll(struct process_tree *tree);
+
+/* Returns whether the kernel has stopped a process of the tree, because it used the terminal from the
+ * background. If that process is not a child of the caller, this can take ten seconds to notice. */
+bool process_tree_wants_terminal(const struct process_tree *tree);
 
 /* Sends SIGTERM to the process groups, in the order described above. Returns whether the tree is
  * gone within `timeout` nanoseconds. If not, another call continues the stop, and signals no group

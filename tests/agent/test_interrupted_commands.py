@@ -85,6 +85,19 @@ def test_without_a_shell_to_return_to_the_command_goes_on(type_keys):
     type_keys(f"{CTRL_Z}two\n", "got-two")
 
 
+@pytest.mark.parametrize("job", ["sh -c 'read answer </dev/tty'", "stty -F /dev/tty -echo",
+                                 "sh -c 'timeout 1h head -1 /dev/tty; true'"], ids=["read", "echo off", "in another group"])
+def test_a_job_that_prompts_is_said_to_wait_for_the_terminal(type_keys, job):
+    type_keys(f"$SERF run -delay=0 a -- {job}\n", "the job is stopped, waiting for the terminal")
+    assert "the job is stopped" not in type_keys(CTRL_C, "not-first")
+
+
+def test_a_job_that_prints_or_is_paused_is_not_said_to_wait_for_the_terminal(type_keys):
+    job = "echo printed >/dev/tty; (sleep 1.2; kill -CONT $$) & kill -STOP $$; wait"
+    assert "the job is stopped" not in type_keys(f"$SERF run -delay=0 a -- sh -c '{job}'\n", "exited with status 0")
+    type_keys(CTRL_C, "not-first")
+
+
 def test_ctrl_c_ends_the_command_and_the_drain(agent, type_keys):
     answer_first_question(type_keys, f"$SERF {MAINT}")
     type_keys(CTRL_C, "status 130")

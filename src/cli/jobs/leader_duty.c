@@ -84,6 +84,7 @@ static void start_job(struct leader_duty *duty)
                                                   .program = duty->program,
                                                   .input = &no_input,
                                                   .output = STDOUT_FILENO};
+    duty->said_wants_terminal = false;
     if (process_tree_start(&duty->job, &options))
         return;
     int error = errno;
@@ -131,6 +132,17 @@ static bool stop_job(struct leader_duty *duty)
     return !duty->is_stuck;
 }
 
+/* The supervisor is not in the terminal's foreground group, so it has no terminal to lend. */
+static void explain_prompt(struct leader_duty *duty)
+{
+    if (duty->said_wants_terminal || !process_tree_wants_terminal(&duty->job))
+        return;
+    duty->said_wants_terminal = true;
+    advise(
+        "the job is stopped, waiting for the terminal, which a job cannot use; press Ctrl-C, and "
+        "change the command so that it does not prompt");
+}
+
 static void supervise_job(struct leader_duty *duty)
 {
     if (duty->is_stuck) {
@@ -149,6 +161,7 @@ static void supervise_job(struct leader_duty *duty)
         advise("the job exited with status %d; restarting it in %s", duty->job.command.status,
                DURATION_TEXT((int64_t)duty->backoff));
     } else {
+        explain_prompt(duty);
         job_health_running(&duty->health, loop_now() - duty->job.started);
     }
 }

@@ -25,7 +25,8 @@ struct leader_duty {
 
     enum leadership reported;
     struct process_tree job;
-    bool is_stuck; /* the job should be gone, but a process of it cannot be killed */
+    bool is_stuck;            /* the job should be gone, but a process of it cannot be killed */
+    bool said_wants_terminal; /* about this run of the job */
     struct job_health health;
     uint64_t restart_at, backoff;
 };
