@@ -3,7 +3,11 @@
  *
  * A threshold asks for a second opinion before the state changes. With watch_ports, a listener that
  * appears or disappears is that second opinion: the check runs at once, and one result that agrees
- * is enough. The listener alone never changes the state. */
+ * is enough. The listener alone never changes the state.
+ *
+ * A rollout's trial runs checks early. The machine's check decides for its other services too, so a
+ * failure of such a run only holds up the rollout, and the check keeps the tolerance that it was
+ * configured with. */
 #include "service_checks.h"
 
 #include "check_trial.h"
@@ -34,10 +38,12 @@ struct check {
     bool expects_failure;      /* a listener has disappeared; lasts for one result */
     bool expects_pass;         /* a listener has appeared; lasts until the check is passing */
     uint64_t backoff;          /* the next delay between runs while it expects a pass */
+    uint64_t run_due;          /* when the next run would begin without a rollout */
     uint64_t run_began;
     uint64_t failed_at; /* see struct check_evidence */
     struct check_trial trial;
     uint64_t watched_until; /* by a rollout */
+    bool failed_early_run;  /* the last run failed, and did not count toward the threshold */
     struct buffer title, reason, output;
 };
 
@@ -158,6 +164,12 @@ static void schedule_run(struct check *check, uint64_t usual)
                    is_watched ? check_trial_next_run(&check->trial, now, usual) : usual);
 }
 
+static void run_now(struct check *check)
+{
+    check->run_due = loop_now();
+    loop_timer_set(&check->timer, check->run_due);
+}
+
 static void schedule_next_run(struct check *check)
 {
     uint64_t delay = check->spec->interval;
@@ -168,19 +180,15 @@ static void schedule_next_run(struct check *check)
         delay = check->backoff;
         check->backoff *= 2;
     }
-    schedule_run(check, loop_now() + delay);
+    check->run_due = loop_now() + delay;
+    schedule_run(check, check->run_due);
 }
 
-static void on_result(void *context, const struct check_result *result)
+static void apply_thresholds(struct check *check, const struct check_result *result)
 {
-    struct check *check = context;
     const struct check_status *status = check->status;
     const struct port_watch *ports = check->checks->ports;
     bool first = !status->has_result || (result->passed && !check->has_passed);
-    check->network_run = NULL;
-    check->command_run = NULL;
-    if (!result->passed)
-        remember_failure(check, result);
     /* The listener may have appeared just before the agent started, or maintenance ended. */
     if (!status->has_result && ports && status->service &&
         port_watch_is_listening(ports, status->service))
@@ -192,7 +200,25 @@ static void on_result(void *context, const struct check_result *result)
         log_failure(check, LOG_LEVEL_DEBUG, "failed");
     if (!result->passed && !status->passing)
         check->failed_at = loop_now();
+}
+
+static void on_result(void *context, const struct check_result *result)
+{
+    struct check *check = context;
+    const struct check_status *status = check->status;
+    check->network_run = NULL;
+    check->command_run = NULL;
+    if (!result->passed)
+        remember_failure(check, result);
     check_trial_count(&check->trial, loop_now(), check->run_began, result->passed);
+    check->failed_early_run =
+        !result->passed && !status->service && status->passing && check->run_began < check->run_due;
+    if (check->failed_early_run) {
+        log_failure(check, LOG_LEVEL_DEBUG, "failed");
+        schedule_run(check, check->run_due);
+        return;
+    }
+    apply_thresholds(check, result);
     schedule_next_run(check);
 }
 
@@ -241,7 +267,7 @@ static void recheck(struct check *check, bool listening)
         return;
     check->expects_failure = !listening;
     cancel_run(check);
-    loop_timer_set(&check->timer, loop_now());
+    run_now(check);
 }
 
 static void on_listener_changed(void *context, const char *service, bool listening)
@@ -310,7 +336,7 @@ static bool add_check(struct checks *checks, size_t index)
     attach(checks, index, check);
     if (!loop_timer_init(&check->timer, checks->config.loop, start_run, check))
         return false;
-    loop_timer_set(&check->timer, loop_now());
+    run_now(check);
     return true;
 }
 
@@ -404,7 +430,7 @@ static void take_over_check(struct checks *fresh, size_t index, struct checks *o
     if (changed) {
         cancel_run(check);
         status->has_result = false;
-        loop_timer_set(&check->timer, loop_now());
+        run_now(check);
     }
 }
 
@@ -432,7 +458,7 @@ static void restart_check(struct check *check)
     status->passing = status->has_result = false;
     status->since = loop_now();
     status->reason = status->output = "";
-    loop_timer_set(&check->timer, loop_now());
+    run_now(check);
 }
 
 void checks_restart(struct checks *checks, struct span service)
@@ -493,7 +519,8 @@ struct check_evidence checks_watch(struct checks *checks, const char *service, b
         if (check->failed_at > evidence.failed_at)
             evidence.failed_at = check->failed_at;
         evidence.is_pending |= !status->has_result;
-        evidence.doubtful |= !status->passing || check->opposite_results > 0;
+        evidence.doubtful |= !status->passing || check->opposite_results > 0 ||
+                             (in_trial && check->failed_early_run);
     }
     return evidence;
 }

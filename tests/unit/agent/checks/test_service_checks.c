@@ -2,10 +2,12 @@
  * their exit status from the environment. */
 #include "spec_fixture.h"
 
+#include "later_clock.h"
 #include "service_checks.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define CHECK(options)                                                                             \
@@ -38,8 +40,11 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
+    clock_go_on();
     checks_free(checks);
     reaper_free(config.reaper);
+    while (wait(NULL) > 0) { /* the commands that were just killed */
+    }
     agent_log_free(config.log);
     loop_free(config.loop);
     return close(null_output);
@@ -230,4 +235,70 @@ TEST_F(only_a_restart_of_all_checks_includes_those_of_the_machine, set_up, tear_
     assert_tags("health=passing svc:web=80:passing");
     checks_restart(checks, SPAN_EMPTY);
     assert_tags("health=failing svc:web=80:passing");
+}
+
+/* --- schedules, on a clock that the test advances --- */
+
+#define SLOW_CHECK(options) "{'command': 'exit $STATUS', 'interval': '1m'" options "}"
+
+enum rollout { NO_ROLLOUT, POLLING, IN_TRIAL };
+
+static bool has_children(void)
+{
+    siginfo_t child;
+    return waitid(P_ALL, 0, &child, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
+/* Lets time pass, in which every run of a check ends at once with the same result. */
+static void run_for(unsigned seconds, bool passing, enum rollout rollout)
+{
+    setenv("STATUS", passing ? "0" : "3", 1);
+    for (unsigned step = 0; step < seconds * 10; step++) {
+        if (rollout != NO_ROLLOUT && step % 2 == 0)
+            checks_watch(checks, "web", rollout == IN_TRIAL);
+        clock_stands_at += NANOSECONDS_PER_S / 10;
+        loop_turn(config.loop, false);
+        while (has_children())
+            loop_turn(config.loop, true);
+    }
+}
+
+static void start_passing(const char *web, const char *health)
+{
+    clock_stop();
+    configure(web, health);
+    run_for(1, true, NO_ROLLOUT);
+    assert_true(status()->passing);
+}
+
+TEST_F(a_trial_outlasts_a_failure_that_the_machines_check_tolerates, set_up, tear_down)
+{
+    start_passing("80", "{'command': 'exit $STATUS', 'interval': '1h', 'failure_threshold': 1}");
+    checks_start_trial(checks, "web");
+    run_for(100, false, IN_TRIAL);
+    assert_tags("health=passing svc:web=80:passing");
+    struct check_evidence evidence = checks_watch(checks, "web", true);
+    assert_true(evidence.doubtful && !evidence.passed && evidence.failed_at == 0);
+    assert_false(checks_watch(checks, "web", false).doubtful);
+    run_for(30, true, IN_TRIAL);
+    evidence = checks_watch(checks, "web", true);
+    assert_true(evidence.passed && !evidence.doubtful);
+}
+
+TEST_F(the_machines_check_fails_in_a_trial_when_it_would_without_one, set_up, tear_down)
+{
+    start_passing("80", SLOW_CHECK(", 'failure_threshold': 3"));
+    checks_start_trial(checks, "web");
+    run_for(178, false, IN_TRIAL);
+    assert_tags("health=passing svc:web=80:passing");
+    run_for(2, false, IN_TRIAL);
+    assert_tags("health=failing svc:web=80:passing");
+}
+
+TEST_F(a_trial_brings_the_services_own_check_to_its_threshold_early, set_up, tear_down)
+{
+    start_passing("{'check': " SLOW_CHECK(", 'failure_threshold': 3") "}", NULL);
+    checks_start_trial(checks, "web");
+    run_for(30, false, IN_TRIAL);
+    assert_tags("svc:web=0:failing");
 }
