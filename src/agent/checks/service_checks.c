@@ -20,9 +20,11 @@
 
 enum { TEXT_SIZE_MAX = 2048 };
 
-#define COMMAND_RETRY_NS (50 * NANOSECONDS_PER_MS) /* for a command that has to wait for another */
-#define BACKOFF_MIN_NS   (50 * NANOSECONDS_PER_MS) /* for a service that is not ready yet */
-#define WATCH_NS         (3 * NANOSECONDS_PER_S)   /* longer than a rollout's poll interval */
+#define COMMAND_RETRY_NS (50 * NANOSECONDS_PER_MS)  /* for a command that has to wait for another */
+#define BACKOFF_MIN_NS   (50 * NANOSECONDS_PER_MS)  /* for a service that is not ready yet */
+#define DOUBLING_MAX_NS  (800 * NANOSECONDS_PER_MS) /* beyond this, that backoff grows slowly */
+#define AWAITED_NS       NANOSECONDS_PER_S /* between the runs that a rollout is waiting for */
+#define WATCH_NS         (3 * NANOSECONDS_PER_S) /* longer than a rollout's poll interval */
 
 /* Allocated on its own, because timers and runs point to it and it can outlive a reload. */
 struct check {
@@ -36,7 +38,7 @@ struct check {
     bool untagged;             /* a check of the machine that a reload added has no result yet */
     unsigned opposite_results; /* consecutive results that differ from the state */
     bool expects_failure;      /* a listener has disappeared; lasts for one result */
-    bool expects_pass;         /* a listener has appeared; lasts until the check is passing */
+    bool expects_pass;         /* after a new listener or a restart, until the check is passing */
     uint64_t backoff;          /* the next delay between runs while it expects a pass */
     uint64_t run_due;          /* when the next run would begin without a rollout */
     uint64_t run_began;
@@ -178,7 +180,8 @@ static void schedule_next_run(struct check *check)
     check->expects_pass &= !check->status->passing;
     if (check->expects_pass && check->backoff < delay) {
         delay = check->backoff;
-        check->backoff *= 2;
+        /* Doubling throughout would take as long to notice a slow start as the start itself. */
+        check->backoff += delay < DOUBLING_MAX_NS ? delay : delay / 16;
     }
     check->run_due = loop_now() + delay;
     schedule_run(check, check->run_due);
@@ -425,8 +428,10 @@ static void take_over_check(struct checks *fresh, size_t index, struct checks *o
     free_check(fresh->items[index]);
     *status = old->statuses[previous];
     attach(fresh, index, check);
-    if (!fresh->ports)
-        check->expects_failure = check->expects_pass = false;
+    if (!fresh->ports) {
+        check->expects_failure = false;
+        check->expects_pass &= !check->has_passed; /* A restart keeps its backoff. */
+    }
     if (changed) {
         cancel_run(check);
         status->has_result = false;
@@ -458,6 +463,7 @@ static void restart_check(struct check *check)
     status->passing = status->has_result = false;
     status->since = loop_now();
     status->reason = status->output = "";
+    expect_pass(check); /* The service may still be starting. */
     run_now(check);
 }
 
@@ -493,6 +499,20 @@ static void continue_trial(struct check *check)
         schedule_run(check, check->timer.timer.deadline);
 }
 
+/* A turn does not always end with checks_restart: its handler may skip the drain, or reboot the
+ * machine. Once the machine's check has passed, its success threshold protects the other services,
+ * and is left alone. */
+static void await_pass(struct check *check)
+{
+    const struct check_status *status = check->status;
+    const struct timer *timer = &check->timer.timer;
+    uint64_t due = loop_now() + AWAITED_NS;
+    if (status->passing || is_failure_normal(check) || (!status->service && check->has_passed))
+        return;
+    if (timer_armed(timer) && timer->deadline > due)
+        loop_timer_set(&check->timer, due);
+}
+
 void checks_start_trial(struct checks *checks, const char *service)
 {
     for (size_t i = 0; i < checks->catalog.check_count; i++)
@@ -511,6 +531,7 @@ struct check_evidence checks_watch(struct checks *checks, const char *service, b
             continue;
         if (in_trial)
             continue_trial(check);
+        await_pass(check);
         evidence.passed &= check->trial.remaining == 0;
         if (status->discovery_only)
             continue;

@@ -46,7 +46,8 @@ void checks_free(struct checks *checks);
 void checks_take_over(struct checks *fresh, struct checks *old);
 
 /* Discards the results of a service's checks, or of all checks if `service` is empty, and runs them
- * now. As after a start, each is failing until it passes once. Does not call `changed` for that. */
+ * now. As after a start, each is failing until it passes once, and meanwhile it is repeated with a
+ * backoff. Does not call `changed` for that. */
 void checks_restart(struct checks *checks, struct span service);
 
 const struct service_catalog *checks_catalog(const struct checks *checks);
@@ -71,8 +72,9 @@ struct check_evidence {
 /* Starts a trial (check_trial.h) of each of those checks. */
 void checks_start_trial(struct checks *checks, const char *service);
 
-/* Returns the evidence so far. A check runs early for its trial only while this keeps being
- * called with `in_trial`, so a rollout that has ended changes no schedule. */
+/* Returns the evidence so far. While this keeps being called, a failing check that keeps the
+ * service out of discovery is repeated every second, and with `in_trial` a check runs early for its
+ * trial. A rollout that has ended therefore changes no schedule. */
 struct check_evidence checks_watch(struct checks *checks, const char *service, bool in_trial);
 
 /* Sets the tag of each service and of each check of the machine. With `all`, this includes checks

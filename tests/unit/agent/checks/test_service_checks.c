@@ -302,3 +302,61 @@ TEST_F(a_trial_brings_the_services_own_check_to_its_threshold_early, set_up, tea
     run_for(30, false, IN_TRIAL);
     assert_tags("svc:web=0:failing");
 }
+
+TEST_F(a_restarted_check_passes_soon_after_the_service_is_ready, set_up, tear_down)
+{
+    start_passing("{'check': " SLOW_CHECK("") "}", NULL);
+    for (unsigned start_time = 1; start_time <= 64; start_time *= 4) {
+        checks_restart(checks, span_text("web"));
+        configure("{'check': " SLOW_CHECK("") "}", NULL); /* A deploy may reload the agent. */
+        run_for(start_time, false, NO_ROLLOUT);
+        run_for(1 + start_time / 16, true, NO_ROLLOUT);
+        assert_tags("svc:web=0:passing");
+    }
+}
+
+TEST_F(a_restarted_check_that_keeps_failing_returns_to_its_interval, set_up, tear_down)
+{
+    start_passing("{'check': {'command': 'exit $STATUS', 'interval': '10s'}}", NULL);
+    checks_restart(checks, span_text("web"));
+    run_for(180, false, NO_ROLLOUT);
+    uint64_t runs = status()->failures;
+    assert_in_range(runs, 1, 50);
+    run_for(100, false, NO_ROLLOUT);
+    assert_int_equal(status()->failures - runs, 10);
+}
+
+TEST_F(a_restarted_check_that_has_passed_keeps_its_tolerance, set_up, tear_down)
+{
+    start_passing("{'check': " SLOW_CHECK("") "}", NULL);
+    checks_restart(checks, span_text("web"));
+    run_for(1, true, POLLING);
+    run_for(118, false, POLLING);
+    assert_tags("svc:web=0:passing");
+}
+
+TEST_F(a_rollout_does_not_wait_an_interval_for_checks_after_a_reboot, set_up, tear_down)
+{
+    clock_stop();
+    configure("{'check': " SLOW_CHECK("") "}", SLOW_CHECK(""));
+    run_for(20, false, POLLING);
+    run_for(2, true, POLLING);
+    assert_tags("health=passing svc:web=0:passing");
+}
+
+TEST_F(a_rollout_repeats_the_failing_check_of_its_service_but_not_the_machines, set_up, tear_down)
+{
+    start_passing("{'check': " SLOW_CHECK("") "}", SLOW_CHECK(""));
+    run_for(121, false, NO_ROLLOUT);
+    assert_tags("health=failing svc:web=0:failing");
+    run_for(3, true, POLLING);
+    assert_tags("health=failing svc:web=0:passing");
+}
+
+TEST_F(a_rollout_does_not_repeat_the_check_of_an_instance_on_standby, set_up, tear_down)
+{
+    clock_stop();
+    configure("{'check': " SLOW_CHECK(", 'discovery_only': true") "}", NULL);
+    run_for(20, false, POLLING);
+    assert_int_equal(status()->failures, 1);
+}
