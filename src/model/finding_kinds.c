@@ -88,7 +88,8 @@ const struct finding_kind_info finding_kinds[FINDING_KINDS] = {
         "Fix the reported problem, or correct the check and reload the agent.",
         .subject_key = "service"},
     [FINDING_SERVICE_FAILING] = {.name = "service-failing", .fix =
-        "`serf status -all` shows why each check fails.",
+        "`serf status -all` shows why each check fails. To read a check's output, run `serf status` "
+        "on its member.",
         .properties = FINDING_IS_FROM_TAGS, .subject_key = "service"},
     [FINDING_MAINTENANCE] = {.name = "maintenance", .fix =
         "The drain of a rollout or of `serf maint -run` ends by itself. Only maintenance that was "

@@ -238,10 +238,14 @@ static void find_failing_machines(const struct diagnose_input *input, struct fin
         if (machines->instances[i].state == INSTANCE_UNHEALTHY &&
             !(has_own && span_equal(machines->instances[i].member, input->node_name)))
             add_name(&failing, machines->instances[i].member);
+    if (failing.total == 0)
+        return;
     append_members(&text, &failing);
-    if (failing.total > 0)
+    struct finding *finding =
         findings_add(findings, FINDING_CHECK_FAILING, false, 0, members_of(&failing),
                      "The health check is failing on %s", buffer_text(&text));
+    if (finding)
+        finding->fix = "Run `serf status` there to see the reason and the check's output.";
 }
 
 void find_service_problems(const struct diagnose_input *input, struct findings *findings)

@@ -9,6 +9,7 @@
  *     truncated   those of them that had to leave out some findings
  *     problems    by identity: a finding, with its own "reporters"
  *     fixes       how many members suggest each fix
+ *     check_fixes the same, from the members that run a failing check; missing if there is none
  *     urgent      true if any of the problems is */
 #include "merged_findings.h"
 
@@ -71,6 +72,13 @@ static size_t count_reporters(const json_t *object)
 static bool is_service_check(const json_t *finding)
 {
     return is_kind(string_of(finding, "kind"), FINDING_CHECK_FAILING) && subject_of(finding)[0];
+}
+
+/* The other members name the machine whose check fails. The one that runs it does not. */
+static bool is_reporters_check(const json_t *finding)
+{
+    return is_service_check(finding) ||
+           (is_kind(string_of(finding, "kind"), FINDING_CHECK_FAILING) && !names_members(finding));
 }
 
 static int compare_names(const void *a, const void *b)
@@ -146,7 +154,7 @@ static void merge_report(json_t *merged, const char *member, const json_t *repor
         json_t *kind = child_object(merged, is_reason ? finding_kinds[FINDING_SERVICE_FAILING].name
                                                       : string_of(item, "kind"));
         merge_problem(kind, member, item);
-        count_fix(child_object(kind, is_reason ? "check_fixes" : "fixes"), item);
+        count_fix(child_object(kind, is_reporters_check(item) ? "check_fixes" : "fixes"), item);
         has_service_check |= is_reason;
     }
     json_array_foreach (json_object_get(report, "findings"), i, item) {
@@ -298,8 +306,10 @@ static void write_kind(const char *name, const json_t *kind, struct styled_text 
     styled_end_line(text);
     write_problems(kind, false, text);
     write_problems(kind, true, text);
-    const char *fix = usual_fix(json_object_get(kind, "check_fixes"));
-    fix = fix ? fix : usual_fix(json_object_get(kind, "fixes"));
+    json_t *check_fixes = json_object_get(kind, "check_fixes");
+    const char *fix = usual_fix(check_fixes ? check_fixes : json_object_get(kind, "fixes"));
+    if (check_fixes && fix)
+        status_all_write_fix("To read a check's output, run `serf status` on its member.", text);
     /* Agents before 0.3.0 send only the kinds, and a full response has no space for the rest. */
     status_all_write_fix(fix ? fix : "Run `serf status` there for the details and the fix.", text);
 }

@@ -343,6 +343,16 @@ TEST_F(a_member_that_has_just_joined_gets_30_seconds_for_its_checks, set_up, tea
     expect_after(1, B_FAILS "\nThe health check is failing on b");
 }
 
+TEST_F(the_fix_for_a_check_of_another_member_says_where_its_output_is, set_up, tear_down)
+{
+    set('b', STATUS_ALIVE, "svc:db=1:passing health=failing");
+    expect_after(1, B_FAILS "\nThe health check is failing on b");
+    for (size_t i = 0; i < findings.count; i++) {
+        assert_contains(findings.items[i].fix, "`serf status` ");
+        assert_contains(findings.items[i].fix, "check's output");
+    }
+}
+
 static void fail_turn(const char *service, const char *member)
 {
     service_census_deny_grace(&census, span_text(service), span_text(member),

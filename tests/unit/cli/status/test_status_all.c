@@ -191,6 +191,32 @@ TEST(check_gives_the_reason_of_a_failing_service_from_its_field)
                  "", 2, "db is failing on a: refused\n");
 }
 
+#define WHERE_TO_READ "                To read a check's output, run `serf status` on its member.\n"
+
+TEST(a_failing_check_of_a_service_or_a_machine_says_where_its_output_is)
+{
+    assert_comparison(parse("{'a': {'details': [{'kind': 'check-failing', 'what': 'db: status 1',"
+                            "  'service': 'db', 'remedy': 'Fix it.'}]}}"),
+                      "Finding         service-failing, reported by a\n"
+                      "                db: status 1\n" WHERE_TO_READ "                Fix it.\n");
+    assert_comparison(parse("{'a': {'details': [{'kind': 'check-failing', 'what': 'It fails on b',"
+                            "  'members': ['b'], 'count': 1, 'remedy': 'Ask b.'}]},"
+                            " 'b': {'details': [{'kind': 'check-failing', 'what': 'status 1',"
+                            "  'remedy': 'Fix it.'}]}}"),
+                      "Finding         check-failing, reported by a, b\n"
+                      "                a: It fails on b\n"
+                      "                b: status 1\n" WHERE_TO_READ "                Fix it.\n");
+}
+
+TEST(a_shortage_of_instances_has_no_output_to_point_to)
+{
+    assert_comparison(parse("{'a': {'details': [{'kind': 'service-failing', 'what': 'Too few',"
+                            "  'service': 'db', 'remedy': 'Fix it.'}]}}"),
+                      "Finding         service-failing, reported by a\n"
+                      "                Too few\n"
+                      "                Fix it.\n");
+}
+
 TEST(failure_that_only_an_older_agent_reports_is_urgent)
 {
     assert_check(parse("{'old': {'failed': 1, 'findings': ['failed']}}"), "", 2,
