@@ -8,7 +8,8 @@ services:
     image: cserf:0.7.0
     environment:
       SERF_AGENT_RETRY_JOIN: serf
-      SERF_AGENT_TAG_ROLE: web
+      SERF_AGENT_FAILOVER_TIME: 500ms
+      SERF_AGENT_SERVICES: '{"web": 7374}'
     deploy:
       replicas: 3
 
@@ -25,11 +26,12 @@ services:
     ports: ["127.0.0.1:8080:8080"]
     volumes: ["shared:/shared"]
 
-  # The local agent for `serf render`. It has no role=web tag, so it is not a backend.
+  # The local agent for `serf render`. It declares no service, so it is not a backend.
   agent:
     image: cserf:0.7.0
     environment:
       SERF_AGENT_RETRY_JOIN: serf
+      SERF_AGENT_FAILOVER_TIME: 500ms
 
   # Rewrites the configuration when the members change, and signals HAProxy (PID 1 of the balancer) to reload it.
   render:

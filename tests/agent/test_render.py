@@ -172,7 +172,7 @@ def test_nginx_accepts_its_example_and_never_gets_an_invalid_file(hostile, tmp_p
     check = without_privileges(check, tmp_path)
     path = render_once(hostile, tmp_path, "upstream.conf", f"-check={check}")
     good = path.read_text("utf-8")
-    assert f"server {hostile.host}:80;" in good
+    assert f"server {hostile.host}:80 " in good
     hostile.cli("tags", "-set=svc:web=0:passing")
     done = once(hostile, tmp_path / "upstream.conf.tmpl", path, f"-check={check}")
     assert done.returncode == 1 and "invalid port" in done.stderr and path.read_text("utf-8") == good
@@ -184,7 +184,7 @@ def test_the_traefik_example_is_valid_with_and_without_servers(agent, tmp_path):
     for servers in ([{"url": f"http://{agent.host}:80"}], []):
         assert once(agent, template, path).returncode == 0
         balancer = yaml.safe_load(path.read_text("utf-8"))["http"]["services"]["web"]["loadBalancer"]
-        assert balancer == {"passHostHeader": True, "servers": servers}
+        assert balancer == {"serversTransport": "web", "servers": servers}
         agent.cli("maint", "-enable")
 
 
@@ -444,14 +444,13 @@ class Backend(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def start_balancer(name, path, port, directory):
+def start_balancer(name, path, directory):
     """Returns the process, and the command that reloads it."""
     if name == "haproxy":
         process = subprocess.Popen(["haproxy", "-W", "-db", "-q", "-f", path])
         return process, f"kill -USR2 {process.pid}"
     (directory / "nginx.conf").write_text(without_privileges(
-        f"daemon off; pid {directory}/pid; events {{}} http {{ include {path}; server {{ access_log off; "
-        f"listen 127.0.0.1:{port}; location / {{ proxy_pass http://web; }} }} }}", directory))
+        f"daemon off; pid {directory}/pid; events {{}} http {{ include {path}; }}", directory))
     process = subprocess.Popen(["nginx", "-e", directory / "log", "-c", directory / "nginx.conf"])
     return process, f"kill -HUP {process.pid}"
 
@@ -479,9 +478,9 @@ def test_a_real_balancer_fails_no_request_while_its_agent_restarts(cluster, tmp_
     agent = cluster.agent(OURS, "lb", f"-retry-join={first.address}", profile="local")
     agent.cli("wait", "-service=web")
     template, path = tmp_path / "template", tmp_path / example
-    template.write_text(EXAMPLES[f"{example}.tmpl"].replace(":8080", f":{port}"))
+    template.write_text(EXAMPLES[f"{example}.tmpl"].replace(":8080", f":{port}").replace("listen 80", f"listen {port}"))
     assert once(agent, template, path).returncode == 0
-    balancer, reload = start_balancer(name, path, port, tmp_path)
+    balancer, reload = start_balancer(name, path, tmp_path)
     render = Render(agent, template, path, f"-run={reload}")
     try:
         wait_until(lambda: listening("127.0.0.1", port), "the balancer listens")

@@ -1,0 +1,214 @@
+"""Holds every proxy recipe of the manual to the promise of docs/load-balancers.md, with the real proxy.
+
+All recipes of one program run side by side, in front of the same instances. These tests count failed requests;
+`make bench ROW=requests` measures how long requests take."""
+
+import contextlib
+import re
+import signal
+import socket
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import proxies
+from agents import OURS, timeout_after, wait_until
+from namespace import require_nft
+from steady_requests import HttpClient, SteadyRequests, request
+from web_machines import PORT, WebMachine, firewall
+
+pytestmark = pytest.mark.unsanitized
+
+RATE = 120  # requests per second, to all proxies together
+
+
+class Site:
+    def __init__(self, cluster, program, stack):
+        self.cluster, self.program, self.stack = cluster, program, stack
+        self.proxies, self.loads = {}, {}
+
+    def start(self, instances, **options):
+        self.machines = [WebMachine(self.cluster.directory, **options) for _ in range(instances)]
+        for machine in self.machines:
+            self.stack.callback(machine.crash)
+        self.agent = self.cluster.agent(OURS, "lb", f"-dns-addr={proxies.HOST}", config={"failover_time": "500ms"})
+        for machine in self.machines:
+            machine.wait_listening()
+        self.agents = [self.cluster.agent(OURS, f"web-{number}", host=machine.host, join=[self.agent],
+                                          config=machine.agent_config(OURS.path, interval="1s", timeout="10s"))
+                       for number, machine in enumerate(self.machines)]
+        self.wait_listed(self.machines)
+        discovery = proxies.Discovery(f"{proxies.HOST}:7375", serf=OURS.path, rpc_address=self.agent.rpc_address)
+        for recipe in proxies.recipes():
+            if recipe.program == self.program:
+                proxy = proxies.Proxy(recipe, discovery, self.cluster.directory)
+                self.proxies[recipe.name] = self.stack.enter_context(proxy.running())
+        self.wait_balanced(self.machines)
+        return self.machines
+
+    def connect(self, proxy):
+        return self.stack.enter_context(contextlib.closing(HttpClient(proxies.HOST, proxy.port).connection()))
+
+    def each(self, function):
+        """Calls the function with a new connection to each proxy at once, and returns the results by recipe."""
+        with ThreadPoolExecutor(len(self.proxies)) as pool:
+            return dict(zip(self.proxies, pool.map(function, [self.connect(proxy) for proxy in self.proxies.values()])))
+
+    def wait_listed(self, machines):
+        expected = {f"{machine.host}:{PORT}" for machine in machines}
+        wait_until(lambda: ((seen := set(self.agent.run("services", "web").stdout.split())) == expected, seen),
+                   f"discovery lists {expected}")
+
+    def wait_balanced(self, machines):
+        """Waits until each proxy uses exactly these machines."""
+        def used(connection):
+            answers = set()
+            for _ in range(10 * len(self.machines)):
+                with contextlib.closing(connection):
+                    answers.add(request(connection, "GET")[1])
+            return answers
+        expected = dict.fromkeys(self.proxies, {f"{machine.host} 0" for machine in machines})
+        wait_until(lambda: ((seen := self.each(used)) == expected, seen), f"the proxies use {len(machines)} instances")
+
+    @contextlib.contextmanager
+    def no_request_fails(self, path="/", rate=RATE):
+        with contextlib.ExitStack() as stack:
+            for name, proxy in self.proxies.items():
+                client = stack.enter_context(contextlib.closing(HttpClient(proxies.HOST, proxy.port, path)))
+                self.loads[name] = stack.enter_context(SteadyRequests(client, rate / len(self.proxies)))
+            self.wait_sent(8)
+            yield
+        for name, load in self.loads.items():
+            print(f"{name}: the slowest of {load.sent} requests took {max(each.seconds for each in load.results):.2f} s")
+        assert not {name: load.errors() for name, load in self.loads.items() if load.errors()}
+
+    def wait_sent(self, count):
+        goals = {load: load.sent + count for load in self.loads.values()}
+        wait_until(lambda: all(load.sent >= goal for load, goal in goals.items()), f"{count} more requests are sent",
+                   timeout_after(count / min(load.rate for load in goals)))
+
+    @contextlib.contextmanager
+    def between_requests(self):
+        with contextlib.ExitStack() as stack:
+            for load in self.loads.values():
+                stack.enter_context(load.paused())
+            yield
+
+    def received(self, line):
+        return sum(machine.log.read_text("utf-8").splitlines().count(line) for machine in self.machines)
+
+    def logs(self):
+        for name, proxy in self.proxies.items():
+            yield f"log of {name}", proxy.log.read_text("utf-8", "replace")[-2000:]
+
+
+@pytest.fixture(name="site", params=["haproxy", "nginx", pytest.param("traefik", marks=pytest.mark.slow)])
+def _site(request, cluster):
+    require_nft()
+    if not proxies.find(request.param):
+        pytest.skip(f"{request.param} is not installed")
+    with contextlib.ExitStack() as stack:
+        yield Site(cluster, request.param, stack)
+
+
+def test_no_request_fails_after_a_machine_has_died_or_a_service_has_crashed(site):
+    survivor, crashing, dying = site.start(3)
+    with contextlib.ExitStack() as outage, site.no_request_fails():
+        with site.between_requests():
+            outage.enter_context(dying.dead())
+        site.wait_listed([survivor, crashing])
+        site.wait_sent(30)
+        with site.between_requests():
+            crashing.crash()
+        site.wait_listed([survivor])
+        site.wait_sent(30)
+
+
+@pytest.mark.slow
+def test_no_request_fails_in_a_rollout(site):
+    site.start(2)
+    with site.no_request_fails():
+        site.agent.cli("query", "-service=web", "-rolling", "-no-skip", "deploy", "v2")
+        site.wait_balanced(site.machines)
+
+
+@pytest.mark.slow
+def test_an_idle_connection_survives_a_drain_and_does_not_lead_to_the_drained_instance(site):
+    """After a reload, such a connection belongs to a process that still has the old servers."""
+    remaining, _ = site.start(2)
+    idle = [(name, site.connect(proxy)) for name, proxy in site.proxies.items() for _ in range(10)]
+    for _, connection in idle:
+        assert request(connection, "GET")[0] == 200
+    site.agents[1].cli("maint", "-enable", "-service=web")
+    site.wait_balanced([remaining])
+    assert {(name, request(connection, "POST", body=b"x")) for name, connection in idle} == \
+        {(name, (200, f"{remaining.host} 1")) for name in site.proxies}
+
+
+@pytest.mark.slow
+def test_a_post_is_not_repeated_if_the_server_closes_the_connection(site):
+    site.start(2)
+    assert site.each(lambda connection: request(connection, "POST", "/drop")[0]) == dict.fromkeys(site.proxies, 502)
+    assert site.received("POST /drop") == len(site.proxies)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("site", ["haproxy", "nginx"], indirect=True)  # Traefik has no timeout for a response.
+def test_a_post_is_not_repeated_if_its_response_times_out(site):
+    site.start(2)
+
+    def post(connection):
+        connection.timeout = timeout_after(60)
+        return request(connection, "POST", "/hang")[0]
+    assert site.each(post) == dict.fromkeys(site.proxies, 504)
+    assert site.received("POST /hang") == len(site.proxies)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("instances", [1, 3])
+def test_no_request_fails_at_one_percent_packet_loss(site, instances):
+    """A connection attempt then times out once in 50, and a single instance leaves no other one to try."""
+    hosts = ", ".join(machine.host for machine in site.start(instances))
+    lose = "numgen random mod 100 < 1 drop"
+    with firewall("loss", f"ip daddr {{ {hosts} }} {lose}; ip saddr {{ {hosts} }} {lose}"), site.no_request_fails():
+        site.wait_sent(400)
+
+
+@pytest.mark.slow
+def test_no_request_fails_or_is_repeated_if_responses_are_slow(site):
+    site.start(2)
+    with site.no_request_fails("/slow", rate=50):
+        site.wait_sent(40)
+    assert site.received("GET /slow") + site.received("POST /slow") == sum(load.sent for load in site.loads.values())
+
+
+@pytest.mark.slow
+def test_no_request_fails_while_the_listen_queues_are_full(site):
+    """The kernel of an overloaded server ignores connection attempts, just as a dead machine does. The large body
+    is in a temporary file by the time that the proxy tries again."""
+    machines = site.start(2, backlog=8)
+    with site.no_request_fails(rate=15), ThreadPoolExecutor(1) as pool:
+        for machine in machines:
+            machine.server.send_signal(signal.SIGSTOP)
+            for _ in range(machine.backlog + 1):
+                filler = site.stack.enter_context(socket.socket())
+                filler.setblocking(False)
+                filler.connect_ex((machine.host, PORT))
+        uploads = pool.submit(site.each, lambda connection: request(connection, "POST", body=bytes(100_000)))
+        time.sleep(2.5)  # the duration of the fault
+        for machine in machines:
+            machine.server.send_signal(signal.SIGCONT)
+        assert {name: (status, body.split()[-1]) for name, (status, body) in uploads.result().items()} == \
+            dict.fromkeys(site.proxies, (200, "100000"))
+
+
+@pytest.mark.parametrize("recipe", proxies.recipes(), ids=lambda recipe: recipe.name)
+def test_a_recipe_has_the_settings_that_the_manual_explains(recipe):
+    """This covers the values that affect only how long a request takes."""
+    section = re.search(rf"(?ims)^### {recipe.program}\n(.*?)^#", proxies.read("docs/load-balancers.md"))[1]
+    other_kind = "DNS only" if recipe.is_template else "template only"
+    settings = [setting for cell in re.findall(r"(?m)^\| (`.*?) \|", section) if other_kind not in cell
+                for setting in re.findall(r"`(.+?)`", cell)]
+    assert settings
+    assert not [setting for setting in settings if not re.search(rf"{re.escape(setting)}(?!\w)", recipe.text)]
