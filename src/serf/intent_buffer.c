@@ -102,6 +102,15 @@ bool intent_buffer_add(struct serf *serf, struct span name, uint64_t ltime, bool
     return is_new;
 }
 
+bool intent_buffer_has_leave(const struct serf *serf, struct span name)
+{
+    if (serf->intent_buffer.count == 0)
+        return false;
+    uint32_t hash = identity_hash_name(serf->core.pool, name);
+    uint32_t slot = hash_index_find(&serf->intent_buffer.index, hash, &name);
+    return slot != HASH_INDEX_NONE && serf->intent_buffer.slots[slot].leave;
+}
+
 void intent_buffer_apply(struct serf *serf, uint32_t member)
 {
     assert(member_at(&serf->core.table, member)->status == STATUS_ALIVE);

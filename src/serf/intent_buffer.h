@@ -27,6 +27,9 @@ void intent_buffer_fini(struct serf *serf);
  * one that is as new, the name is invalid, the buffer is full or memory ran out. */
 bool intent_buffer_add(struct serf *serf, struct span name, uint64_t ltime, bool leave);
 
+/* Returns whether the buffered intent about a name is a leave. */
+bool intent_buffer_has_leave(const struct serf *serf, struct span name);
+
 /* Applies the buffered intent, if any, to a member that has just become known. */
 void intent_buffer_apply(struct serf *serf, uint32_t member);
 

@@ -51,6 +51,10 @@ void intents_announce_join(struct serf *serf);
  * intent, and its peers need a nonzero time to see that they have met it (event_cutoff.h). */
 uint64_t intents_status_ltime(const struct serf *serf, uint32_t member);
 
+/* Implements the has_left hook of the SWIM layer: the member is listed as leaving or left, or it is
+ * unknown and its buffered intent is a leave. */
+bool intents_say_left(void *context, struct span name);
+
 /* Challenges a member if it is listed as leaving but is still up, by sending it a fresh leave
  * intent about itself. A member that is staying refutes the intent, and one that really is leaving
  * does not. Without this, a member that never received the original intent would be listed as

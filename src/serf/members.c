@@ -47,8 +47,8 @@ void members_handle_leave(struct serf *serf, uint32_t member)
     enum member_status status = (enum member_status)record->status;
     /* The member announced its own departure, but no leave intent has arrived. Either the intent
      * was lost, which HashiCorp Serf would report as a failure, or the member is changing its
-     * address and never sent one. Because of the second case, `returning` keeps it out of the left
-     * members that push/pull sends to others. */
+     * address and never sent one. Because of the second case, push/pull does not pass the leave
+     * on at first. */
     bool without_intent = status == STATUS_ALIVE && record->state == NODE_LEFT;
     if (without_intent)
         status = STATUS_LEAVING;
@@ -56,7 +56,7 @@ void members_handle_leave(struct serf *serf, uint32_t member)
     case STATUS_LEAVING:
         serf->metrics.left++;
         member_set_status(&serf->core.table, member, STATUS_LEFT);
-        member_at(&serf->core.table, member)->returning = without_intent;
+        member_at(&serf->core.table, member)->no_intent = without_intent;
         serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberLeave: %.*s %s", SPAN_PRINT(name),
                  address_of(serf, member, address));
         coalesce_member_event(serf, member, MEMBER_EVENT_LEAVE);

@@ -3,6 +3,7 @@ foreach name : [
     'test_cluster_formation',
     'test_coalescing_across_restarts',
     'test_counting',
+    'test_departure_check',
     'test_direct_queries',
     'test_event_delivery',
     'test_event_age',

@@ -28,6 +28,7 @@ static const struct mechanism {
     {"pause-recovery", .swim = SWIM_RULE_PAUSE_RECOVERY},
     {"address-conflict", .swim = SWIM_RULE_ADDRESS_CONFLICT},
     {"direct-leave", .swim = SWIM_RULE_DIRECT_LEAVE, .serf = SERF_MECHANISM_DIRECT_LEAVE},
+    {"departure-check", .swim = SWIM_RULE_DEPARTURE_CHECK},
     {"dead-filter", .swim = SWIM_RULE_DEAD_FILTER},
     {"leave-challenge", .serf = SERF_MECHANISM_LEAVE_CHALLENGE},
     {"identity-probe", .serf = SERF_MECHANISM_IDENTITY_PROBE},

@@ -171,7 +171,11 @@ void serf_node_receive_alive_with(struct serf_node *node, uint32_t member, uint3
                                   .port = 7946,
                                   .meta = span_text(meta),
                                   .versions = span_make(versions, VERSIONS_SIZE)};
-    deliver(node, MESSAGE_ALIVE, &alive_structure, &alive);
+    char source[ADDRESS_TEXT_SIZE];
+    snprintf(source, sizeof source, "10.0.0.%u", address[3]);
+    BUFFER(bytes, 4096);
+    message_write(&bytes, MESSAGE_ALIVE, &alive_structure, &alive);
+    host_deliver_from(node->network, node->host, source, buffer_span(&bytes));
 }
 
 static void receive_report(struct serf_node *node, enum message_type type, uint32_t member,

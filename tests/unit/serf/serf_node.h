@@ -49,6 +49,7 @@ void serf_node_add_peers(struct serf_node *node, uint32_t last);
 /* Creates a node with the default settings, and adds m2 to m`last`. */
 struct serf_node *serf_node_with_peers(uint32_t last);
 
+/* Delivers an alive message from the member's own address. */
 void serf_node_receive_alive(struct serf_node *node, uint32_t member, uint32_t incarnation);
 /* Like serf_node_receive_alive, with metadata (the encoded tags). */
 void serf_node_receive_alive_with(struct serf_node *node, uint32_t member, uint32_t incarnation,

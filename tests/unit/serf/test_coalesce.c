@@ -32,7 +32,7 @@ static void receive_m2_at_another_address(struct serf_node *node)
                                   .port = 7946,
                                   .versions = span_make(versions, VERSIONS_SIZE)};
     message_write(&bytes, MESSAGE_ALIVE, &alive_structure, &alive);
-    host_deliver(node->network, node->host, buffer_span(&bytes));
+    host_deliver_from(node->network, node->host, "10.0.0.99", buffer_span(&bytes));
     buffer_fini(&bytes);
 }
 

@@ -1,0 +1,41 @@
+/* Departure checks: one source says that a member has left, and another that it is alive.
+ *
+ * Incarnations cannot settle that. A restarted member counts from 1 again, so a departed member's
+ * incarnation is forgotten after gossip_to_the_dead_time. From then on, the outdated list of a peer
+ * that was cut off looks just like the news of a restart. An identity probe decides instead:
+ *
+ * - An alive message about a member that has left is held back until that member answers, unless
+ *   the message came from the member's own address.
+ * - A live member that a peer lists as left is dropped if it does not answer. The failure detector
+ *   would need a round of probes and the longest suspicion, because no other member confirms it.
+ *
+ * Every implementation of memberlist answers the probe, so a member can return whatever it runs. If
+ * a probe is lost or not started, the next push/pull shows the same difference again. */
+#ifndef SWIM_DEPARTURE_CHECK_H
+#define SWIM_DEPARTURE_CHECK_H
+
+#include "swim.h"
+
+/* Each check may hold a stream, and half of the streams must remain for other uses. */
+enum { DEPARTURE_CHECKS_MAX = 128 };
+
+struct departure_checks {
+    struct departure_check *first; /* an owned list */
+    uint32_t count;
+};
+
+/* Examines a validated alive message about a member at `address` that is not live, received from
+ * `source`. Returns true if the caller must ignore it for now. It is passed to state_apply_alive again, with
+ * `rebroadcast`, if the member answers. */
+bool departure_check_holds_back(struct swim *swim, const struct alive_message *alive,
+                                const struct endpoint *address, const struct endpoint *source,
+                                bool rebroadcast);
+
+/* Discards the held-back messages that a member's leave overrides. A member still answers pings
+ * for a moment after it has announced its leave. */
+void departure_check_on_leave(struct swim *swim, const struct suspect_message *leave);
+
+void departure_check_fini(struct swim *swim);
+void departure_check_check_invariants(const struct swim *swim);
+
+#endif
