@@ -6,6 +6,7 @@
 #include "node.h"
 #include "serf_metrics.h"
 #include "rpc_client.h"
+#include "snapshot_file.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -58,6 +59,24 @@ void node_advertise(struct node *node, const struct endpoint *address)
 {
     (void)address;
     say(node, "fake: new address");
+}
+
+bool node_rebind(struct node *node, const struct endpoint *address, struct buffer *error)
+{
+    (void)error;
+    node_advertise(node, address);
+    return true;
+}
+
+uint64_t node_probe_interval(const struct node *node)
+{
+    return node->config.serf.swim.probe_interval;
+}
+
+bool snapshot_file_check(const char *path, struct buffer *error)
+{
+    (void)path, (void)error;
+    return true;
 }
 
 static void change_keyring(void *context)
@@ -269,13 +288,23 @@ bool serf_respond(struct serf *serf, uint64_t now, uint32_t query, struct span p
     return true;
 }
 
-/* --- what the daemon asks of the core --- */
-
-void serf_config_init(struct serf_config *config, void (*profile)(struct swim_config *config))
+bool serf_is_unanswered(const struct serf *serf, uint32_t query)
 {
-    memset(config, 0, sizeof(*config));
-    profile(&config->swim);
+    (void)serf, (void)query;
+    return false;
 }
+
+void serf_repeat_answer(struct serf *serf, uint64_t now, uint32_t query)
+{
+    (void)serf, (void)now, (void)query;
+}
+
+void serf_sample_clock(struct serf *serf, uint64_t now, const struct endpoint *member)
+{
+    (void)serf, (void)now, (void)member;
+}
+
+/* --- what the daemon asks of the core --- */
 
 enum serf_state serf_state(const struct serf *serf)
 {
@@ -286,18 +315,6 @@ void serf_stats(const struct serf *serf, struct serf_stats *stats)
 {
     (void)serf;
     memset(stats, 0, sizeof(*stats));
-}
-
-bool serf_encode_tags(struct buffer *out, uint8_t protocol_version, const struct tag *tags,
-                      size_t count)
-{
-    (void)protocol_version;
-    buffer_append_u8(out, 0xff);
-    for (size_t i = 0; i < count; i++) {
-        buffer_append_span(out, tags[i].key);
-        buffer_append_span(out, tags[i].value);
-    }
-    return out->size <= META_SIZE_MAX && !out->failed;
 }
 
 /* --- RPC --- */
@@ -334,6 +351,18 @@ void rpc_server_send(struct rpc_server *server, const struct effect *event)
     (void)server, (void)event;
 }
 
+void rpc_server_check_members(struct rpc_server *server)
+{
+    (void)server;
+}
+
+enum event_interest rpc_server_interest(const struct rpc_server *server,
+                                        const struct event_key *event)
+{
+    (void)server, (void)event;
+    return INTEREST_NONE;
+}
+
 /* The RPC server above accepts no connections, so the HTTP API has nothing to do. */
 
 struct api_server *api_server_new(const struct api_server_config *config, struct buffer *error)
@@ -355,6 +384,12 @@ struct rpc_http_handler api_server_handler(struct api_server *server)
 void api_server_send(struct api_server *server, const struct effect *event)
 {
     (void)server, (void)event;
+}
+
+enum event_interest api_server_interest(const struct api_server *server, struct span name)
+{
+    (void)server, (void)name;
+    return INTEREST_NONE;
 }
 
 void api_server_check_members(struct api_server *server)
