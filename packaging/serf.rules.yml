@@ -1,6 +1,6 @@
 # Prometheus alert rules for cserf agents outside Kubernetes. List this file under rule_files, and scrape
-# each cluster in a job of its own. The rules are those of the Helm chart, with the label `instance` in
-# place of `namespace` and `pod`.
+# each cluster in a job of its own.
+# Generated from kubernetes/helm/serf/files/rules.yaml by tools/write-monitoring.
 groups:
   - name: serf
     rules:
@@ -91,8 +91,8 @@ groups:
             steps accept, send and strict.
       - alert: SerfPlaintextAccepted
         expr: >-
-          max by (job, instance) (increase(serf_plaintext_accepted_total[15m])) > 0
-          and max by (job, instance) (serf_encrypted) == 1
+            max by (job, instance) (increase(serf_plaintext_accepted_total[15m])) > 0
+            and max by (job, instance) (serf_encrypted) == 1
         for: 1h
         labels:
           severity: warning

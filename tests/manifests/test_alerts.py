@@ -163,16 +163,6 @@ def test_failed_members_raise_an_alert_unless_they_were_replaced(tmp_path, alive
     assert 'alertname="SerfMembersFailed"' in complaint if fires else not complaint, complaint
 
 
-def test_the_rules_for_plain_prometheus_are_those_of_the_chart():
-    def conditions(text):
-        return [(rule["alert"], rule["expr"].split(), rule.get("for"), rule["labels"])
-                for rule in yaml.safe_load(text)["groups"][0]["rules"]]
-    plain = PLAIN_RULES.read_text("utf-8")
-    chart = RULES.read_text("utf-8").replace("namespace, job", "job").replace("job, pod", "job, instance")
-    assert conditions(plain) == conditions(chart)
-    assert "labels.pod" not in plain and "labels.namespace" not in plain
-
-
 @pytest.mark.parametrize("seen, fires", [((3, 3, 3), False), ((1, 2, 2), True)], ids=["whole", "partitioned"])
 def test_the_rules_for_plain_prometheus_need_only_job_and_instance(tmp_path, seen, fires):
     inputs = [{"series": f'{name}{{job="serf", instance="web-{number}:7374"{labels}}}', "values": f"{value}x30"}

@@ -1,3 +1,4 @@
+# Generated from kubernetes/helm/serf/files/rules.yaml by tools/write-monitoring.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -97,8 +98,8 @@ spec:
               steps accept, send and strict.
         - alert: SerfPlaintextAccepted
           expr: >-
-            max by (namespace, job, pod) (increase(serf_plaintext_accepted_total[15m])) > 0
-            and max by (namespace, job, pod) (serf_encrypted) == 1
+              max by (namespace, job, pod) (increase(serf_plaintext_accepted_total[15m])) > 0
+              and max by (namespace, job, pod) (serf_encrypted) == 1
           for: 1h
           labels:
             severity: warning
