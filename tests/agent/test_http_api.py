@@ -65,16 +65,17 @@ def exchange(agent, request):
 # --- the description ---
 
 
-def test_the_description_has_exactly_the_routes_and_parameters_of_the_agent(api):
+def test_the_agent_has_the_routes_and_parameters_of_the_description(api):
+    """A later release may have more. tests/lint/test_documents.py checks that this one has not."""
     listed = re.findall(r"([A-Z]+) (/v1/[a-z]+)", api.call("GET", "/v1/nothing").body["error"])
     described = {(method.upper(), re.sub(r"/\{.*", "", path)): (path, operation)
                  for path, operations in OPENAPI["paths"].items() for method, operation in operations.items()}
-    assert sorted(listed) == sorted(described)
+    assert described and set(described) <= set(listed)
     for (method, _), (path, operation) in described.items():
         target = re.sub(r"\{.*", "x", path)
         parameters = [http_api.resolve(parameter) for parameter in operation.get("parameters", [])]
         taken = api.call(method, target + "?other=1").body["error"].partition("accepts:")[2].split()
-        assert taken == [parameter["name"] for parameter in parameters if parameter["in"] == "query"]
+        assert set(taken) >= {parameter["name"] for parameter in parameters if parameter["in"] == "query"}
         refused = api.call("DELETE", target)
         assert refused.error == (405, "method-not-allowed") and refused.headers["Allow"] == method
 

@@ -143,4 +143,6 @@ def test_settings_to_remove_before_a_rollback_are_those_that_serf_rejects(tmp_pa
     steps_back = page.partition("## Back to Serf")[2].partition("`rpc_addr`")[0]
     rejected = set(re.search("invalid keys: (.*)", refused.stdout)[1].split(", "))
     # Debian 13's Serf 0.10.1 knows one setting more than Debian 12's 0.9.4.
-    assert set(re.findall(r"`(\w+)`", steps_back)) == rejected | {"validate_node_names"}
+    # A later release has more settings than this manual.
+    documented = set(re.findall(r"(?m)^### `(\w+)", (REPOSITORY / "docs/configuration.md").read_text("utf-8")))
+    assert set(re.findall(r"`(\w+)`", steps_back)) == rejected & documented | {"validate_node_names"}

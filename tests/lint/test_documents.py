@@ -196,6 +196,19 @@ def test_a_section_names_all_that_the_source_has(page, heading, file, pattern):
     assert not [name for name in names if f"`{name}`" not in section]
 
 
+def test_the_api_description_has_every_route_and_parameter():
+    routes = re.findall(r'\{"([A-Z]+)", "(/v1/[\w/]+)", \S+, "(.*?)",', read("src/agent/api/api_routes.c"))
+    description = json.loads(read("docs/openapi.json"))
+    shared = {f"#/components/parameters/{name}": each for name, each in description["components"]["parameters"].items()}
+
+    def query_parameters(operation):
+        parameters = [shared.get(each.get("$ref"), each) for each in operation.get("parameters", [])]
+        return " ".join(each["name"] for each in parameters if each["in"] == "query")
+    described = [(method.upper(), path.partition("{")[0], query_parameters(operation))
+                 for path, operations in description["paths"].items() for method, operation in operations.items()]
+    assert sorted(routes) == sorted(described)
+
+
 def source():
     return "\n".join(file.read_text("utf-8") for file in sorted((ROOT / "src").rglob("*.[ch]")))
 

@@ -16,9 +16,7 @@ from manifests import DIRECTORY, containers_of, must, parse, pod_of, require_too
 from sidecar import KINDS, application_chart, user_workload, write_kustomization
 from tool_server import ToolServer
 
-RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84", "b5961f4")
-# The alert SerfCheckFlapping is new since the last release.
-ADDED = re.compile(r"PrometheusRule/.*/rules/14/.*")
+RELEASES = ("d6be942", "a73f681", "650be7f", "9901ac1", "5ad8a06", "6f0ab84", "b5961f4", "20f2eb7")
 
 # The API server rejects an update that changes one of these fields.
 IMMUTABLE = re.compile(r"(Deployment|DaemonSet|StatefulSet)/[^/]+/spec/selector/.*|"
@@ -38,8 +36,15 @@ def flattened(text):
     """{path: value}"""
     found = {}
     for item in parse(text):
+        for group in item["spec"]["groups"] if item["kind"] == "PrometheusRule" else ():
+            group["rules"] = {rule["alert"]: rule for rule in group["rules"]}  # so that a new one moves no other
         found.update(fields(item, f"{item['kind']}/{item['metadata']['name']}"))
     return found
+
+
+def changed(then, now):
+    """Returns the released fields that have another value now, with both values. A later release may add fields."""
+    return {path: (value, now.get(path)) for path, value in then.items() if path not in now or now[path] != value}
 
 
 def rendered(chart, *words):
@@ -71,7 +76,7 @@ def test_released_values_make_the_same_objects(released, present, flavor):
     for release in RELEASES:
         words = [f"--values={released[release]}/helm/serf/values.yaml", *FLAVORS[flavor]]
         then, now = rendered(released[RELEASES[-1]] / "helm/serf", *words), rendered(present, *words)
-        assert {path: value for path, value in now.items() if not ADDED.fullmatch(path)} == then
+        assert not changed(then, now)
 
 
 @pytest.mark.parametrize("value, limit", [
@@ -97,7 +102,7 @@ def test_the_released_sidecar_makes_the_same_objects(released, tmp_path_factory,
     then, now = (flattened(re.sub(r"image: cserf:\S+", "image: cserf", render(tmp_path_factory.mktemp("shop"), source)))
                  for source in (released[RELEASES[-1]], DIRECTORY))
     assert any("/initContainers/" in path for path in then)
-    assert now == then
+    assert not changed(then, now)
 
 
 def check_that_each_can_replace_the_other(old, new):
