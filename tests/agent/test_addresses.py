@@ -243,13 +243,10 @@ def test_dns_templates_and_mdns_publish_the_current_address(cluster, ip, tmp_pat
         for name in "first.node.serf", "web.service.serf":
             assert ask("127.0.0.1", name).texts == [expected]
 
-    with subprocess.Popen([OURS.path, "render", f"-rpc-addr={agent.rpc_address}", template, rendered]) as render:
-        try:
-            wait_published("10.5.0.1")
-            ip("address del 10.5.0.1/24 dev lan0", f"address add {address}/24 dev lan0")
-            wait_published(address)
-        finally:
-            render.terminate()
+    with agent.background("render", template, rendered):
+        wait_published("10.5.0.1")
+        ip("address del 10.5.0.1/24 dev lan0", f"address add {address}/24 dev lan0")
+        wait_published(address)
     second = cluster.agent(OURS, "second", "-bind=0.0.0.0:7950", "-discover=blue")
     assert f"{address}:7946" in second.wait_log(r"joining: .*:7946")[0]
 

@@ -110,13 +110,10 @@ def test_elsewhere_the_version_option_prints_the_version(words):
     ("-first -tag a=b", []), ("-service=web -exec=true -command-timeout=1s", [])])
 def test_a_watch_warns_about_what_it_ignores_even_in_a_script(cluster, words, ignored):
     agent = cluster.agent(OURS)
-    with subprocess.Popen([OURS.path, "watch", f"-rpc-addr={agent.rpc_address}", *words.split()], text=True,
-                          stderr=subprocess.PIPE, env=environment()) as watch:
-        try:
-            agent.wait_log("Accepted client")
-        finally:
-            watch.terminate()
-        assert re.findall(r"serf: (\S+) is ignored", watch.stderr.read()) == ignored
+    watch = agent.background("watch", *words.split(), text=True, stderr=subprocess.PIPE)
+    agent.wait_log("Accepted client")
+    watch.stop()
+    assert re.findall(r"serf: (\S+) is ignored", watch.stderr.read()) == ignored
 
 
 def test_a_query_matches_tags_anywhere_and_the_example_in_its_help_is_anchored(cluster):

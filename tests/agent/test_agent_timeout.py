@@ -5,11 +5,10 @@ import itertools
 import os
 import pty
 import select
-import subprocess
 
 import pytest
 
-from agents import OURS, environment, run, wait_until
+from agents import OURS, run, wait_until
 
 COMMANDS = {"watch": [], "render": ["-interval=0", "template", "/dev/stdout"], "status": ["-watch"]}
 serial = itertools.count()
@@ -22,9 +21,8 @@ class Command:
         (directory / "template").write_text("{{each}}n={{tag.n}}{{end}}\n", "ascii")
         self.agent, self.output = agent, b""
         self.terminal, self.other_end = pty.openpty()
-        self.process = subprocess.Popen([OURS.path, words[0], f"-rpc-addr={agent.rpc_address}", *words[1:]],
-                                        stdin=self.other_end, stdout=self.other_end, stderr=self.other_end,
-                                        cwd=directory, env=environment())
+        self.process = agent.background(*words, stdin=self.other_end, stdout=self.other_end, stderr=self.other_end,
+                                        cwd=directory)
 
     def read(self):
         while select.select([self.terminal], [], [], 0)[0]:

@@ -157,6 +157,7 @@ def test_other_machines_are_sent_to_tcp_above_the_rate_limit(cluster):
 
 
 @pytest.mark.usefixtures("addresses")
+@pytest.mark.reloads("dns_ttl", "dns_rate_limit")
 def test_a_reload_applies_the_ttl_and_the_rate_limit(cluster, tmp_path):
     host, config = OWN_ADDRESSES[0], tmp_path / "dns.json"
     config.write_text('{"dns_rate_limit": 1}', "utf-8")

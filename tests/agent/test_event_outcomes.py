@@ -2,10 +2,9 @@
 
 import json
 import signal
-import subprocess
 import urllib.request
 
-from agents import OURS, SERF, environment, next_host, next_port, wait_until
+from agents import OURS, SERF, next_host, next_port, wait_until
 from rpc import RpcClient
 
 FLOOD = 30000  # events of 400 bytes: more than the socket buffers and the agent hold for a client
@@ -108,16 +107,12 @@ def test_monitor_reports_the_events_that_it_was_too_slow_for(cluster, tmp_path):
         total = sum(record.get("count", record.get("name") == "flood") for record in records())
         return total in (FLOOD, FLOOD + 1), total  # the agent's own member-join may have been dropped too
 
-    command = [OURS.path, "monitor", f"-rpc-addr={agent.rpc_address}", "-format=json", "-log-level=err"]
-    with open(path, "wb") as output, subprocess.Popen(command, stdout=output, env=environment()) as monitor:
-        try:
-            wait_until(lambda: agent.cli("event", "-coalesce=false", "ready") and records(), "the stream is open")
-            monitor.send_signal(signal.SIGSTOP)
-            flood(agent, FLOOD, b"x" * 400)
-            monitor.send_signal(signal.SIGCONT)
-            wait_until(flood_is_accounted_for, "each event is printed or counted in a gap")
-        finally:
-            monitor.kill()
+    with open(path, "wb") as output, agent.background("monitor", "-format=json", "-log-level=err", stdout=output) as monitor:
+        wait_until(lambda: agent.cli("event", "-coalesce=false", "ready") and records(), "the stream is open")
+        monitor.send_signal(signal.SIGSTOP)
+        flood(agent, FLOOD, b"x" * 400)
+        monitor.send_signal(signal.SIGCONT)
+        wait_until(flood_is_accounted_for, "each event is printed or counted in a gap")
     assert {record["reason"] for record in records() if record["event"] == "gap"} == {"slow-client"}
 
 

@@ -25,6 +25,7 @@ def wait_instances(web, expected):
     wait_until(matches, f"the instances are {expected}")
 
 
+@pytest.mark.reloads("expect_services", "expect_jobs")
 def test_a_reload_replaces_the_guess_with_the_expectations_and_restores_it(cluster, tmp_path):
     def reload(settings):
         path.write_text(json.dumps(settings), "utf-8")

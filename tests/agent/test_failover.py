@@ -70,13 +70,9 @@ def rendering(agent, directory, *flags):
     """Yields a function that waits until the file lists these instances of `web`."""
     template, output = directory / "template", directory / "output"
     template.write_text("{{each service=web}}{{name}} {{end}}", "utf-8")
-    command = [OURS.path, "render", f"-rpc-addr={agent.rpc_address}", *flags, template, output]
-    with subprocess.Popen(command, env=environment()) as process:
-        try:
-            yield lambda names: wait_until(lambda: output.exists() and output.read_text("utf-8").split() == names,
-                                           f"the file lists {names}", RENDER_TIMEOUT_S)
-        finally:
-            process.terminate()
+    with agent.background("render", *flags, template, output):
+        yield lambda names: wait_until(lambda: output.exists() and output.read_text("utf-8").split() == names,
+                                       f"the file lists {names}", RENDER_TIMEOUT_S)
 
 
 def test_discovery_omits_an_unreachable_instance_until_it_answers(client, servers, tmp_path):

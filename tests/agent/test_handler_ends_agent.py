@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, environment, next_port, wait_until
+from agents import OURS, TIMEOUT_S, environment, next_port, wait_until
 
 # A script that waits for its agent to exit, and then continues.
 WAIT = "while kill -0 $PPID_OF_AGENT 2>/dev/null; do sleep 0.2; done; echo ended; touch {done}"
@@ -149,14 +149,13 @@ def test_sighup_does_not_interrupt_a_leave(cluster):
     agent.cli("event", "-coalesce=false", "hold")
     agent.wait_log("Received event: user-event: hold")
     agent.left = True
-    with subprocess.Popen([OURS.path, "leave", f"-rpc-addr={agent.rpc_address}"],
-                          stdin=subprocess.DEVNULL, env=environment()) as command:
-        agent.wait_log("requesting graceful leave")
-        agent.process.send_signal(signal.SIGHUP)
-        agent.wait_log("SIGHUP ignored")
-        file.touch()
-        assert agent.wait_exit() == 0
-    assert command.returncode == 0
+    command = agent.background("leave")
+    agent.wait_log("requesting graceful leave")
+    agent.process.send_signal(signal.SIGHUP)
+    agent.wait_log("SIGHUP ignored")
+    file.touch()
+    assert agent.wait_exit() == 0
+    assert command.wait(TIMEOUT_S) == 0
     cluster.wait_left(agent)
 
 
@@ -164,8 +163,7 @@ def test_streams_carry_the_last_events(cluster):
     agent = cluster.agent(OURS, "streaming")
     monitor = cluster.directory / "monitor"
     with open(monitor, "wb") as out:
-        process = subprocess.Popen([OURS.path, "monitor", f"-rpc-addr={agent.rpc_address}"],
-                                   stdout=out, stderr=out)
+        process = agent.background("monitor", stdout=out, stderr=out)
     wait_until(lambda: b"Event Info" in monitor.read_bytes() or b"[INFO]" in monitor.read_bytes(),
                "the monitor streams")
     agent.cli("event", "held")

@@ -242,6 +242,7 @@ def test_health_and_metrics_answer_under_any_host_name(cluster):
         assert web.ask(path, headers={"Host": "serf.example.com"})[0] == 200, path
 
 
+@pytest.mark.reloads("http_allowed_hosts")
 def test_other_routes_answer_only_under_allowed_host_names(cluster, tmp_path):
     file = tmp_path / "agent.json"
     file.write_text("{}")
@@ -264,6 +265,7 @@ def test_a_url_is_refused_as_an_allowed_host(tmp_path):
     assert done.returncode == 1 and "Invalid http_allowed_hosts: 'https://serf.example.com'" in done.stdout
 
 
+@pytest.mark.reloads("metrics_per_peer")
 def test_a_reload_toggles_per_peer_metrics(cluster, tmp_path):
     file = tmp_path / "agent.json"
     file.write_text("{}")

@@ -4,6 +4,8 @@ import json
 import re
 import socket
 
+import pytest
+
 from agents import AGREE_SECONDS, OURS, next_port, wait_until
 
 TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ"
@@ -74,11 +76,11 @@ def test_member_changes_are_streamed_as_they_happen(cluster):
     events.close()
 
 
-def test_payloads_are_included_only_if_enabled(cluster, tmp_path):
-    file = tmp_path / "agent.json"
-    file.write_text('{"http_event_payloads": true}')
-    closed, open_ = start(cluster), start(cluster, f"-config-file={file}")
-    for (agent, port), payload in ((closed, {}), (open_, {"payload": "v1 <2>"})):
+@pytest.mark.reloads("http_event_payloads")
+def test_payloads_are_included_only_if_enabled(cluster):
+    agent, port = start(cluster, config={})
+    for payload in ({}, {"payload": "v1 <2>"}):
+        agent.reload(http_event_payloads=bool(payload))
         events = Events(agent.host, port)
         agent.cli("event", "-coalesce=false", "deploy", "v1 <2>")
         agent.cli("query", "-timeout=100ms", "load", "v1 <2>")

@@ -9,7 +9,7 @@ from hashlib import sha256
 
 import pytest
 
-from agents import OURS, REPOSITORY, SERF, TIMEOUT_S, environment, run, wait_until
+from agents import OURS, REPOSITORY, SERF, TIMEOUT_S, run, wait_until
 from jobs import Watches
 
 
@@ -37,8 +37,7 @@ def test_a_wrong_template_is_explained(cluster):
 def test_a_command_runs_when_this_member_gains_and_loses_leadership(cluster, tmp_path):
     second = cluster.agent(OURS, "db-2", "-tag=role=db", profile="local")
     seen = tmp_path / "seen"
-    with subprocess.Popen([OURS.path, "watch", f"-rpc-addr={second.rpc_address}", "-first", "-tag=role=db",
-                           f"-exec=echo $SERF_EVENT >>{seen}"], env=environment()) as watch:
+    with second.background("watch", "-first", "-tag=role=db", f"-exec=echo $SERF_EVENT >>{seen}") as watch:
         def wait(*events):
             wait_until(lambda: seen.exists() and seen.read_text().split() == list(events), " ".join(events))
         wait("first")

@@ -4,11 +4,10 @@ import json
 import os
 import pty
 import select
-import subprocess
 
 import pytest
 
-from agents import OURS, environment, wait_until
+from agents import OURS, wait_until
 
 
 class Monitor:
@@ -17,9 +16,7 @@ class Monitor:
     def __init__(self, agent, *flags, terminal=False):
         self.descriptor, end = pty.openpty() if terminal else os.pipe()
         self.text = b""
-        self.process = subprocess.Popen(
-            [OURS.path, "monitor", f"-rpc-addr={agent.rpc_address}", *flags], stdout=end,
-            env=environment())
+        self.process = agent.background("monitor", *flags, stdout=end)
         os.close(end)
 
     def read(self):

@@ -122,8 +122,7 @@ def test_a_hung_disk_does_not_block_gossip(
     disk.held.touch()
     refused = peer.run("keys", f"-install={NEW}")
     assert refused.returncode == 1 and "the disk is too slow" in refused.stdout
-    with subprocess.Popen([OURS.path, "tags", f"-rpc-addr={agent.rpc_address}", "-set=role=db"],
-                          stdout=subprocess.PIPE, text=True) as waiting:
+    with agent.background("tags", "-set=role=db", stdout=subprocess.DEVNULL) as waiting:
         wait_until(lambda: (unsaved(web) >= {"keyring"}, unsaved(web)),
                    "the keyring file lacks a key")
         assert agent.statuses() == peer.statuses() == {"saver": "alive", "peer": "alive"}
@@ -171,9 +170,7 @@ def test_changes_that_come_faster_than_the_disk_are_all_saved(cluster, disk,
                                                               two_on_a_disk_that_can_be_held):
     agent, _, _ = two_on_a_disk_that_can_be_held
     disk.held.touch()
-    waiting = [subprocess.Popen([OURS.path, "tags", f"-rpc-addr={agent.rpc_address}",
-                                 f"-set=t{number}=1"], stdout=subprocess.DEVNULL)
-               for number in range(10)]
+    waiting = [agent.background("tags", f"-set=t{number}=1", stdout=subprocess.DEVNULL) for number in range(10)]
     wait_until(lambda: len(agent.log_lines("Accepted client")) >= len(waiting),
                "all have asked")
     disk.held.unlink()

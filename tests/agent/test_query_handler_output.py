@@ -3,6 +3,8 @@
 import json
 import signal
 
+import pytest
+
 from agents import OURS, wait_until
 
 HANDLERS = [
@@ -15,6 +17,7 @@ def ask(agent, name):
     return json.loads(agent.run("query", "-format=json", "-until-complete", "-timeout=60s", name).stdout)
 
 
+@pytest.mark.reloads("hide_failed_query_output")
 def test_the_output_of_a_failed_handler_can_be_hidden_and_a_reload_applies_it(cluster, tmp_path):
     path = tmp_path / "config.json"
     path.write_text(json.dumps({"event_handlers": HANDLERS, "hide_failed_query_output": True}), encoding="ascii")

@@ -251,6 +251,7 @@ def test_json_and_a_monitor_are_independent(cluster):
     assert fields == {"event": "user-event", "name": "deploy", "ltime": "1"}
 
 
+@pytest.mark.reloads("retry_join")
 def test_a_reload_joins_new_addresses(cluster, tmp_path):
     peer = cluster.agent(OURS, "peer")
     settings = tmp_path / "settings.json"

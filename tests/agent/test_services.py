@@ -31,6 +31,7 @@ def check_config(tmp_path, text="{}", **variables):
                env=environment(**variables))
 
 
+@pytest.mark.reloads("services")
 def test_a_reload_adds_changes_and_removes_services_without_a_blip(cluster, tmp_path):
     path = tmp_path / "agent.json"
     stable = {"port": 80, "check": "true"}

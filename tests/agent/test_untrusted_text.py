@@ -86,14 +86,9 @@ def test_the_log_and_its_monitor_show_a_name_in_one_line(agent, hostile):
     assert not FORBIDDEN & set(agent.log())
     assert re.search(r"(?m)EventMemberFailed: " + re.escape(SHOWN) + r" \S+$", agent.log())
     path = agent.cluster.new_path("monitor", ".out")
-    with open(path, "wb") as out, subprocess.Popen(
-            [OURS.path, "monitor", f"-rpc-addr={agent.rpc_address}", "-log-level=debug"],
-            stdin=subprocess.DEVNULL, stdout=out, stderr=out, env=environment()) as monitor:
-        try:
-            wait_until(lambda: f"EventMemberFailed: {SHOWN}" in path.read_text("utf-8"),
-                       "the monitor repeats the log")
-        finally:
-            monitor.kill()
+    with open(path, "wb") as out, agent.background("monitor", "-log-level=debug", stdout=out, stderr=out):
+        wait_until(lambda: f"EventMemberFailed: {SHOWN}" in path.read_text("utf-8"),
+                   "the monitor repeats the log")
     assert not FORBIDDEN & set(path.read_text("utf-8"))
 
 

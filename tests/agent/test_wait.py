@@ -7,13 +7,11 @@ import time
 
 import pytest
 
-from agents import OURS, environment, run
+from agents import OURS, run
 
 
 def start_waiting(agent, *flags):
-    return subprocess.Popen([OURS.path, "wait", f"-rpc-addr={agent.rpc_address}", *flags],
-                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                            env=environment())
+    return agent.background("wait", *flags, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 
 def test_it_waits_for_an_agent_that_starts_and_for_its_members(cluster):

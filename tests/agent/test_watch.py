@@ -17,9 +17,7 @@ class Watch:
     def __init__(self, agent, *flags):
         self.path = agent.cluster.new_path("watch", ".out")
         with open(self.path, "wb") as out:
-            self.process = subprocess.Popen(
-                [OURS.path, "watch", f"-rpc-addr={agent.rpc_address}", *flags], stdout=out,
-                stderr=subprocess.STDOUT, env=environment())
+            self.process = agent.background("watch", *flags, stdout=out, stderr=subprocess.STDOUT)
 
     def lines(self):
         return self.path.read_text("utf-8").splitlines()

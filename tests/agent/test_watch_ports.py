@@ -283,6 +283,7 @@ def has_lookup_socket(agent):
     return False
 
 
+@pytest.mark.reloads("watch_ports")
 def test_it_is_off_by_default_and_a_reload_turns_it_on_and_off(machine):
     del machine.settings["watch_ports"]
     with machine.listen():

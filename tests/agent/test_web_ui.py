@@ -169,6 +169,13 @@ def test_the_headline_has_the_severity_of_the_worst_finding(start):
     page.wait(HEADLINE, "2 of 3 members are alive")
 
 
+def test_the_time_of_a_finding_is_that_of_an_incident_or_the_start_of_a_condition(start):
+    _, _, page = start()
+    for kind, words in (("handler-interrupted", " on "), ("flapping", ", last at "), ("handler-hangs", " (since ")):
+        page.show([member("a")], [{**finding(kind, kind, True), "since": "2020-06-15T12:00:00Z"}])
+        page.wait(f"{HEADLINE}.startsWith({kind + words!r})", True)
+
+
 def test_services_are_counted_by_the_rules_of_their_tags(cluster, start):
     first, _, page = start()
 

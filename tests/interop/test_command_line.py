@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from agents import (BOTH, OURS, SERF, environment, next_host, other, run, wait_until)
+from agents import (BOTH, OURS, SERF, next_host, other, run, wait_until)
 
 KINDS = pytest.mark.parametrize("program", BOTH, ids=lambda program: program.kind)
 MATRIX = pytest.mark.parametrize(
@@ -99,10 +99,8 @@ class Monitor:
     def __init__(self, agent, command_line, level):
         self.path = agent.cluster.new_path(f"monitor-{command_line.kind}", ".log")
         with open(self.path, "wb") as out:
-            self.process = subprocess.Popen(
-                [command_line.path, "monitor", f"-rpc-addr={agent.rpc_address}",
-                 f"-log-level={level}"], stdin=subprocess.DEVNULL, stdout=out,
-                stderr=subprocess.STDOUT, env=environment())
+            self.process = agent.background("monitor", f"-log-level={level}", program=command_line, stdout=out,
+                                            stderr=subprocess.STDOUT)
 
     def text(self):
         return self.path.read_text(encoding="utf-8", errors="replace")

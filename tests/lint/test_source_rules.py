@@ -133,6 +133,14 @@ def test_every_section_of_the_protocol_that_is_cited_exists():
     assert not missing
 
 
+def test_every_reloadable_setting_has_a_test_of_its_effect():
+    """Nothing else notices a setting that is marked RELOAD_APPLIES, but that its module reads only at startup."""
+    rows = read(os.path.join(ROOT, "src/agent/config/config.c")).split('    KEY("')[1:]
+    reloadable = {row.partition('"')[0] for row in rows if "RELOAD_APPLIES" in row}
+    marks = [keys for path in source_files("tests/agent/*.py") for keys in re.findall(r"mark\.reloads\((.*?)\)", read(path))]
+    assert reloadable == set(re.findall(r"\w+", " ".join(marks))), 'see "Adding a setting" in CONTRIBUTING.md'
+
+
 def names_of(archive):
     listed = subprocess.run(["nm", "-g", "--defined-only", "--format=posix", archive], capture_output=True, text=True,
                             check=True).stdout

@@ -145,6 +145,23 @@ def wait_until_it_has_slept(pid):
                 time.sleep(0.005)
 
 
+class BackgroundCommand(subprocess.Popen):
+    """A command that is stopped at the end of a `with` block, or else at the end of its test."""
+
+    def stop(self):
+        self.terminate()
+        self.send_signal(signal.SIGCONT)
+        try:
+            self.wait(TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            self.kill()
+            raise AssertionError(f"{self.args} did not exit after SIGTERM") from None
+
+    def __exit__(self, *error):
+        self.stop()
+        super().__exit__(*error)
+
+
 class Agent:
     """One agent. `extra` are additional flags, and `config` is the content of a configuration file. A `log_level` of
     None keeps the default. `launcher` prefixes the commands of the agent and its clients, and `variables` are added to
@@ -186,9 +203,9 @@ class Agent:
         if self.log_level:
             words.append(f"-log-level={self.log_level}")
         if self.config is not None:
-            path = self.cluster.new_path(self.name, ".json")
-            path.write_text(json.dumps(self.config), encoding="utf-8")
-            words.append(f"-config-file={path}")
+            self.config_path = self.cluster.new_path(self.name, ".json")
+            self.config_path.write_text(json.dumps(self.config), encoding="utf-8")
+            words.append(f"-config-file={self.config_path}")
         return words + self.extra
 
     def spawn(self):
@@ -209,6 +226,16 @@ class Agent:
             return LOGS_FLOW in self.log()
         wait_until(started, f"{self} is running")
         return self
+
+    def reload(self, wait=True, **settings):
+        """Changes these settings in `config`, and has the agent reload it."""
+        self.config, mark = {**self.config, **settings}, self.log_mark()
+        self.config_path.write_text(json.dumps(self.config), encoding="utf-8")
+        self.process.send_signal(signal.SIGHUP)
+        if wait:
+            self.wait_log("Reloading configuration", since=mark)
+            self.cli("info")  # The agent answers only after the reload.
+            assert not self.log_lines("Failed to reload|only a restart applies", since=mark)
 
     @property
     def running(self):
@@ -306,6 +333,13 @@ class Agent:
                                 f"{done.stdout}{done.stderr}")
         return done.stdout
 
+    def background(self, command, *arguments, program=OURS, launcher=None, **options):
+        """Starts a client command against this agent, and returns its BackgroundCommand. `options` are Popen's."""
+        words = [*(launcher or self.launcher), program.path, command, f"-rpc-addr={self.rpc_address}", *arguments]
+        process = BackgroundCommand(words, **{"stdin": subprocess.DEVNULL, "env": environment(), **options})
+        self.cluster.cleanup.callback(process.stop)
+        return process
+
     def join(self, *peers, program=None):
         return self.cli("join", *[getattr(peer, "address", peer) for peer in peers],
                         program=program)
@@ -341,6 +375,7 @@ class Cluster:
 
     def __init__(self, directory):
         self.directory, self.agents, self._serial = Path(directory), [], itertools.count(1)
+        self.cleanup = contextlib.ExitStack()
 
     def new_path(self, stem, suffix):
         safe = re.sub(r"[^A-Za-z0-9.-]", "_", stem)
@@ -434,6 +469,10 @@ class Cluster:
 
     def dispose(self):
         problems = []
+        try:
+            self.cleanup.close()
+        except AssertionError as problem:
+            problems.append(str(problem))
         for agent in self.agents:
             if agent.running:
                 agent.process.terminate()

@@ -3,7 +3,7 @@
 import contextlib
 import subprocess
 
-from agents import OURS, environment, wait_until
+from agents import OURS, wait_until
 
 PAUSE = "exec 9>lock; flock 9; touch paused; until [ -e proceed ]; do sleep 0.1; done"
 ROLLING = ("query", "-service=web", "-rolling")
@@ -47,13 +47,12 @@ class Site:
 
     @contextlib.contextmanager
     def background(self, command, *words):
-        with subprocess.Popen([OURS.path, command, f"-rpc-addr={self.cluster.agents[0].rpc_address}", *words], text=True,
-                              stdout=subprocess.PIPE, cwd=self.directory, env=environment(), start_new_session=True) as process:
+        with self.cluster.agents[0].background(command, *words, text=True, stdout=subprocess.PIPE, cwd=self.directory,
+                                               start_new_session=True) as process:
             try:
                 yield process
             finally:
                 self.proceed()
-                process.terminate()
 
     def wait_paused(self):
         wait_until((self.directory / "paused").exists, "the command runs")

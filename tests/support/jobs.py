@@ -1,10 +1,9 @@
 """Runs `serf watch -first`, and provides a job that shows where it runs and records every overlap."""
 
 import fcntl
-import subprocess
 from pathlib import Path
 
-from agents import OURS, TIMEOUT_S, environment, wait_until
+from agents import OURS, TIMEOUT_S, wait_until
 
 
 class Watch:
@@ -12,9 +11,8 @@ class Watch:
 
     def __init__(self, agent, *flags, launcher=None, program=OURS):
         self.out, self.err = agent.cluster.new_path("watch", ".out"), agent.cluster.new_path("watch", ".err")
-        command = [*(launcher or agent.launcher), program.path, "watch", f"-rpc-addr={agent.rpc_address}", "-first"]
         with open(self.out, "wb") as out, open(self.err, "wb") as err:
-            self.process = subprocess.Popen([*command, *flags], stdout=out, stderr=err, env=environment())
+            self.process = agent.background("watch", "-first", *flags, program=program, launcher=launcher, stdout=out, stderr=err)
 
     def lines(self):
         return self.out.read_text().splitlines()

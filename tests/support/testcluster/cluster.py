@@ -339,6 +339,7 @@ class KubeTestCluster(Cluster):
         except AssertionError as problem:
             problems.append(str(problem))
         self.findings.close()
+        self.cleanup.close()
         for pod in self.agents:
             if pod.running:
                 pod.process.kill()
