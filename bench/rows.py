@@ -21,6 +21,7 @@ import health_rows
 import latency_rows
 import old_cluster_rows
 import region_rows
+import request_rows
 import rpc_rows
 from traffic import (PEER_PORT, Traffic, address_of, exchange, exchange_of, exchange_of_sources,
                      handshake)
@@ -76,6 +77,8 @@ class Scale:
     failover_machines: int = 12
     failover_rounds: int = 2
     failover_crashes: int = 5  # a majority must remain
+    request_machines: int = 6
+    request_faults: int = 4    # two machines must remain
     region_members: int = 36
     region_events: int = 300
     dns_queries: int = 10_000
@@ -89,7 +92,7 @@ QUICK = Scale(runs=1, burst_runs=1, start_runs=3, merge_runs=1, packets=10_000, 
               rpc_events=5_000, rpc_calls=100, queries=3, event_rates=(100, 200), event_seconds=2,
               single_events=5, api_events=10, dns_queries=1_000, quiet_seconds=2,
               health_changes=6, region_members=12, region_events=40, failover_machines=3,
-              failover_rounds=1, failover_crashes=1)
+              failover_rounds=1, failover_crashes=1, request_machines=3, request_faults=1)
 
 
 def median_of_both(bench, runs, measure):
@@ -578,6 +581,7 @@ SCENARIOS = {
     "latency": latency_rows.latency_rows,
     "health": health_rows.health_rows,
     "failover": failover_rows.failover_rows,
+    "requests": request_rows.request_rows,
     "ports": failover_rows.port_rows,
     "regions": region_rows.region_rows,
     "dns": dns_rows.dns_rows,

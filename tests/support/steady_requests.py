@@ -19,6 +19,8 @@ from agents import wait_until
 IN_FLIGHT_MAX = 300
 # Shorter than the 30 s and more for which a proxy waits on a connection to a dead machine.
 TIMEOUT_S = 25
+# Like any connection pool, the client gives up an idle connection before the server does. HAProxy's recipes wait 30 s.
+IDLE_S_MAX = 20
 
 
 @dataclass(frozen=True)
@@ -36,16 +38,23 @@ class HttpClient:
 
     def __init__(self, host: str, port: int, path: str = "/", timeout: float = TIMEOUT_S) -> None:
         self.host, self.port, self.path, self.timeout = host, port, path, timeout
-        self.idle: collections.deque[http.client.HTTPConnection] = collections.deque()
+        self.idle: collections.deque[tuple[http.client.HTTPConnection, float]] = collections.deque()
 
     def connection(self) -> http.client.HTTPConnection:
         return http.client.HTTPConnection(self.host, self.port, timeout=self.timeout)
 
+    def _pooled_connection(self) -> http.client.HTTPConnection:
+        try:
+            connection, last_used = self.idle.pop()
+        except IndexError:
+            return self.connection()
+        if time.monotonic() - last_used > IDLE_S_MAX:
+            connection.close()  # Its next request reopens it.
+        return connection
+
     def __call__(self, number: int) -> str:
         method, keep_alive = ("GET", "POST")[number % 2], number % 4 >= 2
-        connection = self.connection()
-        with contextlib.suppress(IndexError):
-            connection = self.idle.pop() if keep_alive else connection
+        connection = self._pooled_connection() if keep_alive else self.connection()
         with contextlib.ExitStack() as stack:
             stack.callback(connection.close)
             status, body = request(connection, method, self.path)
@@ -53,12 +62,12 @@ class HttpClient:
                 raise http.client.HTTPException(f"{method} got status {status}")
             if keep_alive:
                 stack.pop_all()
-                self.idle.append(connection)
+                self.idle.append((connection, time.monotonic()))
             return body
 
     def close(self) -> None:
         while self.idle:
-            self.idle.pop().close()
+            self.idle.pop()[0].close()
 
 
 def request(connection: http.client.HTTPConnection, method: str, path: str = "/", body: bytes = b"order=1") -> tuple[int, str]:
