@@ -82,7 +82,8 @@ static bool count_members(struct waiting *waiting, struct buffer *error)
         if (!member_list_read(&list, answer, error))
             return false;
         const char *service = waiting->options->service;
-        waiting->alive = service ? instances_count(&list, service, fit_for_traffic) : list.count;
+        waiting->alive =
+            (int64_t)(service ? instances_count(&list, service, fit_for_traffic) : list.count);
         return true;
     }
     enum rpc_client_failure failure = rpc_client_failure(waiting->client);
