@@ -1,0 +1,239 @@
+"""Follows the recipes for databases in docs/deploys.md with real etcd and Redis, while a client keeps writing.
+
+The agents' configuration, the handlers and the commands come from that page. The test stands in for systemd, and keeps
+each server down until the client has written without it, so a restart that stops the database cannot go unnoticed."""
+
+import base64
+import contextlib
+import itertools
+import json
+import os
+import re
+import shutil
+import socket
+import subprocess
+import threading
+import urllib.request
+
+import pytest
+
+from agents import OURS, TIMEOUT_S, environment, timeout_after, wait_until
+from dns_client import ask
+from manual import code_block
+
+pytestmark = pytest.mark.slow
+
+NAMES = ("db-1", "db-2", "db-3")
+HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+ROLLOUT_S = 120  # the drains and verifications, or the minute that a handler waits for a broken release
+SYSTEMCTL = """#!/bin/sh -e
+[ "$*" = "restart {unit}" ]
+touch "{directory}/$SERF_SELF_NAME.restart"
+while [ -e "{directory}/$SERF_SELF_NAME.restart" ]; do sleep 0.1; done
+"""
+
+
+class Etcd:
+    program, unit, service, query = "etcd", "etcd", "etcd", "restart-etcd"
+
+    @staticmethod
+    def install(site):
+        for machine in site.machines.values():
+            site.start_server(machine)
+
+    @staticmethod
+    def command(site, machine):
+        peers = ",".join(f"{peer.name}=http://{peer.host}:2380" for peer in site.machines.values())
+        return ["etcd", f"--name={machine.name}", f"--data-dir={machine.name}.etcd", f"--initial-cluster={peers}",
+                "--listen-peer-urls=http://0.0.0.0:2380", f"--initial-advertise-peer-urls=http://{machine.host}:2380",
+                "--listen-client-urls=http://0.0.0.0:2379", f"--advertise-client-urls=http://{machine.host}:2379"]
+
+    @staticmethod
+    def call(host, path, **fields):
+        body = {name: base64.b64encode(text.encode()).decode() for name, text in fields.items()}
+        with HTTP.open(f"http://{host}:2379/v3/kv/{path}", json.dumps(body).encode(), timeout=10) as response:
+            return json.load(response)
+
+    def write(self, host, key):
+        self.call(host, "put", key=key, value="x")
+
+    def keys(self, host):
+        return {base64.b64decode(pair["key"]).decode() for pair in self.call(host, "range", key="0", range_end="a")["kvs"]}
+
+
+class Redis:
+    program, unit, service, query = "redis-server", "redis-server", "primary", "restart-redis"
+
+    def install(self, site):
+        primary, *replicas = site.machines.values()
+        site.write_program("restart-redis", code_block("deploys.md", "sentinel failover"))
+        for machine in primary, *replicas:
+            role = "" if machine is primary else f"replicaof {primary.host} 6379\n"
+            (site.directory / f"{machine.name}.conf").write_text(f"protected-mode no\ndbfilename {machine.name}.rdb\n{role}")
+            site.start_server(machine)
+        # A sentinel that starts after the replicas finds them at once.
+        for machine in replicas:
+            wait_until(lambda machine=machine: "link_status:up" in self.cli(machine, "info"), f"{machine} is in sync")
+        for machine in primary, *replicas:
+            (site.directory / f"{machine.name}.sentinel").write_text(f"sentinel monitor mymaster {primary.host} 6379 2\n")
+            site.spawn(machine, "redis-server", f"{machine.name}.sentinel", "--sentinel")
+
+    @staticmethod
+    def command(site, machine):
+        return ["redis-server", site.directory / f"{machine.name}.conf"]
+
+    @staticmethod
+    def cli(machine, *words):
+        return subprocess.run([*machine.launcher, "redis-cli", *words], capture_output=True, text=True, check=False,
+                              timeout=TIMEOUT_S).stdout
+
+    @staticmethod
+    def write(host, key):
+        with socket.create_connection((host, 6379), 10) as connection:
+            connection.sendall(f"SET {key} x\r\n".encode())
+            if (reply := connection.recv(1024)) != b"+OK\r\n":
+                raise ConnectionError(reply)
+
+    @staticmethod
+    def keys(host):
+        return set(subprocess.check_output(["redis-cli", "-h", host, "keys", "*"], text=True, timeout=TIMEOUT_S).split())
+
+
+class Client(threading.Thread):
+    """Looks up the service in its agent's DNS before each write, and never retries one."""
+
+    def __init__(self, agent, database):
+        super().__init__(daemon=True)
+        self.agent, self.database = agent, database
+        self.acknowledged, self.errors = [], []
+        self.stopping = threading.Event()
+
+    def hosts(self):
+        return ask(self.agent.host, f"{self.database.service}.service.serf", port=7375).texts
+
+    def run(self):
+        for key in map(str, itertools.count()):
+            try:
+                self.database.write(self.hosts()[0], key)
+                self.acknowledged.append(key)
+            except (OSError, IndexError) as error:
+                self.errors.append(repr(error))
+            if self.stopping.wait(0.05):
+                return
+
+    def wait_for_writes(self):
+        wanted = len(self.acknowledged) + 10
+        wait_until(lambda: (len(self.acknowledged) >= wanted, self.errors[-1:]), "the database accepts writes")
+
+    def stop(self):
+        self.stopping.set()
+        self.join()
+
+
+class Site:
+    """Three machines with a database, and one with its client, from which the rollouts are sent."""
+
+    def __init__(self, cluster, database, cleanup):
+        self.directory, self.database, self.cleanup = cluster.directory, database, cleanup
+        self.servers, self.restarts, self.release_starts = {}, [], True
+        self.programs = self.directory / "bin"
+        self.programs.mkdir()
+        (self.programs / "serf").symlink_to(OURS.path)
+        self.write_program("systemctl", SYSTEMCTL.format(unit=database.unit, directory=self.directory))
+        self.path = f"{self.programs}:{os.environ['PATH']}"
+        self.sender = cluster.agent(OURS, "app", config={"dns_addr": ":7375", "failover_time": "500ms"})
+        recipe = json.loads(code_block("deploys.md", f"query:{database.query}=").replace("/usr/local/bin", str(self.programs)))
+        self.machines = {name: cluster.prepare(OURS, name, join=[self.sender], config={"failover_time": "500ms", **recipe})
+                         for name in NAMES}
+        database.install(self)
+        for machine in self.machines.values():
+            machine.variables = {"PATH": self.path}
+            machine.start()
+        for service in recipe["services"]:
+            self.sender.cli("wait", f"-service={service}", f"-alive={1 if service == 'primary' else 3}")
+        self.client = Client(self.sender, database)
+        self.client.start()
+        cleanup.callback(self.client.stop)
+        self.client.wait_for_writes()
+
+    def write_program(self, name, text):
+        (self.programs / name).write_text(text)
+        (self.programs / name).chmod(0o755)
+
+    def spawn(self, machine, *command):
+        with open(self.directory / f"{machine.name}.server.log", "ab") as log:
+            process = subprocess.Popen([*machine.launcher, "setpriv", "--pdeathsig=KILL", *command], cwd=self.directory,
+                                       stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.cleanup.callback(process.wait)
+        self.cleanup.callback(process.kill)
+        return process
+
+    def start_server(self, machine):
+        fault = [] if self.release_starts else ["--no-such-option"]
+        self.servers[machine.name] = self.spawn(machine, *self.database.command(self, machine), *fault)
+
+    def stop_server(self, name):
+        self.servers[name].terminate()
+        self.servers[name].wait(TIMEOUT_S)
+
+    def serve_restarts(self):
+        for request in self.directory.glob("*.restart"):
+            self.restarts.append(request.stem)
+            self.stop_server(request.stem)
+            self.client.wait_for_writes()
+            self.start_server(self.machines[request.stem])
+            request.unlink()
+
+    def roll(self):
+        """Types the page's command. Returns its status, the servers that it restarted, and its output."""
+        command = code_block("deploys.md", f" {self.database.query}\n").removeprefix("$ ")
+        output, self.restarts = self.directory / "rollout.log", []
+        with open(output, "wb") as log:
+            shell = subprocess.Popen([*self.sender.launcher, "sh", "-c", command], stdout=log, stderr=log,
+                                     env=environment(PATH=self.path))
+
+        def has_ended():
+            self.serve_restarts()
+            return shell.poll() is not None, output.read_text()
+        wait_until(has_ended, "the rollout ends", timeout_after(ROLLOUT_S))
+        print(output.read_text())
+        return shell.returncode, self.restarts, output.read_text()
+
+    def assert_no_write_is_lost(self):
+        self.client.wait_for_writes()
+        self.client.stop()
+        acknowledged, errors = self.client.acknowledged, self.client.errors
+        print(f"{len(acknowledged)} writes succeeded, and {len(errors)} failed: {set(errors)}")
+        assert not set(acknowledged) - self.database.keys(self.client.hosts()[0])
+
+
+@pytest.fixture(params=[Etcd, Redis], ids=["etcd", "redis"])
+def site(request, cluster):
+    if not shutil.which(request.param.program):
+        pytest.skip(f"{request.param.program} is not installed: tools/install-packages slow-test")
+    with contextlib.ExitStack() as cleanup:
+        yield Site(cluster, request.param(), cleanup)
+
+
+def test_a_broken_release_reaches_one_server_and_a_good_one_reaches_all(site):
+    has_primary = isinstance(site.database, Redis)
+    order = ["db-2", "db-3", "db-1"] if has_primary else list(NAMES)
+    site.release_starts = False
+    status, restarts, output = site.roll()
+    assert (status, restarts) == (1, order[:1]) and f"Failed: {order[0]}\n" in output
+
+    site.release_starts = True
+    assert site.roll()[:2] == (0, order)
+    site.assert_no_write_is_lost()
+    if has_primary:
+        failovers = re.findall(r"\+promoted-slave", "".join(log.read_text() for log in site.directory.glob("*.server.log")))
+        assert len(failovers) == 1 and site.machines["db-1"].host not in site.client.hosts()
+
+
+def test_no_healthy_server_is_restarted_while_a_machine_is_down(site):
+    site.machines["db-3"].kill()
+    site.stop_server("db-3")
+    wait_until(lambda: site.sender.statuses()["db-3"] == "failed", "db-3 has failed")
+    status, restarts, output = site.roll()
+    assert (status, restarts) == (1, []) and "-min-healthy" in output
+    site.assert_no_write_is_lost()
