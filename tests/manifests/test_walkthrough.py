@@ -109,11 +109,18 @@ def test_the_kustomization_on_the_kubernetes_page_builds_where_it_is_saved(direc
 
 @pytest.mark.parametrize("resource, kind, field", [("base", "Deployment", "podIP"),
                                                    ("overlays/daemonset", "DaemonSet", "hostIP")])
-def test_the_patch_for_another_gossip_port_advertises_it(directory, resource, kind, field):
+def test_the_patches_for_another_gossip_port_change_it_everywhere(directory, resource, kind, field):
     patch = re.search(r"(?s)```yaml\n(patches:[^`]*SERF_POD_IP.*?)```", TEXT)[1].replace("Deployment", kind)
     (directory / kind).mkdir()
     (directory / kind / "kustomization.yaml").write_text(f"resources: [../kubernetes/{resource}]\n{patch}", "utf-8")
-    variables = agent_of(parse(must("kubectl", "kustomize", directory / kind)))["env"]
+    objects = parse(must("kubectl", "kustomize", directory / kind))
+    variables = agent_of(objects)["env"]
+    assert {"name": "SERF_AGENT_BIND", "value": ":7947"} in variables
+    assert [port["containerPort"] for port in agent_of(objects)["ports"][:2]] == [7947, 7947]
+    for policy in (each["spec"] for each in objects if each["kind"] == "NetworkPolicy"):
+        for rule in policy["ingress"][0], policy["egress"][0]:
+            assert {(port["protocol"], port["port"]) for port in rule["ports"]} == \
+                {(protocol, port) for protocol in ("TCP", "UDP") for port in (7946, 7947)}
     assert {"name": "SERF_POD_IP", "valueFrom": {"fieldRef": {"fieldPath": f"status.{field}"}}} in variables
     assert [entry.get("value") for entry in variables if entry["name"] == "SERF_AGENT_ADVERTISE"] == ["[$(SERF_POD_IP)]:7947"]
 
