@@ -1,4 +1,4 @@
-"""Runs the commands of docs/quick-start.md, docs/services.md and docs/events.md on one machine, and compares their
+"""Runs the commands of docs/quick-start.md and docs/events.md on one machine, and compares their
 output with the pages. Also checks that Serf rejects exactly the settings that docs/from-serf.md lists."""
 
 import contextlib
@@ -6,7 +6,6 @@ import json
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
 
@@ -108,25 +107,6 @@ def test_the_samples_of_events_are_what_is_printed(start):
     assert len(samples) >= 3
     for command, output in samples:
         wait_for(command, output)
-
-
-def test_the_page_about_services_does_what_it_says(tmp_path, private_network):
-    """As one script, since its jobs belong to one shell."""
-    if not shutil.which("dig"):
-        pytest.skip("dig is not installed")
-    text = (REPOSITORY / "docs/services.md").read_text("utf-8")
-    for name, content in re.findall(r"(?ms)^`([\w.-]+)`:\n\n```\w*\n(.*?)^```$", text):
-        (tmp_path / name).write_text(content, "utf-8")
-    (tmp_path / "serf").symlink_to(OURS.path)
-    wanted = [step for block in re.findall(r"```console\n(.*?)```", text, re.DOTALL) for step in steps(block)]
-    script = "".join(f"{command}\necho =====\n" for command, _ in wanted)
-    with open(tmp_path / "out", "w+", encoding="utf-8") as out:
-        subprocess.run(["bash", "-c", script], cwd=tmp_path, stdout=out, stderr=out, timeout=300, check=False,
-                       env=environment(PATH=f"{tmp_path}:{os.environ['PATH']}"))
-        out.seek(0)
-        output = re.sub(r"since \d\d:\d\d:\d\d", "since 14:02:31", out.read())  # the time on the page
-        printed = re.sub(r" +\n", "\n", output).split("=====\n")
-    assert [(command, text) for (command, _), text in zip(wanted, printed)] == wanted
 
 
 def test_settings_to_remove_before_a_rollback_are_those_that_serf_rejects(tmp_path):

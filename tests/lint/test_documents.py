@@ -89,9 +89,8 @@ def commands(page, program):
     return [shlex.split(line, comments=True) for line in lines]
 
 
-# tests/interop/test_quick_start.py runs the other two pages as a whole.
-@pytest.mark.parametrize("page", [page for page in PAGES if commands(page, "serf agent")
-                                  and page not in ("docs/quick-start.md", "docs/services.md")])
+# tests/interop/test_quick_start.py runs the quick start as a whole.
+@pytest.mark.parametrize("page", [page for page in PAGES if commands(page, "serf agent") and page != "docs/quick-start.md"])
 def test_every_agent_that_is_shown_would_start(page, tmp_path):
     make_keyring(tmp_path)
     (tmp_path / "handlers").mkdir()
@@ -104,6 +103,14 @@ def test_every_agent_that_is_shown_would_start(page, tmp_path):
         done = subprocess.run([BINARY, *words[1:], "-check-config"], capture_output=True, text=True, check=False,
                               cwd=tmp_path, env=ENVIRONMENT)
         assert done.returncode == 0, f"{words}\n{done.stdout}"
+
+
+def test_every_tag_filter_of_a_query_is_anchored():
+    """A query matches any part of a value, so a reader who copies `env=prod` also reaches `preprod`."""
+    filters = [found for page in PAGES if page.startswith("docs/") or page == "README.md"
+               for command in re.findall(r"serf query [^`\n]*", read(page))
+               for found in re.findall(r"-tag[ =]'?([^' ]+)", command)]
+    assert filters and not [found for found in filters if not re.fullmatch(r"[^=]+=\^.*\$", found)]
 
 
 def simulator_path():
