@@ -77,7 +77,8 @@ class Site:
                    f"there is an alert with {labels}", timeout_after(30))
 
     def servers(self):
-        return re.findall(r"(?m)^ +server (\S+)", (self.lb.root / "etc/haproxy/haproxy.cfg").read_text("utf-8"))
+        config = (self.lb.root / "etc/haproxy/haproxy.cfg").read_text("utf-8")
+        return re.findall(r"(?m)^ +server (\S+)", config.partition("\nbackend web\n")[2])
 
     def wait_serving(self, *names):
         def serving():

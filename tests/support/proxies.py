@@ -101,6 +101,7 @@ class Proxy:
             return [program, "-W", "-db", "-f", str(limits), "-f", str(self.config)]
         if self.recipe.program == "traefik":
             return [program, f"--entryPoints.web.address={HOST}:{self.port}", f"--providers.file.directory={self.config.parent}",
+                    *re.findall(r"`(--providers\.\w+=\w+)`", read("docs/render.md")),
                     "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false"]
         main = self.directory / "nginx.conf"
         main.write_text(without_privileges(f"daemon off; pid {self.directory}/pid; error_log stderr; events {{}}\n"
