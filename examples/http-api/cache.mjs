@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const cache = new Set();
-let peers = new Map();
+let peers = new Map(); // only the healthy ones: an unreachable peer stays listed, but must get no traffic
 const headers = { Authorization: `Bearer ${process.env.SERF_RPC_AUTH ?? "none"}` };
 
 async function agent(method, path, body) {
@@ -19,8 +19,9 @@ async function handle({ event, name, payload, id, member, members }) {
   if (event === "reset") cache.clear(); // invalidations may have been missed
   else if (event === "user" && name === "invalidate") cache.delete(payload);
   else if (event === "query" && name === "size") await agent("POST", `response/${id}`, `${cache.size}`);
-  else if (event === "members") peers = new Map(members.map(({ name, ip }) => [name, ip]));
-  else if (event === "member-up") peers.set(member.name, member.ip);
+  else if (event === "members") peers = new Map(members.filter(({ healthy }) => healthy).map(({ name, ip }) => [name, ip]));
+  else if (event === "member-up" && member.healthy) peers.set(member.name, member.ip);
+  else if (event === "member-up") peers.delete(member.name);
   else if (event === "member-down") peers.delete(name);
   console.log(`${event}: ${peers.size} peers, ${cache.size} keys`);
 }

@@ -10,7 +10,7 @@ import time
 from typing import Any
 
 cache: set[str] = set()
-peers: dict[str, str] = {}
+peers: dict[str, str] = {}  # only the healthy ones: an unreachable peer stays listed, but must get no traffic
 headers = {"Authorization": "Bearer " + os.environ.get("SERF_RPC_AUTH", "none"), "Last-Event-ID": ""}
 
 
@@ -32,11 +32,11 @@ def handle(record: dict[str, Any]) -> None:
             agent("POST", f"response/{query}", str(len(cache)))
         case {"event": "members", "members": members}:
             peers.clear()
-            peers.update({member["name"]: member["ip"] for member in members})
-        case {"event": "member-up", "member": member}:
-            peers[member["name"]] = member["ip"]
-        case {"event": "member-down", "name": name}:
-            del peers[name]
+            peers.update({member["name"]: member["ip"] for member in members if member["healthy"]})
+        case {"event": "member-up", "member": {"healthy": True, "name": name, "ip": ip}}:
+            peers[name] = ip
+        case {"event": "member-up", "member": {"name": name}} | {"event": "member-down", "name": name}:
+            peers.pop(name, None)
     print(f"{record['event']}: {len(peers)} peers, {len(cache)} keys", flush=True)
 
 

@@ -19,7 +19,8 @@ watch() {
             reset:) rm -f "$cache"/* ;; # invalidations may have been missed
             user:invalidate) rm -f "$(file_of "$(field payload)")" ;;
             query:size) agent "response/$(field id)" --data-raw "$(size)" ;;
-            member*) peers=$(agent members | grep -o '"ip":"[^"]*","healthy"' | cut -d'"' -f4) ;;
+            # Only the healthy ones: an unreachable peer stays listed, but must get no traffic.
+            member*) peers=$(agent members | grep -o '"ip":"[^"]*","healthy":true' | cut -d'"' -f4) ;;
             esac
             echo "$(field event): $(wc -w <<<"$peers") peers, $(size) keys"
         done < <(agent 'watch?event=invalidate&event=size' -H "Last-Event-ID: $last_id" --fail)

@@ -1,5 +1,6 @@
 """Runs the programs of examples/http-api and the commands of docs/http-api.md, as their readers would."""
 
+import contextlib
 import json
 import re
 import shutil
@@ -10,6 +11,9 @@ import pytest
 
 from agents import OURS, REPOSITORY, TIMEOUT_S, environment, next_host, next_port, wait_until
 from http_api import Api
+from namespace import require_nft
+from sidecar import block_of_page
+from web_machines import firewall
 
 KEY = 'a "b" <c> \\ $(d) ../e é 鍵'
 EXAMPLES = [(sys.executable, "cache.py"), ("node", "cache.mjs"), ("bash", "cache.sh")]
@@ -80,6 +84,48 @@ def test_an_example_survives_without_an_agent(interpreter, name):
                           capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
                           env=environment(SERF_RPC_ADDR=f"{next_host()}:{next_port()}"))
     assert (done.returncode, done.stdout.count("not sent")) == (0, 2), done
+
+
+def unplugged(agent):
+    require_nft()
+    return firewall("unplugged", f"th dport {agent.port} drop; th sport {agent.port} drop")
+
+
+@pytest.mark.slow
+def test_the_examples_skip_an_unreachable_peer_until_it_answers(cluster):
+    config = {"rpc_auth": "s3", "failover_time": "500ms", "suspicion_time": "1h"}
+    agent = cluster.agent(OURS, "a", config=config)
+    lost = cluster.agent(OURS, "b", join=[agent], port=next_port(), config=config)
+    installed = [(interpreter, name) for interpreter, name in EXAMPLES if shutil.which(interpreter)]
+    with contextlib.ExitStack() as stack:
+        def start_examples(peers):
+            started = [stack.enter_context(contextlib.closing(Example(*each, agent))) for each in installed]
+            for example in started:
+                example.expect(f"members: {peers} peers, 0 keys")
+            return started
+        examples = start_examples(2)
+        with unplugged(lost):
+            for example in examples:
+                example.expect("member-up: 1 peers, 0 keys")
+            examples += start_examples(1)
+        for example in examples:
+            example.expect("member-up: 2 peers, 0 keys")
+
+
+def test_the_sidecar_page_chooses_an_unreachable_peer_only_if_there_is_no_other(cluster):
+    def add(name, *services):
+        return cluster.grow(OURS, name, *(f"-tag=svc:{service}=80:passing" for service in services), port=next_port(),
+                            join=cluster.agents[:1], config={"failover_time": "500ms", "suspicion_time": "1h"})
+    good, lost = add("good", "web"), add("lost", "web", "db")
+    page = {}
+    exec(block_of_page("choose_peer.py").replace("127.0.0.1:7373", good.rpc_address), page)
+
+    def chosen(service):
+        return {page["choose_peer"](service) for _ in range(40)}
+    assert chosen("web") == {(good.host, 80), (lost.host, 80)}
+    with unplugged(lost):
+        wait_until(lambda: chosen("web") == {(good.host, 80)}, "only the reachable peer is chosen")
+        assert chosen("db") == {(lost.host, 80)}
 
 
 def test_the_commands_of_the_manual_work(cluster):

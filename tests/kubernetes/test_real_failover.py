@@ -1,43 +1,98 @@
-"""Cuts a node of a real Kubernetes cluster off, and reports when a sidecar's DNS and the Service's endpoints drop its pods."""
+"""Runs examples/pod-proxy on a real Kubernetes cluster, and counts failed and delayed requests.
 
+Two steady streams of requests start in a client's pod: one goes through its proxy, and the other through the Service.
+The figures that the tests record are those of docs/performance.md."""
+
+import contextlib
+import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from agents import wait_until
-from containers import version
+from containers import require_image, version
 from dns_client import ask
+from localcluster import kernel
+from name_server import SERVFAIL
 from real import cluster
 from real.namespace import Namespace
-from sidecar import SELECTED, write_kustomization
+from real.reader import Reader
+from steady_requests import HttpClient, SteadyRequests
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
-IMAGE = f"cserf:{version()}"
-LABELS = {"app": "shop"}
-REPLICAS = 6
-POD = {
-    "metadata": {"labels": LABELS, "annotations": {"cserf/services": "web=tcp://127.0.0.1:8080"}},
-    "spec": {"containers": [{"name": "web", "image": IMAGE, "command": ["busybox", "httpd", "-f", "-p", "8080"],
-                             "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1}}],
-             "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "kubernetes.io/hostname",
-                                            "whenUnsatisfiable": "DoNotSchedule", "labelSelector": {"matchLabels": LABELS}}]}}
-OBJECTS = [
-    {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "shop", "labels": SELECTED},
-     "spec": {"replicas": REPLICAS, "selector": {"matchLabels": LABELS}, "template": POD}},
-    {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": {"selector": LABELS, "ports": [{"port": 8080}]}},
-    {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "serf-sidecar-settings"},
-     "data": {"SERF_AGENT_FAILOVER_TIME": "500ms", "SERF_AGENT_DNS_ADDR": "0.0.0.0"}}]
+PROXY_IMAGE = "cserf-haproxy:example"
+LOCALHOST = "127.0.0.1"
+PORT = 8080
+REQUESTS_PER_S = 50
+REQUEST_TIMEOUT_S = 5
+DELAYED_S = 0.2
+BLOCK_GOSSIP = """table ip gossip {
+    chain input { type filter hook input priority 0; th dport 7946 drop; th sport 7946 drop; }
+}"""
 
 
 @pytest.fixture(scope="module", name="namespace")
 def _namespace(tmp_path_factory, private_network):
     cluster.require()
-    with cluster.running(tmp_path_factory.mktemp("kubernetes"), [IMAGE]) as started:
-        namespace = Namespace(started, "failover", "baseline")
-        namespace.must("apply", "-k", str(write_kustomization(tmp_path_factory.mktemp("shop"), OBJECTS)))
-        namespace.wait_rolled_out("deployment/shop")
+    require_image(PROXY_IMAGE, f"tools/podman-build --tag {PROXY_IMAGE} examples/pod-proxy")
+    with cluster.running(tmp_path_factory.mktemp("kubernetes"), [f"cserf:{version()}", PROXY_IMAGE]) as started:
+        namespace = Namespace(started, "failover")
+        reader = Reader(namespace, "docs/sidecar.md", tmp_path_factory.mktemp("reader"))
+        first = reader.commands.index("kubectl apply -k examples/pod-proxy")
+        for command in reader.commands[first:first + 4]:
+            reader.run(command)
         yield namespace
+
+
+class ClientPod:
+    """Runs functions in the network namespace of one of the example's clients."""
+
+    def __init__(self, namespace, name, network):
+        self.namespace, self.name, self.network = namespace, name, network
+        service = namespace.get("service", "web")["spec"]["clusterIP"]
+        self.routes = {"proxy": HttpClient(LOCALHOST, PORT, timeout=REQUEST_TIMEOUT_S),
+                       "Service": HttpClient(service, PORT, timeout=REQUEST_TIMEOUT_S)}
+
+    def _enter(self):
+        """Moves the calling thread, so the main thread must not call it."""
+        kernel.enter(self.network.fileno(), kernel.CLONE_NEWNET)
+
+    def call(self, function, *arguments, **options):
+        with ThreadPoolExecutor(1, initializer=self._enter) as thread:
+            return thread.submit(function, *arguments, **options).result()
+
+    def lookup(self):
+        return self.call(ask, LOCALHOST, "web.service.serf")
+
+    def load(self, route):
+        def send(number):
+            self._enter()
+            return self.routes[route](number).strip()
+        return SteadyRequests(send, REQUESTS_PER_S)
+
+    def wget_results(self):
+        """Returns what the example's own client has printed: a pod's name for each request, or an error."""
+        return self.namespace.must("logs", self.name, "--container=client").splitlines()
+
+
+@contextlib.contextmanager
+def client_pod(namespace, not_on=None):
+    """Yields a client once its sidecar and the Service both have all pods."""
+    name, pod = next(each for each in namespace.pods("app=client").items() if each[1]["spec"]["nodeName"] != not_on)
+    with namespace.cluster.open_network_of_pod(pod) as network:
+        client = ClientPod(namespace, name, network)
+        everywhere = set(web_pods(namespace).values())
+        wait_until(lambda: set(client.lookup().texts) == ready_endpoints(namespace) == everywhere, "all pods are in service", 240)
+        try:
+            yield client
+        finally:
+            client.routes["proxy"].close()
+
+
+def web_pods(namespace, not_on=None):
+    return {name: pod["status"]["podIP"] for name, pod in namespace.pods("app=web").items() if pod["spec"]["nodeName"] != not_on}
 
 
 def ready_endpoints(namespace):
@@ -46,25 +101,69 @@ def ready_endpoints(namespace):
             if endpoint["conditions"]["ready"]}
 
 
-@pytest.mark.parametrize("node", ["node-1", "node-2", "node-3"])
-def test_dns_drops_the_pods_of_a_lost_node_before_the_service_does(namespace, node, record_property):
-    pods = namespace.pods("app=shop")
-    everywhere = {pod["status"]["podIP"] for pod in pods.values()}
-    survivors = {name: pod["status"]["podIP"] for name, pod in pods.items() if pod["spec"]["nodeName"] != node}
-    client, remaining = min(survivors), set(survivors.values())
+def wait_served_by(load, pods):
+    """Waits until 100 requests in a row have been served by exactly these pods."""
+    first = len(load.results)
 
-    def in_dns():
-        return set(ask(survivors[client], "web.service.serf").texts)
-    wait_until(lambda: in_dns() == ready_endpoints(namespace) == everywhere, "all pods are in service", 150)
-    began = time.monotonic()
-    namespace.cluster.set_connected(node, False)
-    try:
-        wait_until(lambda: in_dns() == remaining, "DNS drops the pods")
-        record_property("seconds until a sidecar's DNS dropped the pods:", round(time.monotonic() - began, 2))
-        assert ready_endpoints(namespace) == everywhere
-        wait_until(lambda: ready_endpoints(namespace) == remaining, "the Service drops the pods", 240)
-        record_property("seconds until the Service's endpoints did:", round(time.monotonic() - began, 1))
-    finally:
-        namespace.cluster.set_connected(node, True)
-    log = namespace.must("logs", client, "--container=serf")
-    assert all(f"{name} is unreachable" in log for name in set(pods) - set(survivors))
+    def served():
+        latest = load.results[first:][-100:]
+        bodies = {result.body for result in latest}
+        return len(latest) == 100 and bodies == set(pods), (bodies, load.errors())
+    wait_until(served, f"requests are served by {sorted(pods)}", 240)
+
+
+def summary(load, began, ended):
+    results = [result for result in load.results if began <= result.started <= ended]
+    failed = [result for result in results if result.error]
+    delayed = [result for result in results if not result.error and result.seconds > DELAYED_S]
+    last = max([began, *(result.started for result in failed + delayed)])
+    return (f"{len(results)} sent, {len(failed)} failed, {len(delayed)} delayed; the slowest took "
+            f"{max(result.seconds for result in results):.2f} s; the last of these was sent after {last - began:.2f} s")
+
+
+@pytest.mark.parametrize("node", ["node-1", "node-2", "node-3"])
+def test_a_lost_node_fails_requests_through_the_service_but_none_through_the_proxy(namespace, node, record_property):
+    pods, survivors = web_pods(namespace), web_pods(namespace, not_on=node)
+    assert len(survivors) < len(pods)
+    with client_pod(namespace, not_on=node) as client, contextlib.ExitStack() as outage:
+        with client.load("proxy") as proxy, client.load("Service") as service:
+            wait_served_by(proxy, pods)
+            wait_served_by(service, pods)
+            with proxy.paused(), service.paused():
+                outage.callback(namespace.cluster.set_connected, node, True)
+                namespace.cluster.set_connected(node, False)
+                began = time.monotonic()
+            wait_until(lambda: set(client.lookup().texts) == set(survivors.values()), "DNS drops the pods")
+            record_property("seconds until the sidecar's DNS dropped the pods:", round(time.monotonic() - began, 2))
+            assert ready_endpoints(namespace) == set(pods.values())
+            wait_served_by(proxy, survivors)
+            printed = len(client.wget_results())  # by now, a request that wget had in flight has ended
+            wait_served_by(service, survivors)
+        ended = max(result.started for result in service.results if result.error)
+        record_property("through the proxy:", summary(proxy, began, ended))
+        record_property("through the Service:", summary(service, began, ended))
+        assert not proxy.errors()
+        assert set(client.wget_results()[printed:]) == set(survivors)
+        log = namespace.must("logs", client.name, "--container=serf")
+        assert all(f"{name} is unreachable" in log for name in set(pods) - set(survivors))
+
+
+def test_a_rolling_update_fails_no_request_through_the_proxy(namespace):
+    with client_pod(namespace) as client, client.load("proxy") as proxy:
+        namespace.must("rollout", "restart", "deployment/web")
+        namespace.wait_rolled_out("deployment/web")
+        wait_served_by(proxy, web_pods(namespace))
+    assert not proxy.errors()
+
+
+def test_the_proxy_falls_back_on_the_service_if_a_firewall_blocks_gossip(namespace):
+    with client_pod(namespace) as client, client.load("proxy") as proxy:
+        client.call(subprocess.run, ["nft", "--file=-"], input=BLOCK_GOSSIP, text=True, check=True)
+        try:
+            wait_until(lambda: client.lookup().result == SERVFAIL, "the sidecar is isolated", 450)
+            namespace.must("rollout", "restart", "deployment/web")  # so that only the Service knows the pods
+            namespace.wait_rolled_out("deployment/web")
+            wait_served_by(proxy, web_pods(namespace))
+        finally:
+            client.call(subprocess.run, ["nft", "delete", "table", "ip", "gossip"], check=True)
+    assert not proxy.errors()

@@ -34,11 +34,11 @@ def version(commit=""):
     return next((line.split("'")[1] for line in build.splitlines() if line.strip().startswith("version:")), "")
 
 
-def require_image(name):
+def require_image(name, build_command="make image"):
     if not shutil.which("podman"):
         pytest.skip("podman is not installed: tools/install-packages container")
     if podman("image", "exists", name).returncode != 0:
-        pytest.skip(f"there is no image {name}: make image")
+        pytest.skip(f"there is no image {name}: {build_command}")
 
 
 def require_runtime(image):

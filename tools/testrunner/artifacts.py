@@ -51,7 +51,8 @@ def packages() -> Tally:
 
 def images() -> Tally:
     other = "amd64" if platform.machine() == "aarch64" else "arm64"
-    command = ["sh", "-c", f"tools/build-image && tools/build-image {other} && tools/build-tutorial-image"]
+    command = ["sh", "-c", f"tools/build-image && tools/build-image {other} && tools/build-tutorial-image && "
+                           "tools/podman-build --tag cserf-haproxy:example examples/pod-proxy"]
     return with_last_release("images", make("image", command, ("podman", "mmdebstrap"), root=True))
 
 

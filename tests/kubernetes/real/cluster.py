@@ -114,6 +114,14 @@ class KubernetesCluster:
         with open(f"/proc/{self._hosts[node].pid}/ns/net", "rb") as namespace:
             kernel.enter(namespace.fileno(), kernel.CLONE_NEWNET)
 
+    def open_network_of_pod(self, pod):
+        """Returns an open file of the network namespace of a running pod, which is given as kubectl prints it."""
+        node = pod["spec"]["nodeName"]
+        container = pod["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
+        tasks = [line.split() for line in self.run_on(node, "ctr", "--namespace=k8s.io", "tasks", "list").splitlines()]
+        pid = next(task[1] for task in tasks if task[0] == container)  # as the node numbers its processes
+        return open(f"/proc/{self._hosts[node].pid}/root/proc/{pid}/ns/net", "rb")
+
     def load(self, archive):
         """Imports an image archive on every node, under the name that it has in the archive."""
         for node in self.nodes:
