@@ -42,6 +42,13 @@ struct span cut_comment(struct span line, const char *marks)
     return line;
 }
 
+struct span take_field(struct span *text, const char *delimiters)
+{
+    struct span field = cut_comment(*text, delimiters);
+    *text = span_from(*text, field.size + 1);
+    return field;
+}
+
 unsigned digit_value(int c)
 {
     static const char digits[] = "0123456789abcdef";
@@ -49,15 +56,20 @@ unsigned digit_value(int c)
     return digit ? (unsigned)(digit - digits) : 16;
 }
 
-static uint8_t lower(uint8_t c)
+uint8_t ascii_lower(uint8_t c)
 {
     return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 'a' - 'A') : c;
+}
+
+bool ascii_is_alphanumeric(uint8_t c)
+{
+    return (ascii_lower(c) >= 'a' && ascii_lower(c) <= 'z') || (c >= '0' && c <= '9');
 }
 
 bool same_letters(const uint8_t *a, const uint8_t *b, size_t size)
 {
     for (size_t i = 0; i < size; i++)
-        if (lower(a[i]) != lower(b[i]))
+        if (ascii_lower(a[i]) != ascii_lower(b[i]))
             return false;
     return true;
 }

@@ -15,11 +15,18 @@ size_t count_lines(struct span text);
 /* Removes and returns the next whitespace-separated word. Returns an empty span at the end. */
 struct span take_word(struct span *text);
 
+/* Removes and returns the text before the first of the characters in `delimiters`, which is removed
+ * too. Without one, it takes all of the text. */
+struct span take_field(struct span *text, const char *delimiters);
+
 /* Returns the part of the line before the first of the characters in `marks`. */
 struct span cut_comment(struct span line, const char *marks);
 
 /* Returns the value of a hexadecimal digit, or 16 for any other character. */
 unsigned digit_value(int c);
+
+uint8_t ascii_lower(uint8_t c);
+bool ascii_is_alphanumeric(uint8_t c);
 
 /* Compares `size` bytes, ignoring ASCII case. */
 bool same_letters(const uint8_t *a, const uint8_t *b, size_t size);

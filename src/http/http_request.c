@@ -23,20 +23,10 @@ static size_t head_size(struct span bytes)
     return 0;
 }
 
-/* Removes the text up to the next space from `line`, and returns it. */
-static struct span take_part(struct span *line)
-{
-    const uint8_t *space = line->size > 0 ? memchr(line->data, ' ', line->size) : NULL;
-    size_t size = space ? (size_t)(space - line->data) : line->size;
-    struct span word = span_make(line->data, size);
-    *line = span_from(*line, size + 1);
-    return word;
-}
-
 static enum http_parse_result parse_line(struct span line, bool any_method,
                                          struct http_request *request)
 {
-    struct span method = take_part(&line), target = take_part(&line);
+    struct span method = take_field(&line, " "), target = take_field(&line, " ");
     if (method.size == 0 || target.size == 0 || line.size < 6 || memcmp(line.data, "HTTP/", 5) != 0)
         return refuse(request, 400);
     request->http_1_0 = span_equal_text(line, "HTTP/1.0");

@@ -2,6 +2,7 @@
 #include "job_tags.h"
 
 #include "rendezvous.h"
+#include "words.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -39,17 +40,6 @@ const char *job_name_of_key(const char *key, char name[JOB_NAME_SIZE])
     return name;
 }
 
-/* Removes the first field and its colon from `rest`, and returns the field. */
-static struct span take_field(struct span *rest)
-{
-    size_t size = 0;
-    while (size < rest->size && rest->data[size] != ':')
-        size++;
-    struct span field = span_make(rest->data, size);
-    *rest = size < rest->size ? span_from(*rest, size + 1) : SPAN_EMPTY;
-    return field;
-}
-
 static bool find_condition(struct span word, enum job_condition *condition)
 {
     for (size_t i = 0; i < sizeof conditions / sizeof conditions[0]; i++)
@@ -73,15 +63,15 @@ static uint32_t read_seconds(struct span digits)
 
 struct job_state job_state_parse(struct span value)
 {
-    struct span word = take_field(&value), digits = take_field(&value);
+    struct span word = take_field(&value, ":"), digits = take_field(&value, ":");
     struct job_state state = {.stop_seconds = read_seconds(digits)};
     if (span_equal_text(word, STOPPED)) {
         state.role = JOB_ROLE_STOPPED;
     } else if (digits.size > 0 && span_equal_text(word, RUNNING)) {
         state.role = JOB_ROLE_RUNNER;
-        word = take_field(&value);
+        word = take_field(&value, ":");
         if (find_condition(word, &state.condition))
-            word = take_field(&value);
+            word = take_field(&value, ":");
         state.is_waiting = span_equal_text(word, WAITING);
     } else if (digits.size > 0 && find_condition(word, &state.condition)) {
         state.role = JOB_ROLE_CANDIDATE;

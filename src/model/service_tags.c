@@ -1,6 +1,8 @@
 /* Reads and writes the tags that carry services, health and maintenance (see service_tags.h). */
 #include "service_tags.h"
 
+#include "words.h"
+
 #include <stdio.h>
 
 const char *health_state_name(enum health_state state)
@@ -21,48 +23,22 @@ enum fitness fitness_of(bool alive, bool unreachable, enum health_state state)
 
 /* --- names --- */
 
-static uint8_t lower_case(uint8_t c)
-{
-    return c >= 'A' && c <= 'Z' ? (uint8_t)(c - 'A' + 'a') : c;
-}
-
-static bool is_letter_or_digit(uint8_t c)
-{
-    return (lower_case(c) >= 'a' && lower_case(c) <= 'z') || (c >= '0' && c <= '9');
-}
-
 bool service_name_is_valid(struct span name)
 {
     if (name.size == 0 || name.size > SERVICE_NAME_SIZE_MAX)
         return false;
     for (size_t i = 0; i < name.size; i++)
-        if (!is_letter_or_digit(name.data[i]) && name.data[i] != '-' && name.data[i] != '_')
+        if (!ascii_is_alphanumeric(name.data[i]) && name.data[i] != '-' && name.data[i] != '_')
             return false;
-    return is_letter_or_digit(name.data[0]) && is_letter_or_digit(name.data[name.size - 1]);
+    return ascii_is_alphanumeric(name.data[0]) && ascii_is_alphanumeric(name.data[name.size - 1]);
 }
 
 bool service_name_equal(struct span a, struct span b)
 {
-    if (a.size != b.size)
-        return false;
-    for (size_t i = 0; i < a.size; i++)
-        if (lower_case(a.data[i]) != lower_case(b.data[i]))
-            return false;
-    return true;
+    return same_name(a, b);
 }
 
 /* --- one tag --- */
-
-/* Removes the next field and its colon from `rest`. */
-static struct span take_field(struct span *rest)
-{
-    size_t size = 0;
-    while (size < rest->size && rest->data[size] != ':')
-        size++;
-    struct span field = span_make(rest->data, size);
-    *rest = span_from(*rest, size + 1);
-    return field;
-}
 
 static bool parse_u16(struct span text, uint16_t *number)
 {
@@ -90,10 +66,10 @@ bool service_tag_parse(struct span key, struct span value, struct service *servi
 {
     struct service parsed = {.weight = SERVICE_WEIGHT_DEFAULT};
     if (!span_cut_start(key, SERVICE_TAG_PREFIX, &parsed.name) ||
-        !service_name_is_valid(parsed.name) || !parse_u16(take_field(&value), &parsed.port))
+        !service_name_is_valid(parsed.name) || !parse_u16(take_field(&value, ":"), &parsed.port))
         return false;
-    struct span state = take_field(&value);
-    struct span weight = take_field(&value);
+    struct span state = take_field(&value, ":");
+    struct span weight = take_field(&value, ":");
     if (state.size == 0 || (weight.size > 0 && !parse_u16(weight, &parsed.weight)))
         return false;
     parsed.state = parse_state(state);

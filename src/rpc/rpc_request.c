@@ -1,5 +1,7 @@
 #include "rpc_request.h"
 
+#include "words.h"
+
 #include <assert.h>
 
 /* --- the end of an object --- */
@@ -121,17 +123,6 @@ void rpc_request_parser_init(struct rpc_request_parser *parser, size_t size_max)
     expect_object(parser, 0);
 }
 
-static bool is_command_key(struct span key)
-{
-    static const char name[] = "command";
-    if (key.size != sizeof name - 1)
-        return false;
-    for (size_t i = 0; i < key.size; i++)
-        if ((key.data[i] | 0x20) != name[i])
-            return false;
-    return true;
-}
-
 /* A header with keys in the wrong case is no stray body: its client waits for an answer. */
 static bool misspells_command(struct span object)
 {
@@ -141,7 +132,7 @@ static bool misspells_command(struct span object)
     if (msgpack_read_map(&reader, &pairs) != MSGPACK_OK)
         return false;
     for (; pairs > 0 && msgpack_read_bytes(&reader, &key) == MSGPACK_OK; pairs--)
-        if (is_command_key(key))
+        if (same_name(key, span_text("command")))
             return true;
         else if (msgpack_skip(&reader) != MSGPACK_OK)
             return false;

@@ -32,15 +32,6 @@ static enum api_parse_result refuse_size(struct api_request *request)
                   "the body is larger than 64 KiB, or than 128 KiB with its chunk framing");
 }
 
-/* Removes and returns the part of `text` before the first `delimiter`, or all of it. */
-static struct span take_until(struct span *text, char delimiter)
-{
-    const uint8_t *end = text->size > 0 ? memchr(text->data, delimiter, text->size) : NULL;
-    struct span taken = end ? span_make(text->data, (size_t)(end - text->data)) : *text;
-    *text = end ? span_from(*text, taken.size + 1) : SPAN_EMPTY;
-    return taken;
-}
-
 /* Returns whether every line of `text` ends with CRLF and has no other control character than a
  * tab. */
 static bool has_clean_lines(struct span text)
@@ -87,7 +78,7 @@ static bool is_named(struct span text, const char *name)
 static bool lists(struct span list, const char *name)
 {
     while (list.size > 0)
-        if (is_named(span_trim(take_until(&list, ','), " \t"), name))
+        if (is_named(span_trim(take_field(&list, ","), " \t"), name))
             return true;
     return false;
 }
@@ -124,7 +115,7 @@ static const char *read_fields(struct api_request *request, struct framing *fram
 {
     struct span lines = request->head.fields, line;
     while (take_line(&lines, &line) && line.size > 1) {
-        struct span value = line, name = take_until(&value, ':');
+        struct span value = line, name = take_field(&value, ":");
         if (name.size == line.size || !is_token(name))
             return "a header line is not of the form \"Name: value\"";
         const char *reason = read_field(name, span_trim(value, " \t\r"), request, framing);
@@ -143,7 +134,7 @@ static const char *read_fields(struct api_request *request, struct framing *fram
 /* Parses a chunk size line without its CRLF. Extensions are ignored. */
 static bool parse_chunk_size(struct span line, size_t *size)
 {
-    return parse_size(take_until(&line, ';'), 16, size);
+    return parse_size(take_field(&line, ";"), 16, size);
 }
 
 /* Parses the chunk or trailer field at `parser->offset` in `body`, and advances the offset if it is
@@ -152,7 +143,7 @@ static enum api_parse_result read_chunk(struct api_parser *parser, struct span b
                                         struct api_request *request)
 {
     struct span rest = span_from(body, parser->offset), after = rest;
-    struct span line = take_until(&after, '\n');
+    struct span line = take_field(&after, "\n");
     if (line.size > API_CHUNK_LINE_SIZE_MAX)
         return refuse_malformed(request, "a chunk size line or trailer is longer than 1 KiB");
     if (line.size == rest.size)
@@ -162,7 +153,7 @@ static enum api_parse_result read_chunk(struct api_parser *parser, struct span b
         return refuse_malformed(request, "a line of the chunked body does not end with CRLF");
     line.size--;
     if (parser->in_trailers) {
-        struct span value = line, name = take_until(&value, ':');
+        struct span value = line, name = take_field(&value, ":");
         if (line.size > 0 && (name.size == line.size || !is_token(name)))
             return refuse_malformed(request, "a trailer is not of the form \"Name: value\"");
         parser->offset += line_size;
@@ -253,7 +244,7 @@ void api_parser_reset(struct api_parser *parser)
 
 bool api_bearer_token(struct span authorization, struct span *token)
 {
-    struct span scheme = take_until(&authorization, ' ');
+    struct span scheme = take_field(&authorization, " ");
     *token = span_trim(authorization, " ");
     return is_named(scheme, "bearer");
 }
@@ -292,7 +283,7 @@ bool api_arguments_parse(struct api_arguments *arguments, struct span name, stru
     size_t count = 0;
     *arguments = (struct api_arguments){0};
     for (struct span rest = query; rest.size > 0;)
-        count += take_until(&rest, '&').size > 0;
+        count += take_field(&rest, "&").size > 0;
     if (count > API_PARAMETERS_MAX)
         return buffer_refuse(error, "the URL has more than %d parameters", API_PARAMETERS_MAX);
     /* One allocation holds the parameters, followed by the decoded text. */
@@ -305,10 +296,10 @@ bool api_arguments_parse(struct api_arguments *arguments, struct span name, stru
     if (!decode(name, false, &out, &arguments->name, error))
         return false;
     while (query.size > 0) {
-        struct span value = take_until(&query, '&');
+        struct span value = take_field(&query, "&");
         if (value.size == 0)
             continue;
-        struct span key = take_until(&value, '=');
+        struct span key = take_field(&value, "=");
         struct api_parameter *parameter = &arguments->parameters[arguments->count++];
         if (!decode(key, true, &out, &parameter->key, error) ||
             !decode(value, true, &out, &parameter->value, error))

@@ -3,6 +3,7 @@
 
 #include "coordinate.h"
 #include "serf_message.h"
+#include "words.h"
 
 #include <stdlib.h>
 
@@ -119,8 +120,8 @@ static void write_apex(struct dns_response *response, const struct dns_name *ape
 static bool is_host_name(struct span name, bool allow_underscores)
 {
     for (size_t i = 0; i < name.size; i++) {
-        uint8_t c = name.data[i], letter = c | 0x20;
-        if ((letter >= 'a' && letter <= 'z') || (c >= '0' && c <= '9') || c == '.')
+        uint8_t c = name.data[i];
+        if (ascii_is_alphanumeric(c) || c == '.')
             continue;
         bool is_inside =
             i > 0 && i + 1 < name.size && name.data[i - 1] != '.' && name.data[i + 1] != '.';

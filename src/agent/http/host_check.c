@@ -11,28 +11,11 @@
 
 enum { NAME_SIZE_MAX = 255, FILE_SIZE_MAX = 16 * 1024 * 1024 };
 
-/* Removes and returns the part of `text` before the first of `delimiters`. */
-static struct span take_until(struct span *text, const char *delimiters)
-{
-    size_t size = 0;
-    while (size < text->size && !byte_is_one_of(text->data[size], delimiters))
-        size++;
-    struct span taken = span_make(text->data, size);
-    *text = span_from(*text, size + 1);
-    return taken;
-}
-
-static struct span take_field(struct span *line)
-{
-    *line = span_trim(*line, " \t\r");
-    return take_until(line, " \t");
-}
-
 /* Removes the first line from `text` and returns it without its comment. */
 static struct span take_config_line(struct span *text)
 {
-    struct span line = take_until(text, "\n");
-    return take_until(&line, "#;");
+    struct span line = take_field(text, "\n");
+    return take_field(&line, "#;");
 }
 
 static bool parse_address(struct span text, struct endpoint *address)
@@ -58,10 +41,10 @@ static bool add_in_domain(struct text_list *names, struct span label, struct spa
 
 static bool add_search_domains(struct text_list *names, struct span host_name, struct span line)
 {
-    struct span keyword = take_field(&line);
+    struct span keyword = take_word(&line);
     if (!span_equal_text(keyword, "search") && !span_equal_text(keyword, "domain"))
         return true;
-    for (struct span domain; (domain = take_field(&line)).size > 0;)
+    for (struct span domain; (domain = take_word(&line)).size > 0;)
         if (!add_in_domain(names, host_name, domain) ||
             !add_in_domain(names, span_text("localhost"), domain))
             return false;
@@ -71,10 +54,10 @@ static bool add_search_domains(struct text_list *names, struct span host_name, s
 static bool add_hosts_entry(struct text_list *names, struct span host_name, struct span line)
 {
     struct endpoint address;
-    bool local = parse_address(take_field(&line), &address) && endpoint_is_loopback(&address);
-    for (struct span rest = line, name; !local && (name = take_field(&rest)).size > 0;)
+    bool local = parse_address(take_word(&line), &address) && endpoint_is_loopback(&address);
+    for (struct span rest = line, name; !local && (name = take_word(&rest)).size > 0;)
         local = same_name(name, host_name);
-    for (struct span name; local && (name = take_field(&line)).size > 0;)
+    for (struct span name; local && (name = take_word(&line)).size > 0;)
         if (!add_name(names, name))
             return false;
     return true;
@@ -121,7 +104,7 @@ static bool is_localhost(struct span name)
     struct span label = SPAN_EMPTY;
     size_t labels = 0;
     for (; name.size > 0; labels++) {
-        label = take_until(&name, ".");
+        label = take_field(&name, ".");
         if (labels == 0)
             starts_so = same_name(label, localhost);
     }
@@ -134,7 +117,7 @@ bool host_is_allowed(struct span host, const struct text_list *local_names,
     struct endpoint address;
     if (host.size == 0 || host.data[0] == '[' || !memchr(host.data, '.', host.size))
         return true;
-    struct span name = span_trim(take_until(&host, ":"), ".");
+    struct span name = span_trim(take_field(&host, ":"), ".");
     return parse_address(name, &address) || is_localhost(name) || is_listed(local_names, name) ||
            is_listed(configured, name);
 }

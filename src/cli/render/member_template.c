@@ -418,8 +418,7 @@ void member_template_free(struct member_template *template)
 
 static bool is_plain(uint8_t c)
 {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-           (c && strchr("_.:-", c));
+    return ascii_is_alphanumeric(c) || byte_is_one_of(c, "_.:-");
 }
 
 static void append_escaped(struct buffer *out, struct span value, enum template_escape escape)
