@@ -61,7 +61,7 @@ spec:
           command:
             - /bin/sh
             - -c
-            - trap exit TERM; while sleep 0.2; do wget -q -T 2 -O - http://web:8080/ || echo failed; done
+            - trap exit TERM; while sleep 0.2; do timeout 2 wget -q -O - http://web:8080/ || echo failed; done
           securityContext:
             runAsNonRoot: true
             allowPrivilegeEscalation: false

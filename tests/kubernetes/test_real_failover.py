@@ -69,7 +69,7 @@ class ClientPod:
     def load(self, route):
         def send(number):
             self._enter()
-            return self.routes[route](number).strip()
+            return self.routes[route](2 * number).strip()  # Odd numbers would be POSTs, which the example rejects.
         return SteadyRequests(send, REQUESTS_PER_S)
 
     def wget_results(self):
