@@ -104,6 +104,28 @@ NODE_TEST(the_hold_down_doubles_up_to_its_limit_and_is_forgotten)
     assert_false(run(true, 500));
 }
 
+static uint64_t held_down_until(void)
+{
+    return swim_held_down_until(node->swim, swim_find_member(node->swim, span_text("m2")));
+}
+
+NODE_TEST(a_hold_down_has_an_end_only_while_the_member_answers)
+{
+    start(2, MS(500));
+    for (int verdict = 1; verdict <= 2; verdict++) {
+        assert_false(run(true, 1000));
+        assert_int_equal(held_down_until(), 0);
+        assert_true(run(false, 2000));
+        assert_int_equal(held_down_until(), 0);
+    }
+    assert_true(run(true, 3000));
+    uint64_t left = held_down_until() - node->swim->core->now;
+    assert_in_range(left, MS(6500), MS(7500));
+    assert_true(run(true, (uint32_t)(left / MS(1)) - 1));
+    assert_false(run(true, 500));
+    assert_int_equal(held_down_until(), 0);
+}
+
 NODE_TEST(a_member_that_fails_and_returns_is_reachable_and_not_held_down)
 {
     start(2, MS(500));
