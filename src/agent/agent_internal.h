@@ -14,6 +14,7 @@
 #include "config.h"
 #include "diagnosis.h"
 #include "lifecycle.h"
+#include "listener_audit.h"
 #include "metric_page.h"
 #include "metrics.h"
 #include "readiness.h"
@@ -28,6 +29,7 @@ struct agent {
     int argc; /* the command line, which a reload parses again */
     char **argv;
     struct agent_config config;
+    struct text_list awaiting_restart; /* see struct reload_targets */
     struct agent_addresses addresses;
 
     /* The process. */
@@ -50,6 +52,7 @@ struct agent {
     struct kube_discovery *kube_discovery; /* created on first use */
     struct mdns *mdns;
     struct checks *checks;
+    struct listener_audit listener_audit;
     struct maintenance maintenance;
     struct service_turns *turns; /* a list */
 

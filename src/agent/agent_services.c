@@ -12,6 +12,7 @@ static void on_check_results_changed(void *context)
     struct agent *agent = context;
     agent_tags_refresh(&agent->tags);
     diagnosis_refresh(&agent->diagnosis);
+    listener_audit_schedule(&agent->listener_audit);
 }
 
 /* A check of the machine may depend on any of its services. */
@@ -54,6 +55,7 @@ struct checks *agent_new_checks(void *context, const struct agent_config *settin
     struct checks *checks = checks_new(&config, &catalog);
     if (!checks)
         buffer_append_text(error, "out of memory");
+    listener_audit_schedule(&agent->listener_audit);
     return checks;
 }
 
@@ -63,6 +65,13 @@ bool agent_load_services(struct agent *agent, struct buffer *error)
                                               .log = agent->log,
                                               .context = &agent->tags,
                                               .publish = publish_maintenance};
+    const struct listener_audit_config audit = {.loop = agent->loop,
+                                                .log = agent->log,
+                                                .checks = &agent->checks,
+                                                .context = agent,
+                                                .addresses = current_addresses};
+    if (!listener_audit_init(&agent->listener_audit, &audit))
+        return buffer_refuse(error, "out of memory");
     agent->checks = agent_new_checks(agent, &agent->config, error);
     agent->tags.checks = agent->checks;
     agent->tags.maintenance = &agent->maintenance;

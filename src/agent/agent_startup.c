@@ -111,6 +111,7 @@ static void on_reload_requested(void *context)
     struct agent *agent = context;
     systemd_notify_reloading(&agent->systemd);
     reload_configuration(&(struct reload_targets){.config = &agent->config,
+                                                  .awaiting_restart = &agent->awaiting_restart,
                                                   .log = agent->log,
                                                   .handlers = agent->handlers,
                                                   .tags = &agent->tags,

@@ -196,5 +196,7 @@ void agent_local_health(void *context, struct local_health *health)
         .not_joined = has_yet_to_join(agent),
         .expected_services = agent->config.expects_services ? &agent->config.expect_services : NULL,
         .expected_jobs = agent->config.expects_jobs ? &agent->config.expect_jobs : NULL,
+        .misplaced_listeners = agent->listener_audit.confirmed,
+        .awaiting_restart = agent->awaiting_restart,
     };
 }

@@ -86,14 +86,18 @@ static void apply_retry_join(const struct reload_targets *targets, const struct 
     seed_join_in_background(targets->node, targets->log, fresh, config->replay_on_join);
 }
 
-static void log_keys_that_need_restart(const struct reload_targets *targets,
-                                       const struct agent_config *fresh)
+static void report_keys_that_need_restart(const struct reload_targets *targets,
+                                          const struct agent_config *fresh)
 {
     BUFFER(names, 2048);
-    for (size_t i = 0; i < config_key_count; i++)
-        if (config_keys[i].reload == RELOAD_RESTART &&
-            agent_config_differs(&config_keys[i], targets->config, fresh))
-            buffer_printf(&names, "%s%s", names.size > 0 ? ", " : "", config_keys[i].name);
+    text_list_fini(targets->awaiting_restart);
+    for (size_t i = 0; i < config_key_count; i++) {
+        const struct config_key *key = &config_keys[i];
+        if (key->reload != RELOAD_RESTART || !agent_config_differs(key, targets->config, fresh))
+            continue;
+        buffer_printf(&names, "%s%s", names.size > 0 ? ", " : "", key->name);
+        text_list_append(targets->awaiting_restart, span_text(key->name));
+    }
     if (names.size > 0)
         agent_log_printf(targets->log, LOG_LEVEL_WARN,
                          "agent: changed in the configuration, but only a restart applies: %s",
@@ -123,7 +127,7 @@ static bool apply(const struct reload_targets *targets, struct agent_config *fre
     else
         agent_tags_refresh(targets->tags);
     apply_retry_join(targets, fresh);
-    log_keys_that_need_restart(targets, fresh);
+    report_keys_that_need_restart(targets, fresh);
     restart_check_run(targets->restart_check, fresh);
     agent_config_exchange_applied(targets->config, fresh);
     return true;

@@ -10,6 +10,8 @@
 /* Everything that a reload can change. */
 struct reload_targets {
     struct agent_config *config; /* receives the new values of the RELOAD_APPLIES keys */
+    /* Receives the names of the other keys whose values differ from those in use. */
+    struct text_list *awaiting_restart;
     struct agent_log *log;
     struct event_handlers *handlers;
     struct agent_tags *tags;
@@ -23,7 +25,7 @@ struct reload_targets {
 };
 
 /* Reads the flags, files and environment again. If the result is invalid, logs why and changes
- * nothing. Otherwise applies the reloadable settings, and logs the changed ones that need a
+ * nothing. Otherwise applies the reloadable settings, and reports the changed ones that need a
  * restart: an operator who sees "Reloading" would assume that they are in effect. Tags are left
  * alone if they come from a tags file. Either way, it then runs restart_check. */
 void reload_configuration(const struct reload_targets *targets, int argc, char **argv);

@@ -6,6 +6,8 @@
 
 #include "endpoint.h"
 
+#include <errno.h>
+
 /* Stores a descriptor that the caller closes, and returns 0. Returns an errno if the kernel or a
  * sandbox does not allow lookups, and leaves `*descriptor` unchanged. */
 int listener_lookup_open(int *descriptor);
@@ -14,5 +16,12 @@ int listener_lookup_open(int *descriptor);
  * an errno. Wildcard, dual-stack and SO_REUSEPORT listeners count. The address is assumed to be
  * local, NAT is not applied, and a listener that is bound to a device is not found. */
 int listener_lookup(int descriptor, const struct endpoint *address, bool *listening);
+
+/* Returns whether a result of these functions means that trying again is useless, unlike success or a
+ * shortage of descriptors or memory. */
+static inline bool listener_lookup_is_refusal(int error)
+{
+    return error != 0 && error != EMFILE && error != ENFILE && error != ENOMEM && error != ENOBUFS;
+}
 
 #endif

@@ -4,6 +4,7 @@ checks_sources = files(
   'check_trial.c',
   'check_url.c',
   'command_check.c',
+  'listener_audit.c',
   'network_check.c',
   'port_watch.c',
   'service_catalog.c',

@@ -12,7 +12,6 @@
 #include "system_error.h"
 #include "time_units.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -95,18 +94,13 @@ static int look_up_ports(struct port_watch *watch)
     return error;
 }
 
-static bool is_shortage(int error)
-{
-    return error == EMFILE || error == ENFILE || error == ENOMEM || error == ENOBUFS;
-}
-
 static void poll_ports(void *context)
 {
     struct port_watch *watch = context;
     if (watch->count == 0)
         return;
     int error = look_up_ports(watch);
-    bool refused = error != 0 && !is_shortage(error);
+    bool refused = listener_lookup_is_refusal(error);
     loop_timer_set(&watch->timer, refused ? TIMER_NEVER : loop_now() + POLL_INTERVAL_NS);
     if (refused && !watch->warned)
         agent_log_printf(watch->config.log, LOG_LEVEL_WARN,

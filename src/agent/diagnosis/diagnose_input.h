@@ -7,6 +7,7 @@
 #include "findings.h"
 #include "job_census.h"
 #include "member_history.h"
+#include "misplaced_listener.h"
 #include "node.h"
 #include "serf_metrics.h"
 #include "service_census.h"
@@ -25,6 +26,9 @@ struct local_health {
     /* The settings expect_services and expect_jobs, or NULL for one that is not set. */
     const struct text_map *expected_services;
     const struct text_list *expected_jobs;
+    /* For the advisories. Both are borrowed. */
+    struct misplaced_listeners misplaced_listeners;
+    struct text_list awaiting_restart;
 };
 
 /* How long lost user events are reported after the last of them. */

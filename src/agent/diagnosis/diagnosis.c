@@ -1,6 +1,7 @@
 /* Evaluates the findings, records the history, and writes the reports as JSON. */
 #include "diagnosis.h"
 
+#include "advisories.h"
 #include "clock_findings.h"
 #include "duration.h"
 #include "finding_changes.h"
@@ -404,6 +405,16 @@ static void write_history(struct diagnosis *diagnosis, uint64_t seconds, struct 
                        seconds < now ? now - (uint32_t)seconds : 0, unix_time(diagnosis, 0), json);
 }
 
+/* Returns the number of those that do not fit. */
+static size_t write_advisories(const struct diagnosis *diagnosis, size_t size_max,
+                               struct json_writer *json)
+{
+    const struct diagnosis_config *config = &diagnosis->config;
+    struct local_health local;
+    config->local_health(config->context, &local);
+    return advisories_write_json(node_serf(config->node), &local, loop_now(), size_max, json);
+}
+
 /* "revision" changes whenever the members or the history do, so the web UI polls only this report
  * and fetches the others when it has to. */
 static void write_findings(struct diagnosis *diagnosis, struct json_writer *json)
@@ -424,6 +435,8 @@ static void write_findings(struct diagnosis *diagnosis, struct json_writer *json
     json_field_uint(json, "revision",
                     stats.revision + diagnosis->recorded + swim->unreachable_verdicts +
                         verdicts_ended);
+    if (write_advisories(diagnosis, SIZE_MAX, json) > 0)
+        json->out->failed = true;
 }
 
 bool diagnosis_write_report(struct diagnosis *diagnosis, struct span name, uint64_t seconds,
@@ -480,6 +493,20 @@ static void write_details(const struct diagnosis *diagnosis, const struct findin
         json_field_uint(json, "omitted", omitted);
 }
 
+/* Findings matter more, so beside them the advisories get only a third of the space. */
+static void write_brief_advisories(const struct diagnosis *diagnosis, bool has_findings,
+                                   struct json_writer *json)
+{
+    size_t reserved = sizeof ",\"omitted_advisories\":9999";
+    if (!has_space_for(diagnosis, json, reserved))
+        return;
+    size_t space = status_capacity(diagnosis) - json->out->size - reserved;
+    size_t omitted =
+        write_advisories(diagnosis, json->out->size + (has_findings ? space / 3 : space), json);
+    if (omitted > 0)
+        json_field_uint(json, "omitted_advisories", omitted);
+}
+
 /* The kinds are always complete. The details get the space that remains. */
 static void write_problems(struct diagnosis *diagnosis, struct json_writer *json)
 {
@@ -494,6 +521,7 @@ static void write_problems(struct diagnosis *diagnosis, struct json_writer *json
         json_key(json, "settings");
         json_write_raw(json, buffer_span(&diagnosis->settings));
     }
+    write_brief_advisories(diagnosis, findings->count > 0, json);
     if (findings->count > 0)
         write_details(diagnosis, findings, json);
     if (local.services.maintenance_count > 0 &&

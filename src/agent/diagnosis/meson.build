@@ -1,5 +1,6 @@
 diagnosis_sources = files(
   'address_findings.c',
+  'advisories.c',
   'clock_findings.c',
   'diagnose.c',
   'diagnose_input.c',

@@ -1,0 +1,109 @@
+/* Writes the advisories as JSON, for the agent's own report and for `serf status -all`. */
+#include "advisories.h"
+
+struct output {
+    struct json_writer *json;
+    size_t size_max;
+    size_t omitted;
+};
+
+/* An array that is opened by its first entry. */
+struct section {
+    struct output *output;
+    const char *key;
+    struct json_writer before; /* the state before the current entry */
+    size_t size_before;
+    bool is_open;
+};
+
+static struct json_writer *begin_entry(struct section *section)
+{
+    struct json_writer *json = section->output->json;
+    section->before = *json;
+    section->size_before = json->out->size;
+    if (!section->is_open) {
+        json_key(json, section->key);
+        json_begin_array(json);
+    }
+    return json;
+}
+
+/* Takes the entry back unless it fits, along with the end of the array. */
+static void end_entry(struct section *section)
+{
+    struct output *output = section->output;
+    struct buffer *out = output->json->out;
+    if (!out->failed && out->size < output->size_max) {
+        section->is_open = true;
+        return;
+    }
+    *output->json = section->before;
+    buffer_truncate(out, section->size_before);
+    out->failed = false;
+    output->omitted++;
+}
+
+static void end_section(const struct section *section)
+{
+    if (section->is_open)
+        json_end_array(section->output->json);
+}
+
+/* A hold-down is given as a duration, because the reader's clock may differ. */
+static void write_unreachable(struct output *output, const struct serf *serf, uint64_t now)
+{
+    struct section section = {.output = output, .key = "unreachable"};
+    struct member_view member;
+    if (serf_swim_metrics(serf)->unreachable == 0)
+        return;
+    for (uint32_t position = 0; serf_next_member(serf, &position, &member);) {
+        if (!member.unreachable)
+            continue;
+        uint64_t left = member.held_down_until > now ? member.held_down_until - now : 0;
+        struct json_writer *json = begin_entry(&section);
+        json_begin_object(json);
+        json_field_string(json, "name", member.name);
+        if (member.held_down_until > 0)
+            json_field_uint(json, "held_down_seconds", left / NANOSECONDS_PER_S + 1);
+        json_end_object(json);
+        end_entry(&section);
+    }
+    end_section(&section);
+}
+
+static void write_misplaced_listeners(struct output *output, struct misplaced_listeners listeners)
+{
+    struct section section = {.output = output, .key = "misplaced_listeners"};
+    for (size_t i = 0; i < listeners.count; i++) {
+        struct json_writer *json = begin_entry(&section);
+        json_begin_object(json);
+        json_field_text(json, "service", listeners.items[i].service);
+        json_field_text(json, "actual", ENDPOINT_TEXT(&listeners.items[i].actual));
+        json_field_text(json, "published", ENDPOINT_TEXT(&listeners.items[i].published));
+        json_end_object(json);
+        end_entry(&section);
+    }
+    end_section(&section);
+}
+
+static void write_awaiting_restart(struct output *output, struct text_list settings)
+{
+    struct section section = {.output = output, .key = "awaiting_restart"};
+    for (size_t i = 0; i < settings.count; i++) {
+        json_write_text(begin_entry(&section), settings.values[i]);
+        end_entry(&section);
+    }
+    end_section(&section);
+}
+
+size_t advisories_write_json(const struct serf *serf, const struct local_health *local,
+                             uint64_t now, size_t size_max, struct json_writer *json)
+{
+    struct output output = {.json = json, .size_max = size_max};
+    if (json->out->failed) /* taking an entry back would hide that */
+        return 0;
+    write_unreachable(&output, serf, now);
+    write_misplaced_listeners(&output, local->misplaced_listeners);
+    write_awaiting_restart(&output, local->awaiting_restart);
+    return output.omitted;
+}
