@@ -7,11 +7,14 @@
 #include "handler_event.h"
 #include "rpc_server.h"
 #include "turn_record.h"
+#include "utf8.h"
 #include "view_health.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
+
+enum { REASON_BUFFER_SIZE = 8192 }; /* for the whole text, which is then shortened */
 
 /* There is one for each local service that a rollout has polled, so peers cannot add to them. */
 struct service_turns {
@@ -96,13 +99,22 @@ static void report_health(struct agent *agent, const char *service, struct turn_
         report->state == HEALTH_FAILING && !evidence.is_pending ? loop_now() : evidence.failed_at;
     report->passed = evidence.passed;
     report->doubtful = evidence.doubtful;
+    report->unchecked = evidence.unchecked;
+}
+
+static bool send_report(struct agent *agent, uint32_t query, const struct turn_report *report)
+{
+    BUFFER(response, TURN_REQUEST_SIZE_MAX);
+    msgpack_write_structure(&response, &turn_report_structure, MSGPACK_GOSSIP, report);
+    return !response.failed && serf_respond(node_core(agent->node), loop_now(), query,
+                                            buffer_span(&response), IGNORED_ERROR);
 }
 
 static void answer_poll(struct agent *agent, struct service_turns *turns,
                         const struct turn_request *request, uint32_t query)
 {
     const struct turn_record *record = &turns->record;
-    BUFFER(response, TURN_REQUEST_SIZE_MAX);
+    BUFFER(reason, REASON_BUFFER_SIZE);
     if (record->trial == 0)
         turns->trial_began = loop_now();
     if (turn_record_poll(&turns->record, request))
@@ -115,15 +127,19 @@ static void answer_poll(struct agent *agent, struct service_turns *turns,
                                  .running = is_running(agent, turns),
                                  .unhandled = record->owner != 0 && turns->query == 0};
     report_health(agent, turns->service, &report);
-    if (record->trial != 0 && request->rank == record->rank)
+    bool is_in_trial = record->trial != 0 && request->rank == record->rank;
+    if (is_in_trial)
         turns->failed_trial = report.failure > turns->trial_began;
     report.failed_trial = turns->failed_trial;
-    msgpack_write_structure(&response, &turn_report_structure, MSGPACK_GOSSIP, &report);
+    checks_explain(agent->checks, turns->service, is_in_trial ? turns->trial_began : loop_now(),
+                   &reason);
+    report.reason = utf8_prefix(buffer_span(&reason), TURN_REASON_SIZE_MAX);
     if (request->repeat && request->rollout == record->owner)
         serf_repeat_answer(node_core(agent->node), loop_now(), turns->query);
-    if (!response.failed)
-        serf_respond(node_core(agent->node), loop_now(), query, buffer_span(&response),
-                     IGNORED_ERROR);
+    if (!send_report(agent, query, &report) && report.reason.size > 0) {
+        report.reason = SPAN_EMPTY; /* query_response_size_limit may leave no space for it. */
+        send_report(agent, query, &report);
+    }
 }
 
 /* --- turns --- */

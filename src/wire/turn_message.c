@@ -27,9 +27,11 @@ static const struct msgpack_field report_fields[] = {
     FIELD(turn_report, 4, "Owner", U64, owner),
     FIELD(turn_report, 5, "Passed", BOOL, passed),
     FIELD(turn_report, 6, "Rank", U64, rank),
+    FIELD(turn_report, 12, "Reason", STRING, reason),
     FIELD(turn_report, 7, "Running", BOOL, running),
     FIELD(turn_report, 8, "State", U8, state),
     FIELD(turn_report, 9, "Trial", U64, trial),
+    FIELD(turn_report, 13, "Unchecked", BOOL, unchecked),
     FIELD(turn_report, 10, "Unhandled", BOOL, unhandled),
 };
 /* clang-format on */

@@ -10,7 +10,7 @@
 
 #define SERF_PING_QUERY "_serf_ping"
 
-enum { TURN_REQUEST_SIZE_MAX = 1024 };
+enum { TURN_REQUEST_SIZE_MAX = 1024, TURN_REASON_SIZE_MAX = 255 };
 
 struct turn_request {
     struct span service;
@@ -31,18 +31,20 @@ struct turn_request {
 };
 
 struct turn_report {
-    uint64_t agent;    /* changes when the agent restarts; never 0 */
-    uint64_t machine;  /* changes when the machine reboots; 0 if unknown */
-    uint64_t rank;     /* the highest one that has polled */
-    uint64_t owner;    /* the rollout that started the last turn, or 0 */
-    uint64_t trial;    /* the last one that was started */
-    uint64_t failure;  /* increases whenever the instance is found to be failing */
-    uint8_t state;     /* an enum health_state */
-    bool running;      /* the handlers of a turn, or a drain that they began, have not ended */
-    bool unhandled;    /* nothing has taken the query of the last turn */
-    bool passed;       /* every check has passed the trial */
-    bool doubtful;     /* the last run of a check failed */
-    bool failed_trial; /* the rollout of the last turn saw the instance fail after that turn */
+    uint64_t agent;     /* changes when the agent restarts; never 0 */
+    uint64_t machine;   /* changes when the machine reboots; 0 if unknown */
+    uint64_t rank;      /* the highest one that has polled */
+    uint64_t owner;     /* the rollout that started the last turn, or 0 */
+    uint64_t trial;     /* the last one that was started */
+    uint64_t failure;   /* increases whenever the instance is found to be failing */
+    uint8_t state;      /* an enum health_state */
+    bool running;       /* the handlers of a turn, or a drain that they began, have not ended */
+    bool unhandled;     /* nothing has taken the query of the last turn */
+    bool passed;        /* every check has passed the trial */
+    bool doubtful;      /* the last run of a check failed */
+    bool failed_trial;  /* the rollout of the last turn saw the instance fail after that turn */
+    bool unchecked;     /* no check could reveal a failure */
+    struct span reason; /* which check has failed and why, but never its output; may be empty */
 };
 
 extern const struct msgpack_structure turn_request_structure, turn_report_structure;

@@ -520,10 +520,26 @@ void checks_start_trial(struct checks *checks, const char *service)
             start_trial(checks->items[i]);
 }
 
+/* The machine's check counts only for a service that has none of its own. A replica that is dead
+ * would pass it, and would look like one on standby. */
+static bool is_unchecked(const struct checks *checks, const char *service)
+{
+    bool has_own = false, has_machine_check = false;
+    for (size_t i = 0; i < checks->catalog.check_count; i++) {
+        const struct check_status *status = &checks->statuses[i];
+        if (belongs_to(status, service) && !status->discovery_only)
+            return false;
+        has_own |= belongs_to(status, service);
+        has_machine_check |= gives_evidence(status, service) && !status->discovery_only;
+    }
+    return has_own || !has_machine_check;
+}
+
 struct check_evidence checks_watch(struct checks *checks, const char *service, bool in_trial)
 {
     struct check_evidence evidence = {.is_pending = checks->change_due != TIMER_NEVER,
-                                      .passed = true};
+                                      .passed = true,
+                                      .unchecked = is_unchecked(checks, service)};
     for (size_t i = 0; i < checks->catalog.check_count; i++) {
         struct check *check = checks->items[i];
         const struct check_status *status = check->status;
@@ -544,6 +560,33 @@ struct check_evidence checks_watch(struct checks *checks, const char *service, b
                              (in_trial && check->failed_early_run);
     }
     return evidence;
+}
+
+/* Returns how well a check explains a failure, in the order of checks_explain, or 0. */
+static unsigned relevance(const struct check *check, uint64_t since)
+{
+    const struct check_status *status = check->status;
+    bool is_failing = !status->passing && status->has_result && *status->reason;
+    if (status->discovery_only)
+        return is_failing;
+    if (is_failing)
+        return 4;
+    if (check->failed_at > since)
+        return 3;
+    return status->passing && (check->opposite_results > 0 || check->failed_early_run) ? 2 : 0;
+}
+
+void checks_explain(const struct checks *checks, const char *service, uint64_t since,
+                    struct buffer *out)
+{
+    const struct check *best = NULL;
+    for (size_t i = 0; i < checks->catalog.check_count; i++)
+        if (gives_evidence(&checks->statuses[i], service) &&
+            relevance(checks->items[i], since) > (best ? relevance(best, since) : 0))
+            best = checks->items[i];
+    if (best)
+        buffer_printf(out, "%s failed: %.*s", best->status->title,
+                      SPAN_PRINT(buffer_span(&best->reason)));
 }
 
 /* --- state --- */

@@ -67,6 +67,9 @@ struct check_evidence {
     bool is_pending;    /* a check has no result yet, or one that the tags do not show yet */
     bool passed;        /* each has passed its trial */
     bool doubtful;      /* the last run of one has failed */
+    /* None could reveal a failure: the service's own checks are all only for discovery, or neither it
+     * nor the machine has one. */
+    bool unchecked;
 };
 
 /* Starts a trial (check_trial.h) of each of those checks. */
@@ -76,6 +79,12 @@ void checks_start_trial(struct checks *checks, const char *service);
  * service out of discovery is repeated every second, and with `in_trial` a check runs early for its
  * trial. A rollout that has ended therefore changes no schedule. */
 struct check_evidence checks_watch(struct checks *checks, const char *service, bool in_trial);
+
+/* Appends which of those checks has failed and why, without its output, or nothing if none has. It
+ * prefers a check that is failing, then one that has been failing after the loop_now time `since`,
+ * then one whose last run has failed, and last one that keeps the service on standby. */
+void checks_explain(const struct checks *checks, const char *service, uint64_t since,
+                    struct buffer *out);
 
 /* Sets the tag of each service and of each check of the machine. With `all`, this includes checks
  * that a reload has added and that have no result yet, to reserve their space. Returns false if

@@ -303,6 +303,34 @@ TEST_F(a_trial_brings_the_services_own_check_to_its_threshold_early, set_up, tea
     assert_tags("svc:web=0:failing");
 }
 
+static void assert_explains(uint64_t since, const char *expected)
+{
+    BUFFER(text, 1024);
+    checks_explain(checks, "web", since, &text);
+    assert_string_equal(buffer_text(&text), expected);
+}
+
+TEST_F(a_failure_is_explained_after_a_recovery_and_before_a_standby_state, set_up, tear_down)
+{
+    static const char standby[] = "Check \"role\" of service web failed: exit status 9";
+    static const char failure[] = "Check \"up\" of service web failed: exit status 3";
+    clock_stop();
+    configure("{'checks': {'role': {'command': 'exit 9', 'discovery_only': true}, "
+              "'up': " SLOW_CHECK(", 'failure_threshold': 2") "}}",
+              NULL);
+    run_for(1, true, NO_ROLLOUT);
+    uint64_t start = loop_now();
+    assert_explains(start, standby);
+    run_for(70, false, NO_ROLLOUT); /* one failed run */
+    assert_explains(start, failure);
+    run_for(60, false, NO_ROLLOUT);
+    assert_explains(loop_now(), failure);
+    checks_restart(checks, span_text("web"));
+    run_for(1, true, NO_ROLLOUT);
+    assert_explains(start, failure);
+    assert_explains(loop_now(), standby);
+}
+
 TEST_F(a_restarted_check_passes_soon_after_the_service_is_ready, set_up, tear_down)
 {
     start_passing("{'check': " SLOW_CHECK("") "}", NULL);
