@@ -2,6 +2,7 @@
 tests/unit/cli/deploys, so these tests are about what the agent and the command contribute."""
 
 import json
+import shlex
 import signal
 import subprocess
 
@@ -210,9 +211,24 @@ def test_an_operators_maint_run_is_skipped_and_listed_unless_that_is_forbidden(s
         assert (done.returncode, json.loads(done.stdout)["Skipped"]) == (0, ["a"])
 
 
+def nft(*words):
+    return subprocess.run(["nft", *words], check=True, capture_output=True, text=True).stdout
+
+
+def test_a_lost_start_is_sent_again_on_the_same_connection(private_network, site):
+    sender, agent = site.start("ab", settings={"enable_compression": False})
+    connections = len(sender.log_lines("Accepted client"))
+    nft(f"table ip lossy {{ chain input {{ type filter hook input priority 0; ip daddr {agent.host} "
+        "udp length > 800 quota until 2000 bytes drop; }; }")
+    try:
+        done = site.serf(*ROLLING, "-node=b", "-settle=0", "undrained", "x" * 800)
+    finally:
+        nft("delete table ip lossy")
+    assert (done.returncode, site.restarts(), done.stdout.count("Querying b")) == (0, "b", 1), done
+    assert len(sender.log_lines("Accepted client")) == connections + 2  # one for the polls, and one for the turn
+
+
 def test_a_lost_response_is_sent_again(private_network, site):
-    def nft(*words):
-        return subprocess.run(["nft", *words], check=True, capture_output=True, text=True).stdout
     _, agent = site.start("ab", settings={"enable_compression": False})
     site.release(f"{PAUSE}; printf %0900d 7")
     with site.background(*ROLLING, "-node=b", "-timeout=1m", "undrained") as rollout:
@@ -256,7 +272,94 @@ def test_the_refusal_of_a_single_instance_names_the_option(cluster):
     assert done.returncode == 1 and "-min-healthy=0" in done.stdout
 
 
+def test_a_batch_runs_together_and_its_failure_leaves_a_true_summary(site):
+    site.start("abcd")
+    site.release(f"case $SERF_SELF_NAME in b) until [ -e paused ]; do sleep 0.1; done; exit 3;; c) {PAUSE};; esac")
+    done = site.serf(*ROLLING, "-settle=0", "-batch=50%", "undrained")
+    assert "Done: a\nFailed: b\nUnverified: c\nUntouched: d\n" in done.stderr and sorted(site.restarts()) == list("abc"), done
+    assert "the handler on b exited with status 3" in done.stdout and "The handler on c may still be running" in done.stdout
+    site.proceed()
+    site.release("true")
+    done = site.serf(*ROLLING, "-settle=0", "-batch=3", "-format=json", "restart")
+    result = json.loads(done.stdout)
+    assert done.returncode == 0 and result["Done"] == sorted(result["Acks"]) == sorted(result["Responses"]) == list("abcd")
+    assert "warning" not in done.stderr
+
+
+def test_the_reason_of_a_failure_is_given_even_after_a_recovery_but_not_the_output(site, cluster, tmp_path):
+    check = {"command": f"! test -e {tmp_path}/a.broken || {{ echo private; exit 7; }}", "interval": "200ms"}
+    single(cluster, "true", services={"web": {"port": 80, "check": check}})
+    site.wait(a="passing")
+    with site.background(*ALONE, "-settle=1m", "go") as rollout:
+        read_until(rollout, "a is healthy")
+        rollout.send_signal(signal.SIGSTOP)
+        try:
+            site.fail("a")
+            (tmp_path / "a.broken").unlink()
+            site.wait(a="passing")
+        finally:
+            rollout.send_signal(signal.SIGCONT)
+        said = rollout.stdout.read()
+    assert "a has started failing" in said and "status 7" in said and "private" not in said and "already" not in said
+
+
+def test_a_report_leaves_out_a_reason_that_exceeds_the_size_limit(site, cluster):
+    checks = {"c" * 60: "false"}
+    agent = single(cluster, "true", services={"web": {"port": 80, "checks": checks}}, query_response_size_limit=170)
+    site.wait(a="failing")
+    done = agent.run(*ALONE, "-timeout=500ms", "go")
+    assert "a is failing after 500ms (-timeout);" in done.stdout, done
+
+
+@pytest.mark.parametrize("broken", [{"services": {"web": {"port": 80, "check": "exit 7"}}}, {"checks": {"health": "exit 7"}}],
+                         ids=["service", "machine"])
+def test_an_instance_that_was_already_failing_is_named_with_a_way_around_it(site, cluster, broken):
+    first = single(cluster, "true")
+    cluster.agent(OURS, "b", profile="local", join=[first],
+                  config={"services": {"web": 80}, "event_handlers": ["exit 2"], **broken})
+    site.wait(a="passing", b="failing")
+    said = first.run(*ALONE, "go").stdout
+    assert "b was already failing before its turn" in said and "status 7" in said
+    done = first.run(*ALONE, *shlex.split(said.partition("go around it with")[2]), "go")
+    assert done.returncode == 0 and "Done: a\n" in done.stderr, done
+
+
+def test_the_progress_says_that_no_script_handles_a_query_that_only_a_watch_has_taken(site, cluster):
+    watcher = Api(single(cluster, f"query:go=cd {site.directory}; {PAUSE}")).watch("")
+    for query, has_hint in ("go", False), ("og", True):
+        with site.background(*ALONE, query) as rollout:
+            line = next(line for line in rollout.stdout if line.startswith("Waiting for the handler on a"))
+            assert ("no script" in line) == has_hint
+    watcher.response.close()
+
+
+ROLE = {"command": "true", "discovery_only": True}
+
+
+@pytest.mark.parametrize("own, machine, warns", [
+    ({}, {}, True), ({"role": ROLE}, {}, True), ({"role": ROLE}, {"health": "true"}, True), ({}, {"disk": "true"}, True),
+    ({"role": ROLE, "up": "true"}, {}, False), ({}, {"health": "true"}, False)])
+def test_a_rollout_warns_if_no_check_could_reveal_a_failure(site, cluster, own, machine, warns):
+    agent = single(cluster, "true", services={"web": {"port": 80, "checks": own}}, checks=machine)
+    site.wait(a="passing")
+    done = agent.run(*ALONE, "go")
+    assert done.returncode == 0 and ("no check could reveal a failure of web on a" in done.stderr) == warns, done
+
+
+def test_a_rollout_warns_if_a_filter_equals_one_value_and_is_part_of_another(site):
+    first, second = site.start("ab")
+    first.cli("tags", "-set=env=prod")
+    second.cli("tags", "-set=env=preprod")
+    wait_until(lambda: "env=preprod" in first.cli("members"), "the tag has spread")
+    for pattern, selected, warns in ("prod", "a, b", True), ("^prod$", "a", False), ("rod", "a, b", False):
+        done = site.serf(*ROLLING, "-settle=0", f"-tag=env={pattern}", "undrained")
+        assert f"Done: {selected}\n" in done.stderr and ("warning" in done.stderr) == warns, done
+        assert not warns or ("b, which has env=preprod" in done.stderr and "-tag 'env=^prod$'" in done.stderr)
+
+
 @pytest.mark.parametrize("words, reason", [
+    ("-batch=1 x", "requires -rolling"), ("-rolling x -batch=2", "must come before"),
+    *((f"-rolling -batch={size} x", "-batch must be") for size in ("", "0", "-1", "0%", "101%", "%", "2.5%", "2x", "5%%")),
     ("-settle=1s x", "require -rolling"), ("-min-healthy=1 x", "require -rolling"), ("-no-skip x", "require -rolling"),
     ("-rolling -settle=-1s x", "not be negative"), ("-rolling -min-healthy=-1 x", "not be negative"),
     ("-rolling x -no-skip", "must come before")])

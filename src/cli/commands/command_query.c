@@ -14,6 +14,7 @@
 #include "time_units.h"
 #include "stop_signals.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 
 static const char help[] =
@@ -26,6 +27,7 @@ static const char help[] =
     "\n"
     "  serf query -tag 'role=^web$' -until-complete uptime\n"
     "  serf query -service=web -rolling restart\n"
+    "  serf query -service=web -rolling -batch=25% deploy v2\n"
     "\n"
     "Options:\n"
     "\n"
@@ -36,10 +38,13 @@ static const char help[] =
     "                            ones first, and stop at the first failure. The\n"
     "                            first instance must keep passing its checks before\n"
     "                            the second is queried, and all must at the end.\n"
+    "  -batch=1                  With -rolling, query this many instances together\n"
+    "                            after the first one, or a percentage such as 25%.\n"
+    "                            No batch has more than 100.\n"
     "  -settle=DURATION          With -rolling, require instead that every instance\n"
     "                            stays healthy for this long before the next turn.\n"
     "  -min-healthy=1            With -rolling, query a healthy instance only if this\n"
-    "                            many others are healthy.\n"
+    "                            many others are healthy. This can shrink a batch.\n"
     "  -no-skip                  With -rolling, fail instead of skipping an instance\n"
     "                            that is down, has left or is in maintenance.\n"
     "  -tag <key>=<regexp>       Query only members whose tag matches anywhere: web\n"
@@ -68,7 +73,8 @@ struct query_options {
     struct text_list nodes, tags;
     int64_t timeout, relay_factor;
     bool no_ack, rolling, until_complete, until_acks;
-    int64_t settle, min_healthy; /* these and the next are for -rolling */
+    const char *batch; /* NULL if not given; this and the rest are for -rolling */
+    int64_t settle, min_healthy;
     bool has_settle, has_min_healthy, no_skip;
 };
 
@@ -284,6 +290,15 @@ static void write_outcomes(struct json_writer *json, const void *rollout)
     rollout_write_outcomes(json, rollout);
 }
 
+/* Returns whether `text` is a valid value of -batch. A number that overflows is merely large. */
+static bool parse_batch(const char *text, struct rollout_options *options)
+{
+    const char *unit = text + strspn(text, "0123456789");
+    options->batch = unit > text ? strtoull(text, NULL, 10) : 0;
+    options->batch_is_percent = strcmp(unit, "%") == 0;
+    return options->batch > 0 && (options->batch_is_percent ? options->batch <= 100 : !*unit);
+}
+
 static int send_rolling(struct query_state *state, struct rpc_client *client,
                         struct rpc_query query, struct buffer *error)
 {
@@ -305,6 +320,8 @@ static int send_rolling(struct query_state *state, struct rpc_client *client,
         .has_settle = options->has_settle,
         .no_skip = options->no_skip,
     };
+    if (options->batch)
+        parse_batch(options->batch, &rollout.options);
     bool good = rolling_query_run(&rolling, &rollout, client, error);
     state->results.write_more = write_outcomes;
     state->results.context = &rollout;
@@ -388,6 +405,10 @@ static const char *validate(const struct query_options *options)
         return "With -rolling, -timeout must be between 0 and 1h";
     if (!options->rolling && (options->has_settle || options->has_min_healthy || options->no_skip))
         return "-settle, -min-healthy and -no-skip require -rolling";
+    if (options->batch && !options->rolling)
+        return "-batch requires -rolling";
+    if (options->batch && !parse_batch(options->batch, &(struct rollout_options){0}))
+        return "-batch must be a whole number of at least 1, or a percentage from 1% to 100%";
     if (options->settle < 0)
         return "-settle must not be negative";
     if (options->min_healthy < 0)
@@ -413,8 +434,9 @@ static int run_parsed(struct query_options *options, char **arguments, int count
 static int run(int argc, char **argv)
 {
     struct query_options options = {.format = "text", .min_healthy = 1};
-    enum { ROLLING_FLAGS = 3 }; /* the first ones */
+    enum { ROLLING_FLAGS = 4 }; /* the first ones */
     const struct flag flags[] = {
+        {"batch", FLAG_STRING, &options.batch, NULL},
         {"settle", FLAG_DURATION, &options.settle, &options.has_settle},
         {"min-healthy", FLAG_INTEGER, &options.min_healthy, &options.has_min_healthy},
         {"no-skip", FLAG_BOOL, &options.no_skip, NULL},

@@ -6,10 +6,12 @@
 #include "loop.h"
 #include "responders.h"
 #include "rollout_text.h"
+#include "rollout_warnings.h"
 #include "service_instance.h"
 #include "utf8.h"
 #include "stop_signals.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -31,7 +33,7 @@ struct driver {
     struct rollout *rollout;
     struct buffer *error;
     struct rpc_client *client;
-    /* A turn's query stays open until its timeout, so it has a connection that can be closed. */
+    /* A turn's query stays open until its timeout, so a batch has a connection to close. */
     struct rpc_client *turn_client;
     char *agent_name;
     struct responders members;
@@ -41,8 +43,8 @@ struct driver {
     } polls[POLLS_REMEMBERED];
 
     /* What has been printed. */
-    const struct rollout_instance *queried;
-    struct rollout_details details;
+    const struct rollout_instance *queried[ROLLOUT_BATCH_MAX]; /* whose turns have not finished */
+    size_t queried_count;
     struct buffer wait;
     uint64_t print_wait_at;
 };
@@ -70,10 +72,13 @@ static bool read_list(struct driver *driver)
         const struct rpc_member *member = &members->list.members[i];
         if (!instance_find(member, driver->rolling->service, &service))
             continue;
+        bool machine_is_failing =
+            member_health_of_map(true, false, member->tags).state == HEALTH_FAILING;
         const struct instance_view view = {.presence = presence_of(member),
                                            .state = service.state,
                                            .selected = members->states[i] == RESPONDER_PENDING,
-                                           .unreachable = member->unreachable};
+                                           .unreachable = member->unreachable,
+                                           .machine_is_failing = machine_is_failing};
         if (!rollout_list(driver->rollout, member->name, view))
             return buffer_refuse(driver->error, "out of memory");
     }
@@ -102,21 +107,22 @@ static void on_turn_record(void *context, uint64_t seq, struct span body)
     const struct query_observer *observer = driver->rolling->observer;
     struct rpc_query_record record;
     (void)seq;
-    if (!rpc_read(body, &rpc_query_record_structure, &record) ||
-        !span_equal(record.from, driver->queried->name) || driver->queried->phase != TURN_RUNNING)
+    if (!rpc_read(body, &rpc_query_record_structure, &record))
         return;
-    if (!driver->details.has_acked) /* Any reply will do, since the ack itself may be lost. */
+    struct rollout_instance *instance = rollout_awaited(driver->rollout, record.from);
+    if (!instance)
+        return;
+    if (!instance->has_acked) /* Any reply will do, since the ack itself may be lost. */
         observer->ack(observer->context, record.from);
-    driver->details.has_acked = true;
+    instance->has_acked = true;
     if (span_equal_text(record.type, "response"))
         observer->response(observer->context, record.from, record.payload);
     else if (span_equal_text(record.type, "status"))
         observer->status(observer->context, record.from, record.status, record.payload);
     else
         return;
-    driver->details.exit_status = record.status;
     driver->list_due = 0;
-    rollout_answered(driver->rollout, record.status == 0);
+    rollout_answered(driver->rollout, instance, record.status);
 }
 
 /* Delivers the records that have arrived. */
@@ -169,18 +175,28 @@ static bool send_poll(struct driver *driver, const struct rollout_query *wanted,
     return send_ping(driver, wanted, driver->error);
 }
 
+static void announce_turn(struct driver *driver, const struct rollout_instance *instance)
+{
+    size_t turns = driver->rollout->turns;
+    assert(driver->queried_count < ROLLOUT_BATCH_MAX);
+    driver->queried[driver->queried_count++] = instance;
+    if (turns == 1)
+        rollout_warn_about_checks(driver->rollout, driver->rolling->service);
+    put_text(driver->rolling->progress, "Querying ", instance->name, "");
+    fprintf(driver->rolling->progress, " (%zu of %zu)\n", turns,
+            turns + rollout_count(driver->rollout, OUTCOME_UNTOUCHED));
+}
+
+/* The agent may have received an earlier copy after all, and would then answer that one. So a
+ * repeated start must use the same connection. */
 static bool send_start(struct driver *driver, const struct rollout_query *wanted)
 {
     const struct rolling_query *rolling = driver->rolling;
     struct rpc_query query = *rolling->query;
     struct rpc_open_failure failure;
+    if (driver->rollout->running > driver->queried_count)
+        announce_turn(driver, wanted->targets[0]);
     if (!driver->turn_client) {
-        size_t turns = driver->rollout->turns;
-        driver->queried = wanted->targets[0];
-        driver->details.has_acked = false;
-        put_text(rolling->progress, "Querying ", driver->queried->name, "");
-        fprintf(rolling->progress, " (%zu of %zu)\n", turns,
-                turns + rollout_count(driver->rollout, OUTCOME_UNTOUCHED));
         driver->turn_client =
             client_open(rolling->options, RPC_WAIT, &failure, driver->error, IGNORED_ERROR);
         if (!driver->turn_client)
@@ -234,7 +250,7 @@ static void print_state(const struct driver *driver, const char *before,
 static void print_wait(struct driver *driver, uint64_t now)
 {
     BUFFER(wait, CLI_ERROR_SIZE_MAX);
-    rollout_append_status(&wait, driver->rollout, &driver->details);
+    rollout_append_status(&wait, driver->rollout, driver->rolling->service);
     if (!span_equal(buffer_span(&wait), buffer_span(&driver->wait))) {
         bool is_routine = driver->rollout->status == ROLLOUT_AWAITS_STEADINESS;
         buffer_reset(&driver->wait);
@@ -247,14 +263,46 @@ static void print_wait(struct driver *driver, uint64_t now)
     fflush(driver->rolling->progress);
 }
 
+/* Reports the turns that have finished, and closes the connection after the last one of a batch. */
+static void finish_turns(struct driver *driver)
+{
+    size_t running = 0;
+    for (size_t i = 0; i < driver->queried_count; i++) {
+        if (driver->queried[i]->phase < TURN_VERIFYING)
+            driver->queried[running++] = driver->queried[i];
+        else
+            print_state(driver, "", driver->queried[i], " ");
+    }
+    driver->queried_count = running;
+    if (running == 0) {
+        rpc_client_free(driver->turn_client);
+        driver->turn_client = NULL;
+    }
+}
+
+/* Explains the outcome of an instance, unless it is plain or the error will do that. */
+static void print_remark(const struct driver *driver, const struct rollout_instance *instance)
+{
+    enum instance_outcome outcome = rollout_outcome(driver->rollout, instance);
+    FILE *progress = driver->rolling->progress;
+    BUFFER(failure, CLI_ERROR_SIZE_MAX);
+    if (outcome == OUTCOME_SKIPPED) {
+        print_state(driver, "Skipped ", instance, ", which ");
+    } else if (outcome == OUTCOME_UNVERIFIED && instance->phase == TURN_RUNNING) {
+        put_text(progress, "The handler on ", instance->name, " may still be running\n");
+    } else if (outcome == OUTCOME_FAILED && instance != driver->rollout->subject) {
+        rollout_append_failure(&failure, driver->rollout, instance, driver->rolling->service);
+        fprintf(progress, "Another failure: %s\n", buffer_text(&failure));
+    }
+}
+
 /* The summary goes to standard error, because scripts parse the other lines. */
 static void print_outcomes(const struct driver *driver)
 {
     const struct rollout *rollout = driver->rollout;
     BUFFER(summary, RPC_ANSWER_SIZE_MAX);
     for (size_t i = 0; i < rollout->count; i++)
-        if (rollout_outcome(rollout, rollout->instances[i]) == OUTCOME_SKIPPED)
-            print_state(driver, "Skipped ", rollout->instances[i], ", which ");
+        print_remark(driver, rollout->instances[i]);
     fflush(driver->rolling->progress);
     rollout_append_outcomes(&summary, rollout);
     put_buffer(stderr, &summary);
@@ -304,11 +352,7 @@ static bool step(struct driver *driver)
         return false;
     uint64_t now = loop_now();
     bool has_query = rollout_advance(driver->rollout, now, &query);
-    if (driver->turn_client && driver->queried->phase >= TURN_VERIFYING) {
-        print_state(driver, "", driver->queried, " ");
-        rpc_client_free(driver->turn_client);
-        driver->turn_client = NULL;
-    }
+    finish_turns(driver);
     if (!has_query)
         return true;
     return query.starts_turn ? send_start(driver, &query) : send_poll(driver, &query, now);
@@ -320,7 +364,7 @@ static bool explain_end(struct driver *driver)
     if (driver->rollout->status == ROLLOUT_SUCCEEDED)
         return true;
     if (driver->rollout->status != ROLLOUT_NO_INSTANCE)
-        rollout_append_status(driver->error, driver->rollout, &driver->details);
+        rollout_append_status(driver->error, driver->rollout, service);
     else if (instances_count(&driver->members.list, service, eligible_for_work) == 0)
         instances_explain_outage(&driver->members.list, service, driver->error);
     else
@@ -345,17 +389,15 @@ static bool roll(struct driver *driver)
 bool rolling_query_run(const struct rolling_query *rolling, struct rollout *rollout,
                        struct rpc_client *client, struct buffer *error)
 {
-    struct driver driver = {.rolling = rolling,
-                            .rollout = rollout,
-                            .error = error,
-                            .client = client,
-                            .details.service = rolling->service};
+    struct driver driver = {
+        .rolling = rolling, .rollout = rollout, .error = error, .client = client};
     buffer_init(&driver.wait, CLI_ERROR_SIZE_MAX);
     /* A second signal ends the process, in case the agent has stalled. */
     stop_signals_catch(stop_signals_record, SA_RESTART | SA_RESETHAND);
     rpc_client_on_record(client, on_poll_record, &driver);
     bool good = prepare(&driver);
     if (good) {
+        rollout_warn_about_filters(&driver.members, rolling->query, rolling->service);
         add_to_history(&driver, "started", SPAN_EMPTY);
         good = roll(&driver);
         print_outcomes(&driver);

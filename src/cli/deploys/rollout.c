@@ -1,11 +1,10 @@
-/* The state machine of a rollout (see rollout.h).
- *
- * There is no plan that could go stale. Each turn goes to the instance in the worst state, so a
- * retry after a bad release starts with the one that is already broken. */
+/* The state machine of a rollout (see rollout.h). rollout_batch.c decides whose turn is next. */
 #include "rollout.h"
 
 #include "array.h"
+#include "rollout_batch.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define POLL_INTERVAL_NS    NANOSECONDS_PER_S
@@ -56,6 +55,7 @@ bool rollout_list(struct rollout *rollout, struct span name, struct instance_vie
         for (size_t i = rollout->count - 1; i > position; i--)
             rollout->instances[i] = rollout->instances[i - 1];
         rollout->instances[position] = instance;
+        instance->is_newcomer = rollout->step_began != 0;
     }
     instance->view = view;
     return true;
@@ -68,19 +68,16 @@ void rollout_fini(struct rollout *rollout)
     free(rollout->instances);
 }
 
-static bool is_alive(const struct rollout_instance *instance)
-{
-    return instance->view.presence == PRESENCE_ALIVE;
-}
-
 static bool is_legacy(const struct rollout_instance *instance)
 {
     return instance->report.agent == 0;
 }
 
-static bool is_polled(const struct rollout_instance *instance)
+static bool is_polled(const struct rollout *rollout, const struct rollout_instance *instance)
 {
-    return is_alive(instance) && (instance->view.selected || instance->phase != TURN_PENDING);
+    return instance_is_alive(instance) &&
+           (instance_is_selected(instance) ||
+            (rollout->polls_unselected && instance->view.state == HEALTH_PASSING));
 }
 
 /* Gossip and reports overtake each other, so neither is trusted while they differ. */
@@ -94,12 +91,14 @@ enum instance_outcome rollout_outcome(const struct rollout *rollout,
 {
     /* The drain of an earlier turn is waited for, unlike that of an operator. */
     bool is_available = instance->view.state != HEALTH_MAINTENANCE || instance->report.running;
-    if (instance->phase == TURN_PENDING && !instance->view.selected)
+    if (!instance_is_selected(instance))
         return OUTCOME_NONE;
     if (instance->phase == TURN_PENDING)
-        return is_alive(instance) && is_available ? OUTCOME_UNTOUCHED : OUTCOME_SKIPPED;
+        return instance_is_alive(instance) && is_available ? OUTCOME_UNTOUCHED : OUTCOME_SKIPPED;
+    if (instance->failure)
+        return OUTCOME_FAILED;
     if (instance == rollout->subject && rollout->status > ROLLOUT_SUCCEEDED)
-        return rollout->status >= ROLLOUT_NO_RESPONSE ? OUTCOME_FAILED : OUTCOME_UNVERIFIED;
+        return OUTCOME_UNVERIFIED;
     return instance->phase == TURN_VERIFIED ? OUTCOME_DONE : OUTCOME_UNVERIFIED;
 }
 
@@ -111,26 +110,40 @@ size_t rollout_count(const struct rollout *rollout, enum instance_outcome outcom
     return count;
 }
 
-size_t rollout_count_healthy(const struct rollout *rollout, const struct rollout_instance *instance)
+/* The first reason to end is final, but other instances can be found to have failed as well. */
+static void set_status(struct rollout *rollout, enum rollout_status status,
+                       struct rollout_instance *subject)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < rollout->count; i++) {
-        const struct rollout_instance *other = rollout->instances[i];
-        count += other != instance &&
-                 fit_for_traffic(
-                     fitness_of(is_alive(other), other->view.unreachable, other->view.state));
+    if (!rollout_has_ended(rollout)) {
+        rollout->status = status;
+        rollout->subject = subject;
     }
-    return count;
+    if (status >= ROLLOUT_NO_RESPONSE && rollout->status >= ROLLOUT_NO_RESPONSE &&
+        !subject->failure)
+        subject->failure = status;
 }
 
-/* The first reason to end is final. */
-static void set_status(struct rollout *rollout, enum rollout_status status,
-                       const struct rollout_instance *subject)
+/* Sets the status of a wait, or the ending that belongs to it if it has lasted too long. */
+static void wait_for(struct rollout *rollout, enum rollout_status status,
+                     struct rollout_instance *subject, uint64_t now)
 {
-    if (rollout_has_ended(rollout))
-        return;
-    rollout->status = status;
-    rollout->subject = subject;
+    static const struct {
+        enum rollout_status ending;
+        bool is_for_evidence;
+    } waits[] = {
+        [ROLLOUT_AWAITS_REPORT] = {ROLLOUT_SILENT, true},
+        [ROLLOUT_AWAITS_OTHER_TURN] = {ROLLOUT_OTHER_TURN_HANGS, false},
+        [ROLLOUT_AWAITS_HANDLERS] = {ROLLOUT_NO_RESPONSE, false},
+        [ROLLOUT_AWAITS_HEALTH] = {ROLLOUT_NOT_RECOVERED, false},
+        [ROLLOUT_AWAITS_STEADINESS] = {ROLLOUT_NOT_VERIFIED, true},
+        [ROLLOUT_AWAITS_CHECKS] = {ROLLOUT_NOT_VERIFIED, true},
+        [ROLLOUT_AWAITS_DOUBTED] = {ROLLOUT_STILL_DOUBTED, true},
+    };
+    uint64_t since = instance_is_in_turn(subject) ? subject->began_at : rollout->step_began;
+    uint64_t limit = rollout->options.timeout;
+    if (waits[status].is_for_evidence)
+        limit += ROLLOUT_EVIDENCE_NS + rollout->options.settle;
+    set_status(rollout, now - since >= limit ? waits[status].ending : status, subject);
 }
 
 /* --- reports --- */
@@ -194,12 +207,26 @@ static void compare_reports(struct rollout *rollout, struct rollout_instance *in
     }
 }
 
+/* A failed run that has only restarted the trial still explains why that takes so long. */
+static void keep_reason(struct rollout_instance *instance, const struct turn_report *report)
+{
+    if (report->reason.size > 0 || instance->phase != TURN_VERIFYING ||
+        report->state == HEALTH_FAILING)
+        snprintf(instance->reason, sizeof instance->reason, "%.*s", SPAN_PRINT(report->reason));
+}
+
 void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled_at,
                       const struct turn_report *report)
 {
     size_t position;
     struct rollout_instance *instance = find(rollout, name, &position);
-    if (!instance || polled_at <= instance->heard_at || rollout_has_ended(rollout))
+    if (!instance || polled_at <= instance->answered_at || instance->failure)
+        return;
+    instance->answered_at = polled_at;
+    instance->unanswered_since = 0;
+    instance->is_doubted = report->doubtful || report->state != HEALTH_PASSING;
+    keep_reason(instance, report);
+    if (!instance_is_selected(instance))
         return;
     /* A rank that was there before us is from an earlier rollout, and a new one from a later. */
     if (report->rank > rollout->rank && instance->heard_at == 0)
@@ -208,37 +235,43 @@ void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled
         set_status(rollout, ROLLOUT_SUPERSEDED, instance);
     const struct turn_report before = instance->report;
     instance->report = *report;
+    instance->report.reason = SPAN_EMPTY; /* It was borrowed. */
     instance->heard_at = polled_at;
     if (!is_in_doubt(report))
         instance->cleared_at = polled_at;
     compare_reports(rollout, instance, &before);
 }
 
-/* --- the current turn --- */
+/* --- running turns --- */
 
 static void begin_turn(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
 {
     instance->phase = TURN_RUNNING;
+    instance->began_at = now;
+    instance->before = instance->view;
     instance->holds_next_turn = rollout->options.has_settle || rollout->verified_at == 0;
-    rollout->turn.instance = instance;
-    rollout->turn.request = (struct turn_request){.rollout = rollout->options.id,
-                                                  .agent = instance->report.agent,
-                                                  .owner = instance->report.owner};
-    rollout->turn.sent_at = 0;
-    instance->was_standby = instance->view.state == HEALTH_STANDBY;
+    instance->request = (struct turn_request){.rollout = rollout->options.id,
+                                              .agent = instance->report.agent,
+                                              .owner = instance->report.owner};
+    rollout->batch.vacancies--;
     rollout->turns++;
-    rollout->step_began = now;
+    rollout->running++;
     set_status(rollout, ROLLOUT_AWAITS_HANDLERS, instance);
 }
 
-void rollout_answered(struct rollout *rollout, bool succeeded)
+struct rollout_instance *rollout_awaited(const struct rollout *rollout, struct span name)
 {
-    struct rollout_instance *instance = rollout->turn.instance;
-    if (!instance || instance->phase != TURN_RUNNING)
-        return;
+    size_t position;
+    struct rollout_instance *instance = find(rollout, name, &position);
+    return instance && instance->phase == TURN_RUNNING ? instance : NULL;
+}
+
+void rollout_answered(struct rollout *rollout, struct rollout_instance *instance, uint8_t status)
+{
     instance->phase = TURN_RECOVERING;
+    instance->exit_status = status;
     instance->polled_at = 0;
-    if (!succeeded)
+    if (status != 0)
         set_status(rollout, ROLLOUT_HANDLER_FAILED, instance);
 }
 
@@ -251,33 +284,37 @@ static uint64_t steady_at(const struct rollout *rollout, const struct rollout_in
 
 static bool is_recovered(const struct rollout_instance *instance)
 {
-    return is_alive(instance) && is_consistent(instance) &&
+    return instance_is_alive(instance) && is_consistent(instance) &&
            (instance->view.state == HEALTH_PASSING ||
-            (instance->view.state == HEALTH_STANDBY && instance->was_standby));
+            (instance->view.state == HEALTH_STANDBY && instance->before.state == HEALTH_STANDBY));
 }
 
 static void follow_turn(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
 {
     if (instance->phase == TURN_RUNNING) {
-        if (!is_alive(instance) && instance->view.presence != PRESENCE_GONE)
+        if (!instance_is_alive(instance) && instance->view.presence != PRESENCE_GONE)
             set_status(rollout, ROLLOUT_LOST_IN_TURN, instance);
+        else
+            wait_for(rollout, ROLLOUT_AWAITS_HANDLERS, instance, now);
         return;
     }
     if (!is_recovered(instance)) {
         instance->healthy_since = 0;
-        set_status(rollout, ROLLOUT_AWAITS_HEALTH, instance);
+        wait_for(rollout, ROLLOUT_AWAITS_HEALTH, instance, now);
         return;
     }
     if (instance->healthy_since == 0)
         instance->healthy_since = now;
-    set_status(rollout, ROLLOUT_AWAITS_STEADINESS, instance);
     /* Only the agent's word counts, because a dead machine stays listed as alive for seconds. */
-    if (instance->heard_at < steady_at(rollout, instance))
+    if (instance->heard_at < steady_at(rollout, instance)) {
+        wait_for(rollout, ROLLOUT_AWAITS_STEADINESS, instance, now);
         return;
+    }
     instance->phase = TURN_VERIFYING;
-    rollout->turn.instance = NULL;
+    rollout->running--;
     rollout->step_began = now;
-    rollout->fresh_from = instance->healthy_since;
+    if (rollout->fresh_from < instance->healthy_since)
+        rollout->fresh_from = instance->healthy_since;
 }
 
 /* --- instances that have finished their turn --- */
@@ -309,8 +346,9 @@ static void watch_finished(struct rollout *rollout, struct rollout_instance *ins
 {
     if (instance->view.presence == PRESENCE_DOWN) {
         set_status(rollout, ROLLOUT_DOWN_LATER, instance);
-    } else if (!is_alive(instance)) {
-        if (rollout->departed && rollout->departed != instance && !is_alive(rollout->departed))
+    } else if (!instance_is_alive(instance)) {
+        if (rollout->departed && rollout->departed != instance &&
+            !instance_is_alive(rollout->departed))
             set_status(rollout, ROLLOUT_DEPARTED, instance);
         rollout->departed = instance;
         if (instance->left_at == 0)
@@ -322,75 +360,75 @@ static void watch_finished(struct rollout *rollout, struct rollout_instance *ins
     }
 }
 
-/* --- between turns --- */
+/* --- between batches --- */
 
-/* An instance in a crash loop is healthy at times, so its past counts too. */
-static unsigned urgency(const struct rollout_instance *instance)
+/* Only its agent could say that a drain belongs to the turn of another rollout. But an instance may
+ * have been drained because of its network, and must then not keep the others from their turns. */
+static bool is_written_off(const struct rollout_instance *instance)
 {
-    return 2 * (unsigned)instance->view.state + instance->report.failed_trial;
-}
-
-/* Returns the instance in the worst state, and among equals the first by name. */
-static struct rollout_instance *choose_next(const struct rollout *rollout)
-{
-    struct rollout_instance *next = NULL;
-    for (size_t i = 0; i < rollout->count; i++) {
-        struct rollout_instance *instance = rollout->instances[i];
-        if (rollout_outcome(rollout, instance) == OUTCOME_UNTOUCHED &&
-            (!next || urgency(instance) > urgency(next)))
-            next = instance;
-    }
-    return next;
+    return instance->view.state == HEALTH_MAINTENANCE && instance_is_silent(instance);
 }
 
 static bool holds_up(const struct rollout *rollout, const struct rollout_instance *instance,
                      bool is_last_step, uint64_t now)
 {
     if (instance->phase == TURN_PENDING)
-        return is_polled(instance) && instance->report.running;
+        return instance_is_alive(instance) && instance->view.selected && instance->report.running;
     if (!instance->holds_next_turn && !is_last_step)
         return false;
     if (instance->phase == TURN_VERIFYING)
-        return is_alive(instance) || now < instance->left_at + RETURN_NS;
+        return instance_is_alive(instance) || now < instance->left_at + RETURN_NS;
     /* After a failed run of a check, bad news may be on its way. Each instance is waited for only
      * once, because many flaky checks might never all pass at the same time. */
-    return is_alive(instance) && is_in_doubt(&instance->report) &&
+    return instance_is_alive(instance) && is_in_doubt(&instance->report) &&
+           !is_written_off(instance) &&
            (instance->cleared_at < rollout->step_began ||
             instance->cleared_at < rollout->verified_at);
 }
 
 static bool needs_report(const struct rollout *rollout, const struct rollout_instance *instance)
 {
+    if (!instance_is_alive(instance) || !instance_is_selected(instance) || is_written_off(instance))
+        return false;
     if (is_legacy(instance))
         return instance->heard_at == 0;
     return instance->heard_at < rollout->fresh_from || !is_consistent(instance) ||
            instance->report.rank != rollout->rank;
 }
 
-/* Returns whether the next step has to wait, and if so, sets the status. */
-static bool must_wait(struct rollout *rollout, bool is_last_step, uint64_t now)
+/* Returns whether the next step has to wait, and if so, sets the status. Without `next`, that step
+ * is the last one. */
+static bool must_wait(struct rollout *rollout, const struct rollout_instance *next, uint64_t now)
 {
-    const struct rollout_instance *silent = NULL;
-    if (is_last_step && rollout->fresh_from < rollout->verified_at)
+    struct rollout_instance *silent = NULL;
+    rollout->polls_unselected = false;
+    if (!next && rollout->fresh_from < rollout->verified_at)
         rollout->fresh_from = rollout->verified_at;
     for (size_t i = 0; i < rollout->count; i++) {
-        const struct rollout_instance *instance = rollout->instances[i];
-        if (holds_up(rollout, instance, is_last_step, now)) {
+        struct rollout_instance *instance = rollout->instances[i];
+        if (holds_up(rollout, instance, !next, now)) {
             bool is_ours = instance->phase != TURN_PENDING;
-            set_status(rollout, is_ours ? ROLLOUT_AWAITS_CHECKS : ROLLOUT_AWAITS_OTHER_TURN,
-                       instance);
+            wait_for(rollout, is_ours ? ROLLOUT_AWAITS_CHECKS : ROLLOUT_AWAITS_OTHER_TURN, instance,
+                     now);
             rollout->fresh_from = now;
             return true;
         }
-        if (!silent && is_polled(instance) && needs_report(rollout, instance))
+        if (!silent && needs_report(rollout, instance))
             silent = instance;
     }
-    if (silent)
-        set_status(rollout, ROLLOUT_AWAITS_REPORT, silent);
-    return silent != NULL;
+    struct rollout_instance *doubted = next ? batch_find_doubted(rollout, next) : NULL;
+    struct rollout_instance *unconfirmed = next ? batch_find_unconfirmed(rollout, next) : NULL;
+    rollout->polls_unselected = doubted || unconfirmed;
+    if (doubted) {
+        wait_for(rollout, ROLLOUT_AWAITS_DOUBTED, doubted, now);
+        rollout->fresh_from = now;
+    } else if (silent || unconfirmed) {
+        wait_for(rollout, ROLLOUT_AWAITS_REPORT, silent ? silent : unconfirmed, now);
+    }
+    return doubted || silent || unconfirmed;
 }
 
-static const struct rollout_instance *find_skipped(const struct rollout *rollout)
+static struct rollout_instance *find_skipped(const struct rollout *rollout)
 {
     for (size_t i = 0; i < rollout->count; i++)
         if (rollout_outcome(rollout, rollout->instances[i]) == OUTCOME_SKIPPED)
@@ -400,10 +438,10 @@ static const struct rollout_instance *find_skipped(const struct rollout *rollout
 
 static void take_next_step(struct rollout *rollout, uint64_t now)
 {
-    struct rollout_instance *next = choose_next(rollout);
-    if (must_wait(rollout, !next, now))
+    struct rollout_instance *next = batch_choose_next(rollout);
+    if (must_wait(rollout, next, now))
         return;
-    const struct rollout_instance *skipped = find_skipped(rollout);
+    struct rollout_instance *skipped = find_skipped(rollout);
     if (skipped && rollout->options.no_skip)
         set_status(rollout, ROLLOUT_WOULD_SKIP, skipped);
     else if (!next && rollout->turns == 0)
@@ -412,55 +450,54 @@ static void take_next_step(struct rollout *rollout, uint64_t now)
         set_status(rollout, ROLLOUT_DEPARTED, rollout->departed);
     else if (!next)
         set_status(rollout, ROLLOUT_SUCCEEDED, NULL);
-    else if (next->view.state == HEALTH_PASSING &&
-             rollout_count_healthy(rollout, next) < rollout->options.min_healthy)
+    else if (!batch_can_spare(rollout, next))
         set_status(rollout, ROLLOUT_TOO_FEW_HEALTHY, next);
     else
-        begin_turn(rollout, next, now);
+        rollout->batch = (struct rollout_batch){batch_size(rollout), next->is_newcomer};
 }
 
-static void enforce_timeout(struct rollout *rollout, uint64_t now)
+/* Returns the instance whose turn begins now, or NULL. Turns join a batch one by one as they are
+ * sent, so that each decision uses the latest news, and a failure leaves the rest untouched. */
+static struct rollout_instance *fill_batch(struct rollout *rollout, uint64_t now)
 {
-    static const struct {
-        enum rollout_status ending;
-        bool is_for_evidence;
-    } waits[] = {
-        [ROLLOUT_AWAITS_REPORT] = {ROLLOUT_SILENT, true},
-        [ROLLOUT_AWAITS_OTHER_TURN] = {ROLLOUT_OTHER_TURN_HANGS, false},
-        [ROLLOUT_AWAITS_HANDLERS] = {ROLLOUT_NO_RESPONSE, false},
-        [ROLLOUT_AWAITS_HEALTH] = {ROLLOUT_NOT_RECOVERED, false},
-        [ROLLOUT_AWAITS_STEADINESS] = {ROLLOUT_NOT_VERIFIED, true},
-        [ROLLOUT_AWAITS_CHECKS] = {ROLLOUT_NOT_VERIFIED, true},
-    };
-    uint64_t limit = rollout->options.timeout;
-    if (rollout_has_ended(rollout))
-        return;
-    if (waits[rollout->status].is_for_evidence)
-        limit += ROLLOUT_EVIDENCE_NS + rollout->options.settle;
-    if (now - rollout->step_began >= limit)
-        set_status(rollout, waits[rollout->status].ending, rollout->subject);
+    struct rollout_instance *next = rollout->batch.vacancies ? batch_choose_next(rollout) : NULL;
+    if (!next || next->is_newcomer != rollout->batch.is_for_newcomers ||
+        needs_report(rollout, next) || next->report.running || !batch_can_spare(rollout, next)) {
+        rollout->batch.vacancies = 0;
+        return NULL;
+    }
+    begin_turn(rollout, next, now);
+    return next;
 }
 
 /* --- queries --- */
 
-/* The query is sent again if a later poll shows that it has not arrived. */
+/* Returns an instance whose report shows that the query of its turn has not arrived, or NULL. */
+static struct rollout_instance *find_lost_start(const struct rollout *rollout)
+{
+    for (size_t i = 0; i < rollout->count; i++) {
+        struct rollout_instance *instance = rollout->instances[i];
+        if (instance->phase == TURN_RUNNING && !is_legacy(instance) &&
+            instance->report.owner != rollout->options.id &&
+            instance->heard_at >= instance->sent_at + RESEND_AFTER_NS)
+            return instance;
+    }
+    return NULL;
+}
+
 static bool make_start(struct rollout *rollout, uint64_t now, struct rollout_query *query)
 {
-    const struct rollout_instance *instance = rollout->turn.instance;
-    if (!instance || instance->phase != TURN_RUNNING)
+    struct rollout_instance *instance = fill_batch(rollout, now);
+    if (!instance && !(instance = find_lost_start(rollout)))
         return false;
-    bool was_lost = !is_legacy(instance) && instance->report.owner != rollout->options.id &&
-                    instance->heard_at >= rollout->turn.sent_at + RESEND_AFTER_NS;
-    if (rollout->turn.sent_at != 0 && !was_lost)
-        return false;
-    rollout->turn.sent_at = now;
-    rollout->turn.request.rank = rollout->rank;
+    instance->sent_at = now;
+    instance->request.rank = rollout->rank;
     *query = (struct rollout_query){.starts_turn = true,
-                                    .timeout = rollout->step_began + rollout->options.timeout - now,
+                                    .timeout = instance->began_at + rollout->options.timeout - now,
                                     .targets = {instance},
                                     .target_count = 1};
     if (!is_legacy(instance))
-        query->request = rollout->turn.request;
+        query->request = instance->request;
     return true;
 }
 
@@ -482,6 +519,8 @@ static uint64_t next_legacy_poll_at(const struct rollout *rollout,
 static uint64_t next_poll_at(const struct rollout *rollout, const struct rollout_instance *instance)
 {
     uint64_t needed_at = 0; /* a report from this time on is awaited */
+    if (!instance_is_selected(instance))
+        return instance->polled_at + POLL_INTERVAL_NS;
     if (is_legacy(instance))
         return next_legacy_poll_at(rollout, instance);
     if (instance->phase == TURN_RECOVERING)
@@ -494,9 +533,12 @@ static uint64_t next_poll_at(const struct rollout *rollout, const struct rollout
     return needed_at > instance->polled_at && needed_at < usual ? needed_at : usual;
 }
 
+/* An unselected instance is polled without a rank, which would stop another rollout there. */
 static struct turn_request poll_for(const struct rollout *rollout,
                                     const struct rollout_instance *instance)
 {
+    if (!instance_is_selected(instance))
+        return (struct turn_request){.rollout = rollout->options.id};
     bool needs_trial = !is_legacy(instance) && instance->report.trial != instance->healthy_since;
     return (struct turn_request){.rollout = rollout->options.id,
                                  .rank = rollout->rank,
@@ -513,9 +555,9 @@ static bool make_poll(struct rollout *rollout, uint64_t now, struct rollout_quer
         return false;
     for (size_t i = 0; i < rollout->count; i++) {
         uint64_t due = next_poll_at(rollout, rollout->instances[i]);
-        if (due <= now && rollout->instances[i] == rollout->turn.instance)
+        if (due <= now && rollout->running > 0 && rollout->instances[i] == rollout->subject)
             due = 0; /* The pace must not depend on the number of instances. */
-        if (is_polled(rollout->instances[i]) && due < earliest) {
+        if (is_polled(rollout, rollout->instances[i]) && due < earliest) {
             first = i;
             earliest = due;
         }
@@ -528,15 +570,30 @@ static bool make_poll(struct rollout *rollout, uint64_t now, struct rollout_quer
          i++) {
         struct rollout_instance *instance = rollout->instances[i];
         struct turn_request request = poll_for(rollout, instance);
-        if (!is_polled(instance) || next_poll_at(rollout, instance) > now ||
-            request.trial != query->request.trial || request.repeat != query->request.repeat)
+        if (!is_polled(rollout, instance) || next_poll_at(rollout, instance) > now ||
+            request.rank != query->request.rank || request.trial != query->request.trial ||
+            request.repeat != query->request.repeat)
             continue;
         query->targets[query->target_count++] = instance;
         names_size += instance->name.size;
         instance->polled_at = now;
+        if (instance->unanswered_since == 0)
+            instance->unanswered_since = now;
     }
     rollout->polled_at = now;
     return true;
+}
+
+static void follow(struct rollout *rollout, struct rollout_instance *instance, uint64_t now)
+{
+    if (!is_polled(rollout, instance) && !instance_is_silent(instance))
+        instance->unanswered_since = 0;
+    if (instance->phase == TURN_PENDING && rollout->turns > 0)
+        instance->is_newcomer |= rollout_outcome(rollout, instance) != OUTCOME_UNTOUCHED;
+    if (instance_is_in_turn(instance))
+        follow_turn(rollout, instance, now);
+    if (instance->phase >= TURN_VERIFYING)
+        watch_finished(rollout, instance, now);
 }
 
 bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query *query)
@@ -545,14 +602,12 @@ bool rollout_advance(struct rollout *rollout, uint64_t now, struct rollout_query
         rollout->step_began = rollout->fresh_from = now;
         outrank(rollout, 0);
     }
-    if (!rollout_has_ended(rollout) && rollout->turn.instance)
-        follow_turn(rollout, rollout->turn.instance, now);
-    for (size_t i = 0; i < rollout->count && !rollout_has_ended(rollout); i++)
-        if (rollout->instances[i]->phase >= TURN_VERIFYING)
-            watch_finished(rollout, rollout->instances[i], now);
-    if (!rollout_has_ended(rollout) && !rollout->turn.instance)
+    if (rollout_has_ended(rollout))
+        return false;
+    for (size_t i = 0; i < rollout->count; i++)
+        follow(rollout, rollout->instances[i], now);
+    if (!rollout_has_ended(rollout) && rollout->running == 0)
         take_next_step(rollout, now);
-    enforce_timeout(rollout, now);
     return !rollout_has_ended(rollout) &&
            (make_start(rollout, now, query) || make_poll(rollout, now, query));
 }

@@ -5,8 +5,9 @@
  * Nothing is concluded from silence. The rollout polls the agent of every selected instance, and
  * takes a step only when all of them have just answered.
  *
- * With the default options, it promises the following, which test_rollout_promises.c checks under
- * random faults:
+ * Turns are given in *batches*, of one instance by default. A batch begins when all turns of the
+ * previous one have finished. With any batch size and any -min-healthy, a rollout promises the
+ * following, which test_rollout_promises.c checks under random faults:
  *
  * 1. A turn succeeds only when the query's handlers have finished and succeeded. If a handler names
  *    the query, one for all events can neither pass nor fail the turn (agent_turns.c).
@@ -22,6 +23,18 @@
  *    overwritten its work. Rollouts over disjoint selections run side by side.
  * 5. Lost packets cost seconds, no handler runs twice, and an agent that restarts while its
  *    handlers run is reported as soon as it answers again.
+ * 6. The first instance goes alone and is verified, so a release that is broken everywhere reaches
+ *    one.
+ * 7. No more than a batch is in its turn at once. A percentage is of the selected instances on live
+ *    members, rounded down, and at least one.
+ * 8. A healthy instance gets its turn only if -min-healthy others are healthy. One whose turn has
+ *    begun does not count, because its tags lag, and nor does one that has just failed a run of a
+ *    check. A batch shrinks where that is enough.
+ * 9. After a failure, no further turn begins. The rollout ends at once, and a turn that was still
+ *    running is unverified, unless it is known to have failed too.
+ *
+ * There is one exception to the rule about silence. An instance that gets no turn, because it is in
+ * maintenance or not selected, is judged by its tags once it has not answered for 15 seconds.
  *
  * A *legacy* agent (HashiCorp Serf, or cserf before 0.7.0) answers a poll with a mere ack. Its
  * instance is judged by its tags and the clock, and is queried only once. */
@@ -40,8 +53,14 @@
 /* How much longer than the timeout a rollout waits for evidence. A short timeout is meant for the
  * handlers, and does not cover a trial or the detection of a failed machine. */
 #define ROLLOUT_EVIDENCE_NS NANOSECONDS_PER_MINUTE
+/* How long a rollout waits for an answer from an instance that gets no turn. */
+#define ROLLOUT_SILENCE_NS (15 * NANOSECONDS_PER_S)
 
 enum { ROLLOUT_POLL_TARGETS_MAX = 16, ROLLOUT_POLL_NAMES_SIZE = 400 }; /* for one query */
+
+/* Each turn has a query that stays open, and another for each lost copy. An agent allows a client
+ * 256 of them, so a larger batch is reduced to this size. */
+enum { ROLLOUT_BATCH_MAX = 100 };
 
 /* Times are in nanoseconds, on a monotonic clock that is past 0. */
 struct rollout_options {
@@ -49,7 +68,8 @@ struct rollout_options {
     uint64_t timeout; /* for the handlers and the recovery of one instance together */
     uint64_t settle;  /* with `has_settle`, replaces the trial, and applies to every turn */
     uint64_t min_healthy;
-    bool has_settle, no_skip;
+    uint64_t batch; /* a number of instances, or with `batch_is_percent` up to 100; 0 means 1 */
+    bool batch_is_percent, has_settle, no_skip;
 };
 
 /* An instance is gone if its member is not listed, or no longer has the service. */
@@ -60,6 +80,7 @@ struct instance_view {
     enum presence presence;
     enum health_state state;
     bool selected, unreachable;
+    bool machine_is_failing; /* by its `health` tag, whatever the tag of the service says */
 };
 
 enum turn_phase {
@@ -70,20 +91,6 @@ enum turn_phase {
     TURN_VERIFIED,
 };
 
-struct rollout_instance {
-    struct span name; /* owned */
-    struct instance_view view;
-    struct turn_report report; /* the latest; zeroed for a legacy agent */
-    enum turn_phase phase;
-    uint64_t polled_at;
-    uint64_t heard_at;      /* when the poll was sent that `report` answers, or 0 */
-    uint64_t cleared_at;    /* likewise, for the last report without a failed run of a check */
-    uint64_t healthy_since; /* after the handlers, or 0; also numbers the trial */
-    uint64_t left_at;       /* after its turn, or 0 */
-    bool holds_next_turn;   /* until it is verified */
-    bool was_standby;       /* before its turn */
-};
-
 /* What the rollout is waiting for, or from ROLLOUT_SUCCEEDED on, how it has ended. */
 enum rollout_status {
     ROLLOUT_AWAITS_REPORT,
@@ -92,6 +99,7 @@ enum rollout_status {
     ROLLOUT_AWAITS_HEALTH,
     ROLLOUT_AWAITS_STEADINESS,
     ROLLOUT_AWAITS_CHECKS,
+    ROLLOUT_AWAITS_DOUBTED, /* on which -min-healthy depends */
     ROLLOUT_SUCCEEDED,
     ROLLOUT_NO_INSTANCE,
     ROLLOUT_WOULD_SKIP,
@@ -99,6 +107,7 @@ enum rollout_status {
     ROLLOUT_SUPERSEDED,
     ROLLOUT_OTHER_TURN_HANGS,
     ROLLOUT_SILENT,
+    ROLLOUT_STILL_DOUBTED,
     /* The rest are failures of the subject. */
     ROLLOUT_NO_RESPONSE,
     ROLLOUT_NO_HANDLER,
@@ -114,7 +123,31 @@ enum rollout_status {
     ROLLOUT_DEPARTED,
 };
 
-/* Set `options`, and zero the rest. A driver may read the fields down to `turns`. */
+struct rollout_instance {
+    struct span name; /* owned */
+    struct instance_view view;
+    struct instance_view before; /* when its turn began */
+    struct turn_report report;   /* the latest, without its reason; zeroed for a legacy agent */
+    char reason[TURN_REASON_SIZE_MAX + 1]; /* why a check has failed, or empty; untrusted text */
+    enum turn_phase phase;
+    enum rollout_status failure; /* how it has failed, or 0 */
+    struct turn_request request; /* that starts its turn */
+    uint64_t began_at, sent_at;  /* the first and the last time that this was sent */
+    uint64_t polled_at;
+    uint64_t unanswered_since; /* the first poll after its last answer, or 0 */
+    uint64_t answered_at;      /* when the last poll that it has answered was sent, or 0 */
+    uint64_t heard_at;         /* likewise, for `report`, which only a selected instance has */
+    uint64_t cleared_at;       /* likewise, for the last report without a failed run of a check */
+    uint64_t healthy_since;    /* after the handlers, or 0; also numbers the trial */
+    uint64_t left_at;          /* after its turn, or 0 */
+    uint8_t exit_status;       /* of its handlers */
+    bool holds_next_turn;      /* until it is verified */
+    bool is_doubted;           /* its last answer was not one of a perfectly healthy instance */
+    bool is_newcomer;          /* it has not been available all along, and may still be booting */
+    bool has_acked;            /* the query of its turn; set by the driver */
+};
+
+/* Set `options`, and zero the rest. A driver may read the fields down to `running`. */
 struct rollout {
     struct rollout_options options;
     struct rollout_instance **instances; /* owned; selected or not, sorted by name */
@@ -122,18 +155,19 @@ struct rollout {
     enum rollout_status status;
     const struct rollout_instance *subject; /* of `status`, or NULL */
     size_t turns;                           /* that have begun */
+    size_t running;                         /* turns that have not finished */
 
-    struct {
-        struct rollout_instance *instance; /* NULL between turns */
-        struct turn_request request;
-        uint64_t sent_at;
-    } turn;
+    struct rollout_batch {
+        size_t vacancies; /* turns that may still join it */
+        bool is_for_newcomers;
+    } batch;
+    bool polls_unselected; /* because -min-healthy depends on them */
     uint64_t rank;
-    uint64_t step_began;  /* the turn, or the wait between two turns */
+    uint64_t step_began;  /* the wait between two batches */
     uint64_t fresh_from;  /* the next step needs reports from this time on */
     uint64_t verified_at; /* the last time that an instance was verified, or 0 */
     uint64_t polled_at;
-    const struct rollout_instance *departed; /* the last one that has left after its turn */
+    struct rollout_instance *departed; /* the last one that has left after its turn */
 };
 
 void rollout_fini(struct rollout *rollout);
@@ -149,8 +183,11 @@ bool rollout_list(struct rollout *rollout, struct span name, struct instance_vie
 void rollout_reported(struct rollout *rollout, struct span name, uint64_t polled_at,
                       const struct turn_report *report);
 
-/* Takes the response or the exit status of the current turn's query. */
-void rollout_answered(struct rollout *rollout, bool succeeded);
+/* Returns the instance of that name if its handlers have yet to answer, and otherwise NULL. */
+struct rollout_instance *rollout_awaited(const struct rollout *rollout, struct span name);
+
+/* Takes the exit status of the handlers of such an instance. A response counts as 0. */
+void rollout_answered(struct rollout *rollout, struct rollout_instance *instance, uint8_t status);
 
 /* --- decisions --- */
 
@@ -183,9 +220,5 @@ enum instance_outcome {
 enum instance_outcome rollout_outcome(const struct rollout *rollout,
                                       const struct rollout_instance *instance);
 size_t rollout_count(const struct rollout *rollout, enum instance_outcome outcome);
-
-/* Counts the healthy and reachable instances other than `instance`, selected or not. */
-size_t rollout_count_healthy(const struct rollout *rollout,
-                             const struct rollout_instance *instance);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "duration.h"
 #include "readable_text.h"
+#include "rollout_batch.h"
 
 /* These are also the keys in the JSON. */
 static const char *const outcome_names[OUTCOME_NONE] = {"Done", "Failed", "Unverified", "Skipped",
@@ -25,8 +26,9 @@ const char *rollout_phrase(const struct rollout_instance *instance)
 
 static bool is_out_of_discovery(const struct rollout_instance *instance)
 {
+    bool was_standby = instance->before.state == HEALTH_STANDBY;
     return instance->view.presence != PRESENCE_ALIVE ||
-           instance->view.state > (instance->was_standby ? HEALTH_STANDBY : HEALTH_PASSING);
+           instance->view.state > (was_standby ? HEALTH_STANDBY : HEALTH_PASSING);
 }
 
 static bool append_verification(struct buffer *out, const struct rollout *rollout, const char *name)
@@ -50,7 +52,7 @@ static bool append_verification(struct buffer *out, const struct rollout *rollou
 static bool append_shortage(struct buffer *out, const struct rollout *rollout, const char *name,
                             const char *service)
 {
-    size_t others = rollout_count_healthy(rollout, rollout->subject);
+    size_t others = batch_count_healthy(rollout, rollout->subject);
     size_t unreachable = 0;
     for (size_t i = 0; i < rollout->count; i++)
         unreachable += rollout->instances[i]->view.unreachable;
@@ -67,35 +69,56 @@ static bool append_shortage(struct buffer *out, const struct rollout *rollout, c
                          name, others, service);
 }
 
-static bool append_status(struct buffer *out, const struct rollout *rollout, const char *name,
-                          const struct rollout_details *details)
+static bool append_handler_wait(struct buffer *out, const struct rollout *rollout, const char *name)
 {
-    const char *phrase = rollout_phrase(rollout->subject);
+    const struct rollout_instance *subject = rollout->subject;
+    buffer_printf(out, "Waiting for the handler on %s", name);
+    if (subject->report.agent == 0)
+        return buffer_append_text(out, ", which responds only if it has a handler for the query");
+    /* An application that watches all queries keeps the agent from reporting `unhandled`. */
+    return subject->report.owner != rollout->options.id || subject->report.running ||
+           buffer_append_text(out, "; no script is handling the query there, so unless an "
+                                   "application responds to it, check the spelling of its name");
+}
+
+static bool append_sentence(struct buffer *out, const struct rollout *rollout,
+                            enum rollout_status status, const struct rollout_instance *subject,
+                            const char *name, const char *service)
+{
+    const char *phrase = rollout_phrase(subject);
     const char *timeout = DURATION_TEXT((int64_t)rollout->options.timeout);
-    switch (rollout->status) {
+    switch (status) {
     case ROLLOUT_AWAITS_REPORT:
         return buffer_printf(out, "Waiting for a report from the agent on %s", name);
     case ROLLOUT_AWAITS_OTHER_TURN:
         return buffer_printf(out, "Waiting for the turn of an earlier rollout to end on %s", name);
     case ROLLOUT_AWAITS_HANDLERS:
-        return buffer_printf(out, "Waiting for the handler on %s", name);
+        return append_handler_wait(out, rollout, name);
     case ROLLOUT_AWAITS_HEALTH:
         return buffer_printf(out, "Waiting for %s, which %s", name, phrase);
     case ROLLOUT_AWAITS_STEADINESS:
         return buffer_printf(out, "Waiting for %s to confirm that it is healthy", name);
     case ROLLOUT_AWAITS_CHECKS:
         return append_verification(out, rollout, name);
+    case ROLLOUT_AWAITS_DOUBTED:
+        return buffer_printf(
+            out, "Waiting for %s to pass or fail its checks, because -min-healthy depends on it",
+            name);
+    case ROLLOUT_STILL_DOUBTED:
+        return buffer_printf(out,
+                             "-min-healthy depends on %s, which has not passed its checks again; "
+                             "try again when it has",
+                             name);
     case ROLLOUT_WOULD_SKIP:
         return buffer_printf(
             out, "%s %s, and would be skipped (-no-skip)%s", name, phrase,
-            rollout->subject->view.presence == PRESENCE_ALIVE
+            subject->view.presence == PRESENCE_ALIVE
                 ? ""
                 : "; if it is gone for good, remove it with \"serf force-leave -prune\"");
     case ROLLOUT_TOO_FEW_HEALTHY:
-        return append_shortage(out, rollout, name, details->service);
+        return append_shortage(out, rollout, name, service);
     case ROLLOUT_SUPERSEDED:
-        return buffer_printf(out, "a newer rollout of %s has taken over %s", details->service,
-                             name);
+        return buffer_printf(out, "a newer rollout of %s has taken over %s", service, name);
     case ROLLOUT_OTHER_TURN_HANGS:
         return buffer_printf(out,
                              "the turn of an earlier rollout is still running on %s after %s "
@@ -109,14 +132,14 @@ static bool append_status(struct buffer *out, const struct rollout *rollout, con
                              name);
     case ROLLOUT_NO_RESPONSE:
         return buffer_printf(out, "no response from %s within %s (-timeout); %s", name, timeout,
-                             rollout->subject->report.running ? "its handler is still running"
-                             : details->has_acked ? "its handler is missing or still running"
-                                                  : "it has not acknowledged the query either");
+                             subject->report.running ? "its handler is still running"
+                             : subject->has_acked    ? "its handler is missing or still running"
+                                                     : "it has not acknowledged the query either");
     case ROLLOUT_NO_HANDLER:
         return buffer_printf(out, "no response from %s, which has no handler for the query", name);
     case ROLLOUT_HANDLER_FAILED:
         return buffer_printf(out, "the handler on %s exited with status %u", name,
-                             details->exit_status);
+                             subject->exit_status);
     case ROLLOUT_LOST_IN_TURN:
         return buffer_printf(out, "%s %s, and has not responded", name, phrase);
     case ROLLOUT_AGENT_RESTARTED:
@@ -125,12 +148,12 @@ static bool append_status(struct buffer *out, const struct rollout *rollout, con
     case ROLLOUT_NOT_RECOVERED:
         return buffer_printf(out, "%s %s after %s (-timeout)", name, phrase, timeout);
     case ROLLOUT_NOT_VERIFIED:
-        if (is_out_of_discovery(rollout->subject))
+        if (is_out_of_discovery(subject))
             return buffer_printf(out, "%s could not be verified, because it %s", name, phrase);
         return buffer_printf(out, "%s has not shown that it keeps passing its checks", name);
     case ROLLOUT_FAILED_LATER:
-        return buffer_printf(out, "%s has started failing since its turn; its agent's log says why",
-                             name);
+        return buffer_printf(out, "%s has started failing since its turn%s", name,
+                             *subject->reason ? "" : "; \"serf status -all\" or its log says why");
     case ROLLOUT_DOWN_LATER:
         return buffer_printf(out, "%s has gone down since its turn", name);
     case ROLLOUT_REBOOTED_LATER:
@@ -149,12 +172,54 @@ static bool append_status(struct buffer *out, const struct rollout *rollout, con
     return false;
 }
 
-void rollout_append_status(struct buffer *out, const struct rollout *rollout,
-                           const struct rollout_details *details)
+/* Returns whether a failed check can be the cause of this status. */
+static bool depends_on_checks(enum rollout_status status)
+{
+    return status == ROLLOUT_AWAITS_HEALTH || status == ROLLOUT_AWAITS_DOUBTED ||
+           status == ROLLOUT_STILL_DOUBTED || status == ROLLOUT_NO_RESPONSE ||
+           status == ROLLOUT_HANDLER_FAILED || status == ROLLOUT_NOT_RECOVERED ||
+           status == ROLLOUT_NOT_VERIFIED || status == ROLLOUT_FAILED_LATER;
+}
+
+/* A failing instance goes first, so one that no release can repair would stop every rollout. */
+static void append_way_around(struct buffer *out, const struct rollout_instance *instance,
+                              const char *name, const char *service)
+{
+    buffer_printf(out,
+                  "; %s was already failing before its turn, so if no release is to blame, put it "
+                  "into maintenance or go around it with -tag ",
+                  name);
+    if (instance->before.machine_is_failing)
+        buffer_append_text(out, "'" HEALTH_TAG "=^(passing)?$'");
+    else
+        buffer_printf(out, SERVICE_TAG_PREFIX "%s=passing", service);
+}
+
+static void append_line(struct buffer *out, const struct rollout *rollout,
+                        enum rollout_status status, const struct rollout_instance *subject,
+                        const char *service)
 {
     BUFFER(name, out->maximum);
-    buffer_append_readable(&name, rollout->subject->name);
-    append_status(out, rollout, buffer_text(&name), details);
+    buffer_append_readable(&name, subject->name);
+    append_sentence(out, rollout, status, subject, buffer_text(&name), service);
+    if (*subject->reason && depends_on_checks(status)) {
+        buffer_append_text(out, " (");
+        buffer_append_readable(out, span_text(subject->reason));
+        buffer_append_text(out, ")");
+    }
+    if (subject->failure && status != ROLLOUT_NO_HANDLER && subject->before.state == HEALTH_FAILING)
+        append_way_around(out, subject, buffer_text(&name), service);
+}
+
+void rollout_append_status(struct buffer *out, const struct rollout *rollout, const char *service)
+{
+    append_line(out, rollout, rollout->status, rollout->subject, service);
+}
+
+void rollout_append_failure(struct buffer *out, const struct rollout *rollout,
+                            const struct rollout_instance *instance, const char *service)
+{
+    append_line(out, rollout, instance->failure, instance, service);
 }
 
 void rollout_append_outcomes(struct buffer *out, const struct rollout *rollout)

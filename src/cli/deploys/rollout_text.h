@@ -6,19 +6,15 @@
 #include "json_writer.h"
 #include "rollout.h"
 
-/* What the text needs to know beyond the state machine. */
-struct rollout_details {
-    const char *service;
-    bool has_acked; /* these two are about the query of the last turn */
-    uint8_t exit_status;
-};
-
 /* Returns the end of a sentence about the instance, such as "is in maintenance". */
 const char *rollout_phrase(const struct rollout_instance *instance);
 
 /* Appends the status as one line, without a newline. It must be one that has a subject. */
-void rollout_append_status(struct buffer *out, const struct rollout *rollout,
-                           const struct rollout_details *details);
+void rollout_append_status(struct buffer *out, const struct rollout *rollout, const char *service);
+
+/* Likewise, appends how an instance with OUTCOME_FAILED has failed. */
+void rollout_append_failure(struct buffer *out, const struct rollout *rollout,
+                            const struct rollout_instance *instance, const char *service);
 
 /* Appends a line such as "Done: web-1, web-2" for each outcome that an instance has had. */
 void rollout_append_outcomes(struct buffer *out, const struct rollout *rollout);

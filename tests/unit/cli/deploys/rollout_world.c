@@ -162,11 +162,18 @@ static void start_handler(struct world *world, struct machine *machine, struct p
     machine->strikes_at = 0;
     machine->handler_ends_at =
         world->now + (pipeline->release == RELEASE_HANGS ? FOREVER_NS : pipeline->handler_time);
+    if (machine->rejects_release) /* so that several of a batch fail together */
+        machine->handler_ends_at = (world->now / SECONDS(1) + 1) * SECONDS(1);
+}
+
+static enum release release_on(const struct machine *machine, const struct pipeline *pipeline)
+{
+    return machine->rejects_release ? RELEASE_FAILS : pipeline->release;
 }
 
 static void end_handler(struct world *world, struct machine *machine)
 {
-    enum release release = machine->deployed->release;
+    enum release release = release_on(machine, machine->deployed);
     machine->handler_ends_at = 0;
     machine->is_broken = release == RELEASE_FAILS;
     machine->is_drained = release == RELEASE_REBOOTS;
@@ -222,6 +229,10 @@ static void step_machine(struct world *world, struct machine *machine)
         strike(world, machine);
     if (is_up(machine) && world->now >= machine->next_run)
         run_check(world, machine);
+    if (is_up(machine) && state_of(machine) == HEALTH_PASSING && machine->opposite_results == 0)
+        machine->unwell_since = 0;
+    else if (machine->unwell_since == 0)
+        machine->unwell_since = world->now;
     gossip(world, machine);
 }
 
@@ -254,13 +265,17 @@ static void deliver(struct world *world, struct packet packet)
     if (packet.kind == PACKET_REPORT) {
         rollout_reported(rollout, span_text(machine->name), packet.polled_at, &packet.report);
     } else if (packet.kind == PACKET_ANSWER) {
-        if (rollout->instances[machine - world->machines]->phase == TURN_RUNNING)
-            rollout_answered(rollout, packet.pipeline->release != RELEASE_FAILS);
+        struct rollout_instance *instance = rollout_awaited(rollout, span_text(machine->name));
+        bool has_failed = release_on(machine, packet.pipeline) == RELEASE_FAILS;
+        packet.pipeline->visits[machine - world->machines].has_sent_failure = has_failed;
+        if (instance)
+            rollout_answered(rollout, instance, has_failed);
     } else if (is_up(machine) && packet.kind == PACKET_POLL) {
         packet.kind = PACKET_REPORT;
         if (!machine->is_legacy)
             packet.report = answer_poll(world, machine, &packet.request);
-        send_packet(world, packet);
+        if (!machine->is_mute)
+            send_packet(world, packet);
     } else if (is_up(machine) &&
                (packet.request.rollout == 0 ||
                 turn_record_start(&machine->record, &packet.request, machine->is_drained))) {
@@ -268,11 +283,31 @@ static void deliver(struct world *world, struct packet packet)
     }
 }
 
+size_t pipeline_count_running(const struct pipeline *pipeline)
+{
+    size_t count = 0;
+    for (size_t i = pipeline->first; i < pipeline->end; i++)
+        count += pipeline->visits[i].began_at && !pipeline->visits[i].finished_at;
+    return count;
+}
+
+static void note_start(struct world *world, struct pipeline *pipeline, size_t index)
+{
+    struct visit *visit = &pipeline->visits[index];
+    if (visit->began_at)
+        return;
+    pipeline->batches += pipeline_count_running(pipeline) == 0;
+    visit->batch = pipeline->batches;
+    if (world->before_turn)
+        world->before_turn(world, pipeline, index);
+    visit->began_at = world->now;
+}
+
 static void step_pipeline(struct world *world, struct pipeline *pipeline)
 {
     struct rollout *rollout = &pipeline->rollout;
     struct rollout_query query;
-    for (size_t i = 0; i < world->count; i++) {
+    for (size_t i = 0; i < world->count && !world->machines[i].is_absent; i++) {
         struct instance_view view = world->machines[i].listed;
         view.selected = i >= pipeline->first && i < pipeline->end;
         if (i < rollout->count)
@@ -282,12 +317,14 @@ static void step_pipeline(struct world *world, struct pipeline *pipeline)
     }
     bool has_query = rollout_advance(rollout, world->now, &query);
     world->queries += has_query;
-    for (size_t i = 0, sent = 0; i < world->count; i++) {
+    for (size_t i = 0; i < rollout->count; i++)
         if (rollout->instances[i]->phase >= TURN_VERIFYING && !pipeline->visits[i].finished_at)
             pipeline->visits[i].finished_at = world->now;
-        if (!has_query || sent == query.target_count ||
-            query.targets[sent] != rollout->instances[i])
+    for (size_t i = 0, sent = 0; has_query && sent < query.target_count; i++) {
+        if (query.targets[sent] != rollout->instances[i])
             continue;
+        if (query.starts_turn)
+            note_start(world, pipeline, i);
         send_packet(world, (struct packet){.kind = query.starts_turn ? PACKET_START : PACKET_POLL,
                                            .pipeline = pipeline,
                                            .machine = &world->machines[i],

@@ -34,8 +34,11 @@ enum release {
 struct visit {
     unsigned runs, passes; /* of the handler, and of the check in a row since then */
     uint64_t succeeded_at, proven_at;
-    uint64_t finished_at; /* when the rollout declared the turn finished */
-    uint64_t failed_at;   /* the first failure after that */
+    uint64_t began_at;     /* when the rollout first sent the query */
+    unsigned batch;        /* counted from 1; the next begins when no turn is running */
+    bool has_sent_failure; /* the rollout has received an exit status other than 0 */
+    uint64_t finished_at;  /* when the rollout declared the turn finished */
+    uint64_t failed_at;    /* the first failure after that */
     uint64_t overwritten_at;
     uint64_t interrupted_at; /* the agent restarted while the handler ran */
 };
@@ -46,12 +49,17 @@ struct pipeline {
     uint64_t handler_time, delay;
     size_t first, end; /* the selected machines */
     uint64_t start_at, ended_at;
+    unsigned batches;
     struct visit visits[MACHINES_MAX];
 };
 
 struct machine {
     char name[8];
     bool is_legacy, in_maintenance, is_drained, is_broken, has_left;
+    bool is_mute;          /* its reports are lost */
+    bool is_absent;        /* it has not joined yet; only the last machine can be */
+    bool rejects_release;  /* its handler fails on the next whole second */
+    uint64_t unwell_since; /* it has been down, drained or past a failed run of its check, or 0 */
     uint64_t down_since, up_at, boots;
     struct instance_view listed;
     struct turn_record record;
@@ -88,6 +96,7 @@ struct world {
     struct packet packets[PACKETS_MAX];
     size_t packet_count;
     size_t queries; /* that the rollouts have sent */
+    void (*before_turn)(struct world *world, struct pipeline *pipeline, size_t machine);
     void (*before_handler)(struct world *world, struct pipeline *pipeline, size_t machine);
 };
 
@@ -95,6 +104,9 @@ struct world {
  * options, of which only the first will start. */
 struct world *world_new(uint64_t seed, size_t count);
 void world_free(struct world **world);
+
+/* Counts the turns that the rollout has begun, and not declared finished. */
+size_t pipeline_count_running(const struct pipeline *pipeline);
 
 /* Advances by one tick. */
 void world_step(struct world *world);

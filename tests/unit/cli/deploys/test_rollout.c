@@ -251,3 +251,270 @@ TEST(silence_is_no_success)
     world->loss_percent = 100;
     assert_ends(world, ROLLOUT_NOT_VERIFIED, 2);
 }
+
+/* --- batches --- */
+
+/* Compares the sizes of the batches so far with a text such as "1 3 2". */
+static void assert_batches(const struct pipeline *pipeline, const char *expected)
+{
+    BUFFER(sizes, 1024);
+    for (unsigned batch = 1; batch <= pipeline->batches; batch++) {
+        size_t size = 0;
+        for (size_t i = 0; i < pipeline->end; i++)
+            size += pipeline->visits[i].batch == batch;
+        buffer_printf(&sizes, "%s%zu", batch > 1 ? " " : "", size);
+    }
+    assert_string_equal(buffer_text(&sizes), expected);
+}
+
+static void run_for(struct world *world, uint64_t duration)
+{
+    for (uint64_t end = world->now + duration; world->now < end;)
+        world_step(world);
+}
+
+TEST(a_batch_is_a_number_or_a_percentage_that_is_rounded_down)
+{
+    static const struct {
+        size_t count, batch;
+        bool is_percent;
+        const char *sizes;
+    } cases[] = {
+        {6, 3, false, "1 3 2"},       {4, 1000, false, "1 3"}, {7, 50, true, "1 3 3"},
+        {3, 1, true, "1 1 1"},        {5, 100, true, "1 4"},   {11, 25, true, "1 2 2 2 2 2"},
+        {200, 100, true, "1 100 99"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        WORLD(cases[i].count);
+        world->tick = 10 * NANOSECONDS_PER_MS;
+        pipeline->rollout.options.batch = cases[i].batch;
+        pipeline->rollout.options.batch_is_percent = cases[i].is_percent;
+        assert_ends(world, ROLLOUT_SUCCEEDED, cases[i].count);
+        assert_batches(pipeline, cases[i].sizes);
+    }
+}
+
+TEST(a_percentage_ignores_instances_that_are_gone_or_not_selected)
+{
+    WORLD(12);
+    pipeline->end = 8;
+    pipeline->rollout.options.batch = 50;
+    pipeline->rollout.options.batch_is_percent = true;
+    for (size_t i = 0; i < 3; i++)
+        world->machines[i].has_left = true;
+    assert_ends(world, ROLLOUT_SUCCEEDED, 5);
+    assert_batches(pipeline, "1 2 2");
+}
+
+TEST(a_release_that_is_broken_everywhere_reaches_one_instance_of_a_batch)
+{
+    WORLD(6);
+    pipeline->rollout.options.batch = 5;
+    pipeline->release = RELEASE_BREAKS;
+    pipeline->delay = SECONDS(3);
+    assert_ends(world, ROLLOUT_FAILED_LATER, 1);
+}
+
+TEST(min_healthy_shrinks_a_batch)
+{
+    WORLD(7);
+    pipeline->rollout.options.batch = 6;
+    pipeline->rollout.options.min_healthy = 5;
+    assert_ends(world, ROLLOUT_SUCCEEDED, 7);
+    assert_batches(pipeline, "1 2 2 2");
+}
+
+TEST(unselected_instances_let_a_batch_keep_its_size)
+{
+    WORLD(8);
+    pipeline->end = 4;
+    pipeline->rollout.options.batch = 3;
+    pipeline->rollout.options.min_healthy = 3;
+    assert_ends(world, ROLLOUT_SUCCEEDED, 4);
+    assert_batches(pipeline, "1 3");
+}
+
+TEST(settle_follows_every_batch)
+{
+    WORLD(5);
+    pipeline->rollout.options.batch = 2;
+    pipeline->rollout.options.has_settle = true;
+    pipeline->rollout.options.settle = SECONDS(60);
+    assert_ends(world, ROLLOUT_SUCCEEDED, 5);
+    assert_batches(pipeline, "1 2 2");
+    assert_int_equal(pause_after(pipeline, 2), 60);
+}
+
+TEST(a_failure_leaves_the_unsent_part_of_a_batch_untouched)
+{
+    WORLD(30);
+    pipeline->rollout.options.batch = 29;
+    world->machines[1].rejects_release = true;
+    run_until(world, &pipeline->ended_at);
+    size_t turns = pipeline->rollout.turns;
+    assert_int_equal(pipeline->rollout.status, ROLLOUT_HANDLER_FAILED);
+    assert_in_range(turns, 3, 29);
+    assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_DONE), 1);
+    assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_FAILED), 1);
+    assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_UNVERIFIED), turns - 2);
+    assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_UNTOUCHED), 30 - turns);
+}
+
+TEST(instances_of_a_batch_that_fail_together_are_all_listed)
+{
+    WORLD(5);
+    pipeline->rollout.options.batch = 3;
+    run_until(world, &world->machines[3].handler_ends_at);
+    world_power_off(world, &world->machines[1], SECONDS(1000));
+    world_power_off(world, &world->machines[3], SECONDS(1000));
+    assert_ends(world, ROLLOUT_LOST_IN_TURN, 4);
+    assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_FAILED), 2);
+}
+
+TEST(a_turn_that_hangs_times_out_although_the_rest_of_its_batch_has_finished)
+{
+    WORLD(4);
+    pipeline->rollout.options.batch = 3;
+    pipeline->rollout.options.timeout = SECONDS(60);
+    run_until(world, &world->machines[1].handler_ends_at);
+    world->machines[1].handler_ends_at = UINT64_MAX;
+    assert_ends(world, ROLLOUT_NO_RESPONSE, 4);
+    assert_int_equal(pipeline->ended_at - pipeline->visits[1].began_at, SECONDS(60));
+    assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_DONE), 3);
+}
+
+TEST(a_large_batch_does_not_starve_the_polls_of_finished_instances)
+{
+    WORLD(MACHINES_MAX);
+    world->tick = 10 * NANOSECONDS_PER_MS;
+    pipeline->rollout.options.batch = ROLLOUT_BATCH_MAX;
+    pipeline->release = RELEASE_REBOOTS;
+    run_until(world, &pipeline->visits[MACHINES_MAX - 1].succeeded_at);
+    for (int i = 0; i < 10; i++) {
+        run_for(world, SECONDS(1));
+        for (size_t done = 0; done <= ROLLOUT_BATCH_MAX; done++)
+            assert_in_range(world->now - pipeline->rollout.instances[done]->heard_at, 0,
+                            SECONDS(2));
+    }
+}
+
+/* --- an instance whose check has just failed --- */
+
+/* The last of three fails a run of its check just before the rollout begins. */
+static void doubt_the_last_one(struct world *world, bool is_selected)
+{
+    world->pipelines->end = is_selected ? 3 : 2;
+    run_for(world, SECONDS(1));
+    world->machines[2].fails_once = true;
+    world->machines[2].next_run = 0;
+}
+
+TEST(min_healthy_waits_until_a_doubted_instance_has_passed)
+{
+    for (int is_selected = 0; is_selected < 2; is_selected++)
+        for (uint64_t minimum = 1; minimum <= 2; minimum++) {
+            WORLD(3);
+            pipeline->rollout.options.min_healthy = minimum;
+            doubt_the_last_one(world, is_selected);
+            assert_ends(world, ROLLOUT_SUCCEEDED, pipeline->end);
+            assert_int_equal(pipeline->visits[0].began_at > pipeline->start_at + SECONDS(8),
+                             minimum == 2);
+        }
+}
+
+TEST(min_healthy_spares_the_others_if_a_doubted_instance_fails)
+{
+    for (int is_selected = 0; is_selected < 2; is_selected++) {
+        WORLD(3);
+        pipeline->rollout.options.min_healthy = 2;
+        doubt_the_last_one(world, is_selected);
+        world->machines[2].is_broken = world->machines[2].rejects_release = true;
+        assert_ends(world, is_selected ? ROLLOUT_HANDLER_FAILED : ROLLOUT_TOO_FEW_HEALTHY,
+                    is_selected ? 1 : 0);
+        assert_int_equal(pipeline->visits[0].runs + pipeline->visits[1].runs, 0);
+    }
+}
+
+TEST(the_wait_for_a_doubted_instance_is_limited)
+{
+    WORLD(3);
+    world->check_interval = SECONDS(3600);
+    pipeline->rollout.options.min_healthy = 2;
+    doubt_the_last_one(world, true);
+    assert_ends(world, ROLLOUT_STILL_DOUBTED, 0);
+}
+
+TEST(an_unselected_instance_is_polled_without_a_rank_and_may_stay_silent)
+{
+    for (int is_mute = 0; is_mute < 2; is_mute++) {
+        WORLD(2);
+        pipeline->end = 1;
+        world->machines[1].is_mute = is_mute;
+        assert_ends(world, ROLLOUT_SUCCEEDED, 1);
+        assert_int_equal(world->machines[1].record.rank, 0);
+        assert_int_equal((pipeline->visits[0].began_at - pipeline->start_at) / SECONDS(1),
+                         is_mute ? 15 : 0);
+    }
+}
+
+/* --- silence --- */
+
+TEST(a_silent_instance_is_skipped_only_if_it_is_in_maintenance)
+{
+    for (int is_drained = 0; is_drained < 2; is_drained++) {
+        WORLD(3);
+        world->machines[1].is_mute = true;
+        world->machines[1].in_maintenance = is_drained;
+        assert_ends(world, is_drained ? ROLLOUT_SUCCEEDED : ROLLOUT_SILENT, is_drained ? 2 : 0);
+        assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_SKIPPED), is_drained);
+    }
+}
+
+TEST(an_instance_may_be_drained_and_fall_silent_during_the_rollout)
+{
+    for (size_t index = 0; index <= 3; index += 3) { /* a verified one, and an untouched one */
+        WORLD(4);
+        run_until(world, &pipeline->visits[1].began_at);
+        world->machines[index].is_mute = world->machines[index].in_maintenance = true;
+        assert_ends(world, ROLLOUT_SUCCEEDED, index == 0 ? 4 : 3);
+    }
+}
+
+TEST(a_turn_of_an_earlier_rollout_is_waited_for_even_if_its_agent_falls_silent)
+{
+    WORLD(3);
+    world->machines[1].is_drained = true;
+    run_for(world, SECONDS(5));
+    world->machines[1].is_mute = true;
+    assert_ends(world, ROLLOUT_OTHER_TURN_HANGS, 0);
+    assert_ptr_equal(pipeline->rollout.subject, pipeline->rollout.instances[1]);
+}
+
+/* --- newcomers --- */
+
+TEST(a_machine_that_joins_or_returns_during_the_rollout_goes_last_and_in_a_batch_of_its_own)
+{
+    for (int joins = 0; joins < 2; joins++) {
+        WORLD(5);
+        struct machine *newcomer = &world->machines[4];
+        pipeline->rollout.options.batch = 2;
+        newcomer->is_absent = joins;
+        newcomer->has_left = !joins;
+        run_until(world, &pipeline->visits[0].finished_at);
+        newcomer->is_absent = newcomer->has_left = false;
+        newcomer->is_broken = true;
+        world_restart_agent(world, newcomer);
+        assert_ends(world, ROLLOUT_SUCCEEDED, 5);
+        assert_batches(pipeline, "1 2 1 1");
+        assert_int_equal(pipeline->visits[4].batch, 4);
+    }
+}
+
+TEST(an_instance_that_starts_failing_before_its_turn_still_goes_next)
+{
+    WORLD(4);
+    run_until(world, &pipeline->visits[0].began_at);
+    world->machines[3].is_broken = true;
+    assert_ends(world, ROLLOUT_SUCCEEDED, 4);
+    assert_int_equal(pipeline->visits[3].batch, 2);
+}

@@ -14,6 +14,8 @@ enum incident {
     FINISHED_ONE_LEAVES,
     LAST_ONE_CRASHES,
     CHECK_FAILS_ONCE,
+    SPARE_ONE_BREAKS, /* the machine that is not selected */
+    SOME_REJECT_RELEASE,
     NO_INCIDENT
 };
 
@@ -21,10 +23,13 @@ struct scenario {
     enum rival rival;
     enum incident incident;
     uint64_t incident_at;
-    bool may_stop; /* something has happened that leaves the outcome of a turn unknown */
+    size_t drained; /* machines in maintenance */
+    bool may_stop;  /* something has happened that leaves the outcome of a turn unknown */
 };
 
-static const char *violation; /* the first one in the current scenario */
+static const char *violation;            /* the first one in the current scenario */
+static size_t batch_limits[PIPELINES];   /* of the current batch */
+static size_t full_batches, tight_turns; /* in all scenarios */
 
 static void require(bool condition, const char *promise)
 {
@@ -47,22 +52,88 @@ static void check_no_failure_before(const struct pipeline *pipeline, uint64_t ti
                 "a failure after a turn stops the rollout");
 }
 
+/* Returns when the last handler of the batches before this one succeeded, or 0. */
+static uint64_t previous_step(const struct pipeline *pipeline, unsigned batch)
+{
+    uint64_t previous = 0;
+    for (size_t i = pipeline->first; i < pipeline->end; i++)
+        if (pipeline->visits[i].batch < batch && pipeline->visits[i].succeeded_at > previous)
+            previous = pipeline->visits[i].succeeded_at;
+    return previous;
+}
+
+static void check_batch_size(const struct world *world, const struct pipeline *pipeline)
+{
+    const struct rollout_options *options = &pipeline->rollout.options;
+    size_t running = pipeline_count_running(pipeline), selected = 0;
+    size_t *limit = &batch_limits[pipeline - world->pipelines];
+    for (size_t i = pipeline->first; i < pipeline->end; i++)
+        selected += world->machines[i].listed.presence == PRESENCE_ALIVE;
+    if (running == 0)
+        *limit = options->batch_is_percent ? selected * options->batch / 100 : options->batch;
+    require(running == 0 || running < *limit, "no more than a batch is in its turn");
+    full_batches += running > 0 && running + 1 == *limit;
+}
+
+static void check_min_healthy(const struct world *world, const struct pipeline *pipeline,
+                              size_t index)
+{
+    uint64_t previous = previous_step(pipeline, pipeline->batches), healthy = 0;
+    uint64_t known_until = previous ? previous : pipeline->start_at;
+    if (world->machines[index].listed.state != HEALTH_PASSING)
+        return;
+    for (size_t i = 0; i < world->count; i++) {
+        const struct visit *visit = &pipeline->visits[i];
+        uint64_t unwell_since = world->machines[i].unwell_since;
+        healthy += i != index && (!visit->began_at || visit->finished_at) &&
+                   (!unwell_since || unwell_since >= known_until);
+    }
+    require(healthy >= pipeline->rollout.options.min_healthy, "-min-healthy others are healthy");
+    tight_turns += healthy > 1 && healthy == pipeline->rollout.options.min_healthy;
+}
+
+/* Called when the rollout decides to begin a turn. */
 static void check_turn(struct world *world, struct pipeline *pipeline, size_t index)
 {
+    for (size_t i = pipeline->first; i < pipeline->end; i++)
+        require(!pipeline->visits[i].has_sent_failure, "no turn begins after a failure");
+    check_batch_size(world, pipeline);
+    check_min_healthy(world, pipeline, index);
+}
+
+static void check_handler(struct world *world, struct pipeline *pipeline, size_t index)
+{
     size_t earlier = 0, proven = 0;
-    uint64_t previous = 0;
+    unsigned batch = pipeline->visits[index].batch;
     require(pipeline->visits[index].runs == 0, "no handler runs twice");
     for (size_t i = pipeline->first; i < pipeline->end; i++) {
+        const struct machine *machine = &world->machines[i];
         const struct visit *visit = &pipeline->visits[i];
-        require(!world->machines[i].handler_ends_at || world->machines[i].has_left,
-                "no turn starts while another is running");
-        require(!visit->runs || visit->succeeded_at, "a turn needs a successful handler");
-        earlier += visit->runs && !world->machines[i].has_left;
+        require(!machine->handler_ends_at || machine->has_left ||
+                    (visit->batch == batch && machine->deployed == pipeline),
+                "no turn starts while one of another batch is running");
+        require(!visit->runs || visit->succeeded_at || visit->batch == batch,
+                "a turn needs a successful handler");
+        earlier += visit->runs && !machine->has_left;
         proven += visit->proven_at != 0;
-        previous = visit->succeeded_at > previous ? visit->succeeded_at : previous;
     }
     require(earlier == 0 || proven > 0, "the second turn waits for the first instance's checks");
-    check_no_failure_before(pipeline, previous);
+    check_no_failure_before(pipeline, previous_step(pipeline, batch));
+}
+
+static void check_summary(const struct pipeline *pipeline)
+{
+    const struct rollout *rollout = &pipeline->rollout;
+    for (size_t i = pipeline->first; i < pipeline->end; i++) {
+        const struct visit *visit = &pipeline->visits[i];
+        enum instance_outcome outcome = rollout_outcome(rollout, rollout->instances[i]);
+        require((outcome >= OUTCOME_SKIPPED) == !visit->began_at,
+                "exactly the instances that were not queried are untouched or skipped");
+        require(outcome != OUTCOME_DONE || visit->proven_at, "an instance that is done is proven");
+        require(!visit->has_sent_failure || outcome == OUTCOME_FAILED ||
+                    rollout->status == ROLLOUT_SUPERSEDED,
+                "every failed handler is listed");
+    }
 }
 
 static void check_success(const struct world *world, const struct pipeline *pipeline)
@@ -96,6 +167,11 @@ static bool must_succeed(const struct world *world, const struct pipeline *pipel
                    (pipeline->release == RELEASE_REBOOTS && world->loss_percent == 0);
     if (!is_good || scenario->may_stop)
         return false;
+    /* Only the last machine is healthy whatever happens. */
+    if (pipeline->rollout.options.min_healthy > 1 &&
+        (scenario->rival != NO_RIVAL || scenario->incident != NO_INCIDENT ||
+         pipeline->rollout.options.min_healthy + scenario->drained >= world->count))
+        return false;
     if (scenario->rival == OVERLAPPING && pipeline == first)
         return world->now < first[1].start_at;
     if (scenario->rival == OVERLAPPING && first[1].start_at < first->start_at + SECONDS(5))
@@ -108,6 +184,7 @@ static void check_end(const struct world *world, const struct pipeline *pipeline
                       const struct scenario *scenario)
 {
     bool has_succeeded = pipeline->rollout.status == ROLLOUT_SUCCEEDED;
+    check_summary(pipeline);
     if (has_succeeded)
         check_success(world, pipeline);
     for (size_t i = pipeline->first; i < pipeline->end; i++)
@@ -120,7 +197,7 @@ static void check_end(const struct world *world, const struct pipeline *pipeline
     uint64_t turn = pipeline->handler_time + SECONDS(pipeline->release == RELEASE_GOOD ? 6 : 16);
     uint64_t trials = SECONDS(scenario->incident == NO_INCIDENT ? 60 : 90);
     require(world->now - pipeline->start_at <=
-                (pipeline->rollout.turns + 1) * turn + trials + SECONDS(10),
+                (pipeline->batches + 1) * turn + trials + SECONDS(10),
             "lost packets cost seconds");
 }
 
@@ -131,10 +208,15 @@ static void draw_pipeline(struct world *world, struct pipeline *pipeline)
     pipeline->release = draw(world, 3) == 0 ? RELEASE_GOOD : (enum release)draw(world, RELEASES);
     pipeline->handler_time = 1 + draw(world, SECONDS(8));
     pipeline->delay = draw(world, SECONDS(draw(world, 2) ? 5 : 40));
-    pipeline->rollout.options.timeout = SECONDS(30);
+    struct rollout_options *options = &pipeline->rollout.options;
+    options->timeout = SECONDS(30);
+    options->batch_is_percent = draw(world, 3) == 0;
+    options->batch = 1 + draw(world, options->batch_is_percent ? 100 : 4);
+    if (draw(world, 2))
+        options->min_healthy = draw(world, world->count);
 }
 
-/* The last machine is not selected, so that -min-healthy is always met. */
+/* The last machine is not selected, so that -min-healthy=1 is always met. */
 static struct scenario draw_scenario(struct world *world)
 {
     static const unsigned intervals_ms[] = {200, 2000, 10000, 10000, 300000};
@@ -153,10 +235,22 @@ static struct scenario draw_scenario(struct world *world)
     if (scenario.rival == DISJOINT)
         first->end = second->first = first->end / 2;
     else if (first->end > 2 && draw(world, 4) == 0)
+        scenario.drained = 1;
+    if (scenario.drained)
         world->machines[draw(world, first->end)].in_maintenance = true;
     if (scenario.rival >= OVERLAPPING)
         second->start_at = first->start_at + draw(world, SECONDS(draw(world, 4) ? 60 : 1));
     return scenario;
+}
+
+/* An instance may fail just after the last report before its batch. */
+static bool is_due_soon(const struct world *world, size_t index)
+{
+    const struct rollout *rollout = &world->pipelines[0].rollout;
+    size_t size = rollout->options.batch;
+    if (rollout->options.batch_is_percent)
+        size = size * world->count / 100 + 1;
+    return rollout->turns + rollout->batch.vacancies + 1 + size > index;
 }
 
 static void cause_incident(struct world *world, struct scenario *scenario)
@@ -169,20 +263,26 @@ static void cause_incident(struct world *world, struct scenario *scenario)
     case AGENT_RESTARTS:
         if (!machine->down_since && (!machine->is_drained || machine->handler_ends_at))
             world_restart_agent(world, machine);
-        scenario->may_stop = scenario->rival != NO_RIVAL || visit->runs > 0 ||
-                             world->pipelines[0].rollout.turns + 2 > index;
+        scenario->may_stop =
+            scenario->rival != NO_RIVAL || visit->runs > 0 || is_due_soon(world, index);
         break;
     case FINISHED_ONE_LEAVES:
         machine->has_left |= visit->finished_at && !visit->failed_at && scenario->rival == NO_RIVAL;
         break;
     case LAST_ONE_CRASHES:
         world_power_off(world, machine, SECONDS(10000));
-        /* It may be the next one, and fail just after its last report. */
-        scenario->may_stop =
-            scenario->rival != NO_RIVAL || world->pipelines[0].rollout.turns + 2 > index;
+        scenario->may_stop = scenario->rival != NO_RIVAL || is_due_soon(world, index);
         break;
     case CHECK_FAILS_ONCE:
         machine->fails_once = world->threshold > 1;
+        break;
+    case SPARE_ONE_BREAKS:
+        world->machines[world->count - 1].is_broken = scenario->may_stop = true;
+        break;
+    case SOME_REJECT_RELEASE:
+        for (size_t i = 1; i < world->count; i++)
+            world->machines[i].rejects_release = !world->machines[i].deployed && draw(world, 2);
+        scenario->may_stop = true;
         break;
     case NO_INCIDENT:
         break;
@@ -194,7 +294,8 @@ static void run_scenario(uint64_t seed, size_t *endings)
     SCOPED(world_free) struct world *world = world_new(seed, (size_t)(3 + seed % 5));
     struct scenario scenario = draw_scenario(world);
     struct pipeline *first = world->pipelines, *second = first + 1;
-    world->before_handler = check_turn;
+    world->before_turn = check_turn;
+    world->before_handler = check_handler;
     while (!violation && (!first->ended_at || (second->start_at && !second->ended_at))) {
         if (world->now >= scenario.incident_at && world->now < scenario.incident_at + world->tick)
             cause_incident(world, &scenario);
@@ -222,7 +323,7 @@ TEST(promises_hold_under_random_faults)
         ROLLOUT_NO_RESPONSE,     ROLLOUT_HANDLER_FAILED, ROLLOUT_LOST_IN_TURN,
         ROLLOUT_AGENT_RESTARTED, ROLLOUT_NOT_RECOVERED,  ROLLOUT_FAILED_LATER,
         ROLLOUT_DOWN_LATER,      ROLLOUT_REBOOTED_LATER, ROLLOUT_RESTARTED_LATER,
-        ROLLOUT_DEPARTED};
+        ROLLOUT_DEPARTED,        ROLLOUT_TOO_FEW_HEALTHY};
     const char *wanted = getenv("ROLLOUT_SEEDS");
     uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : SEEDS;
     size_t endings[ROLLOUT_DEPARTED + 1] = {0}, violations = 0;
@@ -232,6 +333,7 @@ TEST(promises_hold_under_random_faults)
         violations += violation != NULL;
     }
     assert_int_equal(violations, 0);
+    assert_true(full_batches > 0 && tight_turns > 0);
     for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
         assert_true(endings[expected[i]] > 0); /* or the scenarios have lost their faults */
 }

@@ -1,0 +1,108 @@
+/* The order of the turns, and the limits on a batch (see rollout_batch.h). */
+#include "rollout_batch.h"
+
+/* An instance in a crash loop is healthy at times, so its past counts too. A newcomer that is
+ * failing is probably still setting itself up, and a turn would collide with that. */
+static int urgency(const struct rollout_instance *instance)
+{
+    int state = (int)instance->view.state;
+    return instance->is_newcomer ? -1 - state : 2 * state + instance->report.failed_trial;
+}
+
+struct rollout_instance *batch_choose_next(const struct rollout *rollout)
+{
+    struct rollout_instance *next = NULL;
+    for (size_t i = 0; i < rollout->count; i++) {
+        struct rollout_instance *instance = rollout->instances[i];
+        if (rollout_outcome(rollout, instance) == OUTCOME_UNTOUCHED &&
+            (!next || urgency(instance) > urgency(next)))
+            next = instance;
+    }
+    return next;
+}
+
+size_t batch_size(const struct rollout *rollout)
+{
+    uint64_t size = rollout->options.batch, selected = 0;
+    for (size_t i = 0; i < rollout->count; i++)
+        selected +=
+            instance_is_alive(rollout->instances[i]) && instance_is_selected(rollout->instances[i]);
+    if (rollout->options.batch_is_percent)
+        size = size * selected / 100;
+    if (size == 0 || rollout->verified_at == 0)
+        return 1;
+    return size < ROLLOUT_BATCH_MAX ? (size_t)size : ROLLOUT_BATCH_MAX;
+}
+
+/* --- -min-healthy --- */
+
+/* What is known about an instance. From STANDING_DOUBTED on, the member list shows it as healthy. */
+enum standing { STANDING_UNAVAILABLE, STANDING_DOUBTED, STANDING_UNCONFIRMED, STANDING_CONFIRMED };
+
+struct tally {
+    size_t counts[STANDING_CONFIRMED + 1];
+    struct rollout_instance *examples[STANDING_CONFIRMED + 1];
+};
+
+/* No batch begins without a fresh report from every selected instance. */
+static enum standing standing_of(const struct rollout *rollout,
+                                 const struct rollout_instance *instance)
+{
+    enum fitness fitness =
+        fitness_of(instance_is_alive(instance), instance->view.unreachable, instance->view.state);
+    if (!fit_for_traffic(fitness) || instance_is_in_turn(instance))
+        return STANDING_UNAVAILABLE;
+    if (instance->is_doubted)
+        return STANDING_DOUBTED;
+    bool is_known = instance_is_selected(instance) || instance_is_silent(instance) ||
+                    instance->answered_at >= rollout->fresh_from;
+    return is_known ? STANDING_CONFIRMED : STANDING_UNCONFIRMED;
+}
+
+static struct tally tally_others(const struct rollout *rollout, const struct rollout_instance *next)
+{
+    struct tally tally = {0};
+    for (size_t i = 0; i < rollout->count; i++) {
+        struct rollout_instance *other = rollout->instances[i];
+        enum standing standing = other == next ? STANDING_UNAVAILABLE : standing_of(rollout, other);
+        tally.counts[standing]++;
+        tally.examples[standing] = other;
+    }
+    return tally;
+}
+
+/* The turn of an instance that is out of discovery takes nothing away. */
+static uint64_t others_needed(const struct rollout *rollout, const struct rollout_instance *next)
+{
+    return next->view.state == HEALTH_PASSING ? rollout->options.min_healthy : 0;
+}
+
+size_t batch_count_healthy(const struct rollout *rollout, const struct rollout_instance *next)
+{
+    return rollout->count - tally_others(rollout, next).counts[STANDING_UNAVAILABLE];
+}
+
+bool batch_can_spare(const struct rollout *rollout, const struct rollout_instance *next)
+{
+    return tally_others(rollout, next).counts[STANDING_CONFIRMED] >= others_needed(rollout, next);
+}
+
+struct rollout_instance *batch_find_doubted(const struct rollout *rollout,
+                                            const struct rollout_instance *next)
+{
+    const struct tally tally = tally_others(rollout, next);
+    size_t listed = rollout->count - tally.counts[STANDING_UNAVAILABLE];
+    uint64_t needed = others_needed(rollout, next);
+    bool is_decisive = listed >= needed && listed - tally.counts[STANDING_DOUBTED] < needed;
+    return is_decisive ? tally.examples[STANDING_DOUBTED] : NULL;
+}
+
+struct rollout_instance *batch_find_unconfirmed(const struct rollout *rollout,
+                                                const struct rollout_instance *next)
+{
+    const struct tally tally = tally_others(rollout, next);
+    uint64_t needed = rollout->options.min_healthy;
+    bool has_too_few =
+        needed > 0 && tally.counts[STANDING_CONFIRMED] < needed + batch_size(rollout) - 1;
+    return has_too_few ? tally.examples[STANDING_UNCONFIRMED] : NULL;
+}
