@@ -272,7 +272,7 @@ def test_the_cron_line_of_the_manual_runs_its_job_once_as_the_application(site):
 
 
 def test_the_upgrade_steps_leave_no_process_with_the_old_binary(site):
-    steps = code_block("install.md", "try-restart").replace("install ./dist/", "install --reinstall -y ./")
+    steps = code_block("upgrading.md", "try-restart").replace("install ./dist/", "install --reinstall -y ./")
     with no_request_fails():
         for machine in site.machines:
             site.type(machine, steps.replace("backup", "serf-render") if machine is site.lb else steps)
