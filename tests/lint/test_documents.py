@@ -190,8 +190,8 @@ def test_the_page_of_metrics_has_every_metric_and_no_other():
 
 
 @pytest.mark.parametrize("page, heading, file, pattern", [
-    ("docs/monitoring.md", "### Findings", "src/model/finding_kinds.c", r'\] = {\.name = "([a-z-]+)"'),
-    ("docs/monitoring.md", "## HTTP endpoints", "src/agent/http/http_endpoints.c", r"(/(?:v1|health)/\w+|/metrics)\b"),
+    ("docs/monitoring-reference.md", "## Findings", "src/model/finding_kinds.c", r'\] = {\.name = "([a-z-]+)"'),
+    ("docs/monitoring-reference.md", "## HTTP endpoints", "src/agent/http/http_endpoints.c", r"(/(?:v1|health)/\w+|/metrics)\b"),
     ("docs/events.md", "### Environment", "src/agent/handlers/handler_environment.c", r'"(SERF_\w+[A-Z])"'),
     ("docs/protocol/agent.md", "### 4.4 ", "src/rpc/rpc_message.c", r'\[RPC_\w+\] = {"(.+?)"'),
     ("docs/protocol/agent.md", "## 5. ", "src/agent/agent_stats.c", r'(?:{"|out, ")([a-z_]+)"'),

@@ -5,7 +5,7 @@
 #include "json_writer.h"
 #include "service_census.h"
 
-/* Writes an array with an object for each service (docs/monitoring.md), the worst first. */
+/* Writes an array of the services (docs/monitoring-reference.md), the worst first. */
 void service_report_write(const struct service_census *census, struct json_writer *json);
 
 #endif

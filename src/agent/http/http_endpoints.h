@@ -1,4 +1,4 @@
-/* The agent's HTTP server (docs/monitoring.md). It is read-only and answers GET and HEAD:
+/* The agent's HTTP server (docs/monitoring-reference.md). It is read-only and answers GET and HEAD:
  *
  *     /                 the web UI
  *     /health/live      200 while the event loop runs
