@@ -11,6 +11,7 @@ import subprocess
 import pytest
 
 from agents import OURS, SERF, environment, next_port, run, wait_until
+from diagnosis import wait_output
 from dns_client import ask
 from http_api import Api
 from http_endpoints import Http
@@ -135,6 +136,21 @@ def test_nothing_calls_an_unreachable_instance_healthy_and_no_finding_alerts(cli
         assert [member["name"] for member in json.loads(client.cli("status", "-format=json"))["unreachable"]] == ["lost"]
         assert {"serf_unreachable_members 1", "serf_unreachable_total 1", 'serf_service_instances{service="web"} 2',
                 'serf_service_healthy_instances{service="web"} 1'} <= set(client.http.ask("/metrics")[1].splitlines())
+
+
+def test_the_status_says_who_is_unreachable_for_whom_and_when_a_hold_down_ends(client, servers):
+    good, lost = servers
+    for _ in range(2):
+        for viewer in (client, good):
+            wait_state(viewer, lost, "passing")
+        with unplugged(lost):
+            for viewer in (client, good):
+                wait_state(viewer, lost, "unreachable")
+            assert "held down" not in client.cli("status")
+            assert client.http.json("/v1/findings")["unreachable"] == [{"name": "lost"}]
+    wait_output(client, r"(?m)^Unreachable +lost is held down for another \d+s by (client, good|good, client)$", "status", "-all")
+    assert re.search(r"Unreachable members\n  lost .* held down for another \d+s\n", client.cli("status"))
+    assert 0 < json.loads(client.cli("status", "-format=json"))["unreachable"][0]["held_down_seconds"] <= 10
 
 
 @pytest.mark.parametrize("fault", ["paused", "killed"])

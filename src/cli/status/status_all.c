@@ -9,6 +9,7 @@
 #include "readable_text.h"
 #include "responders.h"
 #include "serf_message.h"
+#include "status_advisories.h"
 #include "status_findings.h"
 #include "utf8.h"
 
@@ -314,8 +315,9 @@ bool status_all_write(json_t *members, struct span silent, struct styled_text *t
             "or be unreachable over UDP.",
             text);
     }
+    bool has_advisories = status_all_write_advisories(members, text);
     size_t serf_agents = write_serf_agents(members, text);
-    if (lines > 0 || silent.size > 0 || serf_agents == json_object_size(members))
+    if (lines > 0 || silent.size > 0 || has_advisories || serf_agents == json_object_size(members))
         return lines > 0 || silent.size > 0;
     size_t reporting = json_object_size(members) - serf_agents;
     if (reporting == 1)

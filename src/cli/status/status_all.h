@@ -16,8 +16,8 @@ json_t *status_all_fetch(struct rpc_client *client, struct buffer *silent, json_
 /* Parses one member's response, and adds how far its clock is ahead of `now`, in Unix seconds.
  * Returns a new reference, or NULL if the response is not JSON. */
 json_t *status_all_read_report(struct span payload, int64_t now);
-/* Writes the findings, wrong clocks, and minority values and settings in the result of
- * status_all_fetch, or one line if all members agree. Returns whether anything is wrong. */
+/* Writes the findings, wrong clocks, minority values and settings, and advisories in the result of
+ * status_all_fetch, or one line if there are none. Returns whether there is more than advisories. */
 bool status_all_write(json_t *members, struct span silent, struct styled_text *text);
 /* Writes one line about the worst problem, and returns the exit status of `-all -check`: 2 if any
  * member has an urgent finding, 1 for other findings, differences or silent members, and else 0. */

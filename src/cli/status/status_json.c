@@ -5,6 +5,7 @@
 #include "json_writer.h"
 #include "members_output.h"
 #include "pair_list.h"
+#include "status_advisories.h"
 #include "status_findings.h"
 
 static void write_agent(struct json_writer *json, const struct status_report *report,
@@ -44,6 +45,9 @@ static void write_member(struct json_writer *json, const struct status_report *r
         json_field_uint(json, "failures", member->failures);
     else
         json_field_null(json, "failures");
+    uint32_t held_down = status_held_down_seconds(report->verdicts, member->name);
+    if (held_down > 0)
+        json_field_uint(json, "held_down_seconds", held_down);
     json_end_object(json);
 }
 
@@ -116,6 +120,14 @@ static void write_next_steps(struct json_writer *json, const struct status_repor
     json_end_array(json);
 }
 
+static void write_unless_empty(struct json_writer *json, const char *key, const json_t *array)
+{
+    if (json_array_size(array) == 0)
+        return;
+    json_key(json, key);
+    json_write_tree(json, array, JSON_KEYS_AS_PARSED);
+}
+
 void status_write_json(const struct status_report *report, const struct status_context *context,
                        struct buffer *out)
 {
@@ -140,6 +152,8 @@ void status_write_json(const struct status_report *report, const struct status_c
     json_write_tree(&json, report->jobs, JSON_KEYS_AS_PARSED);
     if (report->unreachable > 0)
         write_members(&json, "unreachable", report, status_is_unreachable);
+    write_unless_empty(&json, "misplaced_listeners", report->misplaced_listeners);
+    write_unless_empty(&json, "awaiting_restart", report->awaiting_restart);
     json_end_object(&json);
     buffer_append_u8(out, '\n');
 }

@@ -5,6 +5,7 @@
 #include "cluster_keys.h"
 #include "json_tree.h"
 #include "pair_list.h"
+#include "status_advisories.h"
 
 const struct status_label status_labels[STATUS_KINDS] = {{"alive", STYLE_GOOD},
                                                          {"leaving", STYLE_WARNING},
@@ -64,6 +65,9 @@ static bool fetch_findings(struct status_report *report, struct rpc_client *clie
     report->findings = json_incref(json_object_get(root, "findings"));
     report->services = json_incref(json_object_get(root, "services"));
     report->jobs = json_incref(json_object_get(root, "jobs"));
+    report->verdicts = json_incref(json_object_get(root, "unreachable"));
+    report->misplaced_listeners = json_incref(json_object_get(root, "misplaced_listeners"));
+    report->awaiting_restart = json_incref(json_object_get(root, "awaiting_restart"));
     json_decref(root);
     return report->findings || buffer_refuse(error, "malformed response");
 }
@@ -102,6 +106,9 @@ void status_report_fini(struct status_report *report)
     json_decref(report->findings);
     json_decref(report->services);
     json_decref(report->jobs);
+    json_decref(report->verdicts);
+    json_decref(report->misplaced_listeners);
+    json_decref(report->awaiting_restart);
 }
 
 bool status_keys_fetch(struct status_keys *keys, struct rpc_client *client, struct buffer *error)
@@ -133,6 +140,16 @@ static bool may_be_partitioned(const struct status_report *report)
     return report->members.count > 2 && report->counts[KIND_FAILED] >= report->counts[KIND_ALIVE];
 }
 
+static bool is_any_held_down(const struct status_report *report)
+{
+    const json_t *verdict;
+    size_t i;
+    json_array_foreach (report->verdicts, i, verdict)
+        if (json_object_get(verdict, "held_down_seconds"))
+            return true;
+    return false;
+}
+
 /* No step contains a member name, because names come from other machines and people paste these
  * commands into a shell. */
 void status_next_steps(const struct status_report *report, const struct status_context *context,
@@ -150,6 +167,8 @@ void status_next_steps(const struct status_report *report, const struct status_c
          "network between the two"},
         {!known && report->counts[KIND_FAILED] > 0 && !may_be_partitioned(report),
          "Restart the failed members, or remove them: serf force-leave -prune NAME"},
+        {is_any_held_down(report), HOLD_DOWN_FIX},
+        {json_array_size(report->misplaced_listeners) > 0, MISPLACED_LISTENER_FIX},
         {context->keys && keys_differ(context->keys),
          "Some members lack a key: finish the rotation (serf keys -list)"},
         {context->keys && context->keys->responded < context->keys->members,

@@ -31,6 +31,9 @@ struct status_report {
     json_t *findings; /* owned array, most urgent first; NULL if the agent reports none */
     json_t *services; /* owned array, the worst first; NULL before cserf 0.4 */
     json_t *jobs;     /* the same */
+    /* Owned arrays of advisories (status_advisories.h). Each is NULL if there are none. */
+    json_t *verdicts; /* the agent's array "unreachable" */
+    json_t *misplaced_listeners, *awaiting_restart;
 };
 
 /* The result of listing the keys of all members. It is valid until the client's next call. */

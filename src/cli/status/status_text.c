@@ -4,6 +4,7 @@
 #include "cluster_keys.h"
 #include "members_output.h"
 #include "plural.h"
+#include "status_advisories.h"
 #include "status_findings.h"
 
 #include <inttypes.h>
@@ -125,6 +126,16 @@ static void write_files(const struct status_report *report, struct styled_text *
     styled_end_line(text);
 }
 
+static void write_awaiting_restart(const struct status_report *report, struct styled_text *text)
+{
+    if (json_array_size(report->awaiting_restart) == 0)
+        return;
+    begin_line(text, "Restart");
+    styled_put(text, STYLE_PLAIN, span_text("needed to apply "));
+    status_write_names(report->awaiting_restart, SIZE_MAX, 0, text);
+    styled_end_line(text);
+}
+
 void status_write_summary(const struct status_report *report, const struct status_context *context,
                           struct styled_text *text)
 {
@@ -133,12 +144,15 @@ void status_write_summary(const struct status_report *report, const struct statu
     write_health(report, text);
     write_encryption(report, context, text);
     write_files(report, text);
+    write_awaiting_restart(report, text);
 }
 
 /* --- the problems --- */
 
-static void write_row(const struct rpc_member *member, uint64_t now, struct styled_text *text)
+static void write_row(const struct status_report *report, const struct rpc_member *member,
+                      uint64_t now, struct styled_text *text)
 {
+    uint32_t held_down = status_held_down_seconds(report->verdicts, member->name);
     char age[AGE_SIZE];
     BUFFER(address, MEMBER_ADDRESS_SIZE_MAX);
     member_append_address(&address, member);
@@ -150,6 +164,9 @@ static void write_row(const struct rpc_member *member, uint64_t now, struct styl
         styled_column(text, AGE_COLUMN);
         styled_put(text, STYLE_PLAIN, member->status);
         styled_printf(text, STYLE_PLAIN, " for %s", status_age(member->since, now, age));
+    } else if (held_down > 0) {
+        styled_column(text, AGE_COLUMN);
+        styled_printf(text, STYLE_PLAIN, "held down for another %" PRIu32 "s", held_down);
     }
     if (member->failures > 1)
         styled_printf(text, STYLE_WARNING, ", %" PRIu64 " failures", member->failures);
@@ -170,7 +187,7 @@ static void write_list(const struct status_report *report, uint64_t now, const c
             styled_end_line(text);
         }
         if (count <= STATUS_ROWS_MAX)
-            write_row(member, now, text);
+            write_row(report, member, now, text);
     }
     if (count > STATUS_ROWS_MAX) {
         styled_printf(text, STYLE_PLAIN, "  and %zu more", count - STATUS_ROWS_MAX);
@@ -197,6 +214,16 @@ static void write_service(const json_t *service, struct styled_text *text)
     status_write_names(json_object_get(service, "members"), SIZE_MAX, (size_t)healthy, text);
     styled_put(text, STYLE_PLAIN, span_text(instances > 0 && detail.size > 0 ? "; " : ""));
     styled_put(text, instances > 0 ? STYLE_PLAIN : style, detail);
+    styled_end_line(text);
+}
+
+static void write_listener(const json_t *listener, struct styled_text *text)
+{
+    styled_column(text, 2);
+    styled_put(text, STYLE_PLAIN,
+               span_text(json_string_value(json_object_get(listener, "service"))));
+    styled_column(text, ADDRESS_COLUMN);
+    status_write_listener(listener, text);
     styled_end_line(text);
 }
 
@@ -254,6 +281,7 @@ void status_write_problems(const struct status_report *report, const struct stat
 {
     struct steps steps = {.text = text};
     write_section("Services", report->services, write_service, text);
+    write_section("Misplaced listeners", report->misplaced_listeners, write_listener, text);
     write_section("Jobs", report->jobs, write_job, text);
     write_list(report, context->now, "Failed members", status_has_failed, text);
     write_list(report, context->now, "Unreachable members", status_is_unreachable, text);

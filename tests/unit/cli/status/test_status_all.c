@@ -1,6 +1,8 @@
 /* How `serf status -all` compares the reports of the members. */
 #include "status_all.h"
 
+#include "status_advisories.h"
+
 #include "unit_test.h"
 
 #include <stdlib.h>
@@ -248,4 +250,48 @@ TEST(both_ends_of_a_broken_path_report_one_problem)
                       "Finding         indirect-only, reported by a, b, c\n"
                       "                b, c: a is cut\n"
                       "                Fix it.\n");
+}
+
+/* --- advisories --- */
+
+TEST(unreachable_members_are_listed_with_those_that_cannot_reach_them)
+{
+    assert_comparison(
+        parse("{'a': {'unreachable': [{'name': 'x', 'held_down_seconds': 17}, {'name': 'y'}]},"
+              " 'b': {'unreachable': [{'name': 'x', 'held_down_seconds': 19}]},"
+              " 'c': {'unreachable': [{'name': 'x'}, {'name': 'y'}]}, 'old': {}}"),
+        "Unreachable     y does not answer a, c\n"
+        "Unreachable     x does not answer c\n"
+        "                Check that machine, and the network between it and those members.\n"
+        "Unreachable     x is held down for another 19s by a, b\n"
+        "                " HOLD_DOWN_FIX "\n");
+}
+
+TEST(a_listener_that_is_misplaced_on_several_members_takes_one_line)
+{
+    assert_comparison(
+        parse(
+            "{'a': {'misplaced_listeners': [{'service': 'web', 'actual': 'L', 'published': 'A'}]},"
+            " 'b': {'misplaced_listeners': [{'service': 'web', 'actual': 'L', 'published': "
+            "'B'}]}}"),
+        "Listener        web on a listens on L, but is published at A; likewise on b\n"
+        "                " MISPLACED_LISTENER_FIX "\n");
+}
+
+TEST(an_advisory_changes_no_exit_status_and_hides_no_warning)
+{
+    assert_check(parse("{'a': {'unreachable': [{'name': 'b'}]}, 'serf': null}"), "", 0,
+                 "Unreachable     b does not answer a\n");
+    assert_check(parse("{'a': {'awaiting_restart': ['bind']}}"), "", 0,
+                 "Restart needed  to apply bind on a\n");
+    assert_check(parse("{'a': {'awaiting_restart': ['bind']}}"), "d", 1, "No answer       d\n");
+}
+
+TEST(malformed_advisories_are_skipped_and_their_text_is_escaped)
+{
+    assert_comparison(parse("{'a': {'unreachable': [7, {'name': 7}], 'awaiting_restart': 'bind',"
+                            "  'misplaced_listeners': [null], 'omitted_advisories': 'many'}}"),
+                      "The only member finds nothing wrong\n");
+    assert_check(parse("{'a': {'unreachable': [{'name': '\\u001b[2J', 'held_down_seconds': -1}]}}"),
+                 "", 0, "Unreachable     \\x1b[2J does not answer a\n");
 }

@@ -1,0 +1,28 @@
+/* Displays advisories: unreachable members, misplaced listeners, and settings that await a restart.
+ * They never affect an exit status. Agents before 0.8.0 report none. */
+#ifndef CLI_STATUS_ADVISORIES_H
+#define CLI_STATUS_ADVISORIES_H
+
+#include "styled_text.h"
+
+#include <jansson.h>
+
+#define HOLD_DOWN_FIX                                                                              \
+    "A held-down machine answers again, but has dropped out repeatedly. Check its link for "       \
+    "packet "                                                                                      \
+    "loss."
+#define MISPLACED_LISTENER_FIX                                                                     \
+    "Make the service listen on its published address, unless NAT forwards that port."
+
+/* Given the array "unreachable" of a report, or NULL, returns the seconds for which a member stays
+ * held down. Returns 0 if it is not. */
+uint32_t status_held_down_seconds(const json_t *unreachable, struct span member);
+
+/* Writes "listens on ADDRESS, but is published at ADDRESS" for an entry of "misplaced_listeners". */
+void status_write_listener(const json_t *listener, struct styled_text *text);
+
+/* Writes the advisories in the result of status_all_fetch, each once, with the members that report
+ * it. Returns whether there are any. */
+bool status_all_write_advisories(json_t *members, struct styled_text *text);
+
+#endif
