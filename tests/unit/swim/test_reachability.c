@@ -188,3 +188,76 @@ NODE_TEST(a_flood_of_alerts_stays_within_the_limits)
     assert_in_range(alerts_sent, 1, REACHABILITY_ALERT_BURST + 3 * REACHABILITY_ALERTS_PER_S);
     assert_int_equal(swim_metrics(node->swim)->unreachable, REACHABILITY_WATCHES_MAX);
 }
+
+/* The farthest member that was probed is 400 ms away. */
+NODE_TEST(a_near_member_gets_the_short_round_trip_estimate)
+{
+    start(3, MS(500));
+    reachability_note_round_trip(node->swim, MS(400));
+    member_at(&node->core.table, swim_find_member(node->swim, span_text("m2")))->near = 1;
+    member_at(&node->core.table, swim_find_member(node->swim, span_text("m3")))->near = 0;
+    alert(2, 400);
+    alert(3, 400);
+    assert_true(run(false, 150));
+    assert_false(swim_node_record(node, 3)->unreachable);
+    run(false, 600);
+    assert_true(swim_node_record(node, 3)->unreachable);
+}
+
+static void lose_members(uint32_t last)
+{
+    start(last, MS(500));
+    for (uint32_t member = 2; member <= last; member++)
+        alert(member, 0);
+    run(false, 3000);
+    assert_int_equal(swim_metrics(node->swim)->unreachable, last - 1);
+}
+
+/* Three seconds is how long ARP holds a datagram. */
+static void assert_pings_are_paced(uint32_t silent)
+{
+    bool was_pinged[UINT8_MAX + 1] = {false};
+    uint32_t pinged = 0;
+    for (int period = 0; period < 4; period++) {
+        run(false, 3000);
+        assert_in_range(node->sent_count, 1, 4 * REACHABILITY_RECHECK_PINGS_PER_S);
+        for (uint32_t i = 0; i < node->sent_count; i++) {
+            pinged += !was_pinged[node->sent[i].to];
+            was_pinged[node->sent[i].to] = true;
+        }
+    }
+    assert_int_equal(pinged, silent);
+}
+
+NODE_TEST(unreachable_members_share_a_limited_rate_of_pings_and_each_gets_its_turn)
+{
+    lose_members(201);
+    assert_pings_are_paced(200);
+}
+
+NODE_TEST(the_rate_is_also_limited_if_all_successors_are_silent_and_none_gets_a_verdict)
+{
+    start(40, MS(500));
+    run(false, 3000);
+    assert_int_equal(swim_metrics(node->swim)->unreachable, 0);
+    assert_pings_are_paced(REACHABILITY_SUCCESSORS_MAX);
+}
+
+NODE_TEST(a_few_unreachable_members_are_pinged_at_every_recheck)
+{
+    lose_members(6);
+    run(false, 4000);
+    assert_int_equal(swim_node_count_sent(node, MESSAGE_PING, 0), 5 * 10);
+}
+
+NODE_TEST(one_of_many_unreachable_members_returns_with_its_next_handshake)
+{
+    lose_members(65);
+    for (int i = 0; i < 41; i++) {
+        run(false, 10);
+        for (uint32_t k = 0; k < node->opened_count; k++)
+            if (node->opened[k].to == 2)
+                swim_stream_opened(node->swim, node->opened[k].stream);
+    }
+    assert_false(run(false, 0));
+}
