@@ -297,6 +297,24 @@ TEST(restarted_member_gets_what_it_missed_before_what_it_has_run)
     network_free(network);
 }
 
+/* A later push/pull would start another fetch, so this looks at the end of the first one. */
+TEST(fetch_goes_on_to_the_rest_of_the_window_after_the_owed_events)
+{
+    struct network *network = old_cluster(3);
+    struct host *host = &network->hosts[2];
+    kill_host(network, host, true);
+    make_past(network, "owed", 10);
+    start(network, host->number, uncompressed());
+    while (!event_fetch_is_running(host->serf) && network->now < host->killed_at + SECONDS(60))
+        network_run(network, NANOSECONDS_PER_MS / 10);
+    assert_true(event_fetch_is_running(host->serf));
+    while (event_fetch_is_running(host->serf))
+        network_run(network, NANOSECONDS_PER_MS / 10);
+    assert_ran_in_order(host, "owed", 10);
+    assert_true(windows_agree(network));
+    network_free(network);
+}
+
 TEST(member_that_accepts_no_connections_passes_its_events_on_over_a_slow_link)
 {
     struct network *network = cluster(3, uncompressed());
