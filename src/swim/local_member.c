@@ -110,3 +110,16 @@ void local_member_check_invariants(const struct swim *swim)
     assert(record->state != NODE_SUSPECT);
     assert(local_health(swim) == 0 || local_health(swim) < swim->config.awareness_max_multiplier);
 }
+
+/* An isolated member declares the others failed one by one, which takes minutes in a large cluster.
+ * Its list is wrong from the first of them, so isolation has to be recognized before that. */
+bool swim_is_losing_contact(const struct swim *swim)
+{
+    const struct member_table *table = &swim->core->table;
+    uint32_t unanswered = swim->metrics.probes_unanswered;
+    /* With two peers, the first can be declared failed before the second has been probed. */
+    bool both_are_silent = unanswered >= 2 && local_health(swim) >= 2;
+    return unanswered >= PROBES_UNANSWERED_ISOLATED ||
+           (both_are_silent && core_other_live_count(swim->core) <= 2) ||
+           (table->state_count[NODE_SUSPECT] > 0 && table->state_count[NODE_ALIVE] <= 1);
+}

@@ -19,7 +19,7 @@ static void note_possible_death(struct swim *swim, uint64_t pause)
     uint64_t detection = swim->config.probe_interval + swim->config.suspicion_time;
     if (pause > detection && swim->config.probe_interval > 0 &&
         core_other_live_count(swim->core) > 0)
-        swim->metrics.own_deaths++;
+        death_notice_reset(swim);
 }
 
 /* If we spread our stale list, we would resurrect members that the cluster has reaped. So every

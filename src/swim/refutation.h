@@ -15,10 +15,6 @@ void refutation_broadcast(struct swim *swim, uint32_t incarnation);
 void refutation_on_alive(struct swim *swim, const struct alive_message *alive,
                          const struct endpoint *address);
 
-/* Counts the news that a peer has declared the local member dead, once per incarnation. That also
- * matters if the incarnation is outdated, as when the suspicion before it has just been refuted. */
-void refutation_note_death(struct swim *swim, uint32_t incarnation);
-
 /* Sends our alive message directly to the reporter of a refuted suspect or dead message, so that it
  * does not depend on gossip. Does nothing unless the message is about the local member and came
  * from the reporter's own address. */

@@ -1,5 +1,5 @@
 /* A member learns that its peers had declared it dead, however long the outage has lasted. The HTTP
- * API turns that into the reset "dropped". */
+ * API turns that into the reset "dropped". test_death_notice.c has the rules for legacy peers. */
 #include "unit_test.h"
 
 #include "swim_metrics.h"
@@ -59,48 +59,6 @@ static void heal_after(uint32_t seconds)
     settle();
 }
 
-static void assert_minority_is_told(uint32_t size, uint32_t minority)
-{
-    static const uint32_t outages[] = {20, 30, 35, 40, 45, 70, 200, 3 * REAP_S};
-    for (size_t i = 0; i < sizeof outages / sizeof *outages; i++)
-        for (uint64_t seed = 0; seed < SEEDS; seed++) {
-            form(seed, size);
-            cut_off(size - minority);
-            heal_after(outages[i]);
-            for (uint32_t host = size - minority; host < size; host++)
-                if (deaths(host) == 0)
-                    fail_msg("m%u was not told after %u s, seed %d", host, outages[i], (int)seed);
-            network_free(network);
-        }
-}
-
-TEST(an_isolated_member_learns_of_its_death)
-{
-    assert_minority_is_told(2, 1);
-    assert_minority_is_told(3, 1);
-    assert_minority_is_told(20, 1);
-}
-
-TEST(every_member_of_a_side_without_a_majority_learns_of_its_death)
-{
-    assert_minority_is_told(4, 2);
-    assert_minority_is_told(5, 2);
-    assert_minority_is_told(9, 4);
-}
-
-TEST(all_members_learn_of_their_deaths_if_no_side_had_a_majority)
-{
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        form(seed, 5);
-        cut_off(2);
-        cut_off(4);
-        heal_after(120);
-        for (uint32_t host = 0; host < 5; host++)
-            assert_true(deaths(host) > 0);
-        network_free(network);
-    }
-}
-
 static void assert_only_told(uint32_t first, uint32_t end)
 {
     for (uint32_t host = 0; host < network->host_count; host++)
@@ -117,93 +75,94 @@ static void crash_from(uint32_t first)
     assert_true(network_run_until(network, SECONDS(120), network_agrees));
 }
 
-static void assert_majority_is_spared(uint32_t size, uint32_t minority, uint32_t crashed)
+/* Cuts off the last `away` of `size` members, after `crashed` further ones have failed for good. */
+static void assert_outage_resets_from(uint32_t first, uint32_t size, uint32_t away,
+                                      uint32_t crashed)
 {
     static const uint32_t outages[] = {20, 35, 50, 75, 200, 3 * REAP_S};
     for (size_t i = 0; i < sizeof outages / sizeof *outages; i++)
         for (uint64_t seed = 0; seed < SEEDS; seed++) {
             form(seed, size + crashed);
             crash_from(size);
-            cut_off(size - minority);
+            cut_off(size - away);
             heal_after(outages[i]);
-            assert_only_told(size - minority, size);
+            /* The smaller side may take itself for isolated until its grace period has ended. */
+            if (away > 1 && outages[i] < 50)
+                assert_true(deaths(size - 1) > 0 && deaths(size - away) > 0);
+            else
+                assert_only_told(first, size);
             network_free(network);
         }
 }
 
-TEST(the_return_of_a_minority_is_no_death_of_the_majority)
+TEST(an_isolated_member_takes_the_reset_in_place_of_its_peers)
 {
-    assert_majority_is_spared(3, 1, 0);
-    assert_majority_is_spared(5, 1, 0);
-    assert_majority_is_spared(7, 3, 0);
+    assert_outage_resets_from(2, 3, 1, 0);
+    assert_outage_resets_from(4, 5, 1, 0);
+    assert_outage_resets_from(19, 20, 1, 0);
+    assert_outage_resets_from(3, 4, 1, 3);
 }
 
-TEST(old_failures_do_not_count_against_the_majority)
+TEST(both_sides_of_a_partition_learn_of_their_deaths)
 {
-    assert_majority_is_spared(4, 1, 3);
-    assert_majority_is_spared(5, 2, 6);
+    assert_outage_resets_from(0, 4, 2, 0);
+    assert_outage_resets_from(0, 5, 2, 0);
+    assert_outage_resets_from(0, 9, 4, 0);
+    assert_outage_resets_from(0, 5, 2, 6);
 }
 
-TEST(crashed_members_that_restart_around_the_end_of_an_outage_do_not_count_against_the_majority)
+TEST(both_members_of_a_pair_learn_of_their_deaths)
 {
-    for (int heals_first = 0; heals_first < 2; heals_first++) {
-        form(1, 7);
-        crash_from(4);
-        for (uint32_t host = 0; host < 7; host++)
-            network_cut(network, &network->hosts[host], &network->hosts[3], true, true);
-        network_run(network, SECONDS(90));
-        if (heals_first)
-            heal_after(0);
-        for (uint32_t host = 4; host < 7; host++)
-            start(host);
-        heal_after(10);
-        assert_only_told(3, 4);
+    assert_outage_resets_from(0, 2, 1, 0);
+}
+
+/* Most of their probes fail, so the two take themselves for isolated at first. */
+TEST(a_small_side_that_keeps_working_resets_the_large_one)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        form(seed, 20);
+        cut_off(18);
+        heal_after(200);
+        assert_only_told(0, 20);
         network_free(network);
     }
 }
 
-TEST(old_failures_do_not_spare_either_half)
+TEST(a_group_gets_no_reset_if_each_of_its_other_peers_was_alone)
 {
-    form(1, 7);
-    crash_from(4);
-    cut_off(2);
-    heal_after(120);
-    assert_only_told(0, 4);
-    network_free(network);
+    for (uint32_t outage = 120; outage < 3 * REAP_S; outage += 2 * REAP_S) {
+        form(outage, 5);
+        cut_off(3);
+        cut_off(4);
+        heal_after(outage);
+        assert_only_told(3, 5);
+        network_free(network);
+    }
 }
 
-TEST(a_side_that_is_still_away_counts_against_the_larger_of_two_that_meet)
+TEST(a_member_gets_no_reset_from_a_side_that_is_still_away)
 {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         form(seed, 5);
         cut_off(2);
         cut_off(3);
         network_run(network, SECONDS(120));
+        uint64_t before[5];
+        for (uint32_t host = 0; host < 5; host++)
+            before[host] = deaths(host);
         network_heal(network);
         cut_off(3);
         network_run(network, SECONDS(60));
-        assert_only_told(0, 3);
+        for (uint32_t host = 0; host < 5; host++)
+            assert_int_equal(deaths(host) > before[host], host == 2);
+        heal_after(0);
+        for (uint32_t host = 0; host < 5; host++)
+            assert_true(deaths(host) > before[host]);
         network_free(network);
     }
 }
 
-/* With some of these seeds, no member is suspect for a moment before the last failure. */
-TEST(a_pause_in_failure_detection_does_not_make_a_side_the_majority)
-{
-    for (uint64_t seed = 0; seed < 30; seed++) {
-        form(seed, 10);
-        cut_off(4);
-        cut_off(7);
-        network_run(network, SECONDS(90));
-        network_heal(network);
-        cut_off(7);
-        network_run(network, SECONDS(90));
-        assert_only_told(0, 7);
-        network_free(network);
-    }
-}
-
-TEST(a_side_that_lost_its_majority_in_two_steps_learns_of_its_death)
+TEST(all_sides_of_a_partition_that_grew_in_steps_learn_of_their_deaths)
 {
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         form(seed, 5);
@@ -216,155 +175,50 @@ TEST(a_side_that_lost_its_majority_in_two_steps_learns_of_its_death)
     }
 }
 
-static void hear_dead(uint32_t host, const char *subject, const char *reporter)
-{
-    BUFFER(datagram, 128);
-    const struct suspect_message dead = {
-        .incarnation = 10, .node = span_text(subject), .from = span_text(reporter)};
-    message_write(&datagram, MESSAGE_DEAD, &suspect_structure, &dead);
-    host_deliver(network, &network->hosts[host], buffer_span(&datagram));
-}
+static uint64_t deaths_before[HOSTS_MAX];
 
-TEST(an_ignored_death_counts_once_as_many_members_have_returned_as_had_stayed)
+/* The members hear nothing of their deaths: states no longer list them, and gossip has ended. */
+TEST(a_reaped_member_learns_of_its_death_even_if_the_first_notices_are_lost)
 {
-    form(1, 4);
-    crash_from(3);
-    crash_from(2);
-    hear_dead(0, "m0", "m2");
-    for (uint32_t host = 2; host < 4; host++) {
-        assert_int_equal(deaths(0), 0);
-        start(host);
-        network_run(network, SECONDS(1));
-    }
-    assert_int_equal(deaths(0), 1);
-    network_free(network);
-}
-
-TEST(the_majority_still_believes_the_dead_messages_of_its_own_side)
-{
-    form(1, 4);
-    crash_from(3);
-    hear_dead(0, "m0", "m1");
-    hear_dead(0, "m2", "m1");
-    assert_int_equal(deaths(0), 1);
-    assert_int_equal(host_sees(&network->hosts[0], "m2"), STATUS_FAILED);
-    network_free(network);
-}
-
-static void hear_revival(uint32_t host, const char *sender)
-{
-    BUFFER(datagram, 128);
-    const struct ping_message ping = {.source_node = span_text(sender), .revived = true};
-    message_write(&datagram, MESSAGE_PING, &ping_structure, &ping);
-    host_deliver(network, &network->hosts[host], buffer_span(&datagram));
-    network_run(network, SECONDS(2));
-}
-
-TEST(the_majority_believes_a_revival_only_from_a_peer_that_it_never_missed)
-{
-    form(1, 4);
-    crash_from(3);
-    network_run(network, SECONDS(1));
-    start(3);
-    network_run(network, SECONDS(1));
-    hear_revival(0, "m3");
-    assert_int_equal(deaths(0), 0);
-    hear_revival(0, "m1"); /* which joined less than 30 seconds ago */
-    assert_int_equal(deaths(0), 1);
-    network_free(network);
-}
-
-TEST(a_crash_shortly_before_a_partition_does_not_split_its_failures_into_two_outages)
-{
-    form(1, 7);
-    crash_from(6);
-    network_run(network, SECONDS(12));
+    form(1, 5);
     cut_off(3);
-    hear_dead(0, "m3", "m1");
-    hear_dead(0, "m4", "m1");
-    hear_dead(0, "m5", "m1");
-    hear_revival(0, "m3");
-    assert_int_equal(deaths(0), 1);
-    network_free(network);
-}
-
-/* Heals a partition of five members such that the last one sees no state, and gets no datagram from
- * the member of its side that does. */
-static void heal_without_telling_the_last(uint32_t outage)
-{
-    struct host *last = &network->hosts[4];
-    cut_off(3);
-    network_run(network, SECONDS(outage));
+    network_run(network, SECONDS(2 * REAP_S));
+    for (uint32_t host = 0; host < 5; host++)
+        deaths_before[host] = deaths(host);
     network_heal(network);
-    for (uint32_t host = 0; host < 4; host++)
-        network_cut(network, &network->hosts[host], last, host == 3, true);
+    network->packet_loss = 1;
     host_join(network, &network->hosts[3], "10.0.0.1");
-}
-
-TEST(a_member_learns_of_its_death_from_the_peers_that_revive_it)
-{
-    form(1, 5);
-    heal_without_telling_the_last(120);
+    host_join(network, &network->hosts[4], "10.0.0.1");
     network_run(network, SECONDS(3));
-    assert_only_told(3, 5);
+    assert_int_equal(host_sees(&network->hosts[0], "m4"), STATUS_ALIVE);
+    assert_int_equal(deaths(4), deaths_before[4]);
+    network->packet_loss = 0;
+    settle();
+    for (uint32_t host = 0; host < 5; host++)
+        assert_true(deaths(host) > deaths_before[host]);
     network_free(network);
 }
 
-TEST(a_reaped_member_learns_of_its_death_even_if_the_first_notice_is_lost)
-{
-    form(1, 5);
-    heal_without_telling_the_last(2 * REAP_S);
-    network_run(network, SECONDS(1));
-    heal_after(0);
-    assert_only_told(3, 5);
-    network_free(network);
-}
-
-TEST(all_sides_without_a_majority_learn_of_their_deaths_after_they_were_reaped)
+TEST(a_newcomer_tells_the_members_that_had_failed_before_it_joined)
 {
     form(1, 4);
     cut_off(2);
-    cut_off(3);
-    heal_after(2 * REAP_S);
-    assert_only_told(0, 4);
-    network_free(network);
-}
-
-/* m4 has reaped all of its peers, while m5 keeps them for the default time. */
-TEST(a_member_that_has_returned_does_not_drop_the_majority_when_it_meets_a_third_side)
-{
-    form(1, 5);
-    host_join(network, network_start(network, 5, "m5", NULL), "10.0.0.1");
-    settle();
-    cut_off(4);
-    cut_off(5);
-    network_run(network, SECONDS(2 * REAP_S));
-    network_heal(network);
-    cut_off(5);
+    network_run(network, SECONDS(90));
+    start(4);
+    start(5);
+    for (uint32_t host = 4; host < 6; host++)
+        for (uint32_t other = 2; other < 4; other++)
+            network_cut(network, &network->hosts[host], &network->hosts[other], true, true);
+    network_run(network, SECONDS(10));
+    network_kill(network, &network->hosts[0]);
+    network_kill(network, &network->hosts[1]);
     network_run(network, SECONDS(60));
+    deaths_before[2] = deaths(2);
     network_heal(network);
-    host_join(network, &network->hosts[5], "10.0.0.5");
+    host_join(network, &network->hosts[4], "10.0.0.3");
     settle();
-    assert_only_told(4, 6);
+    assert_true(deaths(2) > deaths_before[2]);
     network_free(network);
-}
-
-TEST(a_member_that_joined_during_the_partition_does_not_drop_the_majority)
-{
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        form(seed, 7);
-        cut_off(4);
-        network_run(network, SECONDS(20));
-        start(7);
-        for (uint32_t host = 4; host < 7; host++)
-            network_cut(network, &network->hosts[host], &network->hosts[7], true, true);
-        network_run(network, SECONDS(1));
-        hear_dead(7, "m1", "m4");
-        assert_int_equal(host_sees(&network->hosts[7], "m1"), STATUS_ALIVE);
-        heal_after(5);
-        assert_only_told(4, 7);
-        network_free(network);
-    }
 }
 
 TEST(newcomers_that_met_each_other_first_are_no_death_of_a_cluster_that_saw_crashes)
@@ -424,7 +278,7 @@ TEST(a_reaped_member_that_restarts_is_no_death_of_a_cluster_that_has_scaled_down
     network_run(network, SECONDS(2 * REAP_S));
     host_join(network, network_start(network, 5, "m5", &config), "10.0.0.1");
     settle();
-    assert_only_told(0, 0);
+    assert_int_equal(deaths(0) + deaths(1), 0);
     network_free(network);
 }
 
@@ -443,30 +297,19 @@ TEST(a_long_pause_is_a_death_only_of_the_paused_member)
 
 TEST(peers_that_crash_and_restart_are_no_death_of_the_survivors)
 {
-    for (uint32_t size = 2; size <= 4; size++)
+    for (uint32_t size = 2; size <= 5; size++)
         for (uint32_t down = 10; down < REAP_S; down *= 3) {
             form(down, size);
-            for (uint32_t host = size / 2; host < size; host++)
+            for (uint32_t host = (size + 1) / 2; host < size; host++)
                 network_kill(network, &network->hosts[host]);
             network_run(network, SECONDS(down));
-            for (uint32_t host = size / 2; host < size; host++)
+            for (uint32_t host = (size + 1) / 2; host < size; host++)
                 start(host);
             settle();
-            for (uint32_t host = 0; host < size / 2; host++)
+            for (uint32_t host = 0; host < (size + 1) / 2; host++)
                 assert_int_equal(deaths(host), 0);
             network_free(network);
         }
-}
-
-TEST(a_side_that_lost_its_majority_in_two_steps_learns_of_its_death_after_it_was_reaped)
-{
-    form(1, 5);
-    cut_off(3);
-    network_run(network, SECONDS(90));
-    cut_off(2);
-    heal_after(2 * REAP_S);
-    assert_true(deaths(0) > 0 && deaths(1) > 0);
-    network_free(network);
 }
 
 TEST(a_reaped_member_that_restarts_is_no_death_of_a_cluster_that_has_replaced_its_crashed_half)
@@ -482,7 +325,7 @@ TEST(a_reaped_member_that_restarts_is_no_death_of_a_cluster_that_has_replaced_it
     network_run(network, SECONDS(2 * REAP_S));
     host_join(network, network_start(network, 3, "m3", &config), "10.0.0.1");
     settle();
-    assert_only_told(0, 0);
+    assert_only_told(3, 4);
     network_free(network);
 }
 

@@ -48,6 +48,8 @@ DATAGRAMS = {
     "compressed": p.compress(p.compound(ALIVE, p.suspect("friend"))),
     "ping-padded": p.ping("self", Padding=bytes(40)),
     "ping-revived": p.ping("self", Revived=True),
+    "ping-returned": p.ping("self", Returned=1500, Revived=True),
+    "ack-notices": p.message(p.ACK, {"Notices": True, "Payload": None, "SeqNo": 1}),
     "ack-extended": p.message(p.ACK, {"Answer": b"\1", "Payload": None, "SeqNo": 1, "Sum": 2**31}),
     "ack-heartbeat": p.message(p.ACK, {"Failover": 500, "Payload": None, "SeqNo": 1}),
     "alert": p.message(p.NACK, {"RTT": 3, "SeqNo": 0, "Silent": "friend"}),

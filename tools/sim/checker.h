@@ -15,8 +15,8 @@
  *   cross-check      An instance's member list matches the member events that it delivered.
  *   isolation        No member lists a foreign node that has taken over a member's address.
  *   guarantee        User events are handled exactly once across restarts (guarantee.h).
- *   resets           Only members without a majority get the reset "dropped" (resets.h).
- *   exclusions       Only machines that do not answer are listed as unreachable (exclusions.h).
+ *   resets           Exactly the members that lost their keys get "dropped" (resets.h).
+ *   exclusions       Exactly the silent machines are listed as unreachable (exclusions.h).
  *   expectation      The scenario's own `expect` statements hold.
  *
  * Only the first violation is kept. Members are numbered from 0. Times are virtual nanoseconds. */

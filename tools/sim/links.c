@@ -161,6 +161,12 @@ static uint64_t datagram_delay(struct random *random, const struct link *link)
     return delay;
 }
 
+uint64_t links_longest_datagram_delay(const struct link *link)
+{
+    uint64_t reordering = link->delay_max * LINK_REORDER_STRETCH + reorder_least;
+    return link->delay_max + (link->reorder > 0 ? reordering : 0);
+}
+
 uint32_t links_send(const struct links *links, struct random *random, uint32_t from, uint32_t to,
                     uint64_t delays[2])
 {

@@ -85,6 +85,8 @@ void links_heal(struct links *links);
 bool links_are_healthy(const struct links *links);
 
 const struct link *links_between(const struct links *links, uint32_t from, uint32_t to);
+/* Returns the longest latency of a datagram on a link, apart from the distance. */
+uint64_t links_longest_datagram_delay(const struct link *link);
 bool links_cross_regions(const struct links *links, uint32_t from, uint32_t to);
 bool links_blocked(const struct links *links, uint32_t from, uint32_t to);
 

@@ -58,7 +58,7 @@ extern const uint64_t round_trip_bounds[ROUND_TRIP_BOUNDS];
 struct swim_metrics {
     uint64_t alive, suspect, dead; /* messages that changed a member */
     uint64_t refutations;          /* of messages about the local member */
-    /* How often peers have declared the local member dead, or a pause gave them time to. */
+    /* How often peers may have taken over the local member's work (death_notice.h). */
     uint64_t own_deaths;
     uint64_t flapped; /* members that came back within FLAP_TIMEOUT_NS */
     uint64_t packets_sent, packet_bytes_sent;

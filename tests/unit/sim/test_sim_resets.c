@@ -4,7 +4,7 @@
 #include "simulation_internal.h"
 #include "swim_metrics.h"
 
-enum { MEMBERS = 3, ISOLATED = 2 };
+enum { MEMBERS = 5 };
 
 static void run_for(struct simulation *simulation, uint64_t seconds)
 {
@@ -13,8 +13,7 @@ static void run_for(struct simulation *simulation, uint64_t seconds)
         ;
 }
 
-/* Returns a cluster whose last member has been isolated for a minute. */
-static struct simulation *partitioned_cluster(void)
+static struct simulation *healthy_cluster(void)
 {
     struct simulation_config config = {
         .member_count = MEMBERS, .seed = 1, .link = {.delay_min = 100000, .delay_max = 500000}};
@@ -29,8 +28,24 @@ static struct simulation *partitioned_cluster(void)
         simulation_join(simulation, member, &seed, 1, JOIN_MODE_ONCE);
     }
     run_for(simulation, 10);
-    links_set_group(&simulation->links, (const uint8_t[]){1, 1, 0}, 1);
-    links_set_group(&simulation->links, (const uint8_t[]){0, 0, 1}, 2);
+    return simulation;
+}
+
+static void heal(struct simulation *simulation)
+{
+    links_heal(&simulation->links);
+    simulation_update_health(simulation);
+}
+
+/* Returns a cluster whose members from `first` on have been cut off for a minute. */
+static struct simulation *partitioned_cluster(uint32_t first)
+{
+    struct simulation *simulation = healthy_cluster();
+    for (uint32_t member = 0; member < MEMBERS; member++) {
+        uint8_t set[MEMBERS] = {0};
+        set[member] = 1;
+        links_set_group(&simulation->links, set, member < first ? 1 : 2);
+    }
     simulation_update_health(simulation);
     run_for(simulation, 60);
     assert_false(simulation->checker->violation.found);
@@ -43,25 +58,77 @@ static void inject_reset(struct simulation *simulation, uint32_t member)
     resets_check(simulation, member);
 }
 
-TEST(a_reset_is_a_violation_only_in_the_majority)
+static void assert_violation(struct simulation *simulation, const char *text)
 {
-    for (uint32_t member = 0; member < MEMBERS; member++) {
-        struct simulation *simulation = partitioned_cluster();
-        inject_reset(simulation, member);
-        assert_int_equal(simulation->checker->violation.found, member != ISOLATED);
-        simulation_free(simulation);
-    }
+    const struct violation *violation = &simulation->checker->violation;
+    assert_true(violation->found);
+    assert_int_equal(violation->invariant, INVARIANT_RESETS);
+    assert_non_null(strstr(violation->text, text));
+    simulation_free(simulation);
 }
 
-TEST(an_isolated_member_that_returns_without_a_reset_is_a_violation)
+TEST(the_return_of_an_isolated_member_allows_no_reset_of_the_others)
 {
-    for (int is_reset = 0; is_reset < 2; is_reset++) {
-        struct simulation *simulation = partitioned_cluster();
-        resets_member_event(simulation, 0, MEMBER_EVENT_JOIN, ISOLATED);
-        if (is_reset)
-            inject_reset(simulation, ISOLATED);
-        resets_finish(simulation);
-        assert_int_equal(simulation->checker->violation.found, !is_reset);
-        simulation_free(simulation);
-    }
+    struct simulation *simulation = partitioned_cluster(MEMBERS - 1);
+    heal(simulation);
+    while (!simulation->checker->agrees)
+        assert_true(simulation_step(simulation, TIME_NEVER - 1));
+    assert_false(simulation->checker->violation.found);
+    inject_reset(simulation, 0);
+    assert_violation(simulation, "no peer took over");
+}
+
+TEST(a_takeover_explains_a_limited_number_of_resets)
+{
+    struct simulation *simulation = partitioned_cluster(3);
+    inject_reset(simulation, 0);
+    assert_false(simulation->checker->violation.found);
+    inject_reset(simulation, 0);
+    assert_violation(simulation, "no peer took over");
+}
+
+TEST(a_partition_explains_no_reset_once_it_has_healed)
+{
+    struct simulation *simulation = partitioned_cluster(3);
+    heal(simulation);
+    run_for(simulation, 60);
+    resets_finish(simulation);
+    assert_false(simulation->checker->violation.found);
+    inject_reset(simulation, 0);
+    assert_violation(simulation, "no peer took over");
+}
+
+TEST(only_a_long_pause_explains_a_reset)
+{
+    struct simulation *simulation = healthy_cluster();
+    simulation_jump(simulation, 0, 10 * NANOSECONDS_PER_S);
+    simulation_pause(simulation, 1, NANOSECONDS_PER_S / 4);
+    run_for(simulation, 1);
+    assert_int_equal(serf_swim_metrics(simulation->machines[0].serf)->own_deaths, 1);
+    assert_false(simulation->checker->violation.found);
+    inject_reset(simulation, 1);
+    assert_violation(simulation, "no peer took over");
+}
+
+/* The events are injected, so the cores know of no takeover. */
+TEST(a_return_without_a_reset_is_a_violation_after_two_rounds_of_probes)
+{
+    struct simulation *simulation = healthy_cluster();
+    resets_member_event(simulation, 0, MEMBER_EVENT_FAILED, 1);
+    resets_member_event(simulation, 0, MEMBER_EVENT_JOIN, 1);
+    assert_true(resets_are_owed(simulation));
+    run_for(simulation, 3 * (uint64_t)MEMBERS);
+    assert_violation(simulation, "got no reset");
+}
+
+TEST(a_reset_before_the_return_does_not_count_for_it)
+{
+    struct simulation *simulation = healthy_cluster();
+    resets_member_event(simulation, 0, MEMBER_EVENT_FAILED, 1);
+    inject_reset(simulation, 1);
+    run_for(simulation, 1);
+    resets_member_event(simulation, 0, MEMBER_EVENT_JOIN, 1);
+    assert_false(simulation->checker->violation.found);
+    resets_finish(simulation);
+    assert_violation(simulation, "got no reset");
 }

@@ -7,6 +7,7 @@ foreach name : [
     'test_broadcast_queue',
     'test_datagram',
     'test_datagram_compression',
+    'test_death_notice',
     'test_direct_update',
     'test_gossip',
     'test_identity_probe',

@@ -99,6 +99,8 @@ static void decode_sent(struct sent_message *sent, struct span body)
         assert_true(message_read(body, &ping_structure, &ping));
         sent->sequence = ping.sequence;
         sent->source = last_byte_of(ping.source_address);
+        sent->revived = ping.revived;
+        sent->returned_ms = ping.returned_ms;
         copy_name(sent->node, ping.node);
     } else if (sent->type == MESSAGE_INDIRECT_PING) {
         assert_true(message_read(body, &indirect_ping_structure, &request));
@@ -110,6 +112,7 @@ static void decode_sent(struct sent_message *sent, struct span body)
     } else if (sent->type == MESSAGE_ACK) {
         assert_true(message_read(body, &ack_structure, &ack));
         sent->sequence = ack.sequence;
+        sent->notices = ack.notices;
     } else if (sent->type == MESSAGE_NACK) {
         assert_true(message_read(body, &nack_structure, &nack));
         sent->sequence = nack.sequence;
@@ -345,7 +348,7 @@ void swim_node_receive_dead(struct swim_node *node, uint32_t member, uint32_t in
 
 void swim_node_receive_ack(struct swim_node *node, uint32_t by, uint32_t sequence)
 {
-    struct ack_message ack = {.sequence = sequence};
+    struct ack_message ack = {.sequence = sequence, .notices = !node->peers_are_legacy};
     swim_node_receive(node, by, MESSAGE_ACK, &ack_structure, &ack);
 }
 

@@ -23,6 +23,9 @@ struct sent_message {
     uint8_t target;          /* address in an indirect ping or alive message, as in `to` */
     uint8_t source;          /* reply address of a ping or indirect ping, as in `to` */
     bool nack;               /* the indirect ping requests a nack */
+    bool revived;            /* the ping is a death notice */
+    uint64_t returned_ms;    /* of a ping */
+    bool notices;            /* of an ack */
     bool checked;            /* its datagram has a checksum */
 };
 
@@ -53,7 +56,8 @@ struct swim_node {
     } reports[EFFECT_SWIM_DUPLICATE_NAME + 1];
     struct buffer join_error; /* of the most recent join report */
     struct buffer log;
-    bool auto_ack; /* Ack every ping immediately. */
+    bool auto_ack;         /* Ack every ping immediately. */
+    bool peers_are_legacy; /* Their acks lack `notices`. */
 };
 
 /* Creates a node. A NULL `config` selects the LAN profile. Compression is always off. */
