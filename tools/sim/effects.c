@@ -43,6 +43,7 @@ void machine_send(struct simulation *simulation, const struct machine *machine, 
     if (address < simulation->address_count && simulation->owner_of[address] < MEMBERS_MAX) {
         uint32_t to = simulation->owner_of[address];
         copies = links_send(&simulation->links, &simulation->random, machine->number, to, delays);
+        exclusions_packet(simulation, machine->number, to, copies > 0 ? delays[0] : TIME_NEVER);
         simulation->counts.distant_datagrams +=
             links_cross_regions(&simulation->links, machine->number, to);
     }

@@ -3,10 +3,15 @@
  *
  *   justified  A member excludes only a machine that is off, has moved, or is cut off from that very
  *              member. A paused, starved, crashed or restarting process is no reason, and neither
- *              is distance or another member's broken link. Across a link with packet loss or
- *              heavy jitter, a false exclusion is a matter of chance, and is only counted.
+ *              is distance or another member's broken link. Packet loss or jitter is one only if
+ *              it has hit every attempt: the network must just have lost or delayed five packets
+ *              between the two, or two if only the kernel could answer.
+ *   required   If machines of a calm cluster lose power, or it is partitioned, every member with the
+ *              setting excludes those that it cannot reach: within failover_time and a few round
+ *              trips for one machine, and a probe timeout later for each further one. Exempt are a
+ *              member that has lost all of its peers, and one whose three alerts may have been lost.
  *   hold-down  An exclusion that recurs lasts at least the shortest hold-down.
- *   temporary  No exclusion outlasts its cause by much more than the longest hold-down.
+ *   temporary  An exclusion ends soon after its cause, or after the longest hold-down if it recurred.
  *   opt-in     A member without the setting excludes no other.
  *
  * All functions but the first do nothing if simulation->exclusions is NULL. */
@@ -25,6 +30,9 @@ void exclusions_free(struct exclusions *exclusions);
 void exclusions_network_changed(struct simulation *simulation);
 void exclusions_check(struct simulation *simulation, const struct machine *machine);
 void exclusions_finish(struct simulation *simulation);
+
+/* Notes a datagram, or a packet of a TCP handshake. Its `delay` is TIME_NEVER if it is lost. */
+void exclusions_packet(struct simulation *simulation, uint32_t from, uint32_t to, uint64_t delay);
 
 /* Adds the object "exclusions" to a run's result. Each member's verdict counts separately. */
 void exclusions_record(const struct simulation *simulation, json_t *result);
