@@ -73,7 +73,7 @@ static inline void announce(const char *name, const char *address, const char *t
                                         .meta = buffer_span(&meta),
                                         .versions = span_make(versions, VERSIONS_SIZE)};
     message_write(&bytes, MESSAGE_ALIVE, &alive_structure, &alive);
-    host_deliver(node->network, node->host, buffer_span(&bytes));
+    host_deliver_from(node->network, node->host, ADDRESS_TEXT(&endpoint), buffer_span(&bytes));
 }
 
 /* Announces the members numbered from `first` to before `end`: mN at an address of its own. */
