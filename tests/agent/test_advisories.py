@@ -11,6 +11,7 @@ import pytest
 
 from agents import OURS, next_port, wait_until
 from diagnosis import BUSY_MACHINE, findings, wait_output
+from namespace import require_nft
 
 OWN, SECOND, TRANSLATED = "10.0.0.1", "10.0.0.2", "192.0.2.1"
 
@@ -109,8 +110,26 @@ def test_a_healthy_service_that_listens_elsewhere_is_reported_and_stays_publishe
 
 def test_behind_nat_any_address_of_the_machine_will_do(cluster, listen):
     services = {"loopback": listen("127.0.0.1"), "private": listen("127.0.0.1", SECOND), "wildcard": listen("0.0.0.0")}
+    local_trial = cluster.agent(OURS, "b", config={"services": services})
     agent = cluster.agent(OURS, "a", f"-advertise={TRANSLATED}", host=OWN, config={"services": services})
     wait_misplaced(agent, {"loopback": "127.0.0.1"})
+    assert misplaced(local_trial) == {}, "a member with a loopback address is not examined"
+
+
+def test_a_check_at_the_published_address_proves_that_the_port_is_forwarded(cluster, listen):
+    require_nft()
+    port = listen("127.0.0.1")
+    rules = f"""table ip forwarded {{
+        chain output {{ type nat hook output priority 0; ip daddr {OWN} tcp dport {port} dnat to 127.0.0.1; }}
+    }}"""
+    subprocess.run(["nft", "-f", "-"], input=rules, text=True, check=True)
+    try:
+        services = {"proven": f"tcp://{OWN}:{port}", "unproven": f"tcp://127.0.0.1:{port}"}
+        agent = cluster.agent(OURS, "a", host=OWN, config={"services": services})
+        agent.cli("wait", "-service=proven")
+        wait_misplaced(agent, {"unproven": "127.0.0.1"})
+    finally:
+        subprocess.run(["nft", "delete", "table", "ip", "forwarded"], check=True)
 
 
 # --- the response to `serf status -all` ---
