@@ -8,6 +8,7 @@ import contextlib
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import threading
@@ -32,8 +33,8 @@ REQUESTS_PER_S = 20
 DELAYED_S = 0.2
 FAILOVER = {"suspicion_time": "1h", "failover_time": "500ms"}
 RUNTIMES = ["java", "go", "node", "python"]
-DEFAULT_CLIENTS = [*((runtime, "default") for runtime in RUNTIMES), ("node", "fetch")]
-LARGE_RUNTIMES_ARE_SLOW = [pytest.param(name, marks=[pytest.mark.slow] * (name in ("java", "go"))) for name in RUNTIMES]
+# These look a name up only to open a connection. Java's HttpClient does so for each request.
+STICKY_CLIENTS = [("go", "default"), ("node", "default"), ("node", "fetch"), ("python", "default")]
 
 
 def block(title):
@@ -206,9 +207,11 @@ def record_drain(record_property, results, drained, began):
                     last_started([result for result in results if result.body == drained], began))
 
 
-@pytest.mark.parametrize("runtime", LARGE_RUNTIMES_ARE_SLOW)
-def test_a_client_leaves_a_drained_instance_as_soon_as_dns_does(start, runtime, record_property):
-    site, driver = start(runtime)
+@pytest.mark.parametrize("runtime, mode", [
+    ("node", "recipe"), ("python", "recipe"),
+    *(pytest.param(*large, marks=pytest.mark.slow) for large in [("go", "recipe"), ("java", "recipe"), ("java", "default")])])
+def test_a_client_leaves_a_drained_instance_as_soon_as_dns_does(start, runtime, mode, record_property):
+    site, driver = start(runtime, mode)
     with under_load(driver) as (load, drained):
         began = site.drain(drained)
         assert hosts(next_results(load, 30)) == set(site.agents) - {drained}
@@ -235,6 +238,19 @@ def test_no_request_that_is_sent_after_a_crash_fails(start, runtime, crash, reco
 
 @pytest.mark.slow
 @pytest.mark.parametrize("runtime", RUNTIMES)
+def test_a_refused_connection_is_retried_on_another_instance(start, runtime):
+    """The instance's agent is paused, so that the crashed service stays in DNS."""
+    site, driver = start(runtime)
+    crashed, *others = site.agents
+    site.agents[crashed].process.send_signal(signal.SIGSTOP)
+    site.stack.callback(site.agents[crashed].process.send_signal, signal.SIGCONT)
+    site.crash_service(crashed)
+    assert {driver() for _ in range(6)} == set(others)
+    assert crashed in ask(LOCALHOST, "web.service.serf", port=53).texts
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("runtime", RUNTIMES)
 def test_a_post_that_reached_a_server_is_not_repeated(start, runtime, tmp_path):
     _, driver = start(runtime, path="/no-response")
     with pytest.raises(RequestFailed):
@@ -255,8 +271,8 @@ def test_a_client_finds_a_service_as_soon_as_it_is_back_in_dns(start, runtime):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("runtime, mode, without", [*((*each, None) for each in DEFAULT_CLIENTS),
-                                                    ("java", "recipe", "serf.security")])
+@pytest.mark.parametrize("runtime, mode, without", [*((*each, None) for each in STICKY_CLIENTS),
+                                                    ("java", "default", "serf.security")])
 def test_a_client_without_the_settings_stays_on_a_drained_instance(start, runtime, mode, without):
     """The page says so, and it shows that the other tests can tell the difference."""
     site, driver = start(runtime, mode, without=without)
@@ -266,7 +282,7 @@ def test_a_client_without_the_settings_stays_on_a_drained_instance(start, runtim
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("runtime, mode", DEFAULT_CLIENTS)
+@pytest.mark.parametrize("runtime, mode", STICKY_CLIENTS)
 def test_a_default_client_leaves_a_drained_instance_that_limits_the_age_of_connections(start, runtime, mode, record_property):
     """It sends one request at a time, because concurrent ones would replace some connections by chance."""
     site, driver = start(runtime, mode, server_settings=block("Limit the age of a connection"))
