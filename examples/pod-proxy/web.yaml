@@ -32,7 +32,7 @@ spec:
             - /bin/sh
             - -c
             # After SIGTERM, it keeps serving until the proxies and the Service have dropped this pod.
-            - trap 'sleep 2; exit' TERM; hostname >/tmp/index.html; busybox httpd -f -p 8080 -h /tmp & wait
+            - trap 'sleep 5; exit' TERM; hostname >/tmp/index.html; busybox httpd -f -p 8080 -h /tmp & wait
           readinessProbe:
             httpGet: {path: /, port: 8080}
             periodSeconds: 2

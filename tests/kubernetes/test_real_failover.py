@@ -7,6 +7,7 @@ import contextlib
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPConnection
 
 import pytest
 
@@ -18,7 +19,7 @@ from name_server import SERVFAIL
 from real import cluster
 from real.namespace import Namespace
 from real.reader import Reader
-from steady_requests import HttpClient, SteadyRequests
+from steady_requests import SteadyRequests, request
 
 pytestmark = [pytest.mark.artifact("image"), pytest.mark.unsharded]
 
@@ -51,9 +52,7 @@ class ClientPod:
 
     def __init__(self, namespace, name, network):
         self.namespace, self.name, self.network = namespace, name, network
-        service = namespace.get("service", "web")["spec"]["clusterIP"]
-        self.routes = {"proxy": HttpClient(LOCALHOST, PORT, timeout=REQUEST_TIMEOUT_S),
-                       "Service": HttpClient(service, PORT, timeout=REQUEST_TIMEOUT_S)}
+        self.routes = {"proxy": LOCALHOST, "Service": namespace.get("service", "web")["spec"]["clusterIP"]}
 
     def _enter(self):
         """Moves the calling thread, so the main thread must not call it."""
@@ -67,9 +66,13 @@ class ClientPod:
         return self.call(ask, LOCALHOST, "web.service.serf")
 
     def load(self, route):
-        def send(number):
+        """Each request has a new connection, so that the Service picks a pod for each one, as the proxy does."""
+        def send(_):
             self._enter()
-            return self.routes[route](2 * number).strip()  # Odd numbers would be POSTs, which the example rejects.
+            with contextlib.closing(HTTPConnection(self.routes[route], PORT, timeout=REQUEST_TIMEOUT_S)) as connection:
+                status, body = request(connection, "GET")
+            assert status == 200, status
+            return body.strip()
         return SteadyRequests(send, REQUESTS_PER_S)
 
     def wget_results(self):
@@ -85,10 +88,7 @@ def client_pod(namespace, not_on=None):
         client = ClientPod(namespace, name, network)
         everywhere = set(web_pods(namespace).values())
         wait_until(lambda: set(client.lookup().texts) == ready_endpoints(namespace) == everywhere, "all pods are in service", 240)
-        try:
-            yield client
-        finally:
-            client.routes["proxy"].close()
+        yield client
 
 
 def web_pods(namespace, not_on=None):
@@ -116,9 +116,9 @@ def summary(load, began, ended):
     results = [result for result in load.results if began <= result.started <= ended]
     failed = [result for result in results if result.error]
     delayed = [result for result in results if not result.error and result.seconds > DELAYED_S]
-    last = max([began, *(result.started for result in failed + delayed)])
-    return (f"{len(results)} sent, {len(failed)} failed, {len(delayed)} delayed; the slowest took "
-            f"{max(result.seconds for result in results):.2f} s; the last of these was sent after {last - began:.2f} s")
+    early = [result for result in delayed if result.started < began + 1]
+    return (f"{len(results)} sent in {ended - began:.1f} s, {len(failed)} failed, {len(delayed)} delayed "
+            f"({len(early)} in the first second); the slowest took {max(result.seconds for result in results):.2f} s")
 
 
 @pytest.mark.parametrize("node", ["node-1", "node-2", "node-3"])
@@ -157,13 +157,13 @@ def test_a_rolling_update_fails_no_request_through_the_proxy(namespace):
 
 
 def test_the_proxy_falls_back_on_the_service_if_a_firewall_blocks_gossip(namespace):
-    with client_pod(namespace) as client, client.load("proxy") as proxy:
-        client.call(subprocess.run, ["nft", "--file=-"], input=BLOCK_GOSSIP, text=True, check=True)
-        try:
+    with client_pod(namespace) as client, contextlib.ExitStack() as firewall:
+        with client.load("proxy") as proxy:
+            client.call(subprocess.run, ["nft", "--file=-"], input=BLOCK_GOSSIP, text=True, check=True)
+            firewall.callback(client.call, subprocess.run, ["nft", "delete", "table", "ip", "gossip"], check=True)
             wait_until(lambda: client.lookup().result == SERVFAIL, "the sidecar is isolated", 450)
+            wait_served_by(proxy, web_pods(namespace))
             namespace.must("rollout", "restart", "deployment/web")  # so that only the Service knows the pods
             namespace.wait_rolled_out("deployment/web")
             wait_served_by(proxy, web_pods(namespace))
-        finally:
-            client.call(subprocess.run, ["nft", "delete", "table", "ip", "gossip"], check=True)
-    assert not proxy.errors()
+        assert not proxy.errors()
