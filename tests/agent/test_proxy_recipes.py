@@ -154,6 +154,13 @@ def test_a_post_is_not_repeated_if_the_server_closes_the_connection(site):
 
 
 @pytest.mark.slow
+def test_only_nginx_repeats_a_get_if_the_server_closes_the_connection(site):
+    site.start(2)
+    site.each(lambda connection: request(connection, "GET", "/drop"))
+    assert site.received("GET /drop") == len(site.proxies) * (2 if site.program == "nginx" else 1)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("site", ["haproxy", "nginx"], indirect=True)  # Traefik has no timeout for a response.
 def test_a_post_is_not_repeated_if_its_response_times_out(site):
     site.start(2)

@@ -450,7 +450,7 @@ def start_balancer(name, path, directory):
         process = subprocess.Popen(["haproxy", "-W", "-db", "-q", "-f", path])
         return process, f"kill -USR2 {process.pid}"
     (directory / "nginx.conf").write_text(without_privileges(
-        f"daemon off; pid {directory}/pid; events {{}} http {{ include {path}; }}", directory))
+        f"daemon off; pid {directory}/pid; events {{}} http {{ access_log off; include {path}; }}", directory))
     process = subprocess.Popen(["nginx", "-e", directory / "log", "-c", directory / "nginx.conf"])
     return process, f"kill -HUP {process.pid}"
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Iterator
 
 from agents import REPOSITORY, environment, listening, next_port, wait_until
-from nginx import without_privileges
+from nginx import TEMPORARY_FILES, without_privileges
 
 HOST = "127.0.0.1"
 
@@ -104,8 +104,9 @@ class Proxy:
                     *re.findall(r"`(--providers\.\w+=\w+)`", read("docs/render.md")),
                     "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false"]
         main = self.directory / "nginx.conf"
-        main.write_text(without_privileges(f"daemon off; pid {self.directory}/pid; error_log stderr; events {{}}\n"
-                                           f"http {{ include {self.config}; }}", self.directory), "utf-8")
+        paths = " ".join(f"{kind}_temp_path {self.directory}/{kind};" for kind in TEMPORARY_FILES)
+        main.write_text(f"daemon off; user root; pid {self.directory}/pid; error_log stderr; events {{}}\n"
+                        f"http {{ access_log off; {paths} include {self.config}; }}", "utf-8")
         return [program, "-e", "stderr", "-c", str(main)]
 
     def _render_flags(self, pid: int) -> list[str]:
