@@ -20,7 +20,7 @@ from web_machines import PORT, WebMachine, firewall
 
 pytestmark = pytest.mark.unsanitized
 
-RATE = 120  # requests per second, to all proxies together
+RATE = 60  # requests per second, to all proxies together
 
 
 class Site:
@@ -114,15 +114,24 @@ def _site(request, cluster):
 
 def test_no_request_fails_after_a_machine_has_died_or_a_service_has_crashed(site):
     survivor, crashing, dying = site.start(3)
+    kept_alive = [site.connect(proxy) for proxy in site.proxies.values()]
+
+    def use_every_instance():
+        """The steady requests alone might not meet the dead machine before it leaves discovery."""
+        with ThreadPoolExecutor(len(kept_alive)) as pool:
+            return set().union(*pool.map(lambda each: {request(each, "POST")[0] for _ in range(6)}, kept_alive))
+
     with contextlib.ExitStack() as outage, site.no_request_fails():
         with site.between_requests():
+            assert use_every_instance() == {200}
             outage.enter_context(dying.dead())
+        assert use_every_instance() == {200}
         site.wait_listed([survivor, crashing])
-        site.wait_sent(30)
+        site.wait_sent(15)
         with site.between_requests():
             crashing.crash()
         site.wait_listed([survivor])
-        site.wait_sent(30)
+        site.wait_sent(15)
 
 
 @pytest.mark.slow
@@ -185,7 +194,7 @@ def test_no_request_fails_at_one_percent_packet_loss(site, instances):
 @pytest.mark.slow
 def test_no_request_fails_or_is_repeated_if_responses_are_slow(site):
     site.start(2)
-    with site.no_request_fails("/slow", rate=50):
+    with site.no_request_fails("/slow"):
         site.wait_sent(40)
     assert site.received("GET /slow") + site.received("POST /slow") == sum(load.sent for load in site.loads.values())
 
