@@ -527,7 +527,7 @@ static uint64_t next_poll_at(const struct rollout *rollout, const struct rollout
         needed_at = steady_at(rollout, instance);
     else if (rollout->status == ROLLOUT_AWAITS_REPORT && needs_report(rollout, instance))
         needed_at = rollout->fresh_from;
-    else if (instance != rollout->subject)
+    else if (instance != rollout->subject && instance->phase != TURN_RUNNING)
         return (instance->polled_at / POLL_INTERVAL_NS + 1) * POLL_INTERVAL_NS;
     uint64_t usual = instance->polled_at + AWAITED_INTERVAL_NS;
     return needed_at > instance->polled_at && needed_at < usual ? needed_at : usual;

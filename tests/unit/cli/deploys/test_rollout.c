@@ -383,6 +383,19 @@ TEST(a_turn_that_hangs_times_out_although_the_rest_of_its_batch_has_finished)
     assert_int_equal(rollout_count(&pipeline->rollout, OUTCOME_DONE), 3);
 }
 
+TEST(every_running_turn_of_a_batch_is_polled_as_often_as_a_single_one)
+{
+    WORLD(4);
+    pipeline->rollout.options.batch = 3;
+    run_until(world, &world->machines[3].handler_ends_at);
+    for (int i = 0; i < 10; i++) {
+        run_for(world, 300 * NANOSECONDS_PER_MS);
+        for (size_t index = 1; index <= 3; index++)
+            assert_in_range(world->now - pipeline->rollout.instances[index]->polled_at, 0,
+                            300 * NANOSECONDS_PER_MS);
+    }
+}
+
 TEST(a_large_batch_does_not_starve_the_polls_of_finished_instances)
 {
     WORLD(MACHINES_MAX);
