@@ -219,12 +219,13 @@ def test_a_lost_start_is_sent_again_on_the_same_connection(private_network, site
     sender, agent = site.start("ab", settings={"enable_compression": False})
     connections = len(sender.log_lines("Accepted client"))
     nft(f"table ip lossy {{ chain input {{ type filter hook input priority 0; ip daddr {agent.host} "
-        "udp length > 800 quota until 2000 bytes drop; }; }")
-    try:
-        done = site.serf(*ROLLING, "-node=b", "-settle=0", "undrained", "x" * 800)
-    finally:
-        nft("delete table ip lossy")
-    assert (done.returncode, site.restarts(), done.stdout.count("Querying b")) == (0, "b", 1), done
+        "udp length > 800 drop; }; }")
+    with site.background(*ROLLING, "-node=b", "-settle=0", "undrained", "x" * 800) as rollout:
+        try:
+            wait_until(lambda: len(sender.log_lines("Requesting query send: undrained")) > 1, "the start is sent again")
+        finally:
+            nft("delete table ip lossy")
+        assert rollout.stdout.read().count("Querying b") == 1 and rollout.wait(TIMEOUT_S) == 0 and site.restarts() == "b"
     assert len(sender.log_lines("Accepted client")) == connections + 2  # one for the polls, and one for the turn
 
 
