@@ -297,20 +297,24 @@ TEST(restarted_member_gets_what_it_missed_before_what_it_has_run)
     network_free(network);
 }
 
-/* A later push/pull would start another fetch, so this looks at the end of the first one. */
+/* The newest owed events were lost with their sender, so the source ends up with nothing more to send
+ * for that goal. A later push/pull would start another fetch, so this looks at the end of the first. */
 TEST(fetch_goes_on_to_the_rest_of_the_window_after_the_owed_events)
 {
-    struct network *network = old_cluster(3);
+    struct network *network = cluster(3, uncompressed());
+    make_past(network, "old", 2000);
     struct host *host = &network->hosts[2];
     kill_host(network, host, true);
-    make_past(network, "owed", 10);
+    make_past(network, "owed", 500);
+    for (uint32_t holder = 0; holder < 2; holder++)
+        network->hosts[holder].serf->clocks.event += 3;
     start(network, host->number, uncompressed());
     while (!event_fetch_is_running(host->serf) && network->now < host->killed_at + SECONDS(60))
         network_run(network, NANOSECONDS_PER_MS / 10);
     assert_true(event_fetch_is_running(host->serf));
     while (event_fetch_is_running(host->serf))
         network_run(network, NANOSECONDS_PER_MS / 10);
-    assert_ran_in_order(host, "owed", 10);
+    assert_ran_in_order(host, "owed", 500);
     assert_true(windows_agree(network));
     network_free(network);
 }
