@@ -25,7 +25,8 @@ struct pair {
     uint64_t cut_until;
     uint64_t mishaps[HANDSHAKES + PINGS]; /* when packets were lost or late, the latest first */
     uint32_t lost_in_outage;              /* datagrams to the viewer */
-    bool excluded, recurred;
+    bool excluded, recurred, may_have_recurred;
+    uint64_t ended_at;   /* like changed_at, but kept if a failure is only possible */
     uint64_t changed_at; /* on the viewer's clock; 0 if a next exclusion is no recurrence */
     uint32_t address;    /* of the subject, in the viewer's list */
     uint32_t count;
@@ -299,7 +300,7 @@ static void check_duration(struct simulation *simulation, const struct machine *
     const struct pair *pair = pair_of(simulation, viewer->number, subject);
     if (!pair->excluded || !viewer->serf || machine_waits(viewer))
         return;
-    uint64_t lag = lag_of(simulation, viewer) + (pair->recurred ? HOLD_DOWN_MAX_NS : 0);
+    uint64_t lag = lag_of(simulation, viewer) + (pair->may_have_recurred ? HOLD_DOWN_MAX_NS : 0);
     bool has_waited = was_active(simulation->exclusions->machines[viewer->number].waits_until,
                                  simulation->now, lag);
     if (!has_waited && !is_justified(simulation, pair, subject, lag) &&
@@ -368,6 +369,9 @@ static void begin_exclusion(struct simulation *simulation, const struct machine 
     uint64_t lag = lag_of(simulation, viewer);
     pair->recurred = pair->changed_at > 0 &&
                      machine_now(simulation, viewer) - pair->changed_at < HOLD_DOWN_MEMORY_NS;
+    pair->may_have_recurred =
+        pair->ended_at > 0 &&
+        machine_now(simulation, viewer) - pair->ended_at <= HOLD_DOWN_MEMORY_NS;
     count_exclusion(simulation, pair, subject);
     if (viewer->failover_time == 0)
         violate(simulation, viewer->number, subject, "excluded without failover_time");
@@ -389,7 +393,10 @@ static void check_member(struct simulation *simulation, const struct machine *vi
     check_duration(simulation, viewer, subject);
     /* A failure or a move ends a verdict. A member can fail and return within one step. */
     bool may_have_failed = pair->excluded && !view->unreachable && view->age == 0;
-    if (view->status != STATUS_ALIVE || address != pair->address || may_have_failed) {
+    bool is_forgotten = view->status != STATUS_ALIVE || address != pair->address;
+    if (is_forgotten || pair->excluded)
+        pair->ended_at = is_forgotten ? 0 : now;
+    if (is_forgotten || may_have_failed) {
         pair->excluded = false;
         pair->changed_at = 0;
         pair->address = address;
