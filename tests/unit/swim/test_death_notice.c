@@ -162,7 +162,7 @@ NODE_TEST(the_number_of_remembered_absences_is_limited_and_the_oldest_goes_first
         swim_note_failed(node->swim, span_text(name));
         node->core.now++;
     }
-    assert_int_equal(node->swim->death_notices.absences.count, EXTRA_ABSENCES_MAX + 2);
+    assert_int_equal(node->swim->death_notice.absences.count, EXTRA_ABSENCES_MAX + 2);
     assert_true(death_notice_was_absent(node->swim, span_text(name)));
     assert_false(death_notice_was_absent(node->swim, span_text("gone0")));
 }
