@@ -297,26 +297,28 @@ TEST(restarted_member_gets_what_it_missed_before_what_it_has_run)
     network_free(network);
 }
 
-/* The newest owed events were lost with their sender, so the source ends up with nothing more to send
- * for that goal. A later push/pull would start another fetch, so this looks at the end of the first. */
+/* Three events were lost with their sender. If the member is owed no others, the first reply is empty,
+ * like the last one. A later push/pull would start another fetch, so this looks at the end of the first. */
 TEST(fetch_goes_on_to_the_rest_of_the_window_after_the_owed_events)
 {
-    struct network *network = cluster(3, uncompressed());
-    make_past(network, "old", 2000);
-    struct host *host = &network->hosts[2];
-    kill_host(network, host, true);
-    make_past(network, "owed", 500);
-    for (uint32_t holder = 0; holder < 2; holder++)
-        network->hosts[holder].serf->clocks.event += 3;
-    start(network, host->number, uncompressed());
-    while (!event_fetch_is_running(host->serf) && network->now < host->killed_at + SECONDS(60))
-        network_run(network, NANOSECONDS_PER_MS / 10);
-    assert_true(event_fetch_is_running(host->serf));
-    while (event_fetch_is_running(host->serf))
-        network_run(network, NANOSECONDS_PER_MS / 10);
-    assert_ran_in_order(host, "owed", 500);
-    assert_true(windows_agree(network));
-    network_free(network);
+    for (uint32_t owed = 0; owed <= 500; owed += 500) {
+        struct network *network = cluster(3, uncompressed());
+        struct host *host = &network->hosts[2];
+        make_past(network, "old", 2000);
+        kill_host(network, host, true);
+        make_past(network, "owed", owed);
+        for (uint32_t holder = 0; holder < 2; holder++)
+            network->hosts[holder].serf->clocks.event += 3;
+        start(network, host->number, uncompressed());
+        while (!event_fetch_is_running(host->serf) && network->now < host->killed_at + SECONDS(60))
+            network_run(network, NANOSECONDS_PER_MS / 10);
+        assert_true(event_fetch_is_running(host->serf));
+        while (event_fetch_is_running(host->serf))
+            network_run(network, NANOSECONDS_PER_MS / 10);
+        assert_ran_in_order(host, "owed", owed);
+        assert_true(windows_agree(network));
+        network_free(network);
+    }
 }
 
 TEST(member_that_accepts_no_connections_passes_its_events_on_over_a_slow_link)
