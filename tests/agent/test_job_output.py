@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, TIMEOUT_S, environment, wait_until
+from agents import OURS, TIMEOUT_S, wait_until
 from jobs import Watches
 
 QUICK = ["-key=backup", "-delay=300ms", "-stop-timeout=1s"]
@@ -21,10 +21,8 @@ class UnreadWatch:
         fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, 4096)
         self.full = agent.cluster.new_path("full", "")
         fill = f"dd if=/dev/zero of=/dev/fd/{writer} bs=1 oflag=nonblock 2>/dev/null"
-        self.process = subprocess.Popen(
-            [OURS.path, "watch", f"-rpc-addr={agent.rpc_address}", "-first", *QUICK,
-             f"-run={fill}; touch {self.full}; {job}"],
-            env=environment(), pass_fds=[writer], **dict.fromkeys(streams, writer))
+        self.process = agent.background("watch", "-first", *QUICK, f"-run={fill}; touch {self.full}; {job}",
+                                        pass_fds=[writer], **dict.fromkeys(streams, writer))
         os.close(writer)
 
     def __enter__(self):

@@ -30,9 +30,8 @@ class Render:
     def __init__(self, agent, template, path, *flags):
         self.path, self.log = path, agent.cluster.new_path("render", ".out")
         with open(self.log, "wb") as out:
-            self.process = subprocess.Popen(
-                [OURS.path, "render", f"-rpc-addr={agent.rpc_address}", "-interval=100ms", *flags,
-                 template, path], stdout=out, stderr=subprocess.STDOUT, env=environment())
+            self.process = agent.background("render", "-interval=100ms", *flags, template, path, stdout=out,
+                                            stderr=subprocess.STDOUT)
 
     def wait(self, text):
         def same():
@@ -282,9 +281,7 @@ def test_a_command_that_fails_after_the_change_is_named_as_such(agent, names, tm
 
 def test_being_stopped_before_the_first_write_is_a_failure(agent, names, tmp_path):
     begun = tmp_path / "begun"
-    process = subprocess.Popen([OURS.path, "render", f"-rpc-addr={agent.rpc_address}", "-once",
-                                f"-check=touch {begun}; exec sleep 30", names, tmp_path / "names"],
-                               env=environment())
+    process = agent.background("render", "-once", f"-check=touch {begun}; exec sleep 30", names, tmp_path / "names")
     wait_until(begun.exists, "the check runs")
     process.terminate()
     assert process.wait(10) == 128 + signal.SIGTERM

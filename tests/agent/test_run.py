@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import OURS, TIMEOUT_S, environment, next_host, run, wait_until
+from agents import OURS, TIMEOUT_S, next_host, run, wait_until
 from jobs import Job, Watches
 from previous import previous_release
 
@@ -21,21 +21,11 @@ def program(request):
 
 
 @contextlib.contextmanager
-def running(agent, *words, launcher=(), **options):
-    with subprocess.Popen([*launcher, OURS.path, "run", f"-rpc-addr={agent.rpc_address}", *words], env=environment(),
-                          **options) as process:
-        try:
-            yield process
-        finally:
-            process.terminate()
-
-
-@contextlib.contextmanager
 def recorded(agent, *words, **options):
     """Like `running`, but also yields the files with standard output and standard error."""
     out, err = (agent.cluster.new_path("run", ending) for ending in (".out", ".err"))
     with open(out, "wb") as stdout, open(err, "wb") as stderr:
-        with running(agent, *words, stdout=stdout, stderr=stderr, **options) as process:
+        with agent.background("run", *words, stdout=stdout, stderr=stderr, **options) as process:
             yield process, out, err
 
 
@@ -54,7 +44,7 @@ def test_arguments_reach_the_command_unchanged(cluster, tmp_path, option):
     script, seen = tmp_path / "the job=1", tmp_path / "seen"
     script.write_text(f"#!/bin/sh\nprintf '%s\\0' \"$@\" >{seen}.new; mv {seen}.new {seen}; exec sleep 1000\n")
     script.chmod(0o755)
-    with running(cluster.agent(OURS), "backup", option, "--", script, *ARGUMENTS):
+    with cluster.agent(OURS).background("run", "backup", option, "--", script, *ARGUMENTS):
         wait_until(seen.exists, "the job runs")
     assert seen.read_text("utf-8").split("\0")[:-1] == ARGUMENTS
 
@@ -185,7 +175,8 @@ def test_it_is_the_same_job_as_a_watch_with_that_key(cluster, program, tmp_path)
     with Watches() as watch:
         watch(other, *job.flags(other), program=program)
         job.wait_runner([other])
-        with running(owner, "-stop-timeout=7s", "backup", "--", "sh", "-c", job.flags(owner)[1].removeprefix("-run=")) as process:
+        script = job.flags(owner)[1].removeprefix("-run=")
+        with owner.background("run", "-stop-timeout=7s", "backup", "--", "sh", "-c", script) as process:
             job.wait_runner([owner])
             assert owner.members()[owner.name]["tags"]["job:backup"] == "running:7"
         job.wait_runner([other])

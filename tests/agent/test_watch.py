@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from agents import OURS, TIMEOUT_S, environment, wait_until
+from agents import OURS, TIMEOUT_S, wait_until
 
 
 class Watch:
@@ -97,9 +97,7 @@ def test_it_continues_after_its_agent_restarts(cluster, agent):
 @pytest.mark.parametrize("command", ["monitor", "watch"])
 def test_a_stream_ends_when_its_output_cannot_be_written(agent, command):
     changes = itertools.count()
-    with open("/dev/full", "wb") as full, subprocess.Popen(
-            [OURS.path, command, f"-rpc-addr={agent.rpc_address}"], stdout=full,
-            stderr=subprocess.PIPE, text=True, env=environment()) as running:
+    with open("/dev/full", "wb") as full, agent.background(command, stdout=full, stderr=subprocess.PIPE, text=True) as running:
         def ended():
             agent.cli("tags", f"-set=n={next(changes)}")
             return running.poll() is not None
