@@ -297,8 +297,9 @@ TEST(restarted_member_gets_what_it_missed_before_what_it_has_run)
     network_free(network);
 }
 
-/* Three events were lost with their sender. If the member is owed no others, the first reply is empty,
- * like the last one. A later push/pull would start another fetch, so this looks at the end of the first. */
+/* Three events were lost with their sender. If the member is owed no others, the first reply is
+ * empty, like the last one. A later push/pull would start another fetch, so this looks at the end
+ * of the first. */
 TEST(fetch_goes_on_to_the_rest_of_the_window_after_the_owed_events)
 {
     for (uint32_t owed = 0; owed <= 500; owed += 500) {

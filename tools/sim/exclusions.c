@@ -187,8 +187,8 @@ static bool find_sides(struct simulation *simulation)
     return true;
 }
 
-/* Changes at one instant make one outage, and any later change ends it. It takes two probe intervals
- * of calm for the ring to settle. */
+/* Changes at one instant make one outage, and any later change ends it. It takes two probe
+ * intervals of calm for the ring to settle. */
 static void note_outage(struct simulation *simulation)
 {
     struct exclusions *exclusions = simulation->exclusions;

@@ -6,12 +6,14 @@
  *              is distance or another member's broken link. Packet loss or jitter is one only if
  *              it has hit every attempt: the network must just have lost or delayed five packets
  *              between the two, or two if only the kernel could answer.
- *   required   If machines of a calm cluster lose power, or it is partitioned, every member with the
- *              setting excludes those that it cannot reach: within failover_time and a few round
- *              trips for one machine, and a probe timeout later for each further one. Exempt are a
- *              member that has lost all of its peers, and one whose three alerts may have been lost.
+ *   required   If machines of a calm cluster lose power, or it is partitioned, every member with
+ *              the setting excludes those that it cannot reach: within failover_time and a few
+ *              round trips for one machine, and a probe timeout later for each further one. Exempt
+ *              are a member that has lost all of its peers, and one whose three alerts may have
+ *              been lost.
  *   hold-down  An exclusion that recurs lasts at least the shortest hold-down.
- *   temporary  An exclusion ends soon after its cause, or after the longest hold-down if it recurred.
+ *   temporary  An exclusion ends soon after its cause, or after the longest hold-down if it
+ *              recurred.
  *   opt-in     A member without the setting excludes no other.
  *
  * All functions but the first do nothing if simulation->exclusions is NULL. */
