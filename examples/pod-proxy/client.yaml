@@ -53,7 +53,8 @@ spec:
             capabilities: {drop: [ALL]}
             seccompProfile: {type: RuntimeDefault}
           resources:
-            requests: {cpu: 10m, memory: 32Mi}
+            # Every request waits for this container, so it must get its turn on a busy node.
+            requests: {cpu: 100m, memory: 32Mi}
             limits: {memory: 128Mi}
       containers:
         - name: client

@@ -31,8 +31,9 @@ spec:
           command:
             - /bin/sh
             - -c
-            # After SIGTERM, it keeps serving until the proxies and the Service have dropped this pod.
-            - trap 'sleep 5; exit' TERM; hostname >/tmp/index.html; busybox httpd -f -p 8080 -h /tmp & wait
+            # After SIGTERM, it keeps serving while the proxies and the Service drop this pod. It then stops
+            # listening, and lets its last requests finish.
+            - trap 'sleep 10; kill $!; sleep 2; exit' TERM; hostname >/tmp/index.html; busybox httpd -f -p 8080 -h /tmp & wait
           readinessProbe:
             httpGet: {path: /, port: 8080}
             periodSeconds: 2
@@ -42,7 +43,7 @@ spec:
             capabilities: {drop: [ALL]}
             seccompProfile: {type: RuntimeDefault}
           resources:
-            requests: {cpu: 10m, memory: 16Mi}
+            requests: {cpu: 50m, memory: 16Mi}
             limits: {memory: 64Mi}
 ---
 apiVersion: v1

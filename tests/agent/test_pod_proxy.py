@@ -9,6 +9,8 @@ import subprocess
 import pytest
 
 from agents import OURS, REPOSITORY, environment, listening, wait_until
+from dns_client import ask
+from name_server import SERVFAIL
 from namespace import require_nft
 from steady_requests import HttpClient, SteadyRequests
 from web_machines import PORT, WebMachine
@@ -16,7 +18,6 @@ from web_machines import PORT, WebMachine
 pytestmark = pytest.mark.unsanitized
 
 LOCALHOST = "127.0.0.1"
-FAILOVER = {"failover_time": "500ms", "suspicion_time": "1h"}
 
 
 @pytest.fixture(name="machines")
@@ -59,10 +60,11 @@ def wait_served_by(load, *machines):
     wait_until(served, f"requests are served by {wanted}")
 
 
-def start_sidecars(cluster, pods):
+def start_sidecars(cluster, pods, **settings):
     """Returns the client's sidecar, and those of the pods."""
-    sidecar = cluster.agent(OURS, "client", f"-dns-addr={LOCALHOST}", config=FAILOVER)
-    return sidecar, [cluster.grow(OURS, host=pod.host, join=[sidecar], config={**FAILOVER, "services": {"web": pod.url}})
+    config = {"failover_time": "500ms", **settings}
+    sidecar = cluster.agent(OURS, "client", f"-dns-addr={LOCALHOST}", config=config)
+    return sidecar, [cluster.grow(OURS, host=pod.host, join=[sidecar], config={**config, "services": {"web": pod.url}})
                      for pod in pods]
 
 
@@ -70,7 +72,7 @@ def test_the_proxy_uses_the_pods_instead_of_the_service_and_fails_no_request_whe
     require_nft()
     service, good, lost = machines
     wait_served_by(load, service)
-    start_sidecars(cluster, [good, lost])
+    start_sidecars(cluster, [good, lost], suspicion_time="1h")
     wait_served_by(load, good, lost)
     with contextlib.ExitStack() as outage:
         with load.paused():
@@ -81,13 +83,17 @@ def test_the_proxy_uses_the_pods_instead_of_the_service_and_fails_no_request_whe
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("cause", ["the sidecar is down", "the sidecar lists no instance"])
+@pytest.mark.parametrize("cause", ["the sidecar is down", "the sidecar is isolated", "the sidecar lists no instance"])
 def test_the_proxy_falls_back_on_the_service(cluster, machines, load, cause):
     service, *pods = machines
     sidecar, agents = start_sidecars(cluster, pods)
     wait_served_by(load, *pods)
     if cause == "the sidecar is down":
         sidecar.kill()
+    elif cause == "the sidecar is isolated":
+        for agent in agents:
+            agent.kill()
+        wait_until(lambda: ask(LOCALHOST, "web.service.serf").result == SERVFAIL, "the sidecar has lost its peers")
     else:
         for agent in agents:
             agent.cli("maint", "-enable")

@@ -162,8 +162,7 @@ def test_the_proxy_falls_back_on_the_service_if_a_firewall_blocks_gossip(namespa
             client.call(subprocess.run, ["nft", "--file=-"], input=BLOCK_GOSSIP, text=True, check=True)
             firewall.callback(client.call, subprocess.run, ["nft", "delete", "table", "ip", "gossip"], check=True)
             wait_until(lambda: client.lookup().result == SERVFAIL, "the sidecar is isolated", 450)
-            wait_served_by(proxy, web_pods(namespace))
-            namespace.must("rollout", "restart", "deployment/web")  # so that only the Service knows the pods
-            namespace.wait_rolled_out("deployment/web")
+            wait_until(lambda: "Running on backup" in namespace.must("logs", client.name, "--container=haproxy", "--tail=1"),
+                       "HAProxy has dropped the last pod")
             wait_served_by(proxy, web_pods(namespace))
         assert not proxy.errors()
