@@ -80,8 +80,13 @@ static void on_answer(struct swim *swim, const struct departure_check *check)
     const struct identity *identity = identity_of(check->probe.identity);
     struct alive_message alive = identity_alive(identity, check->incarnation);
     struct endpoint address = identity_endpoint(identity);
-    if (check->is_held_back && state_apply_alive(swim, &address, &alive, check->rebroadcast))
-        anti_entropy_note_arrivals(swim, 1, false);
+    if (!check->is_held_back || !state_apply_alive(swim, &address, &alive, check->rebroadcast))
+        return;
+    anti_entropy_note_arrivals(swim, 1, false);
+    /* The join intent that came with the message has been passed on already, so the next round would
+     * be a whole interval away. */
+    if (check->rebroadcast)
+        gossip_hasten(swim);
 }
 
 /* The death is not gossiped. The other members know of the leave already, unless the member has

@@ -67,6 +67,9 @@ void gossip_piggyback(struct swim *swim);
  * still runs. */
 void gossip_postpone(struct swim *swim);
 
+/* Makes the next round due now, for a broadcast that has just missed the previous one. */
+void gossip_hasten(struct swim *swim);
+
 uint32_t gossip_queue_depth(const struct swim *swim);
 
 /* Starts waiting for a broadcast that is queued with `notify`. */

@@ -39,6 +39,20 @@ def test_every_version_ends_with_the_last_of_many_tag_changes(mixed_cluster):
     assert not mixed_cluster.failures_logged()
 
 
+def test_every_version_can_return_after_a_leave_through_a_seed_of_every_version(mixed_cluster):
+    """The first agent hears of most returns from another member, and has to ask the one that returns."""
+    programs = (OURS, previous_release(), SERF)
+    first = mixed_cluster.agent(OURS)
+    seeds = [mixed_cluster.grow(program, join=[first]) for program in programs]
+    for number, program in enumerate(programs):
+        agent = mixed_cluster.grow(program, f"returning-{number}", join=[first])
+        for seed in seeds:
+            assert agent.interrupt() == 0
+            mixed_cluster.wait_left(agent)
+            agent = mixed_cluster.grow(program, agent.name, host=agent.host, join=[seed])
+    mixed_cluster.wait_all_alive()
+
+
 def test_keys_tags_maintenance_and_a_majority_job_survive_an_upgrade_and_a_rollback(cluster, tmp_path):
     old, key, job = previous_release(), new_key(), Job(tmp_path, "backup")
     hosts = {name: next_host() for name in ("web-1", "web-2", "web-3")}
