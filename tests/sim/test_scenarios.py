@@ -15,6 +15,7 @@ pytestmark = pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not 
 sys.path.insert(0, str(ROOT / "tools"))
 
 from sim import engine, measurements  # noqa: E402
+from sim.batch import Batch  # noqa: E402
 from sim.engine import Failure  # noqa: E402
 from sim.random_scenario import random_scenario  # noqa: E402
 from sim.scenario import scenario_of  # noqa: E402
@@ -190,6 +191,29 @@ def test_user_events_reach_every_member_once(play):
 def test_members_that_never_meet_are_a_violation(play):
     result = play("members 3\nsettle within 30s\nat 0s start all join nobody\n", violation="agreement")
     assert not result["agreed"]
+
+
+def test_a_leaver_that_an_outdated_list_revives_is_a_violation(play):
+    text = f"members 24\n{ALL}at 10s partition 1..23 | 24\nat 12s leave 2..13\nat 55s heal\nrun until agreed for 5s\n"
+    assert {"resurrection", "leave known", "healing"} <= set(play(text)["active"])
+    play(text, "--without", "departure-check", violation="resurrection")
+
+
+def test_events_are_owed_although_not_all_members_ever_run_at_once(play):
+    result = play("members 4\nexpect guarantee\nat 0s start 1..3 join service\nat 10s every 5s 9 times event 1\nat 15s crash 3\n"
+                  "at 20s pause 2 for 20s\nat 50s start 4 join 1\n")
+    assert "guarantee" in result["active"]
+
+
+def test_a_batch_fails_if_too_many_healings_are_slow():
+    def batch_with(slow):
+        batch = Batch("random scenarios", 0)
+        for seed in range(100):
+            batch.add(seed, {"ok": True, "active": ["healing"] * (seed < 80), "agreement_seconds": 1, "cpu_seconds": 0,
+                             "healings": 1, "slow_healings": int(seed < slow), "worst_healing_seconds": 1})
+        return batch
+    assert batch_with(5).ok and not batch_with(6).ok
+    assert "healing in 80.0% of the runs" in batch_with(5).summary()
 
 
 def test_a_bound_that_is_too_short_is_a_violation(play):

@@ -2,7 +2,6 @@
  * Properties with a time bound are checked once, when the bound has passed. */
 #include "checker.h"
 
-#include "logarithm.h"
 #include "plural.h"
 #include "sim_memory.h"
 
@@ -18,10 +17,24 @@ static const char *const clock_names[] = {"incarnation", "member clock", "event 
 
 const char *invariant_name(enum invariant invariant)
 {
-    static const char *const names[] = {"false failure",   "crash known", "going back",
-                                        "delivered twice", "queue limit", "agreement",
-                                        "cross-check",     "isolation",   "guarantee",
-                                        "resets",          "exclusions",  "expectation"};
+    static const char *const names[INVARIANTS] = {
+        [INVARIANT_HEALING] = "healing",
+        [INVARIANT_FALSE_FAILURE] = "false failure",
+        [INVARIANT_CRASH_KNOWN] = "crash known",
+        [INVARIANT_LEAVE_KNOWN] = "leave known",
+        [INVARIANT_RESURRECTION] = "resurrection",
+        [INVARIANT_MONOTONIC_CLOCKS] = "going back",
+        [INVARIANT_DELIVERED_TWICE] = "delivered twice",
+        [INVARIANT_QUEUE_LIMIT] = "queue limit",
+        [INVARIANT_AGREEMENT] = "agreement",
+        [INVARIANT_CROSS_CHECK] = "cross-check",
+        [INVARIANT_ISOLATION] = "isolation",
+        [INVARIANT_GUARANTEE] = "guarantee",
+        [INVARIANT_GAP_REPORT] = "gap report",
+        [INVARIANT_RESETS] = "resets",
+        [INVARIANT_EXCLUSIONS] = "exclusions",
+        [INVARIANT_EXPECTATION] = "expectation",
+    };
     return names[invariant];
 }
 
@@ -136,6 +149,7 @@ static void note_detection(struct checker *checker, uint64_t now, uint32_t membe
     uint64_t took = now - instance->ended;
     instance->detected = true;
     checker->totals.crashes_known++;
+    checker_note_active(checker, INVARIANT_CRASH_KNOWN);
     checker->totals.worst_crash = later(checker->totals.worst_crash, took);
     uint64_t since = later(instance->ended, later(checker->last_start, checker->healthy_since));
     if (checker->healthy && now > since + checker->bounds.crash)
@@ -144,12 +158,47 @@ static void note_detection(struct checker *checker, uint64_t now, uint32_t membe
                         seconds(took), seconds(checker->bounds.crash));
 }
 
-/* Discards a member's views. It may have been the last one to list a crashed member as alive. */
+static bool was_running_at(const struct checker *checker, uint32_t member, uint64_t time)
+{
+    return truth_of(checker, member) == TRUTH_RUNNING && checker->instances[member].started < time;
+}
+
+/* Discards a member's views. It may have been the last one to list a crashed member as alive, or to
+ * know of a leave. */
 static void end_views(struct checker *checker, uint64_t now, uint32_t member)
 {
     view_table_end_row(&checker->views, member);
-    for (uint32_t i = 0; i < checker->member_count; i++)
+    for (uint32_t i = 0; i < checker->member_count; i++) {
+        uint32_t witnesses = checker->views.subjects[i].witnesses;
         note_detection(checker, now, i);
+        if (witnesses > 0 && was_running_at(checker, member, checker->instances[i].leave_began))
+            view_table_set_witnesses(&checker->views, i, witnesses - 1);
+    }
+}
+
+/* Records how long the repair of the last fault took, once no running member is listed as gone. */
+static void note_healing(struct checker *checker, uint64_t now)
+{
+    if (!checker->healing || checker->views.false_sum > 0)
+        return;
+    uint64_t took = now - later(checker->healthy_since, checker->last_start);
+    checker->healing = false;
+    checker->totals.healings++;
+    checker->totals.slow_healings += took > USUAL_HEALING_S * NANOSECONDS_PER_S;
+    checker->totals.worst_healing = later(checker->totals.worst_healing, took);
+    checker_note_active(checker, INVARIANT_HEALING);
+}
+
+/* Call it whenever the views may have come to agree on a healthy network. */
+static void note_convergence(struct checker *checker, uint64_t now)
+{
+    if (!checker->agrees || !checker->healthy)
+        return;
+    if (checker->in_contact_since == UINT64_MAX)
+        checker->in_contact_since = now;
+    for (uint32_t i = 0; i < checker->member_count; i++)
+        if (checker->instances[i].agreed_at == 0)
+            checker->instances[i].agreed_at = now;
 }
 
 static void change(struct checker *checker, uint64_t now)
@@ -157,6 +206,8 @@ static void change(struct checker *checker, uint64_t now)
     checker->last_change = now;
     checker->checked[CHECK_AGREEMENT] = false;
     checker->agrees = view_table_agrees(&checker->views);
+    note_healing(checker, now);
+    note_convergence(checker, now);
 }
 
 void checker_started(struct checker *checker, uint64_t now, uint32_t member, uint32_t tag_version,
@@ -167,17 +218,33 @@ void checker_started(struct checker *checker, uint64_t now, uint32_t member, uin
     deliveries_reset(&checker->deliveries, member);
     memset(checker->instances[member].clocks, 0, sizeof checker->instances[member].clocks);
     checker->instances[member].started = now;
+    checker->instances[member].agreed_at = 0;
     checker->moved = checker->moved || moved;
     checker->last_start = now;
     checker->checked[CHECK_FAILURES] = false;
     checker_tags_changed(checker, now, member, tag_version);
 }
 
+static uint32_t count_witnesses(const struct checker *checker, uint32_t leaver)
+{
+    uint64_t began = checker->instances[leaver].leave_began;
+    uint32_t count = 0;
+    if (!checker->healthy || checker->healthy_since > began)
+        return 0;
+    for (uint32_t i = 0; i < checker->member_count; i++)
+        count += was_running_at(checker, i, began);
+    return count;
+}
+
 static void end_instance(struct checker *checker, uint64_t now, uint32_t member, enum truth truth)
 {
+    const uint32_t *views = checker->views.subjects[member].views;
     if (truth_of(checker, member) == TRUTH_RUNNING)
         end_views(checker, now, member);
     view_table_set_truth(&checker->views, member, truth);
+    if (truth == TRUTH_LEFT)
+        view_table_set_witnesses(&checker->views, member, count_witnesses(checker, member));
+    checker->instances[member].ended_alive = views[STATUS_FAILED] + views[STATUS_LEFT] == 0;
     checker->instances[member].ended = now;
     checker->instances[member].detected = false;
     checker->last_crash = now;
@@ -194,6 +261,7 @@ void checker_crashed(struct checker *checker, uint64_t now, uint32_t member)
 
 void checker_leaving(struct checker *checker, uint64_t now, uint32_t member)
 {
+    checker->instances[member].leave_began = checker->healthy && checker->agrees ? now : 0;
     end_views(checker, now, member);
     view_table_set_truth(&checker->views, member, TRUTH_LEAVING);
     change(checker, now);
@@ -214,7 +282,9 @@ void checker_tags_changed(struct checker *checker, uint64_t now, uint32_t member
 
 void checker_fault_began(struct checker *checker)
 {
-    checker->healthy = false;
+    checker->healthy = checker->healing = false;
+    for (uint32_t i = 0; i < checker->member_count; i++)
+        checker->instances[i].agreed_at = 0;
 }
 
 void checker_faults_ended(struct checker *checker, uint64_t now)
@@ -225,6 +295,18 @@ void checker_faults_ended(struct checker *checker, uint64_t now)
     checker->agrees = view_table_agrees(&checker->views);
     if (checker->agrees)
         checker->agrees_since = now;
+    checker->healing = checker->views.false_sum > 0;
+    note_convergence(checker, now);
+}
+
+void checker_contact_lost(struct checker *checker)
+{
+    checker->in_contact_since = UINT64_MAX;
+}
+
+void checker_catches_up(struct checker *checker, uint64_t now, uint32_t member)
+{
+    checker->instances[member].caught_up = now;
 }
 
 void checker_forced_left(struct checker *checker, uint64_t now, uint32_t member)
@@ -239,13 +321,16 @@ void checker_forced_left(struct checker *checker, uint64_t now, uint32_t member)
 static void note_agreement(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t subject)
 {
     bool agrees = view_table_agrees(&checker->views);
-    if (agrees && !checker->agrees)
-        checker->agrees_since = now;
+    bool converges = agrees && !checker->agrees;
     if (!agrees && checker->agrees && checker->healthy && checker->checked[CHECK_AGREEMENT] &&
         now > due(checker, CHECK_AGREEMENT))
         checker_violate(checker, INVARIANT_AGREEMENT, now, viewer, subject,
                         "the views had agreed and nothing has happened since, but one has changed");
     checker->agrees = agrees;
+    if (converges) {
+        checker->agrees_since = now;
+        note_convergence(checker, now);
+    }
 }
 
 static void count_event(struct checker *checker, enum member_event_type type)
@@ -269,6 +354,16 @@ static void check_expectation(struct checker *checker, uint64_t now, uint32_t vi
         truth_of(checker, member) == TRUTH_RUNNING ? "is running" : "left gracefully");
 }
 
+/* Returns the time after which nothing explains a failure of a running member on a healthy network.
+ * Once all members list it as alive, only a suspicion that is already running can. */
+static uint64_t false_failure_deadline(const struct checker *checker, uint32_t member)
+{
+    const struct checker_instance *instance = &checker->instances[member];
+    if (instance->agreed_at > 0)
+        return instance->agreed_at + checker->bounds.suspicion;
+    return later(checker->healthy_since, instance->started) + checker_healing_bound(checker);
+}
+
 /* Checks a report that `member` has failed or left. */
 static void check_false_failure(struct checker *checker, uint64_t now, uint32_t viewer,
                                 uint32_t member)
@@ -276,14 +371,28 @@ static void check_false_failure(struct checker *checker, uint64_t now, uint32_t 
     if (truth_of(checker, member) != TRUTH_RUNNING || truth_of(checker, viewer) != TRUTH_RUNNING)
         return;
     checker->totals.false_failures++;
-    uint64_t deadline = later(checker->healthy_since, checker->instances[member].started) +
-                        checker_healing_bound(checker);
-    if (checker->healthy && now > deadline)
+    if (checker->healthy && now > false_failure_deadline(checker, member))
         checker_violate(
             checker, INVARIANT_FALSE_FAILURE, now, viewer, member,
-            "a running member was declared failed or left on a network healthy for %.1f s; "
-            "the healing bound is %.1f s",
-            seconds(now - checker->healthy_since), seconds(checker_healing_bound(checker)));
+            "a running member was declared failed or left on a network healthy for %.1f s",
+            seconds(now - checker->healthy_since));
+}
+
+/* Returns whether the manual promises that a viewer keeps a dead member's status, `before`. */
+static bool must_stay_gone(const struct checker *checker, uint64_t now, uint32_t viewer,
+                           uint32_t member, enum member_status before)
+{
+    const struct checker_instance *instance = &checker->instances[member];
+    /* A message from the time when the member ran may still be on its way. */
+    if (now <=
+        later(instance->ended, checker->instances[viewer].caught_up) + checker->bounds.spread)
+        return false;
+    if (before == STATUS_LEFT)
+        return true;
+    return before == STATUS_FAILED && instance->ended_alive &&
+           checker->in_contact_since != UINT64_MAX &&
+           (checker->in_contact_since <= instance->ended ||
+            now > checker->in_contact_since + checker->bounds.repair);
 }
 
 static void check_resurrection(struct checker *checker, uint64_t now, uint32_t viewer,
@@ -297,11 +406,26 @@ static void check_resurrection(struct checker *checker, uint64_t now, uint32_t v
         checker_violate(
             checker, INVARIANT_EXPECTATION, now, viewer, member,
             "a dead member was declared alive again, which the scenario expects never to happen");
+    if (must_stay_gone(checker, now, viewer, member, before))
+        checker_violate(checker, INVARIANT_RESURRECTION, now, viewer, member,
+                        "a member that was listed as %s was declared alive %.1f s after it exited",
+                        member_status_name(before), seconds(now - ended));
     if (checker->healthy && now > later(ended, checker->healthy_since) + checker->bounds.crash)
         checker_violate(checker, INVARIANT_CRASH_KNOWN, now, viewer, member,
                         "a dead member was declared alive %.1f s after its death; the crash "
                         "bound is %.1f s",
                         seconds(now - ended), seconds(checker->bounds.crash));
+}
+
+/* Notes the checks that apply because a viewer has just learned that a member is gone. */
+static void note_departure(struct checker *checker, enum member_event_type type, uint32_t member)
+{
+    enum truth truth = truth_of(checker, member);
+    if (truth == TRUTH_RUNNING)
+        return;
+    if (type == MEMBER_EVENT_LEAVE ||
+        (checker->instances[member].ended_alive && checker->in_contact_since != UINT64_MAX))
+        checker_note_active(checker, INVARIANT_RESURRECTION);
 }
 
 static void check_update(struct checker *checker, uint64_t now, uint32_t viewer, uint32_t subject)
@@ -329,13 +453,16 @@ void checker_member_event(struct checker *checker, uint64_t now, uint32_t viewer
                         member_event_name(type), member_status_name(before));
     if (type == MEMBER_EVENT_FAILED)
         check_expectation(checker, now, viewer, subject);
-    if (type == MEMBER_EVENT_FAILED || type == MEMBER_EVENT_LEAVE)
+    if (type == MEMBER_EVENT_FAILED || type == MEMBER_EVENT_LEAVE) {
         check_false_failure(checker, now, viewer, subject);
-    else if (type == MEMBER_EVENT_JOIN)
+        note_departure(checker, type, subject);
+    } else if (type == MEMBER_EVENT_JOIN) {
         check_resurrection(checker, now, viewer, subject, before);
-    else if (type == MEMBER_EVENT_UPDATE)
+    } else if (type == MEMBER_EVENT_UPDATE) {
         check_update(checker, now, viewer, subject);
+    }
     note_detection(checker, now, subject);
+    note_healing(checker, now);
     note_agreement(checker, now, viewer, subject);
 }
 
@@ -443,7 +570,7 @@ static void check_failures(struct checker *checker, uint64_t now)
             continue;
         for (unsigned status = STATUS_LEFT; status <= STATUS_FAILED; status++)
             if (subject->views[status] > 0)
-                checker_violate(checker, INVARIANT_FALSE_FAILURE, now,
+                checker_violate(checker, INVARIANT_HEALING, now,
                                 find_viewer(checker, i, (enum member_status)status), i,
                                 "%" PRIu32
                                 " %s it as %s although it is running; the healing bound of "
@@ -468,10 +595,12 @@ static void check_agreement(struct checker *checker, uint64_t now, const char *w
         for (uint32_t i = 0; i < checker->member_count; i++) {
             enum member_status status = view_table_status(&checker->views, viewer, i);
             enum truth truth = truth_of(checker, i);
+            bool is_unknown_leave = truth == TRUTH_LEFT && status == STATUS_FAILED;
             if (!view_table_is_right(&checker->views, viewer, i))
                 checker_violate(
-                    checker, INVARIANT_AGREEMENT, now, viewer, i,
-                    "%s it is listed as %s%s, although it %s", when, member_status_name(status),
+                    checker, is_unknown_leave ? INVARIANT_LEAVE_KNOWN : INVARIANT_AGREEMENT, now,
+                    viewer, i, "%s it is listed as %s%s, although it %s", when,
+                    member_status_name(status),
                     status == STATUS_ALIVE && truth == TRUTH_RUNNING ? " with stale tags" : "",
                     truths[truth]);
         }
@@ -497,8 +626,24 @@ void checker_due(struct checker *checker, uint64_t now)
         }
 }
 
+/* Notes the checks that apply to the state in which the run ends. */
+static void note_final_checks(struct checker *checker, uint64_t now)
+{
+    bool is_quiet = checker->healthy;
+    for (uint32_t i = 0; i < checker->member_count; i++) {
+        if (truth_of(checker, i) == TRUTH_RUNNING && now <= false_failure_deadline(checker, i))
+            is_quiet = false;
+        if (truth_of(checker, i) == TRUTH_LEFT && view_table_leave_is_known(&checker->views, i))
+            checker_note_active(checker, INVARIANT_LEAVE_KNOWN);
+    }
+    if (is_quiet)
+        checker_note_active(checker, INVARIANT_FALSE_FAILURE);
+    checker_note_active(checker, INVARIANT_AGREEMENT);
+}
+
 void checker_finish(struct checker *checker, uint64_t now)
 {
+    note_final_checks(checker, now);
     if (!checker->violation.found)
         check_agreement(checker, now, "at the end of the run");
 }
@@ -515,43 +660,4 @@ void checker_coverage(const struct checker *checker, struct coverage *events,
     *events = deliveries_of_events(&checker->deliveries, times);
     *answers = deliveries_of_answers(&checker->deliveries, times);
     free(times);
-}
-
-/* --- time bounds --- */
-
-static uint64_t spread_bound(const struct swim_config *swim, uint32_t members, uint64_t delay)
-{
-    uint64_t transmits = (uint64_t)swim->retransmit_mult * log10_ceiling((uint64_t)members + 1);
-    uint64_t hops = log2_ceiling(members) + transmits;
-    uint64_t datagrams = (uint64_t)members * BOUND_MESSAGE_BYTES / swim->udp_buffer_size + 1;
-    uint64_t drain = datagrams / swim->gossip_nodes + 1;
-    return (hops + drain) * swim->gossip_interval + hops * delay;
-}
-
-static uint64_t repair_bound(const struct swim_config *swim, uint32_t members)
-{
-    uint64_t factor = members <= 32 ? 1 : log2_ceiling(members) - 5 + 1;
-    return swim->push_pull_interval * factor + swim->tcp_timeout;
-}
-
-static uint64_t crash_bound(const struct swim_config *swim, uint32_t members, uint64_t spread)
-{
-    uint64_t certain = members > 1 ? 2 * (uint64_t)members - 1 : 1;
-    uint64_t rounds = certain < PROBE_ROUNDS ? certain : PROBE_ROUNDS;
-    uint64_t suspicion = swim->suspicion_time * swim->suspicion_max_timeout_mult;
-    return (rounds + swim->awareness_max_multiplier) * swim->probe_interval + suspicion + spread;
-}
-
-struct bounds bounds_for(const struct serf_config *config, uint32_t members, uint64_t longest_delay)
-{
-    const struct swim_config *swim = &config->swim;
-    struct bounds bounds = {
-        .spread = spread_bound(swim, members, longest_delay),
-        .repair = repair_bound(swim, members),
-    };
-    bounds.crash = crash_bound(swim, members, bounds.spread);
-    bounds.healing = 2 * (bounds.repair + bounds.spread);
-    bounds.reconnect = RECONNECT_ROUNDS * config->reconnect_interval;
-    bounds.move = bounds.crash + swim->gossip_to_the_dead_time + members * swim->probe_interval;
-    return bounds;
 }

@@ -2,11 +2,20 @@
  * (which members are running, and whether any fault is active) and each member's view (its member
  * events). The network is "healthy" while no fault of a link, process or clock is active.
  *
- *   false failure    No running member lists another running member as failed or left, once the
- *                    network has been healthy and that member has run for the healing bound.
+ *   healing          No running member lists another running member as failed or left, once the
+ *                    healing bound has passed since the network became healthy and since the last
+ *                    start.
+ *   false failure    On a healthy network, no running member is declared failed or left later than
+ *                    the suspicion bound after all views have agreed.
  *   crash known      No running member lists a dead member as alive, once the crash bound has
  *                    passed since its death, since the network became healthy and since the last
  *                    start. A new instance can inherit a suspicion, and times it from the start.
+ *   leave known      Agreement requires that no member lists one that has left as failed, if any
+ *                    running member lists it as left, or was running during a leave that began in
+ *                    agreement and met no fault.
+ *   resurrection     A dead member that is listed as left is never declared alive. Neither is one
+ *                    that is listed as failed, unless it was listed so before it died, or a fault of
+ *                    the links or a clock may have left some member with an outdated list.
  *   going back       The incarnation and Lamport clocks of an instance never decrease.
  *   delivered twice  No event or query reaches an instance twice.
  *   queue limit      Every queue and table of an instance stays within its limit.
@@ -15,6 +24,7 @@
  *   cross-check      An instance's member list matches the member events that it delivered.
  *   isolation        No member lists a foreign node that has taken over a member's address.
  *   guarantee        User events are handled exactly once across restarts (guarantee.h).
+ *   gap report       A member reports each user event that it has lost (guarantee.h).
  *   resets           Exactly the members that lost their keys get "dropped" (resets.h).
  *   exclusions       Exactly the silent machines are listed as unreachable (exclusions.h).
  *   expectation      The scenario's own `expect` statements hold.
@@ -23,6 +33,7 @@
 #ifndef SIM_CHECKER_H
 #define SIM_CHECKER_H
 
+#include "bounds.h"
 #include "serf.h"
 
 /* --- deliveries of user events, queries and responses ---
@@ -90,8 +101,9 @@ enum { TAG_VERSIONS = 8192 }; /* Tag versions wrap around at this value. */
 struct view_subject { /* all views of one member */
     enum truth truth;
     uint32_t tag_version;
-    uint32_t views[8]; /* number of views by status, except STATUS_NONE */
-    uint32_t current;  /* alive views that have the current tags */
+    uint32_t views[8];  /* number of views by status, except STATUS_NONE */
+    uint32_t witnesses; /* running members that must have received its leave */
+    uint32_t current;   /* alive views that have the current tags */
 };
 
 struct view_row {    /* one member's views of all members */
@@ -108,6 +120,7 @@ struct view_table {
     uint32_t dead;        /* members in TRUTH_CRASHED */
     uint32_t running;     /* members in TRUTH_RUNNING */
     uint64_t current_sum; /* correct views of running members */
+    uint64_t false_sum;   /* views of running members as failed or left */
     uint64_t wrong_rest;  /* wrong views of all other members */
 };
 
@@ -118,6 +131,7 @@ void view_table_fini(struct view_table *table);
 
 void view_table_set_truth(struct view_table *table, uint32_t member, enum truth truth);
 void view_table_set_tags(struct view_table *table, uint32_t member, uint32_t tag_version);
+void view_table_set_witnesses(struct view_table *table, uint32_t member, uint32_t witnesses);
 
 /* Gives a new instance of the member an empty list. Call it before setting the member's truth. */
 void view_table_begin_row(struct view_table *table, uint32_t member);
@@ -133,51 +147,17 @@ bool view_table_report(struct view_table *table, uint32_t viewer, enum member_ev
 enum member_status view_table_status(const struct view_table *table, uint32_t viewer,
                                      uint32_t subject);
 bool view_table_is_right(const struct view_table *table, uint32_t viewer, uint32_t subject);
+/* Returns whether a running member knows, or must know, that the member has left. */
+bool view_table_leave_is_known(const struct view_table *table, uint32_t member);
 /* Returns whether all views that count are correct. */
 bool view_table_agrees(const struct view_table *table);
 
-/* --- upper bounds on the time that the protocol may take ---
- *
- * Each bound is the sum of the steps involved, for the settings of a configuration and N members.
- * Section numbers refer to the memberlist and Serf specifications and to the SWIM paper.
- *
- *   spread     A broadcast reaches all members within log2(N) + T gossip intervals, where T is the
- *              retransmit limit (memberlist, 7.10). Before that, a queue with one message per
- *              member drains at gossip_nodes datagrams per interval.
- *   repair     A member that missed a broadcast learns of it at its next push/pull. That takes
- *              push_pull_interval, scaled by ceil(log2(N)) - 4 above 32 members (memberlist, 7.2),
- *              plus tcp_timeout.
- *   crash      A dead member goes unprobed for k intervals with probability e^-k (SWIM, 3.1), and
- *              never for more than 2N - 1 (SWIM, 4.3). The bound allows PROBE_ROUNDS intervals, one
- *              probe at the worst health score, the longest suspicion, and a spread.
- *   healing    A member learns from a repair that it is listed as failed. Its refutation spreads,
- *              and a second repair reaches those that missed it.
- *   reconnect  When two sides list each other as failed, each member contacts a random failed one
- *              every reconnect_interval (Serf, 3.6). With D dead members, it picks a live one with
- *              probability 1 / (D + 1) or more, so RECONNECT_ROUNDS * (D + 1) intervals give the
- *              same certainty as above. The field `reconnect` omits the factor D + 1.
- *   move       For a member that returns at another address: the crash bound of its previous
- *              instance, gossip_to_the_dead_time, and the rest of the probe round at whose end the
- *              dead name is reaped (memberlist, 7.4). */
-
-enum {
-    PROBE_ROUNDS = 20, /* e^-20: one crash in 500 million takes longer */
-    RECONNECT_ROUNDS = 20,
-    BOUND_MESSAGE_BYTES = 128, /* of an alive message with its framing */
-};
-
-struct bounds { /* nanoseconds */
-    uint64_t spread, repair;
-    uint64_t crash, healing, reconnect, move;
-};
-
-/* Computes the bounds. `longest_delay` is the one-way latency of the slowest link. */
-struct bounds bounds_for(const struct serf_config *config, uint32_t members,
-                         uint64_t longest_delay);
-
 enum invariant {
+    INVARIANT_HEALING,
     INVARIANT_FALSE_FAILURE,
     INVARIANT_CRASH_KNOWN,
+    INVARIANT_LEAVE_KNOWN,
+    INVARIANT_RESURRECTION,
     INVARIANT_MONOTONIC_CLOCKS,
     INVARIANT_DELIVERED_TWICE,
     INVARIANT_QUEUE_LIMIT,
@@ -185,6 +165,7 @@ enum invariant {
     INVARIANT_CROSS_CHECK,
     INVARIANT_ISOLATION,
     INVARIANT_GUARANTEE,
+    INVARIANT_GAP_REPORT,
     INVARIANT_RESETS,
     INVARIANT_EXCLUSIONS,
     INVARIANT_EXPECTATION,
@@ -206,8 +187,12 @@ struct violation {
 struct checker_instance { /* a member's current or most recent instance */
     uint64_t started, ended;
     uint64_t tags_changed;
-    bool detected;      /* No member has listed it as alive since its crash. */
-    uint64_t clocks[4]; /* last seen incarnation and three Lamport clocks */
+    uint64_t caught_up;   /* when it last read input that had waited for it */
+    uint64_t agreed_at;   /* the first agreement since its start and the last fault, or 0 */
+    uint64_t leave_began; /* if all views agreed then, on a healthy network; otherwise 0 */
+    bool ended_alive;     /* No member listed it as failed or left when it ended. */
+    bool detected;        /* No member has listed it as alive since its crash. */
+    uint64_t clocks[4];   /* last seen incarnation and three Lamport clocks */
 };
 
 struct checker_limits {
@@ -221,6 +206,10 @@ struct checker_totals {
     uint64_t false_failures;                   /* running members reported as failed or left */
     uint64_t worst_crash; /* the longest time until all members detected a crash */
     uint32_t crashes, crashes_known;
+    /* Faults after which a running member was listed as failed or left, those of them that took
+     * longer than USUAL_HEALING_S to repair, and the longest time that one took. */
+    uint32_t healings, slow_healings;
+    uint64_t worst_healing;
 };
 
 /* Each of these checks runs once, when its bound has passed since the last relevant change. */
@@ -250,6 +239,9 @@ struct checker {
     bool healthy;
     uint64_t healthy_since, last_crash, last_start, last_change;
     bool moved;
+    bool healing; /* The last fault has left a running member listed as failed or left. */
+    /* Since when no list can be outdated; UINT64_MAX from a loss of contact until the views agree. */
+    uint64_t in_contact_since;
     bool checked[CHECKS];
     bool agrees;
     uint64_t agrees_since;
@@ -277,6 +269,11 @@ void checker_tags_changed(struct checker *checker, uint64_t now, uint32_t member
 /* Record that a fault of the network, a clock or a process has begun, and that all have ended. */
 void checker_fault_began(struct checker *checker);
 void checker_faults_ended(struct checker *checker, uint64_t now);
+/* Records a fault that can leave a member with an outdated list that it takes for current: one of
+ * the links, or a jump of a clock. A process that has been paused knows that it was. */
+void checker_contact_lost(struct checker *checker);
+/* Records that a member that was paused, stalled or slow is reading the input that has waited. */
+void checker_catches_up(struct checker *checker, uint64_t now, uint32_t member);
 /* Records a force-leave of `member`. If all have detected its crash, all must now list it as
  * left. */
 void checker_forced_left(struct checker *checker, uint64_t now, uint32_t member);

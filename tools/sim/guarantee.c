@@ -31,14 +31,15 @@ struct waiting_event {
 
 struct history {
     uint64_t began;
-    uint64_t started;             /* the current instance */
-    uint64_t in_cluster;          /* since when; TIME_NEVER until then */
-    uint64_t newest_deploy;       /* the Lamport time of the last one that ran */
-    uint32_t deploy_number;       /* of that one */
-    uint64_t clock_cluster;       /* its cluster id, once it has peers and its clock has moved */
-    bool restarted;               /* since it ran */
-    uint64_t missed;              /* as reported by the core */
-    uint8_t ran[USER_EVENTS_MAX]; /* a bit for each handler */
+    uint64_t started;               /* the current instance */
+    uint64_t in_cluster;            /* since when; TIME_NEVER until then */
+    uint64_t newest_deploy;         /* the Lamport time of the last one that ran */
+    uint32_t deploy_number;         /* of that one */
+    uint64_t clock_cluster;         /* its cluster id, once it has peers and its clock has moved */
+    bool restarted;                 /* since it ran */
+    uint64_t missed;                /* as reported by the core */
+    uint8_t ran[USER_EVENTS_MAX];   /* a bit for each handler */
+    bool reported[USER_EVENTS_MAX]; /* a report of missed events has covered its Lamport time */
     struct event_id first_twins[USER_EVENTS_MAX];
 
     /* The handler queue of the current instance, which receives each event at most once. */
@@ -65,6 +66,11 @@ struct guarantee {
     bool has_twin[USER_EVENTS_MAX];     /* the next event has the same payload */
     uint32_t senders[USER_EVENTS_MAX];  /* of twins */
     uint64_t clusters[USER_EVENTS_MAX]; /* the sender's cluster id, which stands for its clock */
+    uint64_t ltimes[USER_EVENTS_MAX];   /* as last delivered anywhere */
+    bool during_fault[USER_EVENTS_MAX];
+    /* When the cluster was next in one piece, for the first `united_count` events. */
+    uint64_t united_at[USER_EVENTS_MAX];
+    uint32_t united_count;
     uint64_t deploy_ltimes[USER_EVENTS_MAX]; /* of those that have run anywhere */
 };
 
@@ -164,11 +170,23 @@ void guarantee_formed(struct simulation *simulation)
         simulation->guarantee->histories[simulation->up[i]].in_cluster = simulation->now;
 }
 
+/* Members that start only after the first event join a cluster that exists already. */
 static void note_formation(struct simulation *simulation)
 {
-    if (!simulation->guarantee->formed && simulation->checker->agrees &&
-        simulation->up_count == simulation->member_count)
+    const struct checker *checker = simulation->checker;
+    if (!simulation->guarantee->formed && checker->agrees &&
+        (simulation->up_count == simulation->member_count ||
+         (simulation->up_count > 1 && checker->deliveries.event_count > 0)))
         guarantee_formed(simulation);
+}
+
+static void note_unity(struct simulation *simulation)
+{
+    struct guarantee *guarantee = simulation->guarantee;
+    const struct checker *checker = simulation->checker;
+    while (checker->healthy && checker->agrees &&
+           guarantee->united_count < checker->deliveries.event_count)
+        guarantee->united_at[guarantee->united_count++] = simulation->now;
 }
 
 /* Returns whether the members that are in the cluster are owed an event from this sender. After a
@@ -189,6 +207,8 @@ void guarantee_send(struct simulation *simulation, struct machine *machine, uint
 {
     struct guarantee *guarantee = simulation->guarantee;
     struct machine *other = &simulation->machines[simulation->up[event % simulation->up_count]];
+    note_formation(simulation);
+    guarantee->during_fault[event] = !simulation->checker->healthy;
     guarantee->clusters[event] = machine->serf->cutoff.cluster;
     guarantee->from_cluster[event] = send_number(simulation, machine, event);
     if (event % TWIN_EVERY != 1 || other == machine || machine_waits(other) ||
@@ -231,6 +251,13 @@ static void note_joins(struct simulation *simulation, struct history *history,
     }
 }
 
+/* Twins whose senders were apart have different Lamport times. */
+static void note_ltime(struct guarantee *guarantee, uint32_t event, uint64_t ltime)
+{
+    uint64_t first = guarantee->ltimes[event];
+    guarantee->ltimes[event + (guarantee->has_twin[event] && first != 0 && first != ltime)] = ltime;
+}
+
 static void queue_event(struct simulation *simulation, uint32_t member, const struct effect *effect)
 {
     struct history *history = &simulation->guarantee->histories[member];
@@ -242,6 +269,7 @@ static void queue_event(struct simulation *simulation, uint32_t member, const st
         checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, member,
                         CHECKER_NO_MEMBER, "it got user event %" PRIu32 ", which had expired",
                         number);
+    note_ltime(simulation->guarantee, number_in(effect->user.payload), effect->user.ltime);
     if (history->next == history->count)
         history->next_due = simulation->now + handler_time;
     history->queue[history->count++] =
@@ -260,11 +288,25 @@ static void note_merge(struct simulation *simulation, struct history *history,
         history->clock_cluster = cluster;
 }
 
+/* A report accounts only for the events that were sent before it, within its range of times. */
+static void note_gap(struct simulation *simulation, uint32_t member, const struct effect *effect)
+{
+    const struct guarantee *guarantee = simulation->guarantee;
+    struct history *history = &guarantee->histories[member];
+    sim_trace_line(simulation, member, "missed %" PRIu64 " events, from %" PRIu64 " to %" PRIu64,
+                   effect->missed.count, effect->missed.first_ltime, effect->missed.last_ltime);
+    history->missed += effect->missed.count;
+    for (uint32_t event = 0; event < simulation->checker->deliveries.event_count; event++)
+        history->reported[event] |= guarantee->ltimes[event] >= effect->missed.first_ltime &&
+                                    guarantee->ltimes[event] <= effect->missed.last_ltime;
+}
+
 void guarantee_effect(struct simulation *simulation, struct machine *machine,
                       const struct effect *effect)
 {
     struct history *history = &simulation->guarantee->histories[machine->number];
     note_merge(simulation, history, machine->serf);
+    note_unity(simulation);
     if (effect->kind == EFFECT_RECORD)
         buffer_append_span(&machine->snapshot, effect->record.lines);
     else if (effect->kind == EFFECT_MEMBER_EVENT)
@@ -272,7 +314,7 @@ void guarantee_effect(struct simulation *simulation, struct machine *machine,
     else if (effect->kind == EFFECT_USER_EVENT)
         queue_event(simulation, machine->number, effect);
     else if (effect->kind == EFFECT_EVENTS_MISSED)
-        history->missed += effect->missed.count;
+        note_gap(simulation, machine->number, effect);
 }
 
 /* Returns whether a deploy is older than the last one that the member has run. */
@@ -403,8 +445,12 @@ static bool is_superseded(const struct simulation *simulation, const uint64_t *h
 static bool may_have_expired(const struct simulation *simulation, const struct history *history,
                              uint32_t event)
 {
+    const struct guarantee *guarantee = simulation->guarantee;
+    uint64_t united =
+        event < guarantee->united_count ? guarantee->united_at[event] : simulation->now;
+    uint64_t within_reach = history->started > united ? history->started : united;
     return simulation->checker->deliveries.event_times[event] + max_age(simulation) <
-           history->started + catch_up_time + simulation->guarantee->jumps;
+           within_reach + catch_up_time + guarantee->jumps;
 }
 
 static bool is_owed(const struct simulation *simulation, const struct history *history,
@@ -429,30 +475,64 @@ static bool has_finished(const struct guarantee *guarantee, const struct history
     return finished;
 }
 
+/* Twins have the same payload, so a member can tell them apart only by the order of arrival. */
+static bool was_reported(const struct guarantee *guarantee, const struct history *history,
+                         uint32_t event)
+{
+    return history->reported[event] ||
+           (guarantee->has_twin[event] && history->reported[event + 1]) ||
+           (event > 0 && guarantee->has_twin[event - 1] && history->reported[event - 1]);
+}
+
+/* Checks an event that was owed to a member and has not run there. */
+static void check_loss(struct simulation *simulation, uint32_t member, uint32_t event,
+                       const uint64_t *held, const bool *received)
+{
+    const struct history *history = &simulation->guarantee->histories[member];
+    double sent = (double)simulation->checker->deliveries.event_times[event] / NANOSECONDS_PER_S;
+    if (held[event] > 0 ? is_superseded(simulation, held, event)
+                        : !received[event] || is_deploy(event))
+        return;
+    if (held[event] > 0 && !may_have_expired(simulation, history, event)) {
+        checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, member,
+                        CHECKER_NO_MEMBER, "it never ran user event %" PRIu32 ", sent at %.1f s",
+                        event, sent);
+        return;
+    }
+    checker_note_active(simulation->checker, INVARIANT_GAP_REPORT);
+    if (!was_reported(simulation->guarantee, history, event))
+        checker_violate(simulation->checker, INVARIANT_GAP_REPORT, simulation->now, member,
+                        CHECKER_NO_MEMBER,
+                        "it never ran user event %" PRIu32 ", sent at %.1f s, nor reported it as "
+                        "missed",
+                        event, sent);
+}
+
+/* Returns whether the event's broadcast may not have been enough to reach the member. */
+static bool was_at_risk(const struct simulation *simulation, const struct history *history,
+                        uint32_t event)
+{
+    return simulation->guarantee->during_fault[event] ||
+           simulation->checker->deliveries.event_times[event] < history->started;
+}
+
 static void check_history(struct simulation *simulation, uint32_t member, const uint64_t *held,
                           const bool *received)
 {
     const struct history *history = &simulation->guarantee->histories[member];
-    const struct deliveries *deliveries = &simulation->checker->deliveries;
-    uint64_t left_out = 0, expired = 0;
-    for (uint32_t event = 0; event < deliveries->event_count; event++) {
+    uint64_t left_out = 0;
+    for (uint32_t event = 0; event < simulation->checker->deliveries.event_count; event++) {
+        bool owed = is_owed(simulation, history, event);
+        if (owed && held[event] > 0 && was_at_risk(simulation, history, event))
+            checker_note_active(simulation->checker, INVARIANT_GUARANTEE);
         if (has_finished(simulation->guarantee, history, event))
             continue;
         left_out += held[event] == 0 || may_have_expired(simulation, history, event);
-        bool lost = held[event] > 0 && !is_superseded(simulation, held, event);
-        if (lost && may_have_expired(simulation, history, event))
-            lost = (expired += is_owed(simulation, history, event)) > history->missed;
-        bool silent =
-            held[event] == 0 && received[event] && !is_deploy(event) && history->missed == 0;
-        if ((lost || silent) && is_owed(simulation, history, event))
-            checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, member,
-                            CHECKER_NO_MEMBER,
-                            "it never ran user event %" PRIu32 ", sent at %.1f s%s", event,
-                            (double)deliveries->event_times[event] / NANOSECONDS_PER_S,
-                            silent ? ", and reported no missed events" : "");
+        if (owed)
+            check_loss(simulation, member, event, held, received);
     }
     if (history->missed > left_out)
-        checker_violate(simulation->checker, INVARIANT_GUARANTEE, simulation->now, member,
+        checker_violate(simulation->checker, INVARIANT_GAP_REPORT, simulation->now, member,
                         CHECKER_NO_MEMBER, "it reported %" PRIu64 " missed events, not %" PRIu64,
                         history->missed, left_out);
 }

@@ -11,10 +11,13 @@
  *                the clocks may differ: a restart lies in between, or the senders' groups had not met.
  *   lost         At the end, each running member has run both handlers for every event that was
  *                sent while it was in the cluster, if some running member holds that event. Of the
- *                deploys, only the newest is required. One that had expired when the
- *                member came back must have been reported as missed instead.
- *   silent       A member that never ran such an event, because the event has left the window of
- *                a running member that received it, has reported missed events.
+ *                deploys, only the newest is required.
+ *
+ * These two are violations of "gap report":
+ *
+ *   silent       An event that a member never ran may have expired before the member could get it,
+ *                or have left the window of a running member that received it. The member must then
+ *                have reported a gap after the event was sent, with the event's time in its range.
  *   false alarm  No member reports more missed events than it has left out. */
 #ifndef SIM_GUARANTEE_H
 #define SIM_GUARANTEE_H

@@ -1,5 +1,6 @@
 sim_sources = files(
   'actions.c',
+  'bounds.c',
   'checker.c',
   'deliveries.c',
   'effects.c',

@@ -1,7 +1,7 @@
 """Generates a random scenario from a seed: a cluster forms, suffers faults that all heal, and runs until it converges.
 The scenario is text, so a failing one can be saved to a file, reduced by hand and run again."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 FORMING_S = 15  # seconds before the first fault
 FAULTS_S = 90  # seconds in which faults begin
@@ -90,6 +90,12 @@ def workload(dice: Dice) -> str:
     return f"every {dice.draw(100, 3000)}ms {dice.draw(1, 10)} times {('event', 'tags', 'query')[dice.draw(0, 2)]} any 1"
 
 
+def events_until(until: int, every_ms: int) -> list[str]:
+    """Returns the statements that send user events throughout the faults, and check their delivery."""
+    first = FORMING_S - 5
+    return ["expect guarantee", f"at {first}s every {every_ms}ms {(until - first) * 1000 // every_ms} times event any 1"]
+
+
 def long_absences(dice: Dice, members: int) -> tuple[list[str], int]:
     """Members stay away for about reconnect_timeout or longer, and some come back with an old snapshot. Returns the
     statements and when the last event is sent, like the next function."""
@@ -98,7 +104,7 @@ def long_absences(dice: Dice, members: int) -> tuple[list[str], int]:
     for member in range(2, dice.draw(2, members) + 1):  # the first member keeps the events
         how = ("", " gracefully", " from backup")[dice.draw(0, 2)]
         lines.append(f"at {dice.draw(41, 100)}s restart {member}{how} after {dice.draw(0, 2 * timeout)}s join 1")
-    return lines, dice.draw(60, 250)
+    return lines + ["window 32"] * (dice.draw(0, 2) == 0), dice.draw(60, 250)
 
 
 def restart_of_all(dice: Dice, members: int) -> tuple[list[str], int]:
@@ -114,9 +120,8 @@ def restart_scenario(dice: Dice) -> list[str]:
     """Returns a scenario for what lies beyond the short faults of the others."""
     members = dice.draw(3, 8)
     lines, until = (long_absences, restart_of_all)[dice.draw(0, 1)](dice, members)
-    every = dice.draw(500, 2500)
-    return [f"members {members}", links(dice), "at 0s start all join 1", *lines, "expect guarantee",
-            f"at {FORMING_S - 5}s every {every}ms {(until - FORMING_S + 5) * 1000 // every} times event any 1"]
+    events = events_until(until, dice.draw(500, 2500))
+    return [f"members {members}", links(dice), "at 0s start all join 1", *lines, *events]
 
 
 def failover_times(dice: Dice, members: int) -> list[str]:
@@ -157,7 +162,7 @@ def aging_scenario(dice: Dice) -> list[str]:
             lines += fault
         at += dice.draw(10, 120)
     # The computed crash bound assumes that most members survive, and go on probing at the normal rate.
-    return [f"members {members}", *lines, "crash bound 5m", "expect guarantee", f"at {at}s every 1s 10 times event any 1"]
+    return [f"members {members}", *lines, "crash bound 5m", *events_until(at, dice.draw(2000, 6000))]
 
 
 def random_sides(dice: Dice, members: int) -> list[str]:
@@ -169,9 +174,10 @@ def random_sides(dice: Dice, members: int) -> list[str]:
 
 def staged_scenario(dice: Dice) -> list[str]:
     """Returns a scenario whose partition changes several times before it heals, so that members carry outdated lists
-    from one side to another. Some members restart meanwhile."""
+    from one side to another. Some members restart, leave or crash meanwhile."""
     members, at = dice.draw(3, 8), FORMING_S
     lines = [f"members {members}", links(dice), "at 0s start all join service"]
+    remaining = members
     lines += ["reconnect timeout 60s"] * (dice.draw(0, 4) < 2)
     for _ in range(dice.draw(1, 4)):
         sides, duration = random_sides(dice, members), dice.draw(3, (15, 50, 120)[dice.draw(0, 2)])
@@ -179,14 +185,42 @@ def staged_scenario(dice: Dice) -> list[str]:
         if dice.draw(0, 3) == 0:
             how = ("", " without memory", " gracefully")[dice.draw(0, 2)]
             lines.append(f"at {at + dice.draw(0, duration)}s restart any 1{how} after {dice.draw(0, 20)}s")
+        if remaining > 2 and dice.draw(0, 2) == 0:
+            leavers = dice.draw(1, remaining // 3)
+            remaining -= leavers
+            lines.append(f"at {at + dice.draw(0, duration)}s {('leave', 'leave', 'crash')[dice.draw(0, 2)]} any {leavers}")
         at += duration
-    return [*lines, f"at {at}s heal", "crash bound 5m"]
+    return [*lines, f"at {at}s heal", "crash bound 5m", *events_until(at + 5, dice.draw(1000, 3000))]
+
+
+def scale_down_scenario(dice: Dice) -> list[str]:
+    """Returns a scenario in which a few members miss a scale-down, and come back with their outdated lists. Some of the
+    members crash instead of leaving, and some start again."""
+    members, absent, duration = dice.draw(8, 20), dice.draw(1, 2), dice.draw(20, 100)
+    last_present, last_leaver = members - absent, dice.draw(2, members // 2)
+    present, away = f"1..{last_present}", f"{last_present + 1}..{members}"
+    fault = (f"partition {present} | {away}", f"block {present} to {away}", f"link of {away} loss {dice.draw(80, 99)}%",
+             f"pause {away} for {duration}s")[dice.draw(0, 3)]
+    lines = [f"members {members}", links(dice), "at 0s start all over 2s join service", f"at {FORMING_S}s {fault}"]
+    for member in range(2, last_leaver + 1):
+        at = f"at {FORMING_S * 1000 + dice.draw(0, 10000)}ms"
+        where = " at new address" * dice.draw(0, 1)
+        restart = f"restart {member} gracefully after {dice.draw(0, duration + 10)}s{where}"
+        actions = [f"leave {member}"] * 3 + [f"crash {member}", restart]
+        lines.append(f"{at} {actions[dice.draw(0, 4)]}")
+    return [*lines, f"at {FORMING_S + duration}s heal", *events_until(FORMING_S + duration, dice.draw(2000, 6000))]
+
+
+def family_of(seed: int) -> Callable[[Dice], list[str]] | None:
+    """Returns the function that writes a seed's scenario, or None for a mix of all short faults."""
+    if seed % 2 == 1:
+        return restart_scenario if seed % 4 == 3 else aging_scenario
+    return {4: scale_down_scenario, 6: staged_scenario}.get(seed % 8)
 
 
 def random_scenario(seed: int) -> str:
     dice = Dice(seed)
-    if family := {1: aging_scenario, 3: restart_scenario, 5: aging_scenario, 6: staged_scenario,
-                  7: restart_scenario}.get(seed % 8):
+    if family := family_of(seed):
         lines = family(dice)
         return "\n".join([f"# Random scenario {seed}.", *lines, "expect resets", "run until agreed for 60s", ""])
     members = dice.draw(3, 24)
@@ -209,5 +243,6 @@ def random_scenario(seed: int) -> str:
         lines.append(f"at {dice.draw(FORMING_S, FORMING_S + FAULTS_S)}s restart any {dice.draw(1, members)} over "
                      f"{dice.draw(1, 40)}s{' gracefully' * dice.draw(0, 1)} after {dice.draw(0, 8000)}ms")
     lines += failover_times(dice, members)
-    # Most runs end soon after convergence. One in eight checks that the views then stay stable.
-    return "\n".join([*lines, "expect resets", "run until settled" if seed % 8 == 0 else "run until agreed for 60s", ""])
+    # Most runs end once the suspicions from before convergence are over. One in eight waits for every bound.
+    agreed = "run until agreed for 5m" if choice in (1, 3) else "run until agreed for 60s"
+    return "\n".join([*lines, "expect resets", "run until settled" if seed % 8 == 0 else agreed, ""])

@@ -220,6 +220,7 @@ static struct bounds widest_bounds(const struct simulation_config *config, const
             continue;
         widest.spread = larger(widest.spread, bounds.spread);
         widest.repair = larger(widest.repair, bounds.repair);
+        widest.suspicion = larger(widest.suspicion, bounds.suspicion);
         widest.crash = larger(widest.crash, bounds.crash);
         widest.reconnect = larger(widest.reconnect, bounds.reconnect);
         widest.healing = larger(widest.healing, bounds.healing);

@@ -29,6 +29,12 @@ void view_table_fini(struct view_table *table)
     free(table->rows);
 }
 
+/* If no running member has received a member's leave, all list it as failed, and agree. */
+static bool leave_is_known(const struct view_subject *subject)
+{
+    return subject->witnesses > 0 || subject->views[STATUS_LEFT] > 0;
+}
+
 /* Returns the number of wrong views of a member that is not running. */
 static uint32_t wrong_views(const struct view_subject *subject)
 {
@@ -37,13 +43,17 @@ static uint32_t wrong_views(const struct view_subject *subject)
     case TRUTH_ABSENT:
         return views[STATUS_ALIVE] + views[STATUS_FAILED] + views[STATUS_LEFT];
     case TRUTH_LEFT:
-        /* If no running member received its leave message, all list it as failed, and agree. */
-        return views[STATUS_ALIVE] + (views[STATUS_LEFT] > 0 ? views[STATUS_FAILED] : 0);
+        return views[STATUS_ALIVE] + (leave_is_known(subject) ? views[STATUS_FAILED] : 0);
     case TRUTH_CRASHED:
         return views[STATUS_ALIVE];
     default:
         return 0;
     }
+}
+
+bool view_table_leave_is_known(const struct view_table *table, uint32_t member)
+{
+    return leave_is_known(&table->subjects[member]);
 }
 
 bool view_table_agrees(const struct view_table *table)
@@ -56,18 +66,22 @@ bool view_table_agrees(const struct view_table *table)
  * this and the next function. */
 static void take_out(struct view_table *table, const struct view_subject *subject)
 {
-    if (subject->truth == TRUTH_RUNNING)
+    if (subject->truth == TRUTH_RUNNING) {
         table->current_sum -= subject->current;
-    else
+        table->false_sum -= subject->views[STATUS_FAILED] + subject->views[STATUS_LEFT];
+    } else {
         table->wrong_rest -= wrong_views(subject);
+    }
 }
 
 static void put_back(struct view_table *table, const struct view_subject *subject)
 {
-    if (subject->truth == TRUTH_RUNNING)
+    if (subject->truth == TRUTH_RUNNING) {
         table->current_sum += subject->current;
-    else
+        table->false_sum += subject->views[STATUS_FAILED] + subject->views[STATUS_LEFT];
+    } else {
         table->wrong_rest += wrong_views(subject);
+    }
 }
 
 static bool is_current(const struct view_subject *subject, uint16_t cell)
@@ -93,6 +107,7 @@ void view_table_set_truth(struct view_table *table, uint32_t member, enum truth 
         (uint32_t)(truth == TRUTH_RUNNING) - (uint32_t)(subject->truth == TRUTH_RUNNING);
     table->dead += (uint32_t)(truth == TRUTH_CRASHED) - (uint32_t)(subject->truth == TRUTH_CRASHED);
     subject->truth = truth;
+    subject->witnesses = 0;
     put_back(table, subject);
 }
 
@@ -107,6 +122,14 @@ void view_table_set_tags(struct view_table *table, uint32_t member, uint32_t tag
     for (uint32_t i = 0; i < table->member_count; i++)
         if (table->subjects[i].truth == TRUTH_RUNNING)
             subject->current += is_current(subject, table->rows[i].cells[member]);
+    put_back(table, subject);
+}
+
+void view_table_set_witnesses(struct view_table *table, uint32_t member, uint32_t witnesses)
+{
+    struct view_subject *subject = &table->subjects[member];
+    take_out(table, subject);
+    subject->witnesses = witnesses;
     put_back(table, subject);
 }
 
@@ -214,7 +237,7 @@ bool view_table_is_right(const struct view_table *table, uint32_t viewer, uint32
     case TRUTH_LEAVING:
         return true;
     case TRUTH_LEFT:
-        return status != STATUS_ALIVE && (status != STATUS_FAILED || of->views[STATUS_LEFT] == 0);
+        return status != STATUS_ALIVE && (status != STATUS_FAILED || !leave_is_known(of));
     default:
         return status != STATUS_ALIVE;
     }

@@ -8,8 +8,12 @@ enum { MEMBERS = 5 };
 
 #define SECONDS(n) ((uint64_t)(n)*NANOSECONDS_PER_S)
 
-static const struct bounds bounds = {
-    .crash = SECONDS(20), .healing = SECONDS(40), .move = SECONDS(50)};
+static const struct bounds bounds = {.spread = SECONDS(1),
+                                     .repair = SECONDS(5),
+                                     .suspicion = SECONDS(10),
+                                     .crash = SECONDS(20),
+                                     .healing = SECONDS(40),
+                                     .move = SECONDS(50)};
 static const struct checker_limits limits = {
     .serf_queue = 100, .membership = MEMBERS, .relays = 10, .streams = 8};
 static struct checker *checker;
@@ -50,6 +54,22 @@ static void advance(uint64_t duration)
         checker_due(checker, now);
     }
     now = until;
+}
+
+/* Member 4 leaves, and the first `hearers` members report that. The others see a failure. */
+static void leave_heard_by(uint32_t hearers)
+{
+    advance(SECONDS(1));
+    checker_leaving(checker, now, 4);
+    checker_left(checker, now, 4);
+    for (uint32_t viewer = 0; viewer < 4; viewer++)
+        event(viewer, viewer < hearers ? MEMBER_EVENT_LEAVE : MEMBER_EVENT_FAILED, 4);
+}
+
+static void begin_link_fault(void)
+{
+    checker_contact_lost(checker);
+    checker_fault_began(checker);
 }
 
 static void assert_violated(enum invariant invariant, int64_t viewer, int64_t subject)
@@ -98,13 +118,25 @@ TEST_F(false_failure_that_heals_in_time_violates_nothing, begin, end)
     assert_healthy();
 }
 
-TEST_F(leave_that_no_running_member_received_may_count_as_a_failure, begin, end)
+TEST_F(leave_during_a_fault_may_count_as_a_failure, begin, end)
 {
-    checker_leaving(checker, now, 4);
-    checker_left(checker, now, 4);
-    for (uint32_t viewer = 0; viewer < 4; viewer++)
-        event(viewer, MEMBER_EVENT_FAILED, 4);
+    begin_link_fault();
+    leave_heard_by(0);
+    checker_faults_ended(checker, now);
     assert_healthy();
+    assert_false(checker->active[INVARIANT_LEAVE_KNOWN]);
+}
+
+TEST_F(leave_may_count_as_a_failure_once_all_its_witnesses_have_restarted, begin, end)
+{
+    leave_heard_by(0);
+    for (uint32_t member = 0; member < 4; member++) {
+        assert_int_equal(checker->views.subjects[4].witnesses, 4 - member);
+        advance(SECONDS(1));
+        checker_crashed(checker, now, member);
+        checker_started(checker, now, member, 0, false);
+    }
+    assert_false(view_table_leave_is_known(&checker->views, 4));
 }
 
 /* --- false failures --- */
@@ -118,6 +150,35 @@ TEST_F(running_member_listed_as_failed_after_the_healing_bound_is_caught, begin,
     advance(SECONDS(39));
     assert_false(checker->violation.found);
     advance(SECONDS(1));
+    assert_violated(INVARIANT_HEALING, 0, 1);
+}
+
+TEST_F(healing_is_timed_from_the_end_of_the_fault, begin, end)
+{
+    for (uint64_t took = USUAL_HEALING_S; took <= USUAL_HEALING_S + 1; took++) {
+        begin_link_fault();
+        event(0, MEMBER_EVENT_FAILED, 1);
+        advance(SECONDS(100));
+        checker_faults_ended(checker, now);
+        advance(SECONDS(took));
+        event(0, MEMBER_EVENT_JOIN, 1);
+    }
+    assert_int_equal(checker->totals.healings, 2);
+    assert_int_equal(checker->totals.slow_healings, 1);
+    assert_true(checker->totals.worst_healing == SECONDS(USUAL_HEALING_S + 1));
+    assert_true(checker->active[INVARIANT_HEALING]);
+}
+
+TEST_F(false_failure_is_caught_once_the_suspicions_from_before_agreement_are_over, begin, end)
+{
+    begin_link_fault();
+    checker_faults_ended(checker, now);
+    advance(SECONDS(10));
+    event(0, MEMBER_EVENT_FAILED, 1);
+    event(0, MEMBER_EVENT_JOIN, 1);
+    assert_false(checker->violation.found);
+    advance(SECONDS(1));
+    event(0, MEMBER_EVENT_FAILED, 1);
     assert_violated(INVARIANT_FALSE_FAILURE, 0, 1);
 }
 
@@ -153,7 +214,7 @@ TEST_F(early_resurrection_is_caught_if_the_scenario_expects_none, begin, end)
     checker_crashed(checker, now, 4);
     event(0, MEMBER_EVENT_FAILED, 4);
     event(1, MEMBER_EVENT_FAILED, 4);
-    event(0, MEMBER_EVENT_JOIN, 4); /* tolerated within the crash bound */
+    event(0, MEMBER_EVENT_JOIN, 4); /* a message may still have been on its way */
     assert_false(checker->violation.found);
     checker->expect.no_resurrections = true;
     event(1, MEMBER_EVENT_JOIN, 4);
@@ -202,11 +263,62 @@ TEST_F(network_fault_extends_the_crash_bound, begin, end)
     assert_int_equal(checker->violation.invariant, INVARIANT_CRASH_KNOWN);
 }
 
-TEST_F(dead_member_declared_alive_is_caught, begin, end)
+/* --- resurrections --- */
+
+static void crash_detected_by_all(void)
 {
     checker_crashed(checker, now, 4);
     for (uint32_t viewer = 0; viewer < 4; viewer++)
         event(viewer, MEMBER_EVENT_FAILED, 4);
+}
+
+TEST_F(revival_of_a_member_listed_as_left_is_caught_even_during_a_fault, begin, end)
+{
+    begin_link_fault();
+    leave_heard_by(4);
+    advance(SECONDS(2));
+    event(1, MEMBER_EVENT_JOIN, 4);
+    assert_violated(INVARIANT_RESURRECTION, 1, 4);
+}
+
+TEST_F(revival_by_input_that_waited_for_a_paused_member_violates_nothing, begin, end)
+{
+    leave_heard_by(4);
+    advance(SECONDS(5));
+    checker_catches_up(checker, now, 1);
+    event(1, MEMBER_EVENT_JOIN, 4);
+    assert_false(checker->violation.found);
+    event(2, MEMBER_EVENT_JOIN, 4);
+    assert_violated(INVARIANT_RESURRECTION, 2, 4);
+}
+
+TEST_F(revival_of_a_crashed_member_is_caught_if_no_list_can_be_outdated, begin, end)
+{
+    checker_fault_began(checker); /* a pause */
+    crash_detected_by_all();
+    advance(SECONDS(2));
+    event(1, MEMBER_EVENT_JOIN, 4);
+    assert_violated(INVARIANT_RESURRECTION, 1, 4);
+}
+
+TEST_F(revival_of_a_crashed_member_is_tolerated_until_the_links_have_healed, begin, end)
+{
+    begin_link_fault();
+    crash_detected_by_all();
+    advance(SECONDS(100));
+    event(1, MEMBER_EVENT_JOIN, 4);
+    event(1, MEMBER_EVENT_FAILED, 4);
+    checker_faults_ended(checker, now);
+    advance(SECONDS(6));
+    assert_false(checker->violation.found);
+    event(1, MEMBER_EVENT_JOIN, 4);
+    assert_violated(INVARIANT_RESURRECTION, 1, 4);
+}
+
+TEST_F(crashed_member_that_is_first_listed_after_the_crash_bound_is_caught, begin, end)
+{
+    crash_detected_by_all();
+    event(1, MEMBER_EVENT_REAP, 4);
     advance(SECONDS(30));
     assert_false(checker->violation.found);
     event(1, MEMBER_EVENT_JOIN, 4);
@@ -351,12 +463,18 @@ TEST_F(stale_tags_in_one_view_are_caught, begin, end)
 
 TEST_F(disagreement_between_left_and_failed_is_caught, begin, end)
 {
-    checker_leaving(checker, now, 4);
-    checker_left(checker, now, 4);
-    for (uint32_t viewer = 0; viewer < 4; viewer++)
-        event(viewer, viewer == 2 ? MEMBER_EVENT_FAILED : MEMBER_EVENT_LEAVE, 4);
+    begin_link_fault();
+    leave_heard_by(2);
+    checker_faults_ended(checker, now);
     advance(SECONDS(40));
-    assert_violated(INVARIANT_AGREEMENT, 2, 4);
+    assert_violated(INVARIANT_LEAVE_KNOWN, 2, 4);
+}
+
+TEST_F(undisturbed_leave_that_all_list_as_a_failure_is_caught, begin, end)
+{
+    leave_heard_by(0);
+    advance(SECONDS(40));
+    assert_violated(INVARIANT_LEAVE_KNOWN, 0, 4);
 }
 
 TEST_F(view_that_changes_after_convergence_is_caught, begin, end)

@@ -110,7 +110,7 @@ TEST(bounds_are_the_sum_of_their_steps)
     assert_true(bounds.spread == 23 * config.swim.gossip_interval);
     assert_true(bounds.repair == 3 * config.swim.push_pull_interval + config.swim.tcp_timeout);
     assert_true(bounds.crash == 52 * NANOSECONDS_PER_S + bounds.spread);
-    assert_true(bounds.healing == 2 * (bounds.spread + bounds.repair));
-    assert_true(bounds.reconnect == 20 * config.reconnect_interval);
+    assert_true(bounds.healing == 2 * bounds.spread + bounds.repair);
+    assert_true(bounds.suspicion == 32 * NANOSECONDS_PER_S + bounds.spread);
     assert_true(bounds_for(&config, 1000, 0).crash > bounds.crash);
 }
