@@ -85,7 +85,8 @@ def run_reports() -> None:
     while True:
         try:
             with agent("owner/report?service=web") as response:
-                is_owner = json.load(response)["is_self"]
+                owner = json.load(response)
+                is_owner = owner["is_self"] and owner["member_list"] != "isolated"
             if is_owner:
                 agent("event/report", f"{NAME} ran the report at {time.strftime('%T')}".encode()).close()
         except AGENT_ERRORS as error:
