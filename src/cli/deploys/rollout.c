@@ -374,9 +374,11 @@ static bool holds_up(const struct rollout *rollout, const struct rollout_instanc
 {
     if (instance->phase == TURN_PENDING)
         return instance_is_alive(instance) && instance->view.selected && instance->report.running;
-    if (!instance->holds_next_turn && !is_last_step)
+    bool must_be_verified = instance->holds_next_turn || is_last_step;
+    bool is_batched = rollout->options.batch > 1 || rollout->options.batch_is_percent;
+    if (!must_be_verified && !is_batched)
         return false;
-    if (instance->phase == TURN_VERIFYING)
+    if (must_be_verified && instance->phase == TURN_VERIFYING)
         return instance_is_alive(instance) || now < instance->left_at + RETURN_NS;
     /* After a failed run of a check, bad news may be on its way. Each instance is waited for only
      * once, because many flaky checks might never all pass at the same time. */
@@ -453,7 +455,7 @@ static void take_next_step(struct rollout *rollout, uint64_t now)
     else if (!batch_can_spare(rollout, next))
         set_status(rollout, ROLLOUT_TOO_FEW_HEALTHY, next);
     else
-        rollout->batch = (struct rollout_batch){batch_size(rollout), next->is_newcomer};
+        rollout->batch = (struct rollout_batch){batch_size(rollout), batch_group_of(next)};
 }
 
 /* Returns the instance whose turn begins now, or NULL. Turns join a batch one by one as they are
@@ -461,8 +463,8 @@ static void take_next_step(struct rollout *rollout, uint64_t now)
 static struct rollout_instance *fill_batch(struct rollout *rollout, uint64_t now)
 {
     struct rollout_instance *next = rollout->batch.vacancies ? batch_choose_next(rollout) : NULL;
-    if (!next || next->is_newcomer != rollout->batch.is_for_newcomers ||
-        needs_report(rollout, next) || next->report.running || !batch_can_spare(rollout, next)) {
+    if (!next || batch_group_of(next) != rollout->batch.group || needs_report(rollout, next) ||
+        next->report.running || !batch_can_spare(rollout, next)) {
         rollout->batch.vacancies = 0;
         return NULL;
     }

@@ -33,6 +33,9 @@
  * 9. After a failure, no further turn begins. The rollout ends at once, and a turn that was still
  *    running is unverified, unless it is known to have failed too.
  *
+ * Two more rules limit the damage of a batch. Broken instances share none with healthy ones, and
+ * none begins while an instance that has had its turn has just failed a run of a check.
+ *
  * There is one exception to the rule about silence. An instance that gets no turn, because it is in
  * maintenance or not selected, is judged by its tags once it has not answered for 15 seconds.
  *
@@ -147,6 +150,9 @@ struct rollout_instance {
     bool has_acked;            /* the query of its turn; set by the driver */
 };
 
+/* Only instances of one group share a batch. */
+enum batch_group { BATCH_REGULAR, BATCH_BROKEN, BATCH_NEWCOMERS };
+
 /* Set `options`, and zero the rest. A driver may read the fields down to `running`. */
 struct rollout {
     struct rollout_options options;
@@ -159,7 +165,7 @@ struct rollout {
 
     struct rollout_batch {
         size_t vacancies; /* turns that may still join it */
-        bool is_for_newcomers;
+        enum batch_group group;
     } batch;
     bool polls_unselected; /* because -min-healthy depends on them */
     uint64_t rank;

@@ -21,6 +21,14 @@ struct rollout_instance *batch_choose_next(const struct rollout *rollout)
     return next;
 }
 
+enum batch_group batch_group_of(const struct rollout_instance *instance)
+{
+    if (instance->is_newcomer)
+        return BATCH_NEWCOMERS;
+    bool is_broken = instance->view.state == HEALTH_FAILING || instance->report.failed_trial;
+    return is_broken ? BATCH_BROKEN : BATCH_REGULAR;
+}
+
 size_t batch_size(const struct rollout *rollout)
 {
     uint64_t size = rollout->options.batch, selected = 0;

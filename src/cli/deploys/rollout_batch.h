@@ -34,6 +34,8 @@ static inline bool instance_is_silent(const struct rollout_instance *instance)
  * Newcomers come after all others, and the healthy ones among them first. */
 struct rollout_instance *batch_choose_next(const struct rollout *rollout);
 
+enum batch_group batch_group_of(const struct rollout_instance *instance);
+
 /* Returns how many turns the next batch may have, which is at least 1. */
 size_t batch_size(const struct rollout *rollout);
 

@@ -315,6 +315,31 @@ TEST(a_release_that_is_broken_everywhere_reaches_one_instance_of_a_batch)
     assert_ends(world, ROLLOUT_FAILED_LATER, 1);
 }
 
+TEST(broken_instances_share_no_batch_with_healthy_ones)
+{
+    WORLD(7);
+    pipeline->rollout.options.batch = 4;
+    pipeline->start_at = world->now + SECONDS(60);
+    for (size_t i = 0; i < 3; i++)
+        world->machines[i].is_broken = true;
+    assert_ends(world, ROLLOUT_SUCCEEDED, 7);
+    assert_batches(pipeline, "1 2 4");
+}
+
+TEST(a_batch_waits_while_a_finished_instance_has_just_failed_a_run)
+{
+    for (int is_lasting = 0; is_lasting < 2; is_lasting++) {
+        WORLD(7);
+        pipeline->rollout.options.batch = 2;
+        run_until(world, &pipeline->visits[3].succeeded_at);
+        world->machines[1].is_broken = is_lasting;
+        world->machines[1].fails_once = true;
+        world->machines[1].next_run = 0;
+        assert_ends(world, is_lasting ? ROLLOUT_FAILED_LATER : ROLLOUT_SUCCEEDED,
+                    is_lasting ? 5 : 7);
+    }
+}
+
 TEST(min_healthy_shrinks_a_batch)
 {
     WORLD(7);
