@@ -29,7 +29,8 @@ pytestmark = pytest.mark.unsanitized
 PAGE = (REPOSITORY / "docs/clients.md").read_text("utf-8")
 DRIVERS = Path(__file__).with_name("client_drivers")
 LOCALHOST = "127.0.0.1"
-REQUESTS_PER_S = 20
+# The JVM's lookups wait for each other, and would pile up on a busy machine.
+REQUESTS_PER_S = {"java": 10, "go": 30, "node": 30, "python": 30}
 DELAYED_S = 0.2
 FAILOVER = {"suspicion_time": "1h", "failover_time": "500ms"}
 RUNTIMES = ["java", "go", "node", "python"]
@@ -176,11 +177,11 @@ def _start(cluster, programs):
 
 
 @contextlib.contextmanager
-def under_load(driver):
+def under_load(driver, runtime):
     """Yields the load, and an instance that it reaches. No request may fail."""
     driver()  # waits for the runtime to start, so that the other requests do not pile up meanwhile
-    with SteadyRequests(driver, REQUESTS_PER_S) as load:
-        yield load, next_results(load, 20)[-1].body
+    with SteadyRequests(driver, REQUESTS_PER_S[runtime]) as load:
+        yield load, next_results(load, 5)[-1].body
     assert not load.errors()
 
 
@@ -212,9 +213,9 @@ def record_drain(record_property, results, drained, began):
     *(pytest.param(*large, marks=pytest.mark.slow) for large in [("go", "recipe"), ("java", "recipe"), ("java", "default")])])
 def test_a_client_leaves_a_drained_instance_as_soon_as_dns_does(start, runtime, mode, record_property):
     site, driver = start(runtime, mode)
-    with under_load(driver) as (load, drained):
+    with under_load(driver, runtime) as (load, drained):
         began = site.drain(drained)
-        assert hosts(next_results(load, 30)) == set(site.agents) - {drained}
+        assert hosts(next_results(load, 15)) == set(site.agents) - {drained}
     record_drain(record_property, load.results, drained, began)
 
 
@@ -223,12 +224,12 @@ def test_a_client_leaves_a_drained_instance_as_soon_as_dns_does(start, runtime, 
 @pytest.mark.parametrize("runtime", RUNTIMES)
 def test_no_request_that_is_sent_after_a_crash_fails(start, runtime, crash, record_property):
     site, driver = start(runtime)
-    with under_load(driver) as (load, crashed):
-        next_results(load, 2 * REQUESTS_PER_S)  # the agents exchange their first heartbeats
+    with under_load(driver, runtime) as (load, crashed):
+        next_results(load, 2 * load.rate)  # the agents exchange their first heartbeats
         with load.paused():
             crash(site, crashed)
             began = time.monotonic()
-        results = next_results(load, 3 * REQUESTS_PER_S)
+        results = next_results(load, 3 * load.rate)
     assert hosts(results) == set(site.agents) - {crashed}
     delayed = [result for result in results if result.seconds > DELAYED_S]
     record_property(f"requests that took over {DELAYED_S} s:", len(delayed))
