@@ -97,7 +97,8 @@ static const struct serf_config *config_of(const struct simulation *simulation,
     return &simulation->profiles[machine->profile];
 }
 
-/* A packet is late if it takes a retry interval longer than it would at best. */
+/* An attempt has a retry interval, a twelfth of failover_time, for its whole round trip. A packet is
+ * therefore late if it takes half of that longer than it would at best. */
 static void note_packet(struct simulation *simulation, uint32_t viewer, uint32_t subject,
                         uint64_t delay)
 {
@@ -105,7 +106,7 @@ static void note_packet(struct simulation *simulation, uint32_t viewer, uint32_t
     uint64_t *mishaps = pair_of(simulation, viewer, subject)->mishaps;
     uint64_t distance = links_round_trip(&simulation->links, viewer, subject) - normal->delay_min -
                         normal->delay_max;
-    if (delay <= distance / 2 + normal->delay_min + simulation->machines[viewer].failover_time / 12)
+    if (delay <= distance / 2 + normal->delay_min + simulation->machines[viewer].failover_time / 24)
         return;
     memmove(mishaps + 1, mishaps, (HANDSHAKES + PINGS - 1) * sizeof *mishaps);
     mishaps[0] = simulation->now;
