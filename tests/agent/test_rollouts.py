@@ -309,7 +309,7 @@ def test_a_report_leaves_out_a_reason_that_exceeds_the_size_limit(site, cluster)
     agent = single(cluster, "true", services={"web": {"port": 80, "checks": checks}}, query_response_size_limit=170)
     site.wait(a="failing")
     done = agent.run(*ALONE, "-timeout=500ms", "go")
-    assert "a is failing after 500ms (-timeout);" in done.stdout, done
+    assert done.stdout.endswith("a is failing after 500ms (-timeout)\n"), done
 
 
 @pytest.mark.parametrize("broken", [{"services": {"web": {"port": 80, "check": "exit 7"}}}, {"checks": {"health": "exit 7"}}],
