@@ -96,9 +96,3 @@ def test_there_are_no_more_false_failures_than_without_the_setting(simulate):
     on, off = (sum(simulate(*faults, setting=setting, seconds=200, seed=seed)["false_failures"] for seed in range(60))
                for setting in ("failover 500ms", ""))
     assert 0 < on <= 1.1 * off
-
-
-def test_an_attempt_whose_round_trip_is_too_long_may_count_as_missed():
-    scenario = Path(__file__).with_name("scenarios") / "sudden-jitter.scenario"
-    done = subprocess.run([SIMULATOR, "--seed=902882", scenario], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout

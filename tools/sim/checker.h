@@ -15,7 +15,8 @@
  *                    agreement and met no fault.
  *   resurrection     A dead member that is listed as left is never declared alive. Neither is one
  *                    that is listed as failed, unless it was listed so before it died, or a fault of
- *                    the links or a clock may have left some member with an outdated list.
+ *                    the links or a clock, or a long pause, may have left some member with an
+ *                    outdated list.
  *   going back       The incarnation and Lamport clocks of an instance never decrease.
  *   delivered twice  No event or query reaches an instance twice.
  *   queue limit      Every queue and table of an instance stays within its limit.

@@ -145,6 +145,7 @@ struct machine {
     bool threads;     /* The stall uses the multithreaded model. */
     unsigned loops;   /* bit mask of the blocked threads */
     uint64_t pause_until, slow_until, stall_until;
+    uint64_t paused_at;
     struct datagram_list held; /* datagrams delayed by the stall */
     uint64_t slow;             /* interval between CPU turns; 0 if not throttled */
     uint64_t clock_offset;     /* the machine's monotonic clock minus virtual time */

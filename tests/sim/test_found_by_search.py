@@ -1,0 +1,24 @@
+"""Random scenarios at the limits of what the manual promises, kept as files so that a change of the generator spares them."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+SIMULATOR = Path(os.environ.get("CSERF_BINARY", Path(__file__).parents[2] / "build/serf")).with_name("serf-sim")
+pytestmark = pytest.mark.skipif(not SIMULATOR.exists(), reason="serf-sim is not built beside the program")
+
+
+def assert_passes(name, seed):
+    scenario = Path(__file__).with_name("scenarios") / f"{name}.scenario"
+    done = subprocess.run([SIMULATOR, f"--seed={seed}", scenario], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout
+
+
+def test_an_attempt_whose_round_trip_is_too_long_may_count_as_missed():
+    assert_passes("sudden-jitter", 902882)
+
+
+def test_the_backlog_of_a_long_pause_may_revive_a_crashed_member_but_none_that_has_left():
+    assert_passes("outdated-backlog", 910044)
