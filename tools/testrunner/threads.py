@@ -16,7 +16,7 @@ from testrunner.unit import THREAD_SANITIZED, build, unit_tests
 THREADED = (
     "agent/log/test_log.c",
     "agent/test_agent.c",
-    "agent/test_state_file.c",
+    "agent/state/test_state_file.c",
     "lib/test_lib_member.c",
     "node/test_node.c",
     "node/test_snapshot_file.c",
