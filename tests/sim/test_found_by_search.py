@@ -22,3 +22,7 @@ def test_an_attempt_whose_round_trip_is_too_long_may_count_as_missed():
 
 def test_the_backlog_of_a_long_pause_may_revive_a_crashed_member_but_none_that_has_left():
     assert_passes("outdated-backlog", 910044)
+
+
+def test_a_crash_just_before_the_report_of_a_gap_may_lose_that_report():
+    assert_passes("crash-before-gap-report", 910214)

@@ -289,16 +289,28 @@ static void note_merge(struct simulation *simulation, struct history *history,
 }
 
 /* A report accounts only for the events that were sent before it, within its range of times. */
-static void note_gap(struct simulation *simulation, uint32_t member, const struct effect *effect)
+static void mark_reported(struct simulation *simulation, uint32_t member, uint64_t first_ltime,
+                          uint64_t last_ltime)
 {
     const struct guarantee *guarantee = simulation->guarantee;
-    struct history *history = &guarantee->histories[member];
+    for (uint32_t event = 0; event < simulation->checker->deliveries.event_count; event++)
+        guarantee->histories[member].reported[event] |=
+            guarantee->ltimes[event] >= first_ltime && guarantee->ltimes[event] <= last_ltime;
+}
+
+void guarantee_stopping(struct simulation *simulation, const struct machine *machine)
+{
+    const struct event_gaps *gaps = &machine->serf->gaps;
+    if (gaps->some_lost)
+        mark_reported(simulation, machine->number, gaps->first_missed, gaps->last_missed);
+}
+
+static void note_gap(struct simulation *simulation, uint32_t member, const struct effect *effect)
+{
     sim_trace_line(simulation, member, "missed %" PRIu64 " events, from %" PRIu64 " to %" PRIu64,
                    effect->missed.count, effect->missed.first_ltime, effect->missed.last_ltime);
-    history->missed += effect->missed.count;
-    for (uint32_t event = 0; event < simulation->checker->deliveries.event_count; event++)
-        history->reported[event] |= guarantee->ltimes[event] >= effect->missed.first_ltime &&
-                                    guarantee->ltimes[event] <= effect->missed.last_ltime;
+    simulation->guarantee->histories[member].missed += effect->missed.count;
+    mark_reported(simulation, member, effect->missed.first_ltime, effect->missed.last_ltime);
 }
 
 void guarantee_effect(struct simulation *simulation, struct machine *machine,

@@ -33,6 +33,10 @@ void guarantee_free(struct guarantee *guarantee);
 /* Notes that a member's process has started, with or without a snapshot. */
 void guarantee_started(struct simulation *simulation, uint32_t member, bool restored);
 
+/* Call it before a member's process ends. A report of lost events that was about to be made is no
+ * longer owed, because the snapshot does not keep it. */
+void guarantee_stopping(struct simulation *simulation, const struct machine *machine);
+
 /* Declares that the running members are the cluster. Otherwise that is when all members first agree. */
 void guarantee_formed(struct simulation *simulation);
 
