@@ -23,7 +23,7 @@ from testrunner.unit import SANITIZED, SANITIZERS
 
 PYTEST = (sys.executable, "-m", "pytest")
 RESULTS = os.path.join(ROOT, "build", "test-results")
-FILE_TIMEOUT_S = 20 * 60
+FILE_TIMEOUT_S = 45 * 60  # Under the sanitizers, a file of simulations shares the CPU with other jobs for most of the run.
 PART_S = 75  # A file that takes longer is split into shards of about this length.
 # The stage of each directory under tests/ that is not part of `make test`.
 STAGE_OF_DIRECTORY = {"lint": "lint", "manifests": "packaging", "packaging": "packaging", "tools": "packaging"}
