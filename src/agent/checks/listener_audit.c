@@ -1,5 +1,5 @@
 /* Asks the kernel, without connecting. A service that listens where it is published costs one lookup
- * per run. A server opens its listeners one after the other, so a result counts only once two runs
+ * per run. A server opens its listeners one at a time, so a result counts only once two runs
  * in a row agree. */
 #include "listener_audit.h"
 
