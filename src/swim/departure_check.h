@@ -25,8 +25,8 @@ struct departure_checks {
 };
 
 /* Examines a validated alive message about a member at `address` that is not live, received from
- * `source`. Returns true if the caller must ignore it for now. It is passed to state_apply_alive again, with
- * `rebroadcast`, if the member answers. */
+ * `source`. Returns true if the caller must ignore it for now. It is passed to state_apply_alive
+ * again, with `rebroadcast`, if the member answers. */
 bool departure_check_holds_back(struct swim *swim, const struct alive_message *alive,
                                 const struct endpoint *address, const struct endpoint *source,
                                 bool rebroadcast);

@@ -10,9 +10,9 @@
 #include "rollout_text.h"
 #include "service_query.h"
 #include "service_tags.h"
+#include "stop_signals.h"
 #include "table.h"
 #include "time_units.h"
-#include "stop_signals.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -6,9 +6,9 @@
 #include "members_output.h"
 #include "pair_list.h"
 #include "readable_text.h"
+#include "stop_signals.h"
 #include "stream_gap.h"
 #include "watch_options.h"
-#include "stop_signals.h"
 
 #include <signal.h>
 #include <time.h>

@@ -8,8 +8,8 @@
 #include "rollout_text.h"
 #include "rollout_warnings.h"
 #include "service_instance.h"
-#include "utf8.h"
 #include "stop_signals.h"
+#include "utf8.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -9,8 +9,7 @@
 
 #define HOLD_DOWN_FIX                                                                              \
     "A held-down machine answers again, but has dropped out repeatedly. Check its link for "       \
-    "packet "                                                                                      \
-    "loss."
+    "packet loss."
 #define MISPLACED_LISTENER_FIX                                                                     \
     "Make the service listen on its published address, unless NAT forwards that port."
 
