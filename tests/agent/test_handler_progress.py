@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import shutil
+import signal
 import socket
 import subprocess
 import time
@@ -31,12 +32,12 @@ class Restarts:
     def unblock(self):
         (self.directory / "go").touch()
 
-    def start(self, *handlers):
+    def start(self, *handlers, leave_timeout="3s"):
         """Uses the settings of the packaged example: a snapshot, and a seed node."""
         self.agent = self.cluster.agent(
             OURS, "member", f"-snapshot={self.directory}/snapshot", f"-retry-join={self.sender.address}",
             *[f"-event-handler={handler}" for handler in handlers],
-            host=self.agent and self.agent.host, config={"leave_timeout": "3s"})
+            host=self.agent and self.agent.host, config={"leave_timeout": leave_timeout})
         self.cluster.wait_all_alive()
 
     def send(self, *payloads):
@@ -95,11 +96,14 @@ def test_a_script_that_is_configured_twice_runs_twice_across_a_kill(restarts):
 
 @pytest.mark.parametrize("stop", ["interrupt", "terminate"])
 def test_a_graceful_restart_repeats_no_handler_and_misses_no_event(restarts, stop):
-    """The packaged service stops the agent with SIGINT, which is a leave."""
+    """The packaged service stops the agent with SIGINT, which is a leave. A second signal ends the wait for the handler,
+    because with a short leave_timeout, a slow machine would get into the situation of the next test."""
     handlers = restarts.blocking_handler("slow"), restarts.handler("last")
-    restarts.start(*handlers)
+    restarts.start(*handlers, leave_timeout="10m")
     restarts.send("1", "2")
     restarts.wait_for("slow 1")
+    restarts.agent.process.send_signal({"interrupt": signal.SIGINT, "terminate": signal.SIGTERM}[stop])
+    restarts.agent.wait_log("Waiting for script")
     getattr(restarts.agent, stop)()
     restarts.unblock()
     restarts.send("3")
@@ -108,6 +112,22 @@ def test_a_graceful_restart_repeats_no_handler_and_misses_no_event(restarts, sto
     assert restarts.runs_by_event() == ["slow 1", "last 1", "slow 2", "last 2", "slow 3", "last 3"]
     assert not restarts.agent.log_lines("Missed at least")
     assert restarts.interrupted() == ["deploy"]  # nobody saw "slow 1" finish
+
+
+def test_other_handlers_overtake_a_stuck_one_at_shutdown_and_are_not_repeated(restarts):
+    handlers = restarts.blocking_handler("slow"), restarts.handler("last")
+    restarts.start(*handlers)
+    restarts.send("1", "2")
+    restarts.wait_for("slow 1")
+    wait_until(lambda: len(restarts.agent.log_lines("user-event: deploy")) == 2, "both events are queued")
+    time.sleep(3.5)  # the handler has to be older than leave_timeout
+    restarts.agent.terminate()
+    restarts.unblock()
+    restarts.start(*handlers)
+    restarts.wait_for("slow 2")
+    restarts.sender.cli("event", "-until-complete", "-coalesce=false", "deploy", "3")
+    assert restarts.runs() == ["slow 1", "last 1", "last 2", "slow 2", "slow 3", "last 3"]
+    assert restarts.interrupted() == ["deploy"]
 
 
 def test_a_handler_that_a_stop_cuts_short_is_reported_once_by_the_next_start(restarts):
