@@ -16,7 +16,8 @@ MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 def write_all(directory, names):
     """NAME@TAG.tar for each image: podman writes no file with a colon in its name."""
     for name in names:
-        saved = podman("save", "--quiet", "--format=oci-archive", "--output", _archive(directory, name), name)
+        # Compressing a Debian-based image takes minutes beside the other tests, and each node would have to undo it.
+        saved = podman("save", "--quiet", "--uncompressed", "--format=oci-archive", "--output", _archive(directory, name), name)
         assert saved.returncode == 0, saved.stderr
     _write_pause(_archive(directory, PAUSE))
 
