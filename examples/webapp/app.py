@@ -85,8 +85,7 @@ def run_reports() -> None:
     while True:
         try:
             with agent("owner/report?service=web") as response:
-                owner = json.load(response)
-                is_owner = owner["is_self"] and owner["member_list"] != "isolated"
+                is_owner = json.load(response)["is_self"]  # also while isolated, so that a lone survivor runs the job
             if is_owner:
                 agent("event/report", f"{NAME} ran the report at {time.strftime('%T')}".encode()).close()
         except AGENT_ERRORS as error:
