@@ -134,7 +134,7 @@ test-asan: ## the unit tests and real agents under the address, undefined behavi
 	@tools/unpack-serf
 	@$(PYTHON) tools/run-tests sanitizers
 
-test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; about two hours
+test-all: ## also test packages, images, ARM, a real Kubernetes and the last release; two to four hours
 	@tools/install-packages $(test_packages) lint fuzz install-test slow-test package package-test image container cross image-test
 	@tools/unpack-serf
 	@tools/install-kubernetes-tools --optional
@@ -149,7 +149,7 @@ release-check: ## check versions and upgrade notes, then run the last release's 
 	@tools/install-kubernetes-tools --optional
 	@$(PYTHON) tools/run-tests released
 
-bench: ## benchmark against HashiCorp Serf, in about 40 minutes: make bench ROW=packets QUICK=1
+bench: ## benchmark against HashiCorp Serf, in 40 to 60 minutes: make bench ROW=packets QUICK=1
 	@tools/install-packages build cluster bench
 	@tools/unpack-serf
 	@bench/run $(if $(QUICK),--quick) $(if $(OUTPUT),--output $(OUTPUT)) $(ROW)
