@@ -307,7 +307,15 @@ TEST_F(waiting_has_an_end, set_up, tear_down)
     server.hang = true;
     config.timeout = 200000000;
     use_config(*state);
-    get(*state, "/");
+    /* The handshake can take any length of time, so the clock stands until the request is in. */
+    clock_stop();
+    assert_true(kube_api_request(api, KUBE_GET, "/", NULL, SPAN_EMPTY, on_done, &outcome));
+    while (server.requests == 0 && outcome.count == 0)
+        loop_turn(*state, true);
+    turn_later(*state, config.timeout - 1);
+    assert_int_equal(outcome.count, 0);
+    clock_stands_at++;
+    assert_true(loop_until(*state, &outcome.count, 1));
     assert_failed("timed out after 200ms waiting for the response");
 }
 
