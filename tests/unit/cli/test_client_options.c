@@ -5,6 +5,7 @@
 #include <poll.h>
 
 #include "client_options.h"
+#include "time_units.h"
 
 static struct script script;
 static int listener; /* bound, so the port refuses connections until listen() */
@@ -20,7 +21,7 @@ int __wrap_poll(struct pollfd *entries, nfds_t count, int timeout)
 {
     if (count > 0)
         return __real_poll(entries, count, timeout);
-    clock_offset_s++;
+    clock_stands_at += NANOSECONDS_PER_S;
     if (pauses++ == 0 && starts) {
         assert_int_equal(listen(listener, 1), 0);
         script.child = fork();
@@ -35,6 +36,7 @@ static struct rpc_client *connect_to_port(void)
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof address;
     pauses = 0;
+    clock_stop();
     listener = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(bind(listener, (struct sockaddr *)&address, size), 0);
     assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &size), 0);
@@ -62,5 +64,5 @@ TEST(connect_gives_up_after_one_second)
 {
     starts = false;
     assert_null(connect_to_port());
-    assert_in_range(pauses, 1, 2);
+    assert_int_equal(pauses, 1);
 }

@@ -8,6 +8,7 @@
 #include "connection.h"
 #include "http_streams.h"
 #include "later_clock.h"
+#include "time_units.h"
 
 /* --- the parser --- */
 
@@ -128,6 +129,7 @@ static int begin(void **state)
     struct http_server_config config = {.requested = requested};
     buffer_init(&error, 512);
     buffer_init(&answer, 65536);
+    clock_stop();
     loop = loop_new();
     config.loop = loop;
     snprintf(host, sizeof host, "127.%d.%d.%d", 64 + getpid() / 65536, getpid() / 256 % 256,
@@ -282,7 +284,7 @@ TEST_F(who_stops_reading_a_long_answer_is_dropped_after_ten_seconds, begin, end)
     assert_in_range(made, 1, LONG_PARTS / 2); /* what it does not take is not made */
     assert_non_null(
         strstr(ask("GET /hello HTTP/1.1\r\n\r\n"), "/hello")); /* nor is the loop held */
-    clock_offset_s += 9;
+    clock_stands_at += 9 * NANOSECONDS_PER_S;
     turn_until_quiet();
     connection_set_reading(client, true); /* so far it only has to go on */
     while (long_parts == made)
@@ -290,7 +292,7 @@ TEST_F(who_stops_reading_a_long_answer_is_dropped_after_ten_seconds, begin, end)
     connection_set_reading(client, false);
     turn_until_quiet();
     made = long_parts;
-    clock_offset_s += 11;
+    clock_stands_at += 11 * NANOSECONDS_PER_S;
     turn_until_quiet();
     connection_set_reading(client, true); /* there is nothing behind what the kernel took */
     while (ended == 0)
@@ -304,7 +306,7 @@ TEST_F(who_reads_a_long_answer_slowly_gets_all_of_it, begin, end)
     struct connection *client = ask_and_wait("GET /long HTTP/1.1\r\n\r\n");
     while (ended == 0) {
         turn_until_quiet();
-        clock_offset_s += 9;
+        clock_stands_at += 9 * NANOSECONDS_PER_S;
         connection_set_reading(client, true);
         for (int before = long_parts; ended == 0 && long_parts < before + 200;)
             loop_turn(loop, true);
@@ -347,7 +349,7 @@ TEST_F(a_stream_goes_on_until_its_client_is_gone, begin, end)
     turn_until_received("first");
     for (int beats = 0; beats < 5; beats++) { /* longer than any other answer may take */
         buffer_reset(&answer);
-        clock_offset_s += 15;
+        clock_stands_at += 15 * NANOSECONDS_PER_S;
         turn_until_received("beat");
     }
     assert_int_equal(ended + dropped, 0);
@@ -381,7 +383,7 @@ TEST_F(a_stream_that_nobody_reads_is_dropped, begin, end)
         write_part_to_streams();
     assert_int_equal(dropped, 1);
     for (int beats = 0; beats < 3; beats++) {
-        clock_offset_s += 15;
+        clock_stands_at += 15 * NANOSECONDS_PER_S;
         turn_until_quiet();
     }
     assert_int_equal(dropped, 2);

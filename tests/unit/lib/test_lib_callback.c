@@ -2,6 +2,7 @@
  * over loopback. */
 #include <cserf/cserf.h>
 
+#include "patient_profile.h"
 #include "unit_test.h"
 
 #include <poll.h>

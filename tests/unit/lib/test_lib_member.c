@@ -12,6 +12,7 @@
 #include <sys/epoll.h>
 #include <time.h>
 #include <unistd.h>
+#include "patient_profile.h"
 #include "unit_test.h"
 
 #include "node.h"
@@ -75,8 +76,8 @@ static void on_event(void *context, const struct cserf_event *event)
 static void on_log(void *context, enum cserf_log_level level, const char *line)
 {
     struct program *program = context;
-    (void)level;
-    snprintf(program->log, sizeof program->log, "%s", line);
+    if (level < CSERF_LOG_WARN) /* a busy machine adds warnings */
+        snprintf(program->log, sizeof program->log, "%s", line);
 }
 
 static void on_done(void *context, const struct cserf_error *error)

@@ -41,6 +41,7 @@ static void start(struct member *member, const char *name)
     config.serf.coalesce_period = 0;
     config.serf.leave_propagate_delay = NANOSECONDS_PER_MS;
     config.serf.swim.probe_interval = 400 * NANOSECONDS_PER_MS;
+    config.serf.swim.tcp_timeout = LOOP_TIMEOUT_NS;
     config.serf.swim.log_level = LOG_LEVEL_NONE;
     config.callbacks.context = member;
     config.callbacks.event = on_event;

@@ -33,6 +33,7 @@ int fsync(int descriptor)
 }
 
 static atomic_uint write_delay_us; /* UINT_MAX: the disk hangs */
+static atomic_uint clock_writes;   /* the writes that begin with a clock line */
 
 ssize_t write(int descriptor, const void *bytes, size_t size)
 {
@@ -40,6 +41,7 @@ ssize_t write(int descriptor, const void *bytes, size_t size)
         usleep(1000);
     if (descriptor > STDERR_FILENO && write_delay_us > 0)
         usleep(write_delay_us);
+    clock_writes += span_starts_with(span_make(bytes, size), "clock: ");
     return syscall(SYS_write, descriptor, bytes, size);
 }
 
@@ -183,10 +185,11 @@ TEST_F(a_slow_disk_does_not_set_the_pace_of_urgent_lines, set_up, tear_down)
 {
     struct snapshot_file *file = open_it();
     write_delay_us = 20000;
+    clock_writes = 0;
     for (int i = 0; i < 100; i++)
         snapshot_file_append(file, span_text("clock: 1\n"), true);
-    assert_true(file_size() < UINT64_C(50) * 9);
     wait_for_size(UINT64_C(100) * 9, loop);
+    assert_in_range(clock_writes, 1, 49);
     snapshot_file_close(file);
 }
 

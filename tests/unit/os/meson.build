@@ -1,4 +1,4 @@
-wrapped = {'service_manager': later_clock, 'tcp': later_clock,
+wrapped = {'resolver': later_clock, 'service_manager': later_clock, 'tcp': later_clock,
   'udp': ['-Wl,--wrap=sendmmsg'], 'child_threads': ['-Wl,--wrap=syscall'],
   'file_syncer': ['-Wl,--wrap=fdatasync'],
   'files_durability': ['-Wl,--wrap=fsync', '-Wl,--wrap=rename']}

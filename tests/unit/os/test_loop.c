@@ -45,13 +45,16 @@ static void on_letter(void *context)
 TEST_F(timers_fire_in_order_and_never_early, open_loop, close_loop)
 {
     struct loop *loop = *state;
-    struct loop_timer a, b, c;
+    struct loop_timer a, b, c, d;
     assert_true(loop_timer_init(&a, loop, on_letter, letters + ('a' - 'a')));
     assert_true(loop_timer_init(&b, loop, on_letter, letters + ('b' - 'a')));
     assert_true(loop_timer_init(&c, loop, on_letter, letters + ('c' - 'a')));
+    assert_true(loop_timer_init(&d, loop, on_letter, letters + ('d' - 'a')));
     uint64_t start = loop_now();
-    loop_timer_set(&b, start + 3000000);
+    /* Timers that are already due fire in the order of arming, so only a distant one goes first. */
+    loop_timer_set(&d, start + 2 * LOOP_TIMEOUT_NS);
     loop_timer_set(&a, start + 2000000);
+    loop_timer_set(&b, start + 3000000);
     loop_timer_set(&c, start + 1000000);
     loop_timer_cancel(&c);
     assert_true(loop_until(loop, &diary.count, 2));
@@ -60,6 +63,7 @@ TEST_F(timers_fire_in_order_and_never_early, open_loop, close_loop)
     loop_timer_fini(&a);
     loop_timer_fini(&b);
     loop_timer_fini(&c);
+    loop_timer_fini(&d);
 }
 
 static void on_again(void *context)

@@ -1,3 +1,4 @@
+#include "later_clock.h"
 #include "loop_fixture.h"
 
 #include <stdio.h>
@@ -313,6 +314,7 @@ static int set_up(void **state)
     struct loop *loop = loop_new();
     *state = loop;
     warnings = 0;
+    clock_stands_at = 0;
     answer = (struct answer){0};
     if (!loop || !open_name_server(loop))
         return -1;
@@ -352,6 +354,19 @@ static void look_up_service(struct loop *loop, const char *name)
     assert_true(resolver_lookup_service(resolver, span_text(name), 7946, on_done, &answer));
     assert_int_equal(answer.count, before);
     assert_true(loop_until(loop, &answer.count, before + 1));
+}
+
+/* Waits for the first answer on a stopped clock, which moves only when the loop has nothing left to
+ * do. The name server is therefore never too slow for a short timeout. */
+static void wait_in_steps(struct loop *loop)
+{
+    for (uint64_t end = clock_stands_at + LOOP_TIMEOUT_NS; answer.count == 0;) {
+        assert_true(clock_stands_at < end);
+        clock_stands_at += NANOSECONDS_PER_MS;
+        for (int i = 0; i < 10; i++)
+            loop_turn(loop, false);
+        usleep(1000); /* c-ares reads the real clock */
+    }
 }
 
 static void assert_found_at(const char *address, uint16_t port)
@@ -495,7 +510,9 @@ TEST_F(a_domain_whose_servers_are_mute_does_not_end_the_search, set_up, tear_dow
     resolver_free(resolver);
     resolver = resolver_new(*state, &impatient);
     write_settings("search mute.test test\n");
-    look_up(*state, "one");
+    clock_stop();
+    assert_true(resolver_lookup(resolver, span_text("one"), 7946, on_done, &answer));
+    wait_in_steps(*state);
     assert_found("10.1.2.3");
 }
 
@@ -607,7 +624,9 @@ TEST_F(a_host_that_is_late_does_not_hold_back_the_others, set_up, tear_down)
                                               .timeout = 2000000000};
     resolver_free(resolver);
     resolver = resolver_new(*state, &impatient);
-    look_up_service(*state, "late.test");
+    clock_stop();
+    assert_true(resolver_lookup_service(resolver, span_text("late.test"), 7946, on_done, &answer));
+    wait_in_steps(*state);
     assert_int_equal(answer.endpoint_count, 1);
     assert_found_at("10.1.2.3", 7002);
     assert_string_equal(answer.error, "lookup mute.test: i/o timeout");

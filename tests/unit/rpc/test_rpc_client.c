@@ -172,6 +172,7 @@ TEST(what_another_service_says_is_told_with_the_right_port)
         {"\x15\x03\x03", "speaks TLS; commands need the RPC port"},
         {"-ERR unknown command\r\n+OK", "answers \"-ERR unknown command\"; commands need"},
     };
+    clock_stop(); /* the client waits only briefly for the rest of a foreign reply */
     for (size_t i = 0; i < sizeof services / sizeof services[0]; i++) {
         struct script script;
         script_init(&script);
@@ -181,6 +182,7 @@ TEST(what_another_service_says_is_told_with_the_right_port)
             fail_msg("%s", advice_text);
         script_end(&script);
     }
+    clock_go_on();
 }
 
 /* The agent would close the connection, and not say why. */

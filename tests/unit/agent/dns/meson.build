@@ -1,6 +1,7 @@
 foreach name : ['dns_server', 'mdns', 'mdns_service']
   test('test_' + name,
-    executable('test_' + name, 'test_' + name + '.c', dependencies: [dns, cmocka]),
+    executable('test_' + name, 'test_' + name + '.c', dependencies: [dns, cmocka],
+      link_args: name == 'mdns' ? later_clock : []),
     suite: 'agent')
 endforeach
 

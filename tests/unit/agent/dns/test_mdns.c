@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 
+#include "later_clock.h"
 #include "loop.h"
 #include "mdns.h"
 #include "mdns_service.h"
@@ -42,7 +43,6 @@ void multicast_send_query(struct multicast *multicast, struct span datagram)
     (void)multicast;
     (void)datagram;
     questions++;
-    loop_stop(loop);
 }
 
 void multicast_send_response(struct multicast *multicast, const struct multicast_peer *to,
@@ -75,7 +75,6 @@ void node_join(struct node *node, const struct span *addresses, size_t count, bo
     joins++;
     join_done = done;
     join_context = context;
-    loop_stop(loop);
 }
 
 const struct serf *node_serf(const struct node *node)
@@ -132,6 +131,7 @@ static int begin(void **state)
     struct buffer error;
     struct mdns_config config = {.cluster = "blue", .node_name = "me", .ipv4 = true};
     buffer_init(&error, 512);
+    clock_stop();
     loop = loop_new();
     log_output = open("/dev/null", O_WRONLY | O_CLOEXEC);
     log_ = agent_log_new(log_output, LOG_LEVEL_NONE);
@@ -163,11 +163,23 @@ static int end(void **state)
     return 0;
 }
 
+static void pass_a_millisecond(void)
+{
+    clock_stands_at += NANOSECONDS_PER_MS;
+    loop_turn(loop, false);
+}
+
+static void run_until_question_or_join(void)
+{
+    for (int before = questions + joins; questions + joins == before;)
+        pass_a_millisecond();
+}
+
 static void wait_question(void)
 {
     int before = questions;
     while (questions == before)
-        loop_run(loop);
+        run_until_question_or_join();
 }
 
 static struct mdns_service service_at(const char *node, const char *address)
@@ -205,7 +217,7 @@ static void round_of(const char *node, const char *address, uint32_t count)
     wait_question();
     while (joins == before) {
         hear_from(node, address);
-        loop_run(loop);
+        run_until_question_or_join();
     }
     join_done(join_context, count > 0, count, count > 0 ? SPAN_EMPTY : span_text("refused"));
 }
@@ -259,7 +271,7 @@ TEST_F(addresses_found_together_are_joined_together, begin, end)
     hear_from("b", "10.0.0.3");
     hear_from("a", "10.0.0.2");
     while (joins == 0)
-        loop_run(loop);
+        run_until_question_or_join();
     assert_string_equal(joined, "10.0.0.2:7946 10.0.0.3:7946 ");
 }
 
@@ -273,7 +285,7 @@ TEST_F(a_flood_of_addresses_stops_at_the_limit, begin, end)
     }
     joined[sizeof joined - 1] = '\0';
     while (joins == 0)
-        loop_run(loop);
+        run_until_question_or_join();
     join_done(join_context, true, MDNS_BATCH_MAX, SPAN_EMPTY);
     assert_int_equal(joins, 1);
 }
@@ -285,11 +297,9 @@ TEST_F(replies_have_a_limit, begin, end)
     struct buffer query;
     buffer_init(&query, 512);
     assert_true(mdns_write_query(&service, &query));
-    uint64_t begun = loop_now();
     for (int i = 0; i < 10 * MDNS_REPLIES_PER_SECOND; i++)
         heard.received(heard.context, &from, buffer_span(&query), false);
-    uint64_t seconds = (loop_now() - begun) / NANOSECONDS_PER_S;
-    assert_in_range(answers, MDNS_REPLIES_PER_SECOND, MDNS_REPLIES_PER_SECOND * (seconds + 2));
+    assert_int_equal(answers, MDNS_REPLIES_PER_SECOND);
     buffer_fini(&query);
 }
 
@@ -322,7 +332,7 @@ TEST_F(each_time_without_an_interface_is_told_once, begin, end)
     for (unsigned outage = 1; outage <= 2; outage++) {
         interfaces = 0;
         for (unsigned end = looks + 3; looks < end;)
-            loop_turn(loop, true);
+            pass_a_millisecond();
         assert_int_equal(errors, outage);
         interfaces = 1;
         wait_question();

@@ -6,6 +6,7 @@
 #include "event_handlers.h"
 #include "metrics.h"
 #include "msgpack.h"
+#include "time_units.h"
 
 #include <signal.h>
 #include <sys/resource.h>
@@ -162,6 +163,7 @@ static size_t count(const char *part)
 
 TEST_F(output_and_endings_are_logged, set_up, tear_down)
 {
+    clock_stop(); /* so that no script is logged as slow */
     SET("user=echo hi", "user=exit 3", "user=printf 'a\\nb\\n'", "query=echo no");
     user("x");
     wait_until_idle();
@@ -175,6 +177,7 @@ TEST_F(output_and_endings_are_logged, set_up, tear_down)
 TEST_F(output_that_was_cut_is_told_and_so_is_input_that_nobody_read, set_up, tear_down)
 {
     static char payload[300 * 1024];
+    clock_stop();
     SET("user=exec 0<&-; head -c 10000 /dev/zero");
     event_handlers_enqueue(handlers,
                            USER_EVENT(1, span_text("x"), span_make(payload, sizeof(payload))));
@@ -384,7 +387,9 @@ TEST_F(what_could_not_be_started_for_want_of_descriptors_runs_when_there_are_som
        tear_down)
 {
     SET("user=echo $SERF_USER_EVENT");
+    clock_stop();
     users_without_room((const char *[]){"first", "second", "third"}, 3);
+    clock_stands_at += NANOSECONDS_PER_S;
     wait_until_idle();
     assert_string_equal(
         buffer_text(&lines),

@@ -206,15 +206,38 @@ TEST_F(a_background_child_that_has_let_go_is_not_waited_for, set_up, tear_down)
 
 TEST_F(a_slow_script_is_told_once, set_up, tear_down)
 {
-    run("sleep 0.5", SPAN_EMPTY);
+    char script[256];
+    snprintf(script, sizeof(script), "while ! [ -e %s/go ]; do sleep 0.05; done; sleep 0.3",
+             test_directory);
+    start(script, SPAN_EMPTY, 0);
+    uint64_t end = loop_now() + PATIENCE_NS;
+    while (slow_count == 0 && loop_now() < end)
+        loop_turn(loop, false);
+    snprintf(script, sizeof(script), "%s/go", test_directory);
+    fclose(fopen(script, "w"));
+    wait_until_ended();
     assert_int_equal(slow_count, 1);
     assert_int_equal(overdue_count, 0);
     assert_true(success);
 }
 
+/* Starts a script with a short time limit, and returns when it has created the file $READY. The
+ * loop does not run until then, so the limit cannot interrupt the script's preparations. */
+static void start_limited(const char *script)
+{
+    char ready[256], command[512];
+    snprintf(ready, sizeof(ready), "%s/ready", test_directory);
+    snprintf(command, sizeof(command), "export READY=%s; %s", ready, script);
+    start(command, SPAN_EMPTY, 100000000);
+    uint64_t end = loop_now() + PATIENCE_NS;
+    while (access(ready, F_OK) != 0 && loop_now() < end)
+        usleep(1000);
+    assert_int_equal(access(ready, F_OK), 0);
+}
+
 TEST_F(a_time_limit_ends_the_whole_group, set_up, tear_down)
 {
-    start("echo before; sleep 60 & sleep 60; echo never", SPAN_EMPTY, 100000000);
+    start_limited("echo before; sleep 60 & : >$READY; sleep 60; echo never");
     wait_until_ended();
     assert_int_equal(overdue_count, 1);
     assert_string_equal(ending, "signal: terminated");
@@ -223,8 +246,8 @@ TEST_F(a_time_limit_ends_the_whole_group, set_up, tear_down)
 
 TEST_F(what_ignores_term_is_killed_and_kept_output_is_not_waited_for, set_up, tear_down)
 {
-    start("trap '' TERM; setsid sleep 60 & echo $!; while :; do sleep 60; done", SPAN_EMPTY,
-          100000000);
+    start_limited("trap '' TERM; setsid sh -c 'echo $$; : >$READY; exec sleep 60' & "
+                  "while :; do sleep 60; done");
     wait_until_ended();
     assert_int_equal(overdue_count, 1);
     assert_string_equal(ending, "signal: killed");
@@ -248,10 +271,8 @@ static bool is_dead(pid_t pid)
 TEST_F(what_ignores_term_is_killed_though_the_script_is_gone_and_the_output_closed, set_up,
        tear_down)
 {
-    start("(trap '' TERM; exec sh -c 'echo $$; exec >/dev/null 2>&1; while :; do sleep 0.05; "
-          "done') & "
-          "wait",
-          SPAN_EMPTY, 300000000);
+    start_limited("(trap '' TERM; exec sh -c 'echo $$; exec >/dev/null 2>&1; : >$READY; "
+                  "while :; do sleep 0.05; done') & wait");
     wait_until_ended();
     pid_t pid = (pid_t)strtol(buffer_text(&output), NULL, 10);
     assert_true(pid > 0);
@@ -265,7 +286,9 @@ TEST_F(what_ignores_term_is_killed_though_the_script_is_gone_and_the_output_clos
 
 TEST_F(the_time_limit_of_a_script_that_is_gone_signals_no_stranger, set_up, tear_down)
 {
-    start("setsid sleep 60 & echo $!", SPAN_EMPTY, 300000000);
+    siginfo_t info;
+    start_limited("setsid sh -c 'echo $$; : >$READY; exec sleep 60' &");
+    assert_int_equal(waitid(P_ALL, 0, &info, WEXITED | WNOWAIT), 0);
     wait_until_ended();
     assert_int_equal(overdue_count, 1);
     assert_true(number_was_kept);
