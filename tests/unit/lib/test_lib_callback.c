@@ -163,5 +163,6 @@ TEST_F(events_beyond_the_window_are_reported_as_a_gap, set_up, tear_down)
     const char *seed = cserf_member_advertised(peer->member);
     cserf_member_join(subject->member, &seed, 1, false, NULL, NULL, NULL);
     run_until(subject, (enum cserf_event_type)FIRST_GAP, 1);
-    assert_int_equal(subject->events[CSERF_EVENT_USER] + subject->missed, 1 + SENT);
+    run_until(subject, CSERF_EVENT_USER, 1 + WINDOW); /* the gap may precede the last slices */
+    assert_int_equal(subject->missed, SENT - WINDOW);
 }

@@ -172,9 +172,9 @@ TEST_F(an_urgent_line_is_waited_for, set_up, tear_down)
 {
     struct snapshot_file *file = open_it();
     write_delay_us = 5000;
+    uint64_t begin = loop_now(); /* the wait for the first write counts against the budget too */
     snapshot_file_append(file, span_text("clock: 1\n"), false);
     loop_turn(loop, false);
-    uint64_t begin = loop_now();
     snapshot_file_append(file, span_text("leave\n"), true);
     assert_true(file_size() == 15 || loop_now() - begin >= SNAPSHOT_WAIT_BUDGET_NS);
     snapshot_file_close(file);

@@ -101,7 +101,8 @@ TEST_F(a_zombie_does_not_hold_a_process_group, NULL, end)
 
 TEST_F(a_stopped_process_is_resumed_so_that_it_can_exit, NULL, end)
 {
-    start("trap exit TERM; printf r; read line");
+    /* A shell that gets a signal just before `read` runs its trap only when the line has come. */
+    start("trap exit TERM; printf r; while :; do :; done");
     kill(tree.command.id, SIGSTOP);
     assert_true(process_tree_terminate(&tree, TIMEOUT_NS));
 }
