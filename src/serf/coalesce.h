@@ -15,6 +15,7 @@
 #include "snapshot.h"
 #include "timer_heap.h"
 
+struct atom;
 struct serf;
 
 struct member_coalescer {
@@ -28,9 +29,10 @@ struct member_coalescer {
     size_t restored_count;
 };
 
-/* Queues an event about a member, as it is now. The event is delivered immediately if coalescing is
- * off or memory ran out. */
-void coalesce_member_event(struct serf *serf, uint32_t member, enum member_event_type type);
+/* Queues an event about a member, with its current status and the given identity, which is
+ * borrowed. The event is delivered immediately if coalescing is off or memory ran out. */
+void coalesce_member_event(struct serf *serf, uint32_t member, struct atom *identity,
+                           enum member_event_type type);
 
 /* Delivers all pending events. When out of memory, it tries again after quiescent_period. */
 void coalesce_flush(struct serf *serf);

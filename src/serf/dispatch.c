@@ -172,23 +172,23 @@ static void shrink_received(struct serf *serf)
         buffer_fini(&serf->received);
 }
 
-static void member_joined(struct serf *serf, uint32_t member)
+static void member_joined(struct serf *serf, uint32_t member, struct atom *identity)
 {
     list_trust_member_joined(serf, member);
     reconnect_member_joined(serf, member);
     seed_members_member_joined(serf, member);
-    members_handle_join(serf, member);
+    members_handle_join(serf, member, identity);
     collectors_member_joined(serf, member);
     direct_query_announce_clock(serf);
     unsent_events_member_joined(serf);
 }
 
-static void member_departed(struct serf *serf, uint32_t member)
+static void member_departed(struct serf *serf, uint32_t member, struct atom *identity)
 {
     if (member_at(&serf->core.table, member)->in_serf) {
         retry_join_member_departed(serf);
         event_server_release(serf, member_name(&serf->core.table, member));
-        members_handle_leave(serf, member);
+        members_handle_leave(serf, member, identity);
     }
     leave_peer_gone(serf);
     collectors_end_complete(serf);
@@ -198,13 +198,13 @@ static void handle_report(struct serf *serf, struct effect *effect)
 {
     switch (effect->kind) {
     case EFFECT_SWIM_JOIN:
-        member_joined(serf, effect->swim_member.member);
+        member_joined(serf, effect->swim_member.member, effect->swim_member.identity);
         break;
     case EFFECT_SWIM_LEAVE:
-        member_departed(serf, effect->swim_member.member);
+        member_departed(serf, effect->swim_member.member, effect->swim_member.identity);
         break;
     case EFFECT_SWIM_UPDATE:
-        members_handle_update(serf, effect->swim_member.member);
+        members_handle_update(serf, effect->swim_member.member, effect->swim_member.identity);
         break;
     case EFFECT_SWIM_CONFLICT:
         name_conflict_log(serf, effect->conflict.member, &effect->conflict.other);

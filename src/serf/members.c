@@ -22,7 +22,7 @@ static const char *address_of(const struct serf *serf, uint32_t member, char *te
     return endpoint_address_text(&endpoint, text);
 }
 
-void members_handle_join(struct serf *serf, uint32_t member)
+void members_handle_join(struct serf *serf, uint32_t member, struct atom *identity)
 {
     assert(member_at(&serf->core.table, member)->identity);
     char address[ADDRESS_TEXT_SIZE];
@@ -34,10 +34,10 @@ void members_handle_join(struct serf *serf, uint32_t member)
              SPAN_PRINT(member_name(&serf->core.table, member)), address_of(serf, member, address));
     serf->metrics.joined++;
     record_member(serf, member, true);
-    coalesce_member_event(serf, member, MEMBER_EVENT_JOIN);
+    coalesce_member_event(serf, member, identity, MEMBER_EVENT_JOIN);
 }
 
-void members_handle_leave(struct serf *serf, uint32_t member)
+void members_handle_leave(struct serf *serf, uint32_t member, struct atom *identity)
 {
     char address[ADDRESS_TEXT_SIZE];
     const struct member_record *record = member_at(&serf->core.table, member);
@@ -59,7 +59,7 @@ void members_handle_leave(struct serf *serf, uint32_t member)
         member_at(&serf->core.table, member)->no_intent = without_intent;
         serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberLeave: %.*s %s", SPAN_PRINT(name),
                  address_of(serf, member, address));
-        coalesce_member_event(serf, member, MEMBER_EVENT_LEAVE);
+        coalesce_member_event(serf, member, identity, MEMBER_EVENT_LEAVE);
         break;
     case STATUS_ALIVE:
         serf->metrics.failed++;
@@ -67,21 +67,21 @@ void members_handle_leave(struct serf *serf, uint32_t member)
         record_failed(serf, member);
         serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberFailed: %.*s %s", SPAN_PRINT(name),
                  address_of(serf, member, address));
-        coalesce_member_event(serf, member, MEMBER_EVENT_FAILED);
+        coalesce_member_event(serf, member, identity, MEMBER_EVENT_FAILED);
         break;
     default:
         serf_log(serf, LOG_LEVEL_WARN, "serf: Bad state when leave: %u", record->status);
     }
 }
 
-void members_handle_update(struct serf *serf, uint32_t member)
+void members_handle_update(struct serf *serf, uint32_t member, struct atom *identity)
 {
     if (!member_at(&serf->core.table, member)->in_serf)
         return;
     serf->metrics.updated++;
     serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberUpdate: %.*s",
              SPAN_PRINT(member_name(&serf->core.table, member)));
-    coalesce_member_event(serf, member, MEMBER_EVENT_UPDATE);
+    coalesce_member_event(serf, member, identity, MEMBER_EVENT_UPDATE);
 }
 
 void members_force_left(struct serf *serf, uint32_t member)
@@ -92,7 +92,8 @@ void members_force_left(struct serf *serf, uint32_t member)
     record_member(serf, member, false);
     serf_log(serf, LOG_LEVEL_INFO, "serf: EventMemberLeave (forced): %.*s %s",
              SPAN_PRINT(member_name(&serf->core.table, member)), address_of(serf, member, address));
-    coalesce_member_event(serf, member, MEMBER_EVENT_LEAVE);
+    coalesce_member_event(serf, member, member_at(&serf->core.table, member)->identity,
+                          MEMBER_EVENT_LEAVE);
 }
 
 /* --- pruning and reaping --- */
@@ -112,7 +113,8 @@ static void erase(struct serf *serf, uint32_t member)
     assert(member_at(&serf->core.table, member)->in_serf);
     cancel_prune(serf, member);
     coordinates_forget(serf, member);
-    coalesce_member_event(serf, member, MEMBER_EVENT_REAP);
+    coalesce_member_event(serf, member, member_at(&serf->core.table, member)->identity,
+                          MEMBER_EVENT_REAP);
     member_leave_serf(&serf->core.table, member);
     member_free_if_unknown(&serf->core.table, member);
 }

@@ -22,10 +22,10 @@ struct members {
 };
 
 /* Apply a report from the SWIM layer: set the status, log the change, record it in the snapshot and
- * queue the member event. */
-void members_handle_join(struct serf *serf, uint32_t member);
-void members_handle_leave(struct serf *serf, uint32_t member);
-void members_handle_update(struct serf *serf, uint32_t member);
+ * queue the member event. `identity` is borrowed from the report. */
+void members_handle_join(struct serf *serf, uint32_t member, struct atom *identity);
+void members_handle_leave(struct serf *serf, uint32_t member, struct atom *identity);
+void members_handle_update(struct serf *serf, uint32_t member, struct atom *identity);
 
 /* Turns a failed member into one that has left. Its age still counts from the failure. */
 void members_force_left(struct serf *serf, uint32_t member);

@@ -91,6 +91,10 @@ void outbox_log_about(struct outbox *outbox, enum log_level level, const char *p
 void outbox_member_event(struct outbox *outbox, enum member_event_type type,
                          const struct outbox_member *members, size_t count);
 
+/* Queues EFFECT_SWIM_JOIN, EFFECT_SWIM_LEAVE or EFFECT_SWIM_UPDATE, and retains the identity. */
+void outbox_member_report(struct outbox *outbox, enum effect_kind kind, uint32_t member,
+                          struct atom *identity);
+
 /* Turns the span offsets in a copy of one of the half's effects into pointers. They are valid until
  * that half's arena changes. */
 void outbox_resolve(const struct outbox_half *half, struct effect *effect);

@@ -107,6 +107,44 @@ TEST(flapping_member_with_new_tags_causes_an_update)
     serf_node_free(node);
 }
 
+/* Delivers one datagram in which m2 fails, and returns with this metadata. */
+static void receive_flap_of_m2(struct serf_node *node, const char *meta)
+{
+    static const uint8_t versions[VERSIONS_SIZE] = {1, 5, 2, 2, 5, 5}, address[4] = {10, 0, 0, 2};
+    struct suspect_message dead = {
+        .incarnation = 1, .node = span_text("m2"), .from = span_text("m4")};
+    struct alive_message alive = {.incarnation = 2,
+                                  .node = dead.node,
+                                  .address = span_make(address, 4),
+                                  .port = 7946,
+                                  .meta = span_text(meta),
+                                  .versions = span_make(versions, VERSIONS_SIZE)};
+    struct compound compound;
+    compound_init(&compound);
+    size_t begin = compound_begin(&compound);
+    message_write(&compound.parts, MESSAGE_DEAD, &suspect_structure, &dead);
+    assert_true(compound_end(&compound, begin));
+    begin = compound_begin(&compound);
+    message_write(&compound.parts, MESSAGE_ALIVE, &alive_structure, &alive);
+    assert_true(compound_end(&compound, begin));
+    BUFFER(datagram, 1024);
+    assert_true(packet_seal(&node->codec, &compound, false, &datagram));
+    compound_fini(&compound);
+    host_deliver_from(node->network, node->host, "10.0.0.2", buffer_span(&datagram));
+    assert_true(host_logged(node->host, "EventMemberFailed: m2"));
+}
+
+TEST(flap_within_one_datagram_causes_an_update_only_if_the_tags_have_changed)
+{
+    for (int changed = 0; changed <= 1; changed++) {
+        struct serf_node *node = coalescing_node(4);
+        receive_flap_of_m2(node, changed ? "db" : "");
+        serf_node_run(node, SECONDS(2));
+        assert_string_equal(events(node), changed ? "member-update m2\n" : "");
+        serf_node_free(node);
+    }
+}
+
 TEST(leave_and_return_at_another_address_cause_an_update)
 {
     struct serf_node *node = coalescing_node(4);
