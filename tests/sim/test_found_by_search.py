@@ -26,3 +26,11 @@ def test_the_backlog_of_a_long_pause_may_revive_a_crashed_member_but_none_that_h
 
 def test_a_crash_just_before_the_report_of_a_gap_may_lose_that_report():
     assert_passes("crash-before-gap-report", 910214)
+
+
+def test_a_join_keeps_its_own_tags_if_an_update_follows_in_the_same_datagram():
+    assert_passes("join-and-update-in-one-datagram", 98124474)
+
+
+def test_an_evicted_event_may_go_unreported_if_its_identical_twin_has_run():
+    assert_passes("evicted-twin", 98124711)

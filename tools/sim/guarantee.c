@@ -496,6 +496,14 @@ static bool was_reported(const struct guarantee *guarantee, const struct history
            (event > 0 && guarantee->has_twin[event - 1] && history->reported[event - 1]);
 }
 
+/* Returns whether a member has run the other twin, and the two have the same Lamport time. */
+static bool has_run_identical_twin(const struct guarantee *guarantee, const struct history *history,
+                                   uint32_t event)
+{
+    return event > 0 && guarantee->has_twin[event - 1] && guarantee->ltimes[event] == 0 &&
+           has_finished(guarantee, history, event - 1);
+}
+
 /* Checks an event that was owed to a member and has not run there. */
 static void check_loss(struct simulation *simulation, uint32_t member, uint32_t event,
                        const uint64_t *held, const bool *received)
@@ -511,6 +519,8 @@ static void check_loss(struct simulation *simulation, uint32_t member, uint32_t 
                         event, sent);
         return;
     }
+    if (held[event] == 0 && has_run_identical_twin(simulation->guarantee, history, event))
+        return;
     checker_note_active(simulation->checker, INVARIANT_GAP_REPORT);
     if (!was_reported(simulation->guarantee, history, event))
         checker_violate(simulation->checker, INVARIANT_GAP_REPORT, simulation->now, member,
