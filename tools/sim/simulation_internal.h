@@ -121,6 +121,8 @@ void stream_close(struct simulation *simulation, struct machine *machine,
 void stream_arrives(struct simulation *simulation, struct stream_end *end);
 /* Lets the process read the segments that arrived while it was waiting. */
 void streams_read(struct simulation *simulation, struct machine *machine);
+/* Call it after a change of links. What a kernel has received before a partition stays readable. */
+void streams_network_changed(struct simulation *simulation);
 /* Releases a stream end whose event is still queued when the simulation is freed. */
 void stream_abandon(struct stream_end *end);
 /* Resets all connections of a process that has exited. A machine that is off sends no resets. */
