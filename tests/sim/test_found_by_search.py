@@ -34,3 +34,11 @@ def test_a_join_keeps_its_own_tags_if_an_update_follows_in_the_same_datagram():
 
 def test_an_evicted_event_may_go_unreported_if_its_identical_twin_has_run():
     assert_passes("evicted-twin", 98124711)
+
+
+def test_a_peer_may_overrule_the_verdict_of_an_isolated_survivor():
+    assert_passes("two-survivors", 98125421)
+
+
+def test_a_partition_does_not_hold_back_what_a_paused_machine_has_already_received():
+    assert_passes("partition-during-pause", 98126648)

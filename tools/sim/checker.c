@@ -244,7 +244,7 @@ static void end_instance(struct checker *checker, uint64_t now, uint32_t member,
     view_table_set_truth(&checker->views, member, truth);
     if (truth == TRUTH_LEFT)
         view_table_set_witnesses(&checker->views, member, count_witnesses(checker, member));
-    checker->instances[member].ended_alive = views[STATUS_FAILED] + views[STATUS_LEFT] == 0;
+    checker->instances[member].stays_failed = views[STATUS_FAILED] + views[STATUS_LEFT] == 0;
     checker->instances[member].ended = now;
     checker->instances[member].detected = false;
     checker->last_crash = now;
@@ -302,6 +302,12 @@ void checker_faults_ended(struct checker *checker, uint64_t now)
 void checker_contact_lost(struct checker *checker)
 {
     checker->in_contact_since = UINT64_MAX;
+}
+
+void checker_isolated_verdict(struct checker *checker, uint32_t member)
+{
+    if (member < checker->member_count)
+        checker->instances[member].stays_failed = false;
 }
 
 void checker_catches_up(struct checker *checker, uint64_t now, uint32_t member)
@@ -389,7 +395,7 @@ static bool must_stay_gone(const struct checker *checker, uint64_t now, uint32_t
         return false;
     if (before == STATUS_LEFT)
         return true;
-    return before == STATUS_FAILED && instance->ended_alive &&
+    return before == STATUS_FAILED && instance->stays_failed &&
            checker->in_contact_since != UINT64_MAX &&
            (checker->in_contact_since <= instance->ended ||
             now > checker->in_contact_since + checker->bounds.repair);
@@ -424,7 +430,7 @@ static void note_departure(struct checker *checker, enum member_event_type type,
     if (truth == TRUTH_RUNNING)
         return;
     if (type == MEMBER_EVENT_LEAVE ||
-        (checker->instances[member].ended_alive && checker->in_contact_since != UINT64_MAX))
+        (checker->instances[member].stays_failed && checker->in_contact_since != UINT64_MAX))
         checker_note_active(checker, INVARIANT_RESURRECTION);
 }
 

@@ -14,9 +14,9 @@
  *                    running member lists it as left, or was running during a leave that began in
  *                    agreement and met no fault.
  *   resurrection     A dead member that is listed as left is never declared alive. Neither is one
- *                    that is listed as failed, unless it was listed so before it died, or a fault of
- *                    the links or a clock, or a long pause, may have left some member with an
- *                    outdated list.
+ *                    that is listed as failed, unless it was listed so before it died or by an
+ *                    isolated member, or a fault of the links or a clock, or a long pause, may have
+ *                    left some member with an outdated list.
  *   going back       The incarnation and Lamport clocks of an instance never decrease.
  *   delivered twice  No event or query reaches an instance twice.
  *   queue limit      Every queue and table of an instance stays within its limit.
@@ -191,7 +191,7 @@ struct checker_instance { /* a member's current or most recent instance */
     uint64_t caught_up;   /* when it last read input that had waited for it */
     uint64_t agreed_at;   /* the first agreement since its start and the last fault, or 0 */
     uint64_t leave_began; /* if all views agreed then, on a healthy network; otherwise 0 */
-    bool ended_alive;     /* No member listed it as failed or left when it ended. */
+    bool stays_failed;    /* No member listed it as gone before it ended, or while isolated. */
     bool detected;        /* No member has listed it as alive since its crash. */
     uint64_t clocks[4];   /* last seen incarnation and three Lamport clocks */
 };
@@ -273,6 +273,8 @@ void checker_faults_ended(struct checker *checker, uint64_t now);
 /* Records a fault that can leave a member with an outdated list that it takes for current: one of
  * the links, or a jump of a clock. A process that has been paused knows that it was. */
 void checker_contact_lost(struct checker *checker);
+/* Records that an isolated member has declared `member` failed. Any peer may overrule that. */
+void checker_isolated_verdict(struct checker *checker, uint32_t member);
 /* Records that a member that was paused, stalled or slow is reading the input that has waited. */
 void checker_catches_up(struct checker *checker, uint64_t now, uint32_t member);
 /* Records a force-leave of `member`. If all have detected its crash, all must now list it as

@@ -112,6 +112,9 @@ static void note_members(struct simulation *simulation, struct machine *machine,
                       effect->members.type);
         sim_trace_line(simulation, machine->number, "%s %.*s",
                        member_event_name(effect->members.type), SPAN_PRINT(member->name));
+        if (effect->members.type == MEMBER_EVENT_FAILED &&
+            serf_member_list_state(machine->serf) == MEMBER_LIST_ISOLATED)
+            checker_isolated_verdict(simulation->checker, subject);
         checker_member_event(simulation->checker, simulation->now, machine->number,
                              effect->members.type, subject, tag_version_of(member->meta));
         resets_member_event(simulation, machine->number, effect->members.type, subject);
