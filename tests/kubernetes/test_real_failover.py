@@ -165,4 +165,7 @@ def test_the_proxy_falls_back_on_the_service_if_a_firewall_blocks_gossip(namespa
             wait_until(lambda: "Running on backup" in namespace.must("logs", client.name, "--container=haproxy", "--tail=1"),
                        "HAProxy has dropped the last pod")
             wait_served_by(proxy, web_pods(namespace))
+            namespace.must("rollout", "restart", "deployment/web")  # so that only the Service knows the pods
+            namespace.wait_rolled_out("deployment/web")
+            wait_served_by(proxy, web_pods(namespace))
         assert not proxy.errors()
