@@ -162,7 +162,8 @@ def aging_scenario(dice: Dice) -> list[str]:
             lines += fault
         at += dice.draw(10, 120)
     # The computed crash bound assumes that most members survive, and go on probing at the normal rate.
-    return [f"members {members}", *lines, "crash bound 5m", *events_until(at, dice.draw(2000, 6000))]
+    events = events_until(at, dice.draw(2000, 6000))
+    return [f"members {members}", *lines, "crash bound 5m", *events, *failover_times(dice, members)]
 
 
 def random_sides(dice: Dice, members: int) -> list[str]:
@@ -190,7 +191,8 @@ def staged_scenario(dice: Dice) -> list[str]:
             remaining -= leavers
             lines.append(f"at {at + dice.draw(0, duration)}s {('leave', 'leave', 'crash')[dice.draw(0, 2)]} any {leavers}")
         at += duration
-    return [*lines, f"at {at}s heal", "crash bound 5m", *events_until(at + 5, dice.draw(1000, 3000))]
+    events = events_until(at + 5, dice.draw(1000, 3000))
+    return [*lines, f"at {at}s heal", "crash bound 5m", *events, *failover_times(dice, members)]
 
 
 def scale_down_scenario(dice: Dice) -> list[str]:
