@@ -42,3 +42,23 @@ def test_a_peer_may_overrule_the_verdict_of_an_isolated_survivor():
 
 def test_a_partition_does_not_hold_back_what_a_paused_machine_has_already_received():
     assert_passes("partition-during-pause", 98126648)
+
+
+def test_a_hold_down_goes_on_while_a_member_is_listed_as_leaving():
+    assert_passes("leaving-and-held-down", 98203432)
+
+
+def test_a_leaving_member_gets_the_reset_for_its_isolation():
+    assert_passes("leave-after-isolation", 98128102)
+
+
+def test_a_notice_whose_age_a_clock_jump_has_falsified_need_not_cause_a_reset():
+    assert_passes("jump-before-notice", 98202450)
+
+
+def test_a_gap_report_covers_an_event_at_the_time_to_which_it_has_moved():
+    assert_passes("moved-and-expired", 98129638)
+
+
+def test_events_that_only_an_agent_outside_the_cluster_holds_are_not_owed():
+    assert_passes("only-a-newcomer-runs", 98203586)

@@ -394,10 +394,12 @@ static void check_member(struct simulation *simulation, const struct machine *vi
     check_duration(simulation, viewer, subject);
     /* A failure or a move ends a verdict. A member can fail and return within one step. */
     bool may_have_failed = pair->excluded && !view->unreachable && view->age == 0;
-    bool is_forgotten = view->status != STATUS_ALIVE || address != pair->address;
-    if (is_forgotten || pair->excluded)
+    /* The status "leaving" only hides a verdict, which shows again if the leave is refuted. */
+    bool is_hidden = view->status == STATUS_LEAVING;
+    bool is_forgotten = (view->status != STATUS_ALIVE && !is_hidden) || address != pair->address;
+    if (is_forgotten || is_hidden || pair->excluded)
         pair->ended_at = is_forgotten ? 0 : now;
-    if (is_forgotten || may_have_failed) {
+    if (is_forgotten || is_hidden || may_have_failed) {
         pair->excluded = false;
         pair->changed_at = 0;
         pair->address = address;

@@ -288,14 +288,46 @@ static void note_merge(struct simulation *simulation, struct history *history,
         history->clock_cluster = cluster;
 }
 
-/* A report accounts only for the events that were sent before it, within its range of times. */
+/* Stores the Lamport time of each event that the member holds. */
+static void find_held(const struct guarantee *guarantee, const struct serf *serf,
+                      uint64_t ltimes[USER_EVENTS_MAX])
+{
+    bool seen[USER_EVENTS_MAX] = {false};
+    for (uint64_t ltime = serf->window.floor; ltime < serf->clocks.event; ltime++)
+        for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
+             entry = event_window_next(entry)) {
+            uint32_t number =
+                entry->body ? number_in(event_window_event(entry).payload) : UINT32_MAX;
+            if (number == UINT32_MAX)
+                continue;
+            ltimes[number + (seen[number] && guarantee->has_twin[number])] = ltime;
+            seen[number] = true;
+        }
+}
+
+/* A report accounts only for the events that were sent before it, within its range of times. An
+ * event from before its sender's join may have moved to a later time since it was last delivered. */
 static void mark_reported(struct simulation *simulation, uint32_t member, uint64_t first_ltime,
                           uint64_t last_ltime)
 {
     const struct guarantee *guarantee = simulation->guarantee;
-    for (uint32_t event = 0; event < simulation->checker->deliveries.event_count; event++)
+    uint64_t held[USER_EVENTS_MAX] = {0};
+    find_held(guarantee, simulation->machines[member].serf, held);
+    for (uint32_t event = 0; event < simulation->checker->deliveries.event_count; event++) {
+        uint64_t delivered = guarantee->ltimes[event];
         guarantee->histories[member].reported[event] |=
-            guarantee->ltimes[event] >= first_ltime && guarantee->ltimes[event] <= last_ltime;
+            (delivered >= first_ltime && delivered <= last_ltime) ||
+            (held[event] >= first_ltime && held[event] <= last_ltime);
+    }
+}
+
+static bool is_last_member(const struct simulation *simulation, const struct machine *machine)
+{
+    for (uint32_t i = 0; i < simulation->up_count; i++)
+        if (simulation->up[i] != machine->number &&
+            simulation->machines[simulation->up[i]].serf->cutoff.joined)
+            return false;
+    return true;
 }
 
 void guarantee_stopping(struct simulation *simulation, const struct machine *machine)
@@ -303,6 +335,8 @@ void guarantee_stopping(struct simulation *simulation, const struct machine *mac
     const struct event_gaps *gaps = &machine->serf->gaps;
     if (gaps->some_lost)
         mark_reported(simulation, machine->number, gaps->first_missed, gaps->last_missed);
+    if (is_last_member(simulation, machine))
+        memset(simulation->guarantee->from_cluster, 0, sizeof simulation->guarantee->from_cluster);
 }
 
 static void note_gap(struct simulation *simulation, uint32_t member, const struct effect *effect)
@@ -387,23 +421,6 @@ void guarantee_run_handlers(struct simulation *simulation, struct machine *machi
 }
 
 /* --- at the end --- */
-
-/* Stores the Lamport time of each event that the member holds. */
-static void find_held(const struct guarantee *guarantee, const struct serf *serf,
-                      uint64_t ltimes[USER_EVENTS_MAX])
-{
-    bool seen[USER_EVENTS_MAX] = {false};
-    for (uint64_t ltime = serf->window.floor; ltime < serf->clocks.event; ltime++)
-        for (const struct window_entry *entry = event_window_first(&serf->window, ltime); entry;
-             entry = event_window_next(entry)) {
-            uint32_t number =
-                entry->body ? number_in(event_window_event(entry).payload) : UINT32_MAX;
-            if (number == UINT32_MAX)
-                continue;
-            ltimes[number + (seen[number] && guarantee->has_twin[number])] = ltime;
-            seen[number] = true;
-        }
-}
 
 /* Marks the events that the member's current instance has received. One twin counts as the first. */
 static void find_received(const struct guarantee *guarantee, const struct history *history,

@@ -35,7 +35,8 @@ void guarantee_free(struct guarantee *guarantee);
 void guarantee_started(struct simulation *simulation, uint32_t member, bool restored);
 
 /* Call it before a member's process ends. A report of lost events that was about to be made is no
- * longer owed, because the snapshot does not keep it. */
+ * longer owed, because the snapshot does not keep it. If no other running agent has joined the
+ * cluster, no earlier event is owed any more. */
 void guarantee_stopping(struct simulation *simulation, const struct machine *machine);
 
 /* Declares that the running members are the cluster. Otherwise that is when all members first agree. */

@@ -256,7 +256,7 @@ void simulation_start(struct simulation *simulation, uint32_t member, bool new_a
  * that is not running. It stays for the rest of the run, and the member cannot start again. No
  * other action may be applied to this machine. */
 void simulation_reuse_address(struct simulation *simulation, uint32_t member);
-/* Saves the process's current snapshot for its next start. */
+/* Saves the process's current snapshot for its next start. A stopped member keeps its last one. */
 void simulation_save_snapshot(struct simulation *simulation, uint32_t member);
 /* Kills the process. The machine then refuses connections, or drops them if `powered_off` is
  * set. */

@@ -154,7 +154,6 @@ void view_table_end_row(struct view_table *table, uint32_t member)
         count_cell(subject, row->cells[i], -1);
         put_back(table, subject);
     }
-    row->alive = 0;
 }
 
 /* --- members' views --- */
